@@ -49,6 +49,8 @@ export const capabilities = [
   'compact-calls',
   /** Reads the datagrams in which a stalled instance says what it is running. */
   'stall-notices',
+  /** Stores which schema accepted a job's input, and leaves that out when it compares repeats of an idempotency key. */
+  'job-marks',
 ] as const;
 export type Capability = (typeof capabilities)[number];
 

@@ -302,6 +302,7 @@ export class Instance {
       releasesReceipts: () => this.#membership.capabilities.has('receipt-release'),
       supportsJobs: () => this.#membership.capabilities.has('jobs-and-streams'),
       hasRuntimeWithoutJobs: () => this.#membership.capabilities.isKnownToLack('jobs-and-streams'),
+      dropsJobMarks: () => this.#membership.capabilities.isKnownToLack('job-marks'),
       exposesErrors: this.#settings.exposesErrors,
       allowsCallroWrites: this.#settings.callroWrites,
       hasCoveredRanges: () => this.#membership.capabilities.has('covered-ranges'),

@@ -53,6 +53,7 @@ export interface JobServicesOptions {
   readonly isSupported: () => boolean;
   readonly patchConfig: TubeSectionOptions['patch'];
   readonly hasOlderRuntime: () => boolean;
+  readonly dropsJobMarks: () => boolean;
 }
 
 const NO_SECTIONS: Sections = {};
@@ -88,7 +89,7 @@ export class JobServices implements StorageWork {
       signal: () => this.#signal,
     };
     const groupOf = (role: string): string => options.functionRouter.groupOf(role);
-    const catalog = new JobCatalog(roles, {
+    const catalog = new JobCatalog(host, {
       groupOf,
       groupsOf: (role) => options.functionRouter.groupsOf(role),
       bucketCount: (of) => router.bucketCount(of),
@@ -105,8 +106,9 @@ export class JobServices implements StorageWork {
     this.jobRouter = new JobRouter({
       ...{ ...storages, catalog, calls, random: systemRandom },
       functions: options.functionRouter,
+      dropsMarks: options.dropsJobMarks,
     });
-    this.workers = new JobWorkers(this.jobRouter, catalog);
+    this.workers = new JobWorkers(this.jobRouter, catalog, clock);
     const { random, sections } = host;
     this.tubes = new TubeRouter({
       ...{ clock, router, random, jobs: this.jobRouter, placement: catalog.placement },
@@ -129,6 +131,7 @@ export class JobServices implements StorageWork {
 
   readonly tasks: StorageWork['tasks'] = {
     'run jobs': { run: (_context, { signal }) => this.jobs.runner.run(signal) },
+    'survey jobs': { run: (_context, { signal }) => this.jobs.survey.run(signal) },
     'deliver streams': { run: (_context, { signal }) => this.streams.consumers.run(signal) },
     'watch for a rollback': {
       everyMs: () => this.streams.storage.rollbackCheckMs,

@@ -2,10 +2,12 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
 import type { Client } from '../client/client.ts';
 import { connect } from '../client/connect.ts';
 import { AppError } from '../foundation/app-error.ts';
+import { checkInput, newJob } from '../jobs/core/new-job.ts';
 import type { TubeStatistics } from '../jobs/tubes/tube-router.ts';
 import { externalJob, job } from '../roles/api/define-job.ts';
 import { defineRole } from '../roles/api/define-role.ts';
@@ -22,10 +24,17 @@ const render = externalJob({
 });
 const brief = externalJob({ name: 'brief', leaseMs: 1500 });
 const inside = job({ name: 'inside', run: () => undefined });
+const paint = externalJob({
+  name: 'paint',
+  formerNames: ['draw', 'sketch'],
+  version: 2,
+  input: z.object({ colour: z.string() }),
+  upgrade: (old: { color: string }) => ({ colour: old.color }),
+});
 let admin: RoleContext['admin'];
 const app = defineRole({
   name: 'app',
-  jobs: [render, brief, inside],
+  jobs: [render, brief, inside, paint],
   init(context) {
     admin = context.admin;
   },
@@ -102,6 +111,44 @@ describe('workers outside the cluster', { timeout: 240_000 }, () => {
   after(async () => {
     for (const one of clients) await one.close();
     for (const one of instances) await one[Symbol.asyncDispose]();
+  });
+
+  it('get the jobs of former names and earlier versions, and none that they would misread', async () => {
+    const putAs = (name: string, version: number, input: object, idempotencyKey?: string) => {
+      const terms = { kind: 'external', name, version, input: z.looseObject({}) };
+      const { bytes, mark } = checkInput(terms, input);
+      const stored = newJob(
+        terms,
+        { input: bytes, mark, key: [idempotencyKey ?? 'k'], target: null },
+        {},
+      );
+      return instances[0]!.work.jobRouter.put(stored, {
+        user: 'admin',
+        group: 'default',
+        idempotencyKey,
+      });
+    };
+    const jobs = client.job<typeof paint>('paint');
+    const misread = await putAs('draw', 2, { colour: 'grey', gloss: true });
+    await putAs('draw', 3, { colour: 'black' });
+    await putAs('draw', 1, { color: 'red' });
+    await putAs('sketch', 1, { color: 'green' });
+    const id = await putAs('draw', 2, { colour: 'blue' }, 'once');
+    assert.equal(await jobs.enqueue({ colour: 'blue' }, { idempotencyKey: 'once' }), id);
+    assert.equal((await countsOf('paint')).ready, 4);
+    assert.equal((await admin.listJobs('paint', { state: 'ready' })).jobs.length, 4);
+    const stop = new AbortController();
+    const seen: string[] = [];
+    const worker = client
+      .job<typeof paint>('draw')
+      .work(({ colour }) => void seen.push(colour), { signal: stop.signal });
+    const left = { delayed: 1, ready: 0, blocked: 0, running: 0, dead: 0 };
+    await until(async () => isDeepStrictEqual(await countsOf('paint'), left));
+    stop.abort();
+    await worker;
+    assert.deepEqual(seen.toSorted(), ['blue', 'green', 'red']);
+    assert.equal(await jobs.cancel(misread), true);
+    assert.equal((await admin.cancelJobs({ name: 'draw::v3', state: 'ready' })).changed, 1);
   });
 
   it('get each job with its parsed input, again after a failure, and never above their concurrency', async () => {

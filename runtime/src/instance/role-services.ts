@@ -66,6 +66,8 @@ export interface RoleServicesOptions {
   readonly supportsJobs: () => boolean;
   /** Whether some instance is known to have a runtime without them. */
   readonly hasRuntimeWithoutJobs: () => boolean;
+  /** Whether some instance is known to lack the capability `job-marks`. */
+  readonly dropsJobMarks: () => boolean;
   /** Whether every instance accepts the early release of receipts. */
   readonly releasesReceipts: () => boolean;
   readonly logger: Logger;
@@ -217,6 +219,7 @@ export class RoleServices {
       isSupported: options.supportsJobs,
       patchConfig: (patch, by) => options.config().patch(patch, by),
       hasOlderRuntime: options.hasRuntimeWithoutJobs,
+      dropsJobMarks: options.dropsJobMarks,
     });
     this.work = work;
     this.host = new RoleHost({

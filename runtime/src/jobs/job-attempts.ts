@@ -4,6 +4,7 @@
  * An attempt holds neither its bucket nor this instance's leadership. It goes on through a transfer or a switchover, and
  * renews its lease with whichever leader has the job by then.
  */
+import { isOwnError } from '../foundation/app-error.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import { readInput } from '../functions/core/function-values.ts';
 import type { JobAttempt } from '../roles/api/define-job.ts';
@@ -22,7 +23,9 @@ import {
 } from './core/messages.ts';
 import { RUNNER_LEASE_MS } from './core/new-job.ts';
 import { backoffOf, isSuspect } from './core/transitions.ts';
+import { askAgainMs, WAITS_FOR_TARGET } from './core/waiting.ts';
 import type { JobCalls, Patience } from './job-calls.ts';
+import type { JobCatalog } from './job-catalog.ts';
 import type { JobStorage } from './job-storage.ts';
 import { ownCause } from './record-cause.ts';
 import { runHandler } from './run-handler.ts';
@@ -45,9 +48,16 @@ const ABANDONED_DELAY_MS = 3000;
 export class JobAttempts {
   readonly #host: WorkHost;
   readonly #calls: JobCalls;
+  readonly #catalog: JobCatalog;
   readonly #storage: Pick<JobStorage, 'act'>;
 
-  constructor(host: WorkHost, calls: JobCalls, storage: Pick<JobStorage, 'act'>) {
+  constructor(
+    host: WorkHost,
+    calls: JobCalls,
+    storage: Pick<JobStorage, 'act'>,
+    catalog: JobCatalog,
+  ) {
+    this.#catalog = catalog;
     this.#storage = storage;
     this.#host = host;
     this.#calls = calls;
@@ -89,13 +99,13 @@ export class JobAttempts {
 
   /** Sends a mutation job to the storage that owns its key. */
   async deliver(job: Job, role: string): Promise<Report> {
-    const { name, attempt, enqueuedAt, leaseUntil: deadline, input, user, target } = job;
+    const { name, attempt, enqueuedAt, leaseUntil: deadline, input, mark, user, target } = job;
     if (target === null) return undefined;
     const [group, bucketId, key] = target;
     const ofJob = { name, id: jobId(job), attempt, enqueuedAt, deadline };
     const cause = ownCause(this.#host);
     const suspect = isSuspect(job) ? { failedAttempt: job.failedAttempt } : null;
-    const delivery: Delivery = { ...ofJob, bucketId, key, input, user, cause, suspect };
+    const delivery: Delivery = { ...ofJob, bucketId, key, input, mark, user, cause, suspect };
     try {
       const address = { group, bucketId, role, fn: DELIVER };
       // An attempt without a reply may have hung its target, so the next leader must get it only as a suspect.
@@ -107,10 +117,22 @@ export class JobAttempts {
         : { kind: 'fail', attempt, ...outcome };
     } catch (thrown) {
       if (this.#host.signal().aborted) return undefined;
-      const delayMs = backoffOf(REDELIVERY, attempt - job.failures, this.#host.random.fraction());
-      const isUnanswered = thrown instanceof ClusterError && thrown.code === 'OUTCOME_UNKNOWN';
-      return { kind: 'release', attempt, delayMs, isUnanswered, error: failureOf(thrown).error };
+      return this.#postponed(job, thrown);
     }
+  }
+
+  /** Gives back a job whose attempt has no outcome. It counts no failure. */
+  #postponed(job: Job, thrown: unknown): Report {
+    const { clock, random } = this.#host;
+    const { attempt, failures } = job;
+    const { error } = failureOf(thrown);
+    if (isOwnError(thrown, 'ROLE_FUNCTION_UNKNOWN')) {
+      const delayMs = askAgainMs(job, clock.wallMs());
+      return { kind: 'release', attempt, delayMs, error: WAITS_FOR_TARGET + error };
+    }
+    const delayMs = backoffOf(REDELIVERY, attempt - failures, random.fraction());
+    const isUnanswered = thrown instanceof ClusterError && thrown.code === 'OUTCOME_UNKNOWN';
+    return { kind: 'release', attempt, delayMs, isUnanswered, error };
   }
 
   /** A report that is lost only makes the job run again when its lease ends. */
@@ -154,7 +176,12 @@ export class JobAttempts {
     context: RoleContext,
     { signal, stopping }: { readonly signal: AbortSignal; readonly stopping: AbortSignal },
   ): Promise<Report> {
-    const { name, attempt, enqueuedAt } = job;
+    const { name } = definition;
+    const { attempt, enqueuedAt } = job;
+    const reading = this.#catalog.read(job, false);
+    // The code may have been reloaded since the claim.
+    if ('reason' in reading || this.#catalog.find(job.name)?.definition !== definition)
+      return { kind: 'release', attempt };
     const id = jobId(job);
     const bound = new BucketBoundContext(context, () =>
       this.#host.storage().buckets.isReadable(job.bucketId),
@@ -169,7 +196,7 @@ export class JobAttempts {
         signal,
         handler: (own) => {
           const info: JobAttempt = { id, attempt, enqueuedAt, signal: own };
-          const input = readInput(definition.input, job.input);
+          const input = readInput(definition.input, reading.input);
           return definition.run?.(bound.context as never, input, info as never);
         },
         onLateError: (thrown) => {
@@ -180,6 +207,7 @@ export class JobAttempts {
       return { kind: bound.hasMissedBucket ? 'release' : 'finish', attempt };
     } catch (thrown) {
       if (stopping.aborted || bound.hasMissedBucket) return { kind: 'release', attempt };
+      if (isOwnError(thrown, 'SCHEMA_STALE')) return this.#postponed(job, thrown);
       const failure = scrubbedFailure(this.#host, thrown);
       context.logger.warn({ ...named, error: loggedError(failure) }, 'a job failed');
       const harm = wasStopped(thrown, `job "${name}"`) ? 'stopped' : null;

@@ -1,11 +1,18 @@
 /** The jobs that the running code defines. */
+import { scrubSecrets } from '../config/core/secret-sections.ts';
 import { ClusterError } from '../foundation/errors.ts';
+import { runGuarded } from '../foundation/running-code.ts';
 import type { CallKey } from '../functions/core/call-key.ts';
 import type { AnyJob } from '../roles/api/defined-job.ts';
+import { namesOf, queuesOf, readQueueName } from '../roles/core/job-names.ts';
 import { requireBuckets } from '../sharding/buckets/bucket-call.ts';
 import { bucketIdStrCrc32 } from '../sharding/core/bucket-id.ts';
-import type { JobTarget } from './core/job-row.ts';
+import { failureOf } from './core/failure.ts';
+import type { Job, JobTarget } from './core/job-row.ts';
+import { type Reading, readStored } from './core/stored-input.ts';
 import { Declarations, type Declared, type WorkHost } from './work-host.ts';
+
+const REASON_LENGTH_MAX = 200;
 
 export interface JobPlacement {
   /** Returns the vshard group whose replica sets run a role. Throws if there is none, or more than one. */
@@ -14,13 +21,24 @@ export interface JobPlacement {
   readonly bucketCount: (group: string) => number;
 }
 
+/** The definition that reads a queue. */
+interface Reader extends Declared<AnyJob> {
+  /** The version of the inputs in that queue. */
+  readonly version: number;
+  readonly names: readonly string[];
+  readonly queues: readonly string[];
+}
+
 export class JobCatalog extends Declarations<AnyJob> {
   readonly placement: JobPlacement;
   readonly #roles: WorkHost['roles'];
+  readonly #scrub: (text: string) => string;
+  readonly #readers = new WeakMap<object, ReadonlyMap<string, Reader>>();
 
-  constructor(roles: WorkHost['roles'], placement: JobPlacement) {
+  constructor({ roles, sections }: Pick<WorkHost, 'roles' | 'sections'>, placement: JobPlacement) {
     super(roles, ({ jobs }) => jobs);
     this.#roles = roles;
+    this.#scrub = (text) => scrubSecrets(text, sections());
     this.placement = placement;
   }
 
@@ -30,6 +48,55 @@ export class JobCatalog extends Declarations<AnyJob> {
     const roles = this.#roles();
     const asks = [...roles.definitions.values()].filter(({ jobs }) => jobs !== undefined);
     return asks.some(({ name }) => roles.isEnabled(name));
+  }
+
+  /** Finds a job by its name, a former name, or the name of one of its queues. */
+  find(name: string): Reader | undefined {
+    const { all } = this;
+    let readers = this.#readers.get(all);
+    if (readers === undefined) {
+      readers = new Map([...all.values()].flatMap(readersOf));
+      this.#readers.set(all, readers);
+    }
+    return readers.get(name);
+  }
+
+  /** This and the next two return a name that the code does not define as it is. */
+  currentName(name: string): string {
+    return this.find(name)?.definition.name ?? name;
+  }
+
+  namesOf(name: string): readonly string[] {
+    return this.find(name)?.names ?? [name];
+  }
+
+  queuesOf(name: string): readonly string[] {
+    return this.find(name)?.queues ?? [name];
+  }
+
+  /** Returns a stored job's input as this code declares it, or else why this code must not run the job. It never throws. */
+  read(job: Pick<Job, 'name' | 'input' | 'mark'>, isMutation: boolean): Reading {
+    const found = this.find(job.name);
+    if (found === undefined) {
+      const { name, version } = readQueueName(job.name);
+      return { reason: `this code does not define version ${version} of job "${name}".` };
+    }
+    const { definition, version } = found;
+    if ((definition.kind === 'mutation') !== isMutation)
+      return { reason: `it was ${isMutation ? '' : 'not '}enqueued as a mutation job.` };
+    try {
+      const guard = (work: () => Reading): Reading => runGuarded(`job "${definition.name}"`, work);
+      return readStored(definition, { version, input: job.input, mark: job.mark }, guard);
+    } catch (error) {
+      const text = failureOf(error, this.#scrub).error.slice(0, REASON_LENGTH_MAX).toWellFormed();
+      return { reason: `this code rejects its input of version ${version}. ${text}` };
+    }
+  }
+
+  /** Returns why this code must not run a job, or undefined if it may. */
+  objectionTo(job: Job): string | undefined {
+    const reading = this.read(job, job.target !== null);
+    return 'reason' in reading ? reading.reason : undefined;
   }
 
   require(job: Partial<AnyJob> | undefined): Declared<AnyJob> {
@@ -62,4 +129,10 @@ export class JobCatalog extends Declarations<AnyJob> {
     const chosen = group ?? this.placement.groupOf(role.name);
     return [chosen, this.bucketOf(key, chosen), key];
   }
+}
+
+function readersOf(declared: Declared<AnyJob>): (readonly [string, Reader])[] {
+  const versions = queuesOf(declared.definition);
+  const shared = { ...declared, names: namesOf(declared.definition), queues: [...versions.keys()] };
+  return [...versions].map(([queue, version]) => [queue, { ...shared, version }]);
 }

@@ -10,7 +10,7 @@ import type { AnyFunction } from '../roles/api/define-function.ts';
 import type { AnyJob, Jobs, OutsideEnqueueOptions } from '../roles/api/defined-job.ts';
 import type { MutationCallOptions } from '../roles/api/function-client.ts';
 import type { RouterService } from '../sharding/router/router-service.ts';
-import { type Job, placeOf, type QueuePlace, readJobId } from './core/job-row.ts';
+import { compareTurns, type Job, placeOf, type QueuePlace, readJobId } from './core/job-row.ts';
 import { COUNT, LIST, type ListRequest, type NewJob, PUT, STORAGE_ROLE } from './core/messages.ts';
 import { checkInput, newJob } from './core/new-job.ts';
 import type { JobCalls } from './job-calls.ts';
@@ -34,6 +34,8 @@ export interface JobRouterOptions extends Storages {
   readonly catalog: JobCatalog;
   readonly calls: JobCalls;
   readonly functions: Pick<FunctionRouter, 'call'>;
+  /** Whether some storage may take a job's mark for a part of the request that an idempotency key stands for. */
+  readonly dropsMarks: () => boolean;
 }
 
 interface Origin {
@@ -77,7 +79,12 @@ export class JobRouter {
     this.#search = new LeaderSearch({
       ...options,
       wait: (set, name, waitMs) =>
-        router.ask(set, jobMethods.wait, { name, waitMs }, HELD_MS + ASK_SLACK_MS),
+        router.ask(
+          set,
+          jobMethods.wait,
+          { ...this.#addressOf(name), waitMs },
+          HELD_MS + ASK_SLACK_MS,
+        ),
     });
   }
 
@@ -99,9 +106,11 @@ export class JobRouter {
     const { user, attempt, idempotencyKey, timeoutMs, group: chosen, ...options } = given;
     const declared = catalog.require(job);
     const { role, definition } = declared;
-    const { bytes, key: own } = runGuarded(`job "${definition.name}"`, () =>
-      checkInput(definition, input),
-    );
+    const {
+      bytes,
+      mark,
+      key: own,
+    } = runGuarded(`job "${definition.name}"`, () => checkInput(definition, input));
     if (own === undefined && (definition.ordered ?? false) !== false) {
       const message = `Job "${definition.name}" is ordered by key, so it needs "by" to be enqueued outside a mutation.`;
       throw new ClusterError('ROLE_FAILED', { message });
@@ -111,7 +120,9 @@ export class JobRouter {
     const callId = typeof idempotencyKey === 'string' ? idempotencyKey : attempt?.id;
     const key = own ?? [callId ?? random.uuid()];
     const target = catalog.targetOf(declared, own, group);
-    const wanted = newJob(definition, { input: bytes, key, target }, options);
+    const isMarked = idempotencyKey === undefined || !this.#options.dropsMarks();
+    const place = { input: bytes, key, target, ...(isMarked && { mark }) };
+    const wanted = newJob(definition, place, options);
     return this.put(wanted, { user, attempt, idempotencyKey, timeoutMs, group });
   }
 
@@ -144,32 +155,48 @@ export class JobRouter {
   async #claim(set: string, name: string, count: number): Promise<readonly Job[] | undefined> {
     const { router, random } = this.#options;
     const id = random.uuid();
+    const address = this.#addressOf(name);
     try {
-      const jobs = await router.ask(set, jobMethods.claim, { name, count, id });
+      const jobs = await router.ask(set, jobMethods.claim, { ...address, count, id });
       return jobs.length > 0 ? jobs : undefined;
     } catch (error) {
-      if (mayHaveClaimed(error)) this.lostClaims.add(set, name, id);
+      if (mayHaveClaimed(error))
+        for (const queue of address.queues) this.lostClaims.add(set, queue, id);
       throw error;
     }
   }
 
+  /** The router parses the inputs for its workers, so it asks only for the queues that its own code reads. */
+  #addressOf(name: string): { readonly name: string; readonly queues: readonly string[] } {
+    const { catalog } = this.#options;
+    const queues = catalog.queuesOf(name);
+    return { name: queues[0] ?? name, queues };
+  }
+
   /** Resolves with true as soon as `take` would find a job, and with false at the timeout. It claims nothing. */
   async waitForJob(search: Search): Promise<boolean> {
-    const request = { name: search.name, waitMs: 0 };
+    const request = { ...this.#addressOf(search.name), waitMs: 0 };
     const found = await this.#search.find(search, async (set) =>
       (await this.#options.router.ask(set, jobMethods.wait, request)) ? true : undefined,
     );
     return found ?? false;
   }
 
-  /** Has one item for each name and replica set. */
+  /** Has one item for each queue and replica set, under the current name of its job. */
   async counts(): Promise<readonly JobCounts[]> {
-    return (await readStorages<readonly JobCounts[]>(this.#options, COUNT, [])).flat();
+    const parts = await readStorages<readonly JobCounts[]>(this.#options, COUNT, []);
+    return parts
+      .flat()
+      .map((part) => ({ ...part, name: this.#options.catalog.currentName(part.name) }));
   }
 
   async list(request: ListRequest): Promise<{ jobs: readonly Job[]; next: QueuePlace | null }> {
-    const parts = await readStorages<ReturnType<JobTable['list']>>(this.#options, LIST, [request]);
-    const all = parts.flatMap(({ jobs }) => jobs).toSorted(compareJobs);
+    const read = (name: string) =>
+      readStorages<ReturnType<JobTable['list']>>(this.#options, LIST, [{ ...request, name }]);
+    const parts = (
+      await Promise.all(this.#options.catalog.queuesOf(request.name).map(read))
+    ).flat();
+    const all = parts.flatMap(({ jobs }) => jobs).toSorted(compareTurns);
     // The page must end where a replica set's part was cut off, or the next page would skip the rest of that part.
     const ends = parts.flatMap(({ jobs, hasMore }) =>
       hasMore ? jobs.slice(-1).map((last) => all.indexOf(last) + 1) : [],
@@ -184,10 +211,4 @@ export class JobRouter {
 function mayHaveClaimed(error: unknown): boolean {
   if (!(error instanceof ClusterError)) return true;
   return !isNotExecuted(error) && error.code !== 'NO_LEADER' && error.code !== 'REQUEST_INVALID';
-}
-
-function compareJobs(a: Job, b: Job): number {
-  return (
-    a.priority - b.priority || a.turn - b.turn || a.bucketId - b.bucketId || a.number - b.number
-  );
 }

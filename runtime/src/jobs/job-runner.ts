@@ -6,8 +6,10 @@
  */
 import { within } from '../foundation/within.ts';
 import type { AnyJob } from '../roles/api/defined-job.ts';
+import { storedNameOf } from '../roles/core/job-names.ts';
 import type { MemoryTransaction } from '../storage/core/memory/memory-transaction.ts';
 import { type Job, jobId } from './core/job-row.ts';
+import { RUNNER_LEASE_MS } from './core/new-job.ts';
 import {
   type Expiry,
   isHarmful,
@@ -32,6 +34,8 @@ export interface JobRunnerOptions {
 }
 
 interface Claim {
+  /** The current name of the job. */
+  readonly name: string;
   readonly job: Job;
   readonly start: (job: Job) => Promise<Report>;
   /** It is set for a handler. */
@@ -128,7 +132,7 @@ export class JobRunner {
 
   /** A worker cannot report while there is no leader, or while the cluster is read-only, so such a lease costs it nothing. */
   #expiryOf({ name, leaseUntil, leaseMs }: Job): Expiry {
-    if (this.#options.catalog.all.get(name)?.definition.kind === 'handler') return 'loss';
+    if (this.#options.catalog.find(name)?.definition.kind === 'handler') return 'loss';
     return leaseUntil - leaseMs < this.#leadsSince ? 'nothing' : 'failure';
   }
 
@@ -159,10 +163,14 @@ export class JobRunner {
         else admitted.push(leave);
         return leave !== undefined;
       };
-      const jobs = table.claim(name, free, kind === 'mutation' ? { isMutation: true } : { admits });
+      const { objectionTo } = storage;
+      // A job that was enqueued for an outside worker has that worker's lease.
+      const ofHandler = { objectionTo, admits, leaseMs: RUNNER_LEASE_MS };
+      const options = kind === 'mutation' ? { objectionTo } : ofHandler;
+      const jobs = table.claim(catalog.queuesOf(name), free, options);
       for (const [at, job] of jobs.entries())
         if (!storage.buryIfRestored(table, job))
-          claims.push({ job, start, leave: admitted[first + at] });
+          claims.push({ name, job, start, leave: admitted[first + at] });
     }
     return { woken, claims, nextAt: Math.min(nextAt, table.nextWakeAt) };
   }
@@ -188,7 +196,7 @@ export class JobRunner {
     const group = host.group();
     const hasSchedule = job.cron !== undefined && host.roles().isEnabled(role.name);
     if (!hasSchedule || catalog.placement.bucketCount(group) === 0) return Number.POSITIVE_INFINITY;
-    const key = [job.name];
+    const key = [storedNameOf(job)];
     const bucketId = catalog.bucketOf(key, group);
     if (!host.storage().buckets.isWritable(bucketId)) return Number.POSITIVE_INFINITY;
     const call = {
@@ -222,10 +230,10 @@ export class JobRunner {
     );
   }
 
-  async #attempt({ job, start, leave }: Claim): Promise<void> {
+  async #attempt({ name, job, start, leave }: Claim): Promise<void> {
     const { storage, attempts } = this.#options;
     const count = (change: number): void =>
-      void this.#running.set(job.name, (this.#running.get(job.name) ?? 0) + change);
+      void this.#running.set(name, (this.#running.get(name) ?? 0) + change);
     count(1);
     let report: Report;
     try {

@@ -9,6 +9,7 @@ import type { JobRun } from '../contract/function-stats.ts';
 import type { RoleDefinition } from '../roles/api/define-role.ts';
 import type { AnyJob } from '../roles/api/defined-job.ts';
 import type { SpaceDefinition } from '../roles/api/space-definition.ts';
+import { storedNameOf } from '../roles/core/job-names.ts';
 import { BUCKET_ID } from '../storage/core/buckets/sharding-metadata.ts';
 import type { Reader, Transaction } from '../storage/core/engine.ts';
 import type { BucketTable } from '../storage/core/memory/bucket-table.ts';
@@ -58,7 +59,8 @@ export interface Schedule {
 /** Enqueues the job if its time has come, and returns when to look again. */
 export function advanceSchedule(rows: Transaction, table: JobTable, schedule: Schedule): number {
   const { job, bucketId, nextTime, enqueue } = schedule;
-  const { name, cron = '', timeZone = TIME_ZONE } = job;
+  const name = storedNameOf(job);
+  const { cron = '', timeZone = TIME_ZONE } = job;
   const expression = `${cron} ${timeZone}`;
   const stored = rows.get(scheduleSpace.name, [bucketId, name]) as ScheduleRow | undefined;
   let lastJob = stored?.[4] ?? null;

@@ -5,14 +5,17 @@
  * job takes effect exactly once. `docs/internals/decisions/0023-jobs-and-streams.md` has the reasons.
  */
 import type { JobRun } from '../contract/function-stats.ts';
-import { readInput } from '../functions/core/function-values.ts';
+import { jobStates } from '../contract/jobs.ts';
+import { encodeValue, readInput } from '../functions/core/function-values.ts';
 import { mutationRequestSchema, storageName } from '../functions/core/messages.ts';
 import type { FunctionStorage } from '../functions/function-storage.ts';
+import { decode } from '../net/core/msgpack/decode.ts';
 import { encode } from '../net/core/msgpack/encode.ts';
 import { serve } from '../net/peer-method.ts';
 import type { InternalHandlers } from '../net/peers.ts';
 import type { RoleDefinition, RoleFunction, RoleIssue } from '../roles/api/define-role.ts';
 import type { RoleContext } from '../roles/api/role-context.ts';
+import { readQueueName } from '../roles/core/job-names.ts';
 import { jobId } from './core/job-row.ts';
 import {
   ACT,
@@ -36,6 +39,7 @@ import type { JobCatalog } from './job-catalog.ts';
 import { JobRunner } from './job-runner.ts';
 import { cronRuns, type NextCronTime } from './job-schedules.ts';
 import { type AttemptOutcome, JobStorage } from './job-storage.ts';
+import { JobSurvey } from './job-survey.ts';
 import type { JobCounts } from './job-table.ts';
 import { JobTargets } from './job-target.ts';
 import { jobMethods } from './peer-methods.ts';
@@ -61,6 +65,7 @@ const NO_JOBS = { delayed: 0, ready: 0, blocked: 0, running: 0, dead: 0 } as con
 export class JobService {
   readonly storage: JobStorage;
   readonly runner: JobRunner;
+  readonly survey: JobSurvey;
   readonly #options: JobServiceOptions;
   readonly #entries: ReadonlyMap<string, RoleFunction>;
   readonly #deliver: RoleFunction;
@@ -70,7 +75,8 @@ export class JobService {
     const { host, catalog, calls, functions, nextCronTime } = options;
     const storage = new JobStorage(host, catalog);
     const targets = new JobTargets(host, catalog, functions);
-    const attempts = new JobAttempts(host, calls, storage);
+    const attempts = new JobAttempts(host, calls, storage, catalog);
+    this.survey = new JobSurvey(host, catalog, storage);
     this.storage = storage;
     this.runner = new JobRunner({ host, catalog, storage, attempts, nextCronTime });
     this.#deliver = (context, given: unknown) =>
@@ -93,11 +99,13 @@ export class JobService {
 
   handlers(): InternalHandlers {
     return new Map([
-      serve(jobMethods.claim, async ({ name, count, id }) =>
-        this.storage.claim(name, count, id ?? null),
+      serve(jobMethods.claim, async ({ name, count, id, queues }) =>
+        this.storage.claim(name, count, id ?? null, queues),
       ),
       serve(jobMethods.revoke, async ({ name, ids }) => this.storage.revoke(name, ids)),
-      serve(jobMethods.wait, async ({ name, waitMs }) => this.storage.wait(name, waitMs)),
+      serve(jobMethods.wait, async ({ name, waitMs, queues }) =>
+        this.storage.wait(name, waitMs, queues),
+      ),
       ...tubeHandlers(this.#options.host, this.storage),
     ]);
   }
@@ -105,7 +113,7 @@ export class JobService {
   issues(): readonly RoleIssue[] {
     const { host } = this.#options;
     if (!this.storage.isUsed || !host.storage().isWritable) return [];
-    const messages: string[] = [];
+    const messages = [...this.survey.messages];
     if (pausedBy(host.sections(), 'jobs') === 'restore')
       messages.push(
         'Jobs are paused, because the cluster was restored from a backup. If it replaces the original, resume them with "tonearm job resume".',
@@ -125,7 +133,7 @@ export class JobService {
     const { host, catalog } = this.#options;
     const { attempts, isUsed } = this.storage;
     if (!isUsed || !host.storage().isWritable) return { stored: [], attempts };
-    const found = await this.storage.counts({ consistency: 'local' });
+    const found = byCurrentName(await this.storage.counts({ consistency: 'local' }), catalog);
     const empty = [...catalog.all.keys()]
       .filter((name) => !found.some((one) => one.name === name))
       .map((name) => ({ name, counts: NO_JOBS, oldestReadyMs: 0 }));
@@ -138,23 +146,48 @@ export class JobService {
 
   /** Returns the jobs that have succeeded here, and on a leader the times of its schedules. A name may appear twice. */
   async runs(): Promise<readonly JobRun[]> {
-    const { host } = this.#options;
+    const { host, catalog } = this.#options;
     const { attempts, isUsed } = this.storage;
     const isLeader = isUsed && host.storage().isWritable;
     const crons = isLeader ? await host.storage().read(cronRuns, { consistency: 'local' }) : [];
     const completions = [...attempts].map(([name, { succeeded }]) => {
       return { name, completed: succeeded, lastCronAt: null, nextCronAt: null };
     });
-    return [...completions, ...crons.map((cron) => ({ ...cron, completed: 0 }))];
+    return [
+      ...completions,
+      ...crons.map((cron) => ({ ...cron, name: catalog.currentName(cron.name), completed: 0 })),
+    ];
   }
 
   #put(context: RoleContext, given: unknown): Promise<unknown> {
     const request = mutationRequestSchema.parse(given);
-    return this.#options.functions.commitOnce({ fn: PUT, context }, request, (rows) => {
+    const compared = request.isIdempotencyKey
+      ? { ...request, input: withoutCode(request.input) }
+      : request;
+    return this.#options.functions.commitOnce({ fn: PUT, context }, compared, (rows) => {
       const job = readInput(newJobSchema, request.input) as NewJob;
       const id = jobId(this.storage.add(rows, job, request));
       this.storage.tubeCalls.add(job.name, 'put');
       return encode(id);
     });
   }
+}
+
+/** A repeat of an idempotency key is the same request, although other code may have sent it. */
+function withoutCode(request: Uint8Array): Uint8Array {
+  const job = decode(request) as unknown as NewJob;
+  return encodeValue({ ...job, name: readQueueName(job.name).name, mark: undefined }, 'input');
+}
+
+function byCurrentName(queues: readonly JobCounts[], catalog: JobCatalog): JobCounts[] {
+  const jobs = new Map<string, JobCounts>();
+  for (const queue of queues) {
+    const name = catalog.currentName(queue.name);
+    const counts = { ...queue.counts };
+    const other = jobs.get(name) ?? { counts: NO_JOBS, oldestReadyMs: 0 };
+    for (const state of jobStates) counts[state] += other.counts[state];
+    const oldestReadyMs = Math.max(queue.oldestReadyMs, other.oldestReadyMs);
+    jobs.set(name, { name, counts, oldestReadyMs });
+  }
+  return [...jobs.values()];
 }

@@ -19,6 +19,7 @@ import type { ActRequest, ActResult, ListRequest, NewJob } from './core/messages
 import { checkInput, newJob } from './core/new-job.ts';
 import { pausedBy } from './core/paused.ts';
 import { acted, backoffOf } from './core/transitions.ts';
+import { WAITS_FOR_TARGET } from './core/waiting.ts';
 import type { JobCatalog } from './job-catalog.ts';
 import { scheduleSpace } from './job-schedules.ts';
 import { type JobCounts, JobTable } from './job-table.ts';
@@ -46,6 +47,8 @@ export class JobStorage implements TransactionJobs {
   readonly tubeCalls = new TubeCounters();
   /** Whether this replica set had the space for jobs when this instance last prepared to lead. */
   isUsed = false;
+  /** Increases whenever a job turns out to need other code. */
+  waits = 0;
   readonly #host: WorkHost;
   readonly #catalog: JobCatalog;
   readonly #tagPrefix: string;
@@ -81,7 +84,7 @@ export class JobStorage implements TransactionJobs {
   }
 
   isPaused(name: string): boolean {
-    return pausedBy(this.#host.sections(), 'jobs', name) !== null;
+    return pausedBy(this.#host.sections(), 'jobs', this.#catalog.namesOf(name)) !== null;
   }
 
   /** Makes a claimed mutation job dead, and returns true, if it could take effect twice after a restore of this replica set. */
@@ -130,7 +133,7 @@ export class JobStorage implements TransactionJobs {
     [job, input, options]: readonly [AnyJob, unknown, object | undefined],
   ): string {
     const { role, definition } = this.#catalog.require(job);
-    const { bytes, key: own } = checkInput(definition, input);
+    const { bytes, mark, key: own } = checkInput(definition, input);
     const isHere = this.#host.roles().isEnabled(role.name);
     if (definition.kind !== 'mutation') {
       if (!isHere) throw notHere(definition.name, role.name);
@@ -142,7 +145,7 @@ export class JobStorage implements TransactionJobs {
     }
     const group = isHere ? this.#host.group() : undefined;
     const target = this.#catalog.targetOf({ role, definition }, own, group);
-    const wanted = newJob(definition, { input: bytes, key, target }, options);
+    const wanted = newJob(definition, { input: bytes, mark, key, target }, options);
     return jobId(this.add(rows, wanted, { bucketId, user }));
   }
 
@@ -172,24 +175,44 @@ export class JobStorage implements TransactionJobs {
       this.tubeCalls.changed(job, next, action.kind);
       return { outcome: next === null ? 'removed' : 'changed', job: next ?? job };
     });
+    if (action.kind === 'release' && action.error?.includes(WAITS_FOR_TARGET) === true)
+      this.waits += 1;
     const outcome = OUTCOMES[action.kind];
     if (outcome !== undefined && result.job !== null && result.outcome !== 'refused')
       this.count(result.job.name, outcome);
     return result;
   }
 
-  count(name: string, outcome: AttemptOutcome): void {
+  count(queue: string, outcome: AttemptOutcome): void {
+    const name = this.#catalog.currentName(queue);
     const counts = this.attempts.get(name) ?? { succeeded: 0, failed: 0, postponed: 0 };
     counts[outcome] += 1;
     this.attempts.set(name, counts);
   }
 
+  /** Returns why a job that is due must wait for other code, if it must. */
+  readonly objectionTo = (job: Job): string | undefined => {
+    const reason = this.#catalog.objectionTo(job);
+    if (reason !== undefined) this.waits += 1;
+    return reason;
+  };
+
   /** Claims jobs for a worker outside the cluster. */
-  async claim(name: string, count: number, claimId: string | null): Promise<readonly Job[]> {
+  async claim(
+    name: string,
+    count: number,
+    claimId: string | null,
+    queues: readonly string[] = [name],
+  ): Promise<readonly Job[]> {
     this.#requireExternal(name);
+    // Only the router can judge the input of a job that this code does not define.
+    const objectionTo = (job: Job): string | undefined =>
+      job.target === null && this.#catalog.find(job.name) === undefined
+        ? undefined
+        : this.objectionTo(job);
     const jobs = await this.write((table, rows) =>
       this.#mayStart(rows, name) && !this.#revoked.has(claimId ?? '')
-        ? table.claim(name, count, { claimId })
+        ? table.claim(queues, count, { claimId, objectionTo })
         : [],
     );
     this.tubeCalls.add(name, 'take', jobs.length);
@@ -211,9 +234,9 @@ export class JobStorage implements TransactionJobs {
   }
 
   /** Resolves with true as soon as `claim` would find a job. */
-  wait(name: string, waitMs: number): Promise<boolean> {
+  wait(name: string, waitMs: number, queues: readonly string[] = [name]): Promise<boolean> {
     const hasReady = (rows: MemoryTransaction): boolean =>
-      this.#mayStart(rows, name) && this.table(rows).ready(name, false).next().done !== true;
+      this.#mayStart(rows, name) && this.table(rows).ready(queues).next().done !== true;
     const isMet = async (): Promise<boolean> => {
       this.#requireExternal(name);
       return this.#host.storage().read(hasReady, { consistency: 'local' });
@@ -223,6 +246,12 @@ export class JobStorage implements TransactionJobs {
 
   list(request: ListRequest): Promise<ReturnType<JobTable['list']>> {
     return this.read((table) => table.list(request), { jobs: [], hasMore: false });
+  }
+
+  page(after: Job | undefined): Promise<readonly Job[]> {
+    const read = (rows: MemoryTransaction): Job[] =>
+      hasJobs(rows) ? this.table(rows).page(after) : [];
+    return this.#host.storage().read(read, { consistency: 'local' });
   }
 
   counts(options?: { readonly consistency: 'local' }): Promise<readonly JobCounts[]> {
@@ -237,14 +266,14 @@ export class JobStorage implements TransactionJobs {
 
   #requireExternal(name: string): void {
     requireLeading(this.#host);
-    const kind = this.#catalog.all.get(name)?.definition.kind ?? 'external';
+    const kind = this.#catalog.find(name)?.definition.kind ?? 'external';
     if (kind === 'external') return;
     const message = `Job "${name}" runs inside the cluster. Workers can take only jobs from externalJob().`;
     throw new ClusterError('REQUEST_INVALID', { field: 'name', message });
   }
 
   #backoffMs({ name }: Job, failures: number): number {
-    const backoff = this.#catalog.all.get(name)?.definition.backoff ?? {};
+    const backoff = this.#catalog.find(name)?.definition.backoff ?? {};
     return backoffOf(backoff, failures, this.#host.random.fraction());
   }
 }

@@ -2,9 +2,11 @@
 import { type JobState, jobStates } from '../contract/jobs.ts';
 import { encode } from '../net/core/msgpack/encode.ts';
 import type { Tuple } from '../net/core/values/values.ts';
+import { readQueueName } from '../roles/core/job-names.ts';
 import type { SelectOptions, Transaction } from '../storage/core/engine.ts';
 import type { BucketTable } from '../storage/core/memory/bucket-table.ts';
 import {
+  compareTurns,
   JOB_SPACE,
   type Job,
   type JobRef,
@@ -25,6 +27,7 @@ import {
   scheduled,
   woken,
 } from './core/transitions.ts';
+import { heldForOtherCode, withoutHold } from './core/waiting.ts';
 import { lowestNumberOf } from './tubes/core/tube-task.ts';
 
 /** A transaction rewrites about this much at most, so that other requests can run between two of them. */
@@ -47,8 +50,11 @@ export interface JobOrigin {
 }
 
 export interface ClaimOptions {
-  readonly isMutation?: boolean;
+  /** Returns why the job must wait for other code, if it must. */
+  readonly objectionTo: (job: Job) => string | undefined;
   readonly claimId?: string | null;
+  /** It replaces the lease that the job was enqueued with. */
+  readonly leaseMs?: number;
   /** It is asked just before each job is claimed. Default: all are. */
   readonly admits?: (job: Job) => boolean;
 }
@@ -67,7 +73,9 @@ export class JobTable {
   get({ bucketId, number, tag, name }: JobRef): Job | undefined {
     const tuple = this.#rows.get(JOB_SPACE, [bucketId, number]);
     const job = tuple && jobOf(tuple);
-    return job?.tag === (tag ?? job?.tag) && job?.name === (name ?? job?.name) ? job : undefined;
+    if (job === undefined || job.tag !== (tag ?? job.tag)) return undefined;
+    const hasName = job.name === (name ?? job.name) || readQueueName(job.name).name === name;
+    return hasName ? job : undefined;
   }
 
   add(given: NewJob, { bucketId, user, tag, turn }: JobOrigin): Job {
@@ -104,6 +112,7 @@ export class JobTable {
       failedAttempt: 0,
       stack: null,
       claimId: null,
+      mark: given.mark ?? null,
     };
     this.#rows.insert(JOB_SPACE, jobTuple(job));
     return job;
@@ -119,32 +128,53 @@ export class JobTable {
       this.#rows.replace(JOB_SPACE, jobTuple(scheduled(behind, behind.dueAt, this.now)));
   }
 
-  /** The jobs of a name that can be claimed, in the order of their turns. */
-  *ready(name: string, isMutation: boolean): Generator<Job, void> {
-    for (const job of this.#writable([name, 'ready'], { index: QUEUE_INDEX })) {
-      const hasExpired = job.expiresAt !== null && job.expiresAt <= this.now;
-      // A job that was stored as another kind stays, because running it as this kind would break its guarantee.
-      if (!hasExpired && (job.target !== null) === isMutation) yield job;
-    }
+  /** The due jobs of these queues, in the order of their turns. */
+  ready(queues: readonly string[]): Generator<Job, void> {
+    if (queues.length === 1) return this.#ready(queues[0] as string);
+    return merged(queues.map((queue) => this.#ready(queue)));
+  }
+
+  *#ready(queue: string): Generator<Job, void> {
+    for (const job of this.#writable([queue, 'ready'], { index: QUEUE_INDEX }))
+      if (job.expiresAt === null || job.expiresAt > this.now) yield job;
   }
 
   claim(
-    name: string,
+    queues: readonly string[],
     count: number,
-    { isMutation = false, claimId = null, admits }: ClaimOptions,
+    { objectionTo, claimId = null, leaseMs, admits }: ClaimOptions,
   ): Job[] {
     const jobs: Job[] = [];
     let bytes = 0;
-    for (const job of count > 0 ? this.ready(name, isMutation) : []) {
-      if (admits?.(job) === false) {
-        // A suspect may wait for another one while ordinary jobs can start.
-        if (isSuspect(job)) continue;
-        break;
-      }
-      const next = claimed(job, this.now, claimId);
-      this.change(job, next);
+    let changed = 0;
+    for (const job of count > 0 ? this.ready(queues) : []) {
+      const reason = objectionTo(job);
+      if (reason !== undefined) this.change(job, heldForOtherCode(job, reason, this.now));
+      else if (admits?.(job) !== false) jobs.push(this.#claim(job, claimId, leaseMs));
+      // A suspect may wait for another one while ordinary jobs can start.
+      else if (isSuspect(job)) continue;
+      else break;
       bytes += job.input.length;
-      if (jobs.push(next) >= Math.min(count, BATCH_ROWS) || bytes >= BATCH_BYTES) break;
+      if (jobs.length >= count || ++changed >= BATCH_ROWS || bytes >= BATCH_BYTES) break;
+    }
+    return jobs;
+  }
+
+  #claim(job: Job, claimId: string | null, leaseMs = job.leaseMs): Job {
+    const leased = leaseMs === job.leaseMs ? job : { ...job, leaseMs };
+    const next = claimed(withoutHold(leased), this.now, claimId);
+    this.change(job, next);
+    return next;
+  }
+
+  /** Returns the jobs that follow `after` in the primary index. The page is empty only at the end. */
+  page(after: Job | undefined): Job[] {
+    const jobs: Job[] = [];
+    let bytes = 0;
+    const key = after === undefined ? [] : [after.bucketId, after.number];
+    for (const job of this.#scan(key, { iterator: after === undefined ? 'GE' : 'GT' })) {
+      bytes += job.input.length;
+      if (jobs.push(job) >= BATCH_ROWS / 2 || bytes >= BATCH_BYTES / 4) break;
     }
     return jobs;
   }
@@ -274,5 +304,19 @@ export class JobTable {
       if (page.length < limit) return;
       after = page.at(-1);
     }
+  }
+}
+
+function* merged(queues: readonly Generator<Job, void>[]): Generator<Job, void> {
+  const heads: { readonly job: Job; readonly rest: Generator<Job, void> }[] = [];
+  const advance = (rest: Generator<Job, void>): void => {
+    const next = rest.next();
+    if (next.done !== true) heads.push({ job: next.value, rest });
+    heads.sort((a, b) => compareTurns(a.job, b.job));
+  };
+  for (const queue of queues) advance(queue);
+  for (let head = heads.shift(); head !== undefined; head = heads.shift()) {
+    yield head.job;
+    advance(head.rest);
   }
 }

@@ -121,7 +121,8 @@ export class JobTargets {
     } catch (thrown) {
       if (isOfTheStorage(thrown)) throw thrown;
       const failure = scrubbedFailure(this.#host, thrown);
-      const { name, id, attempt } = delivery;
+      const { id, attempt } = delivery;
+      const name = this.#catalog.currentName(delivery.name);
       context.logger.warn({ job: name, id, attempt, error: loggedError(failure) }, 'a job failed');
       const harm = wasStopped(thrown, `job "${name}"`) ? 'stopped' : null;
       return this.#once(delivery, () => ({ ...failure, harm }));
@@ -145,19 +146,24 @@ export class JobTargets {
   }
 
   #runOf(context: RoleContext, delivery: Delivery): (rows: MemoryTransaction) => void {
-    const { name, id, attempt, enqueuedAt } = delivery;
-    const declared = this.#catalog.all.get(name);
+    const { id, attempt, enqueuedAt, mark = null } = delivery;
+    const declared = this.#catalog.find(delivery.name);
     if (declared?.definition.kind !== 'mutation') {
-      const message = `The code on this storage has no mutation job "${name}".`;
+      const message = `The code on this storage has no mutation job "${delivery.name}".`;
       throw new ClusterError('ROLE_FUNCTION_UNKNOWN', { message });
     }
+    const reading = this.#catalog.read({ name: delivery.name, input: delivery.input, mark }, true);
+    if ('reason' in reading)
+      throw new ClusterError('ROLE_FUNCTION_UNKNOWN', { message: reading.reason });
+    const { input } = reading;
     const { role, definition: job } = declared;
+    const { name } = job;
     const definition: AnyFunction = {
       ...job,
       kind: 'mutation',
-      run(tx, input, own) {
+      run(tx, parsed, own) {
         const withJob = { ...own, job: { id, attempt, enqueuedAt } };
-        const result = job.run?.(tx as never, input, withJob as never);
+        const result = job.run?.(tx as never, parsed, withJob as never);
         // Nobody receives the result, so it need not be encodable. A promise is passed on to be rejected.
         return result instanceof Promise ? result : null;
       },
@@ -169,7 +175,8 @@ export class JobTargets {
       section: role.section ?? role.name,
       context,
     };
-    return (rows) => this.#functions.runIn(target, { ...delivery, key: [...delivery.key] }, rows);
+    return (rows) =>
+      this.#functions.runIn(target, { ...delivery, input, key: [...delivery.key] }, rows);
   }
 
   /** Runs `work` and records its outcome, unless the receipt already decides this attempt. */

@@ -1,5 +1,6 @@
 /** Serves the requests of programs outside the cluster for jobs that the code defines. The caller checks the grants. */
 import { parseBody } from '../contract/parse-body.ts';
+import type { Clock } from '../foundation/clock.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import { didYouMean } from '../foundation/suggest.ts';
 import { readCallOptions } from '../functions/core/call-options.ts';
@@ -9,6 +10,8 @@ import { EncodedValue } from '../net/core/values/encoded-value.ts';
 import type { AnyJob } from '../roles/api/defined-job.ts';
 import { failureOf } from './core/failure.ts';
 import { type Job, jobId, readJobId } from './core/job-row.ts';
+import type { ActResult, JobAction } from './core/messages.ts';
+import { askAgainMs } from './core/waiting.ts';
 import {
   enqueueRequestSchema,
   type TakenJob,
@@ -22,8 +25,10 @@ import type { Declared } from './work-host.ts';
 export class JobWorkers {
   readonly #router: JobRouter;
   readonly #catalog: JobCatalog;
+  readonly #clock: Clock;
 
-  constructor(router: JobRouter, catalog: JobCatalog) {
+  constructor(router: JobRouter, catalog: JobCatalog, clock: Clock) {
+    this.#clock = clock;
     this.#router = router;
     this.#catalog = catalog;
   }
@@ -43,8 +48,7 @@ export class JobWorkers {
   /** A job of another name counts as missing, because the grant is for this name only. */
   async cancel(name: string, id: unknown): Promise<boolean> {
     this.#require(name);
-    const { outcome } = await this.#router.act({ ...readJobId(id), name }, { kind: 'cancel' });
-    return outcome === 'removed';
+    return (await this.#act(name, id, { kind: 'cancel' })) === 'removed';
   }
 
   /** Resolves with a boolean for `wait`, with jobs for `take`, and with the outcome for a report. */
@@ -57,7 +61,7 @@ export class JobWorkers {
     const request = parseBody(workRequestSchema, given);
     if (request.kind !== 'wait' && request.kind !== 'take') {
       const { id, ...action } = request;
-      return (await this.#router.act({ ...readJobId(id), name }, action)).outcome;
+      return this.#act(name, id, action);
     }
     const group = this.#catalog.groupFor(role.name, request.group ?? undefined);
     if (request.kind === 'wait')
@@ -66,11 +70,27 @@ export class JobWorkers {
     return (await Promise.all(jobs.map((job) => this.#handOver(job, definition)))).flat();
   }
 
-  /** A stored input that the current schema rejects fails its own attempt, and the other jobs still reach the worker. */
+  async #act(given: string, id: unknown, action: JobAction): Promise<ActResult['outcome']> {
+    for (const name of this.#catalog.namesOf(given)) {
+      const { outcome } = await this.#router.act({ ...readJobId(id), name }, action);
+      if (outcome !== 'missing') return outcome;
+    }
+    return 'missing';
+  }
+
+  /** An input that this code cannot read affects only its own job, and the other jobs still reach the worker. */
   async #handOver(job: Job, { input: schema }: AnyJob): Promise<TakenJob[]> {
     const { attempt, enqueuedAt, leaseMs } = job;
+    // The storage has judged the job by its own code, and one of version 0.3.0 sends no mark.
+    const reading = this.#catalog.read({ ...job, mark: job.mark ?? null }, false);
+    if ('reason' in reading) {
+      const error = `The job waits for a router with other code: ${reading.reason}`;
+      const delayMs = askAgainMs(job, this.#clock.wallMs());
+      await this.#router.act(job, { kind: 'release', attempt, error, delayMs }).catch(() => null);
+      return [];
+    }
     try {
-      const input = new EncodedValue(encodeValue(readInput(schema, job.input), 'input'));
+      const input = new EncodedValue(encodeValue(readInput(schema, reading.input), 'input'));
       return [{ id: jobId(job), attempt, enqueuedAt, leaseMs, input }];
     } catch (error) {
       // If this report is lost, the end of the lease fails the attempt instead.
@@ -81,7 +101,7 @@ export class JobWorkers {
 
   #require(name: string): Declared<AnyJob> {
     const { all } = this.#catalog;
-    const declared = all.get(name);
+    const declared = this.#catalog.find(name);
     if (declared !== undefined) return declared;
     const message = `The application has no job "${name}"${didYouMean(name, [...all.keys()])}`;
     throw new ClusterError('ROLE_FUNCTION_UNKNOWN', { message });

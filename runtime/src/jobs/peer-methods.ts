@@ -8,10 +8,18 @@ export const waitRequestSchema = z.object({
   waitMs: z.number().min(0).max(60_000),
 });
 
+/** The queues of the job `name` that the router reads. Version 0.3.0 neither sends nor reads them, and uses only `name`. */
+const queues = z.array(z.string()).readonly().optional();
+
 export const jobMethods = {
   claim: {
     name: 'jobs.claim',
-    input: z.object({ name: z.string(), count: z.int().min(1), id: z.string().min(1).nullish() }),
+    input: z.object({
+      name: z.string(),
+      queues,
+      count: z.int().min(1),
+      id: z.string().min(1).nullish(),
+    }),
     output: unchecked<readonly Job[]>(),
   },
   /** Gives back the jobs of the claims with these IDs. Version 0.3.0 responds with `NOT_FOUND`. */
@@ -21,5 +29,5 @@ export const jobMethods = {
     output: NO_RESULT,
   },
   /** Responds with true as soon as a job could be claimed. */
-  wait: { name: 'jobs.wait', input: waitRequestSchema, output: z.boolean() },
+  wait: { name: 'jobs.wait', input: waitRequestSchema.extend({ queues }), output: z.boolean() },
 } as const satisfies PeerMethods;

@@ -7,6 +7,7 @@ import { BUCKET_ID } from '../storage/core/buckets/sharding-metadata.ts';
 import type { RoleDefinition } from './api/define-role.ts';
 import type { AnyStream } from './api/define-stream.ts';
 import type { AnyJob } from './api/defined-job.ts';
+import { namesOf, queuesOf } from './core/job-names.ts';
 import { budgetSchema } from './role-functions.ts';
 
 type Declaring = Pick<RoleDefinition, 'name' | 'jobs' | 'streams'>;
@@ -24,6 +25,10 @@ const delay = z
 const common = {
   kind: z.string(),
   name: workNameSchema,
+  formerNames: z.array(workNameSchema).optional(),
+  storedAs: z.string().optional(),
+  version: z.int().min(1).max(100).optional(),
+  upgrade: callback.optional(),
   input: z
     .custom((value) => typeof (value as Partial<z.ZodType> | null)?.safeParse === 'function', {
       error: 'must be a zod schema',
@@ -57,6 +62,7 @@ const streamShape: z.ZodRawShape = {
 /** Throws a `TypeError` for the first mistake. */
 export function checkJobsAndStreams(roles: readonly Declaring[]): void {
   checkAll(roles, 'job', ({ jobs }) => jobs, faultOfJob);
+  checkQueues(roles);
   checkAll(roles, 'stream', ({ streams }) => streams, faultOfStream);
 }
 
@@ -82,16 +88,44 @@ function checkAll<T extends { readonly name: string }>(
   }
 }
 
+function checkQueues(roles: readonly Declaring[]): void {
+  const owners = new Map<string, string>();
+  for (const role of roles) {
+    const queues = (role.jobs ?? []).flatMap((job) =>
+      [...queuesOf(job).keys()].map((queue) => ({ job, queue })),
+    );
+    for (const { job, queue } of queues) {
+      const owner = owners.get(queue);
+      if (owner !== undefined)
+        throw new TypeError(
+          `role "${role.name}", job "${job.name}": job "${owner}" has the name "${queue}" too, and a former name cannot be used again`,
+        );
+      owners.set(queue, job.name);
+    }
+  }
+}
+
 function faultOfJob(job: AnyJob): string | undefined {
   if (!Object.hasOwn(jobShapes, job.kind))
     return 'it must come from job(), mutationJob() or externalJob()';
-  const name: unknown = job.name;
-  if (typeof name === 'string' && name.startsWith('tube:'))
-    return 'names that start with "tube:" are reserved';
-  return faultOfShape(jobShapes[job.kind], job) ?? faultOfCallbacks(job) ?? faultOfSchedule(job);
+  const fault = faultOfShape(jobShapes[job.kind], job);
+  return fault ?? faultOfNames(job) ?? faultOfCallbacks(job) ?? faultOfSchedule(job);
 }
 
-function faultOfCallbacks({ kind, by, run }: AnyJob): string | undefined {
+function faultOfNames(job: AnyJob): string | undefined {
+  const names = namesOf(job);
+  if (names.some((name) => name.startsWith('tube:')))
+    return 'names that start with "tube:" are reserved';
+  if (!names.includes(job.storedAs ?? job.name))
+    return '"storedAs" must be its name or one of "formerNames"';
+  if (job.upgrade !== undefined && (job.version ?? 1) === 1)
+    return '"upgrade" needs a "version" of at least 2';
+  const long = [...queuesOf(job).keys()].find((queue) => !workNameSchema.safeParse(queue).success);
+  return long && `its name with its version, "${long}", must have at most 128 characters`;
+}
+
+function faultOfCallbacks({ kind, by, run, upgrade }: AnyJob): string | undefined {
+  if (upgrade?.constructor.name === 'AsyncFunction') return '"upgrade" must not be async';
   if (by?.constructor.name === 'AsyncFunction') return '"by" must not be async';
   if (kind !== 'mutation' || run?.constructor.name !== 'AsyncFunction') return undefined;
   return '"run" must not be async, because a transaction cannot wait. Use job() for asynchronous work';

@@ -1,4 +1,5 @@
 /** Delivers events to the handlers of streams while this instance leads: one batch at a time for each stream. */
+import { isOwnError } from '../foundation/app-error.ts';
 import { endingWith } from '../foundation/ending-with.ts';
 import { wasStopped } from '../jobs/core/failure.ts';
 import { backoffOf } from '../jobs/core/transitions.ts';
@@ -200,7 +201,8 @@ export class StreamHandlers {
     const { clock, random, logger } = this.#host;
     const failure = scrubbedFailure(this.#host, thrown);
     const state = this.#stateOf(name);
-    state.failures += 1;
+    // The space does not fit this code yet, which is no fault of the handler.
+    if (!isOwnError(thrown, 'SCHEMA_STALE')) state.failures += 1;
     state.streak += 1;
     state.error = failure.error;
     state.retryAt = clock.wallMs() + backoffOf(BACKOFF, state.streak, random.fraction());

@@ -17,18 +17,18 @@ import { didYouMean } from '../../foundation/suggest.ts';
 import { type Job, jobId, type QueuePlace, readJobId } from '../../jobs/core/job-row.ts';
 import { type JobAction, listRequestSchema } from '../../jobs/core/messages.ts';
 import { pausedBy, type Work, withoutPause, withPause } from '../../jobs/core/paused.ts';
+import type { JobCatalog } from '../../jobs/job-catalog.ts';
 import type { JobRouter } from '../../jobs/job-router.ts';
 import type { Declarations } from '../../jobs/work-host.ts';
 import { decode } from '../../net/core/msgpack/decode.ts';
 import type { AnyStream } from '../../roles/api/define-stream.ts';
-import type { AnyJob } from '../../roles/api/defined-job.ts';
 import type { StreamRouter } from '../../streams/stream-router.ts';
 
 export interface JobAdminOptions {
   readonly jobs: JobRouter;
   readonly streams: StreamRouter;
   readonly declared: {
-    readonly jobs: Declarations<AnyJob>;
+    readonly jobs: JobCatalog;
     readonly streams: Declarations<AnyStream>;
   };
   readonly sections: () => Sections;
@@ -62,7 +62,7 @@ export class JobAdmin {
         kind: definition?.kind ?? null,
         role: role?.name ?? null,
         cron: definition?.cron ?? null,
-        pausedBy: pausedBy(sections(), 'jobs', name),
+        pausedBy: pausedBy(sections(), 'jobs', declared.jobs.namesOf(name)),
         counts: Object.fromEntries(counts) as Record<JobState, number>,
         oldestReadyMs: Math.max(0, ...own.map((part) => part.oldestReadyMs)),
       };
@@ -81,7 +81,11 @@ export class JobAdmin {
       after: readPlace(after),
     });
     await this.#rejectMisspelt(name, jobs, after);
-    return { jobs: jobs.map((job) => describeJob(job, state)), next: next?.join('_') ?? null };
+    const current = this.#options.declared.jobs.currentName(name);
+    return {
+      jobs: jobs.map((job) => describeJob({ ...job, name: current }, state)),
+      next: next?.join('_') ?? null,
+    };
   }
 
   /** Applies the action to one job, or to a page of the jobs of a name. */
@@ -140,10 +144,11 @@ export class JobAdmin {
 
   /** Returns the config patch that pauses or resumes. A misspelt name would pause nothing, so it is an error. */
   async pausing(work: Work, isPaused: boolean, name: string | undefined): Promise<Sections> {
-    const { sections } = this.#options;
+    const { sections, declared } = this.#options;
+    const names = work === 'jobs' && name !== undefined ? declared.jobs.namesOf(name) : name;
     if (name !== undefined && pausedBy(sections(), work, name) !== 'name')
       await this.#requireKnown(work, name);
-    const section = (isPaused ? withPause : withoutPause)(sections(), work, name);
+    const section = (isPaused ? withPause : withoutPause)(sections(), work, names);
     return { [PAUSED_SECTION]: section as Json };
   }
 
@@ -153,7 +158,8 @@ export class JobAdmin {
   }
 
   async #requireKnown(work: Work, name: string): Promise<void> {
-    if (this.#options.declared[work].all.has(name)) return;
+    const { declared } = this.#options;
+    if (declared[work].all.has(work === 'jobs' ? declared.jobs.currentName(name) : name)) return;
     const all = work === 'jobs' ? (await this.jobs()).jobs : (await this.streams()).streams;
     const names = all.map((one) => one.name);
     if (names.includes(name)) return;

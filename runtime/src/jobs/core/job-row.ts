@@ -28,12 +28,16 @@ export type Exhaustion =
   | 'delete'
   | { readonly moveTo: string; readonly terms?: MovedTerms | undefined };
 
+/** The fingerprint of the schema that accepted an input, and its `keptFields` in MessagePack unless it kept exactly what was given. */
+export type InputMark = readonly [schema: number, kept: Uint8Array | null];
+
 export interface Job {
   readonly bucketId: number;
   /** Orders the jobs of a bucket. It can be used again once the bucket's later jobs are gone. */
   readonly number: number;
   /** Makes the ID unique, also across restores. */
   readonly tag: string;
+  /** The job's queue, which also gives the version of its input (`roles/core/job-names.ts`). */
   readonly name: string;
   /** A mutation job is `done` until its target has been told that the receipt may expire. */
   readonly state: JobState | 'done';
@@ -68,6 +72,8 @@ export interface Job {
   readonly stack: string | null;
   /** The ID that a router gave to its claim for a worker. */
   readonly claimId: string | null;
+  /** It is null for a task of a tube, and for a job that version 0.3.0 has stored or changed. */
+  readonly mark: InputMark | null;
 }
 
 const format: readonly FieldOptions[] = [
@@ -121,7 +127,8 @@ export function wakeAtOf({ state, dueAt, expiresAt, leaseUntil }: Job): number |
  * Buckets move only between spaces of the same format, so these fields follow the declared ones. Version 0.3.0 ignores
  * them, and drops them when it changes the job.
  */
-function laterFields({ lost, failedAttempt, stack, claimId }: Job): Tuple {
+function laterFields({ lost, failedAttempt, stack, claimId, mark }: Job): Tuple {
+  if (mark !== null) return [lost, failedAttempt, stack, claimId, mark];
   const isUnused = lost === 0 && failedAttempt === 0 && stack === null && claimId === null;
   return isUnused ? [] : [lost, failedAttempt, stack, claimId];
 }
@@ -185,6 +192,7 @@ export function jobOf(tuple: Tuple): Job {
     failedAttempt: tuple[25] ?? 0,
     stack: tuple[26] ?? null,
     claimId: tuple[27] ?? null,
+    mark: tuple[28] ?? null,
   } as unknown as Job;
 }
 
@@ -198,6 +206,12 @@ export type QueuePlace = readonly [
 
 export function placeOf({ priority, turn, bucketId, number }: Job): QueuePlace {
   return [priority, turn, bucketId, number];
+}
+
+export function compareTurns(a: Job, b: Job): number {
+  return (
+    a.priority - b.priority || a.turn - b.turn || a.bucketId - b.bucketId || a.number - b.number
+  );
 }
 
 /** Returns a tuple that the queue index sorts at `place`, to continue a scan after it. */

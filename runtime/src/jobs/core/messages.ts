@@ -22,6 +22,8 @@ const bytes = z.custom<Uint8Array>((value) => value instanceof Uint8Array);
 const key = z.array(z.union([z.string(), z.number(), z.bigint(), z.boolean()])).readonly();
 const duration = z.int().min(0).max(DURATION_MS_MAX);
 const bucketId = z.int().min(1);
+/** Version 0.3.0 neither sends nor reads it. */
+const mark = z.tuple([z.int(), bytes.nullable()]).readonly().nullish();
 const movedTerms = z.object({ priority: z.int(), ttlMs: duration.nullable(), leaseMs: duration });
 
 /** It has no absolute times unless the caller gave one, so a repeat with an idempotency key is the same request. */
@@ -44,6 +46,7 @@ export const newJobSchema = z.object({
   ]),
   leaseMs: duration,
   target: z.tuple([z.string(), bucketId, key]).readonly().nullable(),
+  mark,
 });
 export type NewJob = z.infer<typeof newJobSchema>;
 
@@ -111,6 +114,7 @@ export const deliverySchema = z.object({
   bucketId,
   key,
   input: bytes,
+  mark,
   user: z.string(),
   cause: causeSchema,
   /** It is set if an earlier attempt may have hung or ended its target. */

@@ -5,13 +5,14 @@ import { ClusterError } from '../../foundation/errors.ts';
 import { didYouMean } from '../../foundation/suggest.ts';
 import { type CallKey, callKeyOf } from '../../functions/core/call-key.ts';
 import { encodeValue, readInput } from '../../functions/core/function-values.ts';
-import type { JobTarget } from './job-row.ts';
+import { type JobNames, queueName, storedNameOf } from '../../roles/core/job-names.ts';
+import type { InputMark } from './job-row.ts';
 import { DURATION_MS_MAX, INPUT_BYTES_MAX, type NewJob } from './messages.ts';
+import { markOf } from './stored-input.ts';
 
 /** The part of a job's definition that decides what is stored. */
-export interface JobTerms {
+export interface JobTerms extends JobNames {
   readonly kind: string;
-  readonly name: string;
   readonly input?: z.ZodType;
   readonly by?: (input: unknown) => unknown;
   readonly ordered?: boolean | string;
@@ -40,6 +41,7 @@ const OPTIONS = Object.keys(optionsSchema.shape);
 
 export interface CheckedInput {
   readonly bytes: Uint8Array;
+  readonly mark: InputMark;
   /** What `by` returns, if the job has it. */
   readonly key: CallKey | undefined;
 }
@@ -54,18 +56,20 @@ export function checkInput(job: JobTerms, given: unknown): CheckedInput {
   const input = readInput(schema, bytes);
   // A worker gets what the schema returns, so that must be a value that can be sent too.
   if (kind === 'external') encodeValue(input, 'input');
-  return { bytes, key: by && callKeyOf(by(input), `job "${name}"`) };
+  const mark = markOf(schema, bytes);
+  return { bytes, mark, key: by && callKeyOf(by(input), `job "${name}"`) };
 }
 
 export function newJob(
   job: JobTerms,
-  place: { readonly input: Uint8Array; readonly key: CallKey; readonly target: JobTarget | null },
+  place: Pick<NewJob, 'input' | 'mark' | 'key' | 'target'>,
   options: object | undefined,
 ): NewJob {
-  const { name, ordered = false, attempts = ATTEMPTS, leaseMs = WORKER_LEASE_MS } = job;
+  const name = storedNameOf(job);
+  const { ordered = false, attempts = ATTEMPTS, leaseMs = WORKER_LEASE_MS } = job;
   const order = ordered === true ? `job ${name}` : ordered;
   return {
-    name,
+    name: queueName(name, job.version),
     ...place,
     ...readOptions(job, options ?? {}),
     order: order === false ? null : order,

@@ -14,6 +14,11 @@ import { ClusterError } from '../../foundation/errors.ts';
 
 export type Work = keyof PausedSection;
 
+/** A renamed job is paused under all its names, so that the code from before the rename obeys the pause too. */
+type Names = string | readonly string[];
+
+const listOf = (names: Names = []): readonly string[] => [names].flat();
+
 interface Pauses {
   readonly section: PausedSection;
   readonly restore: string | undefined;
@@ -45,25 +50,27 @@ export function restoreOf(sections: Sections): string | undefined {
 }
 
 /** Without `name`, it says whether all of them are paused. */
-export function pausedBy(sections: Sections, work: Work, name?: string): PausedBy {
+export function pausedBy(sections: Sections, work: Work, name?: Names): PausedBy {
   if (isReadOnly(sections)) return 'read-only';
   const { section, restore, hasTakenOver } = pausesOf(sections);
   const { all, names, resumed_restore: resumed } = section[work];
   if (restore !== undefined && restore !== resumed && !hasTakenOver) return 'restore';
   if (all) return 'all';
-  return name !== undefined && names.includes(name) ? 'name' : null;
+  return names.some((one) => listOf(name).includes(one)) ? 'name' : null;
 }
 
-export function withPause(sections: Sections, work: Work, name?: string): PausedSection {
+export function withPause(sections: Sections, work: Work, name?: Names): PausedSection {
   const { section } = pausesOf(sections);
   const before = section[work];
   const change =
-    name === undefined ? { all: true } : { names: [...new Set([...before.names, name])] };
+    name === undefined
+      ? { all: true }
+      : { names: [...new Set([...before.names, ...listOf(name)])] };
   return { ...section, [work]: { ...before, ...change } };
 }
 
 /** Resuming all leaves the pauses of single names in place. */
-export function withoutPause(sections: Sections, work: Work, name?: string): PausedSection {
+export function withoutPause(sections: Sections, work: Work, name?: Names): PausedSection {
   if (isReadOnly(sections)) throw new ClusterError('READ_ONLY');
   const { section, restore } = pausesOf(sections);
   const before = section[work];
@@ -73,8 +80,11 @@ export function withoutPause(sections: Sections, work: Work, name?: string): Pau
   }
   if (pausedBy(sections, work) !== null) {
     throw new ClusterError('STATE_FORBIDS', {
-      message: `All ${work} are paused, so "${name}" cannot be resumed alone. Pause the names that must wait, and then resume all.`,
+      message: `All ${work} are paused, so "${listOf(name).at(-1)}" cannot be resumed alone. Pause the names that must wait, and then resume all.`,
     });
   }
-  return { ...section, [work]: { ...before, names: before.names.filter((one) => one !== name) } };
+  return {
+    ...section,
+    [work]: { ...before, names: before.names.filter((one) => !listOf(name).includes(one)) },
+  };
 }

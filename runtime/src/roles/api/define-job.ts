@@ -22,8 +22,16 @@ export interface JobAttempt extends JobInfo {
 }
 
 interface CommonOptions<Schema> {
-  /** The name under which the jobs are stored. It must be unique in the application. */
+  /** It must be unique in the application. */
   readonly name: string;
+  /** The job's earlier names, oldest first. Its stored jobs, its schedule, its pause and its workers follow the rename. */
+  readonly formerNames?: readonly string[];
+  /** The one of its names under which new jobs are stored. Default: the oldest, which the code before the rename knows too. */
+  readonly storedAs?: string;
+  /** The version of the input, from 1 to 100. Code with a lower version leaves the job waiting. Default: 1. */
+  readonly version?: number;
+  /** Converts an input that was enqueued under an earlier `version`. It must have no side effects. */
+  upgrade?(input: unknown, version: number): z.input<Schema>;
   /** The input is validated with it when the job is enqueued, and parsed when it runs. Default: no input. */
   readonly input?: Schema;
   /**

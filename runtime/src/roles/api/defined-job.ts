@@ -13,6 +13,10 @@ export interface Backoff {
 export interface AnyJob {
   readonly kind: JobKind;
   readonly name: string;
+  readonly formerNames?: readonly string[];
+  readonly storedAs?: string;
+  readonly version?: number;
+  readonly upgrade?: (input: unknown, version: number) => unknown;
   readonly input?: z.ZodType;
   readonly by?: (input: unknown) => unknown;
   readonly run?: (first: never, input: unknown, third: never) => unknown;

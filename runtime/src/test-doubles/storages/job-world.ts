@@ -89,7 +89,7 @@ class Leader {
     };
     this.jobs = new JobService({
       ...{ host, nextCronTime, functions: this.functions },
-      catalog: new JobCatalog(host.roles, {
+      catalog: new JobCatalog(host, {
         groupOf: host.group,
         groupsOf: () => [host.group()],
         bucketCount: () => BUCKETS,
@@ -111,7 +111,8 @@ class Leader {
     await this.streams.storage.prepare();
     await this.functions.prepare(true);
     const { signal } = this.#ended;
-    for (const loop of [this.jobs.runner.run(signal), this.streams.consumers.run(signal)]) {
+    const loops = [this.jobs.runner, this.jobs.survey, this.streams.consumers];
+    for (const loop of loops.map((one) => one.run(signal))) {
       void loop.catch((error: unknown) => {
         if (!signal.aborted) throw error;
       });

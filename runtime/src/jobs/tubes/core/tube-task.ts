@@ -12,7 +12,7 @@ import {
 
 export type Task = readonly [id: number, status: string, data: EncodedValue];
 
-const JOB_PREFIX = 'tube:';
+export const JOB_PREFIX = 'tube:';
 /** The start of the year 2025. Counting from there keeps task IDs small enough for a Lua number. */
 const NUMBERS_FROM_MS = 1_735_689_600_000;
 

@@ -1,0 +1,127 @@
+/**
+ * Reads through the stored jobs in the background, to report those that the running code cannot run, and to release those
+ * that have waited for this code.
+ *
+ * A round reads small pages with pauses between them. The next round follows only if something has changed, and after a
+ * time that grows with the number of jobs, so a million timers cost little.
+ */
+import { readQueueName } from '../roles/core/job-names.ts';
+import type { StoredJobs } from './core/compare-jobs.ts';
+import type { Job } from './core/job-row.ts';
+import { type Obstacle, StrandedJobs } from './core/stranded-jobs.ts';
+import { scheduled } from './core/transitions.ts';
+import { isHeldForOtherCode, WAITS_FOR_TARGET, withoutHold } from './core/waiting.ts';
+import type { JobCatalog } from './job-catalog.ts';
+import type { JobStorage } from './job-storage.ts';
+import { JOB_PREFIX } from './tubes/core/tube-task.ts';
+import type { WorkHost } from './work-host.ts';
+
+const PAGE_PAUSE_MS = 10;
+const CHECK_MS = 1000;
+/** The time between two rounds. It is `SOON` if there are stranded jobs, or may be new ones. */
+const SOON = { leastMs: 0, perJobMs: 0.05 };
+const LATER = { leastMs: 30_000, perJobMs: 1 };
+
+export class JobSurvey {
+  /** The issues that the last round has found. */
+  messages: readonly string[] = [];
+  readonly #host: WorkHost;
+  readonly #catalog: JobCatalog;
+  readonly #storage: JobStorage;
+
+  constructor(host: WorkHost, catalog: JobCatalog, storage: JobStorage) {
+    this.#host = host;
+    this.#catalog = catalog;
+    this.#storage = storage;
+  }
+
+  async run(signal: AbortSignal): Promise<void> {
+    const { changes } = this.#storage;
+    this.messages = [];
+    while (!signal.aborted) {
+      const seen = changes.version;
+      if (this.#storage.isUsed && this.#host.roles().appliedAsLeader) await this.#round(signal);
+      await changes.wait(seen, Number.POSITIVE_INFINITY, signal);
+    }
+  }
+
+  /** Counts the jobs of this replica set, without the tasks of tubes. Other requests run between its pages. */
+  async countStored(): Promise<StoredJobs[]> {
+    const counts = new Map<string, StoredJobs>();
+    for await (const page of this.#pages(0, this.#host.signal())) {
+      for (const { name, target } of page.filter(isPending)) {
+        const isMutation = target !== null;
+        const key = `${name} ${isMutation}`;
+        const before = counts.get(key) ?? { ...readQueueName(name), isMutation, count: 0 };
+        counts.set(key, { ...before, count: before.count + 1 });
+      }
+    }
+    return [...counts.values()];
+  }
+
+  /** Surveys the jobs, and then waits until another round is allowed. */
+  async #round(signal: AbortSignal): Promise<void> {
+    const { clock, storage } = this.#host;
+    const code = this.#catalog.all;
+    const signs = (): string => `${this.#storage.waits} ${storage().buckets.version}`;
+    const before = signs();
+    const stranded = new StrandedJobs();
+    let count = 0;
+    for await (const page of this.#pages(PAGE_PAUSE_MS, signal)) {
+      if (code !== this.#catalog.all) return;
+      count += page.length;
+      const readable = page.filter((job) => isPending(job) && this.#inspect(job, stranded));
+      await this.#release(readable.filter(isHeldForOtherCode));
+    }
+    this.messages = stranded.messages;
+    const endMs = clock.monotonicMs();
+    while (code === this.#catalog.all) {
+      await clock.sleep(CHECK_MS, signal);
+      const { leastMs, perJobMs } = this.messages.length > 0 || signs() !== before ? SOON : LATER;
+      if (clock.monotonicMs() - endMs >= Math.max(leastMs, count * perJobMs)) return;
+    }
+  }
+
+  /** Returns whether this code can read the job. */
+  #inspect(job: Job, stranded: StrandedJobs): boolean {
+    const name = this.#catalog.currentName(job.name);
+    const reason = this.#catalog.objectionTo(job);
+    if (reason !== undefined) stranded.add(name, job, this.#obstacleOf(job), reason);
+    else if (job.state !== 'dead' && job.error?.startsWith(WAITS_FOR_TARGET) === true)
+      stranded.add(name, job, 'target', '');
+    return reason === undefined;
+  }
+
+  #obstacleOf({ name, target }: Job): Obstacle {
+    const kind = this.#catalog.find(name)?.definition.kind;
+    if (kind !== undefined) return (kind === 'mutation') === (target !== null) ? 'input' : 'kind';
+    return this.#catalog.find(readQueueName(name).name) === undefined ? 'name' : 'version';
+  }
+
+  async #release(held: readonly Job[]): Promise<void> {
+    if (held.length === 0) return;
+    const { storage, logger } = this.#host;
+    const released = this.#storage.write((table) => {
+      for (const ref of held) {
+        const job = storage().buckets.isWritable(ref.bucketId) ? table.get(ref) : undefined;
+        if (job !== undefined && isHeldForOtherCode(job))
+          table.change(job, scheduled(withoutHold(job), table.now, table.now));
+      }
+    });
+    // The jobs also start when their delay ends.
+    await released.catch((error: unknown) => logger.debug({ error }, 'jobs were not released'));
+  }
+
+  async *#pages(pauseMs: number, signal: AbortSignal): AsyncGenerator<readonly Job[], void> {
+    const { clock, storage } = this.#host;
+    for (let page = await this.#storage.page(undefined); page.length > 0; ) {
+      yield page.filter(({ bucketId }) => storage().buckets.isReadable(bucketId));
+      await clock.sleep(pauseMs, signal);
+      page = await this.#storage.page(page.at(-1));
+    }
+  }
+}
+
+function isPending({ name, state }: Job): boolean {
+  return state !== 'done' && !name.startsWith(JOB_PREFIX);
+}
