@@ -51,6 +51,8 @@ export const capabilities = [
   'stall-notices',
   /** Stores which schema accepted a job's input, and leaves that out when it compares repeats of an idempotency key. */
   'job-marks',
+  /** Reads and maintains indexes with JSON path and multikey parts. */
+  'index-paths',
 ] as const;
 export type Capability = (typeof capabilities)[number];
 

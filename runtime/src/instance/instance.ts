@@ -612,6 +612,7 @@ export class Instance {
   #join(replicaSetUuid: string): ReplicaSetServices {
     const replicaSet: ReplicaSetServices = new ReplicaSetServices({
       separatesUuids: () => this.#membership.capabilities.has('scalar-uuids'),
+      supportsPaths: () => this.#membership.capabilities.has('index-paths'),
       hasWritableTransfers: () => this.#membership.capabilities.has('writable-transfers'),
       replicaSetUuid,
       clock: systemClock,

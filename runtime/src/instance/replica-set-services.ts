@@ -100,6 +100,7 @@ export interface ReplicaSetServicesOptions {
   readonly memoryLimitBytes: number;
   readonly rowDatabase: RowDatabase;
   readonly separatesUuids: () => boolean;
+  readonly supportsPaths: () => boolean;
   readonly hasWritableTransfers: () => boolean;
   readonly backups: BackupServices;
   readonly snapshots: InstanceOptions['snapshots'];

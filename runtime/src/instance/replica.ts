@@ -39,6 +39,7 @@ export interface ReplicaOptions
       | 'limits'
       | 'defer'
       | 'separatesUuids'
+      | 'supportsPaths'
       | 'isClusterReadOnly'
       | 'isDiskFull'
       | 'whyUnchangeable'

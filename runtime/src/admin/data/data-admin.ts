@@ -1,4 +1,5 @@
 /** Lists the spaces of the cluster and reads pages of their rows, from any instance. */
+
 import type { SpaceOverview, SpacesOverview } from '../../contract/spaces.ts';
 import type { CrudRouter } from '../../crud/router/crud-router.ts';
 import { askLeader, type Leaders } from '../../failover/ask-leader.ts';
@@ -8,6 +9,7 @@ import { skip } from '../../net/core/msgpack/skip.ts';
 import type { Tuple } from '../../net/core/values/values.ts';
 import { PeerError } from '../../net/peers.ts';
 import { parseConditions } from '../../storage/core/conditions.ts';
+import { partName } from '../../storage/core/spaces/index-paths.ts';
 import { isOwnSpace } from '../../storage/core/spaces/own-spaces.ts';
 import type { SpaceDefinition } from '../../storage/core/spaces/space-definition.ts';
 import type { FoundRows, LocalSpace } from '../peer-methods.ts';
@@ -132,7 +134,7 @@ function describe({ definition, shardingKey }: LocalSpace, group: string | null)
       name: index.name,
       type: index.type ?? 'tree',
       unique: index.unique,
-      parts: index.parts.map(({ field }) => format[field]?.name ?? `[${field + 1}]`),
+      parts: index.parts.map((part) => partName(format, part)),
       bytes: null,
     })),
     replicaSets: [],

@@ -64,10 +64,12 @@ function planOf(rule: Rule, { format, indexes }: SpaceDescription): Plan {
   if (!TIME_TYPES.includes(field.type))
     throw new Error(`"${rule.field}" has the type ${field.type}, not a number or a datetime`);
   // An index with `excludeNull` on a later part omits the rows in which that part is null. A scan of it would never
-  // find those rows, even after they have expired, so such an index is not used.
+  // find those rows, even after they have expired, so such an index is not used. A multikey part omits rows too.
   const index = indexes.find(
     ({ type, parts: [first, ...others] }) =>
-      type === 'tree' && first?.field === rule.field && !others.some((part) => part.excludeNull),
+      type === 'tree' &&
+      first?.field === rule.field &&
+      !others.some((part) => part.excludeNull ?? part.path !== undefined),
   );
   const behindNulls = { iterator: 'GT', key: [null] } as const;
   return {

@@ -10,6 +10,7 @@ import { BucketService } from '../../sharding/buckets/bucket-service.ts';
 import { RouterService } from '../../sharding/router/router-service.ts';
 import { EncodedRows } from '../../storage/core/memory/encoded-rows.ts';
 import { MemoryTransaction } from '../../storage/core/memory/memory-transaction.ts';
+import { PathScan } from '../../storage/core/memory/paths/path-scan.ts';
 import { StableScan } from '../../storage/core/memory/stable-scan.ts';
 
 /** These change nothing that outlives the transaction, and are called often. */
@@ -26,6 +27,7 @@ export function markCriticalSections(): void {
   markCritical(MemoryTransaction.prototype, READS);
   markCritical(EncodedRows.prototype, methodsOf(EncodedRows), true);
   markCritical(StableScan.prototype, ['read']);
+  markCritical(PathScan.prototype, ['read']);
   // A job or stream handler can also open transactions and call other instances.
   markCritical(StorageService.prototype, ['read', 'write']);
   markCritical(FunctionRouter.prototype, ['call']);

@@ -85,6 +85,8 @@ export interface SpaceDescription {
     readonly unique: boolean;
     readonly parts: readonly {
       readonly field: string;
+      /** The path to the indexed value inside the field, such as `.city` or `[*]`. */
+      readonly path?: string;
       readonly isNullable: boolean;
       /** Present if the index omits rows that have null in this part. */
       readonly excludeNull?: true;

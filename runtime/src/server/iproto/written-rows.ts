@@ -3,6 +3,7 @@ import { encodeWith } from '../../net/core/msgpack/encode.ts';
 import { skip } from '../../net/core/msgpack/skip.ts';
 import type { Collation } from '../../net/core/values/collations.ts';
 import { kindOf } from '../../storage/core/memory/kind-of.ts';
+import { RowEntries } from '../../storage/core/memory/paths/row-entries.ts';
 import {
   compareParts,
   fieldCount,
@@ -11,6 +12,7 @@ import {
   locateField,
   type RawValue,
 } from '../../storage/core/memory/raw-values.ts';
+import { hasPaths } from '../../storage/core/spaces/index-paths.ts';
 import type {
   IndexDefinition,
   SpaceDefinition,
@@ -38,6 +40,10 @@ class SortedRows {
 
   keyOf(bytes: Uint8Array, at: number): readonly RawValue[] {
     return this.#parts.map(({ field }) => ({ bytes, at: locateField(bytes, at, field) }));
+  }
+
+  keysOf(bytes: Uint8Array, at: number): readonly (readonly RawValue[])[] {
+    return [this.keyOf(bytes, at)];
   }
 
   /** Returns the rows whose key starts with the given parts. */
@@ -85,6 +91,57 @@ class SortedRows {
   }
 }
 
+/** Sorts rows for an index with paths, in which a row may have any number of keys. */
+class RowsByPaths {
+  readonly definition: IndexDefinition;
+  readonly #entries: RowEntries;
+  /** Holds the entries, which are tuples that start with the key. */
+  readonly #sorted: SortedRows;
+  readonly #rowOf = new Map<WrittenRow, WrittenRow>();
+  readonly #entriesOf = new Map<WrittenRow, readonly WrittenRow[]>();
+
+  constructor(definition: IndexDefinition) {
+    this.definition = definition;
+    this.#entries = new RowEntries(definition.parts, []);
+    const parts = definition.parts.map((part, field) => ({ ...part, field }));
+    this.#sorted = new SortedRows({ ...definition, parts });
+  }
+
+  keysOf(bytes: Uint8Array, at: number): readonly (readonly RawValue[])[] {
+    return this.#read(bytes, at).map((entry) => this.#sorted.keyOf(entry, 0));
+  }
+
+  matching(key: readonly RawValue[]): readonly WrittenRow[] {
+    const rows = this.#sorted.matching(key).map((entry) => this.#rowOf.get(entry) as WrittenRow);
+    return [...new Set(rows)];
+  }
+
+  add(row: WrittenRow): void {
+    const entries = this.#read(row.tuple, 0).map((tuple) => ({ ...row, tuple }));
+    this.#entriesOf.set(row, entries);
+    for (const entry of entries) {
+      this.#rowOf.set(entry, row);
+      this.#sorted.add(entry);
+    }
+  }
+
+  remove(row: WrittenRow): void {
+    for (const entry of this.#entriesOf.get(row) ?? []) {
+      this.#rowOf.delete(entry);
+      this.#sorted.remove(entry);
+    }
+    this.#entriesOf.delete(row);
+  }
+
+  #read(bytes: Uint8Array, at: number): readonly Uint8Array[] {
+    const length = Math.max(...this.definition.parts.map(({ field }) => field)) + 1;
+    const positions = Int32Array.from({ length }, (_, field) => locateField(bytes, at, field));
+    const offsets = this.#entries.read({ bytes, positions });
+    const all = this.#entries.bytes;
+    return offsets.map((offset) => all.slice(offset, skip(all, offset)));
+  }
+}
+
 export class WrittenRows {
   readonly definition: SpaceDefinition;
   /**
@@ -99,12 +156,14 @@ export class WrittenRows {
    */
   readonly aheadOfSequence = new Set<WrittenRow>();
   readonly #primary: SortedRows;
-  readonly #secondary: readonly SortedRows[];
+  readonly #secondary: readonly (SortedRows | RowsByPaths)[];
 
   constructor(definition: SpaceDefinition, primary: IndexDefinition) {
     this.definition = definition;
     this.#primary = new SortedRows(primary);
-    this.#secondary = definition.indexes.slice(1).map((index) => new SortedRows(index));
+    this.#secondary = definition.indexes
+      .slice(1)
+      .map((index) => (hasPaths(index) ? new RowsByPaths(index) : new SortedRows(index)));
     this.hasUniqueSecondary = this.#secondary.some((index) => index.definition.unique);
   }
 
@@ -147,9 +206,10 @@ export class WrittenRows {
     const rows = [...this.withPrimaryKeyOf(bytes, tupleAt)];
     for (const index of this.#secondary) {
       if (!index.definition.unique) continue;
-      const key = index.keyOf(bytes, tupleAt);
-      if (key.some(({ at }) => isNil(bytes, at))) continue;
-      rows.push(...index.matching(key).filter((row) => !rows.includes(row)));
+      for (const key of index.keysOf(bytes, tupleAt)) {
+        if (key.some((part) => isNil(part.bytes, part.at))) continue;
+        rows.push(...index.matching(key).filter((row) => !rows.includes(row)));
+      }
     }
     return rows;
   }

@@ -124,8 +124,9 @@ export function describeSpace(reader: Reader, name: string): SpaceDescription | 
       name,
       type: type ?? 'tree',
       unique,
-      parts: parts.map(({ field, isNullable, excludeNull }) => ({
+      parts: parts.map(({ field, path, isNullable, excludeNull }) => ({
         field: format[field]?.name ?? String(field + 1),
+        ...(path !== undefined && { path }),
         isNullable,
         ...(excludeNull === true && { excludeNull }),
       })),

@@ -9,6 +9,7 @@ import { decode } from '../../net/core/msgpack/decode.ts';
 import { MsgpackWriter } from '../../net/core/msgpack/encode.ts';
 import type { Tuple, Value } from '../../net/core/values/values.ts';
 import type { FieldFormat } from './spaces/field-types.ts';
+import { hasPaths } from './spaces/index-paths.ts';
 import type { Integer, SequenceDefinition } from './spaces/sequences.ts';
 import type { IndexDefinition, SpaceDefinition } from './spaces/space-definition.ts';
 
@@ -39,7 +40,7 @@ export type Row =
     };
 
 /** The numeric codes of the WAL row kinds that the engine recognizes in encoded rows, without decoding them. */
-export const rowKinds = { replace: 1, delete: 2, createIndex: 5 } as const;
+export const rowKinds = { replace: 1, delete: 2, createIndex: 5, createPathIndex: 14 } as const;
 
 const REPLACE = rowKinds.replace;
 const DELETE = rowKinds.delete;
@@ -53,6 +54,12 @@ const DROP_SEQUENCE = 9;
 const SET_SEQUENCE = 10;
 const TRUNCATE = 11;
 const ALTER_SPACE = 12;
+/**
+ * These two are `CREATE_SPACE` and `CREATE_INDEX` for definitions with a JSON path. Version 0.3.0 would ignore the path
+ * and misread the field, whereas it stops at a kind that it does not know.
+ */
+const CREATE_PATH_SPACE = 13;
+const CREATE_PATH_INDEX = rowKinds.createPathIndex;
 
 /**
  * Converts between `Row` objects and MessagePack. A UUID is a string in JavaScript, and only its field's type marks it
@@ -104,12 +111,16 @@ function toArray(row: Row): readonly Value[] {
       return [REPLACE, row.space, row.tuple];
     case 'delete':
       return [DELETE, row.space, row.key];
-    case 'create-space':
-      return [CREATE_SPACE, row.definition as unknown as Value];
+    case 'create-space': {
+      const kind = row.definition.indexes.some(hasPaths) ? CREATE_PATH_SPACE : CREATE_SPACE;
+      return [kind, row.definition as unknown as Value];
+    }
     case 'drop-space':
       return [DROP_SPACE, row.space];
-    case 'create-index':
-      return [CREATE_INDEX, row.space, row.index as unknown as Value];
+    case 'create-index': {
+      const kind = hasPaths(row.index) ? CREATE_PATH_INDEX : CREATE_INDEX;
+      return [kind, row.space, row.index as unknown as Value];
+    }
     case 'drop-index':
       return [DROP_INDEX, row.space, row.index];
     case 'begin-term':
@@ -151,10 +162,12 @@ function fromArray(row: readonly unknown[]): Row {
     case DELETE:
       return { kind: 'delete', space: first as number, key: second as readonly Value[] };
     case CREATE_SPACE:
+    case CREATE_PATH_SPACE:
       return { kind: 'create-space', definition: first as SpaceDefinition };
     case DROP_SPACE:
       return { kind: 'drop-space', space: first as number };
     case CREATE_INDEX:
+    case CREATE_PATH_INDEX:
       return {
         kind: 'create-index',
         space: first as number,

@@ -147,8 +147,14 @@ function showField(field: FieldFormat | undefined): string {
 
 function showIndex(index: IndexShape | undefined): string {
   if (index === undefined) return ABSENT;
-  const parts = index.parts.map(({ field, collation, excludeNull }) =>
-    words(field, collation, excludeNull === true && 'excludeNull'),
+  const parts = index.parts.map(({ field, path = '', type, isNullable, collation, excludeNull }) =>
+    words(
+      field + path,
+      isNullable === true && 'nullable',
+      type,
+      collation,
+      excludeNull === true && 'excludeNull',
+    ),
   );
   const sequence = index.sequence !== undefined && `with the sequence "${index.sequence}"`;
   return words(index.unique && 'unique', index.type, `(${parts.join(', ')})`, sequence);

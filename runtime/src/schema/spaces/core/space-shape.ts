@@ -64,7 +64,14 @@ export const spaceShapeSchema: z.ZodType<SpaceShape, SpaceShape> = z.object({
       name: z.string(),
       unique: z.boolean(),
       parts: z.array(
-        z.object({ field: z.string(), collation, excludeNull: z.boolean().exactOptional() }),
+        z.object({
+          field: z.string(),
+          path: z.string().exactOptional(),
+          type: z.enum(fieldTypes).exactOptional(),
+          isNullable: z.boolean().exactOptional(),
+          collation,
+          excludeNull: z.boolean().exactOptional(),
+        }),
       ),
       type: z.enum(['tree', 'hash']).exactOptional(),
       sequence: z.string().exactOptional(),
@@ -91,6 +98,7 @@ function shapeOf(space: SpaceDefinition, sharding: Sharding | undefined): SpaceS
   const indexes = space.indexes.map((index): IndexShape => {
     const parts = index.parts.map((part): PartOptions => {
       const field = format[part.field];
+      if (part.path !== undefined) return { ...part, field: field?.name ?? '' };
       const isInherited = part.collation === field?.collation || !hasCollation(part.type);
       return {
         field: field?.name ?? '',

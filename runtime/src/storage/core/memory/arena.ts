@@ -63,9 +63,9 @@ export class Arena {
   #peakBytes = 0;
   #peakCount = 0;
 
-  constructor(budget: MemoryBudget) {
+  constructor(budget: MemoryBudget, spareBytesMax?: number) {
     this.#budget = budget;
-    this.#buffers = new PageBuffers(budget);
+    this.#buffers = new PageBuffers(budget, spareBytesMax);
     this.#pages = this.#buffers.bytes;
   }
 

@@ -26,7 +26,7 @@ import {
 import type { FormatCheck } from './format-check.ts';
 import type { IndexBuild } from './indexes/index-build.ts';
 import { MemoryRows } from './memory-rows.ts';
-import { newFormatCheck } from './memory-schema.ts';
+import { newFormatCheck, requireSupported } from './memory-schema.ts';
 import type { MemorySpace } from './memory-space.ts';
 import { MemoryTransaction } from './memory-transaction.ts';
 import { fieldCount, firstField, integerAt, locateField } from './raw-values.ts';
@@ -127,7 +127,8 @@ export class MemoryEngine extends MemoryRows implements Engine {
     if (this.#isLoading) return builds;
     let at = firstField(payload, 0);
     for (let left = fieldCount(payload, 0); left > 0; left--) {
-      const isIndex = payload[firstField(payload, at)] === rowKinds.createIndex;
+      const kind = payload[firstField(payload, at)];
+      const isIndex = kind === rowKinds.createIndex || kind === rowKinds.createPathIndex;
       const build = isIndex ? this.#beginIndexOfRow(payload, at, rows) : undefined;
       if (build !== undefined) builds.push(build);
       at = skip(payload, at);
@@ -146,7 +147,9 @@ export class MemoryEngine extends MemoryRows implements Engine {
     if (space === undefined || space.overlay !== undefined || space.size <= rows) return undefined;
     const { plannedDefinition } = space;
     if (plannedDefinition.indexes.some((index) => index.name === options.name)) return undefined;
-    return space.beginIndex(indexDefinition(plannedDefinition, options));
+    const index = indexDefinition(plannedDefinition, options);
+    requireSupported(this, space, index);
+    return space.beginIndex(index);
   }
 
   /**

@@ -72,6 +72,8 @@ export interface MemoryRowsOptions {
    * treat them as one key, so while this returns false, the engine refuses to store both. Default: always true.
    */
   readonly separatesUuids?: (() => boolean) | undefined;
+  /** Reports whether all instances can read an index with paths. Until then, none is created. Default: always true. */
+  readonly supportsPaths?: (() => boolean) | undefined;
   /** Reports whether the cluster is in read-only mode. Replayed rows are applied regardless. Default: always false. */
   readonly isClusterReadOnly?: (() => boolean) | undefined;
   /** Returns the time of a captured change. Default: 0. */
@@ -107,6 +109,7 @@ export class MemoryRows {
       budget,
       buckets,
       separatesUuids: options.separatesUuids ?? (() => true),
+      supportsPaths: options.supportsPaths ?? (() => true),
       isClusterReadOnly: options.isClusterReadOnly ?? (() => false),
     };
     this.#discarded = new DiscardedTuples(arena);
@@ -224,6 +227,7 @@ export class MemoryRows {
       return;
     }
     space.requireOwnKey(handle);
+    space.checkPaths(bytes);
     const next = upsertTuple(this.#encoded(handle), operations, fields, this.#updated);
     space.check.check(next, 0, next.length);
     if (!space.hasSamePrimary(handle, next)) return;

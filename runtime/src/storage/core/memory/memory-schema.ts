@@ -6,6 +6,7 @@ import { requireKeptOrder } from '../disk/index-keys.ts';
 import type { CreateOptions, ScanCursor, ScannedRows, SpaceOptions } from '../engine.ts';
 import { admitsFormat, alteredFormat } from '../spaces/altered-format.ts';
 import type { FieldFormat } from '../spaces/field-types.ts';
+import { hasPaths } from '../spaces/index-paths.ts';
 import { refuseInReadOnly } from '../spaces/read-only.ts';
 import {
   advanced,
@@ -141,6 +142,7 @@ export class MemorySchema {
       const same = options.ifNotExists === true && sameIndex(existing, index);
       return same ? existing : refuseExisting(`Index "${space.name}.${options.name}"`);
     }
+    requireSupported(this.#engine, space, index);
     if (index.sequence !== undefined) this.#engine.catalog.sequence(index.sequence);
     if (space.overlay !== undefined) requireKeptOrder(space.definition, index);
     if (index.id !== 0) space.overlay?.requireBuildable(index);
@@ -268,6 +270,21 @@ export function newFormatCheck(
   const scan = (from: ScanCursor, maxBytes: number): ScannedRows =>
     scanSpaces(engine, from, maxBytes);
   return new FormatCheck({ arena: engine.memory.arena, scan }, { ...space.definition, format });
+}
+
+/** Rejects an index with paths while an instance might be unable to read it. */
+export function requireSupported(
+  engine: MemoryRows,
+  space: MemorySpace,
+  index: IndexDefinition,
+): void {
+  if (!hasPaths(index) || engine.memory.supportsPaths()) return;
+  throw new ClusterError('NOT_SUPPORTED', {
+    message:
+      `Index "${space.name}.${index.name}" has a JSON path, which Tonearm 0.3.0 and earlier cannot read. ` +
+      'It can be created once every instance is running a later version.',
+    details: { space: space.name, index: index.name },
+  });
 }
 
 function isSameSequence(a: SequenceDefinition, b: SequenceDefinition): boolean {

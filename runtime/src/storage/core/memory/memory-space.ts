@@ -23,7 +23,9 @@ import type { NamedFields } from '../tuple-update.ts';
 import type { BucketTable } from './bucket-table.ts';
 import { FormatCheck } from './format-check.ts';
 import { IndexBuild } from './indexes/index-build.ts';
-import { type IndexMemory, MemoryIndex } from './indexes/memory-index.ts';
+import type { IndexMemory, MemoryIndex } from './indexes/memory-index.ts';
+import { newIndex, PathIndex } from './paths/path-index.ts';
+import { type LocatedRow, misfitError } from './paths/row-entries.ts';
 import { ShardedRows } from './sharded-rows.ts';
 import { KeyCheck, TupleCheck } from './tuple-check.ts';
 import { findOtherSpelling } from './uuid-spellings.ts';
@@ -35,6 +37,8 @@ export interface SpaceMemory extends IndexMemory {
    * keys. Releases before 0.3.0 do not.
    */
   readonly separatesUuids: () => boolean;
+  /** Whether every instance can read an index with paths. Releases up to 0.3.0 cannot. */
+  readonly supportsPaths: () => boolean;
   /** Whether the whole cluster is in read-only mode. */
   readonly isClusterReadOnly: () => boolean;
 }
@@ -84,6 +88,8 @@ export class MemorySpace {
   #check: TupleCheck;
   #sequenceField = -1;
   #hasUniqueScalar = false;
+  /** The indexes with paths, or undefined if there are none. */
+  #pathIndexes: readonly PathIndex[] | undefined;
   /** True while a snapshot and the WAL are being loaded, when only the primary index is maintained. */
   #isLoading: boolean;
 
@@ -198,11 +204,12 @@ export class MemorySpace {
       return;
     }
     const next = withIndex(this.#definition, definition);
-    const index = new MemoryIndex(this.#memory, next, definition);
+    const index = newIndex(this.#memory, next, definition);
     if (this.size > 0 && !this.#isLoading) {
       const check = new TupleCheck(next);
       const handles = this.handles();
       this.#checkAll(handles, check);
+      if (index instanceof PathIndex) this.#checkAllPaths(handles, index);
       const duplicate = index.load(handles);
       if (duplicate !== 0) {
         index.dispose();
@@ -260,6 +267,7 @@ export class MemorySpace {
     const { positions } = this.#check;
     const indexes = this.#indexes;
     const primary = this.primary();
+    if (this.#pathIndexes !== undefined && options.isNew) this.checkPaths(bytes);
     this.#requireOneSpelling(bytes, options);
     const isTwin = this.#insertsTwin(bytes, options);
     const previous = primary.findSame(bytes, positions);
@@ -276,16 +284,21 @@ export class MemorySpace {
     const count = this.#isLoading ? 1 : indexes.length;
     for (let i = 0; i < count; i++) {
       const index = indexes[i] as MemoryIndex;
-      if (previous === 0) {
-        // `addProbed` needs the tuple to be the index's current search key. For the primary index, the call of
-        // `findSame` above has already set it.
-        if (i > 0) index.order.probeTuple(bytes, positions);
-        index.addProbed(handle);
-      } else index.exchange(bytes, positions, previous, handle);
+      if (previous !== 0) index.exchange(bytes, positions, previous, handle);
+      else if (i > 0) index.addLocated(bytes, positions, handle);
+      // `addProbed` needs the tuple to be the index's current search key, which the call of `findSame` above has set.
+      else index.addProbed(handle);
     }
     if (this.#builds.length > 0) this.#tellBuilds(previous, handle);
     this.#buckets?.stored(handle);
     return handle;
+  }
+
+  /** Throws unless a tuple's nested values fit the indexes with paths. `check` must hold its field offsets. */
+  checkPaths(bytes: Uint8Array): void {
+    if (this.#pathIndexes === undefined) return;
+    const row = { bytes, positions: this.#check.positions };
+    for (const index of this.#pathIndexes) this.#requireFit(index, row);
   }
 
   /**
@@ -425,6 +438,7 @@ export class MemorySpace {
     // A full instance must still change the state of its buckets, or it could not send any away. Each has one small row.
     if (!this.#memory.arena.hasRoomFor(size) && this.name !== BUCKET_SPACE)
       this.#memory.budget.refuse(this.name);
+    if (this.#pathIndexes?.some(lacksRoom) === true) this.#memory.budget.refuse(this.name);
   }
 
   /**
@@ -436,7 +450,7 @@ export class MemorySpace {
     if (!this.#hasUniqueScalar || !isNew || this.#memory.separatesUuids()) return;
     const { positions } = this.#check;
     const previous = this.primary().findSame(bytes, positions);
-    for (const index of this.#indexes) {
+    for (const index of this.#indexes.filter((each) => !(each instanceof PathIndex))) {
       const { unique, parts } = index.definition;
       if (!unique || !index.order.hasScalar || index.findSame(bytes, positions) !== 0) continue;
       const key = parts.map(({ field }) => positions[field] as number);
@@ -456,11 +470,27 @@ export class MemorySpace {
     }
   }
 
+  #checkAllPaths(handles: Uint32Array, index: PathIndex): void {
+    try {
+      for (const handle of handles) this.#requireFit(index, index.located(handle));
+    } catch (error) {
+      index.dispose();
+      throw error;
+    }
+  }
+
+  #requireFit(index: PathIndex, row: LocatedRow): void {
+    const misfit = index.misfitOf(row);
+    if (misfit !== undefined) throw misfitError(this.#definition, index.definition.name, misfit);
+  }
+
   #setIndexes(definition: SpaceDefinition, indexes: readonly MemoryIndex[]): void {
     this.#definition = definition;
     this.#indexes = indexes.toSorted((a, b) => a.definition.id - b.definition.id);
     this.#check = new TupleCheck(definition);
     this.#hasUniqueScalar = indexes.some((each) => each.definition.unique && each.order.hasScalar);
+    const withPaths = this.#indexes.filter((index) => index instanceof PathIndex);
+    this.#pathIndexes = withPaths.length === 0 ? undefined : withPaths;
     this.sharding = this.#shardingOf(definition);
     const primary = definition.indexes[0];
     this.#sequenceField = primary?.sequence === undefined ? -1 : (primary.parts[0]?.field ?? -1);
@@ -489,6 +519,10 @@ export class MemorySpace {
       protocolNumber: errorNumber.NO_SUCH_INDEX_ID,
     });
   }
+}
+
+function lacksRoom(index: PathIndex): boolean {
+  return !index.hasRoom;
 }
 
 function withIndex(space: SpaceDefinition, index: IndexDefinition): SpaceDefinition {

@@ -42,6 +42,8 @@ import type { MemoryRows } from './memory-rows.ts';
 import { MemorySchema } from './memory-schema.ts';
 import type { MemorySpace } from './memory-space.ts';
 import { MovingRows } from './moving-rows.ts';
+import { PathIndex } from './paths/path-index.ts';
+import { PathScan } from './paths/path-scan.ts';
 import { fieldCount } from './raw-values.ts';
 import { iterators, noOrder, Selection } from './selection.ts';
 import { type SimpleUpdate, writeSimpleUpdate } from './simple-update.ts';
@@ -182,8 +184,11 @@ export class MemoryTransaction implements OpenTransaction {
   }
 
   /** Opens a scan that the later writes of this transaction do not disturb. */
-  openScan(spaceName: string, range: StableRange): StableScan {
-    return new StableScan(this.#engine, this, this.#space(spaceName), range);
+  openScan(spaceName: string, range: StableRange): StableScan | PathScan {
+    const space = this.#space(spaceName);
+    if (space.indexByName(range.index.name) instanceof PathIndex)
+      return new PathScan(this.#engine, this, space, range);
+    return new StableScan(this.#engine, this, space, range);
   }
 
   /** Returns an empty writer that is valid until the next operation. */
@@ -282,9 +287,9 @@ export class MemoryTransaction implements OpenTransaction {
       afterAt: after === undefined ? -1 : key.length,
     };
     const { arena } = this.#engine.memory;
-    this.#walkRange({ space, index, range, offset: 0, limit }, (handle) => {
+    this.#walkRange({ space, index, range, offset: 0, limit }, (handle, item) => {
       const start = arena.startOf(handle);
-      visitor(arena.chunkOf(handle), start, start + arena.sizeOf(handle));
+      visitor(arena.chunkOf(handle), start, start + arena.sizeOf(handle), item);
     });
   }
 
@@ -519,7 +524,7 @@ export class MemoryTransaction implements OpenTransaction {
     this.#walkRange({ space, index, range, offset, limit }, visit);
   }
 
-  #walkRange(options: WalkOptions, visit: (handle: number) => void): void {
+  #walkRange(options: WalkOptions, visit: (handle: number, item?: number) => void): void {
     this.#engine.operations.select += 1;
     const { space, index, range, offset, limit } = options;
     const selection = new Selection();
@@ -532,7 +537,7 @@ export class MemoryTransaction implements OpenTransaction {
     for (let given = 0; given < limit; given++) {
       const handle = selection.next();
       if (handle === 0) return;
-      visit(handle);
+      visit(handle, selection.item);
     }
   }
 }

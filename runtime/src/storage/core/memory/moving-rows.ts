@@ -304,8 +304,9 @@ function schemaOf(definition: SpaceDefinition): number {
   return schema;
 }
 
-function partOf({ field, type, isNullable, collation, excludeNull }: IndexPart): unknown {
-  return [field, type, isNullable, collation ?? null, excludeNull ?? false];
+function partOf({ field, type, isNullable, collation, excludeNull, path }: IndexPart): unknown {
+  const plain = [field, type, isNullable, collation ?? null, excludeNull ?? false];
+  return path === undefined ? plain : [...plain, path];
 }
 
 function refuseSchema(space: string): never {

@@ -29,10 +29,12 @@ export class PageBuffers {
   readonly #freeNumbers: number[] = [];
   /** The pages that are unused but still have their buffers, oldest first. */
   readonly #spares: number[] = [];
+  readonly #spareBytesMax: number;
   #spareBytes = 0;
   #usedBytes = 0;
 
-  constructor(budget: MemoryBudget) {
+  constructor(budget: MemoryBudget, spareBytesMax = SPARE_BYTES_MAX) {
+    this.#spareBytesMax = spareBytesMax;
     this.#budget = budget;
   }
 
@@ -54,7 +56,7 @@ export class PageBuffers {
     this.#budget.add(-size);
     this.#spares.push(page);
     this.#spareBytes += size;
-    const most = Math.min(SPARE_BYTES_MAX, SPARE_SHARE * this.#budget.limitBytes);
+    const most = Math.min(this.#spareBytesMax, SPARE_SHARE * this.#budget.limitBytes);
     while (this.#spareBytes > most) this.#drop(this.#spares.shift() as number);
   }
 

@@ -10,6 +10,8 @@ import { ClusterError } from '../../../foundation/errors.ts';
 import type { IndexDefinition } from '../spaces/space-definition.ts';
 import type { MemoryIndex } from './indexes/memory-index.ts';
 import type { MemorySpace } from './memory-space.ts';
+import { PathIndex } from './paths/path-index.ts';
+import type { RawValue } from './raw-values.ts';
 import type { ShardedRows } from './sharded-rows.ts';
 
 /** The iterator numbers of the binary protocol. */
@@ -30,6 +32,8 @@ export interface Range {
 export class Selection {
   readonly #place = { leaf: 0, slot: 0 };
   #index: MemoryIndex | undefined;
+  /** The index again if it has paths. Its tree then holds entries, which name their rows. */
+  #paths: PathIndex | undefined;
   #isDownward = false;
   #isEqual = false;
   #handle = 0;
@@ -48,6 +52,7 @@ export class Selection {
     this.#hiding = space.sharding?.hidesSome === true ? space.sharding : undefined;
     if (index.definition.type === 'hash') checkHashRange(space, index, range);
     this.#index = index;
+    this.#paths = index instanceof PathIndex ? index : undefined;
     this.#isDownward = downward.has(iterator);
     // An empty key is a prefix of every key, so it matches all rows, even with GT or LT.
     const isEverything = keyParts === 0;
@@ -92,7 +97,18 @@ export class Selection {
     if (this.#isDownward) this.#isAtEnd = !index.tree.backward(this.#place);
     else index.tree.forward(this.#place);
     this.#handle = handle;
+    return this.#paths === undefined ? handle : this.#paths.rowOf(handle);
+  }
+
+  /** The handle in the tree at which the last row was found. */
+  get entry(): number {
     return this.#handle;
+  }
+
+  /** The array item that led to the last row in a multikey index, or else 0. */
+  get item(): number {
+    const paths = this.#paths;
+    return paths === undefined ? 0 : paths.itemOf(paths.entryAt(this.#handle));
   }
 
   #startAtEnd(): void {
@@ -110,8 +126,10 @@ export class Selection {
   #startBehind(space: MemorySpace, range: Range, fromUpper: boolean): void {
     const { order, tree } = this.#index as MemoryIndex;
     const { check } = space;
-    check.locate(range.bytes, range.afterAt);
-    order.probeTuple(range.bytes, check.positions);
+    if (this.#paths === undefined) {
+      check.locate(range.bytes, range.afterAt);
+      order.probeTuple(range.bytes, check.positions);
+    } else this.#paths.probeEntry(entryAfter(space, this.#paths, range));
     tree.seek(!this.#isDownward, this.#place);
     if (range.keyParts === 0) return;
     order.probeKey(range.bytes, range.keyAt, range.keyParts);
@@ -129,6 +147,21 @@ export class Selection {
     if (this.#isDownward) return fromUpper ? side > 0 : side >= 0;
     return fromUpper ? side <= 0 : side < 0;
   }
+}
+
+/** Returns the entry after which a range of an index with paths resumes. */
+export function entryAfter({ check }: MemorySpace, index: PathIndex, range: Range): RawValue {
+  check.locate(range.bytes, range.afterAt);
+  const position = { bytes: range.bytes, positions: check.positions };
+  return index.entryOfPosition(position, (entry) => isInRange(index, range, entry));
+}
+
+export function isInRange(index: PathIndex, range: Range, entry: RawValue): boolean {
+  const { bytes, keyAt, keyParts, iterator } = range;
+  const side = index.entries.compareKeys(entry, { bytes, at: keyAt }, keyParts);
+  if (side === 0) return keyParts === 0 || !strict.has(iterator);
+  if (iterator === iterators.EQ || iterator === iterators.REQ) return false;
+  return downward.has(iterator) ? side < 0 : side > 0;
 }
 
 /** Rejects anything but a full-key lookup or a full scan, because a hash index guarantees no order. */

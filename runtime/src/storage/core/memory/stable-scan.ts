@@ -34,14 +34,14 @@ export interface RowSink {
   take(bytes: Uint8Array, start: number, size: number, item?: number): boolean;
 }
 
-interface ScanOwner {
+export interface ScanOwner {
   readonly seen: number;
   /** Returns an empty writer that is valid until the transaction's next operation. */
   scratch(): MsgpackWriter;
 }
 
 /** A batch ends early once it has looked at this many bytes. */
-const BATCH_BYTES = 1024 * 1024;
+export const BATCH_BYTES = 1024 * 1024;
 
 export class StableScan {
   isOver = false;

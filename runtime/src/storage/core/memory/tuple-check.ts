@@ -92,7 +92,11 @@ export class TupleCheck {
   #refuseType(field: number, bytes: Uint8Array, at: number): never {
     const { type, isNullable } = fieldTypeOf(this.#space, field);
     const wanted = isNullable ? `${type} or nil` : type;
-    throw this.#refusal(field, errorNumber.FIELD_TYPE, `be ${wanted}, not ${found(bytes, at)}`);
+    throw this.#refusal(
+      field,
+      errorNumber.FIELD_TYPE,
+      `be ${wanted}, not ${typeNameAt(bytes, at)}`,
+    );
   }
 
   #refuseMissing(count: number): never {
@@ -155,11 +159,11 @@ export class KeyCheck {
   }
 
   #refuse(part: number, bytes: Uint8Array, at: number): never {
-    const { field, type } = this.#index.parts[part] ?? { field: 0, type: 'any' };
-    const name = this.#space.format[field]?.name ?? `[${field}]`;
+    const { field, type, path = '' } = this.#index.parts[part] ?? { field: 0, type: 'any' };
+    const name = `${this.#space.format[field]?.name ?? `[${field}]`}${path}`;
     throw new ClusterError('TUPLE_INVALID', {
       field: name,
-      message: `Part ${part + 1} of a key of "${this.#space.name}.${this.#index.name}" must be ${type}, not ${found(bytes, at)}.`,
+      message: `Part ${part + 1} of a key of "${this.#space.name}.${this.#index.name}" must be ${type}, not ${typeNameAt(bytes, at)}.`,
       protocolNumber: errorNumber.KEY_PART_TYPE,
     });
   }
@@ -242,6 +246,17 @@ const admittedBytes: Readonly<Record<string, Ranges>> = {
   any: [[0x00, 0xff]],
 };
 
+/** Returns a test of whether an encoded value has this type. */
+export function typeTest(
+  format: Pick<FieldFormat, 'type' | 'isNullable'>,
+): (bytes: Uint8Array, at: number) => boolean {
+  const table = tableOf(format);
+  return (bytes, at) => {
+    const admitted = table[bytes[at] as number] as number;
+    return admitted === ADMITTED || isAdmitted(admitted, bytes, at);
+  };
+}
+
 function tableOf({ type, isNullable }: Pick<FieldFormat, 'type' | 'isNullable'>): Uint8Array {
   const table = new Uint8Array(256).fill(REFUSED);
   const admit = (ranges: Ranges, what: number): void => {
@@ -257,7 +272,7 @@ function tableOf({ type, isNullable }: Pick<FieldFormat, 'type' | 'isNullable'>)
   return table;
 }
 
-function found(bytes: Uint8Array, at: number): string {
+export function typeNameAt(bytes: Uint8Array, at: number): string {
   const head = bytes[at] as number;
   const within = (ranges: Ranges): boolean =>
     ranges.some(([first, last]) => head >= first && head <= last);

@@ -292,7 +292,7 @@ function indexRows({ id, indexes }: SpaceDefinition): readonly Tuple[] {
 }
 
 function indexPart(part: IndexDefinition['parts'][number]): Value {
-  const { field, type, isNullable, collation, excludeNull } = part;
+  const { field, type, isNullable, collation, excludeNull, path } = part;
   const id = collations.find(([, name]) => name === collation)?.[0];
   return {
     field,
@@ -300,5 +300,6 @@ function indexPart(part: IndexDefinition['parts'][number]): Value {
     is_nullable: isNullable,
     ...(id === undefined ? {} : { collation: id }),
     ...(excludeNull === undefined ? {} : { exclude_null: true }),
+    ...(path === undefined ? {} : { path }),
   };
 }

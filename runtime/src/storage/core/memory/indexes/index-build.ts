@@ -5,14 +5,16 @@
  * A write to any other row needs no action, because the scan will read that row later.
  *
  * A duplicate key does not fail the build at once, because a later write or rollback may remove it. Duplicates are
- * counted instead, and `take` rejects the finished index if any remain. A row cannot fail in any other way: the index
- * parts have the types of the space's format, against which every row was already checked.
+ * counted instead, and `take` rejects the finished index if any remain. Rows whose nested values do not fit the paths
+ * of the index are counted in the same way. The format of the space guarantees the types of all other parts.
  */
 import { assert } from '../../../../foundation/assert.ts';
 import type { IndexDefinition, SpaceDefinition } from '../../spaces/space-definition.ts';
+import { newIndex, PathIndex } from '../paths/path-index.ts';
+import { type Misfit, misfitError } from '../paths/row-entries.ts';
 import { TupleCheck } from '../tuple-check.ts';
 import { KeyOrder } from './key-order.ts';
-import { type IndexMemory, MemoryIndex } from './memory-index.ts';
+import type { IndexMemory, MemoryIndex } from './memory-index.ts';
 
 export interface BuiltSpace {
   /** The definition of the space, including the new index. */
@@ -38,6 +40,8 @@ export class IndexBuild {
   #isOver = false;
   /** How many rows in the new index repeat the key of another row. It stays 0 for an index that is not unique. */
   #duplicates = 0;
+  #misfits = 0;
+  #lastMisfit: Misfit | undefined;
 
   constructor(memory: IndexMemory, space: BuiltSpace, definition: IndexDefinition) {
     const primary = space.primary.definition;
@@ -46,7 +50,7 @@ export class IndexBuild {
     this.#check = new TupleCheck(space.definition);
     this.#order = new KeyOrder(memory.arena, primary, primary);
     this.#lastPositions = new Int32Array(this.#check.positions.length);
-    this.index = new MemoryIndex(memory, space.definition, definition);
+    this.index = newIndex(memory, space.definition, definition);
   }
 
   get isFilled(): boolean {
@@ -106,12 +110,17 @@ export class IndexBuild {
     if (this.#hasPassed(handle)) this.#take(handle);
   }
 
-  /** Returns the finished index and ends the build. Returns `'duplicate'` if a unique index has duplicate keys. */
+  /**
+   * Returns the finished index and ends the build. Returns `'duplicate'` if a unique index has duplicate keys, and
+   * throws if a row does not fit its paths.
+   */
   take(): MemoryIndex | 'duplicate' {
     assert(
       this.#isFilled && !this.#isOver,
       'a built index must be taken only once, after its build finishes',
     );
+    if (this.#misfits > 0 && this.#lastMisfit !== undefined)
+      throw misfitError(this.#space.definition, this.index.definition.name, this.#lastMisfit);
     if (this.#duplicates > 0) return 'duplicate';
     this.#isOver = true;
     return this.index;
@@ -124,22 +133,33 @@ export class IndexBuild {
   }
 
   #add(handle: number): void {
-    if (this.#hasKey(handle)) this.#duplicates += 1;
+    const misfit = this.#misfitOf(handle);
+    if (misfit !== undefined) {
+      this.#misfits += 1;
+      this.#lastMisfit = misfit;
+    }
+    this.#duplicates += this.#sharedKeys(handle);
     this.index.add(handle);
   }
 
   #take(handle: number): void {
     this.index.remove(handle);
-    if (this.#hasKey(handle)) this.#duplicates -= 1;
+    this.#duplicates -= this.#sharedKeys(handle);
+    if (this.#misfitOf(handle) !== undefined) this.#misfits -= 1;
   }
 
-  /** Whether the index is unique and already has a tuple with this tuple's key. */
-  #hasKey(handle: number): boolean {
-    if (!this.index.definition.unique) return false;
+  #misfitOf(handle: number): Misfit | undefined {
+    const { index } = this;
+    return index instanceof PathIndex ? index.misfitOf(index.located(handle)) : undefined;
+  }
+
+  /** Counts the keys of this tuple that a unique index already has. */
+  #sharedKeys(handle: number): number {
+    if (!this.index.definition.unique) return 0;
     const { arena } = this.#memory;
     const bytes = arena.chunkOf(handle);
     this.#check.locate(bytes, arena.startOf(handle));
-    return this.index.findSame(bytes, this.#check.positions) !== 0;
+    return this.index.countSame(bytes, this.#check.positions);
   }
 
   #pass(handle: number): void {

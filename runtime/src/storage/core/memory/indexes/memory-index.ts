@@ -56,11 +56,16 @@ export class MemoryIndex {
    */
   #twin = 0;
 
-  constructor(memory: IndexMemory, space: SpaceDefinition, definition: IndexDefinition) {
-    const { arena, budget } = memory;
+  constructor(
+    memory: IndexMemory,
+    space: SpaceDefinition,
+    definition: IndexDefinition,
+    order = new KeyOrder(memory.arena, definition, space.indexes[0] ?? definition),
+  ) {
+    const { budget } = memory;
     this.definition = definition;
     this.#budget = budget;
-    this.order = new KeyOrder(arena, definition, space.indexes[0] ?? definition);
+    this.order = order;
     this.tree = new Tree(this.order, budget);
     this.keys = new KeyCheck(space, definition);
     this.#mayHaveNil = definition.parts.some((part) => part.isNullable);
@@ -217,6 +222,11 @@ export class MemoryIndex {
     return this.#find();
   }
 
+  /** Counts the keys of a tuple that the index already has. Only a multikey index can have more than one. */
+  countSame(bytes: Uint8Array, positions: Int32Array): number {
+    return this.findSame(bytes, positions) === 0 ? 0 : 1;
+  }
+
   /**
    * Finds a stored tuple whose key is a *twin* of the given tuple's key. Twins are a decimal and a double that print the
    * same but differ in their exact values, such as 0.1 and 0.1. Returns 0 if no twin is stored, or if the exact key is.
@@ -237,6 +247,12 @@ export class MemoryIndex {
 
   add(handle: number): void {
     this.order.probeHandle(handle);
+    this.addProbed(handle);
+  }
+
+  /** Like `add`, for a tuple whose fields start at `positions` in `bytes`. */
+  addLocated(bytes: Uint8Array, positions: Int32Array, handle: number): void {
+    this.order.probeTuple(bytes, positions);
     this.addProbed(handle);
   }
 
