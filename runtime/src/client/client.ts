@@ -1,9 +1,10 @@
 /** The client that `connect` returns, for programs outside the cluster. */
+
 import { systemClock } from '../foundation/clock.ts';
 import { systemRandom } from '../foundation/random.ts';
 import type { Crud } from '../roles/api/crud.ts';
 import type { DefinedSpace } from '../roles/api/define-space.ts';
-import type { ChangeEvent } from '../roles/api/define-stream.ts';
+import type { ChangeEvent, StoredChangeEvent, UpgradeRow } from '../roles/api/define-stream.ts';
 import type { AnyJob } from '../roles/api/defined-job.ts';
 import type {
   FunctionClient,
@@ -11,6 +12,7 @@ import type {
   RoleWithFunctions,
 } from '../roles/api/function-client.ts';
 import { type TypedSpace, typedSpace } from '../roles/api/typed-space.ts';
+import type { DeclaredRows } from '../streams/declared-events.ts';
 import type { CallOptions, Calls } from './calls.ts';
 import { type ClientJob, ClientJobs } from './client-jobs.ts';
 import type { DirectRoutes } from './direct-routes.ts';
@@ -76,11 +78,17 @@ export class Client implements AsyncDisposable {
   }
 
   /**
-   * Returns a consumer of a change stream. The type argument lists the stream's spaces, and gives the events their row
-   * types: `client.stream<typeof customers | typeof orders>('mirror')`.
+   * Returns a consumer of a change stream, whose events have their rows exactly as `spaces` declares them:
+   * `client.stream('mirror', { spaces: [customers, orders] })`.
    */
-  stream<S extends DefinedSpace = DefinedSpace>(name: string): ClientStream<ChangeEvent<S>> {
-    return new ClientStream(name, this.#calls, systemClock);
+  stream<S extends DefinedSpace>(
+    name: string,
+    options: { readonly spaces: readonly S[]; readonly upgrade?: UpgradeRow },
+  ): ClientStream<ChangeEvent<S>>;
+  /** Returns a consumer of the rows as they are stored. The type argument gives them types, but nothing checks those. */
+  stream<S extends DefinedSpace = DefinedSpace>(name: string): ClientStream<StoredChangeEvent<S>>;
+  stream(name: string, declared?: DeclaredRows): ClientStream<unknown> {
+    return new ClientStream(name, this.#calls, systemClock, declared);
   }
 
   /**

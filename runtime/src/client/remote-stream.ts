@@ -1,4 +1,5 @@
 /** Consumes a change stream from outside the cluster (`docs/reference/streams.md`). */
+
 import { parseBody } from '../contract/parse-body.ts';
 import type { Clock } from '../foundation/clock.ts';
 import { ClusterError, type ErrorCode } from '../foundation/errors.ts';
@@ -7,6 +8,7 @@ import {
   readOptionsSchema,
   STREAM_CALLS,
 } from '../streams/core/consumer-protocol.ts';
+import { type DeclaredRows, declaredEvents } from '../streams/declared-events.ts';
 import type { Calls } from './calls.ts';
 import { callFrame } from './question.ts';
 
@@ -53,8 +55,10 @@ export class ClientStream<Event> {
   readonly #name: string;
   readonly #calls: Calls;
   readonly #clock: Clock;
+  readonly #declared: DeclaredRows | undefined;
 
-  constructor(name: string, calls: Calls, clock: Clock) {
+  constructor(name: string, calls: Calls, clock: Clock, declared?: DeclaredRows) {
+    this.#declared = declared;
     this.#name = name;
     this.#calls = calls;
     this.#clock = clock;
@@ -70,11 +74,18 @@ export class ClientStream<Event> {
     const send = async (fn: string): Promise<void> => {
       await this.#call(fn, { handle });
     };
-    return {
+    const batch = {
       events,
       acknowledge: () => send(STREAM_CALLS.acknowledge),
       release: () => send(STREAM_CALLS.release),
     };
+    if (this.#declared === undefined) return batch;
+    try {
+      return { ...batch, events: declaredEvents(events as never, this.#declared) as Event[] };
+    } catch (error) {
+      await giveBack(batch);
+      throw error;
+    }
   }
 
   /**

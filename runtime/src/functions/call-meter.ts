@@ -67,8 +67,14 @@ export class CallMeter {
     this.#bufferedBefore = run?.engine.bufferedBytes ?? 0;
   }
 
-  /** The error of the limit that the run has exceeded. */
+  /** The error of the limit that the run has exceeded, or the one that was passed to `fail`. */
   get exceeded(): ClusterError | undefined {
+    return this.#exceeded;
+  }
+
+  /** Fails the run like an exceeded limit: nothing commits, even if the function catches the error. Returns the error. */
+  fail(error: ClusterError): ClusterError {
+    this.#exceeded ??= error;
     return this.#exceeded;
   }
 

@@ -1,5 +1,7 @@
 /** Reads the rows of one space that match conditions, in batches. There is no default limit. */
+
 import { judgement, type RowJudge } from '../crud/core/row-filters.ts';
+import type { ClusterError } from '../foundation/errors.ts';
 import { decodeRemembering } from '../net/core/msgpack/decode-remembering.ts';
 import type { Tuple } from '../net/core/values/values.ts';
 import type { RowSink, StableScan } from '../storage/core/memory/stable-scan.ts';
@@ -35,6 +37,7 @@ export class LocalScan implements RowSink {
   /** The number of matching rows to decode. Later ones are only counted. */
   #decoded = Number.POSITIVE_INFINITY;
   #lastTuple: Tuple | undefined;
+  #misfit: ClusterError | undefined;
 
   /** The scan ends after `first` matching rows. */
   constructor(source: ScanSource, plan: LocalPlan, first = Number.POSITIVE_INFINITY) {
@@ -77,7 +80,9 @@ export class LocalScan implements RowSink {
     this.#taken += 1;
     if (this.#taken <= this.#decoded) {
       const { decoder, key } = this.#source;
-      this.#rows.push(decoder.decode(bytes, start, key));
+      const row = decoder.decode(bytes, start, key);
+      this.#misfit ??= decoder.misfitIn(row);
+      this.#rows.push(row);
       this.#bytes += size;
       if (this.#taken === this.#decoded) this.#lastTuple = decodeRemembering(bytes, start) as Tuple;
     }
@@ -92,6 +97,7 @@ export class LocalScan implements RowSink {
   #read(limit: number): number {
     this.#bytes = 0;
     const looked = this.#scan.read(limit, this);
+    if (this.#misfit !== undefined) throw this.#source.meter.fail(this.#misfit);
     this.#source.meter.scanned(looked, this.#bytes);
     return Math.min(2 * limit, BATCH_ROWS);
   }

@@ -1,7 +1,9 @@
 /** What `tx(space)` returns: the rows of one space within a function's transaction. */
+
 import { ClusterError } from '../foundation/errors.ts';
 import { copyTuple } from '../net/core/msgpack/decode-exact.ts';
 import { exactItem } from '../net/core/values/remembered.ts';
+import { declaredError, type Written } from '../roles/api/declared-errors.ts';
 import { type DefinedSpace, isDeclaredSpace } from '../roles/api/define-space.ts';
 import type { AnyJob } from '../roles/api/defined-job.ts';
 import {
@@ -19,7 +21,7 @@ import type { MemoryTransaction } from '../storage/core/memory/memory-transactio
 import type { CallMeter } from './call-meter.ts';
 import { showKey } from './core/call-key.ts';
 import { type KeyedCall, KeyScope } from './key-scope.ts';
-import { type LocalPlan, planScan } from './local-plan.ts';
+import { type LocalPlan, type LocalQuery, planScan } from './local-plan.ts';
 import { LocalScan } from './local-scan.ts';
 import type { Row } from './row-decoder.ts';
 import { SliceScope } from './slice-scope.ts';
@@ -86,6 +88,8 @@ class LocalSpace {
     this.#engine = engine;
     this.#call = call;
     this.#layout = SpaceLayout.of(engine, space);
+    const refusal = this.#layout.refusal(engine);
+    if (refusal !== undefined) throw call.meter.fail(refusal);
     const keyed = this.#layout.bucketField === undefined ? undefined : call.keyed;
     this.#scope = keyed && new KeyScope(keyed, this.#layout);
     const { buckets, meter, fn } = call;
@@ -110,8 +114,9 @@ class LocalSpace {
    * Looks a row up by an index. A row that belongs to another sharding key counts as absent, as it would be if it were
    * stored on another replica set.
    */
-  getBy(index: string | undefined, key: unknown): Row | undefined {
+  getBy(name: string | undefined, key: unknown): Row | undefined {
     this.#call.meter.beforeOperation();
+    const index = this.#index(name);
     const handle = this.#engine.find(this.#layout.name, this.#ownKey(key, index), index);
     if (handle === 0) return undefined;
     const { arena } = this.#engine;
@@ -123,25 +128,30 @@ class LocalSpace {
   select(conditions?: unknown, options: ScanOptions = {}): Row[] {
     this.#call.meter.beforeOperation();
     const first = firstOf(options);
-    return this.#scan(this.#plan(parseConditions(conditions), options), first).all();
+    return this.#scan(this.#plan(this.#conditions(conditions), options), first).all();
   }
 
   /** Returns the matching rows. Each iteration scans again, so a second loop over the same result is not empty. */
   pairs(conditions?: unknown, options: ScanOptions = {}): Iterable<Row> {
     this.#call.meter.beforeOperation();
     const first = firstOf(options);
-    const plan = this.#plan(parseConditions(conditions), options);
+    const plan = this.#plan(this.#conditions(conditions), options);
     return new ScannedRows(() => this.#scan(plan, first));
   }
 
   page(given: unknown, options: PageOptions & OrderOptions): Page<Row> {
     this.#call.meter.beforeOperation();
     const layout = this.#layout;
-    const { first, index, order } = options;
-    const conditions = parseConditions(given);
+    const { first, order } = options;
+    const index = this.#index(options.index);
+    const conditions = this.#conditions(given);
     const listing = listingOf(layout.name, conditions, [this.#scope?.call.key, index, order]);
     const start = readPageOptions(listing, options);
-    const plan = this.#plan(conditions, { index: start?.index ?? index, order }, start?.after);
+    const plan = this.#storedPlan(conditions, {
+      index: start?.index ?? index,
+      order,
+      after: start?.after,
+    });
     const { rows, end } = this.#scan(plan, first + 1).page();
     if (end === undefined) return { rows, next: null };
     const { format } = layout.stored.definition;
@@ -156,7 +166,7 @@ class LocalSpace {
 
   count(given?: unknown): number {
     this.#call.meter.beforeOperation();
-    const conditions = parseConditions(given);
+    const conditions = this.#conditions(given);
     if (conditions.length === 0 && (this.#scope ?? this.#slice) === undefined)
       return this.#engine.count(this.#layout.name);
     return this.#scan(this.#plan(conditions, {})).count();
@@ -164,12 +174,12 @@ class LocalSpace {
 
   insert(row: Row): Row {
     this.#call.meter.beforeOperation();
-    return this.#rowAt(this.#engine.put(this.#layout.name, this.#ownTuple(row), 'insert'));
+    return this.#put(this.#ownTuple(row), 'insert', row);
   }
 
   replace(row: Row): Row {
     this.#call.meter.beforeOperation();
-    const { name, undeclaredFields } = this.#layout;
+    const { undeclaredFields, retiredFields } = this.#layout;
     const tuple = this.#ownTuple(row);
     const handle = this.#changing(this.#primaryKeyOf(tuple));
     // Stored fields that this code does not declare keep their values, so that during a rollout old code does not erase
@@ -178,8 +188,9 @@ class LocalSpace {
       const { arena } = this.#engine;
       const previous = copyTuple(arena.chunkOf(handle), arena.startOf(handle));
       for (const at of undeclaredFields) tuple[at] ??= previous[at];
+      for (const at of retiredFields) if (at >= 0) tuple[at] = previous[at] ?? null;
     }
-    return this.#rowAt(this.#engine.put(name, tuple, 'replace'));
+    return this.#put(tuple, 'replace', row);
   }
 
   update(key: unknown, operations: readonly UpdateOperation[]): Row {
@@ -193,7 +204,7 @@ class LocalSpace {
     const tuple = this.#ownTuple(row);
     const handle = this.#changing(this.#primaryKeyOf(tuple));
     if (handle !== 0) return this.#updateAt(handle, operations);
-    return this.#rowAt(this.#engine.put(this.#layout.name, tuple, 'insert'));
+    return this.#put(tuple, 'insert', row);
   }
 
   delete(key: unknown): Row | undefined {
@@ -205,9 +216,35 @@ class LocalSpace {
     return row;
   }
 
+  #put(tuple: readonly unknown[], change: 'insert' | 'replace', row: Row): Row {
+    try {
+      return this.#rowAt(this.#engine.put(this.#layout.name, tuple, change));
+    } catch (error) {
+      throw this.#restated(error, { row });
+    }
+  }
+
+  /** Restates an error in the declaration's terms. SCHEMA_STALE fails the whole call, even if the function catches it. */
+  #restated(thrown: unknown, written?: Written): unknown {
+    const { view, access } = this.#layout;
+    const isPlain = access.kind === 'always' && !view.isRenamed;
+    return this.#failing(isPlain ? thrown : declaredError(view, thrown, written));
+  }
+
+  #failing(error: unknown): unknown {
+    const isStale = error instanceof ClusterError && error.code === 'SCHEMA_STALE';
+    return isStale ? this.#call.meter.fail(error) : error;
+  }
+
   #updateAt(previous: number, operations: readonly UpdateOperation[]): Row {
-    const { name, declared, fixedFields } = this.#layout;
-    const row = this.#rowAt(this.#engine.updateAt(name, previous, operations, fixedFields));
+    const { name, declared, fixedFields, view } = this.#layout;
+    const changes = view.storedOperations(operations);
+    let row: Row;
+    try {
+      row = this.#rowAt(this.#engine.updateAt(name, previous, changes, fixedFields));
+    } catch (error) {
+      throw this.#restated(error, { operations });
+    }
     try {
       if (isDeclaredSpace(declared)) checkUpdatedRow(declared, row);
     } catch (error) {
@@ -221,12 +258,46 @@ class LocalSpace {
   #rowAt(handle: number): Row {
     const { arena } = this.#engine;
     const key = this.#scope?.call.key[0];
-    return this.#layout.decoder.decode(arena.chunkOf(handle), arena.startOf(handle), key);
+    const { decoder } = this.#layout;
+    const row = decoder.decode(arena.chunkOf(handle), arena.startOf(handle), key);
+    const misfit = decoder.misfitIn(row);
+    if (misfit !== undefined) throw this.#call.meter.fail(misfit);
+    return row;
   }
 
-  #plan(conditions: readonly Condition[], options: OrderOptions, after?: Row): LocalPlan {
-    const { index, order } = options;
-    return planScan(this.#layout, this.#scope, conditions, { index, order, after });
+  #conditions(given: unknown): readonly Condition[] {
+    return parseConditions(this.#layout.view.storedConditions(given));
+  }
+
+  /** Returns the stored name of an index, and throws if it is not stored as it is declared. */
+  #index(name: string | undefined): string | undefined {
+    const index = this.#layout.view.storedIndex(name);
+    if (index !== undefined && this.#layout.access.staleIndexes.includes(index))
+      throw this.#staleIndex(index);
+    return index;
+  }
+
+  #staleIndex(index: string): ClusterError {
+    const error = this.#layout.view.stale([`index "${index}" is not stored as it is declared`]);
+    return this.#call.meter.fail(error);
+  }
+
+  #plan(conditions: readonly Condition[], { index, order }: OrderOptions): LocalPlan {
+    return this.#storedPlan(conditions, { index: this.#index(index), order, after: undefined });
+  }
+
+  #storedPlan(conditions: readonly Condition[], query: LocalQuery): LocalPlan {
+    const { view, access, stored } = this.#layout;
+    if (access.staleIndexes.length > 0) {
+      const operands = conditions.map(({ operand }) => operand);
+      const stale = view.staleIndexIn(stored.definition, operands);
+      if (stale !== undefined) throw this.#staleIndex(stale);
+    }
+    try {
+      return planScan(this.#layout, this.#scope, conditions, query);
+    } catch (error) {
+      throw this.#restated(error);
+    }
   }
 
   #scan(plan: LocalPlan, first?: number): LocalScan {
@@ -256,7 +327,12 @@ class LocalSpace {
   #ownTuple(given: Row): unknown[] {
     const scope = this.#writeScope();
     const { bucketField = 0 } = this.#layout;
-    const tuple = this.#layout.toTuple(given);
+    let tuple: unknown[];
+    try {
+      tuple = this.#layout.toTuple(given);
+    } catch (error) {
+      throw this.#failing(error);
+    }
     scope.requireRow(tuple);
     tuple[bucketField] = scope.call.bucketId;
     return tuple;

@@ -78,7 +78,7 @@ const format: readonly FieldOptions[] = [
   ...fields,
   { name: 'bucket_id', type: 'unsigned' },
 ];
-const declared = { name: 'things', format } as unknown as DefinedSpace;
+const declared = { name: 'things', format, indexes: [] } as unknown as DefinedSpace;
 
 const validValues = fc.tuple(
   ...fields.map(({ type, isNullable }) => (isNullable ? fc.option(valid[type]) : valid[type])),
@@ -214,8 +214,12 @@ describe('the rows of a function', () => {
     engine.insert('things', ['k']);
     const call = { fn: 'r.f', keyed: undefined, mayWrite: false, meter: new CallMeter() };
     const tx = openTransaction(engine, call) as unknown as (space: unknown) => Things;
-    const newer = { name: 'things', format: [...short, { name: '__proto__', type: 'any' }] };
-    assert.deepEqual(tx(newer).get('k'), { id: 'k', note: null, ['__proto__']: null });
+    const newer = {
+      name: 'things',
+      format: [...short, { name: 'valueOf', type: 'any' }],
+      indexes: [],
+    };
+    assert.deepEqual(tx(newer).get('k'), { id: 'k', note: null, valueOf: null });
   });
 
   it('are stored whole if a getter uses the transaction while the row is encoded', () => {

@@ -1,9 +1,14 @@
 /** Decodes stored tuples straight into row objects. */
+import type { ClusterError } from '../foundation/errors.ts';
 import { isAsciiAt, MsgpackReader } from '../net/core/msgpack/decode.ts';
 import { lossyItem, readRemembering } from '../net/core/msgpack/decode-remembering.ts';
 import { skip } from '../net/core/msgpack/skip.ts';
 import { type RememberedItem, rememberItems } from '../net/core/values/remembered.ts';
 import type { Value } from '../net/core/values/values.ts';
+import type { RowView, ViewField } from '../roles/api/row-view.ts';
+import { fitsField } from '../storage/core/spaces/field-types.ts';
+import { valueOfNil } from '../storage/core/spaces/missing-values.ts';
+import type { SpaceDefinition } from '../storage/core/spaces/space-definition.ts';
 
 export type Row = Readonly<Record<string, unknown>>;
 
@@ -18,16 +23,39 @@ export class RowDecoder {
   readonly #values: Value[];
   readonly #build: RowBuilder;
   readonly #keyField: number;
+  /** The fields whose stored type allows values that the declaration does not. */
+  readonly #checked: readonly ViewField[];
+  readonly #missing: readonly { readonly at: number; readonly value: string }[];
+  readonly #view: RowView;
 
-  /** A declared field that is not stored is null. That happens on a follower that has not received a new field yet. */
-  constructor(stored: readonly string[], declared: readonly string[], keyField = -1) {
-    const positions = declared.map((name) => stored.indexOf(name));
-    this.#names = stored
+  /** A declared field that is not stored is null. The caller must have checked that the declaration allows that. */
+  constructor(definition: SpaceDefinition, view: RowView, keyField = -1) {
+    const { format } = definition;
+    const { fields } = view;
+    const { checkedFields } = view.accessTo(definition);
+    const positions = fields.map(({ stored }) => format.findIndex(({ name }) => name === stored));
+    this.#names = format
       .slice(0, Math.max(-1, ...positions) + 1)
-      .map((name) => (declared.includes(name) ? name : undefined));
+      .map((_, at) => fields[positions.indexOf(at)]?.name);
     this.#values = this.#names.map(() => null);
-    this.#build = rowBuilder(declared, positions);
+    this.#build = rowBuilder(
+      fields.map(({ name }) => name),
+      positions,
+    );
     this.#keyField = keyField;
+    this.#checked = fields.filter(({ stored }) => checkedFields.includes(stored));
+    this.#missing = format.flatMap(({ missingValue: value }, at) =>
+      value !== undefined && positions.includes(at) ? [{ at, value }] : [],
+    );
+    this.#view = view;
+  }
+
+  /** Returns the error for a decoded row that has a value which its declaration does not allow. */
+  misfitIn(row: Row): ClusterError | undefined {
+    if (this.#checked.length === 0) return undefined;
+    for (const field of this.#checked)
+      if (!fitsField(field.format, row[field.name])) return this.#view.misfit(field);
+    return undefined;
   }
 
   /**
@@ -56,9 +84,14 @@ export class RowDecoder {
           lossy = (lossy ?? new Map<string, RememberedItem>()).set(name, item);
       }
     }
+    if (this.#missing.length > 0) this.#fillMissing();
     const row = this.#build(values);
     if (lossy !== undefined) rememberItems(row, lossy);
     return row;
+  }
+
+  #fillMissing(): void {
+    for (const { at, value } of this.#missing) this.#values[at] ??= valueOfNil(value);
   }
 }
 

@@ -2,15 +2,19 @@
  * Maps the declared fields of a space to their positions in stored tuples. The stored format may have the fields in a
  * different order, and may have additional fields.
  */
+
 import type { CrudSpace } from '../crud/core/crud-space.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import { exactItem, isRemembered } from '../net/core/values/remembered.ts';
 import { type DefinedSpace, isDeclaredSpace } from '../roles/api/define-space.ts';
+import { RowView } from '../roles/api/row-view.ts';
 import { withDefaults } from '../roles/api/space-validator.ts';
+import { readRecords } from '../sharding/core/migration-record.ts';
 import { DEFAULT_SHARDING_FUNCTION } from '../sharding/core/sharding-functions.ts';
 import { readSharding } from '../sharding/core/space-sharding.ts';
 import { BUCKET_ID, bucketFieldIn } from '../storage/core/buckets/sharding-metadata.ts';
 import type { Reader } from '../storage/core/engine.ts';
+import type { Access } from '../storage/core/spaces/judge-access.ts';
 import {
   type IndexDefinition,
   type IndexPart,
@@ -29,6 +33,8 @@ const layouts = new WeakMap<SpaceDefinition, WeakMap<DefinedSpace, SpaceLayout>>
 
 export class SpaceLayout {
   readonly declared: DefinedSpace;
+  readonly view: RowView;
+  readonly access: Access;
   readonly stored: CrudSpace;
   readonly name: string;
   /** The position of the bucket id field, or undefined if the space is not sharded. */
@@ -39,10 +45,13 @@ export class SpaceLayout {
   readonly fixedFields: readonly number[];
   /** The positions of stored fields that this code does not declare, such as fields that a newer version has added. */
   readonly undeclaredFields: readonly number[];
+  /** The position of each of `view.retired`, or -1 for one that is not stored. */
+  readonly retiredFields: readonly number[];
   /** The sharding key's fields, as a filter compares them. */
   readonly keyParts: readonly IndexPart[];
   readonly decoder: RowDecoder;
   readonly #positions: ReadonlyMap<string, number>;
+  readonly #lacksField: boolean;
   readonly #nils: readonly null[];
   readonly #keyedIndexes = new Map<string | undefined, KeyedIndex>();
 
@@ -66,9 +75,12 @@ export class SpaceLayout {
       func: DEFAULT_SHARDING_FUNCTION,
     };
     const stored = definition.format.map(({ name }) => name);
-    const names = isDeclaredSpace(declared)
-      ? Object.keys(declared.fields)
-      : declared.format.map(({ name }) => name);
+    const view = RowView.of(declared);
+    const names = view.fields.map((field) => field.stored);
+    this.view = view;
+    this.access = view.accessTo(definition);
+    this.#lacksField = names.some((name) => !stored.includes(name));
+    this.retiredFields = view.retired.map((field) => stored.indexOf(field.stored));
     this.declared = declared;
     this.stored = { definition, sharding };
     this.name = definition.name;
@@ -83,8 +95,11 @@ export class SpaceLayout {
       type: definition.format[field]?.type ?? 'scalar',
       isNullable: false,
     }));
-    this.decoder = new RowDecoder(stored, names, this.keyFields[0]);
-    this.#positions = new Map(stored.map((name, at) => [name, at]));
+    this.decoder = new RowDecoder(definition, view, this.keyFields[0]);
+    this.#positions = new Map([
+      ...stored.flatMap((name, at) => (view.isHidden(name) ? [] : [[name, at] as const])),
+      ...view.fields.map((field) => [field.name, stored.indexOf(field.stored)] as const),
+    ]);
     this.#nils = stored.map(() => null);
     const [primary] = definition.indexes;
     for (const index of definition.indexes) {
@@ -93,6 +108,15 @@ export class SpaceLayout {
       this.#keyedIndexes.set(index.name, keyed);
       if (index === primary) this.#keyedIndexes.set(undefined, keyed);
     }
+  }
+
+  /** Returns the error for a space that this code cannot use at all now. */
+  refusal(reader: Reader): ClusterError | undefined {
+    const { kind, reasons } = this.access;
+    if (kind === 'always') return undefined;
+    // A field that is about to be added reads as null, unless a migration may be about to fill it.
+    const isDue = this.#lacksField && readRecords(reader).some(({ state }) => state !== 'done');
+    return kind === 'never' || isDue ? this.view.stale(reasons) : undefined;
   }
 
   /** Returns the named index, or else the primary one, if the rows of each sharding key are exactly one range of it. */
@@ -114,9 +138,20 @@ export class SpaceLayout {
       // A bucket id may have been copied from another row.
       if (isDeclared && name === BUCKET_ID) continue;
       const at = this.#positions.get(name) ?? this.#refuseField(name);
-      tuple[at] = (hasEncodings ? exactItem(given, name, row[name]) : row[name]) ?? null;
+      if (at >= 0)
+        tuple[at] = (hasEncodings ? exactItem(given, name, row[name]) : row[name]) ?? null;
+      else if (row[name] != null) throw this.view.stale([`field "${name}" is not stored`]);
     }
+    this.view.requireValues(row);
+    if (this.retiredFields.length > 0) this.#fillRetired(tuple);
     return tuple;
+  }
+
+  #fillRetired(tuple: unknown[]): void {
+    for (const [at, field] of this.view.retired.entries()) {
+      const position = this.retiredFields[at] ?? -1;
+      if (position >= 0) tuple[position] = this.view.defaultOf(field);
+    }
   }
 
   #isKeyed({ type, parts }: IndexDefinition): boolean {
@@ -132,6 +167,7 @@ export class SpaceLayout {
   }
 
   #refuseField(name: string): never {
+    if (this.view.isHidden(name)) throw this.view.unknownField(name);
     throw new ClusterError('TUPLE_INVALID', {
       field: name,
       message: `Space "${this.name}" has no field "${name}".`,

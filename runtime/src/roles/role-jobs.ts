@@ -56,6 +56,7 @@ const streamShape: z.ZodRawShape = {
   whenFull: z.enum(['reject', 'recopy']).optional(),
   batchSize: z.int().min(1).max(10_000).optional(),
   timeoutMs: duration,
+  upgrade: callback.optional(),
   run: callback.optional(),
 };
 

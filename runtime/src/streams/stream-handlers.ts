@@ -11,6 +11,7 @@ import type { RoleContext } from '../roles/api/role-context.ts';
 import { changeEvents } from './change-events.ts';
 import type { StoredBatch } from './core/batch.ts';
 import { isHeldBack, suspectsOf, type Trial } from './core/trial.ts';
+import { declaredEvents } from './declared-events.ts';
 import type { StreamStorage } from './stream-storage.ts';
 import type { StreamTrials } from './stream-trials.ts';
 
@@ -150,7 +151,7 @@ export class StreamHandlers {
   }
 
   async #deliver(
-    { name, run, timeoutMs = TIMEOUT_MS }: AnyStream,
+    { name, run, spaces, upgrade, timeoutMs = TIMEOUT_MS }: AnyStream,
     context: RoleContext,
     batch: StoredBatch,
     term: AbortSignal,
@@ -168,7 +169,7 @@ export class StreamHandlers {
       () => undefined,
     );
     try {
-      const events = changeEvents(batch) as never[];
+      const events = declaredEvents(changeEvents(batch), { spaces, upgrade }) as never[];
       const handler = (own: AbortSignal): unknown => run?.(context, events, { signal: own });
       const onLateError = (thrown: unknown): void => {
         const error = loggedError(scrubbedFailure(this.#host, thrown));

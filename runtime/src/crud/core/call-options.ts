@@ -5,10 +5,12 @@
  * Each call has its own schema, so an option that does not apply to it is rejected instead of ignored. The HTTP API and
  * its OpenAPI description are generated from the same schemas.
  */
+
 import { z } from 'zod';
 import { callTimeoutMs } from '../../sharding/router/core/call-timeout.ts';
 import type { RowObject } from './flatten.ts';
 import { ownNames } from './option-names.ts';
+import type { SchemaGuard } from './schema-guard.ts';
 
 export const readModes = ['read', 'write'] as const;
 export type ReadMode = (typeof readModes)[number];
@@ -32,6 +34,9 @@ export interface CrudOptions {
    * field's stored value, so that older code does not erase newer fields.
    */
   readonly knownFields?: readonly string[] | undefined;
+  /** The fields whose stored values a `replace` always keeps. The row's own values for them apply only to a new row. */
+  readonly retiredFields?: readonly string[] | undefined;
+  readonly guard?: SchemaGuard | undefined;
   readonly stopOnError?: boolean | undefined;
   readonly rollbackOnError?: boolean | undefined;
   /**
@@ -83,6 +88,12 @@ const ofObject = {
     .optional()
     .describe(
       'A replace keeps the stored values of other fields that are nil in the row. Default: all fields.',
+    ),
+  retired_fields: z
+    .array(z.string())
+    .optional()
+    .describe(
+      'A replace of an existing row keeps the stored values of these fields. Default: none.',
     ),
   skip_nullability_check_on_flatten: z
     .boolean()

@@ -47,6 +47,15 @@ export function preservedFields(
   return others.length === 0 ? undefined : others;
 }
 
+/** Returns the numbers of the fields that a `replace` takes from an existing row, whatever the new row has there. */
+export function retiredFields(
+  space: SpaceDefinition,
+  change: string,
+  names: readonly string[] | undefined,
+): readonly number[] | undefined {
+  return change === 'replace' ? fieldNumbers(space, names) : undefined;
+}
+
 export function withHelpers(
   fields: readonly number[] | undefined,
   helpers: readonly IndexPart[],

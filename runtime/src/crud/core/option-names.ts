@@ -11,6 +11,7 @@ export const ownNames = {
   fetch_latest_metadata: 'fetchLatestMetadata',
   skip_nullability_check_on_flatten: 'skipsNullability',
   known_fields: 'knownFields',
+  retired_fields: 'retiredFields',
   stop_on_error: 'stopOnError',
   rollback_on_error: 'rollbackOnError',
   prefer_replica: 'preferReplica',
@@ -23,9 +24,14 @@ const clientNames: ReadonlyMap<string, string> = new Map(
   Object.entries(ownNames).map(([name, own]) => [own, name]),
 );
 
-/** Renames options to the names that a client sends. It does not convert timeouts to seconds, so the caller must. */
+/**
+ * Renames options to the names that a client sends. It does not convert timeouts to seconds, so the caller must. A guard
+ * works only in a router's own process, and is left out.
+ */
 export function renderOptions(options: object): Readonly<Record<string, Value>> {
-  const given = Object.entries(options).filter(([, value]) => value !== undefined);
+  const given = Object.entries(options).filter(
+    ([name, value]) => value !== undefined && name !== 'guard',
+  );
   return Object.fromEntries(
     given.map(([own, value]) => [clientNames.get(own) ?? own, storable(value, own)]),
   );

@@ -2,15 +2,18 @@
  * Validates the options that roles pass to `context.crud`. TypeScript's `number` type admits NaN and fractions, which a
  * role can produce by parsing user input.
  */
+
 import { ClusterError } from '../../foundation/errors.ts';
 import { callTimeoutMs } from '../../sharding/router/core/call-timeout.ts';
 import type { CrudOptions } from './call-options.ts';
+import { GuardOnly } from './schema-guard.ts';
 
 const NONE: CrudOptions = {};
 
 /** Validates a role's options. A null value counts as an omitted option, as in the `crud.*` functions. */
 export function readRoleOptions(given: object | undefined): CrudOptions {
   if (given == null) return NONE;
+  if (given instanceof GuardOnly) return given;
   const { timeoutMs, first, batchSize, after } = given as CrudOptions;
   return {
     ...given,

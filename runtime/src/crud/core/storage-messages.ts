@@ -33,10 +33,13 @@ export type Change = (typeof changes)[number];
 
 /** For `replace`: the fields that keep their stored values where the new tuple has nil. */
 const preserved = z.array(z.int().min(0)).readonly().optional();
+/** For `replace`: the fields that keep their stored values if the row exists. */
+const retired = preserved;
 
 export const writeRequestSchema = z.object({
   ...common,
   preserved,
+  retired,
   change: z.enum(changes),
   /** A tuple, or a key for `update` and `delete`. */
   values: bytesSchema,
@@ -50,6 +53,7 @@ export type WriteRequest = z.infer<typeof writeRequestSchema>;
 export const writeManyRequestSchema = z.object({
   ...common,
   preserved,
+  retired,
   change: z.enum(['insert', 'replace', 'upsert']),
   /** An array of tuples. */
   tuples: bytesSchema,

@@ -15,7 +15,7 @@ import { FAILED_ROWS_MAX, requireRollbackSize } from '../core/batch-limits.ts';
 import type { CrudOptions } from '../core/call-options.ts';
 import { widestOf } from '../core/common-space.ts';
 import { type CrudSpace, schemaHash } from '../core/crud-space.ts';
-import { fieldNumbers, preservedFields } from '../core/fields.ts';
+import { fieldNumbers, preservedFields, retiredFields } from '../core/fields.ts';
 import type {
   Refused,
   RowError,
@@ -363,10 +363,12 @@ class ManyWork {
   #request(space: CrudSpace, rows: readonly Pending[]): WriteManyRequest {
     const { change, name, options } = this.#options;
     const preserved = preservedFields(space.definition, change, options.knownFields);
+    const retired = retiredFields(space.definition, change, options.retiredFields);
     return {
       space: name,
       hash: schemaHash(space),
       ...(preserved && { preserved }),
+      ...(retired && { retired }),
       change,
       tuples: encode(rows.map(({ placed }) => placed.values)),
       operations: change === 'upsert' ? encode(rows.map(({ changes }) => changes)) : null,

@@ -3,7 +3,7 @@
 import { encode } from '../../net/core/msgpack/encode.ts';
 import type { CrudOptions } from '../core/call-options.ts';
 import { type CrudSpace, schemaHash } from '../core/crud-space.ts';
-import { fieldNumbers, preservedFields } from '../core/fields.ts';
+import { fieldNumbers, preservedFields, retiredFields } from '../core/fields.ts';
 import { isFoundByKey } from '../core/sharding-key.ts';
 import type { GetRequest, RowsResult, WriteRequest } from '../core/storage-messages.ts';
 import { type CrudRows, rowsOf, toValues } from './crud-rows.ts';
@@ -29,6 +29,7 @@ interface Prepared extends RowRequest {
    */
   readonly isPlain: boolean;
   readonly preserved: readonly number[] | undefined;
+  readonly retired: readonly number[] | undefined;
 }
 
 export class RowOperations {
@@ -119,17 +120,20 @@ export class RowOperations {
       ? placeGivenKey(space, given, placing)
       : placeGivenRow(space, given as GivenRow, placing);
     const preserved = preservedFields(space.definition, change, options.knownFields);
+    const retired = retiredFields(space.definition, change, options.retiredFields);
     return {
       change,
       space,
       preserved,
+      retired,
       bucketId,
       values: encode(values),
       operations: operations === undefined ? null : encode(toValues(operations, 'operations')),
       fields: fieldNumbers(space.definition, options.fields),
       changes: operations === undefined ? null : encodeChanges(operations),
       noReturn: noReturn && change !== 'get',
-      isPlain: preserved === undefined && (operations === undefined || isFoundByKey(space)),
+      isPlain:
+        (preserved ?? retired) === undefined && (operations === undefined || isFoundByKey(space)),
     };
   }
 
@@ -154,7 +158,7 @@ export class RowOperations {
 }
 
 function storageRequest(prepared: Prepared): GetRequest | WriteRequest {
-  const { change, values, operations, fields = null, noReturn, preserved } = prepared;
+  const { change, values, operations, fields = null, noReturn, preserved, retired } = prepared;
   const space = prepared.space.definition.name;
   const hash = schemaHash(prepared.space);
   if (change === 'get') return { space, hash, key: values, fields };
@@ -166,6 +170,7 @@ function storageRequest(prepared: Prepared): GetRequest | WriteRequest {
     operations,
     fields: noReturn ? 'none' : fields,
     ...(preserved && { preserved }),
+    ...(retired && { retired }),
   };
 }
 

@@ -18,6 +18,7 @@ import {
   withSchemaVersion,
 } from '../core/common-space.ts';
 import { type CrudSpace, isSameSpace } from '../core/crud-space.ts';
+import type { SchemaGuard } from '../core/schema-guard.ts';
 import type { Refused, Stale, StorageAnswer } from '../core/storage-messages.ts';
 import type { SpaceCache } from './space-cache.ts';
 import { DEFAULT_GROUP } from './storage-calls.ts';
@@ -64,10 +65,11 @@ export class SpaceRequests {
     this.#clock = clock;
   }
 
-  /** Returns the cached schema of the space, or undefined if the space is not cached. */
+  /** Returns the cached schema of the space, or undefined if it is not cached or the call's guard rejects it. */
   knownSpace(name: string, options: CrudOptions): CrudSpace | undefined {
     const { group = DEFAULT_GROUP, timeoutMs = TIMEOUT_MS_DEFAULT } = options;
-    return this.#spaces.openKnown(group, name, timeoutMs);
+    const space = this.#spaces.openKnown(group, name, timeoutMs);
+    return space && options.guard?.misfit(space.definition) === undefined ? space : undefined;
   }
 
   /**
@@ -102,7 +104,9 @@ export class SpaceRequests {
     return this.#run({ name, options, make, first, follow });
   }
 
-  #run<Result>(run: Run<Result>): Promise<SpaceOutcome<Result>> {
+  #run<Result>(given: Run<Result>): Promise<SpaceOutcome<Result>> {
+    const { guard } = given.options;
+    const run = guard === undefined ? given : { ...given, make: guarded(given.make, guard) };
     const { name, options, make, first, follow } = run;
     const { group = DEFAULT_GROUP } = options;
     const spaces = this.#spaces;
@@ -180,6 +184,16 @@ export class SpaceRequests {
       delayMs = Math.min(Math.max(RETRY_DELAY_MS, 2 * delayMs), RETRY_DELAY_MS_MAX);
     }
   }
+}
+
+/** Builds requests only for schemas that the guard accepts. If there is none, the attempt is refused without being sent. */
+function guarded<Result>(make: MakeRequest<Result>, guard: SchemaGuard): MakeRequest<Result> {
+  return (space, isLast) => {
+    const message = guard.misfit(space.definition);
+    if (message === undefined) return make(space, isLast);
+    if (!isLast) throw new Error(message);
+    return async () => ({ kind: 'refused', code: 'SCHEMA_STALE', message });
+  };
 }
 
 function tryMaking<Result>(

@@ -71,6 +71,7 @@ export class StorageWrites {
         operations,
         kept,
         preserved: request.preserved,
+        retired: request.retired,
       });
       const rows = new MsgpackWriter();
       if (tuple !== undefined) addRow(rows, space, tuple, request.fields);
@@ -173,6 +174,7 @@ export class StorageWrites {
         operations: operations[at] ?? [],
         kept,
         preserved: request.preserved,
+        retired: request.retired,
       };
       try {
         const tuple = change(transaction, space, one);
@@ -197,6 +199,7 @@ interface OneChange {
   /** Fields that the operations must not change. */
   readonly kept: readonly number[];
   readonly preserved: WriteRequest['preserved'];
+  readonly retired: WriteRequest['retired'];
 }
 
 /**
@@ -206,7 +209,7 @@ interface OneChange {
 function change(
   transaction: Transaction,
   space: CrudSpace,
-  { change: kind, values, operations, kept, preserved }: OneChange,
+  { change: kind, values, operations, kept, preserved, retired }: OneChange,
 ): Tuple | undefined {
   const { name } = space.definition;
   switch (kind) {
@@ -215,7 +218,9 @@ function change(
     case 'replace':
       return transaction.replace(
         name,
-        preserved ? withStored(transaction, space, values, preserved) : values,
+        (preserved ?? retired)
+          ? withStored(transaction, space, values, { preserved, retired })
+          : values,
       );
     case 'update':
       return transaction.update(name, values, operations, kept, copyTuple);
@@ -231,12 +236,15 @@ function withStored(
   transaction: Transaction,
   space: CrudSpace,
   values: Tuple,
-  preserved: readonly number[],
+  { preserved = [], retired = [] }: Pick<OneChange, 'preserved' | 'retired'>,
 ): readonly unknown[] {
   const key = primaryOf(space).parts.map(({ field }) => values[field]);
-  const stored = transaction.get(space.definition.name, key) ?? [];
+  const stored = transaction.get(space.definition.name, key);
+  if (stored === undefined) return values;
   return values.map((value, at) =>
-    value === null && preserved.includes(at) ? exactItem(stored, at, stored[at] ?? null) : value,
+    (value === null && preserved.includes(at)) || retired.includes(at)
+      ? exactItem(stored, at, stored[at] ?? null)
+      : value,
   );
 }
 

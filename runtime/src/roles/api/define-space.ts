@@ -20,20 +20,23 @@ import type {
 } from './space-declaration.ts';
 import type { SpaceDefinition } from './space-definition.ts';
 import { rowValidator } from './space-validator.ts';
-import { storedSpace } from './stored-space.ts';
+import { splitFields, storedSpace } from './stored-space.ts';
 
 export type { DefinedSpace, FieldDeclaration, IndexDeclaration };
 
 /**
  * An entry in a role's `spaces`. `format` and `indexes` describe the space as it is first created, including
- * `bucket_id`.
+ * `bucket_id`. Their values and those of `shardingKey` have the stored names, and their types have the declared ones.
  */
 export interface DeclaredSpace<
   Format extends readonly FieldDeclaration[] = readonly FieldDeclaration[],
   Indexes extends readonly IndexDeclaration[] = readonly IndexDeclaration[],
 > extends DefinedSpace<Format, Indexes> {
-  /** The fields as they were declared. */
+  /** The fields as they were declared, except for retired ones. */
   readonly fields: FieldSpecs;
+  readonly retiredFields?: FieldSpecs;
+  /** The stored name of each declared index. It is present only if a field has `storedAs`. */
+  readonly storedIndexNames?: Readonly<Record<string, string>>;
   /** Validates a new row and fills in its defaults. It rejects fields that are not declared. */
   readonly validator: z.ZodType;
 }
@@ -91,8 +94,10 @@ export function defineSpace<
   (Sharding extends 'none' ? unknown : { readonly shardingKey: Sharding });
 export function defineSpace(given: SpaceDefinition | SpaceDeclaration): SpaceDefinition {
   if ('format' in given) return given;
-  const { fields } = given;
-  const space: DeclaredSpace = { ...storedSpace(given), fields, validator: rowValidator(given) };
+  const stored = storedSpace(given);
+  const fields = splitFields(given.fields);
+  const validator = rowValidator({ name: given.name, fields: fields.fields });
+  const space: DeclaredSpace = { ...stored, ...fields, validator };
   return space;
 }
 

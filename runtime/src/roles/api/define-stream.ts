@@ -1,7 +1,7 @@
 /** Defines the `streams` of a role, which report the changes of spaces (`docs/reference/streams.md`). */
 import type { DefinedSpace } from './defined-space.ts';
 import type { RoleContext } from './role-context.ts';
-import type { RowOf } from './row-types.ts';
+import type { RowOf, StoredRowOf } from './row-types.ts';
 
 interface EventHeader {
   /** `<epoch>-<bucket>-<number>`. A repeated event has the same ID. */
@@ -41,6 +41,17 @@ export type ChangeEvent<S extends DefinedSpace> = S extends unknown
   ? RowChange<Omit<RowOf<S>, 'bucket_id'>>
   : never;
 
+/** An event for a consumer that has only the type of a declaration, and so gets the stored names of the fields. */
+export type StoredChangeEvent<S extends DefinedSpace> = S extends unknown
+  ? RowChange<Omit<StoredRowOf<S>, 'bucket_id'>>
+  : never;
+
+/** Converts the stored row of an event that does not fit the declaration of `space`, and returns the declared row. */
+export type UpgradeRow = (
+  row: Readonly<Record<string, unknown>>,
+  space: string,
+) => Readonly<Record<string, unknown>>;
+
 export interface StreamOptions<S extends DefinedSpace> {
   /** The name under which the stream is stored. It must be unique in the application. */
   readonly name: string;
@@ -56,6 +67,8 @@ export interface StreamOptions<S extends DefinedSpace> {
   readonly batchSize?: number;
   /** A call of `run` that takes longer has failed. Default: 60000. */
   readonly timeoutMs?: number;
+  /** Converts the rows of events that were captured before a migration. Default: such events wait. */
+  readonly upgrade?: UpgradeRow;
   /** Consumes events. They are delivered again until it succeeds. Without it, the consumer is outside the cluster. */
   readonly run?: (
     context: RoleContext,

@@ -19,6 +19,17 @@ export type RowOf<S extends DefinedSpace> = {
   readonly [F in FieldsOf<S> as F['name']]: ValueOf<F> | OrNull<F>;
 };
 
+type StoredNameOf<F extends FieldDeclaration> = F extends {
+  readonly storedAs: infer Name extends string;
+}
+  ? Name
+  : F['name'];
+
+/** A row with the names that its fields have in the database. */
+export type StoredRowOf<S extends DefinedSpace> = {
+  readonly [F in FieldsOf<S> as StoredNameOf<F>]: ValueOf<F> | OrNull<F>;
+};
+
 /**
  * The fields that a new row may omit: nullable fields, fields with a default, and `bucket_id`. A key field that has a
  * sequence is still required. The key is needed to choose the row's storage, and a sequence runs only on that storage.

@@ -26,6 +26,10 @@ export interface FieldSpec {
   readonly schema?: AnySchema;
   /** The value of a new row that omits the field, or a function that returns it. */
   readonly default?: unknown;
+  /** The name in the database, if it differs. Set it to the old name to rename a field without a migration. */
+  readonly storedAs?: string;
+  /** Hides the field from rows, but keeps it in the database for older code. New rows get its default. */
+  readonly isRetired?: boolean;
 }
 
 export type FieldSpecs = Readonly<Record<string, FieldType | FieldSpec>>;
@@ -117,7 +121,9 @@ export type CheckedIndexes<Indexes, Sharding> = {
 export type FormatOf<Fields extends FieldSpecs> = readonly {
   [Name in keyof Fields & string]: Fields[Name] extends FieldType
     ? { readonly name: Name; readonly type: Fields[Name] }
-    : { readonly name: Name } & Extract<Fields[Name], FieldSpec>;
+    : Fields[Name] extends { readonly isRetired: true }
+      ? never
+      : { readonly name: Name } & Extract<Fields[Name], FieldSpec>;
 }[keyof Fields & string][];
 
 interface NamedIndex<Name, Index> {

@@ -32,7 +32,17 @@ const SPACE_KEYS = [
   'ack',
   'isSync',
 ];
-const FIELD_KEYS = ['type', 'isNullable', 'collation', 'isBigint', 'of', 'schema', 'default'];
+const FIELD_KEYS = [
+  'type',
+  'isNullable',
+  'collation',
+  'isBigint',
+  'of',
+  'schema',
+  'default',
+  'storedAs',
+  'isRetired',
+];
 const INDEX_KEYS = ['parts', 'unique', 'type'];
 const PART_KEYS = ['field', 'collation', 'excludeNull'];
 
@@ -40,13 +50,25 @@ export function fieldSpec(spec: FieldSpecs[string]): FieldSpec {
   return typeof spec === 'string' ? { type: spec } : spec;
 }
 
+export function splitFields(all: FieldSpecs): { fields: FieldSpecs; retiredFields?: FieldSpecs } {
+  const having = (isRetired: boolean): [string, FieldSpecs[string]][] =>
+    Object.entries(all).filter(([, spec]) => (fieldSpec(spec).isRetired === true) === isRetired);
+  const retired = having(true);
+  if (retired.length === 0) return { fields: all };
+  return { fields: Object.fromEntries(having(false)), retiredFields: Object.fromEntries(retired) };
+}
+
+type RenamedSpace = SpaceDefinition & {
+  readonly storedIndexNames?: Readonly<Record<string, string>>;
+};
+
 /**
  * Returns the definition to store for a declaration. `bucket_id` is the first field, so that its position does not
  * depend on how many fields the space had when it was created.
  */
-export function storedSpace(declaration: SpaceDeclaration): SpaceDefinition {
+export function storedSpace(declaration: SpaceDeclaration): RenamedSpace {
   try {
-    const space = derive(declaration);
+    const space = withStoredNames(derive(declaration), declaration.fields);
     completeDefinition(space);
     return space;
   } catch (error) {
@@ -82,11 +104,84 @@ function derive(declaration: SpaceDeclaration): SpaceDefinition {
   };
 }
 
+/**
+ * Replaces the declared names in a definition with the stored ones. An index that is named after its first field takes
+ * that field's stored name, so that renaming both changes nothing in the database.
+ */
+function withStoredNames(space: SpaceDefinition, fields: FieldSpecs): RenamedSpace {
+  const specs = new Map(Object.entries(fields).map(([name, spec]) => [name, fieldSpec(spec)]));
+  for (const [name, spec] of specs) if (spec.isRetired === true) checkRetired(space, name, spec);
+  if (![...specs.values()].some(({ storedAs }) => storedAs !== undefined)) return space;
+  const storedOf = (name: string): string => specs.get(name)?.storedAs ?? name;
+  const format = space.format.map((field) => ({ ...field, name: storedOf(field.name) }));
+  for (const name of specs.keys()) {
+    const twin = space.format.find(
+      (each) => each.name !== name && storedOf(each.name) === storedOf(name),
+    );
+    if (twin !== undefined)
+      throw mistake(
+        `fields.${name}`,
+        `It is stored as "${storedOf(name)}", and so is "${twin.name}".`,
+      );
+  }
+  const names = space.indexes.map(({ name, parts }): [string, string] => {
+    const first = fieldOfPart(parts[0] ?? '');
+    const stored = first === name ? storedOf(name) : name;
+    const shadowed = [...specs.keys()].find((each) => each !== stored && storedOf(each) === stored);
+    if (shadowed === undefined || shadowed === first) return [name, stored];
+    throw mistake(
+      'indexes',
+      `A condition on "${shadowed}", which is stored as "${stored}", would use the index "${name}". Give the index another name.`,
+    );
+  });
+  const twice = names.find(([, stored], at) => names.findIndex(([, each]) => each === stored) < at);
+  if (twice !== undefined)
+    throw mistake(`indexes.${twice[0]}`, `Another index is stored as "${twice[1]}" too.`);
+  const storedIndexNames = Object.fromEntries(names);
+  const indexes = space.indexes.map((index) => ({
+    ...index,
+    name: storedIndexNames[index.name] ?? index.name,
+    parts: index.parts.map((part) =>
+      typeof part === 'string' ? storedOf(part) : { ...part, field: storedOf(part.field) },
+    ),
+  }));
+  const key = space.shardingKey && { shardingKey: space.shardingKey.map(storedOf) };
+  return { ...space, format, indexes, ...key, storedIndexNames };
+}
+
+function fieldOfPart(part: string | PartOptions): string {
+  return typeof part === 'string' ? part : part.field;
+}
+
+function checkRetired(
+  { indexes, shardingKey }: SpaceDefinition,
+  name: string,
+  spec: FieldSpec,
+): void {
+  const place = `fields.${name}`;
+  const users = indexes.filter(({ parts }) => parts.some((part) => fieldOfPart(part) === name));
+  if (shardingKey?.includes(name) === true || users.some((index) => index === indexes[0]))
+    throw mistake(place, 'A field of the primary key or the sharding key cannot be retired.');
+  const isConstant = spec.default !== undefined && typeof spec.default !== 'function';
+  if (!isConstant && spec.isNullable !== true && spec.type !== 'any')
+    throw mistake(
+      place,
+      'A retired field that is not nullable needs a constant default, which new rows get.',
+    );
+  const unique = users.find((index) => index.unique === true);
+  if (isConstant && spec.default !== null && unique !== undefined)
+    throw mistake(
+      place,
+      `All new rows would have the same value in the unique index "${unique.name}". Drop that index first.`,
+    );
+}
+
 function storedField(name: string, spec: FieldSpec): FieldOptions {
   const place = `fields.${name}`;
   if (name === BUCKET_ID) throw mistake(place, 'Tonearm adds this field. Remove it.');
   requireOptions(place, spec, FIELD_KEYS);
   const { type, isNullable, collation, of, schema } = spec;
+  checkStoredAs(place, spec);
   if (of !== undefined && type !== 'array' && type !== 'map')
     throw mistake(place, 'Only an array or a map has "of". Use "schema" to narrow other types.');
   if (of !== undefined && schema !== undefined)
@@ -97,6 +192,11 @@ function storedField(name: string, spec: FieldSpec): FieldOptions {
   if (unknown !== undefined)
     throw mistake(place, `The types are ${fieldTypes.join(', ')}, not "${unknown}".`);
   return { name, type, ...(isNullable && { isNullable }), ...(collation && { collation }) };
+}
+
+function checkStoredAs(place: string, { storedAs }: FieldSpec): void {
+  if (storedAs !== undefined && (typeof storedAs !== 'string' || storedAs === ''))
+    throw mistake(place, '"storedAs" must be the name of the field in the database.');
 }
 
 function checkedShardingKey(

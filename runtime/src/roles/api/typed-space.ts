@@ -16,7 +16,7 @@ import type {
   CrudSelectOptions,
 } from './crud.ts';
 import { getMany, selectPage } from './crud-pages.ts';
-import { shown, withDeclaration } from './declared-crud.ts';
+import { withDeclaration } from './declared-crud.ts';
 import { type DefinedSpace, isDeclaredSpace } from './define-space.ts';
 import type { PageOptions, Page as RowPage } from './pages.ts';
 import type {
@@ -133,7 +133,8 @@ export function typedSpace<S extends DefinedSpace, More>(
   space: S,
 ): TypedSpace<S, More> {
   const { name } = space;
-  const checked = isDeclaredSpace(space) ? withDeclaration(crud, space) : crud;
+  const declared = isDeclaredSpace(space) ? withDeclaration(crud, space) : undefined;
+  const checked = declared ?? crud;
   const all = checked as unknown as Readonly<Record<keyof Crud, Run>>;
   const bound = operations.map((operation) => {
     return [operation, (...args: readonly unknown[]) => all[operation](name, ...args)] as const;
@@ -141,12 +142,8 @@ export function typedSpace<S extends DefinedSpace, More>(
   return {
     ...Object.fromEntries(bound),
     getMany: getMany.bind(undefined, checked, name),
-    // The cursor may need the last row's `bucket_id`, so the field is removed only after the cursor is built.
-    async page(conditions: readonly CrudCondition[], options: PageOptions) {
-      const page = await selectPage(crud, name, conditions, options);
-      if (isDeclaredSpace(space)) page.rows.forEach(shown);
-      return page;
-    },
+    page: (conditions: readonly CrudCondition[], options: PageOptions) =>
+      declared?.page(conditions, options) ?? selectPage(crud, name, conditions, options),
   } as unknown as TypedSpace<S, More>;
 }
 

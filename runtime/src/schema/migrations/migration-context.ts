@@ -1,4 +1,5 @@
 /** Implements `MigrationContext`: the steps with which a migration changes spaces and rows, each exactly once. */
+
 import type { Json } from '../../contract/json.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import { ClusterError } from '../../foundation/errors.ts';
@@ -27,8 +28,9 @@ import { isOwnSpace } from '../../storage/core/spaces/own-spaces.ts';
 import type { SpaceDefinition as StoredSpace } from '../../storage/core/spaces/space-definition.ts';
 import { changeRows } from './change-rows.ts';
 import { dropSpace, renameSpace } from './core/space-names.ts';
+import { withDeclaration } from './declared-remake.ts';
 import { MigrationSteps } from './migration-steps.ts';
-import { copySpace, takeCopy, withDeclaration } from './remake-space.ts';
+import { copySpace, takeCopy } from './remake-space.ts';
 import { remakeSeeded, SeedingRows } from './seeded-rows.ts';
 
 export interface MigrationContextOptions {

@@ -9,14 +9,11 @@
 
 import { ClusterError } from '../../foundation/errors.ts';
 import type { RemakeRow } from '../../roles/api/define-migration.ts';
-import { isDeclaredSpace } from '../../roles/api/define-space.ts';
 import type { SpaceDefinition } from '../../roles/api/role-context.ts';
-import { rowToWrite } from '../../roles/api/space-validator.ts';
 import type { BucketStorage } from '../../sharding/buckets/bucket-storage.ts';
 import { readSharding } from '../../sharding/core/space-sharding.ts';
 import { requireSpace, toTuple } from '../../sharding/spaces/atomic-rows.ts';
 import { createSpaceIn } from '../../sharding/spaces/space-access.ts';
-import { BUCKET_ID } from '../../storage/core/buckets/sharding-metadata.ts';
 import type { MemoryTransaction } from '../../storage/core/memory/memory-transaction.ts';
 import { BEGINNING, changeRows, type RowsToChange } from './change-rows.ts';
 import { dropSpace, renameSpace } from './core/space-names.ts';
@@ -79,18 +76,6 @@ export async function copySpace(
     await end();
     throw error;
   }
-}
-
-/** Wraps `remake` for a declared space, so that rows get their defaults, are validated, and keep their `bucket_id`. */
-export function withDeclaration(definition: SpaceDefinition, remake: RemakeRow): RemakeRow {
-  if (!isDeclaredSpace(definition)) return remake;
-  return (row) => {
-    const remade = remake(row);
-    if (remade === null) return null;
-    const written = rowToWrite(definition, remade);
-    if (definition.shardingKey !== undefined) written[BUCKET_ID] = row[BUCKET_ID];
-    return written;
-  };
 }
 
 export function takeCopy(transaction: MemoryTransaction, name: string): void {

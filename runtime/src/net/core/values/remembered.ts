@@ -103,6 +103,12 @@ export function rememberCopy(original: object, copy: object): void {
   for (const [place, item] of itemsOf(original) ?? []) rememberItem(copy, place, item);
 }
 
+/** Lets a value keep its original encoding when it is copied to another row under the name `as`. */
+export function rememberAs(original: object, name: string, copy: object, as: string): void {
+  const item = itemsOf(original)?.get(name);
+  if (item !== undefined) rememberItem(copy, as, item);
+}
+
 /** Copies the remembered encodings of a tuple's fields to the row object that was built from it. */
 export function rememberFields(
   tuple: object,

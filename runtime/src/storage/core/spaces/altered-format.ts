@@ -100,10 +100,16 @@ export function admitsFormat(
 function admits(wide: FieldFormat | undefined, narrow: FieldFormat): boolean {
   if (wide?.name !== narrow.name || wide.collation !== narrow.collation) return false;
   if (narrow.isNullable && !wide.isNullable) return false;
-  return wide.type === narrow.type || widerTypes[narrow.type].includes(wide.type);
+  // Nil means different things in fields with different missing values.
+  if (narrow.isNullable && narrow.missingValue !== wide.missingValue) return false;
+  return admitsType(wide.type, narrow.type);
 }
 
-function mayBeMissing({ isNullable, type }: FieldFormat): boolean {
+export function admitsType(wide: FieldType, narrow: FieldType): boolean {
+  return wide === narrow || widerTypes[narrow].includes(wide);
+}
+
+export function mayBeMissing({ isNullable, type }: FieldFormat): boolean {
   return isNullable || type === 'any';
 }
 

@@ -35,6 +35,8 @@ export interface FieldFormat {
   readonly isNullable: boolean;
   /** The default collation of indexes on this field. Without one, strings are ordered by their bytes. */
   readonly collation?: Collation;
+  /** What nil stands for in a field that was added with a constant default (see `missing-values.ts`). */
+  readonly missingValue?: string;
 }
 
 const TEXTUAL: readonly FieldType[] = ['string', 'scalar', 'any'];
@@ -110,6 +112,12 @@ const admitted: Readonly<Record<FieldType, (value: Value) => boolean>> = {
   map: isMap,
   any: () => true,
 };
+
+/** Whether a value that was read from any field is of this field's type. A UUID is read as a string. */
+export function fitsField({ type, isNullable }: FieldFormat, value: unknown): boolean {
+  if (value === null) return isNullable || type === 'any';
+  return admits(type === 'uuid' ? 'string' : type, value as Value);
+}
 
 function admits(type: FieldType, value: Value): boolean {
   return admitted[type](value);
