@@ -1,7 +1,7 @@
 export { AppError } from '../foundation/app-error.ts';
 export { ClusterError, type ErrorCode } from '../foundation/errors.ts';
 export { DateTime } from '../net/core/values/datetime.ts';
-export { Decimal, decimal } from '../net/core/values/decimal.ts';
+export { Decimal, decimal, type Rounding } from '../net/core/values/decimal.ts';
 export { type DefinedSpace, defineSpace } from '../roles/api/define-space.ts';
 export { type ChangeEvent, isChangeOf } from '../roles/api/define-stream.ts';
 export type { MutationCallOptions, QueryCallOptions } from '../roles/api/function-client.ts';

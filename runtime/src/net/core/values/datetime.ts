@@ -95,8 +95,46 @@ export class DateTime {
     return this.toString();
   }
 
+  /**
+   * Makes `<`, `>`, `<=` and `>=` exact between timestamps. A number would lose the nanoseconds, so the operators get a
+   * string that sorts as the instants do: that of `Date.toISOString`, followed by any digits below a millisecond.
+   */
+  [Symbol.toPrimitive](hint: string): string {
+    if (hint !== 'number') return this.toString();
+    const iso = this.toDate().toISOString();
+    if (!/^[+-]/.test(iso)) {
+      const rest = this.nanoseconds % 1_000_000;
+      return rest === 0 ? iso : iso + String(rest).padStart(6, '0');
+    }
+    // Years with a sign do not sort as text. The characters `-` and `:` sort before and after all digits.
+    const seconds = String(this.seconds + MAX_SECONDS).padStart(14, '0');
+    return `${this.seconds < 0 ? '-' : ':'}${seconds}:${String(this.nanoseconds).padStart(9, '0')}`;
+  }
+
+  /** Returns a negative number, zero or a positive number as this instant is before, at or after `other`. */
   compare(other: DateTime): number {
     return this.seconds - other.seconds || this.nanoseconds - other.nanoseconds;
+  }
+
+  /** Whether both are the same instant, whatever their offsets. */
+  equals(other: DateTime): boolean {
+    return this.compare(other) === 0;
+  }
+
+  /** Returns a later instant with the same offset, or an earlier one for a negative duration. */
+  addMilliseconds(duration: number): DateTime {
+    const whole = Math.floor(duration / 1000);
+    const nanoseconds = this.nanoseconds + Math.round((duration - whole * 1000) * 1_000_000);
+    const seconds = this.seconds + whole + Math.floor(nanoseconds / NANOSECONDS);
+    // A named zone is dropped, because its offset may be another one at the new instant.
+    const value = DateTime.of(seconds, nanoseconds % NANOSECONDS, { tzoffset: this.tzoffset });
+    if (value !== undefined) return value;
+    throw new RangeError(`${this.toString()} plus ${duration} ms is not a valid datetime.`);
+  }
+
+  /** Returns the time from `other` to this instant. It is negative if `other` is later. */
+  millisecondsSince(other: DateTime): number {
+    return (this.seconds - other.seconds) * 1000 + (this.nanoseconds - other.nanoseconds) / 1e6;
   }
 }
 

@@ -10,6 +10,18 @@ const DIGITS = 38;
 const LIMIT = 10n ** BigInt(DIGITS);
 const TEXT = /^([+-]?)(\d*)(?:\.(\d*))?(?:e([+-]?\d{1,4}))?$/i;
 
+/** The first of ten consecutive Unicode spaces, U+2000 to U+2009, which stand for the digits of a sort key. */
+const FIRST_SPACE = 0x2000;
+
+/** An operand of decimal arithmetic. A number counts as the digits that JavaScript prints for it. */
+type Operand = Decimal | number | bigint;
+
+/**
+ * `half-up` rounds a tie away from zero, and `half-even` to the even neighbour. `down` rounds towards zero, `up` away
+ * from it, `floor` towards minus infinity and `ceiling` towards plus infinity.
+ */
+export type Rounding = 'half-up' | 'half-even' | 'down' | 'up' | 'floor' | 'ceiling';
+
 export class Decimal {
   /** All digits as one integer, without the decimal point. */
   readonly unscaled: bigint;
@@ -58,6 +70,19 @@ export class Decimal {
     return this.toString();
   }
 
+  /**
+   * Makes `<`, `>`, `<=` and `>=` exact between decimals. JavaScript asks for the same primitive for those operators as
+   * for `Number(value)`, and a number would lose digits. The primitive is therefore a string: a sort key of fixed length
+   * that is written in whitespace, followed by the value. Two such strings compare by their keys, and a conversion to a
+   * number skips the whitespace.
+   */
+  [Symbol.toPrimitive](hint: string): string {
+    if (hint !== 'number') return this.toString();
+    const key = (atScale(this, DIGITS) + LIMIT * LIMIT).toString().padStart(2 * DIGITS + 1, '0');
+    const spaces = Array.from(key, (digit) => FIRST_SPACE + Number(digit));
+    return String.fromCharCode(...spaces) + this.trimmed().toString();
+  }
+
   /** Returns the nearest JavaScript number, which may lose precision. */
   toNumber(): number {
     return Number(this.toString());
@@ -75,6 +100,57 @@ export class Decimal {
     return sign(
       this.unscaled * 2n ** BigInt(power) * tenTo(-this.scale) - numerator * tenTo(this.scale),
     );
+  }
+
+  /** Whether the values are equal, as 1.5 and 1.50 are. */
+  equals(other: Operand): boolean {
+    const isComparable = typeof other !== 'number' || Number.isFinite(other);
+    if (!isComparable) return false;
+    const { unscaled, scale } = digitsOf(other);
+    return this.#compareTo(unscaled, scale) === 0;
+  }
+
+  /** Returns the exact sum. Throws a `RangeError` if it has more than 38 digits. */
+  add(other: Operand): Decimal {
+    const added = digitsOf(other);
+    const scale = Math.max(this.scale, added.scale);
+    return exactly(atScale(this, scale) + atScale(added, scale), scale);
+  }
+
+  /** Returns the exact difference. Throws a `RangeError` if it has more than 38 digits. */
+  subtract(other: Operand): Decimal {
+    return this.add(other instanceof Decimal ? other.negated() : -other);
+  }
+
+  /** Returns the exact product. Throws a `RangeError` if it has more than 38 digits. */
+  multiply(other: Operand): Decimal {
+    const { unscaled, scale } = digitsOf(other);
+    return exactly(this.unscaled * unscaled, this.scale + scale);
+  }
+
+  /** Returns the quotient with `places` digits after the point. Throws a `RangeError` if `other` is zero. */
+  divide(other: Operand, places: number, rounding: Rounding = 'half-up'): Decimal {
+    if (!Number.isInteger(places) || Math.abs(places) > DIGITS)
+      throw new RangeError(
+        `places must be an integer from -${DIGITS} to ${DIGITS}, not ${places}.`,
+      );
+    const { unscaled, scale } = digitsOf(other);
+    const shift = places + scale - this.scale;
+    const whole = quotient(this.unscaled * tenTo(shift), unscaled * tenTo(-shift), rounding);
+    return exactly(whole, places);
+  }
+
+  /** Rounds or pads the value to `places` digits after the point. */
+  round(places = 0, rounding: Rounding = 'half-up'): Decimal {
+    return this.divide(1n, places, rounding);
+  }
+
+  /** Returns the value without trailing zeros in its fraction. Equal values then have the same digits and scale. */
+  trimmed(): Decimal {
+    let scale = Math.max(this.scale, 0);
+    let unscaled = atScale(this, scale);
+    for (; scale > 0 && unscaled % 10n === 0n; scale--) unscaled /= 10n;
+    return new Decimal(unscaled, scale);
   }
 
   /** Returns the greatest integer that is not above this value. */
@@ -100,7 +176,47 @@ export class Decimal {
   }
 }
 
-function atScale(value: Decimal, scale: number): bigint {
+type Digits = Pick<Decimal, 'unscaled' | 'scale'>;
+
+function digitsOf(value: Operand): Digits {
+  if (value instanceof Decimal) return value;
+  if (typeof value === 'bigint') return { unscaled: value, scale: 0 };
+  if (!Number.isFinite(value))
+    throw new RangeError(`${String(value)} is not a Decimal, a bigint or a finite number.`);
+  const [digits = '', power = '0'] = value.toExponential().split('e');
+  const [whole = '', fraction = ''] = digits.split('.');
+  const scale = fraction.length - Number(power);
+  return { unscaled: BigInt(whole + fraction) * tenTo(-scale), scale: Math.max(scale, 0) };
+}
+
+/** Creates a decimal, and drops only as many trailing zeros of its fraction as it takes to fit. */
+function exactly(unscaled: bigint, scale: number): Decimal {
+  const value = Decimal.of(unscaled, scale);
+  if (value !== undefined) return value;
+  if (scale > 0 && unscaled % 10n === 0n) return exactly(unscaled / 10n, scale - 1);
+  throw new RangeError(`The result has more than ${DIGITS} digits. Round the operands first.`);
+}
+
+function quotient(dividend: bigint, divisor: bigint, rounding: Rounding): bigint {
+  const whole = dividend / divisor;
+  const rest = dividend % divisor;
+  const direction = sign(rest) * sign(divisor);
+  // Squaring compares twice the remainder with the divisor regardless of their signs.
+  const half = sign(4n * rest * rest - divisor * divisor);
+  const isAway: Readonly<Record<Rounding, boolean>> = {
+    'half-up': half >= 0,
+    'half-even': half > 0 || (half === 0 && whole % 2n !== 0n),
+    down: false,
+    up: true,
+    floor: direction < 0,
+    ceiling: direction > 0,
+  };
+  if (!Object.hasOwn(isAway, rounding))
+    throw new RangeError(`rounding must be one of ${Object.keys(isAway).join(', ')}.`);
+  return isAway[rounding] ? whole + BigInt(direction) : whole;
+}
+
+function atScale(value: Digits, scale: number): bigint {
   return value.unscaled * tenTo(scale - value.scale);
 }
 
