@@ -17,10 +17,9 @@ import type { AnyFunction } from '../roles/api/define-function.ts';
 import type { MutationCallOptions } from '../roles/api/function-client.ts';
 import type { RoleHost } from '../roles/role-host.ts';
 import { type BucketCall, requireBuckets } from '../sharding/buckets/bucket-call.ts';
-import { bucketIdStrCrc32 } from '../sharding/core/bucket-id.ts';
 import { isWorthRepeating } from '../sharding/router/core/call-timeout.ts';
 import type { RouterService } from '../sharding/router/router-service.ts';
-import { type CallKey, callKeyOf } from './core/call-key.ts';
+import { bucketOfCallKey, type CallKey, callKeyOf } from './core/call-key.ts';
 import { mutationUnknown, readCallOptions } from './core/call-options.ts';
 import type { SpentReceipt } from './core/client-protocol.ts';
 import { encodeResult, encodeValue, readInput } from './core/function-values.ts';
@@ -249,7 +248,7 @@ export class FunctionRouter {
         definition.by?.(routeInput(definition.input, input)),
       );
     const key = callKeyOf(given, this.#namesOf(call, definition).full) as QueryRequest['key'];
-    const bucketId = bucketIdStrCrc32(key, requireBuckets(this.#options.router, route.group));
+    const bucketId = bucketOfCallKey(key, requireBuckets(this.#options.router, route.group));
     return { input, user: call.user, key, bucketId, waitMs: route.timeoutMs };
   }
 

@@ -7,6 +7,7 @@
 import { ClusterError } from '../foundation/errors.ts';
 import { decode } from '../net/core/msgpack/decode.ts';
 import { plainValue } from '../net/core/msgpack/decode-exact.ts';
+import { Decimal } from '../net/core/values/decimal.ts';
 import { DEFAULT_SHARDING_FUNCTION } from '../sharding/core/sharding-functions.ts';
 import { locateField, MISSING } from '../storage/core/memory/raw-values.ts';
 import { type FieldFormat, fieldValue } from '../storage/core/spaces/field-types.ts';
@@ -135,6 +136,9 @@ function valueAt(bytes: Uint8Array, at: number): unknown {
 /** Returns whether a field can hold this part of the sharding key. If it cannot, every scan would silently be empty. */
 function canHold(format: FieldFormat, value: CallKey[number] | undefined): boolean {
   if (format.type === 'string') return typeof value === 'string';
+  // A decimal and the double that equals it can have different buckets, and these fields usually hold doubles.
+  if (value instanceof Decimal && (format.type === 'number' || format.type === 'double'))
+    return false;
   try {
     return isSamePart(fieldValue(value, format), value);
   } catch {

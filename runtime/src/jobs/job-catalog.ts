@@ -2,11 +2,10 @@
 import { scrubSecrets } from '../config/core/secret-sections.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import { runGuarded } from '../foundation/running-code.ts';
-import type { CallKey } from '../functions/core/call-key.ts';
+import { bucketOfCallKey, type CallKey } from '../functions/core/call-key.ts';
 import type { AnyJob } from '../roles/api/defined-job.ts';
 import { namesOf, queuesOf, readQueueName } from '../roles/core/job-names.ts';
 import { requireBuckets } from '../sharding/buckets/bucket-call.ts';
-import { bucketIdStrCrc32 } from '../sharding/core/bucket-id.ts';
 import { failureOf } from './core/failure.ts';
 import type { Job, JobTarget } from './core/job-row.ts';
 import { type Reading, readStored } from './core/stored-input.ts';
@@ -116,7 +115,7 @@ export class JobCatalog extends Declarations<AnyJob> {
   }
 
   bucketOf(key: CallKey, group: string): number {
-    return bucketIdStrCrc32(key, requireBuckets(this.placement, group));
+    return bucketOfCallKey(key, requireBuckets(this.placement, group));
   }
 
   /** Returns null unless it is a mutation job. Without `group`, that of the job's role applies. */

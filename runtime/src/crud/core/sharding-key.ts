@@ -9,10 +9,8 @@ import { errorNumber } from '../../foundation/error-numbers.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import { plainValue } from '../../net/core/msgpack/decode-exact.ts';
 import { Extension, extensionType, writeUuid } from '../../net/core/msgpack/extension.ts';
-import { DateTime } from '../../net/core/values/datetime.ts';
-import { Decimal } from '../../net/core/values/decimal.ts';
 import type { Value } from '../../net/core/values/values.ts';
-import type { ShardKeyPart } from '../../sharding/core/bucket-id.ts';
+import { shardKeyPart } from '../../sharding/core/key-part.ts';
 import {
   DEFAULT_SHARDING_FUNCTION,
   shardingFunction,
@@ -198,33 +196,6 @@ function shardingKeyIn(space: CrudSpace, key: readonly Value[]): readonly Value[
       details: { class: 'ShardingKeyError' },
     });
   });
-}
-
-/** Tarantool's string form of a nil key part. Hashing the same string gives the same bucket as Tarantool does. */
-const MISSING_PART = 'cdata<void *>: NULL';
-
-/** Normalizes a key part, so that equal values have equal hashes. */
-function shardKeyPart(value: Value, field: string): ShardKeyPart {
-  if (value === null) return MISSING_PART;
-  if (value instanceof Decimal) return decimalPart(value, field);
-  if (typeof value === 'number') {
-    return Number.isInteger(value) && !Number.isSafeInteger(value) ? BigInt(value) : value;
-  }
-  // The time zone is dropped, so that equal instants hash to the same bucket.
-  if (value instanceof DateTime) return String(DateTime.of(value.seconds, value.nanoseconds));
-  if (value instanceof Uint8Array || typeof value !== 'object') return value;
-  throw new ClusterError('REQUEST_INVALID', {
-    field,
-    message: `Field "${field}" is part of the sharding key: it cannot be an array or a map.`,
-  });
-}
-
-function decimalPart(value: Decimal, field: string): ShardKeyPart {
-  const nearest = value.toNumber();
-  if (value.compare(nearest) === 0) return shardKeyPart(nearest, field);
-  const [whole = '', fraction = ''] = value.toString().split('.');
-  const digits = fraction.replace(/0+$/, '');
-  return digits === '' ? BigInt(whole) : `${whole}.${digits}`;
 }
 
 function uuidExtension(text: string): Extension {

@@ -105,7 +105,7 @@ function fits(body: Body, request: Request): boolean {
 /** Returns whether the reader would return this very value. UTF-8 cannot represent an unpaired surrogate. */
 function isExact(part: QueryRequest['key'][number]): boolean {
   if (typeof part === 'string') return part.length <= TEXT_MAX && part.isWellFormed();
-  return typeof part !== 'bigint';
+  return typeof part === 'number' || typeof part === 'boolean';
 }
 
 function isShort(value: unknown): value is Uint8Array {

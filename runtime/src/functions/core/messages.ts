@@ -1,8 +1,7 @@
 /** The request that a router sends to a storage to run a mutation or query, and the storage's reply. */
 import { z } from 'zod';
 import { decodeInternal, encodeInternal, openAnswer } from '../../net/core/internal-codec.ts';
-
-const keySchema = z.array(z.union([z.string(), z.number(), z.bigint(), z.boolean()]));
+import { callKeySchema } from './call-key.ts';
 
 const requestSchema = z.object({
   /** The caller's input in MessagePack, before parsing. The storage validates it itself. */
@@ -30,7 +29,7 @@ export const sliceReplySchema = z
   .nullable();
 
 const keyedRequestSchema = requestSchema.extend({
-  key: keySchema,
+  key: callKeySchema,
   bucketId: z.int().min(1),
 });
 

@@ -1,6 +1,7 @@
 /** What routers and runners send to the storage that has a job. */
 import { z } from 'zod';
 import { jobStates, workNameSchema } from '../../contract/jobs.ts';
+import { callKeySchema } from '../../functions/core/call-key.ts';
 import { type Cause, causeSchema } from './causes.ts';
 import type { Job } from './job-row.ts';
 
@@ -19,7 +20,7 @@ export const LIST = 'jobs.list';
 export const DELIVER = 'jobs.deliver';
 
 const bytes = z.custom<Uint8Array>((value) => value instanceof Uint8Array);
-const key = z.array(z.union([z.string(), z.number(), z.bigint(), z.boolean()])).readonly();
+const key = callKeySchema.readonly();
 const duration = z.int().min(0).max(DURATION_MS_MAX);
 const bucketId = z.int().min(1);
 /** Version 0.3.0 neither sends nor reads it. */

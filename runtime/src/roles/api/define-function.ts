@@ -2,9 +2,11 @@
 import type { z } from 'zod';
 import type { Budget } from '../../foundation/budget.ts';
 import type { Logger } from '../../foundation/logger.ts';
+import type { DateTime } from '../../net/core/values/datetime.ts';
+import type { Decimal } from '../../net/core/values/decimal.ts';
 import type { ReadTransaction, Transaction } from './transaction.ts';
 
-type ShardingKeyPart = string | number | bigint | boolean;
+type ShardingKeyPart = string | number | bigint | boolean | Decimal | DateTime | Uint8Array;
 
 /** The value of a space's sharding key, or a list with a value for each of its fields. */
 export type ShardingKey = ShardingKeyPart | readonly ShardingKeyPart[];

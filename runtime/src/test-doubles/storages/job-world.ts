@@ -3,7 +3,7 @@ import type { Sections } from '../../contract/cluster-config.ts';
 import type { BucketStatus } from '../../contract/sharding.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import { silentLogger } from '../../foundation/logger.ts';
-import { callKeyOf } from '../../functions/core/call-key.ts';
+import { bucketOfCallKey, callKeyOf } from '../../functions/core/call-key.ts';
 import { encodeValue } from '../../functions/core/function-values.ts';
 import { type Outcome, openOutcome, storageName } from '../../functions/core/messages.ts';
 import { FunctionStorage } from '../../functions/function-storage.ts';
@@ -19,7 +19,6 @@ import type { AnyRole, RoleDefinition } from '../../roles/api/define-role.ts';
 import type { RoleContext } from '../../roles/api/role-context.ts';
 import type { BucketCall } from '../../sharding/buckets/bucket-call.ts';
 import type { BucketStorage } from '../../sharding/buckets/bucket-storage.ts';
-import { bucketIdStrCrc32 } from '../../sharding/core/bucket-id.ts';
 import { createSpaceIn, openSpace } from '../../sharding/spaces/space-access.ts';
 import {
   BUCKET_SPACE,
@@ -256,7 +255,7 @@ export class JobWorld implements Disposable {
   async mutate(name: string, input: unknown): Promise<unknown> {
     const { role } = this.sets[0];
     const key = callKeyOf(role.functions?.[name]?.by?.(input), name);
-    const bucketId = bucketIdStrCrc32(key, BUCKETS);
+    const bucketId = bucketOfCallKey(key, BUCKETS);
     const request = {
       ...{
         key,
