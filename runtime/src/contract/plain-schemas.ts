@@ -20,6 +20,7 @@ const LEAVES: ReadonlySet<string> = new Set([
   'unknown',
 ]);
 
+const pure = new WeakSet<Schema>();
 const known = new WeakMap<z.ZodType, z.ZodType | null>();
 
 /**
@@ -35,7 +36,14 @@ export function compiledIfPlain(schema: z.ZodType): z.ZodType | undefined {
   return compiled ?? undefined;
 }
 
+/** Lets one of the runtime's own schemas count as plain. Its callbacks must depend only on the value. */
+export function asPlain<Given extends Schema>(schema: Given): Given {
+  pure.add(schema);
+  return schema;
+}
+
 function isPlain(schema: Schema, parents: ReadonlySet<Schema>): boolean {
+  if (pure.has(schema)) return true;
   if (parents.has(schema) || !isOfOwnZod(schema)) return false;
   const { def } = (schema as z.core.$ZodTypes)._zod;
   if (def.checks?.some(hasCallback) === true) return false;

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import type { FastifyInstance, FastifyPluginAsync } from 'fastify';
 import { z } from 'zod';
-import { defineRole, type RoleContext } from '../roles/api/index.ts';
+import { decimal, defineRole, type RoleContext } from '../roles/api/index.ts';
 import { type StartedRole, startRole } from '../testing/start-role.ts';
 
 const limits = defineRole({
@@ -44,6 +44,14 @@ const api = defineRole({
       });
     });
     context.http.register(async (app) => {
+      const values = { big: [2n ** 63n], bytes: Uint8Array.of(0, 255), price: decimal('1.50') };
+      app.get('/values', async () => values);
+      await app.register(async (scope) => {
+        scope.setReplySerializer(() => '"from its own serializer"');
+        scope.get('/own-values', async () => values);
+      });
+    });
+    context.http.register(async (app) => {
       app.setValidatorCompiler(() => () => ({ value: 'from its own compiler' }));
       app.post('/own', { schema: { body: z.string() } }, async ({ body }) => body);
     });
@@ -69,6 +77,12 @@ describe('a role with schemas', () => {
     assert.equal(await role.context.vshard.of(api, 1, 'read').greet(), 'AAA');
     await role.patch({ limits: { most: 'many' } });
     await assert.rejects(role.call('greet'), /role "limits" is invalid: sections.limits.most/);
+  });
+
+  it('writes values as crud does, unless the route has a serializer', async () => {
+    const { body } = await role.request('GET', '/values');
+    assert.deepEqual(body, { big: ['9223372036854775808'], bytes: 'AP8=', price: '1.50' });
+    assert.equal((await role.request('GET', '/own-values')).body, 'from its own serializer');
   });
 
   it('receives parsed requests, and sends only what the response schema lists', async () => {

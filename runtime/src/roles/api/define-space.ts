@@ -37,16 +37,25 @@ export interface DeclaredSpace<
   readonly retiredFields?: FieldSpecs;
   /** The stored name of each declared index. It is present only if a field has `storedAs`. */
   readonly storedIndexNames?: Readonly<Record<string, string>>;
-  /** Validates a new row and fills in its defaults. It rejects fields that are not declared. */
+  /** Validates a new row and fills in its defaults. It also accepts the row's JSON, and rejects undeclared fields. */
   readonly validator: z.ZodType;
 }
 
-/** The result of `defineSpace`, with inferred types. The two parameters of `z.ZodType` are the output and the input. */
+/** A schema for each field of a row. The two parameters of `z.ZodType` are the output and the input. */
+type ShapeOf<Row> = {
+  readonly [Name in keyof Row]-?: Pick<Row, Name> extends Required<Pick<Row, Name>>
+    ? z.ZodType<Row[Name], Row[Name]>
+    : z.ZodType<Row[Name], Row[Name]> & {
+        readonly _zod: { readonly optin: 'optional'; readonly optout: 'optional' };
+      };
+};
+
+/** The result of `defineSpace`, with inferred types. */
 export interface InferredSpace<
   Format extends readonly FieldDeclaration[],
   Indexes extends readonly IndexDeclaration[],
 > extends DeclaredSpace<Format, Indexes> {
-  readonly validator: z.ZodType<NewRowOf<DefinedSpace<Format>>, NewRowOf<DefinedSpace<Format>>>;
+  readonly validator: z.ZodObject<ShapeOf<NewRowOf<DefinedSpace<Format>>>, z.core.$strict>;
 }
 
 type NameOf<Format extends readonly FieldDeclaration[]> = Format[number]['name'];

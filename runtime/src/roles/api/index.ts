@@ -4,7 +4,7 @@ export { AppError, type AppErrorOptions } from '../../foundation/app-error.ts';
 export type { Budget } from '../../foundation/budget.ts';
 export { ClusterError, type ErrorCode } from '../../foundation/errors.ts';
 export { DateTime } from '../../net/core/values/datetime.ts';
-export { Decimal, decimal } from '../../net/core/values/decimal.ts';
+export { Decimal, decimal, type Rounding } from '../../net/core/values/decimal.ts';
 export type { AdminClient } from './admin-client.ts';
 export {
   type AdminArgument,
@@ -93,6 +93,13 @@ export type { FormatOf, IndexListOf } from './space-declaration.ts';
 export type { ReadTransaction, SpaceReader, SpaceWriter, Transaction } from './transaction.ts';
 export type { RoleClient, RoleConfig, RoleTypes, Services } from './typed-role.ts';
 export type { TypedSpace } from './typed-space.ts';
+export {
+  bigIntegerSchema,
+  binarySchema,
+  dateTimeSchema,
+  decimalSchema,
+  uuidSchema,
+} from './value-schemas.ts';
 export type {
   BucketKey,
   BucketKeyPart,

@@ -11,8 +11,17 @@ import { rememberCopy } from '../../net/core/values/remembered.ts';
 import { setKey, type Value } from '../../net/core/values/values.ts';
 import { BUCKET_ID } from '../../storage/core/buckets/sharding-metadata.ts';
 import type { FieldType } from '../../storage/core/spaces/field-types.ts';
+import { rowObject } from './row-object.ts';
 import type { FieldSpec, FieldSpecs } from './space-declaration.ts';
 import { fieldSpec } from './stored-space.ts';
+import {
+  bigIntegerSchema,
+  bigUnsignedSchema,
+  binarySchema,
+  dateTimeSchema,
+  decimalSchema,
+  uuidSchema,
+} from './value-schemas.ts';
 
 interface Declared {
   readonly name: string;
@@ -28,6 +37,7 @@ const datetime = z.custom(
   'Invalid input: expected a DateTime',
 );
 
+/** The values that a write may store. A write stores what it was given, so these schemas convert nothing. */
 const schemasByType: Readonly<Record<FieldType, z.ZodType>> = {
   unsigned: z.int().nonnegative(),
   integer: z.int(),
@@ -55,9 +65,41 @@ function valueSchema({ type, of, schema, isBigint }: FieldSpec): z.ZodType {
   return type === 'array' ? z.array(element) : z.record(z.string(), element);
 }
 
-function fieldSchema(spec: FieldSpec): z.ZodType {
+/** The types that JSON writes as strings. */
+const fromJson: Partial<Record<FieldType, z.ZodType>> = {
+  varbinary: binarySchema,
+  decimal: decimalSchema,
+  datetime: dateTimeSchema,
+};
+
+const bigFromJson: Partial<Record<FieldType, z.ZodType>> = {
+  unsigned: bigUnsignedSchema,
+  integer: bigIntegerSchema,
+  number: z.union([z.number(), bigIntegerSchema]),
+  double: z.union([z.number(), bigIntegerSchema]),
+};
+
+/** Like `valueSchema`, but also accepts the JSON of a value, and converts it. */
+function inputSchema(spec: FieldSpec): z.ZodType {
+  const reader = readerOf(spec);
+  if (reader === undefined) return valueSchema(spec);
+  if (spec.schema === undefined) return reader;
+  const schema = spec.schema as z.ZodType;
+  // The schema of a UUID comes first, because it describes the string better than the general one does.
+  return spec.type === 'uuid' ? schema.pipe(reader) : reader.pipe(schema);
+}
+
+function readerOf({ type, of, isBigint }: FieldSpec): z.ZodType | undefined {
+  if (type === 'uuid') return uuidSchema;
+  const element = typeof of === 'string' ? fromJson[of] : undefined;
+  if (element !== undefined)
+    return type === 'array' ? z.array(element) : z.record(z.string(), element);
+  return fromJson[type] ?? (isBigint === true ? bigFromJson[type] : undefined);
+}
+
+function fieldSchema(spec: FieldSpec, schemaOf = valueSchema): z.ZodType {
   const isNullable = spec.isNullable === true || spec.type === 'any';
-  const value = isNullable ? valueSchema(spec).nullable() : valueSchema(spec);
+  const value = isNullable ? schemaOf(spec).nullable() : schemaOf(spec);
   // Unlike `default`, `prefault` validates the value that it fills in.
   if (spec.default !== undefined) return value.prefault(spec.default);
   return isNullable ? value.optional() : value;
@@ -66,9 +108,9 @@ function fieldSchema(spec: FieldSpec): z.ZodType {
 export function rowValidator({ fields }: Declared): z.ZodType {
   const entries = Object.entries(fields).map(([name, spec]) => [
     name,
-    fieldSchema(fieldSpec(spec)),
+    fieldSchema(fieldSpec(spec), inputSchema),
   ]);
-  return z.strictObject(Object.fromEntries(entries));
+  return rowObject(Object.fromEntries(entries) as z.ZodRawShape);
 }
 
 interface FieldCheck {

@@ -159,6 +159,9 @@ function opaqueOf(schema: Schema, describe: Describe): InputDescription {
   const { def, values, pattern } = schema._zod;
   if (def.type === 'enum' || def.type === 'literal') return valuesOf([...(values ?? [])]);
   if (def.type === 'template_literal') return { type: 'string', rules: [String(pattern)] };
+  // The schemas of decimals, datetimes and the like are all custom ones, and name their type.
+  const { valueType } = (def as z.core.$ZodCustomDef).params ?? {};
+  if (typeof valueType === 'string') return opaque(valueType);
   const parts = PARTS.flatMap((key) => (Reflect.get(def, key) ?? []) as Schema | Schema[]);
   return opaque(def.type, parts.map(describe));
 }

@@ -17,6 +17,7 @@ import { enforceRights, requireDeclaredRights } from './enforce-rights.ts';
 import { readJsonBodies } from './json-bodies.ts';
 import { lazyCompilers } from './lazy-compilers.ts';
 import { publicErrorOf } from './public-error.ts';
+import { writeValuesAsJson } from './response-json.ts';
 import { useZodSchemas } from './zod-schemas.ts';
 
 export interface HttpAppOptions {
@@ -125,6 +126,7 @@ async function registerRoles(app: FastifyInstance, options: HttpAppOptions): Pro
   app.addHook('onRoute', (route) => {
     route.config = Object.assign({}, route.config, { role: registering });
     if (registering === undefined) return;
+    route.preSerialization = [route.preSerialization ?? [], writeValuesAsJson].flat();
     const { handler } = route;
     const name = `route ${String(route.method)} ${route.url}`;
     route.handler = function named(request, reply) {

@@ -8,6 +8,7 @@ import { brokenRule } from '../../contract/broken-rule.ts';
 import { parseBounded } from '../../contract/parse-bounded.ts';
 import { compiledIfPlain } from '../../contract/plain-schemas.ts';
 import { ClusterError } from '../../foundation/errors.ts';
+import { responseJson } from './response-json.ts';
 
 export function useZodSchemas(app: FastifyInstance): void {
   app.addHook('onRoute', function chooseCompilers(route) {
@@ -54,7 +55,7 @@ const compileSerializer: FastifySerializerCompiler<unknown> =
   ({ schema, method, url }) =>
   (output: unknown) => {
     const parsed = parse(schema as z.ZodType, output);
-    if (parsed.success) return JSON.stringify(parsed.data);
+    if (parsed.success) return responseJson(parsed.data);
     const { message } = firstProblem(parsed.error, 'response');
     throw new ClusterError('ROLE_FAILED', {
       message: `The response of ${method} ${url} does not match its schema: ${message}`,
