@@ -1,6 +1,6 @@
 /** Generates the OpenAPI 3.1 description of `/functions/…` from the schemas that validate inputs and results. */
-import { z } from 'zod';
 import type { AnyFunction } from '../../roles/api/define-function.ts';
+import { openApiComponents } from './openapi-components.ts';
 
 export interface ServedFunction {
   readonly role: string;
@@ -44,15 +44,17 @@ const errorSchema = {
     code: { type: 'string' },
     message: { type: 'string' },
     field: { type: 'string' },
-    details: { type: 'object' },
+    details: { type: 'object', additionalProperties: true },
   },
 };
 
 export function functionOpenApi(served: readonly ServedFunction[]): object {
-  const schemas = served.flatMap(({ role, name, definition: { input, output } }) => [
-    ...componentsOf(`${role}.${name}`, input, 'input'),
-    ...componentsOf(`${role}.${name}${RESULT_SUFFIX}`, output, 'output'),
-  ]);
+  const schemas = openApiComponents(
+    served.flatMap(({ role, name, definition: { input, output } }) => [
+      { name: `${role}.${name}`, schema: input, io: 'input' },
+      { name: `${role}.${name}${RESULT_SUFFIX}`, schema: output, io: 'output' },
+    ]),
+  );
   return {
     openapi: '3.1.0',
     info: { title: 'Mutations and queries', version: '1' },
@@ -63,7 +65,7 @@ export function functionOpenApi(served: readonly ServedFunction[]): object {
         password: { type: 'http', scheme: 'basic' },
         token: { type: 'http', scheme: 'bearer' },
       },
-      schemas: { Error: errorSchema, ...Object.fromEntries(schemas) },
+      schemas: { Error: errorSchema, ...schemas },
     },
   };
 }
@@ -94,23 +96,4 @@ function operationOf({ role, name, definition }: ServedFunction): object {
 
 function jsonOf(schema: object): object {
   return { 'application/json': { schema } };
-}
-
-/**
- * Converts a zod schema to OpenAPI components. The `$ref`s of a recursive schema are rewritten, because zod makes them
- * relative to the schema's own root rather than the document's.
- */
-function componentsOf(
-  id: string,
-  given: z.ZodType | undefined,
-  io: 'input' | 'output',
-): [id: string, schema: unknown][] {
-  if (given === undefined) return [];
-  const { $schema: _dialect, ...schema } = z.toJSONSchema(given, { io, unrepresentable: 'any' });
-  const component: unknown = JSON.parse(JSON.stringify(schema), (key, value: unknown) =>
-    key === '$ref' && typeof value === 'string'
-      ? value.replace(/^#/, `#/components/schemas/${id}`)
-      : value,
-  );
-  return [[id, component]];
 }
