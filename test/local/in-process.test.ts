@@ -4,6 +4,7 @@
  */
 import './in-process/database-users.ts';
 import './in-process/disk-space.ts';
+import './in-process/field-types.ts';
 import './in-process/graphql-api.ts';
 import './in-process/instance-folder.ts';
 import './in-process/openapi-compatibility.ts';
