@@ -53,6 +53,8 @@ export const capabilities = [
   'job-marks',
   /** Reads and maintains indexes with JSON path and multikey parts. */
   'index-paths',
+  /** Checks a call against the router's version of the function, and tells routers about its own version. */
+  'function-versions',
 ] as const;
 export type Capability = (typeof capabilities)[number];
 

@@ -5,8 +5,12 @@
  * A mutation is sent again until it has an outcome or its deadline has passed. That is safe because the storage records
  * the outcome, and returns it instead of running the mutation twice. Once an attempt may have run, only a recorded
  * outcome is final, and every other failure is reported as OUTCOME_UNKNOWN.
+ *
+ * A call that the storage's version of the application would misread is also sent again until its deadline (see
+ * `core/versions/other-version.ts`).
  */
 import type { Topology } from '../contract/cluster-config.ts';
+import { isOwnError } from '../foundation/app-error.ts';
 import type { Clock } from '../foundation/clock.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import type { Random } from '../foundation/random.ts';
@@ -27,13 +31,26 @@ import {
   type MutationRequest,
   type Outcome,
   openOutcome,
+  type Part,
+  type QueryAllRequest,
   type QueryRequest,
+  readPart,
   storageName,
 } from './core/messages.ts';
 import { routeInput } from './core/routed-input.ts';
+import { ownVersionOf } from './core/versions/describe-function.ts';
+import {
+  asksForTerms,
+  encodeTerms,
+  requireCommittedFit,
+  requireFit,
+  waitForCode,
+} from './core/versions/other-version.ts';
+import { firstUnlike, isSameCode, originOf } from './core/versions/part-origins.ts';
 import { FunctionBudgets } from './function-budgets.ts';
 import type { ReceiptReleases } from './receipt-releases.ts';
 import { SlicedRead } from './sliced-read.ts';
+import type { StorageVersions } from './storage-versions.ts';
 
 export interface FunctionRouterOptions {
   readonly router: Pick<
@@ -49,6 +66,8 @@ export interface FunctionRouterOptions {
   readonly random: Random;
   /** Default: the limits of an instance that has no successor. */
   readonly budgets?: FunctionBudgets;
+  /** Default: the storages are not asked about calls that this instance rejects, and none of them runs 0.3.0. */
+  readonly versions?: Pick<StorageVersions, 'wouldAccept' | 'areChecked'>;
 }
 
 export interface ClientAttempt {
@@ -80,18 +99,27 @@ interface Names {
   /** The function's full name, `<role>.<function>`. */
   readonly full: string;
   readonly onStorage: string;
+  readonly fingerprint: string;
+  /** Until this time, calls carry their terms from the start, because a storage has recently asked for them. */
+  sendsTermsUntilMs: number;
+}
+
+/** A call that is being sent. */
+interface Pending<Request extends QueryAllRequest> {
+  readonly call: FunctionCall;
+  readonly definition: AnyFunction;
+  readonly route: Route;
+  readonly request: Request;
+  /** When the retries end, on the monotonic clock. */
+  readonly deadlineMs: number;
 }
 
 /** A mutation that is being sent. */
-interface Sending {
-  readonly call: FunctionCall;
-  readonly route: Route;
-  readonly request: QueryRequest;
+interface Sending extends Pending<QueryRequest> {
   readonly id: string;
   readonly isIdempotencyKey: boolean;
-  /** When the retries end, on the wall clock and on the monotonic clock. */
+  /** When the retries end, on the wall clock. */
   readonly deadline: number;
-  readonly deadlineMs: number;
   isRepeat: boolean;
 }
 
@@ -102,6 +130,7 @@ const RETRY_DELAY_MS_MAX = 200;
  * open, so an attempt that waited for the call's whole timeout would leave no time for a retry.
  */
 const ATTEMPT_MS = 2000;
+const SENDS_TERMS_MS = 5000;
 
 const FOLLOWERS_FIRST = { preferReplica: true, balance: true } as const;
 
@@ -134,54 +163,165 @@ export class FunctionRouter {
       return this.#query(call, definition) as Promise<Uint8Array>;
     } catch (error) {
       const mayHaveRun = definition?.kind === 'mutation' && call.attempt?.isRepeat === true;
-      return Promise.reject(failureOf(call, mayHaveRun, error));
+      return this.#blame(call, definition, error).then((cause) =>
+        Promise.reject(failureOf(call, mayHaveRun, cause)),
+      );
     }
   }
 
-  #query(call: FunctionCall, definition: AnyFunction): Promise<unknown> {
-    const { clock, router, callHere } = this.#options;
-    const route = this.#routeOf(call, definition);
-    const request = this.#keyedRequest(call, definition, route);
-    const { group, role, fn, timeoutMs } = route;
-    const { bucketId } = request;
-    const read: BucketCall = {
-      group,
-      role,
-      fn,
-      bucketId,
-      mode: 'read',
-      args: [request],
-      timeoutMs,
-    };
-    if (definition.preferReplica === true) return router.readReplica(read, FOLLOWERS_FIRST);
-    const startedMs = clock.monotonicMs();
-    const here = callHere(read);
-    if (here === undefined) return router.call(read);
-    return here.catch((error: unknown) => {
-      // Only the router can wait for a leader and follow a bucket that has moved.
-      const leftMs = Math.floor(timeoutMs - (clock.monotonicMs() - startedMs));
-      if (!isPassing(error) || leftMs <= 0) throw error;
-      return router.call({ ...read, timeoutMs: leftMs });
+  /** Returns the error for a call that this instance has rejected. It is a 503 if the storages' version would accept it. */
+  async #blame(
+    call: FunctionCall,
+    definition: AnyFunction | undefined,
+    error: unknown,
+  ): Promise<unknown> {
+    const { role, name } = call;
+    const isOfInput = isOwnError(error, 'REQUEST_INVALID') && call.key === undefined;
+    if (!isOfInput && !isOwnError(error, 'ROLE_FUNCTION_UNKNOWN')) return error;
+    try {
+      readCallOptions(call.options, definition?.kind);
+      const input = encodeValue(call.input, 'input');
+      const fingerprint = definition && ownVersionOf(definition).fingerprint;
+      const groups = this.groupsOf(role);
+      const rejected = { groups, role, name, input, fingerprint };
+      if ((await this.#options.versions?.wouldAccept(rejected)) !== true) return error;
+    } catch {
+      // The options are wrong or the input cannot be sent, whatever the version.
+      return error;
+    }
+    const { message, field } = error;
+    return new ClusterError('SCHEMA_STALE', {
+      message: `The storage's version of ${role}.${name} accepts this call, but the router's does not (${message}). Nothing was applied. Try again, or finish the rollout.`,
+      ...(field === undefined ? {} : { field }),
     });
   }
 
-  async #queryAll(call: FunctionCall, definition: AnyFunction): Promise<Uint8Array> {
+  #query(call: FunctionCall, definition: AnyFunction): Promise<unknown> {
+    const { clock, callHere } = this.#options;
+    const route = this.#routeOf(call, definition);
+    const request = this.#keyedRequest(call, definition, route);
+    const deadlineMs = clock.monotonicMs() + route.timeoutMs;
+    const pending = { call, definition, route, request, deadlineMs };
+    const here =
+      definition.preferReplica === true ? undefined : callHere(readOf(pending, route.timeoutMs));
+    return (here ?? this.#routeQuery(pending, route.timeoutMs)).catch((error: unknown) => {
+      const send = (timeoutMs: number): Promise<unknown> => this.#routeQuery(pending, timeoutMs);
+      // Only the router can wait for a leader and follow a bucket that has moved.
+      const leftMs = Math.floor(deadlineMs - clock.monotonicMs());
+      if (here === undefined || !isPassing(error) || leftMs <= 0)
+        return this.#readAgain(pending, error, send);
+      return send(leftMs).catch((next: unknown) => this.#readAgain(pending, next, send));
+    });
+  }
+
+  #routeQuery(pending: Pending<QueryRequest>, timeoutMs: number): Promise<unknown> {
+    const { router } = this.#options;
+    const { call, definition } = pending;
+    const read = readOf(pending, timeoutMs);
+    const sent =
+      definition.preferReplica === true
+        ? router.readReplica(read, FOLLOWERS_FIRST)
+        : router.call(read);
+    if (definition.output === undefined || this.#storagesCheck) return sent;
+    return sent.then((result) => {
+      requireFit(
+        this.#namesOf(call, definition).full,
+        ownVersionOf(definition),
+        result as Uint8Array,
+      );
+      return result;
+    });
+  }
+
+  /** Repeats a read that has failed, for as long as it waits for matching code. */
+  async #readAgain<T>(
+    pending: Pending<QueryAllRequest>,
+    firstError: unknown,
+    send: (timeoutMs: number) => Promise<T>,
+  ): Promise<T> {
+    const { clock } = this.#options;
+    let error = firstError;
+    for (let delayMs = RETRY_DELAY_MS; ; delayMs = Math.min(2 * delayMs, RETRY_DELAY_MS_MAX)) {
+      error = this.#asWait(pending, error) ?? error;
+      const timeoutMs = Math.floor(pending.deadlineMs - clock.monotonicMs() - delayMs);
+      if (
+        !isOwnError(error, 'SCHEMA_STALE') ||
+        !isWorthRepeating(timeoutMs, pending.route.timeoutMs)
+      )
+        throw error;
+      try {
+        await clock.sleep(delayMs);
+        return await send(timeoutMs);
+      } catch (next) {
+        error = next;
+      }
+    }
+  }
+
+  #queryAll(call: FunctionCall, definition: AnyFunction): Promise<Uint8Array> {
     const route = this.#routeOf(call, definition);
     const input = encodeValue(call.input, 'input');
     const parsed = this.#ofApplication(call, definition, route, () =>
       readInput(definition.input, input),
     );
+    const request = {
+      input,
+      user: call.user,
+      fingerprint: this.#namesOf(call, definition).fingerprint,
+    };
+    this.#addTermsIfAsked(call, definition, route, request);
+    const deadlineMs = this.#options.clock.monotonicMs() + route.timeoutMs;
+    const pending = { call, definition, route, request, deadlineMs };
+    const send = async (timeoutMs: number): Promise<Uint8Array> =>
+      this.#merge(pending, await this.#readParts(pending, timeoutMs), parsed);
+    return send(route.timeoutMs).catch((error: unknown) => this.#readAgain(pending, error, send));
+  }
+
+  async #readParts(pending: Pending<QueryAllRequest>, timeoutMs: number): Promise<readonly Part[]> {
     const { router, clock } = this.#options;
-    const request = { input, user: call.user };
+    const { call, definition, request } = pending;
+    const route = { ...pending.route, timeoutMs };
     const choice = definition.preferReplica === true ? FOLLOWERS_FIRST : undefined;
-    const fn = `${call.role}.${call.name}`;
-    const answers = await (definition.sliced === true
-      ? new SlicedRead({ router, clock, fn, route, request, choice }).parts()
-      : router.whole.read({ ...route, args: [request] }, choice));
-    const parts = [...answers.values()].map((part) => decode(part as Uint8Array));
-    return this.#ofApplication(call, definition, route, () =>
-      encodeResult(definition.output, definition.merge?.(parts, parsed)),
-    );
+    const fn = this.#namesOf(call, definition).full;
+    if (definition.sliced === true)
+      return new SlicedRead({ router, clock, fn, route, request, choice }).parts();
+    const replies = await router.whole.read({ ...route, args: [request] }, choice);
+    return Array.from(replies.values(), readPart);
+  }
+
+  #merge(
+    { call, definition, route }: Pending<QueryAllRequest>,
+    encoded: readonly Part[],
+    input: unknown,
+  ): Uint8Array {
+    const fn = this.#namesOf(call, definition).full;
+    const parts = encoded.map(({ part, origin }) => ({ value: decode(part), origin }));
+    const unlike = firstUnlike(parts);
+    if (unlike !== undefined)
+      throw waitForCode(
+        fn,
+        `differs between replica sets, and so does the shape of "${unlike}"`,
+        unlike,
+      );
+    const values = parts.map(({ value }) => value);
+    try {
+      return this.#ofApplication(call, definition, route, () =>
+        encodeResult(definition.output, definition.merge?.(values, input)),
+      );
+    } catch (error) {
+      const roles = [...this.#options.roles().definitions.values()];
+      const own = originOf(
+        definition,
+        roles.flatMap(({ spaces = [] }) => spaces),
+      );
+      const isOwnCode = parts.every(({ origin = own }) => isSameCode(origin, own));
+      if (isOwnCode || !isOwnError(error, 'ROLE_FAILED')) throw error;
+      throw waitForCode(
+        fn,
+        `returns parts that the caller cannot merge (${error.message})`,
+        error.field,
+      );
+    }
   }
 
   #mutate(call: FunctionCall, definition: AnyFunction): Promise<Uint8Array> {
@@ -190,6 +330,7 @@ export class FunctionRouter {
     const route = this.#routeOf(call, definition);
     const sending: Sending = {
       call,
+      definition,
       route,
       request: this.#keyedRequest(call, definition, route),
       id: options?.idempotencyKey ?? attempt?.id ?? this.#idPrefix + (this.#idCount++).toString(36),
@@ -208,8 +349,12 @@ export class FunctionRouter {
 
   /** Opens a mutation's outcome, and releases its receipt if it can. A client does that once the outcome has reached it. */
   #finish(sending: Sending, outcome: Outcome): Uint8Array {
-    const { call, route, request, id } = sending;
-    if (!sending.isRepeat && !sending.isIdempotencyKey) {
+    const { call, definition, route, request, id } = sending;
+    // A storage checks a result before it commits, but a receipt may be from any version.
+    const mayBeOlder = sending.isRepeat || sending.isIdempotencyKey;
+    if (outcome[0] && definition.output !== undefined && (mayBeOlder || !this.#storagesCheck))
+      requireCommittedFit(this.#namesOf(call, definition).full, definition, outcome[1]);
+    if (!mayBeOlder) {
       const receipt: SpentReceipt = [route.group, request.bucketId, id, outcome[1].length];
       if (call.attempt === undefined) this.release(receipt);
       else call.attempt.spent = receipt;
@@ -227,6 +372,7 @@ export class FunctionRouter {
     const { call, route, deadlineMs } = sending;
     let error = firstError;
     for (let delayMs = RETRY_DELAY_MS; ; delayMs = Math.min(2 * delayMs, RETRY_DELAY_MS_MAX)) {
+      error = this.#asWait(sending, error) ?? error;
       sending.isRepeat ||= error instanceof ClusterError && error.code === 'OUTCOME_UNKNOWN';
       const timeoutMs = Math.floor(deadlineMs - clock.monotonicMs() - delayMs);
       if (!isWorthRetrying(error, sending) || !isWorthRepeating(timeoutMs, route.timeoutMs))
@@ -249,7 +395,50 @@ export class FunctionRouter {
       );
     const key = callKeyOf(given, this.#namesOf(call, definition).full) as QueryRequest['key'];
     const bucketId = bucketOfCallKey(key, requireBuckets(this.#options.router, route.group));
-    return { input, user: call.user, key, bucketId, waitMs: route.timeoutMs };
+    const { user } = call;
+    const waitMs = route.timeoutMs;
+    const { fingerprint } = this.#namesOf(call, definition);
+    const request = { input, user, key, bucketId, waitMs, fingerprint };
+    this.#addTermsIfAsked(call, definition, route, request);
+    return request;
+  }
+
+  #addTermsIfAsked(
+    call: FunctionCall,
+    definition: AnyFunction,
+    route: Route,
+    request: QueryAllRequest,
+  ): void {
+    const names = this.#namesOf(call, definition);
+    if (names.sendsTermsUntilMs === 0) return;
+    if (names.sendsTermsUntilMs < this.#options.clock.monotonicMs()) names.sendsTermsUntilMs = 0;
+    request.terms ??= this.#ofApplication(call, definition, route, () =>
+      encodeTerms(definition, request.input),
+    );
+  }
+
+  /**
+   * Returns the error with which a call waits if the storage has asked for its terms or lacks the function, and
+   * undefined after any other error.
+   */
+  #asWait(
+    { call, definition, route, request }: Pending<QueryAllRequest>,
+    error: unknown,
+  ): ClusterError | undefined {
+    const names = this.#namesOf(call, definition);
+    if (asksForTerms(error)) {
+      names.sendsTermsUntilMs = this.#options.clock.monotonicMs() + SENDS_TERMS_MS;
+      this.#addTermsIfAsked(call, definition, route, request);
+      return waitForCode(names.full, 'differs');
+    }
+    const isAbsent =
+      isOwnError(error, 'ROLE_FUNCTION_UNKNOWN') && error.message.includes(`"${route.fn}"`);
+    if (!isAbsent || call.key !== undefined) return undefined;
+    return waitForCode(names.full, `has no ${definition.kind} "${call.name}"`);
+  }
+
+  get #storagesCheck(): boolean {
+    return this.#options.versions?.areChecked !== false;
   }
 
   /** Runs application code (a `by` or `merge` callback, or a schema), and wraps its exceptions as a storage would. */
@@ -278,7 +467,15 @@ export class FunctionRouter {
     // An application may list one definition under several names.
     if (known?.role === role && known.name === name) return known;
     const onStorage = storageName(definition.kind, name);
-    const names = { role, name, full: `${role}.${name}`, onStorage };
+    const { fingerprint } = ownVersionOf(definition);
+    const names = {
+      role,
+      name,
+      full: `${role}.${name}`,
+      onStorage,
+      fingerprint,
+      sendsTermsUntilMs: 0,
+    };
     this.#names.set(definition, names);
     return names;
   }
@@ -331,6 +528,11 @@ export class FunctionRouter {
   }
 }
 
+function readOf({ route, request }: Pending<QueryRequest>, timeoutMs: number): BucketCall {
+  const { group, role, fn } = route;
+  return { group, role, fn, bucketId: request.bucketId, mode: 'read', args: [request], timeoutMs };
+}
+
 /**
  * Builds the call for one attempt. Fields are copied one by one, because object spread measurably slows short
  * mutations.
@@ -338,7 +540,7 @@ export class FunctionRouter {
 function attemptOf(sending: Sending, timeoutMs: number): BucketCall {
   const { route, id, isIdempotencyKey, deadline, isRepeat } = sending;
   const { group, role, fn } = route;
-  const { input, user, key, bucketId } = sending.request;
+  const { input, user, key, bucketId, fingerprint, terms } = sending.request;
   const requestTimeoutMs = ATTEMPT_MS + route.timeoutMs - timeoutMs;
   const waitMs = Math.min(timeoutMs, requestTimeoutMs);
   const sent: MutationRequest = {
@@ -351,7 +553,9 @@ function attemptOf(sending: Sending, timeoutMs: number): BucketCall {
     deadline,
     isRepeat,
     waitMs,
+    fingerprint,
   };
+  if (terms !== undefined) sent.terms = terms;
   return { group, role, fn, bucketId, mode: 'write', args: [sent], timeoutMs, requestTimeoutMs };
 }
 

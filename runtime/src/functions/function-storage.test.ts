@@ -173,12 +173,12 @@ describe('a mutation on a storage', () => {
     assert.equal(await world.add('b', 0), 5);
   });
 
-  it('validates the input and the key by itself', async () => {
+  it('validates the input and the key by itself, and waits for matching code', async () => {
     const world = await World.start();
-    await assert.rejects(world.add('a', 0.5), { code: 'REQUEST_INVALID', field: 'amount' });
+    await assert.rejects(world.add('a', 0.5), { code: 'SCHEMA_STALE', field: 'amount' });
     await assert.rejects(world.add('b', 1, { key: ['bob'] }), {
-      code: 'WRONG_SHARDING_KEY',
-      message: /returned "bob" on the router and "ada" on the storage/,
+      code: 'SCHEMA_STALE',
+      message: /"by", which must depend only on the input, returns "ada" and not "bob"/,
     });
   });
 });

@@ -3,7 +3,7 @@
  * call's bucket.
  */
 import type { z } from 'zod';
-import { AppError } from '../foundation/app-error.ts';
+import { AppError, isOwnError } from '../foundation/app-error.ts';
 import type { Clock } from '../foundation/clock.ts';
 import { ClusterError, type ErrorCode, mayPassOnRetry } from '../foundation/errors.ts';
 import { crc32 } from '../foundation/native-bytes.ts';
@@ -14,7 +14,9 @@ import type { InternalHandlers } from '../net/peers.ts';
 import type { StorageService } from '../replication/storage-service.ts';
 import type { AnyFunction, FunctionContext } from '../roles/api/define-function.ts';
 import type { RoleDefinition, RoleFunction } from '../roles/api/define-role.ts';
+import type { DefinedSpace } from '../roles/api/defined-space.ts';
 import type { RoleContext } from '../roles/api/role-context.ts';
+import type { Transaction } from '../roles/api/transaction.ts';
 import type { FailureLog } from '../roles/failure-log.ts';
 import type { FunctionStats } from '../roles/function-stats.ts';
 import type { BucketStorage } from '../sharding/buckets/bucket-storage.ts';
@@ -23,7 +25,7 @@ import type { MemoryTransaction } from '../storage/core/memory/memory-transactio
 import type { CallMeter } from './call-meter.ts';
 import { isTooLate } from './core/attempt-times.ts';
 import { callKeyOf, isSameKey, showKey } from './core/call-key.ts';
-import { encodeResult } from './core/function-values.ts';
+import { encodeResult, readInput } from './core/function-values.ts';
 import {
   failure,
   type MutationRequest,
@@ -36,6 +38,15 @@ import {
   storageName,
 } from './core/messages.ts';
 import { takeInput } from './core/routed-input.ts';
+import { ownVersionOf } from './core/versions/describe-function.ts';
+import {
+  receiveInput,
+  requireFit,
+  requireTerms,
+  termsOf,
+  waitForCode,
+} from './core/versions/other-version.ts';
+import { originOf } from './core/versions/part-origins.ts';
 import { FunctionBudgets, isBudgetExceeded } from './function-budgets.ts';
 import { FunctionScopes } from './function-scopes.ts';
 import { addJobs, openTransaction, type TransactionJobs } from './local-space.ts';
@@ -70,7 +81,13 @@ export interface Target {
   readonly context: RoleContext;
 }
 
-type RunRequest = QueryRequest | (QueryAllRequest & { readonly readSlice?: ReadSlice });
+interface PartRequest extends QueryAllRequest {
+  readonly readSlice: ReadSlice | undefined;
+  /** Receives the spaces that the function opens. */
+  readonly opened: Set<DefinedSpace>;
+}
+
+type RunRequest = QueryRequest | PartRequest;
 
 type Work = (transaction: MemoryTransaction) => Outcome;
 
@@ -113,6 +130,27 @@ export class FunctionStorage {
   }
 
   /**
+   * Returns the handler for a mutation that this version lacks. Another version may have committed the call before a
+   * failover or a bucket move, so a retry gets its receipt.
+   */
+  absentEntryOf({ name: role }: RoleDefinition, name: string): RoleFunction | undefined {
+    const prefix = storageName('mutation', '');
+    if (!name.startsWith(prefix)) return undefined;
+    const fn = `${role}.${name.slice(prefix.length)}`;
+    const absent = (): never => {
+      const message = `Role "${role}" has no function "${name}".`;
+      throw new ClusterError('ROLE_FUNCTION_UNKNOWN', { message });
+    };
+    return (_context, given: unknown) => {
+      const request = mutationRequestSchema.safeParse(given).data ?? absent();
+      const slot = this.receipts.slotOf(fn, request);
+      const find: Work = (rows) =>
+        (Receipts.exist(rows) ? this.#earlier(rows, slot) : undefined) ?? absent();
+      return this.#options.storage().write(find, { timeoutMs: request.waitMs });
+    };
+  }
+
+  /**
    * Creates the spaces for receipts (the recorded outcomes of mutations) on a leader, before it serves calls or
    * receives buckets. A storage that does not run a mutation's role needs them too, because a bucket can move there.
    * Jobs use receipts as well.
@@ -147,7 +185,30 @@ export class FunctionStorage {
       serve(functionMethods.release, ({ bucketIds, ids }) =>
         this.#options.storage().write((rows) => Receipts.release(rows, bucketIds, ids)),
       ),
+      serve(functionMethods.fingerprints, async ({ role }) =>
+        this.#functionsOf(role).map(([name, fn]) => [name, ownVersionOf(fn).fingerprint] as const),
+      ),
+      serve(functionMethods.accepts, async ({ role, name, input }) => {
+        const [, definition] = this.#functionsOf(role).find(([own]) => own === name) ?? [];
+        return definition !== undefined && this.#accepts(`${role}.${name}`, definition, input);
+      }),
     ]);
+  }
+
+  #functionsOf(role: string): [string, AnyFunction][] {
+    const found = [...this.#options.roles()].find(({ name }) => name === role);
+    return Object.entries(found?.functions ?? {});
+  }
+
+  #accepts(fn: string, definition: AnyFunction, input: Uint8Array): boolean {
+    const limits = this.#budgets.limitsOf(definition, undefined);
+    try {
+      this.#budgets.enforceOutside(fn, limits, () => readInput(definition.input, input));
+      return true;
+    } catch (error) {
+      if (isOwnError(error, 'REQUEST_INVALID')) return false;
+      throw error;
+    }
   }
 
   #entriesOf({
@@ -168,21 +229,30 @@ export class FunctionStorage {
     const { kind } = target.definition;
     if (kind === 'mutation') {
       const mutation = mutationRequestSchema.parse(given);
+      requireTerms(target.definition, mutation);
       return this.commitOnce(target, mutation, (engine) => this.runIn(target, mutation, engine));
     }
     const storage = this.#options.storage();
     if (kind === 'query') {
       const query = queryRequestSchema.parse(given);
+      requireTerms(target.definition, query);
       const options = query.waitMs === undefined ? undefined : { timeoutMs: query.waitMs };
       return storage.read((reader) => this.runIn(target, query, reader), options);
     }
     const request = queryAllRequestSchema.parse(given);
-    return storage.read((reader) => {
-      if (request.slice === undefined || target.definition.sliced !== true)
-        return this.runIn(target, request, reader);
-      const readSlice = new ReadSlice(request.slice, storage.buckets, this.#options.clock);
-      return readSlice.reply(this.runIn(target, { ...request, readSlice }, reader));
-    });
+    requireTerms(target.definition, request);
+    return storage.read((reader) => this.#readPart(target, request, reader));
+  }
+
+  #readPart(target: Target, request: QueryAllRequest, reader: MemoryTransaction): unknown {
+    const { storage, clock } = this.#options;
+    const slice = target.definition.sliced === true ? request.slice : undefined;
+    const readSlice = slice && new ReadSlice(slice, storage().buckets, clock);
+    const opened = new Set<DefinedSpace>();
+    const part = this.runIn(target, { ...request, readSlice, opened }, reader);
+    const reply = readSlice === undefined ? { part } : readSlice.reply(part);
+    if (request.fingerprint === undefined) return readSlice === undefined ? part : reply;
+    return reply && { ...reply, origin: originOf(target.definition, opened) };
   }
 
   /** Commits `run`, which returns an encoded result, unless an earlier attempt of the request has an outcome. */
@@ -228,9 +298,7 @@ export class FunctionStorage {
   ): Promise<Outcome> {
     const receipts = this.receipts;
     const attempt = (transaction: MemoryTransaction): Outcome => {
-      const earlier = receipts.find(transaction, slot);
-      if (earlier === 'reused')
-        return failure(errorToSend(new ClusterError('IDEMPOTENCY_KEY_REUSED')));
+      const earlier = this.#earlier(transaction, slot);
       if (earlier !== undefined) return earlier;
       if (isTooLate(request.deadline, this.#options.clock.wallMs()))
         throw new ClusterError('REQUEST_EXPIRED');
@@ -243,6 +311,12 @@ export class FunctionStorage {
       ? (transaction) => transaction.withReserve(() => attempt(transaction))
       : attempt;
     return this.#options.storage().write(write, { timeoutMs: request.waitMs });
+  }
+
+  #earlier(transaction: MemoryTransaction, slot: ReceiptSlot): Outcome | undefined {
+    const earlier = this.receipts.find(transaction, slot);
+    if (earlier !== 'reused') return earlier;
+    return failure(errorToSend(new ClusterError('IDEMPOTENCY_KEY_REUSED')));
   }
 
   /** Runs the function within its budget, and records the run in the statistics. */
@@ -280,26 +354,45 @@ export class FunctionStorage {
     meter: CallMeter,
   ): Uint8Array {
     const { fn, definition } = target;
-    const input = takeInput(definition.input, request.input);
-    const keyed =
-      'key' in request
-        ? { fn, key: request.key, bucketId: request.bucketId, user: request.user }
-        : undefined;
-    if (keyed !== undefined) requireSameKey(target, input, keyed.key);
+    const terms = termsOf(definition, request);
+    const input =
+      target.job === undefined
+        ? receiveInput(fn, definition, request.input, terms)
+        : takeInput(definition.input, request.input);
+    if (!('key' in request)) return this.#runPart(target, request, input, { engine, meter });
+    const keyed = { fn, key: request.key, bucketId: request.bucketId, user: request.user };
+    requireSameKey(target, input, request);
     const mayWrite = definition.kind === 'mutation';
-    const slice = 'readSlice' in request ? request.readSlice : undefined;
-    const tx = openTransaction(engine, { fn, keyed, mayWrite, meter, buckets: slice?.buckets });
-    const jobs = definition.kind === 'mutation' ? this.#options.jobs?.() : undefined;
-    if (jobs !== undefined && keyed !== undefined)
-      addJobs(tx, jobs, engine, { call: keyed, meter });
-    const context = this.#contextOf(target, request.user);
-    const result =
-      slice === undefined
-        ? definition.run(tx, input, context)
-        : slice.run(meter, definition.run.bind(definition, tx, input, context));
+    const tx = openTransaction(engine, { fn, keyed, mayWrite, meter, buckets: undefined });
+    const jobs = mayWrite ? this.#options.jobs?.() : undefined;
+    if (jobs !== undefined) addJobs(tx, jobs, engine, { call: keyed, meter });
+    const result = definition.run(tx, input, this.#contextOf(target, request.user));
     refuseThenable(result);
-    // The partial result of a `queryAll` is not validated, because its output schema describes the merged result.
-    return encodeResult(keyed === undefined ? undefined : definition.output, result);
+    const encoded = encodeResult(definition.output, result);
+    if (terms !== undefined) requireFit(fn, terms, encoded);
+    return encoded;
+  }
+
+  #runPart(
+    target: Target,
+    { readSlice: slice, opened, user }: PartRequest,
+    input: unknown,
+    { engine, meter }: { readonly engine: MemoryTransaction; readonly meter: CallMeter },
+  ): Uint8Array {
+    const { fn, definition } = target;
+    const call = { fn, keyed: undefined, mayWrite: false, meter, buckets: slice?.buckets };
+    const open = openTransaction(engine, call) as (space: DefinedSpace) => unknown;
+    const tx = (space: DefinedSpace): unknown => {
+      const local = open(space);
+      opened.add(space);
+      return local;
+    };
+    const context = this.#contextOf(target, user);
+    const run = (): unknown => definition.run(tx as Transaction, input, context);
+    const part = slice === undefined ? run() : slice.run(meter, run);
+    refuseThenable(part);
+    // A part is not validated, because the output schema describes the merged result.
+    return encodeResult(undefined, part);
   }
 
   #contextOf({ context, section }: Target, user: string): FunctionContext {
@@ -331,12 +424,18 @@ function ifShrinking(work: Work, refusal: ClusterError): Work {
 }
 
 function requireSameKey(
-  { fn, definition }: Target,
+  { fn, job, definition }: Target,
   input: unknown,
-  routed: QueryRequest['key'],
+  { key: routed, input: bytes }: QueryRequest,
 ): void {
   const key = callKeyOf(definition.by?.(input), fn);
   if (isSameKey(key, routed)) return;
+  // A key that is the same the second time is not generated, so the router has another version of `by`.
+  const again = callKeyOf(definition.by?.(readInput(definition.input, bytes)), fn);
+  if (job === undefined && isSameKey(key, again)) {
+    const keys = `${showKey(key)} and not ${showKey(routed)}`;
+    throw waitForCode(fn, `of "by", which must depend only on the input, returns ${keys}`);
+  }
   throw new ClusterError('WRONG_SHARDING_KEY', {
     message:
       `"by" of ${fn} returned ${showKey(routed)} on the router and ${showKey(key)} on the storage. It must depend only on ` +

@@ -222,7 +222,7 @@ describe('a sliced queryAll', () => {
       choice: undefined,
     };
     const parts = await new SlicedRead(options).parts();
-    const rows = parts.flatMap((part) => decode(part) as unknown as [number, number][]);
+    const rows = parts.flatMap(({ part }) => decode(part) as unknown as [number, number][]);
     return { replies, rows: rows.sort((a, b) => a[0] - b[0]) };
   }
 

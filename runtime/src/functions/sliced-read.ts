@@ -13,7 +13,13 @@ import { requireBuckets } from '../sharding/buckets/bucket-call.ts';
 import type { ReplicaChoice } from '../sharding/router/core/order-replicas.ts';
 import type { MapCall } from '../sharding/router/map-calls.ts';
 import type { RouterService } from '../sharding/router/router-service.ts';
-import { type QueryAllRequest, type SliceReply, sliceReplySchema } from './core/messages.ts';
+import {
+  type Part,
+  type QueryAllRequest,
+  readPart,
+  type SliceReply,
+  sliceReplySchema,
+} from './core/messages.ts';
 import { nextSliceSize } from './core/slice-sizes.ts';
 
 /** The caller's instance decodes all parts at once, so their total size is limited. */
@@ -40,7 +46,7 @@ export interface SlicedReadOptions {
 export class SlicedRead {
   readonly #options: SlicedReadOptions;
   readonly #deadlineMs: number;
-  readonly #parts: Uint8Array[] = [];
+  readonly #parts: Part[] = [];
   #bytes = 0;
   #bucketsRead = 0;
   /** A storage runs an earlier version of the function, which is not sliced. */
@@ -52,7 +58,7 @@ export class SlicedRead {
     this.#deadlineMs = options.clock.monotonicMs() + options.route.timeoutMs;
   }
 
-  async parts(): Promise<readonly Uint8Array[]> {
+  async parts(): Promise<readonly Part[]> {
     const { router, route, request } = this.#options;
     const wholes = await this.#readWholes({ ...request, slice: {} });
     if (wholes.every((part) => part !== undefined)) return wholes;
@@ -64,17 +70,15 @@ export class SlicedRead {
       ).flat();
     }
     if (!this.#hasMetUnsliced) return this.#parts;
-    return (await this.#readWholes(request)) as Uint8Array[];
+    return (await this.#readWholes(request)) as Part[];
   }
 
   /** Returns each replica set's part, or undefined if it was too long. */
-  async #readWholes(request: QueryAllRequest): Promise<(Uint8Array | undefined)[]> {
+  async #readWholes(request: QueryAllRequest): Promise<(Part | undefined)[]> {
     const { router, route, choice } = this.#options;
     const call = { ...route, args: [request], timeoutMs: this.#leftMs() };
     const replies = await router.whole.read(call, choice);
-    return Array.from(replies.values(), (reply) =>
-      reply instanceof Uint8Array ? reply : sliceReplySchema.parse(reply)?.part,
-    );
+    return Array.from(replies.values(), (reply) => (reply === null ? undefined : readPart(reply)));
   }
 
   /** Reads buckets that had the same owner, and returns those that were not where the slice was read. */
@@ -101,7 +105,7 @@ export class SlicedRead {
       const reply = await (choice
         ? router.readReplica(call, choice)
         : router.call({ ...call, mode: 'read' }));
-      this.#hasMetUnsliced ||= reply instanceof Uint8Array;
+      this.#hasMetUnsliced ||= reply !== null && !Object.hasOwn(reply as object, 'buckets');
       return this.#hasMetUnsliced ? null : this.#keep(sliceReplySchema.parse(reply));
     } catch (error) {
       this.#hasFailed = true;
@@ -112,7 +116,7 @@ export class SlicedRead {
 
   #keep(reply: SliceReply): SliceReply {
     if (reply === null || reply.buckets.length === 0) return reply;
-    this.#parts.push(reply.part);
+    this.#parts.push({ part: reply.part, origin: reply.origin });
     this.#bucketsRead += reply.buckets.length;
     this.#bytes += reply.part.length;
     if (this.#bytes <= PARTS_MIB_MAX * 2 ** 20) return reply;

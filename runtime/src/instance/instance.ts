@@ -300,6 +300,7 @@ export class Instance {
       receipts: this.#settings.receipts,
       applicationClock: options.applicationClock ?? systemClock,
       releasesReceipts: () => this.#membership.capabilities.has('receipt-release'),
+      checksFunctionVersions: () => this.#membership.capabilities.has('function-versions'),
       supportsJobs: () => this.#membership.capabilities.has('jobs-and-streams'),
       hasRuntimeWithoutJobs: () => this.#membership.capabilities.isKnownToLack('jobs-and-streams'),
       dropsJobMarks: () => this.#membership.capabilities.isKnownToLack('job-marks'),

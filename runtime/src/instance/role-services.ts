@@ -27,6 +27,7 @@ import { FunctionRouter } from '../functions/function-router.ts';
 import { FunctionStorage } from '../functions/function-storage.ts';
 import { ReceiptReleases } from '../functions/receipt-releases.ts';
 import type { ReceiptLimits } from '../functions/receipts.ts';
+import { StorageVersions } from '../functions/storage-versions.ts';
 import type { MetricsService } from '../metrics/metrics-service.ts';
 import type { Tracing } from '../metrics/tracing.ts';
 import type { PeerConnectionPool } from '../net/connections/peer-connection-pool.ts';
@@ -70,6 +71,7 @@ export interface RoleServicesOptions {
   readonly dropsJobMarks: () => boolean;
   /** Whether every instance accepts the early release of receipts. */
   readonly releasesReceipts: () => boolean;
+  readonly checksFunctionVersions: () => boolean;
   readonly logger: Logger;
   readonly peers: Peers;
   readonly links: PeerConnectionPool;
@@ -182,6 +184,11 @@ export class RoleServices {
       budgets: options.budgets,
       router: this.router,
       callHere: (call) => this.#callHere(call),
+      versions: new StorageVersions({
+        router: this.router,
+        clock: systemClock,
+        isSupported: options.checksFunctionVersions,
+      }),
       releases: new ReceiptReleases({
         ownerOf: (group, bucketId) => this.router.routes.of(group)?.ownerOf(bucketId),
         router: this.router,
@@ -262,7 +269,10 @@ export class RoleServices {
       failures: this.failures,
       countersOf: (role, fn) =>
         builtIn.has(role) ? undefined : this.stats.of('rpc', `${role}.${fn}`),
-      entryOf: (role, name) => functions.entryOf(role, name) ?? work.entryOf(role, name),
+      entryOf: (role, name) =>
+        functions.entryOf(role, name) ??
+        work.entryOf(role, name) ??
+        functions.absentEntryOf(role, name),
       checkRoles: (all) => JobServices.check(all),
       applySpaces: async (isLeader) => replicaSet()?.schema.declared.apply(isLeader),
       onApplied: () => {

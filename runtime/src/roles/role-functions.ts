@@ -79,7 +79,9 @@ function faultOfOptions(definition: Partial<AnyFunction>, kind: FunctionKind): s
   }
   if (!budgetSchema.safeParse(definition.budget).success)
     return '"budget" may only have timeMs, writtenBytes, memoryBytes and resultBytes, each a positive number';
-  const ofKind = OPTIONAL[kind];
+  if (!z.int().positive().optional().safeParse(definition.version).success)
+    return '"version" must be a positive integer';
+  const ofKind = ['version', ...OPTIONAL[kind]];
   const known = ['kind', 'input', 'output', 'description', 'budget', ...REQUIRED[kind], ...ofKind];
   const other = Object.keys(definition).find((key) => !known.includes(key));
   return other && `a ${kind} has no option "${other}"${didYouMean(other, known)}`;

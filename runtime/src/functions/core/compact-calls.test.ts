@@ -36,6 +36,7 @@ describe('the compact form of a bucket call', () => {
         user: text(),
         key: [text(), pick<unknown>(true, -1, 0.5, 2 ** 53 - 1)],
         waitMs: pick(1, 0.5, 600_000),
+        ...pick({}, { fingerprint: '0123456789ab' }),
       };
       const body = bodyOf(request, { role: text(), sentMs: pick(0, 2 ** 40) });
       assert.deepEqual(compactCalls.decodeBody(compactCalls.encodeBody(body)!), body);
@@ -48,6 +49,8 @@ describe('the compact form of a bucket call', () => {
       bodyOf({ ...mutation, key: ['\ud83d'] }),
       bodyOf({ ...mutation, id: '\ud83d' }),
       bodyOf({ ...mutation, more: 1 }),
+      bodyOf({ ...mutation, fingerprint: 'f', terms: '{}' }),
+      bodyOf({ ...query, terms: '{}' }),
       bodyOf({ ...query, bucketId: 8 }),
       bodyOf({ ...query, input: new Uint8Array(20_000) }),
       bodyOf(mutation, { hold: 'h' }),

@@ -3,6 +3,7 @@
  *
  *   call:     [replicaSetUuid, bucketId, role, fn, timeoutMs, sender, sentMs, input, user, key, waitMs]
  *   mutation: the same, followed by [id, isIdempotencyKey, isRepeat, deadline]
+ *   then:     [fingerprint], unless the sender has none
  *   result:   the query's bytes, or the mutation's [isSuccess, bytes]
  *
  * A new field is appended, because a reader ignores the items that it does not know. A call that this encoding would
@@ -33,7 +34,7 @@ interface Body {
   readonly sentMs: number;
 }
 
-type Request = Required<QueryRequest> | MutationRequest;
+type Request = QueryRequest | MutationRequest;
 
 /** The number of properties that the encoding carries, and of the items that they take. */
 const BODY_FIELDS = 9;
@@ -85,8 +86,8 @@ function requestOf(body: Body): Request | undefined {
   if (args.length !== 1 || Object.keys(body).length !== BODY_FIELDS) return undefined;
   const { data } = (isMutation ? mutationRequestSchema : queryRequestSchema).safeParse(args[0]);
   if (data?.waitMs === undefined) return undefined;
-  const fields = Object.keys(args[0] as object).length;
-  return fields === (isMutation ? MUTATION_FIELDS : QUERY_FIELDS) ? (data as Request) : undefined;
+  const fields = Object.keys(args[0] as object).length - (data.fingerprint === undefined ? 0 : 1);
+  return fields === (isMutation ? MUTATION_FIELDS : QUERY_FIELDS) ? data : undefined;
 }
 
 function fits(body: Body, request: Request): boolean {
@@ -113,7 +114,9 @@ function isShort(value: unknown): value is Uint8Array {
 }
 
 function write(writer: MsgpackWriter, body: Body, request: Request): void {
-  writer.arrayHeader('id' in request ? MUTATION_ITEMS : QUERY_ITEMS);
+  const { fingerprint } = request;
+  const items = 'id' in request ? MUTATION_ITEMS : QUERY_ITEMS;
+  writer.arrayHeader(fingerprint === undefined ? items : items + 1);
   writer.value(body.replicaSetUuid);
   writer.value(body.bucketId);
   writer.value(body.role);
@@ -125,7 +128,11 @@ function write(writer: MsgpackWriter, body: Body, request: Request): void {
   writer.text(request.user);
   writer.value(request.key);
   writer.value(request.waitMs);
-  if (!('id' in request)) return;
+  if ('id' in request) writeAttempt(writer, request);
+  if (fingerprint !== undefined) writer.value(fingerprint);
+}
+
+function writeAttempt(writer: MsgpackWriter, request: MutationRequest): void {
   writer.text(request.id);
   writer.value(request.isIdempotencyKey);
   writer.value(request.isRepeat);
@@ -154,16 +161,19 @@ function readBody(): Record<keyof Body, unknown> {
   const sender = reader.value();
   const sentMs = reader.value();
   const isMutation = typeof fn === 'string' && fn.startsWith('mutation.');
-  if (count < (isMutation ? MUTATION_ITEMS : QUERY_ITEMS)) throw new RangeError('too few items');
+  const items = isMutation ? MUTATION_ITEMS : QUERY_ITEMS;
+  if (count < items) throw new RangeError('too few items');
   const mode = isMutation ? 'write' : 'read';
-  const args = [readRequest(bucketId, isMutation)];
+  const request = readRequest(bucketId, isMutation);
+  if (count > items) request.fingerprint = reader.key();
+  const args = [request];
   return { replicaSetUuid, bucketId, mode, role, fn, args, timeoutMs, sender, sentMs };
 }
 
 function readRequest(
   bucketId: unknown,
   isMutation: boolean,
-): Record<keyof QueryRequest, unknown> | Record<keyof MutationRequest, unknown> {
+): Partial<Record<keyof MutationRequest, unknown>> {
   const input = readBytes();
   const user = reader.key();
   const key = reader.value();

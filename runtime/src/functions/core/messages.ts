@@ -2,25 +2,39 @@
 import { z } from 'zod';
 import { decodeInternal, encodeInternal, openAnswer } from '../../net/core/internal-codec.ts';
 import { callKeySchema } from './call-key.ts';
+import { originSchema } from './versions/part-origins.ts';
 
 const requestSchema = z.object({
   /** The caller's input in MessagePack, before parsing. The storage validates it itself. */
   input: z.custom<Uint8Array>((value) => value instanceof Uint8Array),
   user: z.string(),
+  /** Identifies the router's version of the function. Version 0.3.0 neither sends nor reads it. */
+  fingerprint: z.string().optional(),
+  /** The router's `CallerTerms`, once a storage has asked for them. */
+  terms: z.string().optional(),
 });
 
 /** Without `buckets`, the storage tries to read all its buckets. */
 const sliceRequestSchema = z.object({ buckets: z.array(z.int().min(1)).optional() });
 
 export const queryAllRequestSchema = requestSchema.extend({
-  /** A storage on which the function is not sliced ignores this, and replies with the plain bytes of its whole part. */
+  /** A storage on which the function is not sliced ignores this, and replies with its whole part. */
   slice: sliceRequestSchema.optional(),
 });
 
+const partSchema = z.object({
+  part: z.custom<Uint8Array>((value) => value instanceof Uint8Array),
+  origin: originSchema.optional(),
+});
+
+/** Reads one replica set's part of a `queryAll`. Between this version and 0.3.0, the reply is only the bytes. */
+export function readPart(reply: unknown): Part {
+  return reply instanceof Uint8Array ? { part: reply } : partSchema.parse(reply);
+}
+
 /** The reply to a request for a slice. It is null if the storage found the slice too long. */
-export const sliceReplySchema = z
-  .object({
-    part: z.custom<Uint8Array>((value) => value instanceof Uint8Array),
+export const sliceReplySchema = partSchema
+  .extend({
     /** Those of the listed buckets that the storage has read. */
     buckets: z.array(z.int()),
     ms: z.number(),
@@ -55,6 +69,7 @@ export const mutationRequestSchema = z.compile(
 );
 
 export type QueryAllRequest = z.infer<typeof queryAllRequestSchema>;
+export type Part = z.infer<typeof partSchema>;
 export type SliceRequest = z.infer<typeof sliceRequestSchema>;
 export type SliceReply = z.infer<typeof sliceReplySchema>;
 export type QueryRequest = z.infer<typeof queryRequestSchema>;

@@ -42,6 +42,11 @@ interface WithInput<Schema> {
 
 interface WithOutput<Output> {
   /**
+   * Raise this when the input or the result changes its meaning in a way that the schemas do not show. During a
+   * rollout, a call then waits for a storage with the same version. Default: 1.
+   */
+  readonly version?: number;
+  /**
    * A schema that parses the result, and describes it to callers and in the OpenAPI document. Default: the result is
    * sent unchanged.
    */
@@ -102,6 +107,7 @@ export interface AnyFunction {
   readonly kind: FunctionKind;
   readonly input?: z.ZodType;
   readonly output?: z.ZodType;
+  readonly version?: number;
   readonly description?: string;
   readonly budget?: Budget;
   readonly preferReplica?: boolean;

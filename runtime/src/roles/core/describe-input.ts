@@ -101,7 +101,7 @@ function describeOne(schema: Schema, describe: Describe): InputDescription {
     (sum, check) => ({ ...sum, ...withCheck(sum, check as z.core.$ZodChecks['_zod']['def']) }),
     inner,
   );
-  return 'coerce' in def && def.coerce === true ? opaque('coerce', [checked]) : checked;
+  return 'coerce' in def && def.coerce ? opaque('coerce', [checked]) : checked;
 }
 
 function containerOf(def: Definition, describe: Describe): InputDescription | undefined {

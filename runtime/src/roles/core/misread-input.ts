@@ -153,7 +153,8 @@ function merged(one: KeptFields, other: KeptFields): KeptFields {
       (ownValue(other, key) ?? null) as KeptFields,
     );
   if (Array.isArray(one)) return one.map((_, at) => both(at));
-  return Object.fromEntries(Object.keys({ ...one, ...other }).map((key) => [key, both(key)]));
+  const keys = [...Object.keys(one), ...Object.keys(other)];
+  return Object.fromEntries(keys.map((key) => [key, both(key)]));
 }
 
 function accepts(schema: Schema, given: unknown): boolean {

@@ -1,0 +1,123 @@
+/**
+ * Decides whether the parts of a `queryAll` may be merged, if they come from different versions of `run` or of the
+ * declarations of its spaces. The versions have the same `merge`, or the storages would not have run the call.
+ *
+ * Such parts are merged if they have the same shape. A renamed field then stops a query that returns rows, but not one
+ * that returns their sum.
+ */
+import { z } from 'zod';
+import type { AnyFunction } from '../../../roles/api/define-function.ts';
+import type { SpaceDefinition } from '../../../roles/api/space-definition.ts';
+import { fingerprintOf } from '../../../roles/core/describe-input.ts';
+import { isPlainObject } from '../function-values.ts';
+import { sourceTokens } from './source-tokens.ts';
+
+/** Identifies the code that has produced a part. */
+export const originSchema = z.object({
+  /** The fingerprint of the source of `run`. */
+  run: z.string(),
+  /** The names in the source of `run` and `merge`, separated by spaces. */
+  words: z.string(),
+  /** For each space that `run` opened, the names and types of its declared fields. */
+  spaces: z.record(z.string(), z.array(z.tuple([z.string(), z.string()]))),
+});
+
+export type Origin = z.infer<typeof originSchema>;
+
+export interface DecodedPart {
+  readonly value: unknown;
+  /** A storage of 0.3.0 sends none. */
+  readonly origin?: Origin | undefined;
+}
+
+/** The kinds of the values at each path. */
+type Shape = Map<string, Set<string>>;
+
+const sources = new WeakMap<AnyFunction, Omit<Origin, 'spaces'>>();
+
+export function originOf(definition: AnyFunction, opened: Iterable<SpaceDefinition>): Origin {
+  let source = sources.get(definition);
+  if (source === undefined) {
+    const run = sourceTokens(definition.run);
+    const all = [...run, ...(definition.merge === undefined ? [] : sourceTokens(definition.merge))];
+    const words = new Set(all.filter((token) => /^[\p{ID_Start}_$]/u.test(token)));
+    source = { run: fingerprintOf(run), words: [...words].join(' ') };
+    sources.set(definition, source);
+  }
+  const spaces = Array.from(opened, ({ name, format }): [string, [string, string][]] => [
+    name,
+    format.map((field) => [field.name, field.type]),
+  ]);
+  return { ...source, spaces: Object.fromEntries(spaces) };
+}
+
+/** Returns the path at which parts from different code have different shapes, or undefined if they may be merged. */
+export function firstUnlike(parts: readonly DecodedPart[]): string | undefined {
+  const groups = [...Map.groupBy(parts, ({ origin }) => JSON.stringify(origin ?? null)).values()];
+  for (const [at, one] of groups.entries())
+    for (const other of groups.slice(at + 1)) {
+      const path = unlikeBetween(one, other);
+      if (path !== undefined) return path;
+    }
+  return undefined;
+}
+
+function unlikeBetween(
+  one: readonly DecodedPart[],
+  other: readonly DecodedPart[],
+): string | undefined {
+  const [first, second] = [one[0]?.origin, other[0]?.origin];
+  const areKnown = first !== undefined && second !== undefined;
+  if (areKnown && isSameCode(first, second)) return undefined;
+  const names = new Set(areKnown ? [first, second].flatMap(namesOf) : []);
+  const [shape, otherShape] = [shapeOf(one, names), shapeOf(other, names)];
+  for (const [path, kinds] of shape) {
+    const others = otherShape.get(path);
+    if (others === undefined) continue;
+    // A storage of 0.3.0 most likely runs the same code, so only parts that have nothing in common are kept apart.
+    const shared = [...kinds].filter((kind) => others.has(kind)).length;
+    const isUnlike = areKnown ? shared < Math.max(kinds.size, others.size) : shared === 0;
+    if (isUnlike) return path;
+  }
+  return undefined;
+}
+
+/** The same code may open different spaces on different replica sets. */
+export function isSameCode(one: Origin, other: Origin): boolean {
+  const isSame = ([name, fields]: [string, unknown]): boolean =>
+    JSON.stringify(other.spaces[name] ?? fields) === JSON.stringify(fields);
+  return one.run === other.run && Object.entries(one.spaces).every(isSame);
+}
+
+function namesOf({ words, spaces }: Origin): string[] {
+  return [
+    ...words.split(' '),
+    ...Object.values(spaces).flatMap((all) => all.map(([name]) => name)),
+  ];
+}
+
+/** A key that the code does not name is data, as in a count by city. It is no part of the shape. */
+function shapeOf(parts: readonly DecodedPart[], names: ReadonlySet<string>): Shape {
+  const shape: Shape = new Map();
+  const note = (path: string, kind: string): unknown =>
+    shape.get(path)?.add(kind) ?? shape.set(path, new Set([kind]));
+  const visit = (value: unknown, path: string): void => {
+    if (value === null) return;
+    note(path, kindOf(value));
+    if (Array.isArray(value)) for (const item of value) visit(item, `${path}[]`);
+    if (!isPlainObject(value)) return;
+    for (const [key, item] of Object.entries(value)) {
+      if (names.has(key)) note(path, `.${key}`);
+      visit(item, `${path}.${names.has(key) ? key : '*'}`);
+    }
+  };
+  for (const { value } of parts) visit(value, 'part');
+  return shape;
+}
+
+function kindOf(value: unknown): string {
+  if (typeof value === 'bigint') return 'number';
+  if (typeof value !== 'object') return typeof value;
+  if (isPlainObject(value)) return 'object';
+  return value instanceof Uint8Array ? 'bytes' : (value as object).constructor.name;
+}
