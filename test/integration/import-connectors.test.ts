@@ -108,6 +108,17 @@ describe('a copy from Tarantool', { skip: findConnector('net.box') === undefined
       await transfers.copy(from, [name], { discovery: false, output: 'json', ...options }),
     ) as never;
 
+  it('keeps indexes with JSON paths and multikey parts', async () => {
+    const { warnings } = await copyAsJson('nested');
+    assert.deepEqual(warnings, [
+      'nested: the unique index "tag" is enforced only within each replica set',
+    ]);
+    const space = transfers.instance.context.space('nested');
+    const ids = async (index: string, key: string): Promise<unknown> =>
+      (await space.select({ index, key: [key] })).map((row) => row['id']);
+    assert.deepEqual([await ids('city', 'ulm'), await ids('tag', 'b')], [[1, 2], [1]]);
+  });
+
   it("keeps an application's own bucket_id, even with --buckets compute", async () => {
     const { warnings } = await copyAsJson('files', { buckets: 'compute' });
     assert.match(warnings.join(), /copied to the field "source_bucket_id"/);

@@ -35,7 +35,13 @@ const describedSchema = z.object({
     z.object({
       name: z.string(),
       unique: z.boolean(),
-      parts: z.array(z.object({ fieldno: z.number(), collation: z.string().optional() })),
+      parts: z.array(
+        z.object({
+          fieldno: z.number(),
+          collation: z.string().optional(),
+          path: z.string().optional(),
+        }),
+      ),
     }),
   ),
 });
@@ -125,8 +131,9 @@ function descriptionOf(space: unknown): SpaceDescription {
       .filter(({ unique }) => unique)
       .map(({ name, parts }) => ({
         name,
-        parts: parts.map(({ fieldno, collation }) => ({
+        parts: parts.map(({ fieldno, collation, path }) => ({
           field: fieldno - 1,
+          ...(path !== undefined && { path }),
           collation: collation === 'unicode' || collation === 'unicode_ci' ? collation : undefined,
         })),
       })),

@@ -9,6 +9,8 @@ export interface UniqueIndex {
   readonly name: string;
   readonly parts: readonly {
     readonly field: number;
+    /** The JSON path from the field to the indexed value. */
+    readonly path?: string;
     readonly collation: 'unicode' | 'unicode_ci' | undefined;
   }[];
 }

@@ -614,6 +614,7 @@ export class Instance {
     const replicaSet: ReplicaSetServices = new ReplicaSetServices({
       separatesUuids: () => this.#membership.capabilities.has('scalar-uuids'),
       supportsPaths: () => this.#membership.capabilities.has('index-paths'),
+      lacksPaths: () => this.#membership.capabilities.isKnownToLack('index-paths'),
       hasWritableTransfers: () => this.#membership.capabilities.has('writable-transfers'),
       replicaSetUuid,
       clock: systemClock,

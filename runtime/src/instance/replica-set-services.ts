@@ -101,6 +101,7 @@ export interface ReplicaSetServicesOptions {
   readonly rowDatabase: RowDatabase;
   readonly separatesUuids: () => boolean;
   readonly supportsPaths: () => boolean;
+  readonly lacksPaths: () => boolean;
   readonly hasWritableTransfers: () => boolean;
   readonly backups: BackupServices;
   readonly snapshots: InstanceOptions['snapshots'];

@@ -37,6 +37,7 @@ export interface SchemaServicesOptions {
   readonly roles: () => RoleHost;
   readonly config: () => ClusterConfig | undefined;
   readonly hasFollowed: () => boolean;
+  readonly lacksPaths: () => boolean;
   /**
    * Called when a space that a role declares is rejected. The instance then applies its roles again, so that the role
    * which declared the space reports the error.

@@ -24,6 +24,7 @@ export interface IndexBuildOptions {
   readonly limits: IndexBuildLimits;
   /** Returns the current engine, or throws if the instance is not writable. */
   readonly engine: () => MemoryEngine;
+  readonly supportsPaths?: () => boolean;
 }
 
 export interface IndexBuildLimits {
@@ -37,6 +38,9 @@ export const defaultIndexBuildLimits: IndexBuildLimits = {
   indexSliceMs: 2,
   indexRowsAtOnce: 1000,
 };
+
+const PATHS_WAIT_MS = 5000;
+const PATHS_POLL_MS = 50;
 
 /** How many rows are indexed between two checks of the clock. */
 export const INDEX_STEP_ROWS = 64;
@@ -52,6 +56,7 @@ export async function makeReady(
 ): Promise<() => void> {
   const { clock, limits } = options;
   const slices = { clock, sliceMs: limits.indexSliceMs, pauseRatio: 1 };
+  if (asksForPaths(indexes)) await waitForPaths(options);
   const engine = options.engine();
   const releases: (() => void)[] = [];
   const release = (): void => {
@@ -82,6 +87,19 @@ export async function makeReady(
     throw error;
   }
   return release;
+}
+
+/** Whether any of these indexes has a part with a path. Only such a part needs a type of its own. */
+export function asksForPaths(indexes: readonly IndexOptions[]): boolean {
+  return indexes.some(({ parts }) =>
+    parts.some((part) => typeof part !== 'string' && part.type !== undefined),
+  );
+}
+
+/** An instance that has just started needs a moment to hear which releases the others run. */
+async function waitForPaths({ clock, supportsPaths }: IndexBuildOptions): Promise<void> {
+  for (let left = PATHS_WAIT_MS; left > 0 && supportsPaths?.() === false; left -= PATHS_POLL_MS)
+    await clock.sleep(PATHS_POLL_MS);
 }
 
 function requireSame(before: MemoryEngine, now: MemoryEngine): void {

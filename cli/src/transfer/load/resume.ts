@@ -9,6 +9,7 @@ import type { SpaceLayout } from '../space-layout.ts';
 import { isSameRow, type OnConflict } from './batch-writer.ts';
 import { type Entry, unsettled } from './batches.ts';
 import type { Checkpoint, CheckpointState } from './checkpoint.ts';
+import { keysIn } from './seen-keys.ts';
 
 export interface ResumeOptions {
   readonly onConflict: OnConflict;
@@ -132,8 +133,10 @@ export async function requireNoRepeat(
   const first = unsettled(entries).find(({ encoded }) => space.needsKey(encoded.tuple));
   if (first === undefined) return false;
   const { tuple, bytes } = first.encoded;
-  const canConflict = uniqueIndexes.some(({ parts }) =>
-    parts.every(({ field }) => field === bucketField || (tuple[field] ?? null) !== null),
+  const canConflict = uniqueIndexes.some((index) =>
+    keysIn(index, tuple).some((key) =>
+      index.parts.every(({ field }, at) => field === bucketField || key[at] !== null),
+    ),
   );
   const bucket = space.storedBucketOf(tuple);
   if (canConflict || bucket === undefined || bucket < 1 || bucket > space.bucketCount) return true;

@@ -2,10 +2,14 @@
  * Remembers the unique keys of the rows that `tonearm import --dry-run` has accepted. A dry run stores nothing, so this
  * is how it finds duplicates between rows of the input.
  */
+
+import { hasPaths, keysOf } from '@tonearm/runtime/internal';
 import {
   compareTexts,
   DateTime,
   Decimal,
+  decode,
+  encode,
   plainValue,
   type Tuple,
   type Value,
@@ -15,6 +19,13 @@ import type { SpaceLayout, UniqueIndex } from '../space-layout.ts';
 
 /** A `Map` holds at most 2^24 entries, so the keys are spread over many. */
 const MAP_COUNT = 64;
+
+/** Returns the keys of a row in an index. Only a multikey index can have more or fewer than one. */
+export function keysIn(index: UniqueIndex, row: Tuple): readonly (readonly Value[])[] {
+  if (!hasPaths(index)) return [index.parts.map(({ field }) => row[field] ?? null)];
+  // A map or an array may still be in its encoded form.
+  return keysOf(index, decode(encode(row)) as Tuple);
+}
 
 export class SeenKeys {
   readonly #space: SpaceLayout;
@@ -41,13 +52,16 @@ export class SeenKeys {
   add(tuple: Tuple, change: Change): string | undefined {
     const { uniqueIndexes } = this.#space;
     const row = this.#withBucket(tuple);
-    const keys = uniqueIndexes.map((index, number) => this.#keyOf(row, index, number));
+    const found = uniqueIndexes.flatMap((index, number) =>
+      keysIn(index, row).map((key) => ({ index, text: this.#keyOf(row, index, number, key) })),
+    );
+    const keys = found.map(({ text }) => text);
     const [primary = '', ...secondary] = keys;
     const taken = keys.findIndex((key) => {
       const holder = key === undefined ? undefined : this.#mapOf(key).get(key);
       return holder !== undefined && (change === 'insert' || primary === '' || holder !== primary);
     });
-    if (taken !== -1) return uniqueIndexes[taken]?.name;
+    if (taken !== -1) return found[taken]?.index.name;
     if (change === 'replace' && primary !== '' && secondary.length > 0) {
       for (const key of this.#secondary.get(primary) ?? []) this.#mapOf(key).delete(key);
       this.#secondary.set(
@@ -69,13 +83,18 @@ export class SeenKeys {
    * Returns the row's key in a unique index as text, or undefined if it contains a null and so never conflicts. The
    * text includes the row's replica set, because uniqueness is enforced only within one replica set.
    */
-  #keyOf(row: Tuple, { parts }: UniqueIndex, number: number): string | undefined {
+  #keyOf(
+    row: Tuple,
+    { parts }: UniqueIndex,
+    number: number,
+    key: readonly Value[],
+  ): string | undefined {
     const texts: (string | number)[] = [
       number,
       this.#ownerOf(Number(row[this.#space.bucketField])),
     ];
-    for (const { field, collation } of parts) {
-      const value = plainValue(row[field] ?? null);
+    for (const [at, { collation }] of parts.entries()) {
+      const value = plainValue(key[at] ?? null);
       if (value === null) return undefined;
       const isCollated = typeof value === 'string' && collation !== undefined;
       texts.push(textOf(isCollated ? this.#firstSpelling(value, collation) : value));

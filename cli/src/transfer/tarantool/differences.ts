@@ -2,7 +2,7 @@
 import { BUCKET_ID } from '../fields.ts';
 import type { SpaceLayout } from '../space-layout.ts';
 import type { SourceIndex, SourceSpace } from './catalog.ts';
-import { mapFields } from './plan-space.ts';
+import { mapFields, pathOf } from './plan-space.ts';
 
 /**
  * Returns a warning for each difference in behaviour between a source space and its copy. If the source was sharded too
@@ -27,12 +27,14 @@ function listOf({ fields }: SpaceLayout, positions: readonly number[]): string {
 /** Compares the unique indexes of both sides by their fields and collations. */
 function uniqueness(source: SourceSpace, target: SpaceLayout): string[] {
   const positionOf = mapFields(source, target.fields);
-  const keyOf = (parts: readonly { field: number; collation: string | undefined }[]): string =>
+  const keyOf = (
+    parts: readonly { field: number; path?: string; collation: string | undefined }[],
+  ): string =>
     parts
       .filter(({ field }) => field !== target.bucketField)
       .map(
-        ({ field, collation = 'none' }) =>
-          `${listOf(target, [field])}${/^(?:none|binary)$/.test(collation) ? '' : ` (${collation})`}`,
+        ({ field, path = '', collation = 'none' }) =>
+          `${listOf(target, [field])}${path.replaceAll(/\[["'](\w+)["']\]/g, '.$1')}${/^(?:none|binary)$/.test(collation) ? '' : ` (${collation})`}`,
       )
       .toSorted()
       .join(', ');
@@ -40,6 +42,7 @@ function uniqueness(source: SourceSpace, target: SpaceLayout): string[] {
     keyOf(
       parts.map((part) => ({
         field: positionOf(part.field),
+        path: pathOf(part),
         collation: source.collations.get(part.collation ?? 0),
       })),
     );

@@ -26,10 +26,29 @@ function typeOf(given: string): FieldType {
   return fieldTypes.find((type) => type === name) ?? other?.[1] ?? 'any';
 }
 
-function isSupported({ type, isFunctional, parts }: SourceIndex): boolean {
+function isOnFields({ type, isFunctional, parts }: SourceIndex): boolean {
   return (
     (type === 'TREE' || type === 'HASH') && !isFunctional && parts.every(({ path }) => path == null)
   );
+}
+
+/** Returns the indexes that the copy gets. A disk space cannot have those with JSON paths. */
+function supportedIndexes({ engine, indexes }: SourceSpace): readonly SourceIndex[] {
+  return indexes.filter((index) =>
+    isOnFields(engine === 'vinyl' ? index : { ...index, parts: [] }),
+  );
+}
+
+/** Returns a part's JSON path in a form that can be appended to the name of its field. */
+export function pathOf({ path }: { readonly path?: string | null | undefined }): string {
+  return path == null ? '' : path.replace(/^(?![.[])/, '.');
+}
+
+/** Returns what a part requires of its whole field. Tarantool lets a row end before the field of a multikey part. */
+function ofWholeField(part: Part): Part {
+  if (part.path == null) return part;
+  const type = /^\[[*\d]/.test(part.path) ? 'array' : 'map';
+  return { ...part, type, is_nullable: part.is_nullable === true || part.path.includes('[*]') };
 }
 
 /** The position of the field with the row's vshard bucket. */
@@ -39,7 +58,7 @@ export function bucketFieldOf({ format, indexes }: SourceSpace): number | undefi
 }
 
 export function requirePageable({ name, indexes: [primary] }: SourceSpace): void {
-  if (primary !== undefined && isSupported(primary)) return;
+  if (primary !== undefined && isOnFields(primary)) return;
   throw new CommandError(
     `${name} cannot be copied: its primary index has a JSON path. Name the other spaces to copy them.`,
   );
@@ -51,7 +70,7 @@ export function requirePageable({ name, indexes: [primary] }: SourceSpace): void
  * as `field_4`, and each field gets the narrowest type that the format or an index requires.
  */
 function fieldsOf(space: SourceSpace): Field[] {
-  const parts = space.indexes.filter(isSupported).flatMap((index) => index.parts);
+  const parts = supportedIndexes(space).flatMap((index) => index.parts.map(ofWholeField));
   const length = Math.max(space.format.length, ...parts.map(({ field }) => field + 1));
   const bucketField = bucketFieldOf(space);
   return Array.from({ length }, (_, at): Field => {
@@ -83,7 +102,8 @@ export interface SpacePlan {
 export function planSpace(space: SourceSpace, bucketCount: number): SpacePlan {
   const warnings = new Set<string>();
   const fields = fieldsOf(space);
-  const nameOf = ({ field }: Part): string => fields[field]?.name ?? '';
+  const nameOf = (part: Part): string => `${fields[part.field]?.name ?? ''}${pathOf(part)}`;
+  const supported = supportedIndexes(space);
   const partOf = (part: Part): unknown => {
     const collation = space.collations.get(part.collation ?? 0) ?? 'none';
     const isKnown = COLLATIONS.some((known) => known === collation);
@@ -92,16 +112,17 @@ export function planSpace(space: SourceSpace, bucketCount: number): SpacePlan {
         `the collation ${collation} of "${nameOf(part)}" is not supported, so it is compared by bytes`,
       );
     const more = {
+      ...(part.path != null && { type: typeOf(part.type), is_nullable: part.is_nullable === true }),
       ...(isKnown && { collation }),
       ...(part.exclude_null === true && { exclude_null: true }),
     };
     return Object.keys(more).length === 0 ? nameOf(part) : { path: nameOf(part), ...more };
   };
-  for (const { name } of space.indexes.filter((index) => !isSupported(index)))
+  for (const { name } of space.indexes.filter((index) => !supported.includes(index)))
     warnings.add(
-      `the index "${name}" is left out: only TREE and HASH indexes on whole fields are supported`,
+      `the index "${name}" is left out: only TREE and HASH indexes are supported, without functions, and with JSON paths only in memtx`,
     );
-  const indexes = space.indexes.filter(isSupported).map(({ name, type, unique, parts }) => ({
+  const indexes = supported.map(({ name, type, unique, parts }) => ({
     name,
     parts: parts.map(partOf),
     ...(type === 'HASH' && { type }),
@@ -135,12 +156,13 @@ function layoutOf(
   const bucket: Field = { name: BUCKET_ID, type: 'unsigned', isNullable: true };
   const own = fieldsOf(space);
   const fields = own.toSpliced(bucketFieldOf(space) ?? own.length, 1, bucket);
-  const uniqueIndexes = space.indexes
-    .filter((index) => index.unique && isSupported(index))
+  const uniqueIndexes = supportedIndexes(space)
+    .filter((index) => index.unique)
     .map(({ name, parts }) => ({
       name,
-      parts: parts.map(({ field, collation }) => ({
+      parts: parts.map(({ field, collation, path }) => ({
         field,
+        ...(path != null && { path: pathOf({ path }) }),
         collation: COLLATIONS.find((known) => known === space.collations.get(collation ?? 0)),
       })),
     }));

@@ -43,6 +43,7 @@ function describeIndex({ id, name, unique, type, parts }: IndexDefinition): Valu
       is_nullable: part.isNullable,
       exclude_null: part.excludeNull ?? false,
       ...(part.collation === undefined ? {} : { collation: part.collation }),
+      ...(part.path === undefined ? {} : { path: part.path }),
     })),
   };
 }

@@ -9,6 +9,7 @@ import type { NewRowOf } from './row-types.ts';
 import type {
   CheckedFields,
   CheckedIndexes,
+  CheckedPaths,
   CheckedPrimaryKey,
   FieldSpecs,
   FormatOf,
@@ -97,7 +98,7 @@ export function defineSpace<
     Fields & NoInfer<CheckedFields<Fields>>,
     Primary & NoInfer<CheckedPrimaryKey<Primary, Sharding>>,
     Sharding,
-    Indexes & NoInfer<CheckedIndexes<Indexes, Sharding>>
+    Indexes & NoInfer<CheckedIndexes<Indexes, Sharding> & CheckedPaths<Indexes, Fields>>
   >,
 ): InferredSpace<FormatOf<Fields>, IndexListOf<Primary, Indexes>> &
   (Sharding extends 'none' ? unknown : { readonly shardingKey: Sharding });

@@ -5,6 +5,7 @@ import type { BUCKET_ID } from '../../storage/core/buckets/sharding-metadata.ts'
 import type { Operator } from '../../storage/core/conditions.ts';
 import type { FieldType } from '../../storage/core/spaces/field-types.ts';
 import type { DefinedSpace, FieldDeclaration } from './defined-space.ts';
+import type { HasPath, PathValueOf } from './path-types.ts';
 import type { ValueOf, ValuesByType } from './value-types.ts';
 
 type FieldsOf<S extends DefinedSpace> = S['format'][number];
@@ -57,8 +58,9 @@ type PartsOf<S extends DefinedSpace, Name> = Extract<
 
 type PartNameOf<Part> = Part extends { readonly field: infer Name } ? Name : Part;
 type PartValueOf<S extends DefinedSpace, Part> =
-  | ValueOf<FieldOf<S, PartNameOf<Part>>>
-  | OrNull<FieldOf<S, PartNameOf<Part>>>;
+  HasPath<FieldNameOf<S>, Part> extends true
+    ? PathValueOf<FieldsOf<S>, Part>
+    : ValueOf<FieldOf<S, PartNameOf<Part>>> | OrNull<FieldOf<S, PartNameOf<Part>>>;
 
 /** All parts of an index key, in order. */
 type WholeKey<S extends DefinedSpace, Parts> = {

@@ -4,6 +4,7 @@
  */
 import type { Collation } from '../../net/core/values/collations.ts';
 import type { FieldType } from '../../storage/core/spaces/field-types.ts';
+import type { PathFrom, WrongPaths } from './path-types.ts';
 import type { SpaceDefinition } from './space-definition.ts';
 import type { ValueOf } from './value-types.ts';
 
@@ -39,7 +40,17 @@ export type PerReplicaSet = 'per-replica-set';
 
 type PartSpec<Name> =
   | Name
-  | { readonly field: Name; readonly collation?: Collation; readonly excludeNull?: boolean };
+  | {
+      readonly field: Name;
+      /** The path to a value inside the field, such as `city` or `[*].sku`. Only a secondary index can have one. */
+      readonly path?: string;
+      /** The type of the value at the path. Default: derived from the field's `of` or `schema`. */
+      readonly type?: FieldType;
+      /** Whether the value at the path may be null or missing. Default: derived like `type`. */
+      readonly isNullable?: boolean;
+      readonly collation?: Collation;
+      readonly excludeNull?: boolean;
+    };
 type PartSpecs<Name> = readonly [PartSpec<Name>, ...PartSpec<Name>[]];
 
 interface IndexOptionsSpec<Name> {
@@ -58,7 +69,9 @@ interface PrimaryOptionsSpec<Name> extends IndexOptionsSpec<Name> {
 
 export type IndexSpec<Name = string> = PartSpecs<Name> | IndexOptionsSpec<Name>;
 export type PrimaryKeySpec<Name = string> = PartSpecs<Name> | PrimaryOptionsSpec<Name>;
-export type IndexSpecs<Name = string> = Readonly<Record<string, IndexSpec<Name>>>;
+export type IndexSpecs<Name = string> = Readonly<
+  Record<string, IndexSpec<Name | PathFrom<Name & string>>>
+>;
 export type ShardingKeySpec<Name = string> = readonly [Name, ...Name[]] | 'none';
 
 export interface SpaceDeclaration<
@@ -75,7 +88,7 @@ export interface SpaceDeclaration<
    * With `'none'`, the space is not sharded and each replica set has its own rows. This option cannot be changed later.
    */
   readonly shardingKey: Sharding;
-  /** Secondary indexes by name. */
+  /** Secondary indexes by name. A part may be a path, such as `address.city`, or `tags[*]` for every item of an array. */
   readonly indexes?: Indexes;
 }
 
@@ -115,6 +128,18 @@ export type CheckedIndexes<Indexes, Sharding> = {
     (Indexes[Name] extends { readonly unique: true }
       ? Enforceable<Indexes[Name], Sharding>
       : unknown);
+};
+
+type ItemsOf<List> = List extends readonly (infer Item)[] ? Item : never;
+type NoWrongPath<Part> = [Part] extends [never]
+  ? unknown
+  : { readonly 'a path must lead to a scalar of a declared type': Part };
+
+/** Rejects a path that is misspelled, or whose type is neither declared nor given. */
+export type CheckedPaths<Indexes, Fields extends FieldSpecs> = {
+  readonly [Name in keyof Indexes]: NoWrongPath<
+    WrongPaths<FormatOf<Fields>[number], ItemsOf<PartsIn<Indexes[Name]>>>
+  >;
 };
 
 /** The fields as `row-types.ts` reads them. `bucket_id` is stored too, but is not part of a row's type. */

@@ -13,6 +13,7 @@ import {
   type IndexOptions,
   type PartOptions,
 } from '../../storage/core/spaces/space-definition.ts';
+import { pathPart } from './path-parts.ts';
 import type {
   FieldSpec,
   FieldSpecs,
@@ -45,6 +46,7 @@ const FIELD_KEYS = [
 ];
 const INDEX_KEYS = ['parts', 'unique', 'type'];
 const PART_KEYS = ['field', 'collation', 'excludeNull'];
+const PATH_PART_KEYS = [...PART_KEYS, 'path', 'type', 'isNullable'];
 
 export function fieldSpec(spec: FieldSpecs[string]): FieldSpec {
   return typeof spec === 'string' ? { type: spec } : spec;
@@ -86,7 +88,7 @@ function derive(declaration: SpaceDeclaration): SpaceDefinition {
   requireObject('fields', fields);
   const format = Object.entries(fields).map(([name, spec]) => storedField(name, fieldSpec(spec)));
   const shardingKey = checkedShardingKey(declaration, format);
-  const context = { format, shardingKey };
+  const context = { fields, format, shardingKey };
   const all = [
     storedIndex('primaryKey', { name: 'primary', unique: true }, primaryKey, context),
     ...Object.entries(indexes).map(([name, spec]) =>
@@ -220,6 +222,7 @@ function checkedShardingKey(
 }
 
 interface IndexContext {
+  readonly fields: FieldSpecs;
   readonly format: readonly FieldOptions[];
   readonly shardingKey: readonly string[] | undefined;
 }
@@ -228,7 +231,7 @@ function storedIndex(
   place: string,
   defaults: { readonly name: string; readonly unique: boolean },
   spec: IndexSpec | PrimaryKeySpec,
-  { format, shardingKey = [] }: IndexContext,
+  { fields, format, shardingKey = [] }: IndexContext,
 ): IndexOptions {
   const isPrimary = place === 'primaryKey';
   requireObject(place, spec);
@@ -240,8 +243,11 @@ function storedIndex(
   if (!Array.isArray(index.parts)) throw mistake(place, '"parts" must be a list of fields.');
   const parts = index.parts.map((part): PartOptions => {
     const options = typeof part === 'string' ? { field: part } : part;
-    requireOptions(place, options, PART_KEYS);
+    requireOptions(place, options, PATH_PART_KEYS);
+    const nested = pathPart(place, options, fields);
+    if (nested !== undefined) return nested;
     const { collation = 'binary' } = requireField(place, options.field, format);
+    requireOptions(place, options, PART_KEYS);
     return { collation, ...options };
   });
   requireUnambiguous(place, index.name, parts, format);
@@ -260,7 +266,8 @@ function storedIndex(
       `${reason} Add it, or keep the value in a space that is sharded by it. ${OPT_IN}`,
     );
   }
-  return { ...index, unique: unique !== false };
+  const resolved = parts.map((part, at) => (part.path === undefined ? index.parts[at] : part));
+  return { ...index, parts: resolved as IndexOptions['parts'], unique: unique !== false };
 }
 
 /**

@@ -21,6 +21,7 @@ import type { SpaceStorage } from '../../sharding/spaces/space-access.ts';
 import type { Reader } from '../../storage/core/engine.ts';
 import { showValue } from '../../storage/core/spaces/show-value.ts';
 import { schemaMethods } from '../peer-methods.ts';
+import { awaitPathSupport } from '../spaces/path-support.ts';
 import { type DescribedSchema, describeSchema, type ShardedSpace } from './core/describe-schema.ts';
 import {
   differences,
@@ -126,6 +127,7 @@ export class SchemaService {
     this.#differences = found.differences.map(tellDifference);
     this.#risks = [...shardingRisks(schema), ...schema.spaces.flatMap(({ warnings }) => warnings)];
     if (!isSomething(found.missing)) return;
+    await awaitPathSupport(this.#storage, found.missing.spaces);
     await this.#storage.write((transaction) => {
       createMissing(transaction, missingParts(schema, readExisting(transaction)));
     });
@@ -171,6 +173,7 @@ export class SchemaService {
   }
 
   async #tryOut(missing: MissingParts): Promise<void> {
+    await awaitPathSupport(this.#storage, missing.spaces);
     try {
       await this.#storage.write((transaction) => {
         createMissing(transaction, missing);

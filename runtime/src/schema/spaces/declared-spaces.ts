@@ -24,6 +24,7 @@ import {
 } from './core/plan-declared.ts';
 import { pendingMigrations, readSchemaState, type SchemaState } from './core/schema-state.ts';
 import { createShape, type SpaceShape, wantedShape } from './core/space-shape.ts';
+import { awaitPathSupport, whyPathsMustWait } from './path-support.ts';
 import { rehearseMigrations } from './rehearse-migrations.ts';
 import { isTransient } from './schema-peers.ts';
 import type { SpaceAdditions } from './space-additions.ts';
@@ -42,6 +43,8 @@ export interface DeclaredSpacesOptions {
   readonly isServing: () => boolean;
   /** Whether this instance has been in sync with a leader since it started. */
   readonly hasFollowed: () => boolean;
+  /** Whether an instance is known to run a release that cannot read indexes with paths. Default: false. */
+  readonly lacksPaths?: () => boolean;
   /** Called when a declaration is rejected after its role has started. */
   readonly onRefusal: () => void;
 }
@@ -188,6 +191,9 @@ export class DeclaredSpaces {
   }
 
   async #refusalOf(state: SchemaState, shapes: readonly SpaceShape[]): Promise<string | undefined> {
+    const tooEarly =
+      this.#options.lacksPaths?.() === true && whyPathsMustWait(state.spaces, shapes);
+    if (typeof tooEarly === 'string') return tooEarly;
     const known = this.#known;
     const explain = (found: SchemaState, rehearsed: readonly string[]): string | undefined => {
       const refusals = shapes.flatMap((wanted) => {
@@ -238,7 +244,9 @@ export class DeclaredSpaces {
         (wanted) => judgeDeclaration(state, wanted, this.#known).kind === 'missing',
       );
     };
-    if ((await storage.read(missingIn)).length === 0) return;
+    const missing = await storage.read(missingIn);
+    if (missing.length === 0) return;
+    await awaitPathSupport(storage, missing);
     await storage.write((transaction) => {
       for (const shape of missingIn(transaction)) createShape(transaction, shape);
     });

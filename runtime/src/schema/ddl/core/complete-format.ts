@@ -3,8 +3,9 @@
  * `any` and an index says `string`, every row must have a string there. Our engine takes types from the format alone,
  * so this module copies the constraints of the indexes into the format.
  */
+import { splitPartName } from '../../../storage/core/spaces/index-paths.ts';
 import { invalidSchema } from '../../../storage/core/spaces/schema-place.ts';
-import type { SpaceDescription } from './schema-description.ts';
+import { FIELD_NUMBER_MAX, type SpaceDescription } from './schema-description.ts';
 
 type Field = SpaceDescription['format'][number];
 type Part = SpaceDescription['indexes'][number]['parts'][number];
@@ -20,21 +21,49 @@ export function completeFormat(place: string, space: SpaceDescription): readonly
   const undescribed = new Set<number>();
   for (const [indexAt, { parts }] of space.indexes.entries()) {
     for (const [partAt, part] of parts.entries()) {
-      const { path } = part;
-      const at =
-        typeof path === 'number' ? path - 1 : format.findIndex(({ name }) => name === path);
+      const { at, inner } = locatePart(format, part.path);
       while (format.length <= at) {
         undescribed.add(format.length);
         format.push({ name: `field_${format.length + 1}`, type: 'any', is_nullable: true });
       }
       const field = format[at];
       if (field === undefined) continue;
+      if (inner !== undefined) {
+        if (undescribed.delete(at)) format[at] = containerFor(inner, part, field.name);
+        continue;
+      }
       format[at] = undescribed.delete(at)
         ? describedBy(part, field.name, `${place}.indexes[${indexAt}].parts[${partAt}]`)
         : narrowedBy(part, field);
     }
   }
   return format;
+}
+
+/**
+ * Finds the field that a part names, or -1, and the path inside it. Tarantool's ddl module appends the path to the
+ * field's name or number, as in `address.city` and `3[*]`. It also writes a dot before a bracket, as in `items.[1]`.
+ */
+export function locatePart(
+  format: readonly { readonly name: string }[],
+  path: Part['path'],
+): { readonly at: number; readonly inner?: string | undefined } {
+  if (typeof path === 'number') return { at: path - 1 };
+  const names = format.map(({ name }) => name);
+  const named = splitPartName(names, path);
+  const [, bare, inBrackets, rest] = /^(?:(\d+)|\[(\d+)\])([.[].*)$/s.exec(path) ?? [];
+  const at = named === undefined ? Number(bare ?? inBrackets) - 1 : names.indexOf(named.field);
+  const inner = (named === undefined ? rest : named.path)?.replace(/^\.\[/, '[');
+  return named !== undefined || at < FIELD_NUMBER_MAX ? { at, inner } : { at: -1 };
+}
+
+function containerFor(inner: string, { is_nullable }: Part, name: string): Field {
+  const type = /^\[[*\d]/.test(inner) ? 'array' : 'map';
+  return {
+    name,
+    type,
+    ...((is_nullable === true || inner.includes('[*]')) && { is_nullable: true }),
+  };
 }
 
 function describedBy({ path, type, is_nullable }: Part, name: string, place: string): Field {

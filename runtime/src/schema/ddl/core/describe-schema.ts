@@ -6,6 +6,7 @@
 
 import { DEFAULT_SHARDING_FUNCTION } from '../../../sharding/core/sharding-functions.ts';
 import type { Sharding } from '../../../sharding/core/space-sharding.ts';
+import { partName } from '../../../storage/core/spaces/index-paths.ts';
 import {
   type SequenceDefinition,
   sequenceDefinition,
@@ -89,9 +90,10 @@ function describePart(space: SpaceDefinition, part: IndexPart): Described {
   const format = space.format[field];
   // In a schema, a part that omits its collation inherits that of its field. So if the field has a collation and this
   // part has none, the description must say `none` explicitly.
-  const collation = part.collation ?? (format?.collation === undefined ? undefined : 'none');
+  const isInherited = format?.collation !== undefined && part.path === undefined;
+  const collation = part.collation ?? (isInherited ? 'none' : undefined);
   return {
-    path: format?.name ?? field,
+    path: part.path === undefined ? (format?.name ?? field) : partName(space.format, part),
     type,
     is_nullable: isNullable,
     ...(collation === undefined ? {} : { collation }),

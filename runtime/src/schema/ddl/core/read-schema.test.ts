@@ -194,9 +194,9 @@ describe('a schema', () => {
       '.indexes[1].name: two indexes are named "customer_id"',
     ],
     [
-      'an index on a path within a field',
+      'an index on a path within a string',
       { ...PLAIN, indexes: [PRIMARY, { name: 'i', parts: ['fullname.first'] }] },
-      '.indexes[1].parts[0].path: "fullname.first" is not a top-level field: nested values and arrays cannot be indexed. Store the value in its own field',
+      '.indexes[1]: Field "fullname" is of type string, but the path ".first" needs map',
     ],
     [
       'an index on an unknown field',

@@ -26,7 +26,7 @@ import {
   spaceEngine,
   spaceFormat,
 } from '../../../storage/core/spaces/space-definition.ts';
-import { completeFormat } from './complete-format.ts';
+import { completeFormat, locatePart } from './complete-format.ts';
 import {
   FIELD_KEYS,
   type IndexDescription,
@@ -177,27 +177,23 @@ function partOptions(
   format: readonly FieldFormat[],
 ): PartOptions {
   const { path, type, is_nullable: isNullable, collation, exclude_null: excludeNull } = part;
-  const field = format.find(({ name }) => name === path);
-  if (field === undefined) {
-    const isPath = /[.[]/.test(path);
-    throw invalidSchema(
-      `${place}.path`,
-      isPath
-        ? `"${path}" is not a top-level field: nested values and arrays cannot be indexed. Store the value in its own field`
-        : `there is no field "${path}" in the format`,
-    );
-  }
+  const { at, inner } = locatePart(format, path);
+  const field = format[at];
+  if (field === undefined)
+    throw invalidSchema(`${place}.path`, `there is no field "${path}" in the format`);
+  const options = {
+    field: field.name,
+    excludeNull,
+    ...(isNullable === undefined ? {} : { isNullable }),
+    ...withCollation(collation),
+  };
+  if (inner !== undefined) return { ...options, path: inner, ...(type && { type }) };
   // An index part of type `scalar` is allowed on any field, because it sorts values in the same order as the field's
   // own type would.
   if (type !== undefined && type !== field.type && type !== 'scalar') {
     throw invalidSchema(`${place}.type`, `is ${type}, but field "${path}" is ${field.type}`);
   }
-  return {
-    field: path,
-    excludeNull,
-    ...(isNullable === undefined ? {} : { isNullable }),
-    ...withCollation(collation),
-  };
+  return options;
 }
 
 function withIndex(space: SpaceDefinition, options: IndexOptions): SpaceDefinition {

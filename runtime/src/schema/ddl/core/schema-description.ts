@@ -75,10 +75,10 @@ const fieldSchema = z.looseObject({
 
 export const FIELD_KEYS: readonly string[] = Object.keys(fieldSchema.shape);
 
-const FIELD_NUMBER_MAX = 1000;
+export const FIELD_NUMBER_MAX = 1000;
 
 const partSchema = strictObject({
-  /** A field's name, or its number counted from 1. */
+  /** A field's name or its number counted from 1, which a path such as `.city` or `[*]` may follow. */
   path: z.preprocess(
     (path) => (typeof path === 'bigint' ? Number(path) : path),
     z.union([z.string().min(1), z.int().min(1).max(FIELD_NUMBER_MAX)], {

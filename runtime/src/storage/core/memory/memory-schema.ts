@@ -282,7 +282,7 @@ export function requireSupported(
   throw new ClusterError('NOT_SUPPORTED', {
     message:
       `Index "${space.name}.${index.name}" has a JSON path, which Tonearm 0.3.0 and earlier cannot read. ` +
-      'It can be created once every instance is running a later version.',
+      'It can be created once every instance has reported a later version: upgrade, start or disable the others.',
     details: { space: space.name, index: index.name },
   });
 }
