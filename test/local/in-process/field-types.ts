@@ -127,8 +127,8 @@ async function post(url: string, json: string): Promise<unknown> {
   return bodyOf(await router.send('POST', url, json, 'application/json'));
 }
 
-function call(name: string, input: object): Promise<unknown> {
-  return context.call(role)[name]?.(input) ?? Promise.reject(new Error(name));
+function call(name: string, input: object, options = {}): Promise<unknown> {
+  return context.call(role)[name]?.(input, options) ?? Promise.reject(new Error(name));
 }
 
 type Surfaces<Input> = Readonly<Record<string, (input: Input) => Promise<unknown>>>;
@@ -137,6 +137,11 @@ function writers({ space, job }: Declared): Surfaces<Row> {
   const { name } = space;
   return {
     tx: (row) => call(`${name}_save`, row),
+    'tx with an idempotency key': async (row) => {
+      const options = { idempotencyKey: String(row.id) };
+      await call(`${name}_save`, row, options);
+      return call(`${name}_save`, row, options);
+    },
     job: (row) => context.jobs.enqueue(job, row),
     'typed crud': (row) => context.crud.space(space).insert(row),
     'string crud': (row) => context.crud.insert(name, row),
