@@ -1,6 +1,7 @@
 /** The log and the cursors of one stream, within one transaction. */
 import { encode } from '../net/core/msgpack/encode.ts';
 import { BUCKET_ID, isSharded } from '../storage/core/buckets/sharding-metadata.ts';
+import { asRedundant, isAheadOfCopy } from '../storage/core/capture/first-copy.ts';
 import {
   COPYING_INDEX,
   type Cursor,
@@ -33,6 +34,8 @@ export interface StreamTime {
 const PAGE_ROWS = 64;
 /** A copy adds rows only while fewer events than this wait, so it advances at the pace of the consumer. */
 const COPY_BACKLOG_EVENTS = 10_000;
+/** One transaction rewrites about this much to mark events as redundant. */
+const MARKED_BYTES = 4 * 1024 * 1024;
 
 export class StreamLog {
   readonly rows: MemoryTransaction;
@@ -40,6 +43,7 @@ export class StreamLog {
   readonly #time: StreamTime;
   readonly #log: string;
   readonly #cursors: string;
+  readonly #marking: Budget = { events: COPY_BACKLOG_EVENTS, bytes: MARKED_BYTES };
 
   constructor(rows: MemoryTransaction, stream: StoredStream, time: StreamTime) {
     this.rows = rows;
@@ -87,7 +91,8 @@ export class StreamLog {
     const acknowledged = first === undefined ? cursor.acknowledged : first[1] - 1;
     // The clock makes the epoch higher than one that a consumer saw before the restore, which no row remembers.
     const epoch = Math.max(cursor.epoch + 1, now);
-    return this.#store({ ...cursor, ...copy, acknowledged, epoch, origin });
+    const isFirstCopy = startsWithRows && cursor.epoch === 0;
+    return this.#store({ ...cursor, ...copy, acknowledged, epoch, origin, isFirstCopy });
   }
 
   /** The first event of each bucket that has any, starting after the bucket `after` and wrapping around. */
@@ -134,13 +139,13 @@ export class StreamLog {
    */
   copy(bucketId: number, budget: Budget): void {
     let cursor = this.start(bucketId);
-    if (cursor.isSkipping)
-      cursor = { ...cursor, isSkipping: false, copySpaces: this.stream.spaces, copyAfter: null };
+    if (!this.#markRedundant(cursor)) return;
+    if (cursor.isSkipping) cursor = this.#restarted(cursor);
     const last = this.rows.max(this.#log, [bucketId]) as EventTuple | undefined;
     let number = last?.[1] ?? cursor.acknowledged;
     const append = (operation: number, space: string, row: Uint8Array | null): boolean => {
       number += 1;
-      this.rows.insert(this.#log, [
+      const event: EventTuple = [
         bucketId,
         number,
         number,
@@ -149,11 +154,39 @@ export class StreamLog {
         space,
         null,
         row,
-      ]);
+      ];
+      const isRedundant = operation === OPERATION.clear && cursor.isFirstCopy;
+      this.rows.insert(this.#log, isRedundant ? asRedundant(event) : event);
       return spend(budget, row?.length ?? 0);
     };
     while (cursor.copySpaces.length > 0 && hasLeft(budget)) cursor = this.#copyPage(cursor, append);
     this.#store(cursor);
+  }
+
+  /** Returns the event, marked as redundant if the first copy has yet to reach its row. */
+  judged(cursor: Cursor, event: EventTuple): EventTuple {
+    if (!cursor.isFirstCopy || event[8] === true) return event;
+    const keyOf = (space: string) => this.rows.space(space)?.indexes[0]?.parts ?? [];
+    return isAheadOfCopy(cursor, event, keyOf) ? asRedundant(event) : event;
+  }
+
+  /** Returns false if some events are left for the next transaction, so that the copy must not move yet. */
+  #markRedundant(cursor: Cursor): boolean {
+    for (const event of cursor.isFirstCopy ? this.#events(cursor.bucketId, 0) : []) {
+      const judged = this.judged(cursor, event);
+      if (judged === event) continue;
+      if (!hasLeft(this.#marking)) return false;
+      this.rows.replace(this.#log, judged);
+      spend(this.#marking, (event[6]?.length ?? 0) + (event[7]?.length ?? 0));
+    }
+    return true;
+  }
+
+  #restarted(cursor: Cursor): Cursor {
+    const { spaces: copySpaces } = this.stream;
+    const hasCopied = cursor.copyAfter !== null || cursor.copySpaces.length < copySpaces.length;
+    const isFirstCopy = cursor.isFirstCopy && !hasCopied;
+    return { ...cursor, isSkipping: false, copySpaces, copyAfter: null, isFirstCopy };
   }
 
   /** Deletes the events up to a position, and returns their number. A position of another epoch deletes nothing. */

@@ -27,7 +27,7 @@ export interface ReadRequest {
 
 const BATCH_BYTES = 1024 * 1024;
 const STARTS_PER_READ = 500;
-const NO_LAYOUT: Layout = [[], []];
+export const NO_LAYOUT: Layout = [[], []];
 
 export class StreamReader {
   readonly #leases = new Map<number, { readonly id: string; readonly untilMs: number }>();
@@ -71,7 +71,8 @@ export class StreamReader {
       if (!this.#isFree(buckets, bucketId, nowMs)) continue;
       const cursor = log.start(bucketId);
       const found = log.read(bucketId, budget);
-      for (const event of found) events.push([cursor.epoch, layouts.of(cursor, event), event]);
+      for (const event of found)
+        events.push([cursor.epoch, layouts.of(cursor, event), log.judged(cursor, event)]);
       positions.push([bucketId, cursor.epoch, found.at(-1)?.[1] ?? 0]);
       if (!hasLeft(budget)) break;
     }

@@ -6,7 +6,7 @@ import { HELD_MS, LeaderSearch, type Search } from '../jobs/leader-search.ts';
 import type { Declarations } from '../jobs/work-host.ts';
 import type { AnyStream } from '../roles/api/define-stream.ts';
 import { type AnyChange, changeEvents } from './change-events.ts';
-import type { BatchReceipt } from './core/batch.ts';
+import type { BatchReceipt, EventList } from './core/batch.ts';
 import { DESCRIBE, streamMethods } from './peer-methods.ts';
 import type { StreamFigures } from './stream-service.ts';
 
@@ -34,6 +34,8 @@ export interface BatchHandle extends BatchReceipt {
 
 export interface EventBatch {
   readonly events: readonly AnyChange[];
+  /** The same events as the storage has them. */
+  readonly stored: EventList;
   readonly handle: BatchHandle;
 }
 
@@ -75,7 +77,11 @@ export class StreamRouter {
     return this.#search.find(search, async (replicaSetUuid) => {
       const batch = await router.ask(replicaSetUuid, streamMethods.read, { name, count, leaseMs });
       if (batch === null) return undefined;
-      return { events: changeEvents(batch), handle: { ...batch.receipt, replicaSetUuid } };
+      return {
+        events: changeEvents(batch),
+        stored: batch,
+        handle: { ...batch.receipt, replicaSetUuid },
+      };
     });
   }
 

@@ -11,7 +11,8 @@ import type { Value } from '../../net/core/values/values.ts';
 import type { AnyChange } from '../../streams/change-events.ts';
 import { readOptionsSchema } from '../../streams/core/consumer-protocol.ts';
 import { debeziumEnvelope } from '../../streams/debezium.ts';
-import { readHandle, readStream } from '../../streams/stream-consumers.ts';
+import { connectRecord, flinkRecord } from '../../streams/debezium-records.ts';
+import { readHandle, readRowChanges, readStream } from '../../streams/stream-consumers.ts';
 import type { StreamRouter } from '../../streams/stream-router.ts';
 
 export interface StreamRoutesOptions {
@@ -25,7 +26,12 @@ const styleSchema = z.object({
   format: z.enum(['tonearm', 'debezium']).default('tonearm'),
   integers: z.enum(integerStyles).optional(),
 });
-const readSchema = readOptionsSchema.extend(styleSchema.shape);
+const RECORDS = { 'debezium-json': flinkRecord, 'debezium-connect': connectRecord } as const;
+const readSchema = readOptionsSchema.extend({
+  ...styleSchema.shape,
+  format: z.enum(['tonearm', 'debezium', 'debezium-json', 'debezium-connect']).default('tonearm'),
+  onClear: z.enum(['fail', 'skip']).default('fail'),
+});
 const watchSchema = z.strictObject({
   ...styleSchema.shape,
   watcher: z.string().min(1).max(64),
@@ -52,14 +58,19 @@ export function streamRoutes({ router, clock, version }: StreamRoutesOptions): F
   return async (app) => {
     app.post('/streams/:name/read', consuming, async (request, reply) => {
       const name = grantedStream(request);
-      const { format, integers, ...options } = parseBody(readSchema, request.body ?? {});
+      const { format, integers, onClear, ...options } = parseBody(readSchema, request.body ?? {});
       const gone = new AbortController();
       reply.raw.once('close', () =>
         gone.abort(new ClusterError('REQUEST_INVALID', { message: 'The consumer disconnected.' })),
       );
       const consumer = { signal: gone.signal, check: () => void grantedStream(request) };
-      const { events, handle } = await readStream(router, name, options, consumer);
-      return { events: toJson(name, events, { format, integers }), handle };
+      if (format === 'tonearm' || format === 'debezium') {
+        const { events, handle } = await readStream(router, name, options, consumer);
+        return { events: toJson(name, events, { format, integers }), handle };
+      }
+      const read = await readRowChanges({ router, clock }, name, { ...options, onClear }, consumer);
+      const context = { stream: name, version, nowMs: Math.floor(clock.wallMs()) };
+      return { ...read, events: read.events.map((change) => RECORDS[format](change, context)) };
     });
     for (const action of ['acknowledge', 'release'] as const) {
       app.post(`/streams/:name/${action}`, consuming, async (request) => {

@@ -203,7 +203,7 @@ export class ChangeCapture {
     for (const stream of new Set([...(this.#bySpace?.values() ?? [])].flat())) {
       const cursor = this.#cursor(stream, bucketId);
       const epoch = Math.max(cursor.epoch + 1, Math.floor(this.#wallMs()));
-      this.#storeCursor(stream, { ...cursor, epoch, isSkipping: true });
+      this.#storeCursor(stream, { ...cursor, epoch, isSkipping: true, isFirstCopy: false });
     }
   }
 

@@ -9,6 +9,7 @@
 import { crc32 } from '../../../foundation/native-bytes.ts';
 import type { Tuple, Value } from '../../../net/core/values/values.ts';
 import { BUCKET_ID } from '../buckets/sharding-metadata.ts';
+import type { FieldType } from '../spaces/field-types.ts';
 import type { FieldOptions, IndexOptions, SpaceDefinition } from '../spaces/space-definition.ts';
 
 export const STREAM_SPACE = '_stream';
@@ -84,11 +85,13 @@ export type EventTuple = readonly [
   space: string,
   before: Uint8Array | null,
   after: Uint8Array | null,
+  /** Whether the bucket's first copy makes this event unnecessary (see `first-copy.ts`). */
+  isRedundant?: true,
 ];
 
 export function spacesOfStream({ name, spaces }: StoredStream): readonly SystemSpace[] {
   // Buckets move only between spaces of the same format. This field keeps them from a replica set whose stream of the
-  // same name captures other spaces.
+  // same name captures other spaces. Its value holds `isRedundant` of an event, and `isFirstCopy` of a cursor.
   const checksum = crc32(new TextEncoder().encode(JSON.stringify(spaces)));
   const captured: FieldOptions = { name: `spaces_${checksum}`, type: 'any', isNullable: true };
   const log: SystemSpace = {
@@ -128,14 +131,19 @@ export function spacesOfStream({ name, spaces }: StoredStream): readonly SystemS
   return [log, cursors];
 }
 
-/** The field names of a space, and the positions of its primary key's fields. */
-export type Layout = readonly [fields: readonly string[], key: readonly number[]];
+/** The field names of a space, the positions of its primary key's fields, and the types, which version 0.3.0 leaves out. */
+export type Layout = readonly [
+  fields: readonly string[],
+  key: readonly number[],
+  types?: readonly FieldType[],
+];
 
 /** The layout that a space had for the events up to a number, before it was dropped or renamed. */
 type EarlierLayout = readonly [space: string, upTo: number, layout: Layout];
 
 export function layoutOf({ format, indexes }: SpaceDefinition): Layout {
-  return [format.map(({ name }) => name), indexes[0]?.parts.map(({ field }) => field) ?? []];
+  const key = indexes[0]?.parts.map(({ field }) => field) ?? [];
+  return [format.map(({ name }) => name), key, format.map(({ type }) => type)];
 }
 
 export interface Cursor {
@@ -153,6 +161,8 @@ export interface Cursor {
   /** The last copied row of the first of those spaces, or null if its copy has not started. */
   readonly copyAfter: Uint8Array | null;
   readonly layouts: readonly EarlierLayout[];
+  /** True during a copy before which the consumer had no rows of the bucket. Version 0.3.0 drops it. */
+  readonly isFirstCopy: boolean;
 }
 
 export const ACKNOWLEDGED_FIELD = 1;
@@ -162,20 +172,22 @@ export function cursorOf(bucketId: number, tuple: Tuple | undefined): Cursor {
   const stored: readonly Value[] = tuple ?? [bucketId, 0, false, false, 0, 0, [], null, []];
   const [, acknowledged, isSkipping, , epoch, origin, copySpaces, copyAfter, layouts] = stored;
   const cursor = { acknowledged, isSkipping, epoch, origin, copySpaces, copyAfter, layouts };
-  return { bucketId, ...cursor } as unknown as Cursor;
+  return { bucketId, ...cursor, isFirstCopy: stored[9] === true } as unknown as Cursor;
 }
 
 export function cursorTuple(cursor: Cursor): Tuple {
   const { bucketId, acknowledged, isSkipping, epoch, origin, copySpaces, copyAfter } = cursor;
   const isCopying = isSkipping || copySpaces.length > 0;
   const state = [bucketId, acknowledged, isSkipping, isCopying, epoch, origin];
-  return [...state, copySpaces, copyAfter, cursor.layouts];
+  const later = cursor.isFirstCopy && copySpaces.length > 0 ? [true] : [];
+  return [...state, copySpaces, copyAfter, cursor.layouts as unknown as Value, ...later];
 }
 
 /** Removes a space from the copy in progress. */
 export function withoutCopyOf(cursor: Cursor, space: string): Cursor {
   return {
     ...cursor,
+    isFirstCopy: false,
     copySpaces: cursor.copySpaces.filter((name) => name !== space),
     copyAfter: cursor.copySpaces[0] === space ? null : cursor.copyAfter,
   };
