@@ -68,7 +68,10 @@ export function builtInRoles(options: BuiltInRolesOptions): readonly AnyRole[] {
     defineRole({
       name: CRUD_STORAGE,
       dependencies: [VSHARD_STORAGE, CRUD_ROUTER],
-      rpc: crudStorageFunctions(options),
+      rpc: crudStorageFunctions({
+        ...options,
+        hasBucket: (id) => options.buckets()?.isReadable(id) === true,
+      }),
     }),
     /** Marks the instances that run `CoordinatorService`, which appoints the leaders of replica sets. */
     defineRole({ name: COORDINATOR_ROLE }),

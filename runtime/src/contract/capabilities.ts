@@ -55,6 +55,8 @@ export const capabilities = [
   'index-paths',
   /** Checks a call against the router's version of the function, and tells routers about its own version. */
   'function-versions',
+  /** Evaluates the crud conditions `in` and `!=`, and paths with `[*]`. */
+  'list-conditions',
 ] as const;
 export type Capability = (typeof capabilities)[number];
 

@@ -1,13 +1,14 @@
 /** Plans a function's scan with crud's planner, and confines it to the call's sharding key. */
 import { type FilteredRange, isDownward, narrowRange } from '../crud/core/narrow-range.ts';
 import { planSelect, type SelectPlan } from '../crud/core/plan-select.ts';
-import { resolveConditions } from '../crud/core/resolve-conditions.ts';
+import { givenKeys, resolveConditions } from '../crud/core/resolve-conditions.ts';
 import { judgement, type RowFilter, type RowJudge, rowJudge } from '../crud/core/row-filters.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import type { Value } from '../net/core/values/values.ts';
 import type { OrderOptions } from '../roles/api/transaction.ts';
 import type { Condition } from '../storage/core/conditions.ts';
 import { integerAt, isNil, locateField } from '../storage/core/memory/raw-values.ts';
+import { isMultikey } from '../storage/core/spaces/index-paths.ts';
 import type { IndexDefinition } from '../storage/core/spaces/space-definition.ts';
 import type { KeyScope } from './key-scope.ts';
 import type { Row } from './row-decoder.ts';
@@ -17,6 +18,11 @@ export interface LocalPlan
   extends Pick<SelectPlan, 'index' | 'iterator' | 'key' | 'after' | 'order'> {
   /** Filters the rows of the range. It is undefined if they all match. */
   readonly judge: RowJudge | undefined;
+  /**
+   * The filters of a plan with `in` or a multikey index, which has no `judge`. Such a range is not read in one pass, so
+   * whoever supplies its rows applies them.
+   */
+  readonly filters?: readonly RowFilter[];
 }
 
 export interface LocalQuery extends OrderOptions {
@@ -39,6 +45,8 @@ export function planScan(
   const { index, after } = plan;
   const { iterator, key, filters } =
     scope === undefined ? plan : narrowRange(index, withOwnFilters(layout, scope, plan));
+  if (isMultikey(index) || filters.some(({ operator }) => operator === 'in'))
+    return { index, iterator, key, after, order: plan.order, judge: undefined, filters };
   const judge = filters.length === 0 ? undefined : rowJudge(filters);
   return { index, iterator, key, after, order: plan.order, judge };
 }
@@ -66,48 +74,40 @@ function selectPlan(
   layout: SpaceLayout,
   scope: KeyScope | undefined,
   given: readonly Condition[],
-  query: LocalQuery,
+  { index, order, after }: LocalQuery,
 ): SelectPlan {
   const { definition } = layout.stored;
-  for (const { parts, values } of scope ? resolveConditions(definition, given, false) : [])
-    scope?.requireParts(parts, values);
+  if (scope !== undefined) requireOwnKey(layout, scope, given);
   const conditions = [...given, ...ownRange(scope, definition.indexes[0])];
   const bucketId = scope?.call.bucketId;
   // The last argument is the bucket count. The planner only checks that `bucketId` does not exceed it, so passing
   // `bucketId` itself is enough.
-  const planFor = (all: readonly Condition[], after?: Row): SelectPlan =>
+  const planFor = (query: LocalQuery): SelectPlan =>
     planSelect(
       layout.stored,
-      { conditions: all, after, bucketId, forceMapCall: bucketId === undefined },
+      { conditions, ...query, bucketId, forceMapCall: bucketId === undefined },
       bucketId ?? 0,
     );
-  const unpaged = planFor(conditions);
-  const lead = leadingCondition(layout, unpaged, query);
-  if (lead === undefined)
-    return query.after === undefined ? unpaged : planFor(conditions, query.after);
-  const plan = planFor([lead, ...conditions], query.after);
-  if (plan.index.name === lead.operand) return plan;
-  throw invalid(
-    'index',
-    `Index "${lead.operand}" of "${layout.name}" is a hash, and has no order.`,
-  );
+  if (index === undefined || order !== undefined) return planFor({ index, order, after });
+  // Only the index that the conditions choose takes its default direction from them.
+  const chosen = planFor({});
+  if (chosen.index.name !== index) return planFor({ index, order: 'asc', after });
+  return after === undefined ? chosen : planFor({ after });
 }
 
-/**
- * Returns a condition that forces the index and direction that the caller asked for, unless `plan` already uses them.
- * It matches every row. The planner chooses both from the first condition, so the result must go before all others.
- */
-function leadingCondition(
-  layout: SpaceLayout,
-  plan: SelectPlan,
-  { index = plan.index.name, order }: OrderOptions,
-): Condition | undefined {
-  const planned = isDownward(plan.iterator) ? 'desc' : 'asc';
-  if (index === plan.index.name && (order ?? planned) === planned) return undefined;
-  const { name, indexes } = layout.stored.definition;
-  if (!indexes.some((each) => each.name === index))
-    throw invalid('index', `Space "${name}" has no index "${index}".`);
-  return { operator: order === 'desc' ? '<=' : '>=', operand: index, values: [] };
+/** Throws if a condition gives the sharding key another value than the call's. */
+function requireOwnKey(layout: SpaceLayout, scope: KeyScope, given: readonly Condition[]): void {
+  const { definition } = layout.stored;
+  for (const [at, resolved] of resolveConditions(definition, given, false).entries()) {
+    const { operator, operand, parts, values } = resolved;
+    if (operator !== 'in') scope.requireParts(parts, values);
+    else if (parts.some(({ field }) => layout.keyFields.includes(field))) {
+      // The resolved list lacks keys that differ from another only by collation, or that no row could have.
+      const keys = givenKeys(given[at] as Condition);
+      const each = keys.map((key): Condition => ({ operator: '=', operand, values: key }));
+      requireOwnKey(layout, scope, each);
+    }
+  }
 }
 
 function ownRange(scope: KeyScope | undefined, index: IndexDefinition | undefined): Condition[] {

@@ -1,5 +1,6 @@
 /** What `tx(space)` returns: the rows of one space within a function's transaction. */
 
+import { positionRow } from '../crud/core/page-position.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import { copyTuple } from '../net/core/msgpack/decode-exact.ts';
 import { exactItem } from '../net/core/values/remembered.ts';
@@ -18,11 +19,13 @@ import type { OrderOptions, ScanOptions, Transaction } from '../roles/api/transa
 import { type Condition, parseConditions } from '../storage/core/conditions.ts';
 import type { UpdateOperation } from '../storage/core/engine.ts';
 import type { MemoryTransaction } from '../storage/core/memory/memory-transaction.ts';
+import { hasPaths } from '../storage/core/spaces/index-paths.ts';
 import type { CallMeter } from './call-meter.ts';
 import { showKey } from './core/call-key.ts';
 import { type KeyedCall, KeyScope } from './key-scope.ts';
 import { type LocalPlan, type LocalQuery, planScan } from './local-plan.ts';
 import { LocalScan } from './local-scan.ts';
+import { openRows } from './ranged-rows.ts';
 import type { Row } from './row-decoder.ts';
 import { SliceScope } from './slice-scope.ts';
 import { SpaceLayout } from './space-layout.ts';
@@ -136,6 +139,9 @@ class LocalSpace {
     this.#call.meter.beforeOperation();
     const first = firstOf(options);
     const plan = this.#plan(this.#conditions(conditions), options);
+    // A range is stable only once its scan has begun, so the loop's writes would show in the later ranges of an `in`.
+    if (plan.filters !== undefined && this.#call.mayWrite)
+      return { [Symbol.iterator]: () => this.#scan(plan, first).all().values() };
     return new ScannedRows(() => this.#scan(plan, first));
   }
 
@@ -161,7 +167,11 @@ class LocalSpace {
         exactItem(end, field, end[field] ?? null),
       ]),
     );
-    return { rows, next: writeCursor(listing, { index: plan.index.name, after }) };
+    const entry = hasPaths(plan.index)
+      ? this.#storedPlan(conditions, { index: plan.index.name, order, after }).after
+      : undefined;
+    const position = entry ? positionRow(layout.stored.definition, plan.order, entry) : after;
+    return { rows, next: writeCursor(listing, { index: plan.index.name, after: position }) };
   }
 
   count(given?: unknown): number {
@@ -303,7 +313,7 @@ class LocalSpace {
   #scan(plan: LocalPlan, first?: number): LocalScan {
     const { name: space, decoder } = this.#layout;
     const key = this.#scope?.call.key[0];
-    const batches = this.#slice?.open(plan) ?? this.#engine.openScan(space, plan);
+    const batches = this.#slice?.open(plan) ?? openRows(this.#engine, space, plan);
     const source = { batches, meter: this.#call.meter, decoder, key };
     return new LocalScan(source, plan, first);
   }

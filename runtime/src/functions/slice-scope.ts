@@ -2,21 +2,22 @@
  * Confines reads of a sharded space to the buckets of a slice. Only the `bucket_id` index keeps such rows together, so a
  * scan collects its rows from there, and sorts them into the order of the index that was planned.
  */
-import { compareKeys, type RowOrder, type RowSlice, sortKey } from '../crud/core/merge-rows.ts';
-import { isDownward } from '../crud/core/narrow-range.ts';
-import { judgement, type RowFilter, type RowJudge, rowJudge } from '../crud/core/row-filters.ts';
+
+import { FirstEntry } from '../crud/core/first-entry.ts';
+import { compareKeys, type RowSlice, rowOrderOf, sortKey } from '../crud/core/merge-rows.ts';
+import { rangeFilters } from '../crud/core/narrow-range.ts';
+import { judgement, notNil, rowJudge } from '../crud/core/row-filters.ts';
+import { SplitRange } from '../crud/core/split-range.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import { MsgpackWriter } from '../net/core/msgpack/encode.ts';
 import { BUCKET_ID } from '../storage/core/buckets/sharding-metadata.ts';
-import type { Operator } from '../storage/core/conditions.ts';
-import type { IteratorType } from '../storage/core/engine.ts';
-import { kindOf } from '../storage/core/memory/kind-of.ts';
 import type { MemoryTransaction } from '../storage/core/memory/memory-transaction.ts';
 import { integerAt, isNil, locateField } from '../storage/core/memory/raw-values.ts';
 import type { RowSink } from '../storage/core/memory/stable-scan.ts';
 import type { CallMeter } from './call-meter.ts';
 import type { LocalPlan } from './local-plan.ts';
 import type { RowBatches } from './local-scan.ts';
+import { openRows } from './ranged-rows.ts';
 import type { SpaceLayout } from './space-layout.ts';
 
 const BATCH_ROWS = 256;
@@ -52,18 +53,22 @@ export class SliceScope {
 
   /** Returns the slice's rows in the range and the order of `plan`. */
   open(plan: LocalPlan): RowBatches {
-    return this.#isOfOneKey(plan) ? this.#ofKey(plan) : new SortedRows(this.#collect(plan));
+    return this.#isOfKeys(plan) ? this.#ofKeys(plan) : new SortedRows(this.#collect(plan));
   }
 
   /** A join looks up the rows of one key after another, and must not go through the whole slice each time. */
-  #isOfOneKey({ index, iterator, key }: LocalPlan): boolean {
+  #isOfKeys(plan: LocalPlan): boolean {
+    const { index, iterator, key, filters } = plan;
+    const split = filters && SplitRange.of({ ...plan, filters });
+    const keys = split?.keys ?? [iterator === 'EQ' || iterator === 'REQ' ? key : []];
     const { keyFields } = this.#source.layout;
-    const fixed = index.parts.slice(0, key.length).map(({ field }) => field);
-    return OPERATORS[iterator] === '=' && keyFields.every((field) => fixed.includes(field));
+    return keys.every(({ length }) =>
+      keyFields.every((field) => index.parts.slice(0, length).some((part) => part.field === field)),
+    );
   }
 
-  #ofKey(plan: LocalPlan): RowBatches {
-    const scan = this.#source.engine.openScan(this.#source.layout.name, plan);
+  #ofKeys(plan: LocalPlan): RowBatches {
+    const scan = openRows(this.#source.engine, this.#source.layout.name, plan);
     return {
       get isOver() {
         return scan.isOver;
@@ -76,13 +81,13 @@ export class SliceScope {
   }
 
   #collect(plan: LocalPlan): readonly RowSlice[] {
-    const matches = rangeJudge(plan);
+    const matches = matcher(plan);
     const copies = new MsgpackWriter();
     const ends: number[] = [];
     for (const [first, last] of runsOf(this.#source.buckets)) {
       this.#walk(first, (bytes, start, size) => {
         if (this.#bucketAt(bytes, start) > last) return false;
-        if (matches(bytes, start) !== judgement.taken) return true;
+        if (!matches(bytes, start)) return true;
         copies.raw(bytes, start, start + size);
         ends.push(copies.length);
         return true;
@@ -123,44 +128,31 @@ class SortedRows implements RowBatches {
   }
 }
 
-const OPERATORS: Readonly<Partial<Record<IteratorType, Operator>>> = {
-  EQ: '=',
-  REQ: '=',
-  GT: '>',
-  GE: '>=',
-  LT: '<',
-  LE: '<=',
-};
-
-/** Accepts the rows that are in the plan's range of its index, and pass its filters. */
-function rangeJudge({ index, iterator, key, judge }: LocalPlan): RowJudge {
-  const filters = index.parts
-    .filter(({ excludeNull }) => excludeNull)
-    .map((part): RowFilter => ({ operator: '>', parts: [part], values: [null], along: null }));
-  const operator = OPERATORS[iterator];
-  if (key.length > 0 && operator !== undefined)
-    filters.push({ operator, parts: index.parts.slice(0, key.length), values: key, along: null });
-  const inRange = rowJudge(filters);
-  if (judge === undefined) return inRange;
+/** Returns whether a row is in the plan's range of its index, and passes its filters. */
+function matcher(plan: LocalPlan): (bytes: Uint8Array, at: number) => boolean {
+  const { index, judge, filters = [] } = plan;
+  const inRange = rowJudge([
+    ...index.parts.filter(({ excludeNull }) => excludeNull).map(notNil),
+    ...rangeFilters(index, plan),
+    ...filters,
+  ]);
+  const entry = FirstEntry.of({ ...plan, filters });
+  if (entry !== undefined)
+    return (bytes, at) =>
+      entry.items(bytes, at).some((item) => inRange(bytes, at, item) === judgement.taken);
   return (bytes, at) =>
-    inRange(bytes, at) === judgement.taken ? judge(bytes, at) : judgement.leftOut;
+    inRange(bytes, at) === judgement.taken &&
+    (judge === undefined || judge(bytes, at) === judgement.taken);
 }
 
 /** Sorts concatenated tuples as the plan's index does, and drops those up to the position at which a page starts. */
 function sorted(plan: LocalPlan, bytes: Uint8Array, ends: readonly number[]): readonly RowSlice[] {
-  const order: RowOrder = {
-    columns: plan.order.map((part) => ({
-      column: part.field,
-      kind: kindOf(part),
-      collation: part.collation,
-    })),
-    isDownward: isDownward(plan.iterator),
-  };
+  const order = rowOrderOf({ ...plan, filters: plan.filters ?? [] });
   const rows = ends.map((end, at) => {
     const start = ends[at - 1] ?? 0;
     return { bytes, start, end, key: sortKey(order, bytes, start) };
   });
-  const after = plan.after && sortKey(order, plan.after, 0);
+  const after = plan.after && sortKey(order, plan.after, 0, 0);
   const later = after ? rows.filter(({ key }) => compareKeys(order, key, after) > 0) : rows;
   return later.sort((a, b) => compareKeys(order, a.key, b.key));
 }

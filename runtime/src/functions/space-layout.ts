@@ -14,6 +14,7 @@ import { DEFAULT_SHARDING_FUNCTION } from '../sharding/core/sharding-functions.t
 import { readSharding } from '../sharding/core/space-sharding.ts';
 import { BUCKET_ID, bucketFieldIn } from '../storage/core/buckets/sharding-metadata.ts';
 import type { Reader } from '../storage/core/engine.ts';
+import { isMultikey } from '../storage/core/spaces/index-paths.ts';
 import type { Access } from '../storage/core/spaces/judge-access.ts';
 import {
   type IndexDefinition,
@@ -156,6 +157,7 @@ export class SpaceLayout {
 
   #isKeyed({ type, parts }: IndexDefinition): boolean {
     if (type === 'hash' || parts.some(({ excludeNull }) => excludeNull)) return false;
+    if (isMultikey({ parts })) return false;
     const end = parts.findIndex(({ field }) => !this.fixedFields.includes(field));
     const leading = end < 0 ? parts : parts.slice(0, end);
     const { format } = this.stored.definition;

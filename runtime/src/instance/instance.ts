@@ -306,6 +306,7 @@ export class Instance {
       dropsJobMarks: () => this.#membership.capabilities.isKnownToLack('job-marks'),
       exposesErrors: this.#settings.exposesErrors,
       allowsCallroWrites: this.#settings.callroWrites,
+      lacksListConditions: () => this.#membership.capabilities.isKnownToLack('list-conditions'),
       hasCoveredRanges: () => this.#membership.capabilities.has('covered-ranges'),
       logger: this.#logger,
       peers: new BinaryPeers(this.#peerConnections.calls, keepsEncodings, () =>

@@ -77,6 +77,7 @@ export interface RoleServicesOptions {
   readonly links: PeerConnectionPool;
   /** Returns whether every instance supports range reads whose reply says which buckets were read. */
   readonly hasCoveredRanges: () => boolean;
+  readonly lacksListConditions: () => boolean;
   readonly metrics: MetricsService;
   /** Undefined unless tracing is enabled. */
   readonly tracing: Tracing | undefined;
@@ -147,6 +148,7 @@ export class RoleServices {
       router: this.router,
       targets,
       hasCoveredRanges: options.hasCoveredRanges,
+      lacksListConditions: options.lacksListConditions,
       checksBucket,
       rollbackRowsMax: () => rollbackRowsMax(config()?.sections[CRUD_SECTION]),
       isTraced: tracing?.isSampled,

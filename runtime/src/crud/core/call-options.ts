@@ -53,6 +53,7 @@ export interface CrudOptions {
   readonly first?: number | undefined;
   readonly after?: readonly unknown[] | RowObject | undefined;
   readonly index?: string | true | undefined;
+  readonly order?: 'asc' | 'desc' | undefined;
   readonly batchSize?: number | undefined;
   readonly forceMapCall?: boolean | undefined;
   readonly fullscan?: boolean | undefined;
@@ -169,8 +170,12 @@ export const optionSchemas = {
       .union([z.literal(true), z.string()])
       .optional()
       .describe(
-        'Keeps pages in one order while indexes change. Pass true for the first page, then the `index` of its result.',
+        'The index that orders the rows. To keep pages in one order while indexes change, pass true for the first page, then the `index` of its result.',
       ),
+    order: z
+      .enum(['asc', 'desc'])
+      .optional()
+      .describe('The direction. Default: "desc" if the indexed condition is < or <=.'),
     batch_size: z
       .int()
       .min(1)

@@ -2,7 +2,9 @@
 
 import type { Value } from '../../net/core/values/values.ts';
 import type { PathStep } from '../../storage/core/field-path.ts';
-import type { SpaceDefinition } from '../../storage/core/spaces/space-definition.ts';
+import { hasPaths, pathOf } from '../../storage/core/spaces/index-paths.ts';
+import type { IndexPart, SpaceDefinition } from '../../storage/core/spaces/space-definition.ts';
+import { positionRow } from './page-position.ts';
 import type { SelectPlan } from './plan-select.ts';
 
 export interface PlanExplanation {
@@ -21,9 +23,13 @@ export interface PlanExplanation {
    */
   readonly isNarrow: boolean;
   readonly reasons: readonly string[];
+  /** If `after` is given and the index has a path: that row, with only the values that determine its position. */
+  readonly after?: Readonly<Record<string, Value>>;
 }
 
-export function explainPlan({ format }: SpaceDefinition, plan: SelectPlan): PlanExplanation {
+export function explainPlan(definition: SpaceDefinition, plan: SelectPlan): PlanExplanation {
+  const { format } = definition;
+  const position = hasPaths(plan.index) ? plan.after : undefined;
   const nameOf = (field: number): string => format[field]?.name ?? `[${field}]`;
   return {
     index: plan.index.name,
@@ -31,17 +37,21 @@ export function explainPlan({ format }: SpaceDefinition, plan: SelectPlan): Plan
     key: plan.key,
     filters: plan.filters.map(({ operator, parts, values }) => [
       operator,
-      parts.map(
-        ({ field, path = [] }) =>
-          nameOf(field) + (typeof path === 'string' ? path : path.map(stepName).join('')),
-      ),
+      parts.map((part) => nameOf(part.field) + stepsName(part)),
       values,
     ]),
     order: plan.order.map(({ field }) => nameOf(field)),
     bucketId: plan.bucketId ?? null,
     isNarrow: plan.isNarrow,
     reasons: plan.reasons,
+    ...(position && { after: positionRow(definition, plan.order, position) }),
   };
+}
+
+function stepsName(part: IndexPart): string {
+  const { steps, inItem } = pathOf(part);
+  const toItem = inItem === undefined ? [] : ['[*]', ...inItem.map(stepName)];
+  return [...steps.map(stepName), ...toItem].join('');
 }
 
 function stepName(step: PathStep): string {

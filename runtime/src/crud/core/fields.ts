@@ -58,7 +58,7 @@ export function retiredFields(
 
 export function withHelpers(
   fields: readonly number[] | undefined,
-  helpers: readonly IndexPart[],
+  helpers: readonly Pick<IndexPart, 'field'>[],
 ): readonly number[] | undefined {
   if (fields === undefined) return undefined;
   const all: number[] = [];

@@ -8,6 +8,8 @@
 import { encodeWith } from '../../net/core/msgpack/encode.ts';
 import { skip } from '../../net/core/msgpack/skip.ts';
 import type { Collation } from '../../net/core/values/collations.ts';
+import { kindOf } from '../../storage/core/memory/kind-of.ts';
+import { rawPart } from '../../storage/core/memory/raw-paths.ts';
 import {
   compareParts,
   compareRawTwins,
@@ -15,17 +17,44 @@ import {
   locateField,
   type RawValue,
 } from '../../storage/core/memory/raw-values.ts';
+import type { IndexPart } from '../../storage/core/spaces/space-definition.ts';
+import { type EntryRange, FirstEntry } from './first-entry.ts';
+import { isDownward } from './narrow-range.ts';
 
 export interface SortColumn {
   /** The position of the column in the merged rows. */
   readonly column: number;
   readonly kind: Kind;
   readonly collation?: Collation | undefined;
+  /** The index part, if it reads a value inside the column. */
+  readonly nested?: IndexPart | undefined;
 }
 
 export interface RowOrder {
   readonly columns: readonly SortColumn[];
   readonly isDownward: boolean;
+  /** Chooses the array item by which a row is sorted, if the index is multikey. */
+  readonly entry?: FirstEntry | undefined;
+}
+
+/** Returns the order in which a range is scanned. If rows have only some fields, `fields` lists their numbers. */
+export function rowOrderOf(
+  range: EntryRange & {
+    readonly order: readonly IndexPart[];
+    readonly fields?: readonly number[] | undefined;
+  },
+): RowOrder {
+  const { order, fields, iterator } = range;
+  return {
+    columns: order.map((part) => ({
+      column: fields === undefined ? part.field : fields.indexOf(part.field),
+      kind: kindOf(part),
+      collation: part.collation,
+      nested: part.path === undefined ? undefined : part,
+    })),
+    isDownward: isDownward(iterator),
+    entry: FirstEntry.of(range, fields),
+  };
 }
 
 /** Concatenated MessagePack tuples. */
@@ -122,8 +151,16 @@ export function joinRows(rows: readonly RowSlice[]): Uint8Array {
   });
 }
 
-export function sortKey(order: RowOrder, bytes: Uint8Array, at: number): readonly RawValue[] {
-  return order.columns.map(({ column }) => ({ bytes, at: locateField(bytes, at, column) }));
+export function sortKey(
+  order: RowOrder,
+  bytes: Uint8Array,
+  at: number,
+  item = order.entry?.itemOf(bytes, at) ?? 0,
+): readonly RawValue[] {
+  return order.columns.map(({ column, nested }) => {
+    const fieldAt = locateField(bytes, at, column);
+    return nested === undefined ? { bytes, at: fieldAt } : rawPart(bytes, fieldAt, nested, item);
+  });
 }
 
 /** Returns a negative number if the row with key `a` comes first. */

@@ -11,12 +11,17 @@ import { compareValues, type Value } from '../../net/core/values/values.ts';
 import type { Operator } from '../../storage/core/conditions.ts';
 import type { IteratorType } from '../../storage/core/engine.ts';
 import type { IndexDefinition, IndexPart } from '../../storage/core/spaces/space-definition.ts';
-import type { ComparedPart, RowFilter } from './row-filters.ts';
+import type { RowFilter } from './row-filters.ts';
 
 export interface FilteredRange {
   readonly iterator: IteratorType;
   readonly key: readonly Value[];
   readonly filters: readonly RowFilter[];
+}
+
+/** A comparison that holds for every index entry that the scan returns, so that it can start or end the scan. */
+interface Bound extends RowFilter {
+  readonly operator: Operator;
 }
 
 type Direction = 'up' | 'down';
@@ -44,11 +49,10 @@ export function isDownward(iterator: IteratorType): boolean {
 }
 
 export function narrowRange(index: IndexDefinition, range: FilteredRange): FilteredRange {
-  const { iterator, key, filters } = range;
+  const { iterator, filters } = range;
   if (index.type === 'hash' || filters.length === 0) return range;
   const along = isDownward(iterator) ? 'down' : 'up';
-  const given =
-    key.length === 0 ? filters : [onIndex(index, operatorOf[iterator], key, along), ...filters];
+  const given = [...rangeFilters(index, range), ...filters.filter(isBound)];
   const prefix = equalPrefix(index, given);
   const all = prefix.length === 0 ? [] : [onIndex(index, '=', prefix, along)];
   for (const filter of given) {
@@ -60,8 +64,34 @@ export function narrowRange(index: IndexDefinition, range: FilteredRange): Filte
   return {
     iterator: isReverseEquality ? 'REQ' : iteratorOf[start.operator],
     key: start.values,
-    filters: all.filter((filter) => filter !== start),
+    filters: [
+      ...all.filter((filter) => filter !== start),
+      ...filters.filter((filter) => !isBound(filter)),
+    ],
   };
+}
+
+/** Returns the iterator and key of a range as a filter, or nothing if the range is the whole index. */
+export function rangeFilters(
+  index: IndexDefinition,
+  { iterator, key }: Pick<FilteredRange, 'iterator' | 'key'>,
+): readonly Bound[] {
+  const along = isDownward(iterator) ? 'down' : 'up';
+  return key.length === 0 ? [] : [onIndex(index, operatorOf[iterator], key, along)];
+}
+
+/** Returns the values of the index's leading parts that all matching rows share. */
+export function fixedPrefix(index: IndexDefinition, range: FilteredRange): readonly Value[] {
+  return equalPrefix(index, [...rangeFilters(index, range), ...range.filters.filter(isBound)]);
+}
+
+/** Whether two parts read the same value of a row, and order it alike. */
+export function isSamePlace(a: IndexPart | undefined, b: IndexPart): boolean {
+  return a?.field === b.field && a.path === b.path && a.collation === b.collation;
+}
+
+function isBound(filter: RowFilter): filter is Bound {
+  return filter.operator !== 'in' && filter.operator !== '!=' && filter.group === undefined;
 }
 
 function onIndex(
@@ -69,19 +99,22 @@ function onIndex(
   operator: Operator,
   values: readonly Value[],
   along: Direction,
-): RowFilter {
+): Bound {
   return { operator, parts: index.parts.slice(0, values.length), values, along };
 }
 
 /** Whether `value` is a valid key of `part`, and a filter compares it exactly as the index does. */
 function fits(
   part: IndexPart | undefined,
-  compared: ComparedPart | undefined,
+  compared: IndexPart | undefined,
   value: Value | undefined,
 ): boolean {
-  if (part === undefined || compared === undefined || compared.path !== undefined) return false;
-  const isSame = part.field === compared.field && part.type === compared.type;
-  return isSame && part.collation === compared.collation && (part.isNullable || value !== null);
+  if (part === undefined || compared === undefined) return false;
+  return (
+    isSamePlace(part, compared) &&
+    part.type === compared.type &&
+    (part.isNullable || value !== null)
+  );
 }
 
 /** Whether the filter compares consecutive parts of the index, from the part at `offset`. */
@@ -121,9 +154,9 @@ function isImplied(index: IndexDefinition, prefix: readonly Value[], filter: Row
 function withPrefix(
   index: IndexDefinition,
   prefix: readonly Value[],
-  filter: RowFilter,
+  filter: Bound,
   along: Direction,
-): RowFilter {
+): Bound {
   if (filter.operator === '=') return filter;
   for (let offset = 1; offset <= prefix.length; offset++) {
     if (isOnParts(index, offset, filter))
@@ -135,11 +168,11 @@ function withPrefix(
 /** Returns the filter that lets the scan start furthest along. The others remain filters, so any choice is correct. */
 function tightestStart(
   index: IndexDefinition,
-  filters: readonly RowFilter[],
+  filters: readonly Bound[],
   along: Direction,
-): RowFilter | undefined {
+): Bound | undefined {
   const ending = along === 'up' ? '<' : '>';
-  let best: RowFilter | undefined;
+  let best: Bound | undefined;
   for (const filter of filters) {
     if (filter.operator.startsWith(ending) || !isOnParts(index, 0, filter)) continue;
     if (best === undefined || startsLater(filter, best, along)) best = filter;

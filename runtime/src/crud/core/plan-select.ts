@@ -5,35 +5,38 @@
  * The first condition that an index can serve determines the index, and so the order of the rows. Other conditions on
  * that index's leading parts narrow the range, and the rest are filters. If no index can serve any condition, rows come
  * in primary key order. A hash primary index has no order, so in that case they come in bucket order.
+ * The options `index` and `order` override the index and the direction.
  *
  * To return the page before a given row, the scan runs backwards from that row. A range condition then ends the scan
  * instead of starting it. For example, with `age > 30`, the scan goes down from the given row until it reaches age 30.
  */
 
 import { ClusterError } from '../../foundation/errors.ts';
-import { MsgpackWriter } from '../../net/core/msgpack/encode.ts';
-import { exactPart } from '../../net/core/values/remembered.ts';
 import type { Value } from '../../net/core/values/values.ts';
 import { BUCKET_ID } from '../../storage/core/buckets/sharding-metadata.ts';
 import type { Condition, Operator } from '../../storage/core/conditions.ts';
 import type { IteratorType } from '../../storage/core/engine.ts';
-import { kindOf } from '../../storage/core/memory/kind-of.ts';
-import { fieldValue } from '../../storage/core/spaces/field-types.ts';
 import {
   type IndexDefinition,
   type IndexPart,
   orderParts,
   storedKey,
 } from '../../storage/core/spaces/space-definition.ts';
-import { encodeTuple } from '../../storage/core/spaces/tuple-bytes.ts';
-import { type BucketChoice, type BucketQuery, chooseBucket } from './choose-bucket.ts';
+import {
+  type BucketChoice,
+  type BucketQuery,
+  bucketFilter,
+  chooseBucket,
+} from './choose-bucket.ts';
+import { conditionFilters } from './condition-filters.ts';
 import { bucketFieldOf, type CrudSpace, primaryOf } from './crud-space.ts';
 import { fieldNumbers, withHelpers } from './fields.ts';
-import type { RowObject } from './flatten.ts';
-import type { RowOrder } from './merge-rows.ts';
-import { isDownward, iteratorOf, narrowRange } from './narrow-range.ts';
+import { type FilteredRange, isDownward, iteratorOf, narrowRange } from './narrow-range.ts';
+import { fieldOfRow, type PagedRange, type PageRow, positionAfter } from './page-position.ts';
 import { type ResolvedCondition, resolveConditions } from './resolve-conditions.ts';
 import type { RowFilter } from './row-filters.ts';
+import { bucketOfKey, shardingFieldsOf } from './sharding-key.ts';
+import { SplitRange } from './split-range.ts';
 
 export interface SelectQuery extends BucketQuery {
   readonly conditions: readonly Condition[];
@@ -43,13 +46,15 @@ export interface SelectQuery extends BucketQuery {
    * The row after which the page starts: a row of the previous page, as a tuple or an object, exactly as it was
    * returned.
    */
-  readonly after?: readonly unknown[] | RowObject | undefined;
+  readonly after?: PageRow | undefined;
   readonly fields?: readonly string[] | undefined;
   /**
-   * Keeps all pages of a query on one index, because another index would order the rows differently. For the first
-   * page, `true` lets the planner choose. Later pages pass the name of the index that it chose.
+   * The index that orders the rows. `true` lets the planner choose. All pages of a query must use one index, so later
+   * pages pass the name of the index that it chose.
    */
   readonly index?: string | true | undefined;
+  /** Default: descending if the condition that chose the index is `<` or `<=`. */
+  readonly order?: 'asc' | 'desc' | undefined;
 }
 
 export interface SelectPlan {
@@ -68,7 +73,9 @@ export interface SelectPlan {
   readonly fields: readonly number[] | undefined;
   /** The single bucket that holds all matching rows, or undefined if all replica sets are queried. */
   readonly bucketId: number | undefined;
-  /** Whether an equality limits the rows that must be scanned. */
+  /** If there is no single bucket, those that `in` limits the rows to. */
+  readonly bucketIds: readonly number[] | undefined;
+  /** Whether an equality or `in` limits the rows that must be scanned. */
   readonly isNarrow: boolean;
   readonly reasons: readonly string[];
 }
@@ -79,36 +86,51 @@ export function planSelect(space: CrudSpace, query: SelectQuery, bucketCount: nu
   const resolved = resolveConditions(definition, query.conditions, isReversed);
   const conditions = resolved.map((one) => (mayTake(query, one.index) ? one : withoutIndex(one)));
   const bucket = chooseBucket(space, query, conditions, bucketCount);
-  const scan = chooseScan(space, conditions, bucket);
-  if (!mayTake(query, scan.index)) throw refuseIndex(query, scan.index);
+  const chosen = chooseScan(space, query, conditions, bucket);
+  const scan = mayTake(query, chosen.index) ? chosen : namedScan(space, query);
   if (isReversed && query.after === undefined)
     throw refusal(
       'first',
       'A negative "first" needs "after", because it selects the rows before that row.',
     );
-  const range = isReversed ? backwards(scan) : forwards(scan);
-  const filtered = conditions.filter((one) => one !== scan.condition || range.isOpen);
-  const bound = bucket.isBound ? [boundTo(space, bucket)] : [];
-  const fields = withHelpers(fieldNumbers(definition, query.fields), scan.order);
-  const { iterator, key, filters } = narrowRange(scan.index, {
-    iterator: range.iterator,
-    key: storedKey(definition, scan.index, range.key),
-    filters: [...filtered, ...bound].flatMap((one) => filterOf(one, scan.index, range.iterator)),
-  });
+  const range = isReversed === opposes(query, scan) ? forwards(scan) : backwards(scan);
+  const { index, order } = scan;
+  const { iterator, key, filters } = narrowedRange(space, scan, range, { conditions, bucket });
+  const helpers = scan.isOfListedBuckets === true ? withShardingKey(space, order) : order;
+  const fields = withHelpers(fieldNumbers(definition, query.fields), helpers);
+  const paged = { index, iterator, key, filters, isReversed, order, fields };
   return {
-    index: scan.index,
+    index,
     iterator,
     key,
     filters,
-    after: query.after && behind(space, { after: query.after, fields, scan }),
+    after: query.after && behind(space, scan, paged, { after: query.after, bucketCount }),
     limit: query.first === undefined ? undefined : Math.abs(query.first),
     isReversed,
     fields,
-    order: scan.order,
+    order,
     bucketId: bucket.bucketId,
-    isNarrow: hasEqualPrefix(range) || hasEqualPrefix({ iterator, key }),
+    bucketIds: bucket.bucketIds,
+    isNarrow: hasEqualPrefix(range) || hasEqualPrefix(paged) || SplitRange.of(paged) !== undefined,
     reasons: [scan.reason, bucket.reason],
   };
+}
+
+function narrowedRange(
+  space: CrudSpace,
+  { index, lead, isExact = false }: Scan,
+  { iterator, key, isOpen }: ScanRange,
+  query: { readonly conditions: readonly ResolvedCondition[]; readonly bucket: BucketChoice },
+): FilteredRange {
+  const { conditions, bucket } = query;
+  const along = isDownward(iterator) ? 'down' : 'up';
+  const all = bucket.isBound ? [...conditions, boundTo(space, bucket)] : conditions;
+  const filters = conditionFilters(all, { index, along, lead, isLeadServed: isExact && !isOpen });
+  return narrowRange(index, {
+    iterator,
+    key: storedKey(space.definition, index, key),
+    filters: bucket.bucketIds ? [...filters, bucketFilter(space, bucket.bucketIds)] : filters,
+  });
 }
 
 function mayTake({ index: wanted }: SelectQuery, index: IndexDefinition | undefined): boolean {
@@ -119,59 +141,109 @@ function withoutIndex(condition: ResolvedCondition): ResolvedCondition {
   return { ...condition, index: undefined };
 }
 
-function refuseIndex({ index }: SelectQuery, { name }: IndexDefinition): ClusterError {
-  return refusal(
-    'index',
-    `These conditions no longer use the index "${String(index)}", which may have been dropped, ` +
-      `but "${name}". Start again from the first page.`,
-  );
+/** Whether `order` asks for the opposite direction of the scan. */
+function opposes({ order }: SelectQuery, { index, operator, lead }: Scan): boolean {
+  if (order === undefined) return false;
+  if (order !== 'asc' && order !== 'desc')
+    throw refusal('order', `order must be "asc" or "desc", not "${String(order)}".`);
+  if (index.type === 'hash' && lead === undefined && order === 'desc') throw unordered(index);
+  const isOneRow = index.type === 'hash' && operator === '=';
+  return !isOneRow && (order === 'desc') !== operator.startsWith('<');
 }
 
 interface Scan {
   readonly index: IndexDefinition;
   readonly operator: Operator;
   readonly key: readonly Value[];
-  /** The condition from which `operator` and `key` were taken, or undefined if they come from no condition. */
-  readonly condition: ResolvedCondition | undefined;
+  /** The condition that chose the index, or undefined if none did. */
+  readonly lead: ResolvedCondition | undefined;
+  /** Whether `operator` and `key` are those of `lead`. */
+  readonly isExact?: boolean;
+  /** Whether the scan reads the buckets of the sharding keys in an `in`, one after another. */
+  readonly isOfListedBuckets?: boolean;
   readonly order: readonly IndexPart[];
   readonly reason: string;
 }
 
+const WHOLE_INDEX = { operator: '>=', key: [], lead: undefined } as const;
+
 function chooseScan(
   space: CrudSpace,
+  query: SelectQuery,
   conditions: readonly ResolvedCondition[],
   bucket: BucketChoice,
 ): Scan {
   const primary = primaryOf(space);
-  // A hash index is unordered, so it can serve only an exact lookup of a valid key.
-  const condition = conditions.find(
-    (one) => one.index !== undefined && (one.index.type !== 'hash' || isKeyOf(one.index, one)),
+  // A hash index is unordered, so it can serve only exact lookups of valid keys.
+  const lead = conditions.find(
+    (one) =>
+      one.index !== undefined &&
+      (one.index.type !== 'hash' || one.operator === 'in' || isKeyOf(one.index, one)),
   );
-  if (condition?.index !== undefined) {
-    const { index, operator, operand, values: key } = condition;
-    const reason = `the condition on "${operand}" uses the index "${index.name}"`;
-    const order = orderParts(index, primary);
-    if (isKeyOf(index, condition)) return { index, operator, key, condition, order, reason };
-    // The value cannot be a key of the index, so the whole index is scanned and the condition becomes a filter.
-    const direction = operator.startsWith('<') ? '<=' : '>=';
-    return { index, operator: direction, key: [], condition: undefined, order, reason };
-  }
+  if (lead?.index !== undefined) return conditionScan(lead, lead.index, primary);
   const order = orderParts(primary, primary);
   const byBucket = space.definition.indexes.find(({ name }) => name === BUCKET_ID);
-  if (bucket.bucketId !== undefined && byBucket !== undefined) {
-    // The bucket index keeps the rows of one bucket together, in primary key order.
-    const reason = `no condition has an index: all rows of bucket ${bucket.bucketId} are scanned`;
-    const key = [bucket.bucketId];
-    return { index: byBucket, operator: '=', key, condition: undefined, order, reason };
-  }
-  const scan = { operator: '>=', key: [], condition: undefined } as const;
-  if (primary.type === 'hash' && byBucket !== undefined) {
-    const reason =
-      'no condition has an index, and the primary index is unordered: rows are read in bucket order';
-    return { ...scan, index: byBucket, order: orderParts(byBucket, primary), reason };
-  }
   const reason = 'no condition has an index: all rows are scanned';
-  return { ...scan, index: primary, order, reason };
+  const scan = byBucket && bucketScan(byBucket, primary, query, bucket);
+  return scan ?? { ...WHOLE_INDEX, index: primary, order, reason };
+}
+
+function conditionScan(
+  lead: ResolvedCondition,
+  index: IndexDefinition,
+  primary: IndexDefinition,
+): Scan {
+  const { operator, operand, values: key } = lead;
+  const reason = `the condition on "${operand}" uses the index "${index.name}"`;
+  const order = orderParts(index, primary);
+  if (operator !== 'in' && operator !== '!=' && isKeyOf(index, lead))
+    return { index, operator, key, lead, isExact: true, order, reason };
+  // The condition becomes a filter. The storage looks up each key of an `in`. Any other value cannot be a key of the
+  // index, so the whole index is scanned.
+  return { index, operator: operator.startsWith('<') ? '<=' : '>=', key: [], lead, order, reason };
+}
+
+/** Returns a scan of the bucket index, if that is better than one of the primary index. */
+function bucketScan(
+  index: IndexDefinition,
+  primary: IndexDefinition,
+  query: SelectQuery,
+  { bucketId, bucketIds }: BucketChoice,
+): Scan | undefined {
+  if (bucketId !== undefined) {
+    // The bucket index keeps the rows of one bucket together, in primary key order.
+    const reason = `no condition has an index: all rows of bucket ${bucketId} are scanned`;
+    const order = orderParts(primary, primary);
+    return { index, operator: '=', key: [bucketId], lead: undefined, order, reason };
+  }
+  const scan = { ...WHOLE_INDEX, index, order: orderParts(index, primary) };
+  // A caller who asks for a direction cannot mean that of the bucket ids.
+  const mayReorder = query.order === undefined || query.index === BUCKET_ID;
+  if (bucketIds !== undefined && (mayReorder || primary.type === 'hash')) {
+    const reason = 'no condition has an index: the listed buckets are scanned in order';
+    return { ...scan, isOfListedBuckets: true, reason };
+  }
+  const reason =
+    'no condition has an index, and the primary index is unordered: rows are read in bucket order';
+  return primary.type === 'hash' ? { ...scan, reason } : undefined;
+}
+
+/** Returns a scan of the index that the caller has named, although no condition chooses it. */
+function namedScan(space: CrudSpace, { index: name }: SelectQuery): Scan {
+  const index = space.definition.indexes.find((each) => each.name === name);
+  if (index === undefined) {
+    throw refusal(
+      'index',
+      `Space "${space.definition.name}" has no index "${String(name)}". If it was dropped between two pages, start again from the first page.`,
+    );
+  }
+  if (index.type === 'hash') throw unordered(index);
+  const reason = `the option "index" names the index "${index.name}"`;
+  return { ...WHOLE_INDEX, index, order: orderParts(index, primaryOf(space)), reason };
+}
+
+function unordered({ name }: IndexDefinition): ClusterError {
+  return refusal('index', `Index "${name}" is a hash, and has no order.`);
 }
 
 /**
@@ -212,78 +284,30 @@ function boundTo(space: CrudSpace, { bucketId }: BucketChoice): ResolvedConditio
   return { operator: '=', operand: BUCKET_ID, parts: [part], values, index: undefined };
 }
 
-function filterOf(
-  { operator, parts, values, neverNil = [] }: ResolvedCondition,
-  index: IndexDefinition,
-  iterator: IteratorType,
-): readonly RowFilter[] {
-  const notNil = neverNil.map(
-    (part): RowFilter => ({ operator: '>', parts: [part], values: [null], along: null }),
-  );
-  if (values.length === 0) return notNil;
-  const isAlong = parts.every(({ field, collation, path }, at) => {
-    const part = index.parts[at];
-    return part?.field === field && part.collation === collation && path === undefined;
-  });
-  const direction = isDownward(iterator) ? 'down' : 'up';
-  return [{ operator, parts, values, along: isAlong ? direction : null }, ...notNil];
+function withShardingKey(
+  space: CrudSpace,
+  order: readonly IndexPart[],
+): readonly Pick<IndexPart, 'field'>[] {
+  return [...order, ...shardingFieldsOf(space).map((field) => ({ field }))];
 }
 
-/** Returns the sort order of the plan's result rows, in terms of their columns. */
-export function rowOrderOf({ order, fields, iterator }: SelectPlan): RowOrder {
-  return {
-    columns: order.map((part) => ({
-      column: fields === undefined ? part.field : fields.indexOf(part.field),
-      kind: kindOf(part),
-      collation: part.collation,
-    })),
-    isDownward: isDownward(iterator),
-  };
-}
-
-interface PageEnd {
-  readonly after: readonly unknown[] | RowObject;
-  readonly fields: readonly number[] | undefined;
-  readonly scan: Scan;
-}
-
-/** Converts the `after` row to a tuple of the space in which only the sort fields are set. */
-function behind({ definition }: CrudSpace, { after, fields, scan }: PageEnd): Uint8Array {
-  const tuple: Value[] = Array.from(
-    { length: Math.max(...scan.order.map(({ field }) => field)) + 1 },
-    () => null,
-  );
-  for (const { field } of scan.order) {
-    const format = definition.format[field];
-    if (format === undefined) continue;
-    const place = fields === undefined ? field : fields.indexOf(field);
-    const value = isTuple(after)
-      ? exactPart(after, place, after[place])
-      : exactPart(after, format.name, after[format.name]);
-    tuple[field] = pageField(value, format);
-  }
-  const [bucket] = scan.index.parts;
-  if (scan.condition === undefined && bucket !== undefined && scan.key.length > 0)
-    tuple[bucket.field] = scan.key[0] ?? null;
-  const writer = new MsgpackWriter();
-  encodeTuple(definition, tuple, writer);
-  return writer.take();
-}
-
-function isTuple(row: PageEnd['after']): row is readonly unknown[] {
-  return Array.isArray(row);
-}
-
-function pageField(value: unknown, format: Parameters<typeof fieldValue>[1]): Value {
-  try {
-    return fieldValue(value, format);
-  } catch (error) {
-    if (!(error instanceof ClusterError)) throw error;
-    throw refusal(
-      'after',
-      `"after" must be a row of the previous page, with the same fields: ${error.message}`,
-    );
-  }
+/** Returns the position of the `after` row. The rows of a declared space lack the bucket id, which a scan may need. */
+function behind(
+  space: CrudSpace,
+  scan: Scan,
+  range: PagedRange,
+  { after, bucketCount }: { readonly after: PageRow; readonly bucketCount: number },
+): Uint8Array {
+  const { definition } = space;
+  const field = scan.index.parts[0]?.field ?? 0;
+  if (scan.lead === undefined && scan.key.length > 0)
+    return positionAfter(definition, range, after, { field, id: scan.key[0] ?? null });
+  if (scan.isOfListedBuckets !== true || Array.isArray(after) || Object.hasOwn(after, BUCKET_ID))
+    return positionAfter(definition, range, after);
+  const row = { after, fields: range.fields };
+  const key = shardingFieldsOf(space).map((each) => fieldOfRow(definition, row, each));
+  const id = bucketOfKey(space, key, bucketCount);
+  return positionAfter(definition, range, after, { field, id });
 }
 
 function refusal(field: string, message: string): ClusterError {

@@ -15,38 +15,57 @@ import {
   type Numeric,
   type Value,
 } from '../../net/core/values/values.ts';
-import type { Condition, Operator } from '../../storage/core/conditions.ts';
-import { type PathStep, parseFieldPath } from '../../storage/core/field-path.ts';
+import type { Condition, ConditionOperator, Operator } from '../../storage/core/conditions.ts';
 import { type FieldType, fieldValue } from '../../storage/core/spaces/field-types.ts';
+import {
+  formatPartPath,
+  isMultikey,
+  isMultikeyPart,
+  type PartPath,
+  parsePartPath,
+  partName,
+  splitPartName,
+} from '../../storage/core/spaces/index-paths.ts';
 import type {
   IndexDefinition,
   IndexPart,
   SpaceDefinition,
 } from '../../storage/core/spaces/space-definition.ts';
+import { distinctKeys } from './compare-rows.ts';
 import { fieldNumberOf } from './crud-space.ts';
-import type { ComparedPart } from './row-filters.ts';
+import { isSamePlace } from './narrow-range.ts';
 
 export interface ResolvedCondition {
-  readonly operator: Operator;
+  readonly operator: ConditionOperator;
   readonly operand: string;
-  /** The fields that the condition compares, one for each of `values`. */
-  readonly parts: readonly ComparedPart[];
+  /** The fields that the condition compares, one for each value of a key. */
+  readonly parts: readonly IndexPart[];
+  /** One key. For `in`, the distinct keys that a row could have, in ascending order. */
   readonly values: readonly Value[];
   /**
    * An index that can serve the condition, or undefined if there is none. It contains all matching rows, ordered by
-   * `parts`. A hash index is used only to look up a single row.
+   * `parts`. A hash index is used only to look up single rows.
    */
   readonly index: IndexDefinition | undefined;
   /**
-   * If the condition names an index, the parts of that index that have `excludeNull`. A row with nil in one of them is
-   * not in the index, and so does not match.
+   * If the condition names an index, the parts of that index that can keep a row out of it, so that it does not match.
+   * A part with `excludeNull` must not be nil, and a part with `[*]` needs an item.
    */
-  readonly neverNil?: readonly IndexPart[];
+  readonly required?: readonly IndexPart[];
+}
+
+/** A condition with its operand looked up. */
+interface Asked {
+  readonly operator: ConditionOperator;
+  readonly operand: string;
+  /** The first part that the operand compares, if it is a field or a path. */
+  readonly part: IndexPart | undefined;
+  readonly keys: readonly (readonly unknown[])[];
 }
 
 /**
  * Resolves each condition against the space. `isReversed` means that rows will be read backwards. A hash index has no
- * order to reverse, so none is chosen in that case.
+ * order to reverse, so none is chosen for `=` in that case.
  */
 export function resolveConditions(
   space: SpaceDefinition,
@@ -54,104 +73,169 @@ export function resolveConditions(
   isReversed: boolean,
 ): readonly ResolvedCondition[] {
   return conditions.map((condition, position) => {
-    const { operator, operand, values } = condition;
+    const { operator, operand } = condition;
     const field = `conditions[${position}]`;
-    const index = treeFor(space, condition) ?? (isReversed ? undefined : hashFor(space, condition));
-    const parts = partsOf(space, operand, values.length > 1 ? index : undefined);
+    const keys = givenKeys(condition);
+    const asked = { operator, operand, keys, part: partNamed(space, operand) };
+    const index = indexFor(space, asked, isReversed);
+    const length = keys.reduce((most, key) => Math.max(most, key.length), 0);
+    const parts = partsOf(space, asked, length > 1 ? index : undefined);
     if (parts === undefined)
       throw refusal(field, `Space "${space.name}" has no field and no index "${operand}".`);
-    if (values.length > parts.length) {
+    if (length > parts.length) {
       const count = `${parts.length} ${parts.length === 1 ? 'part' : 'parts'}`;
-      throw refusal(field, `"${operand}" has ${count}, and ${values.length} values were given.`);
+      throw refusal(field, `"${operand}" has ${count}, and ${length} values were given.`);
     }
-    const bounds = values.length === 1 ? operator : '=';
-    const compared = values.map((value, at) => {
-      const name = nameOf(space, parts[at]);
-      const given = { value: exactPart(values, at, value), bounds, field, name };
-      return comparedPart(parts[at] as ComparedPart, given);
-    });
-    return {
-      operator,
-      operand,
-      index,
-      parts: compared.map(({ part }) => part),
-      values: compared.map(({ value }) => value),
-      ...neverNilOf(space, operand),
-    };
+    const compared = comparedKeys(space, parts.slice(0, length), asked, field);
+    const served = operator === '!=' ? undefined : index;
+    return { operator, operand, index: served, ...compared, ...requiredBy(space, asked) };
   });
 }
 
-function neverNilOf(space: SpaceDefinition, operand: string): Pick<ResolvedCondition, 'neverNil'> {
+/** Returns the keys of a condition, each as a list of values. Only `in` has more or fewer than one. */
+export function givenKeys({ operator, values }: Condition): readonly (readonly unknown[])[] {
+  if (operator !== 'in') return [values];
+  return Array.from(values, (key, at) => (Array.isArray(key) ? key : [exactPart(values, at, key)]));
+}
+
+function comparedKeys(
+  space: SpaceDefinition,
+  parts: readonly IndexPart[],
+  { operator, keys }: Asked,
+  field: string,
+): Pick<ResolvedCondition, 'parts' | 'values'> {
+  const isBound = operator !== 'in' && operator !== '!=' && parts.length === 1;
+  const bounds = isBound ? operator : '=';
+  const compared = keys.map((key) =>
+    Array.from(key, (given, at) => {
+      const part = parts[at] as IndexPart;
+      const exact = exactPart(key, at, given);
+      const value = operator === 'in' ? asInteger(part, exact) : exact;
+      return comparedPart(part, { value, bounds, field, name: partName(space.format, part) });
+    }),
+  );
+  if (operator !== 'in') {
+    const [key = []] = compared;
+    return { parts: key.map(({ part }) => part), values: key.map(({ value }) => value) };
+  }
+  // A value that needed another type, such as 2.5 for an integer field, equals no stored value.
+  const possible = compared
+    .filter((key) => key.every(({ part }, at) => part === parts[at]))
+    .map((key) => key.map(({ value }) => value));
+  return { parts, values: distinctKeys(parts, possible) };
+}
+
+/** An integer field accepts a number beyond 2^53 only as a bigint. */
+function asInteger({ type }: IndexPart, given: unknown): unknown {
+  const value = type === 'unsigned' || type === 'integer' ? plainValue(given) : undefined;
+  const isWide = Number.isInteger(value) && !Number.isSafeInteger(value);
+  return isWide ? BigInt(value as number) : given;
+}
+
+function requiredBy(
+  space: SpaceDefinition,
+  { operator, operand, part }: Asked,
+): Pick<ResolvedCondition, 'required'> {
   const named = space.indexes.find(({ name }) => name === operand);
-  const neverNil = named?.parts.filter(({ excludeNull }) => excludeNull) ?? [];
-  return neverNil.length === 0 ? {} : { neverNil };
+  const parts = named?.parts ?? (part?.path === undefined || operator === '!=' ? [] : [part]);
+  const required = parts.filter((one) => one.excludeNull === true || isMultikeyPart(one));
+  return required.length === 0 ? {} : { required };
+}
+
+function indexFor(
+  space: SpaceDefinition,
+  asked: Asked,
+  isReversed: boolean,
+): IndexDefinition | undefined {
+  // A field that is named by a path of one step, such as `[5]`, uses no index.
+  const isNamed =
+    asked.part?.path !== undefined || fieldNumberOf(space, asked.operand) !== undefined;
+  const sought = isNamed ? asked : { ...asked, part: undefined };
+  const mayHash = !isReversed || asked.operator !== '=';
+  return treeFor(space, sought) ?? (mayHash ? hashFor(space, sought) : undefined);
 }
 
 /**
  * Finds a tree index that can serve the condition. If the operand is the name of a tree index, that index is used. If
- * it is the name of a field, the index must start with that field and have the field's collation. It must also contain
- * every row that could match, which an index that omits rows with nil (`excludeNull`) might not.
+ * it is a field or a path, the index must start with it and have its collation. It must also contain every row that
+ * could match. An index that omits rows with nil (`excludeNull`) or with an empty array (`[*]`) might not.
  */
 function treeFor(
   space: SpaceDefinition,
-  { operator, operand, values }: Condition,
+  { operator, operand, part, keys }: Asked,
 ): IndexDefinition | undefined {
   const trees = space.indexes.filter(({ type }) => type !== 'hash');
   const named = trees.find(({ name }) => name === operand);
-  if (named !== undefined) return named;
-  const field = fieldNumberOf(space, operand);
-  if (field === undefined) return undefined;
-  const collation = collationOf(space, field);
+  if (named !== undefined || part === undefined) return named;
   // Nil sorts before every other value, so rows with nil match `<` and `<=`, as well as a comparison with nil. An index
   // that omits such rows (`excludeNull`) cannot serve those conditions.
-  const fitsNil = operator.startsWith('<') || (values[0] ?? null) === null;
-  return trees.find(({ parts }) => {
-    const isOfField = parts[0]?.field === field && parts[0].collation === collation;
-    return isOfField && !parts.some((part, at) => part.excludeNull && (at > 0 || fitsNil));
+  const fitsNil = operator.startsWith('<') || keys.some((key) => (key[0] ?? null) === null);
+  return trees.find((index) => {
+    const { parts } = index;
+    if (!isSamePlace(parts[0], part) || isMultikey(index) !== isMultikeyPart(part)) return false;
+    return !parts.some(({ excludeNull }, at) => excludeNull && (at > 0 || fitsNil));
   });
 }
 
-/** Finds a hash index for the condition, which must be an equality on its full key. */
+/** Finds a hash index for the condition, which must be `=` or `in` with full keys. */
 function hashFor(
   space: SpaceDefinition,
-  { operator, operand, values }: Condition,
+  { operator, operand, part, keys }: Asked,
 ): IndexDefinition | undefined {
-  if (operator !== '=' || values.some((value) => (value ?? null) === null)) return undefined;
-  const field = fieldNumberOf(space, operand);
-  const collation = field === undefined ? undefined : collationOf(space, field);
+  if (operator !== '=' && operator !== 'in') return undefined;
+  if (operator === '=' && keys[0]?.some((value) => (value ?? null) === null)) return undefined;
   return space.indexes.find(({ type, name, parts }) => {
-    const isOfField = parts[0]?.field === field && parts[0]?.collation === collation;
-    const isNamed = name === operand || isOfField;
-    return type === 'hash' && isNamed && parts.length === values.length;
+    const isNamed = name === operand || (part !== undefined && isSamePlace(parts[0], part));
+    return type === 'hash' && isNamed && keys.every(({ length }) => length === parts.length);
   });
 }
 
 function partsOf(
   space: SpaceDefinition,
-  operand: string,
+  { operand, part }: Asked,
   composite: IndexDefinition | undefined,
-): readonly ComparedPart[] | undefined {
+): readonly IndexPart[] | undefined {
   const index = space.indexes.find(({ name }) => name === operand) ?? composite;
-  if (index !== undefined) return index.parts;
-  const { field, path } = fieldIn(space, operand);
+  return index?.parts ?? (part && [part]);
+}
+
+/** Resolves an operand as a field name or else as a path, such as `address.city`, or `[5]` for the fifth field. */
+function partNamed(space: SpaceDefinition, operand: string): IndexPart | undefined {
+  const named = fieldNumberOf(space, operand);
+  if (named !== undefined) return fieldPart(space, named);
+  const { steps: [first, ...steps] = [], inItem } = stepsOf(space, operand) ?? {};
+  const field = typeof first === 'string' ? fieldNumberOf(space, first) : first;
   if (field === undefined) return undefined;
-  if (path.length > 0) return [{ field, type: 'any', isNullable: true, path }];
+  const path = formatPartPath({ steps, inItem });
+  return path === '' ? fieldPart(space, field) : pathPart(space, field, path);
+}
+
+/** A field's name need not be a valid step of a path, as in `home-address.city`. */
+function stepsOf({ format }: SpaceDefinition, operand: string): PartPath | undefined {
+  const whole = parsePartPath(operand);
+  if (whole !== undefined) return whole;
+  const split = splitPartName(
+    format.map(({ name }) => name),
+    operand,
+  );
+  const rest = parsePartPath(split?.path ?? '');
+  return split && rest && { ...rest, steps: [split.field, ...rest.steps] };
+}
+
+function fieldPart(space: SpaceDefinition, field: number): IndexPart | undefined {
   const format = space.format[field];
   if (format === undefined) return undefined;
   const { type, isNullable } = format;
   const collation = collationOf(space, field);
-  return [{ field, type, isNullable, ...(collation === undefined ? {} : { collation }) }];
+  return { field, type, isNullable, ...(collation === undefined ? {} : { collation }) };
 }
 
-/** Resolves an operand as a field name or else as a path, such as `[5]` for the fifth field. A path uses no index. */
-function fieldIn(
-  space: SpaceDefinition,
-  operand: string,
-): { readonly field: number | undefined; readonly path: readonly PathStep[] } {
-  const named = fieldNumberOf(space, operand);
-  if (named !== undefined) return { field: named, path: [] };
-  const [first, ...path] = parseFieldPath(operand) ?? [];
-  return { field: typeof first === 'string' ? fieldNumberOf(space, first) : first, path };
+/** Only an index can give a nested value a type and a collation. The first index that has the path does. */
+function pathPart({ indexes }: SpaceDefinition, field: number, path: string): IndexPart {
+  const { type = 'any', collation } =
+    indexes.flatMap(({ parts }) => parts).find((one) => one.field === field && one.path === path) ??
+    {};
+  return { field, type, isNullable: true, ...(collation === undefined ? {} : { collation }), path };
 }
 
 /**
@@ -159,7 +243,10 @@ function fieldIn(
  * of on the field. So if the field has none, that of the first tree index that starts with the field is used.
  */
 function collationOf({ format, indexes }: SpaceDefinition, field: number): Collation | undefined {
-  const first = indexes.find(({ type, parts }) => type !== 'hash' && parts[0]?.field === field);
+  const first = indexes.find(
+    ({ type, parts }) =>
+      type !== 'hash' && parts[0]?.field === field && parts[0].path === undefined,
+  );
   return format[field]?.collation ?? first?.parts[0]?.collation;
 }
 
@@ -173,9 +260,9 @@ interface Given {
 }
 
 function comparedPart(
-  part: ComparedPart,
+  part: IndexPart,
   { value: compared, bounds, field, name }: Given,
-): { readonly part: ComparedPart; readonly value: Value } {
+): { readonly part: IndexPart; readonly value: Value } {
   if (part.type === 'array' || part.type === 'map')
     throw refusal(field, `"${name}" is of type ${part.type}, which has no order.`);
   const isExact = part.type === 'scalar' || part.type === 'string';
@@ -235,10 +322,6 @@ function isWhole(value: unknown, type: FieldType): boolean {
   if (typeof value !== 'bigint' && !Number.isSafeInteger(value)) return false;
   const number = value as number | bigint;
   return number >= (type === 'integer' ? -(2n ** 63n) : 0n) && number < 2n ** 64n;
-}
-
-function nameOf(space: SpaceDefinition, part: ComparedPart | undefined): string {
-  return space.format[part?.field ?? 0]?.name ?? `[${part?.field}]`;
 }
 
 function refusal(field: string, message: string): ClusterError {

@@ -14,13 +14,14 @@ const NONE: CrudOptions = {};
 export function readRoleOptions(given: object | undefined): CrudOptions {
   if (given == null) return NONE;
   if (given instanceof GuardOnly) return given;
-  const { timeoutMs, first, batchSize, after } = given as CrudOptions;
+  const { timeoutMs, first, batchSize, after, order } = given as CrudOptions;
   return {
     ...given,
     timeoutMs: timeoutMs == null ? undefined : callTimeoutMs(timeoutMs),
     first: integer('first', first, Number.MIN_SAFE_INTEGER),
     batchSize: integer('batchSize', batchSize, 1),
     after: after ?? undefined,
+    order: order ?? undefined,
   };
 }
 

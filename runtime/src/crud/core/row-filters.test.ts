@@ -4,13 +4,15 @@ import { encode } from '../../net/core/msgpack/encode.ts';
 import type { Value } from '../../net/core/values/values.ts';
 import type { Operator } from '../../storage/core/conditions.ts';
 import type { PathStep } from '../../storage/core/field-path.ts';
+import { formatPartPath } from '../../storage/core/spaces/index-paths.ts';
 import { judgement, rowJudge } from './row-filters.ts';
 
 describe('row filters', () => {
   const row = encode([1, { a: [5, { b: 'x' }], '': null }]);
 
   function fits(path: readonly PathStep[], operator: Operator, value: Value): boolean {
-    const part = { field: 1, type: 'any', isNullable: true, path } as const;
+    const text = formatPartPath({ steps: path, inItem: undefined });
+    const part = { field: 1, type: 'any', isNullable: true, path: text } as const;
     const judge = rowJudge([{ operator, parts: [part], values: [value], along: null }]);
     return judge(row, 0) === judgement.taken;
   }

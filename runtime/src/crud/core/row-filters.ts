@@ -1,139 +1,126 @@
-/**
- * Evaluates conditions on rows in their stored MessagePack form.
- *
- * Values are compared part by part, as indexes compare them, so a condition means the same whether an index or a filter
- * serves it. Nil sorts first, numbers compare by value across types, and strings compare by their collation.
- */
-import { decode } from '../../net/core/msgpack/decode.ts';
-import { MsgpackWriter } from '../../net/core/msgpack/encode.ts';
-import { skip } from '../../net/core/msgpack/skip.ts';
-import { compareValues, type Value } from '../../net/core/values/values.ts';
-import type { Operator } from '../../storage/core/conditions.ts';
-import type { PathStep } from '../../storage/core/field-path.ts';
-import { locateValue } from '../../storage/core/locate-value.ts';
-import { kindOf } from '../../storage/core/memory/kind-of.ts';
-import {
-  compareRaw,
-  compareScalars,
-  firstField,
-  isNil,
-  kinds,
-  locateField,
-} from '../../storage/core/memory/raw-values.ts';
-import { pathOf } from '../../storage/core/spaces/index-paths.ts';
+/** Evaluates conditions on rows in their stored MessagePack form. */
+import type { Value } from '../../net/core/values/values.ts';
+import type { ConditionOperator } from '../../storage/core/conditions.ts';
+import { MISSING } from '../../storage/core/memory/raw-values.ts';
+import { isMultikeyPart } from '../../storage/core/spaces/index-paths.ts';
 import type { IndexPart } from '../../storage/core/spaces/space-definition.ts';
-import { encodeKey } from '../../storage/core/spaces/tuple-bytes.ts';
-
-export interface ComparedPart extends Omit<IndexPart, 'path'> {
-  /** The path from the field to the nested value that is compared. An index part has it as a string. */
-  readonly path?: readonly PathStep[] | string;
-}
+import { firstNotBefore, itemsOf, type RowComparison, rowComparison } from './compare-rows.ts';
 
 export interface RowFilter {
-  readonly operator: Operator;
-  /** The fields that the filter compares, one for each of `values`. */
-  readonly parts: readonly ComparedPart[];
+  readonly operator: ConditionOperator;
+  /** The fields that the filter compares, one for each value of a key. */
+  readonly parts: readonly IndexPart[];
+  /** One key. For `in`, a list of keys, as `distinctKeys` returns them. */
   readonly values: readonly Value[];
   /**
    * The direction of the scan, if the scan is ordered by this filter's fields, and otherwise null. Knowing it lets the
    * filter end the scan early. For example, in a scan that goes up by age, `age < 30` ends it at the first age of 30.
    */
   readonly along: 'up' | 'down' | null;
+  /**
+   * Filters with the same group go through an array with `[*]`, and one item must pass them all. With `!=`, every item
+   * must. A filter with `[*]` and no group applies to the item at which the scan of a multikey index stands.
+   */
+  readonly group?: number | undefined;
 }
 
 export const judgement = { taken: 0, leftOut: 1, isOver: 2 } as const;
 export type Judgement = (typeof judgement)[keyof typeof judgement];
 
-/** Evaluates the row at the offset `at`. `isOver` means that no later row of the scan can match either. */
-export type RowJudge = (bytes: Uint8Array, at: number) => Judgement;
+/**
+ * Evaluates the row at the offset `at`. `isOver` means that no later row of the scan can match either. In a multikey
+ * index, `itemAt` is the offset of the scanned entry's array item.
+ */
+export type RowJudge = (bytes: Uint8Array, at: number, itemAt?: number) => Judgement;
 
 export function rowJudge(filters: readonly RowFilter[]): RowJudge {
   // The first filter that rejects a row decides what happens next. So filters that can end the scan run first.
   // Otherwise another filter could merely skip a row that is past the end, and the scan would go on needlessly.
   const inOrder = filters.toSorted((a, b) => Number(a.along === null) - Number(b.along === null));
-  const judges = inOrder.map(judgeOf);
-  if (judges.length === 0) return () => judgement.taken;
-  return (bytes, at) => {
+  if (!inOrder.some(isGrouped)) return allOf(inOrder.map(judgeOf));
+  const groups = Map.groupBy(inOrder.filter(isGrouped), ({ group }) => group);
+  const others = inOrder.filter((filter) => !isGrouped(filter));
+  return allOf([...others.map(judgeOf), ...Array.from(groups.values(), groupJudge)]);
+}
+
+export function keysIn({ operator, values }: Pick<RowFilter, 'operator' | 'values'>): Keys {
+  return operator === 'in' ? (values as Keys) : [values];
+}
+
+type Keys = readonly (readonly Value[])[];
+
+export function notNil(part: IndexPart): RowFilter {
+  return { operator: '>', parts: [part], values: [null], along: null };
+}
+
+function isGrouped({ group }: RowFilter): boolean {
+  return group !== undefined;
+}
+
+function allOf(judges: readonly RowJudge[]): RowJudge {
+  return (bytes, at, itemAt) => {
     for (const judge of judges) {
-      const judged = judge(bytes, at);
+      const judged = judge(bytes, at, itemAt);
       if (judged !== judgement.taken) return judged;
     }
     return judgement.taken;
   };
 }
 
+function groupJudge(filters: readonly RowFilter[]): RowJudge {
+  const judge = allOf(filters.map(judgeOf));
+  const array = filters.flatMap(({ parts }) => parts).find(isMultikeyPart) as IndexPart;
+  const isForAll = filters[0]?.operator === '!=';
+  return (bytes, at) => {
+    const passes = (itemAt: number): boolean => judge(bytes, at, itemAt) === judgement.taken;
+    const items = itemsOf(array, bytes, at);
+    return (isForAll ? items.every(passes) : items.some(passes))
+      ? judgement.taken
+      : judgement.leftOut;
+  };
+}
+
+type Sides = readonly [boolean, boolean, boolean];
+
 /** For each operator, whether it accepts a row that is less than, equal to or greater than the filter's values. */
-const admitted: Readonly<Record<Operator, readonly [boolean, boolean, boolean]>> = {
+const admitted: Readonly<Record<Exclude<ConditionOperator, 'in'>, Sides>> = {
   '=': [false, true, false],
+  '!=': [true, false, true],
   '>': [false, false, true],
   '>=': [false, true, true],
   '<': [true, false, false],
   '<=': [true, true, false],
 };
 
-function judgeOf({ operator, parts, values, along }: RowFilter): RowJudge {
-  const compare = comparison(parts, values);
+function judgeOf(filter: RowFilter): RowJudge {
+  const { operator, parts, values, along } = filter;
+  if (operator === 'in') return listJudge(parts, keysIn(filter));
+  const compare = rowComparison(parts, values);
   const sides = admitted[operator];
-  return (bytes, at) => {
-    const side = Math.sign(compare(bytes, at));
+  return (bytes, at, itemAt = MISSING) => {
+    const side = Math.sign(compare(bytes, at, itemAt));
     if (sides[side + 1] === true) return judgement.taken;
     return isPassed(sides, side, along) ? judgement.isOver : judgement.leftOut;
   };
 }
 
+/** A binary search visits few of the keys, so each is encoded only when it is first needed. */
+function listJudge(parts: readonly IndexPart[], keys: Keys): RowJudge {
+  const compares: (RowComparison | undefined)[] = [];
+  return (bytes, at, itemAt = MISSING) => {
+    const sideOf = (key: number): number => {
+      compares[key] ??= rowComparison(parts, keys[key] ?? []);
+      return compares[key](bytes, at, itemAt);
+    };
+    const found = firstNotBefore(keys.length, (key) => sideOf(key) > 0);
+    return found < keys.length && sideOf(found) === 0 ? judgement.taken : judgement.leftOut;
+  };
+}
+
 /** Whether the scan has passed every row that the operator could accept. */
-function isPassed(
-  sides: readonly [boolean, boolean, boolean],
-  side: number,
-  along: RowFilter['along'],
-): boolean {
+function isPassed(sides: Sides, side: number, along: RowFilter['along']): boolean {
   if (along === null) return false;
   return along === 'up'
     ? !sides.slice(side + 2).includes(true)
     : !sides.slice(0, side + 1).includes(true);
-}
-
-function comparison(
-  parts: readonly ComparedPart[],
-  values: readonly Value[],
-): (bytes: Uint8Array, at: number) => number {
-  const writer = new MsgpackWriter();
-  encodeKey({ parts }, values, writer);
-  const probe = writer.take();
-  const compares: ((bytes: Uint8Array, at: number) => number)[] = [];
-  let probeAt = firstField(probe, 0);
-  for (const part of parts) {
-    compares.push(partComparison(part, probe, probeAt));
-    probeAt = skip(probe, probeAt);
-  }
-  return (bytes, at) => {
-    for (const compare of compares) {
-      const side = compare(bytes, at);
-      if (side !== 0) return side;
-    }
-    return 0;
-  };
-}
-
-function partComparison(
-  part: ComparedPart,
-  probe: Uint8Array,
-  probeAt: number,
-): (bytes: Uint8Array, at: number) => number {
-  const { field, collation, type, path = [] } = part;
-  const steps = typeof path === 'string' ? pathOf({ field, path }).steps : path;
-  const kind = type === 'any' ? undefined : kindOf(part);
-  const isProbeNil = isNil(probe, probeAt);
-  const value = kind === undefined ? decode(probe, probeAt) : null;
-  return (bytes, at) => {
-    const position = locateValue(bytes, locateField(bytes, at, field), steps);
-    if (isProbeNil || isNil(bytes, position)) {
-      return Number(isProbeNil) - Number(isNil(bytes, position));
-    }
-    // Raw bytes are compared in an index's order, but none is defined for type `any`, so the value is decoded. A stored
-    // UUID then equals its string form, because a role's code can give a UUID in a condition only as a string.
-    if (kind === undefined) return compareValues(decode(bytes, position), value, collation);
-    if (kind !== kinds.collated) return compareRaw(kind, bytes, position, probe, probeAt);
-    return compareScalars(bytes, position, probe, probeAt, collation);
-  };
 }

@@ -15,7 +15,8 @@ import type {
 } from '../../storage/core/spaces/space-definition.ts';
 import { encodeKey } from '../../storage/core/spaces/tuple-bytes.ts';
 import { joinRows, type RowSlice } from './merge-rows.ts';
-import { judgement, type RowFilter, type RowJudge, rowJudge } from './row-filters.ts';
+import { type Judgement, judgement, type RowFilter } from './row-filters.ts';
+import { type JudgedRange, type ScanRanges, scanRanges } from './scan-ranges.ts';
 
 export interface RowScanOptions {
   readonly space: SpaceDefinition;
@@ -23,6 +24,8 @@ export interface RowScanOptions {
   readonly iterator: IteratorType;
   readonly key: readonly Value[];
   readonly filters: readonly RowFilter[];
+  /** Whether the caller reverses the rows. It decides at which entry of a multikey index a row is returned. */
+  readonly isReversed?: boolean | undefined;
   /** The position after which to resume, from the `place` of an earlier scan. Undefined starts at the beginning. */
   readonly after: Uint8Array | undefined;
   /** The fields to copy. Undefined means all, and `none` only counts the rows. */
@@ -41,8 +44,7 @@ export class RowScan {
   /** Whether the scan has reached the end of its range. */
   isLast = false;
   readonly #options: RowScanOptions;
-  readonly #judge: RowJudge;
-  readonly #key: Uint8Array;
+  readonly #ranges: ScanRanges;
   /** The copied rows, with one entry for each step that matched any. */
   readonly #rows: RowSlice[] = [];
   #byteLength = 0;
@@ -50,9 +52,7 @@ export class RowScan {
 
   constructor(options: RowScanOptions) {
     this.#options = options;
-    this.#judge = rowJudge(options.filters);
-    const { index, key } = options;
-    this.#key = encodeWith((writer) => encodeKey(index, key, writer));
+    this.#ranges = scanRanges(options);
     this.#place = options.after;
     this.isLast = options.rowsMax <= 0;
   }
@@ -79,48 +79,65 @@ export class RowScan {
     if (rows.length > 0) this.#rows.push({ bytes: rows, start: 0, end: rows.length });
   }
 
+  /** A step ends at a row or at the end of the last range, so that `place` is never behind a row that was taken. */
   #walk(reader: Reader, limit: number, rows: MsgpackWriter): void {
-    const { space, index, iterator } = this.#options;
-    const range = { index: index.name, iterator, key: this.#key, after: this.#place, limit };
-    let looked = 0;
-    let last = limit;
-    reader.visit(space.name, range, (bytes, start, end) => {
-      if (looked === last) return;
-      looked += 1;
-      if (this.#endsWith({ bytes, start, end }, rows)) last = looked;
-      if (looked !== last) return;
-      this.#place = placeOf([...index.parts, ...(space.indexes[0]?.parts ?? [])], bytes, start);
-    });
-    if (looked < last) this.isLast = true;
+    let left = limit;
+    for (const range of this.#ranges(this.#place)) {
+      left = this.#walkRange(reader, range, left, rows);
+      if (left === 0) return;
+    }
+    this.isLast = true;
   }
 
-  /** Filters one row and copies it if it matches. Returns true if the scan ends with this row. */
-  #endsWith(row: RowSlice, rows: MsgpackWriter): boolean {
+  /** Returns how many more rows the step may scan. */
+  #walkRange(reader: Reader, range: JudgedRange, limit: number, rows: MsgpackWriter): number {
+    const { space, index } = this.#options;
+    const { iterator, after, judge } = range;
+    const key = encodeWith((writer) => encodeKey(index, range.key, writer));
+    let left = limit;
+    let isPassed = false;
+    const scanned = { index: index.name, iterator, key, after, limit };
+    reader.visit(space.name, scanned, (bytes, start, end, item = 0) => {
+      if (left === 0 || isPassed) return;
+      const judged = judge(bytes, start, item);
+      this.#count(judged, { bytes, start, end }, rows);
+      isPassed = judged === judgement.isOver;
+      if (isPassed) return;
+      left = this.isOver ? 0 : left - 1;
+      if (left > 0) return;
+      const order = [...index.parts, ...(space.indexes[0]?.parts ?? [])];
+      this.#place = placeOfEntry(order, { bytes, start, item });
+    });
+    return left;
+  }
+
+  /** Counts a scanned row, and copies it if it matches. */
+  #count(judged: Judgement, row: RowSlice, rows: MsgpackWriter): void {
     this.seen += 1;
-    const judged = this.#judge(row.bytes, row.start);
-    if (judged === judgement.isOver) this.isLast = true;
-    if (judged === judgement.taken) {
-      this.taken += 1;
-      const { fields } = this.#options;
-      const before = rows.length;
-      if (fields !== 'none') copyFields(rows, fields, row);
-      this.#byteLength += rows.length - before;
-    }
-    return this.isOver;
+    if (judged !== judgement.taken) return;
+    this.taken += 1;
+    const { fields } = this.#options;
+    const before = rows.length;
+    if (fields !== 'none') copyFields(rows, fields, row);
+    this.#byteLength += rows.length - before;
   }
 }
 
+/** Builds the position from which a scan resumes after the row at offset `at`: a tuple with only the sort fields set. */
+export function placeOf(order: readonly IndexPart[], bytes: Uint8Array, at: number): Uint8Array {
+  return placeOfEntry(order, { bytes, start: at, item: 0 });
+}
+
 /**
- * Builds the position from which a scan resumes after the row at offset `at`. A position is a tuple in which only the
- * sort fields are set. If the row has only some of the space's fields, `fields` lists their numbers.
+ * Like `placeOf`, for any index. In a multikey index, `item` names the row's entry. If the row has only some of the
+ * space's fields, `fields` lists their numbers.
  */
-export function placeOf(
+export function placeOfEntry(
   order: readonly IndexPart[],
-  bytes: Uint8Array,
-  at: number,
+  row: { readonly bytes: Uint8Array; readonly start: number; readonly item: number },
   fields?: readonly number[],
 ): Uint8Array {
   const writer = new MsgpackWriter();
-  copySortFields(writer, order, { bytes, start: at }, fields);
+  copySortFields(writer, order, row, fields);
   return writer.take();
 }

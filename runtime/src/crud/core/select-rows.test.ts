@@ -11,8 +11,8 @@ import { type Condition, type Operator, operators } from '../../storage/core/con
 import { MemoryEngine } from '../../storage/core/memory/memory-engine.ts';
 import type { IndexOptions } from '../../storage/core/spaces/space-definition.ts';
 import type { CrudSpace } from './crud-space.ts';
-import { RowMerge } from './merge-rows.ts';
-import { planSelect, rowOrderOf, type SelectQuery } from './plan-select.ts';
+import { RowMerge, rowOrderOf } from './merge-rows.ts';
+import { planSelect, type SelectQuery } from './plan-select.ts';
 import { RowScan } from './scan-rows.ts';
 
 const BUCKET_COUNT = 10;
@@ -131,7 +131,9 @@ function selectDumb(rows: readonly Tuple[], conditions: readonly Condition[]): r
   const sorted = rows
     .filter((row) =>
       conditions.every(({ operator, operand, values }) =>
-        fits[operator](compareColumns(operands[operand]?.of ?? [], row, values as Tuple)),
+        fits[operator as Operator](
+          compareColumns(operands[operand]?.of ?? [], row, values as Tuple),
+        ),
       ),
     )
     .toSorted((a, b) =>

@@ -5,9 +5,8 @@
  */
 import { z } from 'zod';
 import type { ErrorCode } from '../../foundation/errors.ts';
-import { operators } from '../../storage/core/conditions.ts';
 import type { CrudSpace } from './crud-space.ts';
-import type { ComparedPart } from './row-filters.ts';
+import { filterSchema } from './filter-messages.ts';
 
 const bytesSchema = z.custom<Uint8Array>((value) => value instanceof Uint8Array, 'must be bytes');
 const fieldsSchema = z.array(z.int().min(0)).readonly().nullable();
@@ -65,19 +64,16 @@ export const writeManyRequestSchema = z.object({
 });
 export type WriteManyRequest = z.infer<typeof writeManyRequestSchema>;
 
-const filterSchema = z.object({
-  operator: z.enum(operators),
-  parts: z.array(z.custom<ComparedPart>((value) => typeof value === 'object' && value !== null)),
-  values: bytesSchema,
-  along: z.enum(['up', 'down']).nullable(),
-});
-
 const scan = {
   otherHashes,
   index: z.string(),
   iterator: z.enum(['EQ', 'REQ', 'GE', 'GT', 'LE', 'LT']),
   key: bytesSchema,
   filters: z.array(filterSchema),
+  /** The buckets to read, in ascending order. The storage rejects the request unless it has them all. */
+  buckets: z.array(z.int().min(1)).readonly().optional(),
+  /** Set for a multikey index if the router reverses the rows. */
+  isReversed: z.boolean().optional(),
   /** The most rows to scan without yielding. */
   yieldEvery: z.int().min(1),
   /** The scan stops after examining this many rows, whether or not they match. Null means no limit. */

@@ -1,6 +1,7 @@
 /** Converts the JSON arguments of a crud call to the types of the space's fields. */
 
 import { plainValue } from '../../net/core/msgpack/decode-exact.ts';
+import { partName } from '../../storage/core/spaces/index-paths.ts';
 import type {
   IndexDefinition,
   SpaceDefinition,
@@ -47,8 +48,15 @@ export function argumentsFromJson(space: SpaceDefinition, given: Arguments): Arg
   };
   const condition = ([operator, operand, ...values]: readonly unknown[]): readonly unknown[] => {
     const index = indexes.find(({ name }) => name === operand);
-    const parts = index === undefined ? [typeOf(space, operand)] : typesOf(space, index);
-    return [operator, operand, ...values.map((value) => keyOf(parts, value))];
+    const parts =
+      index === undefined
+        ? [typeOf(space, operand) ?? pathType(space, operand)]
+        : typesOf(space, index);
+    const read: Read = (value) =>
+      operator === 'in' && Array.isArray(value)
+        ? value.map((key) => keyOf(parts, key))
+        : keyOf(parts, value);
+    return [operator, operand, ...values.map(read)];
   };
   const row: Read = (value) => (Array.isArray(value) ? tuple(value) : object(value));
   const changes = eachRow((pair) => {
@@ -91,6 +99,14 @@ function ofField(space: SpaceDefinition, name: string): Read {
 
 function typeOf({ format }: SpaceDefinition, field: unknown): NamedType | undefined {
   return typeof field === 'number' ? format[field] : format.find(({ name }) => name === field);
+}
+
+/** Returns the type that an index gives a path, such as `address.zip`. */
+function pathType({ format, indexes }: SpaceDefinition, operand: unknown): NamedType | undefined {
+  const part = indexes
+    .flatMap(({ parts }) => parts)
+    .find((one) => partName(format, one) === operand);
+  return part && { name: partName(format, part), type: part.type };
 }
 
 function typesOf({ format }: SpaceDefinition, index: IndexDefinition | undefined): Types {

@@ -45,6 +45,8 @@ export interface CrudRouterOptions extends StorageInfoOptions {
    * instances. Default: false.
    */
   readonly hasCoveredRanges?: () => boolean;
+  /** Whether an instance is known to lack the capability `list-conditions`. Default: false. */
+  readonly lacksListConditions?: () => boolean;
   /** Whether the setting `crud.check_bucket_id` is on. Default: false. */
   readonly checksBucket?: () => boolean;
   /** The setting `crud.rollback_rows_max`, if it is set. */
@@ -73,7 +75,7 @@ export class CrudRouter {
 
   constructor(options: CrudRouterOptions) {
     const { router, clock, targets, isTraced } = options;
-    const calls = new StorageCalls(router, options.checksBucket);
+    const calls = new StorageCalls(router, options.checksBucket, options.lacksListConditions);
     this.notNullFields = options.notNullFields ?? (() => noNotNullFields);
     const spaces = new SpaceCache(calls, clock);
     this.spaces = spaces;

@@ -2,8 +2,10 @@
 
 import { ClusterError } from '../../foundation/errors.ts';
 import { encode } from '../../net/core/msgpack/encode.ts';
+import { isMultikey } from '../../storage/core/spaces/index-paths.ts';
 import type { CrudOptions } from '../core/call-options.ts';
 import { type CommonSpace, hashesOf } from '../core/common-space.ts';
+import { writeFilter } from '../core/filter-messages.ts';
 import type { SelectPlan } from '../core/plan-select.ts';
 import type { CountRequest } from '../core/storage-messages.ts';
 
@@ -28,11 +30,8 @@ export function scanRequest(
     iterator: iterator as CountRequest['iterator'],
     key: encode(key),
     yieldEvery,
-    filters: filters.map((filter) => ({
-      ...filter,
-      parts: [...filter.parts],
-      values: encode(filter.values),
-    })),
+    filters: filters.map(writeFilter),
+    ...(plan.isReversed && isMultikey(index) ? { isReversed: true } : {}),
     seenMax: fullscan || isNarrow ? null : SCANNED_ROWS_MAX + 1,
   };
 }

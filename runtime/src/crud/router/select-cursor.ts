@@ -5,17 +5,23 @@
  * the count and checksum of the buckets that it was read from. If the covers do not add up to all buckets, or a replica
  * set's cover has changed since its previous batch, the read restarts on all storages after the last returned row. It
  * also restarts when a replica set has altered the space.
+ *
+ * If `in` limits the rows to some buckets, only their owners are read, and each checks that it has its share of them.
+ * If one does not, the read restarts on all storages.
  */
 
 import { assert } from '../../foundation/assert.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import type { BucketCover } from '../../storage/core/buckets/bucket-cover.ts';
+import { isMultikey } from '../../storage/core/spaces/index-paths.ts';
 import type { CrudOptions } from '../core/call-options.ts';
 import { type CommonSpace, commonOf } from '../core/common-space.ts';
 import { type CrudSpace, schemaHash } from '../core/crud-space.ts';
-import { RowMerge, type RowSlice } from '../core/merge-rows.ts';
-import { planSelect, rowOrderOf, type SelectPlan, type SelectQuery } from '../core/plan-select.ts';
-import { placeOf } from '../core/scan-rows.ts';
+import { isNewerFilter } from '../core/filter-messages.ts';
+import { FirstEntry } from '../core/first-entry.ts';
+import { RowMerge, type RowSlice, rowOrderOf } from '../core/merge-rows.ts';
+import { planSelect, type SelectPlan, type SelectQuery } from '../core/plan-select.ts';
+import { placeOfEntry } from '../core/scan-rows.ts';
 import type { SelectRequest, SelectResult, StorageAnswer } from '../core/storage-messages.ts';
 import type { CrudStats } from './crud-stats.ts';
 import { refuseLongScan, SCANNED_ROWS_MAX, scanRequest } from './scan-requests.ts';
@@ -45,6 +51,8 @@ export interface SelectCursorOptions {
 interface Source {
   /** The replica set to read from. Null means that the query is for one bucket, and reads from its current owner. */
   readonly replicaSet: string | null;
+  /** The buckets to read there, if not all. */
+  readonly buckets?: readonly number[];
   after: Uint8Array | null;
   cover: BucketCover | null;
   seen: number;
@@ -63,6 +71,7 @@ export class SelectCursor {
   #scan: Scan | undefined;
   #last: RowSlice | undefined;
   #returned = 0;
+  #hasMetMove = false;
   #batchRows: number;
 
   constructor(options: SelectCursorOptions) {
@@ -115,6 +124,7 @@ export class SelectCursor {
   }
 
   async #fetch(scan: Scan, timeoutMs: number): Promise<StorageAnswer<null>> {
+    if (scan.plan.filters.some(isNewerFilter)) this.#options.calls.requireListConditions();
     const { awaited } = scan.merge;
     const asked = awaited.map((at) => scan.sources[at]).filter((source) => source !== undefined);
     const answers = await Promise.all(asked.map((source) => this.#ask(scan, source, timeoutMs)));
@@ -122,8 +132,11 @@ export class SelectCursor {
     for (const { answer } of answers) {
       // BUCKET_MOVING can mean that a queried replica set has given away all its buckets. A retry must not ask that
       // replica set again, so the scan restarts with the replica sets that own buckets now.
-      if (answer.kind === 'refused' && answer.code === 'BUCKET_MOVING')
+      if (answer.kind === 'refused' && answer.code === 'BUCKET_MOVING') {
+        this.#hasMetMove = true;
+        if (scan.plan.bucketIds !== undefined) this.#options.calls.doubt(this.#group);
         this.#scan = this.#begin(scan.space, scan.plan);
+      }
       if (answer.kind !== 'done') return answer;
       results.push(answer.result);
     }
@@ -172,20 +185,37 @@ export class SelectCursor {
   /** Starts reading at the beginning, or after the last row that was returned. */
   #begin(space: CommonSpace, plan: SelectPlan): Scan {
     const after = this.#placeOfLast(plan) ?? plan.after ?? null;
-    const owners = plan.bucketId === undefined ? this.#options.calls.owners(this.#group) : [null];
-    const sources = owners.map((replicaSet) => ({ replicaSet, after, cover: null, seen: 0 }));
+    const sources = this.#sourcesOf(plan, after);
     return { space, plan, sources, merge: new RowMerge(rowOrderOf(plan), sources.length) };
   }
 
+  #sourcesOf({ bucketId, bucketIds }: SelectPlan, after: Uint8Array | null): readonly Source[] {
+    const { calls } = this.#options;
+    const owned =
+      bucketIds && !this.#hasMetMove ? calls.byOwner(this.#group, bucketIds) : undefined;
+    if (owned !== undefined)
+      return Array.from(owned, ([replicaSet, buckets]) => ({
+        replicaSet,
+        buckets,
+        after,
+        cover: null,
+        seen: 0,
+      }));
+    const owners = bucketId === undefined ? calls.owners(this.#group) : [null];
+    return owners.map((replicaSet) => ({ replicaSet, after, cover: null, seen: 0 }));
+  }
+
   /** Returns the index position of the last returned row, or undefined if no row has been returned yet. */
-  #placeOfLast({ bucketId, order, fields }: SelectPlan): Uint8Array | null | undefined {
+  #placeOfLast(plan: SelectPlan): Uint8Array | null | undefined {
+    const { bucketId, order, fields } = plan;
     const last = this.#last;
     if (last === undefined) return undefined;
     // A single-bucket select may scan the `bucket_id` index, whose positions include the bucket id. A position built
     // from the last row would lack that id, so the select resumes from the position that the storage reported: the end
     // of its previous batch. No row is skipped, because all rows of a batch are returned before the next is fetched.
     if (bucketId !== undefined) return this.#opened.sources[0]?.after;
-    return placeOf(order, last.bytes, last.start, fields);
+    const item = FirstEntry.of(plan, fields)?.itemOf(last.bytes, last.start) ?? 0;
+    return placeOfEntry(order, { ...last, item }, fields);
   }
 
   #ask(scan: Scan, source: Source, timeoutMs: number): Promise<CoveredAnswer<SelectResult>> {
@@ -204,14 +234,22 @@ export class SelectCursor {
         .then((answer) => ({ answer, cover: null }));
     };
     const batch = { request, replicaSet, bucketId, options, timeoutMs };
-    return shortcut === undefined ? usual(timeoutMs) : shortcut.fetch(batch, usual);
+    // A plain request would return a row once for each of its entries in a multikey index.
+    return shortcut === undefined || isMultikey(scan.plan.index)
+      ? usual(timeoutMs)
+      : shortcut.fetch(batch, usual);
   }
 
-  #requestFor({ space, plan }: Scan, { after, seen }: Source, timeoutMs: number): SelectRequest {
+  #requestFor(
+    { space, plan }: Scan,
+    { after, seen, buckets }: Source,
+    timeoutMs: number,
+  ): SelectRequest {
     const scan = scanRequest(space, plan, this.#options.options);
     const left = plan.limit === undefined ? this.#batchRows : plan.limit - this.#returned;
     return {
       ...scan,
+      ...(buckets && { buckets }),
       after,
       fields: plan.fields ?? null,
       seenMax: scan.seenMax && scan.seenMax - seen,
@@ -240,7 +278,8 @@ export class SelectCursor {
     asked: readonly Source[],
     answers: readonly CoveredAnswer<SelectResult>[],
   ): boolean {
-    if (plan.bucketId !== undefined) return true;
+    if (plan.bucketId !== undefined || plan.bucketIds?.length === 0) return true;
+    if (sources[0]?.buckets !== undefined) return true;
     const covers = answers.map(({ cover }) => cover);
     if (sources.every(({ cover }) => cover === null))
       return this.#options.calls.isWhole(this.#group, covers);

@@ -5,14 +5,14 @@ import { MsgpackWriter } from '../../net/core/msgpack/encode.ts';
 import { skip } from '../../net/core/msgpack/skip.ts';
 import type { Condition } from '../../storage/core/conditions.ts';
 import { copyFields } from '../../storage/core/memory/copy-fields.ts';
-import { kindOf } from '../../storage/core/memory/kind-of.ts';
 import { refuseOwnSpace } from '../../storage/core/spaces/own-spaces.ts';
 import { type IndexDefinition, orderParts } from '../../storage/core/spaces/space-definition.ts';
 import type { CrudOptions } from '../core/call-options.ts';
 import { hashesOf } from '../core/common-space.ts';
 import { type CrudSpace, primaryOf } from '../core/crud-space.ts';
 import { fieldNumbers, withHelpers } from '../core/fields.ts';
-import { compareKeys, type RowOrder, sortKey } from '../core/merge-rows.ts';
+import { isNewerFilter } from '../core/filter-messages.ts';
+import { compareKeys, type RowOrder, rowOrderOf, sortKey } from '../core/merge-rows.ts';
 import { planSelect } from '../core/plan-select.ts';
 import type {
   BorderRequest,
@@ -43,13 +43,22 @@ export class SpaceOperations {
     options: CrudOptions,
   ): Promise<number> {
     const { group = DEFAULT_GROUP, mode = 'read' } = options;
+    let asksAll = false;
     const make: MakeRequest<number> = (space) => {
       const plan = planSelect(space, { ...options, conditions }, this.#calls.bucketCount(group));
       const scan = scanRequest(space, plan, options);
       return async (timeoutMs) => {
+        if (plan.filters.some(isNewerFilter)) this.#calls.requireListConditions();
         const terms = { mode, timeoutMs, options };
         const request: CountRequest = { ...scan, patienceMs: patienceFor(terms) };
         const call = { fn: 'count', request, ...terms };
+        if (plan.bucketIds !== undefined && !asksAll) {
+          const some = await this.#calls.ofOwners<CountResult>(group, plan.bucketIds, call);
+          // A bucket has moved, and asking all replica sets does not depend on knowing where.
+          asksAll = some?.kind === 'refused' && some.code === 'BUCKET_MOVING';
+          if (asksAll) this.#calls.doubt(group);
+          if (some !== undefined) return total(name, some);
+        }
         if (plan.bucketId === undefined) return total(name, await this.#calls.ofAll(group, call));
         const answer = await this.#calls.ofBucket<CountResult>(plan.bucketId, call);
         return total(
@@ -101,12 +110,10 @@ export class SpaceOperations {
     const { space, result } = await this.#requests.scan(name, options, make);
     const index = findIndex(space, indexId);
     const given = borderFields(space, index, options);
-    const columns = orderParts(index, primaryOf(space)).map((part) => ({
-      column: given === undefined ? part.field : given.indexOf(part.field),
-      kind: kindOf(part),
-      collation: part.collation,
-    }));
-    const row = outermost(result, { columns, isDownward: border === 'max' });
+    const iterator = border === 'max' ? 'REQ' : 'EQ';
+    const order = orderParts(index, primaryOf(space));
+    const range = { index, iterator, key: [], filters: [], order, fields: given } as const;
+    const row = outermost(result, rowOrderOf(range));
     const fields = fieldNumbers(space.definition, options.fields);
     return rowsOf(space, fields === undefined ? row : firstFields(row, fields.length), fields);
   }

@@ -1,5 +1,6 @@
 /** Calls the `crud-storage` functions on the owner of a bucket, on one replica set, or on all of them. */
 
+import { ClusterError } from '../../foundation/errors.ts';
 import { type BucketCall, requireBuckets } from '../../sharding/buckets/bucket-call.ts';
 import type { ReplicaChoice } from '../../sharding/router/core/order-replicas.ts';
 import type { RouterService } from '../../sharding/router/router-service.ts';
@@ -31,7 +32,14 @@ export class StorageCalls {
   /** Whether the setting `crud.check_bucket_id` is on. */
   readonly checksBucket: () => boolean;
 
-  constructor(router: RouterService, checksBucket: () => boolean = () => false) {
+  readonly #hasOldStorage: () => boolean;
+
+  constructor(
+    router: RouterService,
+    checksBucket: () => boolean = () => false,
+    hasOldStorage: () => boolean = () => false,
+  ) {
+    this.#hasOldStorage = hasOldStorage;
     this.#router = router;
     this.checksBucket = checksBucket;
   }
@@ -63,6 +71,29 @@ export class StorageCalls {
 
   ownerOf(group: string, bucketId: number): string | undefined {
     return this.#router.routes.of(group)?.ownerOf(bucketId);
+  }
+
+  /** Splits buckets by their owners. Returns undefined if an owner is unknown. */
+  byOwner(group: string, bucketIds: readonly number[]): ReadonlyMap<string, number[]> | undefined {
+    const owned = Map.groupBy(bucketIds, (id) => this.ownerOf(group, id));
+    if (!owned.has(undefined)) return owned as ReadonlyMap<string, number[]>;
+    this.doubt(group);
+    return undefined;
+  }
+
+  /** Starts bucket discovery. */
+  doubt(group: string): void {
+    this.#router.routes.doubt(group);
+  }
+
+  /** Throws if an instance runs a release without the capability `list-conditions`. */
+  requireListConditions(): void {
+    if (!this.#hasOldStorage()) return;
+    throw new ClusterError('NOT_SUPPORTED', {
+      field: 'conditions',
+      message:
+        'The query was not run: "in", "!=" and [*] need a newer runtime than some instances have. Finish the upgrade first.',
+    });
   }
 
   /** Records a bucket's new owner, as a storage has reported it. */
@@ -102,6 +133,30 @@ export class StorageCalls {
     }
     const covers = answers.map(({ cover }) => cover);
     return this.isWhole(group, covers) ? { kind: 'done', result: results } : this.notWhole(group);
+  }
+
+  /**
+   * Calls the owners of some buckets, each with its own in the request's `buckets`. Returns undefined if an owner is
+   * unknown.
+   */
+  async ofOwners<Result>(
+    group: string,
+    bucketIds: readonly number[],
+    call: StorageCall & { readonly request: object },
+  ): Promise<StorageAnswer<readonly Result[]> | undefined> {
+    const owned = this.byOwner(group, bucketIds);
+    if (owned === undefined) return undefined;
+    const answers = await Promise.all(
+      Array.from(owned, ([owner, buckets]) =>
+        this.ofReplicaSet<Result>(owner, { ...call, request: { ...call.request, buckets } }),
+      ),
+    );
+    const results: Result[] = [];
+    for (const { answer } of answers) {
+      if (answer.kind !== 'done') return answer;
+      results.push(answer.result);
+    }
+    return { kind: 'done', result: results };
   }
 
   /**

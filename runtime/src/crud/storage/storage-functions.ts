@@ -23,6 +23,8 @@ import { StorageWrites } from './storage-writes.ts';
 
 export interface CrudStorageOptions {
   readonly storage: () => SpaceStorage;
+  /** Whether the rows of a bucket can be read on this replica set. */
+  readonly hasBucket: (id: number) => boolean;
   readonly clock: Clock;
   /** `crud.check_bucket_id` of the cluster config. Default false. */
   readonly checksBucket?: () => boolean;
@@ -30,10 +32,11 @@ export interface CrudStorageOptions {
 
 export function crudStorageFunctions({
   storage,
+  hasBucket,
   clock,
   checksBucket = () => false,
 }: CrudStorageOptions): Readonly<Record<string, RoleFunction>> {
-  const reads = new StorageReads({ storage, clock });
+  const reads = new StorageReads({ storage, hasBucket, clock });
   const writes = new StorageWrites({ storage, checksBucket, turns: new Turns(clock) });
   return {
     get: answering((request) => reads.get(getRequestSchema.parse(request))),

@@ -8,9 +8,11 @@ import { decodeAs, exactKeys } from '../../net/core/msgpack/decode-exact.ts';
 import type { Tuple } from '../../net/core/values/values.ts';
 import type { SpaceStorage } from '../../sharding/spaces/space-access.ts';
 import type { IteratorType, Reader } from '../../storage/core/engine.ts';
+import { isMultikey } from '../../storage/core/spaces/index-paths.ts';
 import type { IndexDefinition } from '../../storage/core/spaces/space-definition.ts';
+import { bucketFilter } from '../core/choose-bucket.ts';
 import type { CrudSpace } from '../core/crud-space.ts';
-import type { RowFilter } from '../core/row-filters.ts';
+import { readFilter } from '../core/filter-messages.ts';
 import { RowScan } from '../core/scan-rows.ts';
 import type {
   BorderRequest,
@@ -27,6 +29,7 @@ import { type MadeFor, openCrudSpace } from './storage-spaces.ts';
 
 export interface StorageReadsOptions {
   readonly storage: () => SpaceStorage;
+  readonly hasBucket: (id: number) => boolean;
   readonly clock: Clock;
 }
 
@@ -78,9 +81,10 @@ export class StorageReads {
     if (isWhole) {
       const known = await this.#read(request, (reader, space) => {
         // A count without conditions is normally the size of the space. An index that excludes nil may have fewer rows
-        // than that, so it must be scanned instead.
-        const { parts } = indexOf(space, request.index);
-        if (parts.some(({ excludeNull }) => excludeNull)) return undefined;
+        // than that, and so may a multikey index, so it must be scanned instead.
+        const index = indexOf(space, request.index);
+        if (isMultikey(index) || index.parts.some(({ excludeNull }) => excludeNull))
+          return undefined;
         return { count: reader.count(space.definition.name), seen: 0, isCut: false };
       });
       if (known !== undefined) return known;
@@ -118,6 +122,7 @@ export class StorageReads {
     const slice = async (): Promise<RowScan | Stale | undefined> => {
       const beganMs = clock.monotonicMs();
       const worked = await this.#read(request, (reader, space) => {
+        this.#requireBuckets(request.buckets);
         scan ??= new RowScan({ ...scanOf(space, request), ...limits });
         const steps = { limit: seenMax, untilMs: beganMs + SLICE_MS, rows: request.yieldEvery };
         this.#work(scan, reader, steps);
@@ -135,6 +140,13 @@ export class StorageReads {
       }
     };
     return (await slice()) ?? this.#longScans.run(deadlineMs - clock.monotonicMs(), rest);
+  }
+
+  #requireBuckets(ids: readonly number[] | undefined): void {
+    const moved = ids?.find((id) => !this.#options.hasBucket(id));
+    if (moved === undefined) return;
+    const message = `bucket ${moved} is not on the replica set that was queried.`;
+    throw new ClusterError('BUCKET_MOVING', { message });
   }
 
   #work(
@@ -181,19 +193,18 @@ function firstRow(
 
 function scanOf(
   space: CrudSpace,
-  { index, iterator, key, filters }: SelectRequest | CountRequest,
+  { index, iterator, key, filters, buckets, isReversed }: SelectRequest | CountRequest,
 ): Pick<
   ConstructorParameters<typeof RowScan>[0],
-  'space' | 'index' | 'iterator' | 'key' | 'filters'
+  'space' | 'index' | 'iterator' | 'key' | 'filters' | 'isReversed'
 > {
   return {
     space: space.definition,
     index: indexOf(space, index),
     iterator,
     key: decodeAs(exactKeys, key) as Tuple,
-    filters: filters.map(
-      (filter): RowFilter => ({ ...filter, values: decodeAs(exactKeys, filter.values) as Tuple }),
-    ),
+    filters: [...(buckets ? [bucketFilter(space, buckets)] : []), ...filters.map(readFilter)],
+    isReversed,
   };
 }
 

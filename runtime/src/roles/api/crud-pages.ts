@@ -6,6 +6,7 @@ import { exactPart } from '../../net/core/values/remembered.ts';
 import { parseConditions } from '../../storage/core/conditions.ts';
 import type { Crud, CrudCondition, CrudRow, CrudRowOptions, CrudScanOptions } from './crud.ts';
 import { listingOf, type Page, type PageOptions, readPageOptions, writeCursor } from './pages.ts';
+import type { OrderOptions } from './transaction.ts';
 
 /**
  * The number of `get` calls that `getMany` runs concurrently. It can be high, because concurrent calls are batched into
@@ -31,13 +32,15 @@ export async function selectPage(
   crud: Pick<Crud, 'select' | 'explain'>,
   space: string,
   conditions: readonly CrudCondition[],
-  { first, after, ...options }: CrudScanOptions & PageOptions,
+  { first, after, ...options }: CrudScanOptions & PageOptions & OrderOptions,
 ): Promise<Page<CrudRow>> {
-  const listing = listingOf(space, parseConditions(conditions));
+  const isOrdered = (options.index ?? options.order) !== undefined;
+  const scope = isOrdered ? [options.index, options.order] : undefined;
+  const listing = listingOf(space, parseConditions(conditions), scope);
   const start = readPageOptions(listing, { first, after });
   const { index, order } =
     start === undefined
-      ? await crud.explain(space, conditions, options)
+      ? await crud.explain(space, conditions, options as CrudScanOptions)
       : { index: start.index, order: Object.keys(start.after) };
   // One extra row is requested, to learn whether there is a next page.
   const found = await crud.select(space, conditions, {
@@ -46,11 +49,20 @@ export async function selectPage(
     index,
     first: first + 1,
   });
+  const rows = found.slice(0, first);
   const last = found.length > first ? found[first - 1] : undefined;
-  const position =
-    last && Object.fromEntries(order.map((field) => [field, exactPart(last, field, last[field])]));
-  return {
-    rows: found.slice(0, first),
-    next: position === undefined ? null : writeCursor(listing, { index, after: position }),
-  };
+  if (last === undefined) return { rows, next: null };
+  const sortFields = Object.fromEntries(
+    order.map((field) => [field, exactPart(last, field, last[field])]),
+  );
+  // If the index has a path, the planner knows which values inside the fields are the position.
+  const plan = Object.values(sortFields).some(isContainer)
+    ? await crud.explain(space, conditions, { ...options, index, after: sortFields })
+    : undefined;
+  return { rows, next: writeCursor(listing, { index, after: plan?.after ?? sortFields }) };
+}
+
+function isContainer(value: unknown): boolean {
+  if (typeof value !== 'object' || value === null) return false;
+  return Array.isArray(value) || Object.getPrototypeOf(value) === Object.prototype;
 }

@@ -2,7 +2,7 @@
  * The types of `context.crud`, which reads and writes sharded spaces from any instance. Rows are objects keyed by field
  * name.
  */
-import type { Condition, Operator } from '../../storage/core/conditions.ts';
+import type { Condition, ConditionOperator } from '../../storage/core/conditions.ts';
 import type { UpdateOperation } from '../../storage/core/engine.ts';
 
 export type CrudRow = Readonly<Record<string, unknown>>;
@@ -10,9 +10,10 @@ export type CrudRow = Readonly<Record<string, unknown>>;
 /**
  * A condition of the form `[operator, field or index, value]`. A list of values is a full or partial index key. The
  * first condition that can use an index determines the sort order. If there is none, rows are sorted by primary key.
+ * `in` takes a list of up to 1,000 values or keys.
  */
 export type CrudCondition = readonly [
-  operator: Operator | '==',
+  operator: ConditionOperator | '==',
   field: Condition['operand'],
   value: unknown,
 ];
@@ -72,11 +73,13 @@ export interface CrudSelectOptions extends CrudScanOptions {
   /** A row of the previous page, exactly as it was returned. The new page starts after it. */
   readonly after?: object | undefined;
   /**
-   * The index to scan, as `explain` names it. Pass it for every page, including the first, so that the order stays the
-   * same if a better index is created between pages. `pairs` does this automatically. Default: the best index for the
+   * The index that orders the rows. Pass it for every page, including the first, so that the order stays the same if
+   * a better index is created between pages. `pairs` does this automatically. Default: the best index for the
    * conditions.
    */
   readonly index?: string;
+  /** The sort direction. Default: descending if the condition that chooses the index uses `<` or `<=`. */
+  readonly order?: 'asc' | 'desc' | undefined;
   /** The number of rows per response from a storage. Default: 100 at first, growing as the scan continues. */
   readonly batchSize?: number;
 }
@@ -226,4 +229,6 @@ export interface CrudPlan {
   readonly bucketId: number | null;
   readonly isNarrow: boolean;
   readonly reasons: readonly string[];
+  /** If `after` is given and the index has a path: that row, with only the values that determine its position. */
+  readonly after?: CrudRow;
 }

@@ -126,10 +126,18 @@ describe('defineSpace', () => {
       ['=', 'owner', ['jane', 'doe']],
       // @ts-expect-error There is neither an index nor a field "age".
       ['=', 'age', 5],
-      // @ts-expect-error There is no operator "!=".
       ['!=', 'owner', 'jane'],
+      ['in', 'owner', ['jane', ['john']]],
+      ['in', 'note', ['x', null]],
+      ['in', 'tags[*]', ['new']],
+      // @ts-expect-error "in" takes a list.
+      ['in', 'note', 'x'],
+      // @ts-expect-error The owner is a string.
+      ['in', 'owner', [5]],
+      // @ts-expect-error There is no operator "~".
+      ['~', 'owner', 'jane'],
     ];
-    assert.equal(conditions.length, 11);
+    assert.equal(conditions.length, 17);
   });
 
   it('infers the update operations that each field accepts', () => {

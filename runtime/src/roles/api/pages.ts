@@ -35,8 +35,8 @@ export interface Position {
 /**
  * Returns a checksum of a query. A cursor stores it, so that the cursor is rejected if it is used with another query.
  *
- * Only the values of `=` conditions are included. The value of a range condition, as in `created > an hour ago`, may
- * differ from one page to the next although the query is the same.
+ * Only the values of `=`, `!=` and `in` are included. The value of a range condition, as in `created > an hour ago`,
+ * may differ from one page to the next although the query is the same.
  */
 export function listingOf(
   space: string,
@@ -46,7 +46,7 @@ export function listingOf(
   const terms = conditions.map(({ operator, operand, values }) => [
     operator,
     operand,
-    operator === '=' ? values : null,
+    /^[<>]/.test(operator) ? null : values,
   ]);
   return crc32(encode(storable([space, terms, scope], 'conditions')));
 }

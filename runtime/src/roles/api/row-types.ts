@@ -102,31 +102,34 @@ type Beginnings<Key> = Key extends readonly [...infer Rest, unknown]
   ? Readonly<Key> | Beginnings<Readonly<Rest>>
   : readonly [];
 
+type Comparison<Operand, Value> =
+  | readonly [operator: Operator | '!=', operand: Operand, value: Value]
+  | readonly [operator: 'in', operand: Operand, values: readonly Value[]];
+
 type IndexCondition<S extends DefinedSpace, Name> =
   Name extends IndexNameOf<S>
-    ? readonly [
-        operator: Operator,
-        index: Name,
-        key:
-          | Beginnings<WholeKey<S, PartsOf<S, Name>>>
-          | WholeKey<S, PartsOf<S, Name>>[0 & keyof PartsOf<S, Name>],
-      ]
+    ? Comparison<
+        Name,
+        | Beginnings<WholeKey<S, PartsOf<S, Name>>>
+        | WholeKey<S, PartsOf<S, Name>>[0 & keyof PartsOf<S, Name>]
+      >
     : never;
 
 type FieldCondition<S extends DefinedSpace, Name> =
   Name extends Exclude<FieldNameOf<S>, IndexNameOf<S>>
-    ? readonly [operator: Operator, field: Name, value: PartValueOf<S, Name>]
+    ? Comparison<Name, PartValueOf<S, Name>>
     : never;
 
 /** A condition on a value nested inside a field. Such values have no declared type. */
 type NestedCondition<F extends FieldDeclaration> = F extends { readonly type: Nesting }
-  ? readonly [operator: Operator, path: PathIn<F['name']>, value: ValuesByType['scalar'] | null]
+  ? Comparison<PathIn<F['name']>, ValuesByType['scalar'] | null>
   : never;
 
 /**
  * A condition of the form `[operator, index or field, value]`. A list of values is a full or partial index key, and an
- * empty list matches every row. The first condition that can use an index determines the sort order. If there is none,
- * rows are sorted by primary key. A path to a nested value, such as `address.city`, can replace the field.
+ * empty list matches every row. `in` takes a list of up to 1,000 such values or keys. The first condition that can use
+ * an index determines the sort order. If there is none, rows are sorted by primary key. A path to a nested value, such
+ * as `address.city` or `tags[*]`, can replace the field.
  */
 export type ConditionOf<S extends DefinedSpace> =
   | IndexCondition<S, IndexNameOf<S>>

@@ -28,6 +28,7 @@ import type {
   OperationOf,
   RowOf,
 } from './row-types.ts';
+import type { OrderOptions } from './transaction.ts';
 
 /** Options whose `fields` list narrows the type of the returned rows. Without it, rows have all fields. */
 type Giving<Options, Name> = Omit<Options, 'fields' | 'skipsNullability' | 'after'> & {
@@ -91,7 +92,7 @@ export interface TypedSpace<S extends DefinedSpace, More = unknown> {
   /** Returns one page of the rows that `select` would return, and an opaque cursor for the next page. */
   page<Name extends FieldNameOf<S> = FieldNameOf<S>>(
     conditions: readonly ConditionOf<S>[],
-    options: Giving<CrudScanOptions, Name> & PageOptions & More,
+    options: Giving<CrudScanOptions, Name> & PageOptions & OrderOptions<IndexNameOf<S>> & More,
   ): Promise<RowPage<Pick<RowOf<S>, Name>>>;
   pairs<Name extends FieldNameOf<S> = FieldNameOf<S>>(
     conditions?: readonly ConditionOf<S>[],

@@ -255,6 +255,10 @@ export class BucketService {
     return this.#options.storage.buckets.cover.count;
   }
 
+  isReadable(id: number): boolean {
+    return this.#options.storage.buckets.isReadable(id);
+  }
+
   view(): BucketsView {
     return this.#moves.view();
   }

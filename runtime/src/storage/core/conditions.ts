@@ -6,16 +6,24 @@ import { showValue } from './spaces/show-value.ts';
 export const operators = ['=', '>', '>=', '<', '<='] as const;
 export type Operator = (typeof operators)[number];
 
+export const conditionOperators = [...operators, '!=', 'in'] as const;
+export type ConditionOperator = (typeof conditionOperators)[number];
+
+const IN_VALUES_MAX = 1000;
+
 export interface Condition {
-  readonly operator: Operator;
+  readonly operator: ConditionOperator;
   /** The name of an index or, if no index has that name, of a field. */
   readonly operand: string;
-  /** The values to compare `operand` with: a full index key or a prefix of one. An empty list matches every row. */
+  /**
+   * The values to compare `operand` with: a full index key or a prefix of one. An empty list matches every row. For
+   * `in`, each item is what `=` would take, and an empty list matches no row.
+   */
   readonly values: readonly unknown[];
 }
 
-const spellings: Readonly<Record<string, Operator>> = {
-  ...Object.fromEntries(operators.map((operator) => [operator, operator])),
+const spellings: Readonly<Record<string, ConditionOperator>> = {
+  ...Object.fromEntries(conditionOperators.map((operator) => [operator, operator])),
   '==': '=',
 };
 
@@ -35,12 +43,20 @@ function parseCondition(given: unknown, position: number): Condition {
   const operator =
     typeof sign === 'string' && Object.hasOwn(spellings, sign) ? spellings[sign] : undefined;
   if (operator === undefined) {
-    const known = operators.join(' ');
+    const known = conditionOperators.join(' ');
     throw refusal(field, `has the operator ${showValue(sign)}; operators are ${known}`);
   }
   if (typeof operand !== 'string') throw refusal(field, 'must name a field or an index');
+  if (operator === 'in') return { operator, operand, values: listOf(field, value) };
   if (given.length === 2) return { operator, operand, values: [] };
   return { operator, operand, values: Array.isArray(value) ? value : [value] };
+}
+
+function listOf(field: string, given: unknown): readonly unknown[] {
+  if (!Array.isArray(given)) throw refusal(field, 'must have a list of values for "in"');
+  if (given.length <= IN_VALUES_MAX) return given;
+  const what = `has ${given.length} values, and "in" takes at most ${IN_VALUES_MAX}. Split the query`;
+  throw refusal(field, what);
 }
 
 function refusal(field: string, what: string): ClusterError {
