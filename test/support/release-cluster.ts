@@ -33,12 +33,14 @@ export class ReleaseCluster extends BaseCluster {
   readonly #weights = [0];
   readonly #contexts = new Map<string, RoleContext>();
   #problem: string | undefined;
+  #options: Readonly<Record<string, string>> = {};
 
   static async start(
     release: Release,
-    { copies = 1, sections = {} } = {},
+    { copies = 1, sections = {}, options = {} } = {},
   ): Promise<ReleaseCluster> {
     const cluster = new ReleaseCluster();
+    cluster.#options = options;
     try {
       for (const count of [1, copies, copies]) await cluster.#launch(release, count);
       await cluster.#configure({ config: sections, bucketCount: BUCKETS });
@@ -93,13 +95,18 @@ export class ReleaseCluster extends BaseCluster {
   }
 
   async switchOver(set: number): Promise<void> {
+    await this.promote(set);
+    await this.healthy();
+  }
+
+  /** Makes the last member the leader, and thus the first member. */
+  async promote(set: number): Promise<void> {
     this.#sets[set]!.reverse();
     await this.#configure();
     await this.wait(
       'the follower leads',
       async () => (await this.instance(set).status()).replicaSet?.writable,
     );
-    await this.healthy();
   }
 
   async healthy(): Promise<void> {
@@ -147,6 +154,7 @@ export class ReleaseCluster extends BaseCluster {
     const set = this.#sets.push(members) - 1;
     for (let at = 0; at < count; at++) {
       const one = await OneInstance.unconfigured(this.#observed(release), {
+        ...this.#options,
         instance_name: `set-${set}-${at}`,
       });
       members.push({ one, status: await one.status() });

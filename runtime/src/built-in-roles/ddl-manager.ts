@@ -33,6 +33,9 @@ export interface DdlManagerOptions {
   readonly migrations: () => MigrationService | undefined;
   readonly peers?: () => Pick<SchemaPeers, 'inherit'> | undefined;
   readonly declared?: () => Pick<DeclaredSpaces, 'prepare'> | undefined;
+  /** Returns why a follower cannot take over with its migrations. The role then fails, which stops a rollout. */
+  readonly refusal?: () => string | undefined;
+  readonly markDeclared?: () => Promise<void>;
   readonly clusterSchema: ClusterSchema;
   readonly config: () => Pick<ClusterConfig, 'sections'> | undefined;
   /**
@@ -61,6 +64,8 @@ export function ddlManager(options: DdlManagerOptions): AnyRole {
     async applyConfig({ signal, logger }, section, { isLeader }) {
       if (!isLeader) {
         migrations()?.stop();
+        const message = options.refusal?.();
+        if (message !== undefined) throw new ClusterError('SCHEMA_CONFLICT', { message });
         return;
       }
       await options.peers?.()?.inherit();
@@ -71,6 +76,7 @@ export function ddlManager(options: DdlManagerOptions): AnyRole {
       await schema()?.apply(wanted);
       await options.declared?.()?.prepare();
       await migrations()?.apply(signal);
+      await options.markDeclared?.();
     },
     rpc: {
       get_schema: async () => schema()?.describe(await remoteSpaces(options, false)),

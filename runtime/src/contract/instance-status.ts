@@ -1,6 +1,7 @@
 /** `GET /admin/status`: an instance's report on itself, which the operator, coordinators and administrators read. */
 import { z } from 'zod';
 import { configVersionSchema, hostPortSchema, uuidSchema } from './cluster-config.ts';
+import { unfinishedMigrationSchema } from './migrations.ts';
 import { bucketsViewSchema, rebalancerViewSchema } from './sharding.ts';
 
 export const instanceStates = [
@@ -214,6 +215,8 @@ const extendedFields = {
    * version 0.3.0.
    */
   strandedSpaces: z.array(z.string()).nullable().optional(),
+  /** Absent if all migrations are done, in a read-only cluster or a standby, and before version 0.4.0. */
+  migration: unfinishedMigrationSchema.optional(),
   /** The capabilities of this instance's runtime. */
   capabilities: z.array(z.string()).optional(),
   /** The capabilities that every instance of the cluster has, as far as this one knows. */

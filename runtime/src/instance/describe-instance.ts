@@ -42,6 +42,7 @@ export interface DescribedReplicaSet {
   readonly standby: { view(): StandbyView | undefined };
   readonly site: { sealBreak(): SealBreakView | undefined };
   readonly stranded: { view(): string[] | null | undefined };
+  readonly schema: { readonly guard: { view(): InstanceStatus['migration'] } };
   issues(): readonly Issue[];
 }
 
@@ -89,6 +90,7 @@ export async function describeInstance(instance: DescribedInstance): Promise<Ins
     issues: [...issuesOf(instance, membership), ...instance.moreIssues],
     ...describeMemory(replicaSet),
     ...describeStranded(replicaSet),
+    ...describeMigration(replicaSet),
     rebalancers: replicaSet?.rebalancer.views() ?? [],
     membership,
     ...(instance.tls && { tls: instance.tls.describe() }),
@@ -128,6 +130,13 @@ function describeStranded(
 ): Pick<InstanceStatus, 'strandedSpaces'> {
   const strandedSpaces = replicaSet?.stranded.view();
   return strandedSpaces === undefined ? {} : { strandedSpaces };
+}
+
+function describeMigration(
+  replicaSet: DescribedReplicaSet | undefined,
+): Pick<InstanceStatus, 'migration'> {
+  const migration = replicaSet?.schema.guard.view();
+  return migration === undefined ? {} : { migration };
 }
 
 function issuesOf(

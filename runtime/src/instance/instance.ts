@@ -875,7 +875,7 @@ export class Instance {
   #readiness(): Health {
     const health = this.#health();
     const storage = health.isReady && this.#isStorage ? this.#replicaSet : undefined;
-    const reason = storage?.whyNotInSync() ?? storage?.schema.declared.whyNotReady();
+    const reason = storage?.whyNotInSync() ?? storage?.schema.whyNotReady();
     return reason === undefined ? health : { ...health, isReady: false, reason };
   }
 

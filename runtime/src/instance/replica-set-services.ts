@@ -411,6 +411,7 @@ export class ReplicaSetServices implements JoinedReplicaSet {
       storage: this.storage,
       instance: { uuid: identity.uuid, name, replicaSetUuid },
       hasFollowed: () => this.hasFollowed,
+      isFailoverPaused: () => this.changes.isPaused,
     });
   }
 

@@ -14,13 +14,18 @@ import type { Clock } from '../foundation/clock.ts';
 import { Exclusive } from '../foundation/exclusive.ts';
 import type { Logger } from '../foundation/logger.ts';
 import type { TaskRegistry } from '../foundation/task-registry.ts';
+import { serve } from '../net/peer-method.ts';
 import { type InternalHandlers, mergeHandlers } from '../net/peers.ts';
 import type { Migration, MigrationContext } from '../roles/api/define-migration.ts';
 import type { DeclaredSpace } from '../roles/api/define-space.ts';
+import type { SpaceDefinition } from '../roles/api/role-context.ts';
 import type { RoleHost } from '../roles/role-host.ts';
 import { SCHEMA_SECTION } from '../schema/ddl/cluster-schema.ts';
 import { readSchemaSection, SchemaService } from '../schema/ddl/schema-service.ts';
+import { MigrationGuard } from '../schema/migrations/migration-guard.ts';
 import { MigrationService } from '../schema/migrations/migration-service.ts';
+import { schemaMethods } from '../schema/peer-methods.ts';
+import { AbandonedSpaces } from '../schema/spaces/abandoned-spaces.ts';
 import { DeclaredSpaces } from '../schema/spaces/declared-spaces.ts';
 import { type Placement, SchemaPeers } from '../schema/spaces/schema-peers.ts';
 import { SpaceAdditions } from '../schema/spaces/space-additions.ts';
@@ -38,6 +43,7 @@ export interface SchemaServicesOptions {
   readonly config: () => ClusterConfig | undefined;
   readonly hasFollowed: () => boolean;
   readonly lacksPaths: () => boolean;
+  readonly isFailoverPaused: () => boolean;
   /**
    * Called when a space that a role declares is rejected. The instance then applies its roles again, so that the role
    * which declared the space reports the error.
@@ -48,8 +54,10 @@ export interface SchemaServicesOptions {
 export class SchemaServices {
   readonly section: SchemaService;
   readonly migrations: MigrationService;
+  readonly guard: MigrationGuard;
   readonly peers: SchemaPeers;
   readonly declared: DeclaredSpaces;
+  readonly #abandoned: AbandonedSpaces;
   readonly #additions: SpaceAdditions;
   readonly #options: SchemaServicesOptions;
 
@@ -70,6 +78,17 @@ export class SchemaServices {
       ...options,
       isClusterReadOnly: () => isReadOnly(config()?.sections),
       configVersion: () => config()?.meta.version ?? 0,
+    });
+    this.guard = new MigrationGuard({
+      ...options,
+      service: this.migrations,
+      isHeld: () => this.#isHeld,
+      onRefusal: options.onSchemaRefusal,
+    });
+    this.#abandoned = new AbandonedSpaces({
+      ...options,
+      isServing,
+      used: () => [...this.#declaredByAnyRole(), ...this.#described()],
     });
     this.peers = new SchemaPeers({
       ...options,
@@ -95,6 +114,7 @@ export class SchemaServices {
       isServing,
       declared,
       additions: this.#additions,
+      failure: () => this.migrations.failure,
       onRefusal: options.onSchemaRefusal,
     });
   }
@@ -102,17 +122,54 @@ export class SchemaServices {
   run(tasks: TaskRegistry): void {
     tasks.run('compare spaces with other replica sets', (signal) => this.peers.run(signal));
     tasks.run('keep declared spaces', (signal) => this.declared.run(signal));
+    tasks.run('guard migrations', (signal) => this.guard.run(signal));
+    tasks.run('find abandoned spaces', (signal) => this.#abandoned.run(signal));
+  }
+
+  whyNotReady(): string | undefined {
+    return this.declared.whyNotReady() ?? this.guard.whyNotReady();
+  }
+
+  /** Records which spaces are declared. A failure only delays an issue, so it must not fail the leader's roles. */
+  async markDeclared(): Promise<void> {
+    if (this.#isHeld) return;
+    const declared = this.#options.roles().declaredSpaces();
+    await this.#abandoned.mark(declared.map(({ name }) => name)).catch(this.#notMarked);
+  }
+
+  /** Called when a role creates a space with `createSpace`. Returns the definition to create it with. */
+  async completeSpace(definition: SpaceDefinition): Promise<SpaceDefinition> {
+    if (!this.#isHeld) await this.#abandoned.unmark(definition.name).catch(this.#notMarked);
+    return this.peers.completed(definition);
   }
 
   issues(): readonly Issue[] {
-    return [this.section, this.migrations, this.peers, this.declared].flatMap((each) =>
-      each.issues(),
+    return [this.section, this.migrations, this.peers, this.declared, this.#abandoned].flatMap(
+      (each) => each.issues(),
     );
   }
 
   handlers(): InternalHandlers {
     const services = [this.section, this.migrations, this.peers, this.#additions];
-    return mergeHandlers(...services.map((each) => each.handlers()));
+    const code = serve(schemaMethods.code, async () => ({
+      migrations: this.#options.migrations.map(({ name }) => name),
+      spaces: this.#declaredByAnyRole(),
+    }));
+    return mergeHandlers(new Map([code]), ...services.map((each) => each.handlers()));
+  }
+
+  readonly #notMarked = (error: unknown): void => {
+    this.#options.logger.debug({ error }, 'the declared spaces could not be recorded');
+  };
+
+  get #isHeld(): boolean {
+    const sections = this.#options.config()?.sections;
+    return isFrozen(sections) || isReadOnly(sections);
+  }
+
+  #declaredByAnyRole(): string[] {
+    const roles = this.#options.roles();
+    return roles.declaredSpaces(roles.knownRoles).map(({ name }) => name);
   }
 
   #described(): readonly string[] {

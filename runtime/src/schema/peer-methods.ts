@@ -23,9 +23,14 @@ const outcomeSchema = z.object({
   reason: z.string().optional(),
 });
 
+/** The migrations of an instance's code, in order, and the spaces that its roles declare. */
+const codeSchema = z.object({ migrations: z.array(z.string()), spaces: z.array(z.string()) });
+
 export const schemaMethods = {
   check: { name: 'schema.check', input: z.object({ schema: z.string() }), output: previewSchema },
   state: { name: 'schema.state', input: EMPTY, output: stateSchema },
   add: { name: 'schema.add', input: additionSchema, output: outcomeSchema },
+  /** A runtime of 0.3.0 or earlier rejects this with NOT_FOUND, from which the caller learns that it is older. */
+  code: { name: 'schema.code', input: EMPTY, output: codeSchema },
   migrations: { name: 'migrations.status', input: EMPTY, output: migrationsSchema },
 } satisfies PeerMethods;

@@ -27,7 +27,10 @@ import {
 import type { Reader } from '../../storage/core/engine.ts';
 import { isOwnSpace } from '../../storage/core/spaces/own-spaces.ts';
 import { schemaMethods } from '../peer-methods.ts';
+import { explainMisfit } from './core/memory-fit.ts';
 import { orderMigrations } from './core/order-migrations.ts';
+import { dropCopies, hasEffects, withdraw } from './core/withdrawal.ts';
+import { FitCheck } from './fit-check.ts';
 import { makeMigrationContext } from './migration-context.ts';
 import { MigrationSteps, type MigrationStepsOptions } from './migration-steps.ts';
 import { forgetSeeded, restoreSeeded } from './seeded-rows.ts';
@@ -50,6 +53,14 @@ const RETRY_MS = 1000;
 /** The polling interval while buckets are moving. */
 const MOVING_MS = 50;
 
+export interface MigrationFailure {
+  readonly name: string;
+  /** The cause, without a final period. */
+  readonly error: string;
+  /** False once this instance has lost the leadership under which the migration failed. */
+  isCurrent: boolean;
+}
+
 interface Run {
   readonly abort: AbortController;
   /**
@@ -70,6 +81,9 @@ export class MigrationService {
   #views: readonly MigrationView[] = [];
   /** Whether read-only mode keeps the migrations from running. */
   #isHeld = false;
+  #failure: MigrationFailure | undefined;
+  /** Whether the failed migration's record was withdrawn. It is recorded again when it is retried. */
+  #isWithdrawn = false;
 
   constructor(options: MigrationServiceOptions) {
     this.#options = options;
@@ -77,11 +91,19 @@ export class MigrationService {
     this.#names = this.#migrations.map(({ name }) => name);
   }
 
+  /** The migration that last failed in this process, unless it is being retried. Another leader may have completed it. */
+  get failure(): Readonly<MigrationFailure> | undefined {
+    return this.#run === undefined ? this.#failure : undefined;
+  }
+
   /**
    * Records the migrations that this replica set has not seen before. A migration skips any space that is created after
    * it was recorded, so the leader calls this before it creates spaces in their current format.
    */
   async prepare(): Promise<void> {
+    if (this.#isWithdrawn && this.#begunWith === this.#options.configVersion()) return;
+    this.#isWithdrawn = false;
+    await this.#withdrawUnknown();
     const records = await this.#look();
     if (this.#names.every((name) => records.some((record) => record.name === name))) return;
     await this.#options.storage.write((transaction) => recordNew(transaction, this.#names));
@@ -101,7 +123,7 @@ export class MigrationService {
     if (this.#isHeld) this.stop();
     const records = await this.#look();
     const next = this.#next();
-    if (next === undefined || this.#isHeld) return;
+    if (next === undefined || this.#isHeld || this.#isWithdrawn) return;
     if (this.#run === undefined) {
       if (this.#begunWith === configVersion()) return;
       this.#begunWith = configVersion();
@@ -113,16 +135,49 @@ export class MigrationService {
     if (failure !== undefined && !isPassing(failure)) throw failure;
   }
 
+  /** Withdraws the failed migration and those after it, if it has changed nothing, before old code takes over. */
+  async withdrawFailed(): Promise<void> {
+    if (this.#isWithdrawn) return;
+    await this.#options.storage.write((transaction) => {
+      if (this.failure?.isCurrent === true)
+        this.#isWithdrawn = transaction.withReserve(() => withdraw(transaction, () => true));
+    });
+    await this.#look();
+  }
+
+  /** Cleans up after a leader with newer code, whose migration failed or was interrupted. */
+  async #withdrawUnknown(): Promise<void> {
+    const { storage, isClusterReadOnly } = this.#options;
+    const isUnknown = (name: string): boolean => !this.#names.includes(name);
+    const records = await storage.read(readRecords);
+    if (!records.some(({ name, state }) => state !== 'done' && isUnknown(name))) return;
+    if (isClusterReadOnly?.() === true) return;
+    await storage.write(
+      (transaction) => {
+        if (this.#run === undefined)
+          transaction.withReserve(() => withdraw(transaction, isUnknown));
+      },
+      { isEssential: true },
+    );
+  }
+
   /** Aborts the run, because this instance has lost leadership or is about to stop. */
   stop(): void {
     this.#run?.abort.abort(new Error('this instance is no longer the leader'));
     this.#run = undefined;
     this.#begunWith = undefined;
     this.#views = [];
+    this.#isWithdrawn = false;
+    if (this.#failure !== undefined) this.#failure.isCurrent = false;
   }
 
   issues(): readonly Issue[] {
     if (!this.#options.storage.isWritable) return [];
+    if (this.#isWithdrawn && this.#failure !== undefined) {
+      const { name, error } = this.#failure;
+      const message = `Migration "${name}" failed, and has changed nothing: ${error}. Make a member with the old code the leader, then correct the migration or roll back.`;
+      return [{ level: 'critical', topic: 'migrations', message }];
+    }
     const [first = ''] = this.#names;
     const held = this.#isHeld && this.#views.length > 0 ? this.#next()?.name : undefined;
     return this.#views.flatMap((view): readonly Issue[] => {
@@ -155,7 +210,10 @@ export class MigrationService {
 
   async #read(): Promise<readonly MigrationView[]> {
     const records = await this.#options.storage.read(readRecords, { consistency: 'acknowledged' });
-    return viewMigrations(this.#names, records);
+    const failure = this.#isWithdrawn ? this.#failure : undefined;
+    return viewMigrations(this.#names, records).map((view) =>
+      view.name === failure?.name ? { ...view, state: 'failed', error: failure.error } : view,
+    );
   }
 
   #begin(outer: AbortSignal): Run {
@@ -167,7 +225,9 @@ export class MigrationService {
     });
     const run: Run = { abort, rested };
     const running = this.#runAll(signal, rest).catch((error: unknown) => {
-      if (!signal.aborted) this.#options.logger.error({ error }, 'migrations cannot continue');
+      if (signal.aborted) return;
+      this.#options.logger.error({ error }, 'migrations cannot continue');
+      this.#fail(this.#next()?.name ?? '', String(error), signal);
     });
     void running.finally(() => {
       if (this.#run === run) this.#run = undefined;
@@ -201,6 +261,7 @@ export class MigrationService {
       await this.#record(options, { state: 'running', began, ended: null });
       const failure = await failureOf(async () => {
         await this.#settled(signal);
+        await this.#requireRoom(migration, options);
         await migration.up(makeMigrationContext(options));
       });
       if (failure === undefined) {
@@ -216,6 +277,7 @@ export class MigrationService {
       }
       logger.error({ error: failure }, 'a migration failed');
       await this.#record(options, { state: 'failed', ended: now(), error });
+      this.#fail(name, error, signal);
       return 'failed';
     } catch (error) {
       // Recording the migration's state failed, and may or may not have taken effect. After a transient error, the
@@ -223,6 +285,29 @@ export class MigrationService {
       if (isPassing(error)) return 'interrupted';
       throw error;
     }
+  }
+
+  #fail(name: string, error: string, { aborted }: AbortSignal): void {
+    this.#failure = { name, error: error.replace(/\.$/, ''), isCurrent: !aborted };
+  }
+
+  /** Fails a migration that cannot fit before its first step, so that it pauses no writes and fills no memory. */
+  async #requireRoom(migration: Migration, options: MigrationStepsOptions): Promise<void> {
+    const { storage, clock, signal } = options;
+    const check = new FitCheck(this.#options);
+    const isFresh = await storage.write((transaction) => {
+      signal.throwIfAborted();
+      dropCopies(transaction);
+      return !readRecords(transaction).some(
+        (each) => each.name === migration.name && hasEffects(each),
+      );
+    });
+    let misfit = isFresh ? await check.misfit([migration]) : undefined;
+    while (misfit === 'freeing') {
+      await clock.sleep(MOVING_MS, signal);
+      misfit = await check.misfit([migration]);
+    }
+    if (misfit !== undefined) throw new Error(explainMisfit(misfit));
   }
 
   /**
@@ -301,7 +386,11 @@ function isPassing(error: unknown): boolean {
 function issueOf(view: MigrationView): Omit<Issue, 'topic'> | undefined {
   const { name, state, isKnown, error } = view;
   if (!isKnown) {
-    const message = `Migration "${name}" was applied here, but is missing from the code of this instance.`;
+    const advice =
+      state === 'done'
+        ? ''
+        : ' It stopped after it had made changes, so buckets do not move until a corrected migration with this name completes.';
+    const message = `Migration "${name}" was applied here, but is missing from the code of this instance.${advice}`;
     return state === 'pending' ? undefined : { level: 'warning', message };
   }
   if (state === 'failed') {

@@ -9,7 +9,6 @@ import type { Clock } from '../../foundation/clock.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import type { BucketStorage } from '../../sharding/buckets/bucket-storage.ts';
 import {
-  isOfBefore,
   type MigrationRecord,
   readRecords,
   type StepRecord,
@@ -18,6 +17,7 @@ import {
 import type { Reader } from '../../storage/core/engine.ts';
 import type { MemoryTransaction } from '../../storage/core/memory/memory-transaction.ts';
 import type { SpaceDefinition } from '../../storage/core/spaces/space-definition.ts';
+import { appliesTo } from './core/withdrawal.ts';
 
 export interface MigrationStepsOptions {
   readonly name: string;
@@ -70,7 +70,9 @@ export class MigrationSteps {
       signal.throwIfAborted();
       try {
         await storage.write((transaction) => {
-          writeRecord(transaction, work(transaction, this.#record(transaction)));
+          const record = work(transaction, this.#record(transaction));
+          // A migration that has filled the memory must still be able to record that it failed.
+          transaction.withReserve(() => writeRecord(transaction, record));
         });
         return;
       } catch (error) {
@@ -92,7 +94,7 @@ export class MigrationSteps {
   find(reader: Reader, name: string): SpaceDefinition | undefined {
     const space = reader.space(name);
     if (space === undefined) return undefined;
-    return isOfBefore(space, this.#record(reader), readRecords(reader)) ? space : undefined;
+    return appliesTo(reader, this.#record(reader), space) ? space : undefined;
   }
 
   #record(reader: Reader): MigrationRecord {

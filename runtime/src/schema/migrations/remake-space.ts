@@ -17,6 +17,7 @@ import { createSpaceIn } from '../../sharding/spaces/space-access.ts';
 import type { MemoryTransaction } from '../../storage/core/memory/memory-transaction.ts';
 import { BEGINNING, changeRows, type RowsToChange } from './change-rows.ts';
 import { dropSpace, renameSpace } from './core/space-names.ts';
+import { COPY_PREFIX } from './core/withdrawal.ts';
 import { keepBuckets } from './keep-buckets.ts';
 import { keepUnchanged } from './keep-unchanged.ts';
 import type { MigrationSteps } from './migration-steps.ts';
@@ -95,5 +96,5 @@ function dropCopy(transaction: MemoryTransaction, name: string): void {
 }
 
 function copyOf(name: string): string {
-  return `_copy_of_${name}`;
+  return `${COPY_PREFIX}${name}`;
 }

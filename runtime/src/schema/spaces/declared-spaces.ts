@@ -45,6 +45,8 @@ export interface DeclaredSpacesOptions {
   readonly hasFollowed: () => boolean;
   /** Whether an instance is known to run a release that cannot read indexes with paths. Default: false. */
   readonly lacksPaths?: () => boolean;
+  /** Returns the migration that has failed on this instance. Its record may have been withdrawn since. */
+  readonly failure?: () => { readonly name: string; readonly error: string } | undefined;
   /** Called when a declaration is rejected after its role has started. */
   readonly onRefusal: () => void;
 }
@@ -213,8 +215,11 @@ export class DeclaredSpaces {
     // The migration that would make the spaces match the declaration has failed. Only the instance on which it failed
     // rejects the declaration. Another instance may already run a release that corrects the migration, and must be able
     // to start.
+    const failure = this.#options.failure?.();
+    if (failure !== undefined && failure.name === pending[0] && begun?.state !== 'running')
+      return `${explainFailure(failure.name)} The cause: ${failure.error}.`;
     if (begun?.state === 'failed' && begun.name === this.#failedHere)
-      return `Migration "${begun.name}" failed, so the stored spaces are not as this code declares them.`;
+      return explainFailure(begun.name);
     if (begun !== undefined) return undefined;
     const spaces = (await this.#rehearse(state, pending))?.spaces;
     return spaces && explain({ ...state, spaces }, pending);
@@ -274,6 +279,10 @@ export class DeclaredSpaces {
     [this.#adding, this.#failure] = [undefined, undefined];
     return undefined;
   }
+}
+
+function explainFailure(migration: string): string {
+  return `Migration "${migration}" failed, so the stored spaces are not as this code declares them.`;
 }
 
 function warningsOf(verdict: Verdict): readonly string[] {

@@ -13,6 +13,8 @@ export const historyEntrySchema = z.object({
    * - `replayed`: a `seeded` shape copied from another replica set. The space is given this shape before `migration`
    *   runs here, so that the rows that the migration inserts fit.
    * - `inherited`: the shape in the other replica sets, which is used if a role creates the space here.
+   * - `declared`: a role has declared the space.
+   * - `skipped ID`: `migration` skips the space with this ID, which was created before the migration was withdrawn.
    */
   kind: z.string(),
   /** The name of the related migration, or an empty string if there is none. */
@@ -51,4 +53,31 @@ export function writeHistory(
   });
   transaction.createIndex(HISTORY_SPACE, { name: 'primary', parts: key, ifNotExists: true });
   transaction.replace(HISTORY_SPACE, [kind, shape.name, migration, shape]);
+}
+
+/** A mark is an entry whose shape has only a name. */
+type MarkKind = 'declared' | `skipped ${number}`;
+
+export function writeMark(
+  transaction: Transaction,
+  kind: MarkKind,
+  name: string,
+  migration = '',
+): void {
+  const shape = { name, engine: 'memory', isSync: false, format: [], indexes: [] } as const;
+  writeHistory(transaction, { kind, migration, shape });
+}
+
+export function hasMark(reader: Reader, kind: MarkKind, name: string, migration = ''): boolean {
+  if (reader.space(HISTORY_SPACE) === undefined) return false;
+  return reader.get(HISTORY_SPACE, [kind, name, migration]) !== undefined;
+}
+
+export function markedSpaces(reader: Reader, kind: MarkKind): readonly string[] {
+  if (reader.space(HISTORY_SPACE) === undefined) return [];
+  return reader.select(HISTORY_SPACE, [kind]).map(([, name]) => String(name));
+}
+
+export function deleteMark(transaction: Transaction, kind: MarkKind, name: string): void {
+  transaction.delete(HISTORY_SPACE, [kind, name, '']);
 }

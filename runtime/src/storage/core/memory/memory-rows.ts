@@ -306,6 +306,10 @@ export class MemoryRows {
     return !this.#discarded.isEmpty || this.compactor.isDue;
   }
 
+  get hasDiscardedTuples(): boolean {
+    return !this.#discarded.isEmpty;
+  }
+
   /** Frees some tuples of discarded spaces, or else compacts a little. Returns false when nothing is left. */
   collectGarbage(): boolean {
     if (this.#discarded.isEmpty) return this.compactor.step();

@@ -128,6 +128,11 @@ export class MemoryTransaction implements OpenTransaction {
     return engineStats(this.#engine).spaces;
   }
 
+  /** Whether `memoryUse` still counts rows of dropped or truncated spaces. */
+  get isFreeingSpaces(): boolean {
+    return this.#engine.hasDiscardedTuples;
+  }
+
   /** Lets `work` exceed the memory limit a little. This is for transactions that need some memory to free more. */
   withReserve<T>(work: () => T): T {
     return this.#engine.memory.budget.withReserve(work);
