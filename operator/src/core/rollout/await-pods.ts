@@ -34,6 +34,11 @@ export function awaitUpdatedPods(
   const { set, member } = first;
   const pod = member.slot.name;
   if (set.outdated.includes(member) && holdsOnlyCopy(set, member)) return keepOnlyCopy(set, pod);
+  // A migration takes as long as its rows need, so the progress deadline does not apply to it.
+  if (member.migrating === 'running' && !member.hasFailed) {
+    const message = `The rolling update waits for pod ${pod}, which ${member.problem}.`;
+    return { sets: waiting, verdicts: [wait('RollingUpdate', message)] };
+  }
   const { waitingFor, deadline, isLate } = waitOn(snapshot, pod);
   if (!failsUpdate(set, member) && !isLate) {
     const message = `The rolling update waits for pod ${pod}, which ${member.problem}.`;
@@ -67,15 +72,19 @@ function stopAt(set: Target, member: Member, deadlineSeconds: number): Step {
   const failure = { replicaSet: set.name, revision: set.target.id, message };
   const mayRollBack = isUntested(set) && !set.outdated.includes(member);
   const isLeader = member.slot === set.leader && failsUpdate(set, member);
-  const advice =
-    oomKilledContainer(member.pod) === undefined
-      ? `See kubectl describe pod ${pod} and kubectl logs ${pod}, then correct or revert the spec.`
-      : `Raise the memory limit or revert the spec. To try the same settings again, run kubectl delete pod ${pod}.`;
   return {
-    verdicts: reportFailure(`${message} ${advice}`),
+    verdicts: reportFailure(`${message} ${adviceFor(member)}`),
     ...(mayRollBack && { failure }),
     ...(isLeader && { failedLeader: failure }),
   };
+}
+
+function adviceFor({ slot: { name }, pod, migrating }: Member): string {
+  if (oomKilledContainer(pod) !== undefined)
+    return `Raise the memory limit or revert the spec. To try the same settings again, run kubectl delete pod ${name}.`;
+  if (migrating === 'failed')
+    return 'Roll out a corrected migration under the same name, or revert the spec.';
+  return `See kubectl describe pod ${name} and kubectl logs ${name}, then correct or revert the spec.`;
 }
 
 export function reportFailure(explanation: string): readonly Verdict[] {
@@ -86,6 +95,7 @@ export function reportFailure(explanation: string): readonly Verdict[] {
 function restartingPods({ members, outdated }: Target): readonly string[] {
   return members
     .filter(({ problem, hasFailed }) => problem !== undefined && !hasFailed)
+    .filter(({ migrating }) => migrating === undefined)
     .filter((member) => !outdated.includes(member) || member.slot.instance?.terminating === true)
     .map(({ slot }) => slot.name);
 }

@@ -40,6 +40,8 @@ export interface Member {
   readonly hasFailed: boolean;
   /** Whether the pod lacks a Secret or ConfigMap that may still be on its way. Its failure then stops no update. */
   readonly awaitsReference: boolean;
+  /** Set if the problem is that of a migration, in a pod that is being tried with new settings. */
+  readonly migrating?: 'running' | 'failed';
 }
 
 export interface RolloutSet {

@@ -22,6 +22,7 @@ import { awaitUpdatedPods, reportFailure } from './await-pods.ts';
 import { chooseSets, combineSteps, phaseOf, updatingSets } from './concurrency.ts';
 import { failIfOomKilled, type Member, type RolloutSet, readSets } from './members.ts';
 import { findMemoryHold, type MemoryHold } from './memory-fit.ts';
+import { returnToOldCode, whyNoRollback, withMigration } from './migrations.ts';
 import { awaitNewLeader } from './new-leader.ts';
 import { shortHash } from './pod-settings.ts';
 import { replaceDownPods } from './replace-down-pods.ts';
@@ -64,7 +65,9 @@ function computePlan(snapshot: ClusterSnapshot): RolloutPlan {
   const revision = shortHash([...new Set(all.map((set) => set.revisions.declared.id))].toSorted());
   const open = sets.filter((set) => isOpen(snapshot, set));
   const step: Step =
-    open.length === 0 ? { verdicts: [] } : nextStep(snapshot, { sets, open, revision });
+    open.length === 0
+      ? { verdicts: [] }
+      : guardData(snapshot, sets, nextStep(snapshot, { sets, open, revision }));
   const outdated = new Set(sets.flatMap((set) => set.outdated.map(({ slot }) => slot.name)));
   const isAutomatic = snapshot.cluster.spec.rollout?.autoRollback === true;
   const failure = rolledBack ?? (isAutomatic ? step.failure : undefined);
@@ -122,7 +125,9 @@ function aim(set: RolloutSet, isRolledBack: boolean): Target {
   const target = isRolledBack ? (stable ?? declared) : declared;
   const isOnTrial = stable !== undefined && stable.id !== target.id;
   const members = set.members.map((member) =>
-    isOnTrial && member.revision === target.id ? failIfOomKilled(member) : member,
+    isOnTrial && member.revision === target.id
+      ? failIfOomKilled(withMigration(set, member))
+      : member,
   );
   const outdated = members.filter(
     ({ pod, revision }) => pod !== undefined && revision !== target.id,
@@ -185,6 +190,22 @@ interface Rollout {
   readonly sets: readonly Target[];
   readonly open: readonly Target[];
   readonly revision: string;
+}
+
+/** After a migration has failed, returns leadership to the old code, and rules out a rollback that is not safe. */
+function guardData(snapshot: ClusterSnapshot, sets: readonly Target[], step: Step): Step {
+  if (snapshot.cluster.spec.rollout?.paused === true) return step;
+  const verdicts = [...step.verdicts, ...sets.flatMap((set) => returnToOldCode(snapshot, set))];
+  const obstacle = whyNoRollback(sets);
+  if (obstacle === undefined) return { ...step, verdicts };
+  const { failure: _failure, ...rest } = step;
+  const warning = ` ${obstacle}, so the old code may not be able to use its data, and no rollback is automatic.`;
+  const warned = verdicts.map((verdict) =>
+    verdict.reason === 'RolloutFailed'
+      ? { ...verdict, message: verdict.message + warning }
+      : verdict,
+  );
+  return { ...rest, verdicts: warned };
 }
 
 function nextStep(snapshot: ClusterSnapshot, rollout: Rollout): Step {
