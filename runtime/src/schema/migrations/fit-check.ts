@@ -33,7 +33,7 @@ import {
   readMemoryFigures,
 } from './core/memory-fit.ts';
 import { appliesTo } from './core/withdrawal.ts';
-import { withDeclaration } from './remake-space.ts';
+import { withDeclaration } from './declared-remake.ts';
 
 export interface FitCheckOptions extends RehearsalOptions {
   readonly storage: BucketStorage;
