@@ -2,6 +2,8 @@
  * The exports that tools need to copy rows without changing them: MessagePack, exact JSON numbers, bucket ids, and
  * login to the binary protocol.
  */
+
+export { readMetadata } from './crud/core/fields.ts';
 export { bucketOfKey } from './crud/core/sharding-key.ts';
 export { type SpaceRoutes, spaceRoutesSchema } from './crud/core/space-routes.ts';
 export {
@@ -23,3 +25,4 @@ export { Decimal } from './net/core/values/decimal.ts';
 export { EncodedValue, MapEntries } from './net/core/values/encoded-value.ts';
 export type { Tuple, Value } from './net/core/values/values.ts';
 export { type FieldType, fieldTypes, fieldValue } from './storage/core/spaces/field-types.ts';
+export { filledLength, withMissingValues } from './storage/core/spaces/missing-values.ts';

@@ -26,12 +26,13 @@ const fields = {
   phone: { type: 'string', isNullable: true },
   city: 'string',
   balance: 'integer',
+  points: { type: 'unsigned', default: 5 },
 } as const;
 const indexes = { city: ['city'] } as const;
 const second = defineSpace({ ...base, fields, indexes });
 const third = defineSpace({
   ...base,
-  fields: { ...fields, currency: { type: 'string', default: 'EUR' } },
+  fields: { ...fields, currency: { type: 'string', default: () => 'EUR' } },
   indexes,
 });
 
@@ -101,8 +102,17 @@ describe('a rollout of declared spaces', () => {
     const stored = await cluster.on(1).space('wallet').describe();
     assert.deepEqual(
       stored?.format.map(({ name, type }) => `${name} ${type}`),
-      ['bucket_id unsigned', 'id unsigned', 'city string', 'balance integer', 'phone string'],
+      [
+        'bucket_id unsigned',
+        'id unsigned',
+        'city string',
+        'balance integer',
+        'phone string',
+        'points unsigned',
+      ],
     );
+    const other = await cluster.on(2).space('wallet').describe();
+    assert.deepEqual(other?.format, stored.format, 'the other replica set has the fields too');
     assert.deepEqual(
       stored.indexes.map(({ name }) => name),
       ['primary', 'bucket_id', 'city'],
@@ -132,6 +142,7 @@ describe('a rollout of declared spaces', () => {
       [
         ['=', 'phone', '555'],
         ['=', 'city', 'Bonn'],
+        ['+', 'points', 1],
       ],
       patient,
     );
@@ -142,7 +153,7 @@ describe('a rollout of declared spaces', () => {
     const found = await crud
       .space(second)
       .select([['=', 'city', 'Bonn']], { ...patient, mode: 'write' });
-    assert.deepEqual(found, [{ id: 7, city: 'Bonn', balance: 9, phone: '555' }]);
+    assert.deepEqual(found, [{ id: 7, city: 'Bonn', balance: 9, phone: '555', points: 6 }]);
     await keepsServing();
   });
 

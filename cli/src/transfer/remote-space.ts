@@ -2,10 +2,13 @@
 import {
   decode,
   EncodedValue,
+  filledLength,
   MsgpackReader,
+  readMetadata,
   skip,
   type Tuple,
   type Value,
+  withMissingValues,
 } from '@tonearm/runtime/wire';
 import {
   type Crud,
@@ -120,11 +123,19 @@ export class RemoteSpace extends SpaceLayout {
 function pageOf(result: Uint8Array): { rows: readonly Uint8Array[]; index?: Value } {
   const reader = new MsgpackReader(result);
   const page: ReturnType<typeof pageOf> = { rows: [] };
+  let format: ReturnType<typeof readMetadata> = [];
   for (let left = reader.mapHeader(); left > 0; left--) {
     const key = reader.value();
     if (key === 'index') page.index = decode(result, reader.position);
+    if (key === 'metadata')
+      format = readMetadata(decode(result, reader.position) as { name: string }[]);
     if (key === 'rows') page.rows = itemsOf(result, reader.position);
     if (left > 1) reader.position = skip(result, reader.position);
   }
-  return page;
+  if (filledLength(format) === 0) return page;
+  // A file must hold the values that nil stands for, because the space that it is imported into may not know them.
+  const rows = page.rows.map(
+    (bytes) => withMissingValues(format, { bytes, start: 0, end: bytes.length }).bytes,
+  );
+  return { ...page, rows };
 }

@@ -1,4 +1,5 @@
 /** Parses the two values that a `crud.*` function returns: a result, and an error or a list of row errors. */
+import { readMetadata } from '../crud/core/fields.ts';
 import { unflatten } from '../crud/core/flatten.ts';
 import { ClusterError, type ErrorCode, isErrorCode } from '../foundation/errors.ts';
 import type { Tuple, Value } from '../net/core/values/values.ts';
@@ -35,7 +36,8 @@ export function rowsIn([result = null]: readonly Value[]): readonly object[] {
     readonly metadata: readonly { readonly name: string }[];
     readonly rows?: readonly Tuple[];
   };
-  return rows.map((row) => unflatten(metadata, row));
+  const format = readMetadata(metadata);
+  return rows.map((row) => unflatten(format, row));
 }
 
 /** Parses the result of a select that had the `index` option. */

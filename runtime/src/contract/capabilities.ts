@@ -57,6 +57,8 @@ export const capabilities = [
   'function-versions',
   /** Evaluates the crud conditions `in` and `!=`, and paths with `[*]`. */
   'list-conditions',
+  /** Reads nil as the default that a field was added with. */
+  'missing-values',
 ] as const;
 export type Capability = (typeof capabilities)[number];
 

@@ -616,6 +616,8 @@ export class Instance {
       separatesUuids: () => this.#membership.capabilities.has('scalar-uuids'),
       supportsPaths: () => this.#membership.capabilities.has('index-paths'),
       lacksPaths: () => this.#membership.capabilities.isKnownToLack('index-paths'),
+      hasMissingValues: () => this.#membership.capabilities.has('missing-values'),
+      lacksMissingValues: () => this.#membership.capabilities.isKnownToLack('missing-values'),
       hasWritableTransfers: () => this.#membership.capabilities.has('writable-transfers'),
       replicaSetUuid,
       clock: systemClock,

@@ -103,6 +103,8 @@ export interface ReplicaSetServicesOptions {
   readonly supportsPaths: () => boolean;
   readonly lacksPaths: () => boolean;
   readonly hasWritableTransfers: () => boolean;
+  readonly hasMissingValues: () => boolean;
+  readonly lacksMissingValues: () => boolean;
   readonly backups: BackupServices;
   readonly snapshots: InstanceOptions['snapshots'];
   readonly config: () => ClusterConfig | undefined;

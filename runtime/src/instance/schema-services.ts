@@ -44,6 +44,8 @@ export interface SchemaServicesOptions {
   readonly hasFollowed: () => boolean;
   readonly lacksPaths: () => boolean;
   readonly isFailoverPaused: () => boolean;
+  readonly hasMissingValues: () => boolean;
+  readonly lacksMissingValues: () => boolean;
   /**
    * Called when a space that a role declares is rejected. The instance then applies its roles again, so that the role
    * which declared the space reports the error.
@@ -115,6 +117,7 @@ export class SchemaServices {
       declared,
       additions: this.#additions,
       failure: () => this.migrations.failure,
+      isSpreading: (names) => this.peers.isSpreading(names),
       onRefusal: options.onSchemaRefusal,
     });
   }

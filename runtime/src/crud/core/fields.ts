@@ -90,11 +90,29 @@ export function describeFormat(
   format: readonly FieldFormat[],
   notNull: ReadonlySet<string> | undefined,
 ): readonly { readonly [key: string]: Value }[] {
-  return format.map(({ name, type, isNullable }) =>
-    isNullable || notNull?.has(name) === true
+  return format.map(({ name, type, isNullable, missingValue }) => {
+    if (missingValue !== undefined)
+      return { name, type, is_nullable: true, missing_value: missingValue };
+    return isNullable || notNull?.has(name) === true
       ? { name, type, is_nullable: isNullable }
-      : { name, type },
+      : { name, type };
+  });
+}
+
+/** Reads the names and missing values back from the result of `describeFormat`. */
+export function readMetadata(
+  metadata: readonly { readonly name: string; readonly missing_value?: unknown }[],
+): readonly Pick<FieldFormat, 'name' | 'missingValue'>[] {
+  if (!metadata.some(hasMissingValue)) return metadata;
+  return metadata.map((field) =>
+    hasMissingValue(field) ? { name: field.name, missingValue: field.missing_value } : field,
   );
+}
+
+function hasMissingValue<Field extends { readonly missing_value?: unknown }>(
+  field: Field,
+): field is Field & { readonly missing_value: string } {
+  return typeof field.missing_value === 'string';
 }
 
 export interface CutRows {

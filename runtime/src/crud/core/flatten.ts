@@ -4,6 +4,7 @@ import { ClusterError } from '../../foundation/errors.ts';
 import { exactItem, rememberFields } from '../../net/core/values/remembered.ts';
 import { setKey, type Value } from '../../net/core/values/values.ts';
 import type { FieldFormat } from '../../storage/core/spaces/field-types.ts';
+import { valueOfNil } from '../../storage/core/spaces/missing-values.ts';
 import type { SpaceDefinition } from '../../storage/core/spaces/space-definition.ts';
 
 export type RowObject = Readonly<Record<string, unknown>>;
@@ -42,12 +43,13 @@ export function flatten(
 }
 
 export function unflatten(
-  format: readonly Pick<FieldFormat, 'name'>[],
+  format: readonly Pick<FieldFormat, 'name' | 'missingValue'>[],
   tuple: readonly Value[],
 ): { readonly [key: string]: Value } {
   const object: Record<string, Value> = {};
   let field = 0;
-  for (const { name } of format) setKey(object, name, tuple[field++] ?? null);
+  for (const { name, missingValue } of format)
+    setKey(object, name, tuple[field++] ?? valueOfNil(missingValue));
   rememberFields(tuple, object, format);
   return object;
 }

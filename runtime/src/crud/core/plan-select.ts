@@ -31,6 +31,7 @@ import {
 import { conditionFilters } from './condition-filters.ts';
 import { bucketFieldOf, type CrudSpace, primaryOf } from './crud-space.ts';
 import { fieldNumbers, withHelpers } from './fields.ts';
+import { notingMissingValues } from './missing-filters.ts';
 import { type FilteredRange, isDownward, iteratorOf, narrowRange } from './narrow-range.ts';
 import { fieldOfRow, type PagedRange, type PageRow, positionAfter } from './page-position.ts';
 import { type ResolvedCondition, resolveConditions } from './resolve-conditions.ts';
@@ -103,7 +104,7 @@ export function planSelect(space: CrudSpace, query: SelectQuery, bucketCount: nu
     index,
     iterator,
     key,
-    filters,
+    filters: notingMissingValues(space.definition, filters),
     after: query.after && behind(space, scan, paged, { after: query.after, bucketCount }),
     limit: query.first === undefined ? undefined : Math.abs(query.first),
     isReversed,

@@ -5,6 +5,7 @@ import { MISSING } from '../../storage/core/memory/raw-values.ts';
 import { isMultikeyPart } from '../../storage/core/spaces/index-paths.ts';
 import type { IndexPart } from '../../storage/core/spaces/space-definition.ts';
 import { firstNotBefore, itemsOf, type RowComparison, rowComparison } from './compare-rows.ts';
+import { judgeWithMissingValues, missingValueIn } from './missing-filters.ts';
 
 export interface RowFilter {
   readonly operator: ConditionOperator;
@@ -34,6 +35,12 @@ export type Judgement = (typeof judgement)[keyof typeof judgement];
 export type RowJudge = (bytes: Uint8Array, at: number, itemAt?: number) => Judgement;
 
 export function rowJudge(filters: readonly RowFilter[]): RowJudge {
+  return filters.some(missingValueIn)
+    ? judgeWithMissingValues(filters, storedJudge)
+    : storedJudge(filters);
+}
+
+function storedJudge(filters: readonly RowFilter[]): RowJudge {
   // The first filter that rejects a row decides what happens next. So filters that can end the scan run first.
   // Otherwise another filter could merely skip a row that is past the end, and the scan would go on needlessly.
   const inOrder = filters.toSorted((a, b) => Number(a.along === null) - Number(b.along === null));

@@ -5,7 +5,7 @@
 import { z } from 'zod';
 import { ClusterError } from '../../foundation/errors.ts';
 import { storable, type Tuple, type Value } from '../../net/core/values/values.ts';
-import { cutObjects, cutRows } from '../core/fields.ts';
+import { cutObjects, cutRows, readMetadata } from '../core/fields.ts';
 import { unflatten } from '../core/flatten.ts';
 import { Batch } from '../router/batch.ts';
 import { argument, type CrudFunction, crudFunction } from './crud-function.ts';
@@ -50,7 +50,8 @@ export const helperFunctions: Readonly<Record<string, CrudFunction>> = {
     args: { rows, metadata },
     async run(_crud, args) {
       const given = storable(args.rows, 'rows') as readonly Tuple[];
-      return { kind: 'value', value: given.map((row) => unflatten(args.metadata, row)) };
+      const format = readMetadata(args.metadata);
+      return { kind: 'value', value: given.map((row) => unflatten(format, row)) };
     },
   }),
   pairs: unsupported(

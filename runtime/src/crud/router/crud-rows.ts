@@ -5,6 +5,7 @@ import { readItem } from '../../net/core/msgpack/decode-remembering.ts';
 import { skipMany } from '../../net/core/msgpack/skip.ts';
 import { setKey, storable, type Tuple, type Value } from '../../net/core/values/values.ts';
 import type { FieldFormat } from '../../storage/core/spaces/field-types.ts';
+import { valueOfNil } from '../../storage/core/spaces/missing-values.ts';
 import type { CrudOptions } from '../core/call-options.ts';
 import type { CrudSpace } from '../core/crud-space.ts';
 import { fieldNumbers, formatOf } from '../core/fields.ts';
@@ -33,11 +34,12 @@ export function objectsOf({ format, rows }: CrudRows): readonly Readonly<Record<
   while (reader.position < rows.length) {
     const object: Record<string, Value> = {};
     let left = reader.arrayHeader();
-    for (const { name, type } of format) {
+    for (const { name, type, missingValue } of format) {
       if (left-- <= 0) setKey(object, name, null);
       // `readItem` remembers a value's original encoding, so that writing the object back does not change it. A UUID
       // field does not need that, because its type determines the encoding.
       else setKey(object, name, type === 'uuid' ? reader.value() : readItem(reader, object, name));
+      if (missingValue !== undefined) object[name] ??= valueOfNil(missingValue);
     }
     reader.position = skipMany(rows, reader.position, left);
     objects.push(object);

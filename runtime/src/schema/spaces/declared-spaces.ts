@@ -16,11 +16,13 @@ import type { BucketStorage } from '../../sharding/buckets/bucket-storage.ts';
 import type { Reader } from '../../storage/core/engine.ts';
 import { named } from './core/compare-shapes.ts';
 import {
+  defaultedAdditions,
   explainRefusal,
   judgeDeclaration,
   mayAdd,
   showDifferences,
   type Verdict,
+  withoutDefaults,
 } from './core/plan-declared.ts';
 import { pendingMigrations, readSchemaState, type SchemaState } from './core/schema-state.ts';
 import { createShape, type SpaceShape, wantedShape } from './core/space-shape.ts';
@@ -47,6 +49,10 @@ export interface DeclaredSpacesOptions {
   readonly lacksPaths?: () => boolean;
   /** Returns the migration that has failed on this instance. Its record may have been withdrawn since. */
   readonly failure?: () => { readonly name: string; readonly error: string } | undefined;
+  /** Whether an instance is known to lack the capability `missing-values`. Default: false. */
+  readonly lacksMissingValues?: () => boolean;
+  /** Whether another replica set has yet to copy a field with a default that these spaces have here. Default: false. */
+  readonly isSpreading?: (spaces: readonly string[]) => Promise<boolean>;
   /** Called when a declaration is rejected after its role has started. */
   readonly onRefusal: () => void;
 }
@@ -55,6 +61,8 @@ type Rehearsed = ReturnType<typeof rehearseMigrations>;
 
 const BUSY_MS = 200;
 const IDLE_MS = 5000;
+/** Other replica sets look for additions every few seconds. One that takes longer must not stop a rollout. */
+const SPREAD_MS = 30_000;
 
 export class DeclaredSpaces {
   readonly #options: DeclaredSpacesOptions;
@@ -70,6 +78,9 @@ export class DeclaredSpaces {
   #failure: string | undefined;
   /** The name of the migration that was in the failed state when this instance was last the leader, if any. */
   #failedHere: string | undefined;
+  /** Until when a follower that has just started waits for other replica sets, or undefined before it begins to. */
+  #spreadUntilMs: number | undefined;
+  #isSpreading = false;
   #isChecked = false;
   #isMigrating = false;
 
@@ -84,6 +95,8 @@ export class DeclaredSpaces {
     if (storage.isWritable || declared().length === 0) return undefined;
     if (!this.#isChecked)
       return 'the declared spaces have not been compared with the stored ones yet';
+    if (this.#isSpreading && this.#refusal === undefined)
+      return 'other replica sets are adding the new fields of declared spaces';
     const space = this.#adding;
     return this.#refusal ?? (space && `the leader is adding fields or indexes to space "${space}"`);
   }
@@ -114,7 +127,7 @@ export class DeclaredSpaces {
     await this.#createMissing(shapes);
     const state = await storage.read(readSchemaState);
     if (pendingMigrations(state, this.#known).length === 0) return;
-    for (const wanted of shapes)
+    for (const wanted of await this.#addable(state, shapes))
       if (mayAdd('fields', state, wanted, this.#known))
         await additions.complete({ wanted, migrations: this.#known });
   }
@@ -137,7 +150,8 @@ export class DeclaredSpaces {
   async run(signal: AbortSignal): Promise<void> {
     const { declared, isServing, onRefusal, logger } = this.#options;
     while (!signal.aborted) {
-      const isBusy = !this.#isChecked || this.#isMigrating || this.#adding !== undefined;
+      const isBusy =
+        !this.#isChecked || this.#isMigrating || this.#isSpreading || this.#adding !== undefined;
       await this.#wakeUp.sleep(isBusy && declared().length > 0 ? BUSY_MS : IDLE_MS, signal);
       if (declared().length === 0) {
         [this.#warnings, this.#adding] = [[], undefined];
@@ -187,6 +201,7 @@ export class DeclaredSpaces {
       // the two agree, which they do once the roles have been applied with `isLeader` true.
       const mayAsk = isCurrent && isLeader === storage.isWritable;
       if (refusal === undefined && mayAsk) refusal = await this.#add(shapes);
+      if (mayAsk) await this.#watchSpread(state, shapes);
       this.#refusal = refusal;
       this.#isChecked ||= mayAsk;
     });
@@ -197,16 +212,12 @@ export class DeclaredSpaces {
       this.#options.lacksPaths?.() === true && whyPathsMustWait(state.spaces, shapes);
     if (typeof tooEarly === 'string') return tooEarly;
     const known = this.#known;
-    const explain = (found: SchemaState, rehearsed: readonly string[]): string | undefined => {
-      const refusals = shapes.flatMap((wanted) => {
-        const verdict = judgeDeclaration(found, wanted, known);
-        return verdict.kind === 'incompatible'
-          ? explainRefusal(wanted.name, verdict.differences, { known, rehearsed })
-          : [];
-      });
-      return refusals.length === 0 ? undefined : refusals.join('\n');
-    };
-    const refusal = explain(state, []);
+    const hasOlderRuntime = this.#options.lacksMissingValues?.() === true;
+    const refusal = refusalOf(state, await this.#addable(state, shapes), {
+      known,
+      rehearsed: [],
+      hasOlderRuntime,
+    });
     const pending = pendingMigrations(state, known);
     if (refusal === undefined || pending.length === 0) return refusal;
     const begun = state.migrations.find(
@@ -221,8 +232,63 @@ export class DeclaredSpaces {
     if (begun?.state === 'failed' && begun.name === this.#failedHere)
       return explainFailure(begun.name);
     if (begun !== undefined) return undefined;
-    const spaces = (await this.#rehearse(state, pending))?.spaces;
-    return spaces && explain({ ...state, spaces }, pending);
+    return this.#rehearsedRefusal(state, shapes, { known, rehearsed: pending, hasOlderRuntime });
+  }
+
+  async #rehearsedRefusal(
+    state: SchemaState,
+    shapes: readonly SpaceShape[],
+    terms: RefusalTerms,
+  ): Promise<string | undefined> {
+    const rehearsal = await this.#rehearse(state, terms.rehearsed);
+    return (
+      rehearsal &&
+      (rehearsal.unfinished ?? refusalOf({ ...state, spaces: rehearsal.spaces }, shapes, terms))
+    );
+  }
+
+  /**
+   * Returns the shapes from which fields may be added now. A new field does not get its default before a migration that
+   * may rebuild its space, because that migration may compute other values. Code would read the default meanwhile.
+   */
+  async #addable(
+    state: SchemaState,
+    shapes: readonly SpaceShape[],
+  ): Promise<readonly SpaceShape[]> {
+    const pending = pendingMigrations(state, this.#known);
+    if (
+      pending.length === 0 ||
+      shapes.every((each) => defaultedAdditions(state, each).length === 0)
+    )
+      return shapes;
+    const rehearsal = await this.#rehearse(state, pending);
+    return shapes.map((wanted) => {
+      const added = defaultedAdditions(state, wanted);
+      const isClear =
+        rehearsal !== undefined &&
+        rehearsal.unfinished === undefined &&
+        !rehearsal.steps.some(({ kind, space }) => kind === 'remake' && space === wanted.name) &&
+        defaultedAdditions({ ...state, spaces: rehearsal.spaces }, wanted).length === added.length;
+      return isClear ? wanted : withoutDefaults(wanted);
+    });
+  }
+
+  /**
+   * Keeps a follower that has just started unready while other replica sets copy its new fields. Its router could not
+   * use their rows until then.
+   */
+  async #watchSpread(state: SchemaState, shapes: readonly SpaceShape[]): Promise<void> {
+    const { storage, clock, isSpreading } = this.#options;
+    if (this.#adding !== undefined) return;
+    this.#spreadUntilMs ??= clock.monotonicMs() + SPREAD_MS;
+    const isOver =
+      storage.isWritable || this.#isMigrating || clock.monotonicMs() >= this.#spreadUntilMs;
+    const isArriving = (wanted: SpaceShape): boolean =>
+      defaultedAdditions(state, wanted).length > 0 && mayAdd('fields', state, wanted, this.#known);
+    this.#isSpreading =
+      !isOver &&
+      (shapes.some(isArriving) || (await isSpreading?.(shapes.map(({ name }) => name))) === true);
+    if (!this.#isSpreading) this.#spreadUntilMs = Number.NEGATIVE_INFINITY;
   }
 
   /**
@@ -266,7 +332,7 @@ export class DeclaredSpaces {
     const migrations = this.#known;
     const state = await this.#state();
     const parts = ['space', 'fields', 'indexes'] as const;
-    for (const wanted of shapes) {
+    for (const wanted of await this.#addable(state, shapes)) {
       if (!parts.some((part) => mayAdd(part, state, wanted, migrations))) continue;
       const { kind, reason = '' } = await additions.request({ wanted, migrations });
       if (kind === 'done' || kind === 'unsupported') continue;
@@ -283,6 +349,30 @@ export class DeclaredSpaces {
 
 function explainFailure(migration: string): string {
   return `Migration "${migration}" failed, so the stored spaces are not as this code declares them.`;
+}
+
+interface RefusalTerms {
+  readonly known: readonly string[];
+  readonly rehearsed: readonly string[];
+  readonly hasOlderRuntime: boolean;
+}
+
+function refusalOf(
+  state: SchemaState,
+  shapes: readonly SpaceShape[],
+  terms: RefusalTerms,
+): string | undefined {
+  const refusals = shapes.flatMap((wanted) => {
+    const verdict = judgeDeclaration(state, wanted, terms.known);
+    if (verdict.kind === 'incompatible')
+      return explainRefusal(wanted.name, verdict.differences, terms);
+    const [field] =
+      verdict.kind === 'extend' && terms.hasOlderRuntime ? defaultedAdditions(state, wanted) : [];
+    return field === undefined
+      ? []
+      : `Space "${wanted.name}" cannot get the field "${field}" with its default while an instance runs Tonearm 0.3.0 or earlier, which would read it as null. Upgrade all instances first, or add the field with remakeSpace in a migration.`;
+  });
+  return refusals.length === 0 ? undefined : refusals.join('\n');
 }
 
 function warningsOf(verdict: Verdict): readonly string[] {

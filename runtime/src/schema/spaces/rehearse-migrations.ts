@@ -5,6 +5,7 @@
  * space into the declared one. A follower cannot run migrations, so it checks this by prediction. Otherwise, a faulty
  * release would be noticed only when the follower becomes leader.
  */
+
 import type { Clock } from '../../foundation/clock.ts';
 import { silentLogger } from '../../foundation/logger.ts';
 import { within } from '../../foundation/within.ts';
@@ -12,6 +13,7 @@ import type { Migration, MigrationContext, RemakeRow } from '../../roles/api/def
 import type { Space, SpaceDefinition } from '../../roles/api/role-context.ts';
 import { withFields } from '../../storage/core/spaces/altered-format.ts';
 import type { RowStep } from '../migrations/core/memory-fit.ts';
+import { UNFINISHED } from './core/advise-change.ts';
 import { named } from './core/compare-shapes.ts';
 import { type SpaceOptions, type SpaceShape, wantedShape } from './core/space-shape.ts';
 
@@ -32,6 +34,8 @@ export interface Rehearsal {
   readonly spaces: readonly SpaceShape[];
   /** The steps that remake, rename or drop an existing space, drop an index of it or change its rows, in order. */
   readonly steps: readonly RehearsedStep[];
+  /** Why the migrations must not run, if one still throws the reminder that it was printed with. */
+  readonly unfinished?: string;
 }
 
 /** Returns undefined if a migration reads rows, fails or takes too long. */
@@ -65,14 +69,24 @@ export async function rehearseMigrations(
     ...{ changeRows: nothing, progress: nothing, saveProgress: nothing },
   };
   const steps: RehearsedStep[] = [];
+  let unfinished: Pick<Rehearsal, 'unfinished'> = {};
   const runAll = async (): Promise<void> => {
-    for (const migration of migrations)
-      if (!signal.aborted) await migration.up(noting(context, migration.name, { shapes, steps }));
+    for (const migration of migrations) {
+      try {
+        if (!signal.aborted) await migration.up(noting(context, migration.name, { shapes, steps }));
+      } catch (error) {
+        if (!(error instanceof Error) || !error.message.startsWith(UNFINISHED)) throw error;
+        unfinished = {
+          unfinished: `Migration "${migration.name}" is not complete. ${error.message}`,
+        };
+        return;
+      }
+    }
   };
   const hasEnded = await within(clock, REHEARSAL_LIMIT_MS, runAll()).catch(() => false);
   const isKnown = hasEnded && !signal.aborted;
   abort.abort(new Error('the rehearsal is over'));
-  return isKnown ? { spaces: [...shapes.values()], steps } : undefined;
+  return isKnown ? { spaces: [...shapes.values()], steps, ...unfinished } : undefined;
 }
 
 /** Returns a context that also appends the steps on existing spaces to `steps`. */

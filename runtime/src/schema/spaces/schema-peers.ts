@@ -8,6 +8,7 @@
  *
  * Definitions are exchanged only between replica sets that have completed the same migrations.
  */
+
 import type { Issue } from '../../contract/instance-status.ts';
 import { askLeader, type Leaders } from '../../failover/ask-leader.ts';
 import type { Clock } from '../../foundation/clock.ts';
@@ -23,6 +24,7 @@ import type { BucketStorage } from '../../sharding/buckets/bucket-storage.ts';
 import { BUCKET_SPACE } from '../../storage/core/buckets/bucket-row.ts';
 import type { Reader } from '../../storage/core/engine.ts';
 import { admitsFormat } from '../../storage/core/spaces/altered-format.ts';
+import { filledLength } from '../../storage/core/spaces/missing-values.ts';
 import { spaceFormat } from '../../storage/core/spaces/space-definition.ts';
 import { schemaMethods } from '../peer-methods.ts';
 import { compareShapes, haveSameOrder, named } from './core/compare-shapes.ts';
@@ -208,6 +210,25 @@ export class SchemaPeers {
       }
       this.#obstacles.set(peer.name, obstacles);
     }
+  }
+
+  /** Whether a storage that responds has yet to copy a field of these spaces that was added here with a default. */
+  async isSpreading(names: readonly string[]): Promise<boolean> {
+    const { storage, placement } = this.#options;
+    const own = await storage.read(readSchemaState, { consistency: 'local' });
+    const spaces = own.spaces.filter(
+      ({ name, format }) => names.includes(name) && filledLength(format) > 0,
+    );
+    if (spaces.length === 0) return false;
+    const { peers } = await this.#ask(placement().storages);
+    const lacksField = (peer: Peer, { name, format }: SpaceShape): boolean =>
+      (named(peer.spaces, name)?.format.length ?? format.length) < filledLength(format);
+    return peers.some(
+      (peer) =>
+        peer.hasBuckets &&
+        areEquallyMigrated(own, peer) &&
+        spaces.some((shape) => lacksField(peer, shape)),
+    );
   }
 
   async #replaceOutdated(donor: Peer): Promise<void> {

@@ -16,7 +16,7 @@ import { serve } from '../../net/peer-method.ts';
 import type { InternalHandlers } from '../../net/peers.ts';
 import type { BucketStorage } from '../../sharding/buckets/bucket-storage.ts';
 import { schemaMethods } from '../peer-methods.ts';
-import { mayAdd } from './core/plan-declared.ts';
+import { defaultedAdditions, mayAdd } from './core/plan-declared.ts';
 import { readSchemaState, type SchemaState } from './core/schema-state.ts';
 import { createShape } from './core/space-shape.ts';
 import { extendSpace } from './extend-space.ts';
@@ -32,6 +32,8 @@ export interface SpaceAdditionsOptions {
   readonly isServing: () => boolean;
   /** Whether the cluster changes no spaces, as a standby does not. Default: false. */
   readonly isFrozen?: () => boolean;
+  /** Whether every instance has the capability `missing-values`. Default: true. */
+  readonly hasMissingValues?: () => boolean;
   /** A mutex that is shared with `SchemaPeers`, so that the same index is never built twice at the same time. */
   readonly builds: Exclusive;
   /**
@@ -130,7 +132,12 @@ export class SpaceAdditions {
       (state: SchemaState): boolean =>
         mayAdd(part, state, wanted, migrations);
     try {
-      if (may('fields')(await storage.read(readSchemaState))) await align();
+      const state = await storage.read(readSchemaState);
+      if (may('fields')(state)) {
+        const isEarly = this.#options.hasMissingValues?.() === false;
+        if (isEarly && defaultedAdditions(state, wanted).length > 0) return { kind: 'working' };
+        await align();
+      }
       await storage.write((transaction) => {
         if (may('space')(readSchemaState(transaction))) createShape(transaction, wanted);
       });

@@ -1,6 +1,7 @@
 /** Tests `DeclaredSpaces` and `SchemaPeers` on replica sets that are plain engines, without a network. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { runInThisContext } from 'node:vm';
 import type { Topology } from '../../contract/cluster-config.ts';
 import { systemClock as clock } from '../../foundation/clock.ts';
 import { Exclusive } from '../../foundation/exclusive.ts';
@@ -9,7 +10,7 @@ import { decode } from '../../net/core/msgpack/decode.ts';
 import { encode } from '../../net/core/msgpack/encode.ts';
 import type { Value } from '../../net/core/values/values.ts';
 import { PeerError, type Peers } from '../../net/peers.ts';
-import type { Migration } from '../../roles/api/define-migration.ts';
+import { defineMigration, type Migration } from '../../roles/api/define-migration.ts';
 import { type DeclaredSpace, defineSpace } from '../../roles/api/define-space.ts';
 import type { SpaceDeclaration } from '../../roles/api/space-declaration.ts';
 import { createSpace, openSpace } from '../../sharding/spaces/space-access.ts';
@@ -49,6 +50,7 @@ const instance = { uuid: 'a', name: 'a', replicaSetUuid: 'a' };
 class ReplicaSet {
   readonly storage = new EngineStorage();
   other: ReplicaSet | undefined;
+  hasOlderRuntime = false;
   peers = this.#services([], []).peers;
 
   async lead(
@@ -130,6 +132,7 @@ class ReplicaSet {
       additions,
       declared: () => spaces,
       hasFollowed: () => true,
+      lacksMissingValues: () => this.hasOlderRuntime,
       onRefusal: () => undefined,
     });
     return {
@@ -258,6 +261,133 @@ describe('a changed declaration', () => {
     await assert.rejects(set.lead([next], failing), /Migration "0007-change" failed/);
     assert.equal(await set.refusal(next, dropCity), undefined);
     await set.lead([next], dropCity);
+  });
+});
+
+describe('a new field with a constant default', () => {
+  const withPoints = (points: unknown = 5): SpaceDeclaration['fields'] => ({
+    ...fields,
+    points: { type: 'unsigned', default: points },
+  });
+  const next = item({ fields: withPoints() });
+  const pointsOf = async (set: ReplicaSet): Promise<unknown> =>
+    (await openSpace(set.storage, 'item').get([1]))?.['points'];
+  async function withRow(): Promise<ReplicaSet> {
+    const set = await setWith();
+    await openSpace(set.storage, 'item').insert({
+      bucket_id: 1,
+      id: 1,
+      city: 'Ulm',
+      amount: 7,
+      note: 'a',
+    });
+    return set;
+  }
+
+  it('is added online, keeps its first default in older rows, and reaches other replica sets', async () => {
+    const [set, other, added] = [await withRow(), await setWith(), new ReplicaSet()];
+    const later = item({ fields: withPoints(9) });
+    for (const space of [next, item(), later]) await set.lead([space]);
+    assert.equal(await pointsOf(set), 5);
+    [other.other, added.other, set.other] = [set, set, other];
+    assert.equal(await set.peers.isSpreading(['item']), true);
+    for (const each of [other, added]) {
+      await each.lead([later]);
+      assert.deepEqual(await each.shapes(), await set.shapes());
+    }
+    assert.equal(await set.peers.isSpreading(['item']), false);
+  });
+
+  it('needs a migration to be indexed or to become nullable, which stores its values', async () => {
+    const set = await withRow();
+    const indexed = item({
+      fields: withPoints(9),
+      indexes: { ...base.indexes, points: ['points'] },
+    });
+    for (const space of [indexed, item({ fields: withPoints(() => 5) })])
+      assert.match((await set.refusal(space)) ?? '', /"points" is absent.*remakeSpace/);
+    await set.lead([next]);
+    for (const space of [
+      indexed,
+      item({ fields: { ...fields, points: { type: 'unsigned', isNullable: true } } }),
+    ])
+      assert.match((await set.refusal(space)) ?? '', /5 in older rows.*remakeSpace/);
+    await set.lead(
+      [indexed],
+      migration((context) => context.remakeSpace(indexed, (row) => row)),
+    );
+    assert.equal(
+      (await openSpace(set.storage, 'item').select({ index: 'points', key: [5] })).length,
+      1,
+    );
+  });
+
+  it('exists for changeRows, and is left to remakeSpace', async () => {
+    const ups: Migration['up'][] = [
+      (context) => context.changeRows('item', ({ amount }) => ({ points: amount })),
+      (context) => context.remakeSpace(next, (row) => ({ points: row['amount'], ...row })),
+    ];
+    for (const up of ups) {
+      const set = await withRow();
+      await set.lead([next], migration(up));
+      assert.equal(await pointsOf(set), 7);
+    }
+  });
+
+  it('is rejected while an instance would read it as null', async () => {
+    const set = await setWith();
+    set.hasOlderRuntime = true;
+    assert.match((await set.refusal(next)) ?? '', /Upgrade all instances first/);
+    assert.equal(
+      await set.refusal(
+        next,
+        migration((context) => context.remakeSpace(next, (row) => row)),
+      ),
+      undefined,
+    );
+  });
+});
+
+describe('the migration that is printed for a field that disappears', () => {
+  async function printedFor(set: ReplicaSet, space: DeclaredSpace): Promise<[string, Migration]> {
+    const refusal = (await set.refusal(space)) ?? '';
+    const source = refusal.slice(refusal.indexOf('defineMigration('));
+    const made: unknown = runInThisContext(`(defineMigration, itemSpace) => ${source}`);
+    return [refusal, (made as (...args: unknown[]) => Migration)(defineMigration, space)];
+  }
+
+  it('carries its values over to the one new field, after offering storedAs', async () => {
+    const [set, next] = [
+      await setWith(),
+      item({ fields: { ...withoutNote, 'a remark': { type: 'string', default: '' } } }),
+    ];
+    await openSpace(set.storage, 'item').insert({
+      bucket_id: 1,
+      id: 1,
+      city: 'Ulm',
+      amount: 7,
+      note: 'a',
+    });
+    const [refusal, printed] = await printedFor(set, next);
+    assert.match(refusal, /add storedAs: 'note'.*isRetired.*defineMigration/);
+    await set.lead([next], printed);
+    assert.equal((await openSpace(set.storage, 'item').get([1]))?.['a remark'], 'a');
+  });
+
+  it('is rejected by a follower until it is completed, if its values have no certain place', async () => {
+    for (const more of [
+      {},
+      { a: text, b: text },
+      { count: { type: 'unsigned', default: 0 } },
+    ] as const) {
+      const [set, next] = [await setWith(), item({ fields: { ...withoutNote, ...more } })];
+      const [refusal, printed] = await printedFor(set, next);
+      assert.match(refusal, /isRetired: true/);
+      assert.match(
+        (await set.refusal(next, printed)) ?? '',
+        /is not complete.*deletes the values of note/,
+      );
+    }
   });
 });
 

@@ -9,6 +9,7 @@ import type {
   SpaceRow,
 } from '../../roles/api/role-context.ts';
 import type { Reader, Transaction, UpdateOperation } from '../../storage/core/engine.ts';
+import { valueOfNil } from '../../storage/core/spaces/missing-values.ts';
 import type { SpaceDefinition } from '../../storage/core/spaces/space-definition.ts';
 
 const SELECT_LIMIT_DEFAULT = 1000;
@@ -156,7 +157,9 @@ export function toTuple(space: SpaceDefinition, row: SpaceRow): readonly unknown
 
 export function toRow(space: SpaceDefinition, tuple: readonly unknown[]): SpaceRow {
   const { format } = space;
-  const row = Object.fromEntries(format.map(({ name }, index) => [name, tuple[index] ?? null]));
+  const row = Object.fromEntries(
+    format.map(({ name, missingValue }, index) => [name, tuple[index] ?? valueOfNil(missingValue)]),
+  );
   rememberFields(tuple, row, format);
   return row;
 }

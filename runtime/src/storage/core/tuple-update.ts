@@ -44,6 +44,8 @@ export interface NamedFields {
   readonly count: number;
   /** The numbers of the fields that determine the row's bucket, which an update must not change. */
   readonly kept?: readonly number[];
+  /** Writes out the values that nil stands for in some fields, so that operations apply to those values. */
+  readonly fill?: (tuple: EncodedTuple) => EncodedTuple;
 }
 
 /**
@@ -104,11 +106,11 @@ class TupleUpdate {
     fields: NamedFields | FieldNumberOf,
   ) {
     const isFunction = typeof fields === 'function';
-    this.#tuple = tuple;
+    this.#tuple = isFunction ? tuple : (fields.fill?.(tuple) ?? tuple);
     this.#operationBytes = operations.bytes;
     this.#operations = readOperations(operations, isFunction ? fields : fields.numberOf);
     this.#fields = isFunction ? undefined : fields;
-    this.#size = arrayLength(tuple.bytes, tuple.start);
+    this.#size = arrayLength(this.#tuple.bytes, this.#tuple.start);
   }
 
   run(isUpsert: boolean, into: MsgpackWriter | undefined): Uint8Array {

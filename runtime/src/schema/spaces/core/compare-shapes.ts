@@ -1,7 +1,10 @@
 /** Compares the desired definition (shape) of a space with the stored one. Fields and indexes are matched by name. */
+
 import { BUCKET_ID } from '../../../storage/core/buckets/sharding-metadata.ts';
-import { admitsFormat } from '../../../storage/core/spaces/altered-format.ts';
+import { admitsFormat, mayBeMissing } from '../../../storage/core/spaces/altered-format.ts';
 import type { FieldFormat } from '../../../storage/core/spaces/field-types.ts';
+import { valueOfNil } from '../../../storage/core/spaces/missing-values.ts';
+import { showValue } from '../../../storage/core/spaces/show-value.ts';
 import type { IndexShape, SpaceShape } from './space-shape.ts';
 
 export interface ShapeDifference {
@@ -14,10 +17,12 @@ export interface ShapeDifference {
   readonly dropIndexes?: readonly string[];
   /** True if no migration step can resolve the difference. */
   readonly isFinal?: true;
+  /** For a stored field that is not wanted: that field, and all wanted fields that are not stored. */
+  readonly removal?: { readonly field: FieldFormat; readonly newFields: readonly FieldFormat[] };
 }
 
 export interface ShapeComparison {
-  /** New or wider fields, which can be applied online. */
+  /** New or wider fields as they will be stored, which can be applied online. */
   readonly fields: readonly FieldFormat[];
   /** New indexes, which can be built online. */
   readonly indexes: readonly IndexShape[];
@@ -46,7 +51,7 @@ export function compareShapes(stored: SpaceShape, wanted: SpaceShape): ShapeComp
     conflicts: optionConflicts(stored, wanted),
   };
   for (const name of namesIn(stored.format, wanted.format))
-    compareField(stored, named(stored.format, name), named(wanted.format, name), found);
+    compareField(stored, wanted, name, found);
   const [storedSecondary, wantedSecondary] = [stored.indexes.slice(1), wanted.indexes.slice(1)];
   for (const name of namesIn(storedSecondary, wantedSecondary))
     compareIndex(name, named(storedSecondary, name), named(wantedSecondary, name), found);
@@ -86,29 +91,66 @@ function optionConflicts(stored: SpaceShape, wanted: SpaceShape): ShapeDifferenc
   ];
 }
 
-function compareField(
-  space: SpaceShape,
+/**
+ * Returns a wanted field as it can be stored without a copy. One that is not nullable keeps the missing value that it is
+ * stored with, or gets its constant default as such if it is new. An index would order its rows as nil, so an indexed
+ * field cannot have a missing value.
+ */
+function asStored(
+  shape: SpaceShape,
+  name: string,
   stored: FieldFormat | undefined,
-  wanted: FieldFormat | undefined,
-  found: Found,
-): void {
-  const name = (stored ?? wanted)?.name;
-  const difference = {
-    what: `field "${name}"`,
-    stored: showField(stored),
-    wanted: showField(wanted),
-  };
-  if (difference.stored === difference.wanted) return;
+): FieldFormat | undefined {
+  const field = named(shape.format, name);
+  if (field === undefined || mayBeMissing(field) || indexesOn(shape, name).length > 0) return field;
+  const { defaults = {} } = shape;
+  const fresh = Object.hasOwn(defaults, name) ? defaults[name] : undefined;
+  const missingValue = stored === undefined ? fresh : stored.missingValue;
+  return missingValue === undefined ? field : { ...field, isNullable: true, missingValue };
+}
+
+function indexesOn({ indexes }: SpaceShape, name: string): readonly IndexShape[] {
+  return indexes.filter(({ parts }) => parts.some(({ field }) => field === name));
+}
+
+function fieldDifference(space: SpaceShape, shape: SpaceShape, name: string): ShapeDifference {
+  const stored = named(space.format, name);
+  const wanted = asStored(shape, name, stored);
+  const shown = { what: `field "${name}"`, stored: showField(stored), wanted: showField(wanted) };
+  if (stored === undefined) return shown;
+  if (wanted === undefined) {
+    const newFields = shape.format.filter((field) => !named(space.format, field.name));
+    return { ...shown, removal: { field: stored, newFields } };
+  }
+  const isNewlyIndexed = stored.missingValue !== undefined && indexesOn(shape, name).length > 0;
+  return isNewlyIndexed ? { ...shown, wanted: `indexed ${shown.wanted}` } : shown;
+}
+
+function compareField(space: SpaceShape, shape: SpaceShape, name: string, found: Found): void {
+  const stored = named(space.format, name);
+  const wanted = asStored(shape, name, stored);
   const [before, after] = [stored ? [stored] : [], wanted ? [wanted] : []];
-  if (admitsFormat(before, after)) found.surplus.push(difference);
+  if (admitsFormat(before, after) && admitsFormat(after, before)) return;
+  const difference = fieldDifference(space, shape, name);
+  if (losesMissingValue(stored, wanted)) found.conflicts.push(difference);
+  else if (admitsFormat(before, after)) found.surplus.push(difference);
   else if (!admitsFormat(after, before)) found.conflicts.push(difference);
   else {
     // An index stores the types of its parts, so an indexed field cannot be widened in place.
-    const users = space.indexes.filter(({ parts }) => parts.some(({ field }) => field === name));
+    const users = indexesOn(space, name);
     if (users.length === 0) found.fields.push(...after);
     else if (users[0] === space.indexes[0]) found.conflicts.push(difference);
     else found.conflicts.push({ ...difference, dropIndexes: users.map((index) => index.name) });
   }
+}
+
+function losesMissingValue(
+  stored: FieldFormat | undefined,
+  wanted: FieldFormat | undefined,
+): boolean {
+  return (
+    stored?.missingValue !== undefined && wanted !== undefined && wanted.missingValue === undefined
+  );
 }
 
 function compareIndex(
@@ -142,7 +184,9 @@ export function named<T extends { readonly name: string }>(
 
 function showField(field: FieldFormat | undefined): string {
   if (field === undefined) return ABSENT;
-  return words(field.isNullable && 'nullable', field.type, field.collation);
+  const { isNullable, type, collation, missingValue } = field;
+  if (missingValue === undefined) return words(isNullable && 'nullable', type, collation);
+  return words(type, collation, `(${showValue(valueOfNil(missingValue))} in older rows)`);
 }
 
 function showIndex(index: IndexShape | undefined): string {

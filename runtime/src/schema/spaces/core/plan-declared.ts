@@ -10,6 +10,7 @@
  *
  * Any other difference that is not a pure addition is rejected, and needs a migration.
  */
+import { onlineAdvice, stepsFor } from './advise-change.ts';
 import { compareShapes, hasAdditions, named, type ShapeDifference } from './compare-shapes.ts';
 import {
   baselineOf,
@@ -91,6 +92,20 @@ export function mayAdd(
   );
 }
 
+/** Returns the fields that can be added online only because they have a constant default. */
+export function defaultedAdditions(state: SchemaState, wanted: SpaceShape): readonly string[] {
+  const stored = named(state.spaces, wanted.name);
+  if (stored === undefined) return [];
+  return compareShapes(stored, wanted).fields.flatMap(({ name, missingValue }) =>
+    missingValue !== undefined && named(stored.format, name) === undefined ? name : [],
+  );
+}
+
+/** Returns the shape as if its fields had no defaults, so that a new one that is not nullable needs a migration. */
+export function withoutDefaults({ defaults: _defaults, ...shape }: SpaceShape): SpaceShape {
+  return shape;
+}
+
 export function showDifferences(
   differences: readonly ShapeDifference[],
   other = 'the code',
@@ -119,25 +134,12 @@ export function explainRefusal(
       : ` That is what remains after ${rehearsed.map((name) => `"${name}"`).join(', ')}.`;
   const name = `${nextPrefix(known.at(-1))}-change-${space.replaceAll(/[^\w.-]/g, '-')}`;
   const steps = stepsFor(space, differences).join(' ');
+  const online = onlineAdvice(differences);
+  const restore = online === '' ? 'Restore' : 'Otherwise, restore';
   return (
-    `${problem}${tried} Restore the declaration, or pass this migration to runCluster: ` +
+    `${problem}${tried}${online} ${restore} the declaration, or pass this migration to runCluster: ` +
     `defineMigration({ name: '${name}', async up(context) { ${steps} } })`
   );
-}
-
-function stepsFor(space: string, differences: readonly ShapeDifference[]): readonly string[] {
-  if (differences.some(({ dropIndexes }) => dropIndexes === undefined)) {
-    const variable = `${space.replaceAll(/\W/g, '_')}Space`;
-    const dropped = differences.flatMap(
-      ({ what, wanted }) => (wanted === 'absent' && /^field "(\w+)"$/.exec(what)?.[1]) || [],
-    );
-    const row = dropped.length === 0 ? 'row' : `{ ${dropped.join(', ')}, ...row }`;
-    return [
-      `await context.remakeSpace(${variable}, (${row}) => ({ ...row /* , converted fields */ }));`,
-    ];
-  }
-  const indexes = new Set(differences.flatMap(({ dropIndexes = [] }) => dropIndexes));
-  return [...indexes].map((index) => `await context.dropIndex('${space}', '${index}');`);
 }
 
 /** Returns a name prefix for a new migration that sorts after the last one, such as `0003` after `0002-add-phone`. */

@@ -2,8 +2,11 @@
  * A shape is a space's definition without its numeric IDs. IDs differ between replica sets, so shapes are what replica
  * sets compare and copy.
  */
+
 import { z } from 'zod';
 import { collations } from '../../../net/core/values/collations.ts';
+import { isDeclaredSpace } from '../../../roles/api/define-space.ts';
+import { RowView } from '../../../roles/api/row-view.ts';
 import {
   DEFAULT_SHARDING_FUNCTION,
   shardingFunctionName,
@@ -42,6 +45,8 @@ export interface SpaceShape {
   readonly indexes: readonly IndexShape[];
   readonly shardingKey?: readonly string[];
   readonly shardingFunction?: string;
+  /** The constant defaults of a declaration, as missing values by field name. A stored space has none. */
+  readonly defaults?: Readonly<Record<string, string>>;
 }
 
 /** The definition that `createSpace` accepts. */
@@ -57,7 +62,13 @@ export const spaceShapeSchema: z.ZodType<SpaceShape, SpaceShape> = z.object({
   ack: z.literal('local').exactOptional(),
   isSync: z.boolean(),
   format: z.array(
-    z.object({ name: z.string(), type: z.enum(fieldTypes), isNullable: z.boolean(), collation }),
+    z.object({
+      name: z.string(),
+      type: z.enum(fieldTypes),
+      isNullable: z.boolean(),
+      collation,
+      missingValue: z.string().exactOptional(),
+    }),
   ),
   indexes: z.array(
     z.object({
@@ -79,6 +90,7 @@ export const spaceShapeSchema: z.ZodType<SpaceShape, SpaceShape> = z.object({
   ),
   shardingKey: z.array(z.string()).exactOptional(),
   shardingFunction: z.string().exactOptional(),
+  defaults: z.record(z.string(), z.string()).exactOptional(),
 });
 
 export function storedShape(reader: Reader, space: SpaceDefinition): SpaceShape {
@@ -90,7 +102,12 @@ export function wantedShape(options: SpaceOptions): SpaceShape {
   const space = completeDefinition(options);
   const primary = shapeOf(space, undefined).indexes[0]?.parts ?? [];
   const key = options.shardingKey ?? primary.map(({ field }) => field);
-  return shapeOf(space, isSharded(space) ? { key, func: DEFAULT_SHARDING_FUNCTION } : undefined);
+  const shape = shapeOf(
+    space,
+    isSharded(space) ? { key, func: DEFAULT_SHARDING_FUNCTION } : undefined,
+  );
+  const defaults = isDeclaredSpace(options) ? RowView.of(options).constantDefaults() : {};
+  return Object.keys(defaults).length === 0 ? shape : { ...shape, defaults };
 }
 
 function shapeOf(space: SpaceDefinition, sharding: Sharding | undefined): SpaceShape {

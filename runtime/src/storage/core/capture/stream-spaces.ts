@@ -136,6 +136,8 @@ export type Layout = readonly [
   fields: readonly string[],
   key: readonly number[],
   types?: readonly FieldType[],
+  /** The missing value of each field. It is present only if a field has one. */
+  missing?: readonly (string | null)[],
 ];
 
 /** The layout that a space had for the events up to a number, before it was dropped or renamed. */
@@ -143,7 +145,9 @@ type EarlierLayout = readonly [space: string, upTo: number, layout: Layout];
 
 export function layoutOf({ format, indexes }: SpaceDefinition): Layout {
   const key = indexes[0]?.parts.map(({ field }) => field) ?? [];
-  return [format.map(({ name }) => name), key, format.map(({ type }) => type)];
+  const layout = [format.map(({ name }) => name), key, format.map(({ type }) => type)] as const;
+  const missing = format.map(({ missingValue = null }) => missingValue);
+  return missing.some((value) => value !== null) ? [...layout, missing] : layout;
 }
 
 export interface Cursor {

@@ -12,6 +12,7 @@ import { BUCKET_SPACE } from '../buckets/bucket-row.ts';
 import { bucketFieldIn, saysSharding } from '../buckets/sharding-metadata.ts';
 import type { SpaceOverlay } from '../disk/space-overlay.ts';
 import type { FieldFormat } from '../spaces/field-types.ts';
+import { filledLength, withMissingValues } from '../spaces/missing-values.ts';
 import { refuseInReadOnly } from '../spaces/read-only.ts';
 import {
   type IndexDefinition,
@@ -535,5 +536,6 @@ function namedFields({ format }: SpaceDefinition): NamedFields {
     numberOf: (name) => numbers.get(name),
     nameOf: (field) => format[field]?.name,
     count: format.length,
+    ...(filledLength(format) > 0 && { fill: (tuple) => withMissingValues(format, tuple) }),
   };
 }

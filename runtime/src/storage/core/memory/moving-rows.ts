@@ -298,7 +298,9 @@ function schemaOf(definition: SpaceDefinition): number {
   const indexes = definition.indexes
     .map(({ name, unique, type = 'tree', parts }) => [name, unique, type, ...parts.map(partOf)])
     .toSorted((a, b) => (String(a[0]) < String(b[0]) ? -1 : 1));
-  const fields = definition.format.map(({ name, type, isNullable }) => [name, type, isNullable]);
+  const fields = definition.format.map(({ name, type, isNullable, missingValue }) =>
+    missingValue === undefined ? [name, type, isNullable] : [name, type, isNullable, missingValue],
+  );
   const schema = crc32(new TextEncoder().encode(JSON.stringify([fields, indexes])));
   schemas.set(definition, schema);
   return schema;

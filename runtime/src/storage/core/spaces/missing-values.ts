@@ -14,7 +14,12 @@ import { arrayLength, arrayStart } from '../tuple-update-operations.ts';
 import { type FieldFormat, fieldValue } from './field-types.ts';
 import { encodeField } from './tuple-bytes.ts';
 
+interface Filled {
+  readonly missingValue?: string | undefined;
+}
+
 const NIL = 0xc0;
+const NIL_VALUE = base64(Uint8Array.of(NIL));
 const encodings = new Map<string, Uint8Array>();
 /** Callers' conditions can name missing values too, so the cache is bounded. */
 const ENCODINGS_MAX = 1000;
@@ -38,13 +43,13 @@ export function valueOfNil(missingValue: string | undefined): Value {
 }
 
 /** Returns the number of fields up to the last one that has a missing value, or 0 if none has. */
-export function filledLength(format: readonly FieldFormat[]): number {
+export function filledLength(format: readonly Filled[]): number {
   return format.findLastIndex(({ missingValue }) => missingValue !== undefined) + 1;
 }
 
 /** Returns a copy of a tuple in which the missing values are written out. */
 export function withMissingValues(
-  format: readonly FieldFormat[],
+  format: readonly Filled[],
   { bytes, start, end }: EncodedTuple,
 ): EncodedTuple {
   const count = arrayLength(bytes, start);
@@ -56,7 +61,7 @@ export function withMissingValues(
       const next = field < count ? skip(bytes, at) : at;
       if (next > at && bytes[at] !== NIL) writer.raw(bytes, at, next);
       else {
-        const missing = missingBytes(format[field]?.missingValue ?? 'wA==');
+        const missing = missingBytes(format[field]?.missingValue ?? NIL_VALUE);
         writer.raw(missing, 0, missing.length);
       }
       at = next;

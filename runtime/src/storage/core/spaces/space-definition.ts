@@ -150,7 +150,9 @@ export function spaceFormat(
     seen.add(field.name);
     const { name, type, isNullable = false, collation } = field;
     checkCollation(`${path}.collation`, name, type, collation);
-    return { name, type, isNullable, ...stored(collation) };
+    const { missingValue }: Partial<FieldFormat> = field;
+    const missing = isNullable && missingValue !== undefined && { missingValue };
+    return { name, type, isNullable, ...stored(collation), ...missing };
   });
 }
 
@@ -217,6 +219,7 @@ export function indexDefinition(space: SpaceDefinition, options: IndexOptions): 
   if (primary && !unique) throw invalid(path, `The first index of "${space.name}" must be unique.`);
   if (options.parts.length === 0) throw invalid(path, `Index "${path}" needs at least one part.`);
   const parts = options.parts.map((part) => indexPart(space, path, part));
+  refuseMissingValues(space, path, parts);
   const nullable = parts.find((part) => part.isNullable);
   if (primary && nullable !== undefined) {
     throw invalid(path, `The first index of "${space.name}" must have no nullable part.`);
@@ -266,6 +269,21 @@ interface WantedIndex {
   /** The index type that the user asked for. It is not validated yet, so it may be any string. */
   readonly type: string;
   readonly parts: readonly IndexPart[];
+}
+
+function refuseMissingValues(
+  { format }: SpaceDefinition,
+  path: string,
+  parts: readonly IndexPart[],
+): void {
+  const field = parts
+    .map((part) => format[part.field])
+    .find((each) => each?.missingValue !== undefined);
+  if (field === undefined) return;
+  throw invalid(
+    path,
+    `Field "${field.name}" was added with a default that older rows do not store, so it cannot be indexed. Rebuild the space with remakeSpace.`,
+  );
 }
 
 function checkType(path: string, { unique, type, parts }: WantedIndex): void {
