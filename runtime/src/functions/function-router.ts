@@ -42,6 +42,7 @@ import { ownVersionOf } from './core/versions/describe-function.ts';
 import {
   asksForTerms,
   encodeTerms,
+  isWaitForCode,
   requireCommittedFit,
   requireFit,
   waitForCode,
@@ -240,14 +241,12 @@ export class FunctionRouter {
     send: (timeoutMs: number) => Promise<T>,
   ): Promise<T> {
     const { clock } = this.#options;
+    const fn = this.#namesOf(pending.call, pending.definition).full;
     let error = firstError;
     for (let delayMs = RETRY_DELAY_MS; ; delayMs = Math.min(2 * delayMs, RETRY_DELAY_MS_MAX)) {
       error = this.#asWait(pending, error) ?? error;
       const timeoutMs = Math.floor(pending.deadlineMs - clock.monotonicMs() - delayMs);
-      if (
-        !isOwnError(error, 'SCHEMA_STALE') ||
-        !isWorthRepeating(timeoutMs, pending.route.timeoutMs)
-      )
+      if (!isWaitForCode(fn, error) || !isWorthRepeating(timeoutMs, pending.route.timeoutMs))
         throw error;
       try {
         await clock.sleep(delayMs);
