@@ -27,7 +27,7 @@ async function remake(storages: ShardedStorages, at: number, space: SpaceDefinit
   await storage.write((rows) => {
     rows.dropSpace('goods');
     createSpaceIn(rows, space);
-    rows.insert('goods', tuple as never);
+    rows.insert('goods', tuple);
   });
 }
 
