@@ -103,7 +103,8 @@ describe('a function with renamed, added and retired fields', () => {
     const users = extended()(next);
     const invalid = (field: string): object => ({ code: 'TUPLE_INVALID', field });
     assert.throws(() => users.update(1, [['-', 'balance', 501]]), invalid('balance'));
-    assert.throws(() => users.update(1, [['=', 'points', null as never]]), invalid('points'));
+    // @ts-expect-error The field is not nullable.
+    assert.throws(() => users.update(1, [['=', 'points', null]]), invalid('points'));
     assert.throws(() => users.replace({ ...annNext, points: null as never }), invalid('points'));
     // @ts-expect-error A retired field is not part of a row.
     assert.throws(() => users.replace({ ...annNext, legacy: 'x' }), invalid('legacy'));

@@ -86,6 +86,7 @@ describe('releases that change fields', () => {
     await client.space(first).insert(ann);
     await assert.rejects(client.space(second).get(1), stale);
     await assert.rejects(client.space(second).insert({ id: 2, balance: 1 }), stale);
+    await assert.rejects(client.space(second).delete(1), stale);
     const app = client.role<ReturnType<typeof roleOf>>('app');
     const key = { idempotencyKey: 'once' };
     await assert.rejects(

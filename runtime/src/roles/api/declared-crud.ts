@@ -34,7 +34,7 @@ export interface DeclaredCrud extends Crud {
 const storedRows = new WeakMap<object, CrudRow>();
 
 export function withDeclaration(crud: Crud, space: DeclaredSpace): DeclaredCrud {
-  const calls = new DeclaredCalls(space);
+  const calls = new DeclaredCalls(space, crud);
   return { ...crud, ...writes(crud, calls), ...reads(crud, calls) } as DeclaredCrud;
 }
 
@@ -69,14 +69,17 @@ function writes(crud: Crud, calls: DeclaredCalls): Partial<Record<keyof Crud, un
     },
     async update(name: string, key: unknown, operations: Operations, options?: Options) {
       const changes = calls.operations(operations);
+      if (calls.isSuspect) await calls.probe(key, options);
       try {
         return calls.written(await crud.update(name, key, changes, calls.of(options)), options);
       } catch (error) {
         throw declaredError(calls.view, error, { operations });
       }
     },
-    delete: async (name: string, key: unknown, options?: Options) =>
-      calls.written(await calls.restating(crud.delete(name, key, calls.of(options))), options),
+    async delete(name: string, key: unknown, options?: Options) {
+      if (calls.isSuspect) await calls.probe(key, options);
+      return calls.written(await calls.restating(crud.delete(name, key, calls.of(options))), options);
+    },
     async upsertMany(name: string, given: Parameters<Crud['upsertMany']>[1], options?: Options) {
       const rows = given.map(({ row, operations }) => ({
         operations: calls.operations(operations),
@@ -134,6 +137,9 @@ function reads(crud: Crud, calls: DeclaredCalls): Partial<Record<keyof DeclaredC
 
 const defaultOptions = new WeakMap<RowView, { readonly guard: SchemaGuard }>();
 
+/** For each router or client, the declarations that a returned row has not fitted. Their updates and deletes read first. */
+const suspects = new WeakMap<Crud, WeakSet<RowView>>();
+
 function guardOf(view: RowView, indexes: readonly unknown[]): SchemaGuard {
   return {
     misfit(definition) {
@@ -150,14 +156,26 @@ function guardOf(view: RowView, indexes: readonly unknown[]): SchemaGuard {
 class DeclaredCalls {
   readonly view: RowView;
   readonly #space: DeclaredSpace;
+  readonly #crud: Crud;
   readonly #defaults: { readonly guard: SchemaGuard };
 
-  constructor(space: DeclaredSpace) {
+  constructor(space: DeclaredSpace, crud: Crud) {
+    this.#crud = crud;
     const view = RowView.of(space);
     this.view = view;
     this.#space = space;
     this.#defaults = defaultOptions.get(view) ?? new GuardOnly(guardOf(view, []));
     defaultOptions.set(view, this.#defaults);
+  }
+
+  get isSuspect(): boolean {
+    return suspects.get(this.#crud)?.has(this.view) === true;
+  }
+
+  /** Reads the row that a write is about to change, so that the write is not sent if that row does not fit. */
+  async probe(key: unknown, options: Options | undefined): Promise<void> {
+    const terms = { ...this.of(options), mode: 'write' } as const;
+    this.shown(await this.restating(this.#crud.get(this.view.name, key, terms)), options);
   }
 
   completed(row: CrudRow): CrudRow {
@@ -192,7 +210,12 @@ class DeclaredCalls {
   }
 
   shown(stored: CrudRow | undefined, options: Options | undefined): CrudRow | undefined {
-    return stored && this.view.fromStored(stored, options?.fields == null ? 'whole' : 'part');
+    try {
+      return stored && this.view.fromStored(stored, options?.fields == null ? 'whole' : 'part');
+    } catch (error) {
+      suspects.set(this.#crud, (suspects.get(this.#crud) ?? new WeakSet()).add(this.view));
+      throw error;
+    }
   }
 
   selected(stored: CrudRow, options: Options | undefined): CrudRow | undefined {

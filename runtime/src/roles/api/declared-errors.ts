@@ -46,6 +46,10 @@ function staleReason(view: RowView, message: string, written: Written): string |
     const isDeclared = view.fieldStoredAs(absent) !== undefined || view.hasIndexStoredAs(absent);
     return isDeclared ? `"${absent}" is not stored` : undefined;
   }
+  return rejectionReason(view, message, written);
+}
+
+function rejectionReason(view: RowView, message: string, written: Written): string | undefined {
   const [, name, must = ''] = REJECTED.exec(message) ?? [];
   if (name === undefined) return undefined;
   const field = view.fieldStoredAs(name);
