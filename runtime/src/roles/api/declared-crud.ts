@@ -78,7 +78,10 @@ function writes(crud: Crud, calls: DeclaredCalls): Partial<Record<keyof Crud, un
     },
     async delete(name: string, key: unknown, options?: Options) {
       if (calls.isSuspect) await calls.probe(key, options);
-      return calls.written(await calls.restating(crud.delete(name, key, calls.of(options))), options);
+      return calls.written(
+        await calls.restating(crud.delete(name, key, calls.of(options))),
+        options,
+      );
     },
     async upsertMany(name: string, given: Parameters<Crud['upsertMany']>[1], options?: Options) {
       const rows = given.map(({ row, operations }) => ({
@@ -137,7 +140,7 @@ function reads(crud: Crud, calls: DeclaredCalls): Partial<Record<keyof DeclaredC
 
 const defaultOptions = new WeakMap<RowView, { readonly guard: SchemaGuard }>();
 
-/** For each router or client, the declarations that a returned row has not fitted. Their updates and deletes read first. */
+/** For each router or client, the declarations that a returned row has not fitted. Their writes read first until one fits. */
 const suspects = new WeakMap<Crud, WeakSet<RowView>>();
 
 function guardOf(view: RowView, indexes: readonly unknown[]): SchemaGuard {
@@ -175,7 +178,8 @@ class DeclaredCalls {
   /** Reads the row that a write is about to change, so that the write is not sent if that row does not fit. */
   async probe(key: unknown, options: Options | undefined): Promise<void> {
     const terms = { ...this.of(options), mode: 'write' } as const;
-    this.shown(await this.restating(this.#crud.get(this.view.name, key, terms)), options);
+    const stored = await this.restating(this.#crud.get(this.view.name, key, terms));
+    if (this.shown(stored, options) !== undefined) suspects.get(this.#crud)?.delete(this.view);
   }
 
   completed(row: CrudRow): CrudRow {

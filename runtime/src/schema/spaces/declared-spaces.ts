@@ -220,6 +220,16 @@ export class DeclaredSpaces {
     });
     const pending = pendingMigrations(state, known);
     if (refusal === undefined || pending.length === 0) return refusal;
+    return this.#refusalAfter(state, shapes, { known, rehearsed: pending, hasOlderRuntime });
+  }
+
+  /** Returns why the declarations cannot be applied even after the pending migrations, which are `terms.rehearsed`. */
+  async #refusalAfter(
+    state: SchemaState,
+    shapes: readonly SpaceShape[],
+    terms: RefusalTerms,
+  ): Promise<string | undefined> {
+    const pending = terms.rehearsed;
     const begun = state.migrations.find(
       (each) => pending.includes(each.name) && each.state !== 'pending',
     );
@@ -232,7 +242,7 @@ export class DeclaredSpaces {
     if (begun?.state === 'failed' && begun.name === this.#failedHere)
       return explainFailure(begun.name);
     if (begun !== undefined) return undefined;
-    return this.#rehearsedRefusal(state, shapes, { known, rehearsed: pending, hasOlderRuntime });
+    return this.#rehearsedRefusal(state, shapes, terms);
   }
 
   async #rehearsedRefusal(
