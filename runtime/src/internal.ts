@@ -10,4 +10,6 @@ export { CAPACITY_TOPIC } from './contract/capacity.ts';
 export type { ClusterFunctions, JobRuns } from './contract/function-stats.ts';
 export { MEMORY_SHARE_MAX, type MemoryUse, usedShareOf } from './contract/memory-use.ts';
 export { hasNeverSynced } from './contract/never-synced.ts';
+export { readMetadata } from './crud/core/fields.ts';
 export { hasPaths, keysOf } from './storage/core/spaces/index-paths.ts';
+export { filledLength, withMissingValues } from './storage/core/spaces/missing-values.ts';

@@ -3,7 +3,6 @@
  * login to the binary protocol.
  */
 
-export { readMetadata } from './crud/core/fields.ts';
 export { bucketOfKey } from './crud/core/sharding-key.ts';
 export { type SpaceRoutes, spaceRoutesSchema } from './crud/core/space-routes.ts';
 export {
@@ -25,4 +24,3 @@ export { Decimal } from './net/core/values/decimal.ts';
 export { EncodedValue, MapEntries } from './net/core/values/encoded-value.ts';
 export type { Tuple, Value } from './net/core/values/values.ts';
 export { type FieldType, fieldTypes, fieldValue } from './storage/core/spaces/field-types.ts';
-export { filledLength, withMissingValues } from './storage/core/spaces/missing-values.ts';

@@ -1,14 +1,12 @@
 /** Reads and writes the rows of a sharded space in the cluster. */
+import { filledLength, readMetadata, withMissingValues } from '@tonearm/runtime/internal';
 import {
   decode,
   EncodedValue,
-  filledLength,
   MsgpackReader,
-  readMetadata,
   skip,
   type Tuple,
   type Value,
-  withMissingValues,
 } from '@tonearm/runtime/wire';
 import {
   type Crud,
