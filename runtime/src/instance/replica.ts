@@ -40,6 +40,7 @@ export interface ReplicaOptions
       | 'defer'
       | 'separatesUuids'
       | 'supportsPaths'
+      | 'lacksPaths'
       | 'isClusterReadOnly'
       | 'isDiskFull'
       | 'whyUnchangeable'

@@ -74,6 +74,8 @@ export interface StorageServiceOptions extends Naming {
   readonly separatesUuids?: () => boolean;
   /** Returns whether every instance can read an index with a JSON path. Default: true. */
   readonly supportsPaths?: () => boolean;
+  /** Returns whether an instance has reported that it cannot. Default: false. */
+  readonly lacksPaths?: () => boolean;
   /** Returns whether the cluster is in read-only mode. Default: false. */
   readonly isClusterReadOnly?: () => boolean;
   /** Returns why the cluster rejects even the runtime's own changes, if it does. The result continues "The cluster". */

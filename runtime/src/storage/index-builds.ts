@@ -25,6 +25,7 @@ export interface IndexBuildOptions {
   /** Returns the current engine, or throws if the instance is not writable. */
   readonly engine: () => MemoryEngine;
   readonly supportsPaths?: () => boolean;
+  readonly lacksPaths?: () => boolean;
 }
 
 export interface IndexBuildLimits {
@@ -97,8 +98,13 @@ export function asksForPaths(indexes: readonly IndexOptions[]): boolean {
 }
 
 /** An instance that has just started needs a moment to hear which releases the others run. */
-async function waitForPaths({ clock, supportsPaths }: IndexBuildOptions): Promise<void> {
-  for (let left = PATHS_WAIT_MS; left > 0 && supportsPaths?.() === false; left -= PATHS_POLL_MS)
+async function waitForPaths({
+  clock,
+  supportsPaths,
+  lacksPaths,
+}: IndexBuildOptions): Promise<void> {
+  const isUnknown = (): boolean => supportsPaths?.() === false && lacksPaths?.() !== true;
+  for (let left = PATHS_WAIT_MS; left > 0 && isUnknown(); left -= PATHS_POLL_MS)
     await clock.sleep(PATHS_POLL_MS);
 }
 

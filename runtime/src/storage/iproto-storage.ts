@@ -54,6 +54,8 @@ export interface TupleSink {
    * if given, is a `DataView` of the same memory as `bytes`, and is faster to copy from.
    */
   tuple(bytes: Uint8Array, start: number, end: number, view?: DataView): void;
+  /** Receives the position of the last tuple if the tuple alone does not identify it, as in a multikey index. */
+  endsAt?(position: Uint8Array): void;
 }
 
 /** The replies to clients that are held back until the WAL rows that they depend on are acknowledged. */

@@ -67,7 +67,45 @@ describe('tonearm schema', () => {
   });
 });
 
+const TAGGED = `
+spaces:
+  post:
+    format: [{ name: id, type: unsigned }, { name: tags, type: array }]
+    indexes:
+      - { name: id, parts: [id] }
+      - { name: tag, unique: false, parts: [{ path: 'tags[*]', type: string }] }
+`;
+
 describe('the schema of a cluster', () => {
+  it('has a multikey index that connectors see, also after a restart', async () => {
+    await using one = await OneInstance.start([], []);
+    await leads(one);
+    assert.equal((await one.send('PUT', '/admin/schema', TAGGED, 'text/plain')).status, 200);
+    const client = await IprotoClient.connect(one.port, { user: 'admin', password: COOKIE });
+    const insert = (...row: Value[]): Promise<unknown> =>
+      client.request(requestType.INSERT, [
+        [key.SPACE_NAME, 'post'],
+        [key.TUPLE, row],
+      ]);
+    await insert(1, ['c', 'a', 'c']);
+    await insert(2, []);
+    await insert(3, ['b', 'a']);
+    await assert.rejects(insert(4, [4]), /error 23: .*"tags\[\*\]" must be string/);
+    client.close();
+    await one.stop();
+    await one.run();
+    await leads(one);
+    const [rows] = (await call(one.port, 'box.space.post.index.tag:select', [])) as [Value[][]];
+    assert.deepEqual(
+      rows.map(([id]) => id),
+      [1, 3, 3, 1],
+    );
+    const [indexes] = (await call(one.port, 'box.space._vindex:select', [])) as [Value[][]];
+    assert.deepEqual(indexes.find(([, , name]) => name === 'tag')?.[5], [
+      { field: 1, type: 'string', is_nullable: false, path: '[*]' },
+    ]);
+  });
+
   it('is set, survives a restart, and is read by clients of the ddl module', async () => {
     await using one = await OneInstance.start([], []);
     await leads(one);

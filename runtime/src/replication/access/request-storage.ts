@@ -28,6 +28,7 @@ import type { MemoryIndex } from '../../storage/core/memory/indexes/memory-index
 import type { MemoryEngine } from '../../storage/core/memory/memory-engine.ts';
 import { MemorySchema } from '../../storage/core/memory/memory-schema.ts';
 import type { MemorySpace } from '../../storage/core/memory/memory-space.ts';
+import { positionOfItem } from '../../storage/core/memory/raw-paths.ts';
 import {
   fieldCount,
   firstField,
@@ -344,8 +345,14 @@ export class RequestStorage implements IprotoStorage {
     }
     selection.start(space, index, range);
     for (let left = request.offset; left > 0; left--) if (selection.next() === 0) return;
+    if (selection.isMultikey) giveEntries(engine, { selection, index, request }, sink);
+    else this.#giveRows(engine, request.limit, sink);
+  }
+
+  #giveRows(engine: MemoryEngine, limit: number, sink: TupleSink): void {
+    const selection = this.#selection;
     const batch = this.#batch;
-    for (let left = request.limit; left > 0; left -= batch.length) {
+    for (let left = limit; left > 0; left -= batch.length) {
       const count = selection.fill(batch, Math.min(left, batch.length));
       engine.memory.arena.prefetch(batch, count);
       for (let i = 0; i < count; i++) giveOfMany(engine, batch[i] as number, sink);
@@ -458,4 +465,24 @@ function hasNil(bytes: Uint8Array, keyAt: number): boolean {
     at = skip(bytes, at);
   }
   return false;
+}
+
+/** Gives the rows of a multikey index, and the position of the last one's entry. */
+function giveEntries(
+  engine: MemoryEngine,
+  { selection, index, request }: { selection: Selection; index: MemoryIndex; request: DataRequest },
+  sink: TupleSink,
+): void {
+  let last = 0;
+  let item = 0;
+  for (let left = request.limit; left > 0; left--) {
+    const handle = selection.next();
+    if (handle === 0) break;
+    give(engine, handle, sink);
+    [last, item] = [handle, selection.item];
+  }
+  if (last === 0) return;
+  const { arena } = engine.memory;
+  const row = { bytes: arena.chunkOf(last), at: arena.startOf(last) };
+  sink.endsAt?.(positionOfItem(row, index.definition.parts, item));
 }

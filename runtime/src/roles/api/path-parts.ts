@@ -106,10 +106,14 @@ function memberOf(shape: Shape, step: PathStep): Found | undefined {
 }
 
 function schemaMember(definition: Definition, step: PathStep): Found | undefined {
-  const { shape = {}, items = [], element, valueType, catchall } = definition;
+  const { shape = {}, items = [] } = definition;
   if (step === ANY_ITEM && items.length > 0) return { shapes: items, isNullable: false };
   const own = typeof step === 'number' ? items[step] : Object.hasOwn(shape, step) && shape[step];
   if (typeof own === 'object') return { shapes: [own], isNullable: false };
+  return otherMember(definition);
+}
+
+function otherMember({ element, valueType, catchall }: Definition): Found | undefined {
   const other = element ?? valueType ?? catchall;
   if (other === undefined || definitionOf(other)?.type === 'never') return undefined;
   return { shapes: [other], isNullable: true };

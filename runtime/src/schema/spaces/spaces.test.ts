@@ -133,6 +133,7 @@ class ReplicaSet {
       declared: () => spaces,
       hasFollowed: () => true,
       lacksMissingValues: () => this.hasOlderRuntime,
+      lacksPaths: () => this.hasOlderRuntime,
       onRefusal: () => undefined,
     });
     return {
@@ -239,6 +240,27 @@ describe('a changed declaration', () => {
       migration((context) => context.changeRows('item', ({ id }) => ({ amount: id, old: '5' }))),
     );
     assert.equal((await rows.get([2], 'amount'))?.['old'], '5');
+  });
+
+  it('adds an index with a path only when no instance of 0.3.0 runs', async () => {
+    const tags = { type: 'array', of: 'string', isNullable: true } as const;
+    const tagged = item({
+      fields: { ...fields, tags },
+      indexes: { ...base.indexes, tag: ['tags[*]'] },
+    });
+    const set = await setWith();
+    set.hasOlderRuntime = true;
+    await assert.rejects(
+      set.lead([tagged]),
+      /"item.tag" has a JSON path, but an instance still runs/,
+    );
+    set.hasOlderRuntime = false;
+    await set.lead([tagged]);
+    assert.deepEqual((await set.shapes())[0]?.indexes.at(-1)?.parts, [
+      { field: 'tags', type: 'string', isNullable: false, path: '[*]' },
+    ]);
+    set.hasOlderRuntime = true;
+    assert.equal(await set.refusal(tagged), undefined);
   });
 
   it('takes over a space that createSpace has made', async () => {

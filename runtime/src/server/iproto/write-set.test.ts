@@ -8,6 +8,7 @@ import { IprotoRequest } from '../../net/core/iproto/request.ts';
 import { MsgpackWriter } from '../../net/core/msgpack/encode.ts';
 import type { Value } from '../../net/core/values/values.ts';
 import { RequestStorage } from '../../replication/access/request-storage.ts';
+import { iterators } from '../../storage/core/memory/selection.ts';
 import {
   type Fields,
   readReplies,
@@ -27,13 +28,14 @@ class World {
   readonly #storage: RequestStorage;
   readonly #data: DataRequests;
 
-  constructor({ isUnique = true, hasSequence = false } = {}) {
+  constructor({ isUnique = true, hasSequence = false, hasPaths = false } = {}) {
     const access = new LeaderAndFollower((tx) => {
       tx.createSequence('ids');
       const format = [
         { name: 'id', type: 'unsigned' },
         { name: 'name', type: 'string', isNullable: true, collation: 'unicode_ci' },
         { name: 'group', type: 'unsigned' },
+        { name: 'tags', type: 'any' },
       ] as const;
       tx.createSpace('rows', { format });
       tx.createIndex('rows', {
@@ -43,6 +45,8 @@ class World {
       });
       tx.createIndex('rows', { name: 'name', parts: ['name'], unique: isUnique });
       tx.createIndex('rows', { name: 'group', parts: ['group'], unique: false });
+      const parts = [{ field: 'tags[*]', type: 'unsigned' }] as const;
+      if (hasPaths) tx.createIndex('rows', { name: 'tag', parts, unique: isUnique });
       if (isUnique) tx.createIndex('rows', { name: 'hash', parts: ['id'], type: 'hash' });
     });
     this.#storage = new RequestStorage(access);
@@ -155,6 +159,49 @@ describe('the earlier writes of a stream transaction', () => {
     fc.assert(property, { seed: 41, numRuns: 60 });
   });
 
+  it('are found through a multikey index too', () => {
+    const tag = fc.integer({ min: 0, max: 12 });
+    const tags = fc.array(tag, { maxLength: 3 });
+    const byTag = tag.map((value) => [3, [value]] as const);
+    const tagged = fc.oneof(
+      fc
+        .tuple(fc.constantFrom(requestType.INSERT, requestType.REPLACE), id, tags)
+        .map(([type, own, list]) => put(type, [own, null, 0, list])),
+      fc
+        .tuple(fc.oneof(byTag, lookup), tags)
+        .map(([at, list]) => byKey(requestType.UPDATE, at, [key.TUPLE, [['=', 3, list]]])),
+      byTag.map((at) => byKey(requestType.DELETE, at)),
+      fc
+        .tuple(byTag, fc.constantFrom(0, 0, 5))
+        .map(([at, iterator]) =>
+          byKey(
+            requestType.SELECT,
+            at,
+            [key.ITERATOR, iterator],
+            [key.LIMIT, 3],
+            [key.FETCH_POSITION, true],
+          ),
+        ),
+    );
+    const property = fc.property(
+      fc.boolean(),
+      fc.array(tagged, { minLength: 40, maxLength: 50 }),
+      (isUnique, all) => {
+        const [plain, inside] = [0, 1].map(() => new World({ isUnique, hasPaths: true })) as [
+          World,
+          World,
+        ];
+        for (const world of [plain, inside]) for (const each of all.slice(0, 15)) world.run(each);
+        const transaction = inside.begin();
+        for (const each of all.slice(15))
+          assert.deepEqual(inside.run(each, transaction), plain.run(each));
+        transaction.commit();
+        assert.deepEqual(inside.run(EVERYTHING), plain.run(EVERYTHING));
+      },
+    );
+    fc.assert(property, { seed: 42, numRuns: 30 });
+  });
+
   it('move a sequence past the keys that they gave explicitly', () => {
     const [plain, inside] = [new World({ hasSequence: true }), new World({ hasSequence: true })];
     const transaction = inside.begin();
@@ -204,4 +251,37 @@ it('serves EQ with an empty key on a hash index like ALL', () => {
   const select = (iterator: number): unknown =>
     world.run(byKey(requestType.SELECT, [3, []], [key.ITERATOR, iterator], [key.LIMIT, 10]));
   assert.deepEqual([select(0), select(2)], [world.run(EVERYTHING), world.run(EVERYTHING)]);
+});
+
+describe('a position in a multikey index', () => {
+  it('names one entry, so that pages neither repeat nor skip a key', () => {
+    const world = new World({ isUnique: false, hasPaths: true });
+    for (const [own, tags] of [
+      [1, [9, 5, 9]],
+      [2, []],
+      [3, [7, 5, 10]],
+    ] as const)
+      world.run(put(requestType.INSERT, [own, null, 0, tags]));
+    const idsOf = (iterator: number): unknown[] => {
+      const ids: unknown[] = [];
+      for (let after: Fields = []; ids.length < 9; ) {
+        const page = byKey(
+          requestType.SELECT,
+          [3, []],
+          [key.ITERATOR, iterator],
+          [key.LIMIT, 1],
+          [key.FETCH_POSITION, true],
+          ...after,
+        );
+        const body = world.run(page) as Record<number, unknown>;
+        const [row] = body[key.DATA] as Value[][];
+        if (row === undefined) break;
+        ids.push(row[0]);
+        after = [[key.AFTER_POSITION, body[key.POSITION] as string]];
+      }
+      return ids;
+    };
+    assert.deepEqual(idsOf(iterators.GE), [1, 3, 3, 1, 3]);
+    assert.deepEqual(idsOf(iterators.LE), [3, 1, 3, 3, 1]);
+  });
 });

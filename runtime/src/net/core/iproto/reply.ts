@@ -39,6 +39,7 @@ export class ReplyWriter {
   #start = 0;
   #count = 0;
   #lastAt = -1;
+  #position: Uint8Array | undefined;
 
   /** A reply that would exceed `mostBytes` is rejected. */
   constructor(mostBytes: number) {
@@ -56,6 +57,7 @@ export class ReplyWriter {
     this.#out = out;
     this.#count = 0;
     this.#lastAt = -1;
+    this.#position = undefined;
     writeHeader(out, 0, head, schemaVersion);
     out.reserve(7);
     const { bytes, length } = out;
@@ -81,11 +83,15 @@ export class ReplyWriter {
     this.#count += 1;
   }
 
+  endsAt(position: Uint8Array): void {
+    this.#position = position;
+  }
+
   /** Adds the position of the last tuple, from which the client can request the next page. */
   position(): void {
     const out = this.#out;
     if (this.#lastAt < 0) return;
-    const last = base64(out.bytes.subarray(this.#lastAt, out.length));
+    const last = base64(this.#position ?? out.bytes.subarray(this.#lastAt, out.length));
     out.bytes[this.#start + REPLY_HEADER_SIZE] = 0x82;
     out.uint(key.POSITION);
     out.text(last);

@@ -28,13 +28,12 @@ export function completeFormat(place: string, space: SpaceDescription): readonly
       }
       const field = format[at];
       if (field === undefined) continue;
-      if (inner !== undefined) {
-        if (undescribed.delete(at)) format[at] = containerFor(inner, part, field.name);
-        continue;
-      }
-      format[at] = undescribed.delete(at)
-        ? describedBy(part, field.name, `${place}.indexes[${indexAt}].parts[${partAt}]`)
-        : narrowedBy(part, field);
+      const isNew = undescribed.delete(at);
+      if (inner !== undefined) format[at] = isNew ? containerFor(inner, part, field.name) : field;
+      else
+        format[at] = isNew
+          ? describedBy(part, field.name, `${place}.indexes[${indexAt}].parts[${partAt}]`)
+          : narrowedBy(part, field);
     }
   }
   return format;

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { stringify } from 'yaml';
+import { describeSchema } from './describe-schema.ts';
 import { parseSchema, readSchema } from './read-schema.ts';
 
 const CUSTOMER = {
@@ -33,6 +34,30 @@ const [ID, BUCKET, NAME] = CUSTOMER.format;
 const PLAIN = { format: [ID, NAME], indexes: [PRIMARY] };
 
 describe('a schema', () => {
+  it("has JSON paths as Tarantool's ddl module writes them, and is described with them", () => {
+    const paths = ['data.city', 'data.["per kg"]', 'list.[2].sku', 'list[*]', '4.zip', '[5][*].a'];
+    const format = [ID, { name: 'data', type: 'map' }, { name: 'list', type: 'any' }];
+    const indexes = paths.map((path) => ({ name: path, parts: [{ path, type: 'string' }] }));
+    const schema = readSchema({ spaces: { s: { format, indexes: [PRIMARY, ...indexes] } } });
+    const { definition } = schema.spaces[0]!;
+    assert.deepEqual(
+      definition.indexes.slice(1).map(({ parts: [part] }) => [part?.field, part?.path]),
+      [
+        [1, '.city'],
+        [1, '["per kg"]'],
+        [2, '[2].sku'],
+        [2, '[*]'],
+        [3, '.zip'],
+        [4, '[*].a'],
+      ],
+    );
+    assert.deepEqual(
+      definition.format.slice(3).map(({ type }) => type),
+      ['map', 'array'],
+    );
+    assert.deepEqual(readSchema(describeSchema(schema)).spaces[0]?.definition, definition);
+  });
+
   it("is read from YAML with all the keys that Tarantool's ddl module requires", () => {
     const { spaces, sequences } = parseSchema(stringify({ spaces: { customer: CUSTOMER } }));
     const [customer] = spaces;

@@ -268,8 +268,7 @@ export class MemorySpace {
     const { positions } = this.#check;
     const indexes = this.#indexes;
     const primary = this.primary();
-    if (this.#pathIndexes !== undefined && options.isNew) this.checkPaths(bytes);
-    this.#requireOneSpelling(bytes, options);
+    this.#checkKeys(bytes, options);
     const isTwin = this.#insertsTwin(bytes, options);
     const previous = primary.findSame(bytes, positions);
     if (options.isNew) {
@@ -409,6 +408,12 @@ export class MemorySpace {
     }
   }
 
+  #checkKeys(bytes: Uint8Array, { isNew }: PutOptions): void {
+    if (!isNew) return;
+    if (this.#pathIndexes !== undefined) this.checkPaths(bytes);
+    if (this.#hasUniqueScalar) this.#requireOneSpelling(bytes);
+  }
+
   #requireBucket(bytes: Uint8Array, previous: number, isMoving: boolean): void {
     const { sharding } = this;
     if (sharding === undefined) return;
@@ -447,8 +452,8 @@ export class MemorySpace {
    * under each, a replica on such a release would keep only one of them. So while any instance is that old, this
    * rejects a new row if the other form of its unique key is already stored.
    */
-  #requireOneSpelling(bytes: Uint8Array, { isNew }: PutOptions): void {
-    if (!this.#hasUniqueScalar || !isNew || this.#memory.separatesUuids()) return;
+  #requireOneSpelling(bytes: Uint8Array): void {
+    if (this.#memory.separatesUuids()) return;
     const { positions } = this.#check;
     const previous = this.primary().findSame(bytes, positions);
     for (const index of this.#indexes.filter((each) => !(each instanceof PathIndex))) {

@@ -1,12 +1,12 @@
 /** Reads the values of index parts that have a path (`spaces/index-paths.ts`) from encoded tuples. */
 import { decode } from '../../../net/core/msgpack/decode.ts';
-import { MsgpackWriter } from '../../../net/core/msgpack/encode.ts';
+import { encodeWith, MsgpackWriter } from '../../../net/core/msgpack/encode.ts';
 import { isUuidText } from '../../../net/core/msgpack/extension.ts';
 import { skip } from '../../../net/core/msgpack/skip.ts';
 import { locateValue } from '../locate-value.ts';
-import { type PartPlace, pathOf } from '../spaces/index-paths.ts';
+import { isMultikeyPart, type PartPlace, pathOf } from '../spaces/index-paths.ts';
 import { isText } from '../tuple-update-operations.ts';
-import { MISSING, type RawValue } from './raw-values.ts';
+import { locateField, MISSING, type RawValue } from './raw-values.ts';
 
 /**
  * Returns the value of a part, given the offset of its field, ready for `compareParts`. A multikey part reads the given
@@ -48,4 +48,19 @@ export function copyWithOneItem(
   writer.arrayHeader(1);
   writer.raw(bytes, itemAt, skip(bytes, itemAt));
   writer.raw(bytes, skip(bytes, arrayAt), skip(bytes, fieldAt));
+}
+
+/** Returns the position of a multikey entry as a whole row, which therefore still fits the format of its space. */
+export function positionOfItem(
+  { bytes, at }: RawValue,
+  parts: readonly PartPlace[],
+  item: number,
+): Uint8Array {
+  const part = parts.find(isMultikeyPart) as PartPlace;
+  const fieldAt = locateField(bytes, at, part.field);
+  return encodeWith((writer) => {
+    writer.raw(bytes, at, fieldAt);
+    copyWithOneItem(writer, { bytes, at: fieldAt }, part, item);
+    writer.raw(bytes, skip(bytes, fieldAt), skip(bytes, at));
+  });
 }

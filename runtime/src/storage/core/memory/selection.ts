@@ -7,6 +7,7 @@
 
 import { errorNumber } from '../../../foundation/error-numbers.ts';
 import { ClusterError } from '../../../foundation/errors.ts';
+import { isMultikey } from '../spaces/index-paths.ts';
 import type { IndexDefinition } from '../spaces/space-definition.ts';
 import type { MemoryIndex } from './indexes/memory-index.ts';
 import type { MemorySpace } from './memory-space.ts';
@@ -98,6 +99,10 @@ export class Selection {
     else index.tree.forward(this.#place);
     this.#handle = handle;
     return this.#paths === undefined ? handle : this.#paths.rowOf(handle);
+  }
+
+  get isMultikey(): boolean {
+    return this.#paths !== undefined && isMultikey(this.#paths.definition);
   }
 
   /** The handle in the tree at which the last row was found. */

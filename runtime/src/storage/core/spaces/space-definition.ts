@@ -225,7 +225,7 @@ export function indexDefinition(space: SpaceDefinition, options: IndexOptions): 
     throw invalid(path, `The first index of "${space.name}" must have no nullable part.`);
   }
   checkType(path, { unique, type, parts });
-  if (hasPaths({ parts })) checkPaths(space, { name, type, parts });
+  checkPaths(space, { name, type, parts });
   if (sequence !== undefined) checkSequence(path, primary, parts[0]);
   const id = primary ? 0 : Math.max(...space.indexes.map((index) => index.id)) + 1;
   return {
@@ -308,6 +308,7 @@ function checkPaths(
   space: SpaceDefinition,
   { name, type, parts }: Omit<WantedIndex, 'unique'> & { readonly name: string },
 ): void {
+  if (!hasPaths({ parts })) return;
   const path = `${space.name}.${name}`;
   const copy = 'Store the value in a field of its own.';
   if (space.indexes.length === 0)

@@ -260,6 +260,15 @@ describe('indexes with paths', () => {
     assert.throws(() => within(bare, (tx) => tx.createIndex('s', tag)), { field: 'tags[*]' });
   });
 
+  it('check the parts beside an empty array, and bound the entries of one row', () => {
+    const parts = [{ field: 'address.city', type: 'string' } as const, ...tag.parts];
+    within(newEngine([primary, { ...tag, parts }]), (tx) => {
+      assert.throws(() => tx.insert('s', rowWith(1, [], { city: 1 })), { field: 'address.city' });
+      const huge = rowWith(1, Array.from({ length: 5000 }, String), { city: 'x'.repeat(2 ** 20) });
+      assert.throws(() => tx.insert('s', huge), /32 MiB of index entries, not 5000/);
+    });
+  });
+
   it('find a row by a unique key, in a hash index too, and take the text of a UUID', () => {
     const uuid = '6BA7B810-9DAD-11D1-80B4-00C04FD430C8';
     const parts = [{ field: 'address.owner', type: 'uuid' }] as const;

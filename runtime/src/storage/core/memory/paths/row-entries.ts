@@ -51,6 +51,8 @@ interface Column {
 }
 
 const NO_ROW = Uint8Array.of(0xce, 0, 0, 0, 0);
+/** Every entry repeats the parts outside the array, so a row's entries can be far larger than the row. */
+const ROW_ENTRIES_BYTES_MAX = 32 * 1024 * 1024;
 /** A larger buffer is not kept for the next row. */
 const KEPT_BYTES_MAX = 64 * 1024;
 
@@ -79,20 +81,15 @@ export class RowEntries {
 
   /** Returns the offsets of the row's entries in `bytes`, in index order. Of items with equal keys, the first counts. */
   read(row: LocatedRow): readonly number[] {
-    if (this.#writer.bytes.length > KEPT_BYTES_MAX) this.#writer = new MsgpackWriter();
-    this.#writer.length = 0;
-    this.misfit = undefined;
-    const many = this.#many;
-    if (many === undefined) return this.#write(row, MISSING, 0) ? [0] : [];
-    const arrayAt = this.#arrayOf(row, many);
-    if (arrayAt === MISSING) return [];
-    const offsets: number[] = [];
-    let itemAt = firstField(row.bytes, arrayAt);
-    for (let item = 0; item < fieldCount(row.bytes, arrayAt); item++) {
-      offsets.push(this.#writer.length);
-      if (!this.#write(row, itemAt, item)) return [];
-      itemAt = skip(row.bytes, itemAt);
-    }
+    this.#reset();
+    // The parts outside the array are the same in every entry, so they are found only once.
+    const fixed = this.#columns.map((column) =>
+      isMultikeyPart(column.part)
+        ? undefined
+        : this.#valueOf(column, row.bytes, row.positions[column.part.field] as number),
+    );
+    const offsets = this.#writeAll(row, fixed);
+    if (this.misfit !== undefined) return [];
     return offsets.length < 2 ? offsets : this.#distinct(offsets);
   }
 
@@ -114,6 +111,12 @@ export class RowEntries {
     return side;
   }
 
+  #reset(): void {
+    if (this.#writer.bytes.length > KEPT_BYTES_MAX) this.#writer = new MsgpackWriter();
+    this.#writer.length = 0;
+    this.misfit = undefined;
+  }
+
   #distinct(offsets: number[]): readonly number[] {
     const { bytes } = this.#writer;
     const order = (a: number, b: number): number =>
@@ -131,23 +134,49 @@ export class RowEntries {
     return MISSING;
   }
 
-  /** Appends one entry. Returns false if the row does not fit. */
-  #write({ bytes, positions }: LocatedRow, itemAt: number, item: number): boolean {
-    const writer = this.#writer;
-    writer.arrayHeader(this.#columns.length + 2);
-    for (const column of this.#columns) {
-      const { part } = column;
-      const isInItem = isMultikeyPart(part);
-      const from = isInItem ? itemAt : (positions[part.field] as number);
-      const value = asKey(part, bytes, this.#descend(bytes, from, part, isInItem));
-      this.misfit ??= misfitOf(column, value);
-      if (this.misfit !== undefined) return false;
-      if (value.at === MISSING) writer.nil();
-      else writer.raw(value.bytes, value.at, skip(value.bytes, value.at));
+  #writeAll(row: LocatedRow, fixed: readonly (RawValue | undefined)[]): number[] {
+    const { bytes } = row;
+    const many = this.#many;
+    if (many === undefined) return [this.#write(fixed, { bytes, at: MISSING }, 0)];
+    const arrayAt = this.#arrayOf(row, many);
+    if (arrayAt === MISSING) return [];
+    const count = fieldCount(bytes, arrayAt);
+    const offsets: number[] = [];
+    let at = firstField(bytes, arrayAt);
+    for (let item = 0; item < count && this.misfit === undefined; item++) {
+      offsets.push(this.#write(fixed, { bytes, at }, item));
+      at = skip(bytes, at);
+      if (this.#writer.length > ROW_ENTRIES_BYTES_MAX)
+        this.misfit = {
+          part: many,
+          wanted: 'few enough items for 32 MiB of index entries',
+          found: `${count}`,
+        };
     }
+    return offsets;
+  }
+
+  /** Appends one entry, and returns its offset. */
+  #write(fixed: readonly (RawValue | undefined)[], source: RawValue, item: number): number {
+    const writer = this.#writer;
+    const start = writer.length;
+    writer.arrayHeader(fixed.length + 2);
+    this.#columns.forEach((column, place) => {
+      const { bytes, at } = fixed[place] ?? this.#valueOf(column, source.bytes, source.at);
+      if (at === MISSING) writer.nil();
+      else writer.raw(bytes, at, skip(bytes, at));
+    });
     writer.uint(item);
     writer.raw(NO_ROW, 0, NO_ROW.length);
-    return true;
+    return start;
+  }
+
+  /** Finds and checks the value of a part, starting from its field or, for a multikey part, from an array item. */
+  #valueOf(column: Column, bytes: Uint8Array, from: number): RawValue {
+    const { part } = column;
+    const value = asKey(part, bytes, this.#descend(bytes, from, part, isMultikeyPart(part)));
+    this.misfit ??= misfitOf(column, value);
+    return value;
   }
 
   /** Follows the steps before `[*]`, or those after it. It stops at a nil, and returns that nil's offset. */
