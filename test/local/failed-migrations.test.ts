@@ -10,6 +10,7 @@ import {
   type Migration,
 } from '@tonearm/runtime/role';
 import { type Release, ReleaseCluster } from '../support/release-cluster.ts';
+import { onlyInSoak } from '../support/soak.ts';
 import { eventually, waitUntil } from '../support/wait-until.ts';
 
 const base = { name: 'note', primaryKey: ['id'], shardingKey: ['id'] } as const;
@@ -72,7 +73,7 @@ describe('a rollout with a migration', () => {
   it('stops at the first follower while the copy does not fit', async () => {
     await replaceAll('short');
     const space = cluster.on(1).space('note');
-    const rows = await space.select([], { limit: ROWS });
+    const rows = await space.select({ limit: ROWS });
     // The rows take about two thirds of the memory.
     const text = 'x'.repeat(Math.floor(20e6 / rows.length));
     await Promise.all(rows.map((row) => space.replace({ ...row, text })));
@@ -157,3 +158,37 @@ describe('a rollout with a migration', () => {
     assert.equal(await schemaIssues(1), '');
   });
 });
+
+it(
+  'a leader whose migration fails switches over to the old code by itself',
+  onlyInSoak,
+  async () => {
+    await using cluster = await ReleaseCluster.start(OLD, { copies: 3, isRaft: true });
+    const members = [0, 1, 2].map((at) => cluster.instance(1, at));
+    const leader = async (): Promise<number> =>
+      (await Promise.all(members.map((one) => one.status()))).findIndex(
+        ({ replicaSet }) => replicaSet?.writable,
+      );
+    const old = await leader();
+    const updated = [0, 1, 2].filter((at) => at !== old);
+    for (const at of updated) {
+      await cluster.restart(
+        1,
+        at,
+        release([notes, drafts], async () => assert.fail('at once')),
+      );
+      await cluster.healthy();
+    }
+    const failing = members[updated[0]!]!;
+    const { uuid, replicaSetUuid } = await failing.status();
+    // The response may be an error, because the new leader can give way before the request sees it lead.
+    await failing.request('POST', '/admin/promote', { replicaSetUuid, to: uuid });
+    await eventually('the old code leads again', async () => {
+      assert.match(
+        (await failing.status()).error ?? '',
+        /failed when this instance was the leader: at once/,
+      );
+      assert.equal(await leader(), old);
+    });
+  },
+);

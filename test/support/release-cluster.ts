@@ -33,14 +33,16 @@ export class ReleaseCluster extends BaseCluster {
   readonly #weights = [0];
   readonly #contexts = new Map<string, RoleContext>();
   #problem: string | undefined;
+  #isRaft = false;
   #options: Readonly<Record<string, string>> = {};
 
   static async start(
     release: Release,
-    { copies = 1, sections = {}, options = {} } = {},
+    { copies = 1, sections = {}, options = {}, isRaft = false } = {},
   ): Promise<ReleaseCluster> {
     const cluster = new ReleaseCluster();
     cluster.#options = options;
+    cluster.#isRaft = isRaft;
     try {
       for (const count of [1, copies, copies]) await cluster.#launch(release, count);
       await cluster.#configure({ config: sections, bucketCount: BUCKETS });
@@ -168,7 +170,10 @@ export class ReleaseCluster extends BaseCluster {
       weight: this.#weights[set] ?? 1,
       members: members.map(({ status }) => status),
     }));
-    const sections = firstSections({ ...first, replicaSets, failover: { mode: 'disabled' } });
+    const failover = this.#isRaft
+      ? ({ mode: 'raft', disable_raft_on_small_clusters: true } as const)
+      : ({ mode: 'disabled' } as const);
+    const sections = firstSections({ ...first, replicaSets, failover });
     const { status, body } = await this.instance(0).patch(sections);
     assert.equal(status, 200, JSON.stringify(body));
   }

@@ -63,9 +63,7 @@ export function ddlManager(options: DdlManagerOptions): AnyRole {
     },
     async applyConfig({ signal, logger }, section, { isLeader }) {
       if (!isLeader) {
-        migrations()?.stop();
-        const message = options.refusal?.();
-        if (message !== undefined) throw new ClusterError('SCHEMA_CONFLICT', { message });
+        follow(options);
         return;
       }
       await options.peers?.()?.inherit();
@@ -103,6 +101,12 @@ export function ddlManager(options: DdlManagerOptions): AnyRole {
         }),
     },
   });
+}
+
+function follow({ migrations, refusal }: DdlManagerOptions): void {
+  migrations()?.stop();
+  const message = refusal?.();
+  if (message !== undefined) throw new ClusterError('SCHEMA_CONFLICT', { message });
 }
 
 /**

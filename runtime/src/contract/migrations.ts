@@ -32,7 +32,7 @@ export const unfinishedMigrationSchema = z.object({
   rows: z.int().min(0),
   /** Why the migration failed, was refused, or was last interrupted. It has no final period if it failed or was refused. */
   error: z.string().nullable(),
-  /** Whether this or a preceding new migration has rebuilt, renamed or dropped a space, which the old code may need. */
+  /** Whether this instance rebuilt, renamed or dropped a space before the failure. The old code may need that space. */
   hasReplacedSpace: z.boolean(),
 });
 export type UnfinishedMigration = z.infer<typeof unfinishedMigrationSchema>;

@@ -113,7 +113,9 @@ describe('a remakeSpace at 60 % of the memory', () => {
       const seen = new Set<number>();
       return context.remakeSpace(NOTES, (row) => {
         const group = Number(row['id']) % 100;
-        return seen.has(group) ? null : seen.add(group) && row;
+        if (seen.has(group)) return null;
+        seen.add(group);
+        return row;
       });
     });
     assert.equal(await storage.read((reader) => reader.count('notes')), 100);
@@ -138,6 +140,16 @@ describe('a leader with the old code', () => {
       await assertAsBefore(storage, before);
     });
   }
+
+  it('is not offered a space that was rebuilt before the failure', async () => {
+    const [early, late] = [await filled(ROWS), await filled(ROWS)];
+    const afterSwap: Migration['up'] = async (context) => {
+      await context.remakeSpace(NOTES, (row) => row);
+      assert.fail('no');
+    };
+    assert.equal((await lead(early, throwing)).failure?.hasReplacedSpace, false);
+    assert.equal((await lead(late, afterSwap)).failure?.hasReplacedSpace, true);
+  });
 
   it('drops the copy of a leader that crashed halfway', async () => {
     const storage = await filled(ROWS);
@@ -183,7 +195,7 @@ describe('a leader with the old code', () => {
     await storage.write((transaction) => transaction.insert('later', [1, 'current']));
     await service.apply(new AbortController().signal);
     await lead(storage);
-    await lead(storage, ({ changeRows }) => changeRows('later', () => ({ text: 'changed' })));
+    await lead(storage, (context) => context.changeRows('later', () => ({ text: 'changed' })));
     assert.deepEqual(await storage.read((reader) => reader.select('later', [])), [[1, 'current']]);
   });
 });

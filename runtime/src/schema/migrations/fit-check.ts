@@ -72,6 +72,14 @@ export class FitCheck {
     const steps = (await this.#rehearse(migrations))?.steps ?? [];
     if (judgeMemoryFit(figures, steps)?.fits !== false) return undefined;
     if (isFreeing) return 'freeing';
+    const fit = judgeMemoryFit(figures, await this.#measureAll(steps, figures));
+    return fit?.isCertain === true && !fit.fits ? fit : undefined;
+  }
+
+  async #measureAll(
+    steps: readonly RehearsedStep[],
+    figures: MemoryFigures,
+  ): Promise<readonly RehearsedStep[]> {
     const measured: RehearsedStep[] = [];
     for (const step of steps) {
       const isAsStored = !measured.some(
@@ -79,8 +87,7 @@ export class FitCheck {
       );
       measured.push(isAsStored ? await this.#measure(step, figures) : step);
     }
-    const fit = judgeMemoryFit(figures, measured);
-    return fit?.isCertain === true && !fit.fits ? fit : undefined;
+    return measured;
   }
 
   async #rehearse(migrations: readonly Migration[]): Promise<Rehearsal | undefined> {

@@ -7,7 +7,7 @@
  * - Every instance reports its first unfinished migration, so that the operator keeps a member with the old code.
  */
 import { effectiveMode } from '../../config/core/topology/effective-mode.ts';
-import type { UnfinishedMigration } from '../../contract/migrations.ts';
+import type { MigrationView, UnfinishedMigration } from '../../contract/migrations.ts';
 import type { Leaders } from '../../failover/ask-leader.ts';
 import { leadershipMethods } from '../../failover/peer-methods.ts';
 import type { Logger } from '../../foundation/logger.ts';
@@ -56,8 +56,6 @@ export class MigrationGuard {
   readonly #fit: FitCheck;
   readonly #wakeUp: WakeUp;
   #records: readonly MigrationRecord[] = [];
-  /** The migrations that were done when this instance first had current data. Undefined until then. */
-  #doneBefore: readonly string[] | undefined;
   #misfit: MemoryFit | undefined;
   #isChecked = false;
   #dueMs = 0;
@@ -87,23 +85,39 @@ export class MigrationGuard {
   }
 
   view(): UnfinishedMigration | undefined {
-    const { storage, service, isHeld } = this.#options;
-    const [next] = this.#pending();
+    const { storage, migrations, isHeld } = this.#options;
+    const names = migrations.map(({ name }) => name);
+    const next = viewMigrations(names, this.#records).find(
+      (each) => each.isKnown && each.state !== 'done',
+    );
     if (next === undefined || isHeld()) return undefined;
-    const views = viewMigrations([next.name], this.#records);
-    const { name = next.name, rows = 0, error = null, state } = named(views, next.name) ?? {};
-    const base = { name, rows, hasReplacedSpace: this.#hasReplacedSpace };
-    const { failure } = service;
-    // A failure from an earlier term does not count while a leader is trying again, or is about to.
-    const isRetried = storage.isWritable || state === 'running';
-    if (failure?.name === name && (failure.isCurrent || !isRetried))
-      return { ...base, state: 'failed', error: failure.error };
+    const { name, rows, state, error } = next;
+    const failure = this.#failureOf(next);
+    if (failure !== undefined)
+      return {
+        name,
+        rows,
+        state: 'failed',
+        error: failure.error,
+        hasReplacedSpace: failure.hasReplacedSpace,
+      };
+    const base = { name, rows, hasReplacedSpace: false };
     const misfit = storage.isWritable ? undefined : this.#misfit;
     if (misfit !== undefined)
       return { ...base, name: misfit.migration, state: 'refused', error: explainMisfit(misfit) };
     return state === 'running'
       ? { ...base, state, error }
       : { ...base, state: 'pending', error: null };
+  }
+
+  /** A failure from an earlier term does not count while a leader is trying again, or is about to. */
+  #failureOf({ name, state }: MigrationView): MigrationFailure | undefined {
+    const {
+      storage,
+      service: { failure },
+    } = this.#options;
+    const isRetried = storage.isWritable || state === 'running';
+    return failure?.name === name && (failure.isCurrent || !isRetried) ? failure : undefined;
   }
 
   async run(signal: AbortSignal): Promise<void> {
@@ -118,7 +132,7 @@ export class MigrationGuard {
       const refusal = this.#options.storage.isWritable ? undefined : this.refusal;
       if (refusal !== undefined && told === undefined) onRefusal();
       told = refusal;
-      const isBusy = this.#pending().length > 0 || this.#doneBefore === undefined;
+      const isBusy = this.#pending().length > 0 || !this.#isChecked;
       await this.#wakeUp.sleep(isBusy ? BUSY_MS : IDLE_MS, signal);
     }
   }
@@ -129,42 +143,47 @@ export class MigrationGuard {
     );
   }
 
-  get #hasReplacedSpace(): boolean {
-    return this.#records.some(
-      (record) => this.#doneBefore?.includes(record.name) === false && hasReplacedSpace(record),
-    );
-  }
-
   async #look(): Promise<void> {
-    const { storage, clock, hasFollowed, service } = this.#options;
+    const { storage, hasFollowed, isHeld, service } = this.#options;
     const isCurrent = storage.isWritable || hasFollowed();
     // The failure is read first, so that the records include everything that happened before it.
     const { failure } = service;
     this.#records = await storage.read(readRecords);
     if (!isCurrent) return;
-    this.#doneBefore ??= this.#records.flatMap(({ name, state }) => (state === 'done' ? name : []));
     const pending = this.#pending();
     const hasFailed = failure !== undefined && failure.name === pending[0]?.name;
-    const isNew = pending.every(({ name }) => named(this.#records, name) === undefined);
-    const mayRefuse = isNew && !hasFailed && !storage.isWritable && !this.#options.isHeld();
-    if (!mayRefuse || pending.length === 0) {
-      this.#misfit = undefined;
-      this.#isChecked = true;
-      if (!hasFailed) return;
-    }
-    if (clock.monotonicMs() < this.#dueMs) return;
-    this.#dueMs = clock.monotonicMs() + REPEAT_MS;
-    if (hasFailed) return this.#yield(failure);
-    const misfit = await this.#fit.misfit(pending);
-    this.#misfit = misfit === 'freeing' ? undefined : misfit;
+    if (!hasFailed && !storage.isWritable && !isHeld() && this.#areNew(pending))
+      return this.#checkFit(pending);
+    this.#misfit = undefined;
     this.#isChecked = true;
+    if (hasFailed && this.#takeTurn()) await this.#yield(failure);
+  }
+
+  /** Once a leader has recorded a migration, that leader checks it. */
+  #areNew(pending: readonly Migration[]): boolean {
+    return pending.length > 0 && pending.every(({ name }) => !named(this.#records, name));
+  }
+
+  async #checkFit(pending: readonly Migration[]): Promise<void> {
+    if (!this.#takeTurn()) return;
+    const misfit = await this.#fit.misfit(pending);
+    if (misfit !== 'freeing') this.#misfit = misfit;
+    this.#isChecked = true;
+  }
+
+  /** Returns true at most once in `REPEAT_MS`. */
+  #takeTurn(): boolean {
+    const nowMs = this.#options.clock.monotonicMs();
+    if (nowMs < this.#dueMs) return false;
+    this.#dueMs = nowMs + REPEAT_MS;
+    return true;
   }
 
   /** Gives way to a member with the old code, if there is one that can still use the spaces. */
   async #yield(failure: MigrationFailure): Promise<void> {
     const { storage, leaders, instance, service } = this.#options;
     const isLeading = (): boolean => storage.isWritable && service.failure?.isCurrent === true;
-    if (this.#hasReplacedSpace || (this.#yielded !== undefined && !isLeading())) return;
+    if (failure.hasReplacedSpace || (this.#yielded !== undefined && !isLeading())) return;
     const members = otherMembers(leaders, instance).filter(({ electable }) => electable);
     const codes = await Promise.all(members.map(({ uuid }) => askCode(leaders, uuid)));
     const old = members.filter((_member, at) => this.#isOld(codes[at], failure.name));

@@ -29,7 +29,7 @@ import { isOwnSpace } from '../../storage/core/spaces/own-spaces.ts';
 import { schemaMethods } from '../peer-methods.ts';
 import { explainMisfit } from './core/memory-fit.ts';
 import { orderMigrations } from './core/order-migrations.ts';
-import { dropCopies, hasEffects, withdraw } from './core/withdrawal.ts';
+import { dropCopies, hasEffects, hasReplacedSpace, withdraw } from './core/withdrawal.ts';
 import { FitCheck } from './fit-check.ts';
 import { makeMigrationContext } from './migration-context.ts';
 import { MigrationSteps, type MigrationStepsOptions } from './migration-steps.ts';
@@ -57,6 +57,8 @@ export interface MigrationFailure {
   readonly name: string;
   /** The cause, without a final period. */
   readonly error: string;
+  /** Whether a migration that this process ran has rebuilt, renamed or dropped a space. */
+  readonly hasReplacedSpace: boolean;
   /** False once this instance has lost the leadership under which the migration failed. */
   isCurrent: boolean;
 }
@@ -82,6 +84,9 @@ export class MigrationService {
   /** Whether read-only mode keeps the migrations from running. */
   #isHeld = false;
   #failure: MigrationFailure | undefined;
+  /** The migrations that this process has started or resumed. */
+  readonly #ran = new Set<string>();
+  #hasReplacedSpace = false;
   /** Whether the failed migration's record was withdrawn. It is recorded again when it is retried. */
   #isWithdrawn = false;
 
@@ -256,6 +261,7 @@ export class MigrationService {
     const logger = this.#options.logger.child({ migration: name });
     const options = { ...this.#options, name, signal, logger };
     const now = (): string => new Date(clock.wallMs()).toISOString();
+    this.#ran.add(name);
     try {
       const began = this.#viewOf(name).began ?? now();
       await this.#record(options, { state: 'running', began, ended: null });
@@ -288,7 +294,12 @@ export class MigrationService {
   }
 
   #fail(name: string, error: string, { aborted }: AbortSignal): void {
-    this.#failure = { name, error: error.replace(/\.$/, ''), isCurrent: !aborted };
+    this.#failure = {
+      name,
+      error: error.replace(/\.$/, ''),
+      hasReplacedSpace: this.#hasReplacedSpace,
+      isCurrent: !aborted,
+    };
   }
 
   /** Fails a migration that cannot fit before its first step, so that it pauses no writes and fills no memory. */
@@ -350,6 +361,9 @@ export class MigrationService {
   async #look(): Promise<readonly MigrationRecord[]> {
     const records = await this.#options.storage.read(readRecords);
     this.#views = viewMigrations(this.#names, records);
+    this.#hasReplacedSpace = records.some(
+      (each) => this.#ran.has(each.name) && hasReplacedSpace(each),
+    );
     return records;
   }
 }

@@ -86,12 +86,15 @@ export class AbandonedSpaces {
     const { isServing, logger } = this.#options;
     while (!signal.aborted) {
       await this.#wakeUp.sleep(this.#found.length > 0 ? CONFIRMED_ROUND_MS : ROUND_MS, signal);
-      try {
-        this.#found = isServing() ? await this.#find() : [];
-      } catch (error) {
+      if (!isServing()) {
+        this.#found = [];
+        continue;
+      }
+      this.#found = await this.#find().catch((error: unknown) => {
         if (!isTransient(error) && !signal.aborted)
           logger.warn({ error }, 'the stored spaces could not be compared with the declared ones');
-      }
+        return this.#found;
+      });
     }
   }
 

@@ -233,15 +233,8 @@ export class DeclaredSpaces {
     const begun = state.migrations.find(
       (each) => pending.includes(each.name) && each.state !== 'pending',
     );
-    // The migration that would make the spaces match the declaration has failed. Only the instance on which it failed
-    // rejects the declaration. Another instance may already run a release that corrects the migration, and must be able
-    // to start.
-    const failure = this.#options.failure?.();
-    if (failure !== undefined && failure.name === pending[0] && begun?.state !== 'running')
-      return `${explainFailure(failure.name)} The cause: ${failure.error}.`;
-    if (begun?.state === 'failed' && begun.name === this.#failedHere)
-      return explainFailure(begun.name);
-    if (begun !== undefined) return undefined;
+    const failed = this.#explainFailure(pending, begun);
+    if (failed !== undefined || begun !== undefined) return failed;
     return this.#rehearsedRefusal(state, shapes, terms);
   }
 
@@ -302,6 +295,24 @@ export class DeclaredSpaces {
   }
 
   /**
+   * Returns a refusal if the migration that would make the spaces match the declaration has failed. Only the instance on
+   * which it failed rejects the declaration. Another instance may already run a release that corrects the migration,
+   * and must be able to start.
+   */
+  #explainFailure(
+    [next]: readonly string[],
+    begun: SchemaState['migrations'][number] | undefined,
+  ): string | undefined {
+    const failure = this.#options.failure?.();
+    const failed = (name: string): string =>
+      `Migration "${name}" failed, so the stored spaces are not as this code declares them.`;
+    if (begun?.state === 'running') return undefined;
+    if (failure !== undefined && failure.name === next)
+      return `${failed(failure.name)} The cause: ${failure.error}.`;
+    return begun !== undefined && begun.name === this.#failedHere ? failed(begun.name) : undefined;
+  }
+
+  /**
    * Predicts the space definitions after the pending migrations, by running those migrations without any rows. The
    * result is cached, so that the application's migration code runs only once for the same input.
    */
@@ -355,10 +366,6 @@ export class DeclaredSpaces {
     [this.#adding, this.#failure] = [undefined, undefined];
     return undefined;
   }
-}
-
-function explainFailure(migration: string): string {
-  return `Migration "${migration}" failed, so the stored spaces are not as this code declares them.`;
 }
 
 interface RefusalTerms {

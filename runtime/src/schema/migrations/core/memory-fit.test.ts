@@ -7,7 +7,12 @@ import { createSpace } from '../../../sharding/spaces/space-access.ts';
 import { EngineStorage } from '../../../test-doubles/storages/engine-storage.ts';
 import { wantedShape } from '../../spaces/core/space-shape.ts';
 import { rehearseMigrations } from '../../spaces/rehearse-migrations.ts';
-import { judgeMemoryFit, type MemoryFigures, readMemoryFigures } from './memory-fit.ts';
+import {
+  judgeMemoryFit,
+  type MemoryFigures,
+  memoryFiguresSchema,
+  readMemoryFigures,
+} from './memory-fit.ts';
 
 const MIB = 2 ** 20;
 const instance = { uuid: 'a', name: 'a', replicaSetUuid: 'b' };
@@ -52,7 +57,9 @@ describe('the memory that migrations need', () => {
       });
     };
     await fill('a');
-    const read = JSON.parse(JSON.stringify(await storage.read(readMemoryFigures)));
+    const read = memoryFiguresSchema.parse(
+      JSON.parse(JSON.stringify(await storage.read(readMemoryFigures))),
+    );
     const { neededBytes = 0 } = (await judge(read, remake)) ?? {};
     const { budget } = storage.engine.memory;
     const before = budget.usedBytes;
@@ -95,10 +102,10 @@ describe('the memory that migrations need', () => {
 
   it('is nothing without a limit, without a copy, or for a copy on disk', async () => {
     assert.equal(await judge({ ...figures, limitBytes: null }, remake), undefined);
-    assert.equal(await judge(figures, ({ changeRows }) => changeRows('a', () => null)), undefined);
+    assert.equal(await judge(figures, (context) => context.changeRows('a', () => null)), undefined);
     const onDisk = { ...notes('a'), engine: 'disk' } as const;
     assert.equal(
-      await judge(figures, ({ remakeSpace }) => remakeSpace(onDisk, (row) => row)),
+      await judge(figures, (context) => context.remakeSpace(onDisk, (row) => row)),
       undefined,
     );
   });
