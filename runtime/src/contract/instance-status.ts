@@ -1,7 +1,6 @@
 /** `GET /admin/status`: an instance's report on itself, which the operator, coordinators and administrators read. */
 import { z } from 'zod';
 import { configVersionSchema, hostPortSchema, uuidSchema } from './cluster-config.ts';
-import { unfinishedMigrationSchema } from './migrations.ts';
 import { bucketsViewSchema, rebalancerViewSchema } from './sharding.ts';
 
 export const instanceStates = [
@@ -169,6 +168,22 @@ export const sealBreakViewSchema = z.object({
   message: z.string(),
 });
 export type SealBreakView = z.infer<typeof sealBreakViewSchema>;
+
+/** The first migration of an instance's code that its replica set has not completed. */
+const unfinishedMigrationSchema = z.object({
+  name: z.string(),
+  /**
+   * `pending`, `running`, `failed` (on this instance, since it started) or `refused` (by this follower, because it does
+   * not fit in memory).
+   */
+  state: z.string(),
+  /** The number of rows that the migration has scanned. */
+  rows: z.int().min(0),
+  /** Why the migration failed, was refused, or was last interrupted. It has no final period if it failed or was refused. */
+  error: z.string().nullable(),
+  /** Whether this instance rebuilt, renamed or dropped a space before the failure. The old code may need that space. */
+  hasReplacedSpace: z.boolean(),
+});
 
 /**
  * The status fields that were added after version 0.1.0. They are returned only to a client that asks for the extended

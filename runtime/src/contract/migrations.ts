@@ -20,23 +20,6 @@ export const migrationViewSchema = z.object({
 });
 export type MigrationView = z.infer<typeof migrationViewSchema>;
 
-/** The first migration of an instance's code that its replica set has not completed. */
-export const unfinishedMigrationSchema = z.object({
-  name: z.string(),
-  /**
-   * `pending`, `running`, `failed` (on this instance, since it started) or `refused` (by this follower, because it does
-   * not fit in memory).
-   */
-  state: z.string(),
-  /** The number of rows that the migration has scanned. */
-  rows: z.int().min(0),
-  /** Why the migration failed, was refused, or was last interrupted. It has no final period if it failed or was refused. */
-  error: z.string().nullable(),
-  /** Whether this instance rebuilt, renamed or dropped a space before the failure. The old code may need that space. */
-  hasReplacedSpace: z.boolean(),
-});
-export type UnfinishedMigration = z.infer<typeof unfinishedMigrationSchema>;
-
 export const migratedReplicaSetSchema = z.object({
   uuid: uuidSchema,
   name: z.string(),

@@ -7,7 +7,8 @@
  * - Every instance reports its first unfinished migration, so that the operator keeps a member with the old code.
  */
 import { effectiveMode } from '../../config/core/topology/effective-mode.ts';
-import type { MigrationView, UnfinishedMigration } from '../../contract/migrations.ts';
+import type { InstanceStatus } from '../../contract/instance-status.ts';
+import type { MigrationView } from '../../contract/migrations.ts';
 import type { Leaders } from '../../failover/ask-leader.ts';
 import { leadershipMethods } from '../../failover/peer-methods.ts';
 import type { Logger } from '../../foundation/logger.ts';
@@ -84,7 +85,7 @@ export class MigrationGuard {
     return 'the memory that new migrations need has not been checked yet';
   }
 
-  view(): UnfinishedMigration | undefined {
+  view(): InstanceStatus['migration'] {
     const { storage, migrations, isHeld } = this.#options;
     const names = migrations.map(({ name }) => name);
     const next = viewMigrations(names, this.#records).find(
