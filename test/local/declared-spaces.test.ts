@@ -111,8 +111,9 @@ describe('a rollout of declared spaces', () => {
         'points unsigned',
       ],
     );
-    const other = await cluster.on(2).space('wallet').describe();
-    assert.deepEqual(other?.format, stored.format, 'the other replica set has the fields too');
+    await eventually('the other replica set has the fields too', async () => {
+      assert.deepEqual((await cluster.on(2).space('wallet').describe())?.format, stored.format);
+    });
     assert.deepEqual(
       stored.indexes.map(({ name }) => name),
       ['primary', 'bucket_id', 'city'],

@@ -28,7 +28,7 @@ export function encodeMissingValue(value: unknown, field: FieldFormat): string {
   return base64(encodeWith((writer) => encodeField(field.type, fieldValue(value, field), writer)));
 }
 
-export function missingBytes(missingValue: string): Uint8Array {
+function missingBytes(missingValue: string): Uint8Array {
   const known = encodings.get(missingValue);
   if (known !== undefined) return known;
   if (encodings.size >= ENCODINGS_MAX) encodings.clear();

@@ -227,7 +227,7 @@ export function indexDefinition(space: SpaceDefinition, options: IndexOptions): 
   checkType(path, { unique, type, parts });
   checkPaths(space, { name, type, parts });
   if (sequence !== undefined) checkSequence(path, primary, parts[0]);
-  const id = primary ? 0 : Math.max(...space.indexes.map((index) => index.id)) + 1;
+  const id = Math.max(-1, ...space.indexes.map((index) => index.id)) + 1;
   return {
     id,
     name,
