@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { insertParcels } from '../support/parcel-pages.ts';
 import { FULL_CHUNKS } from './ballast.ts';
 import { checks } from './checks/all.ts';
 import { watchOutages } from './checks/archive.ts';
@@ -82,6 +83,7 @@ async function begin(world: World): Promise<void> {
   const rows = Array.from({ length: COUNTER_ROWS }, (_, id) => ({ id, value: 0 }));
   const space = (await cluster.client()).space(counters);
   assert.deepEqual((await space.insertMany(rows, { timeoutMs: CLIENT_TIMEOUT_MS })).errors, []);
+  await insertParcels(await cluster.client(), CLIENT_TIMEOUT_MS);
   if (world.shape.data === 'full') await world.workload.ballast.add(FULL_CHUNKS);
   await write.run(world, '');
   await backup.run(world, '');

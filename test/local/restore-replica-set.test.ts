@@ -17,6 +17,7 @@ import { startCluster } from '@tonearm/runtime/testing';
 import { bodyOf } from '../../runtime/src/testing/admin-request.ts';
 import { bucketsOf, idsIn, LedgerWriter, readIds } from '../support/ledger-writer.ts';
 import { NOT_SERVING } from '../support/local-instance.ts';
+import { insertParcels, ParcelPages } from '../support/parcel-pages.ts';
 import { onlyInSoak, sampleOf } from '../support/soak.ts';
 import { runTonearm } from '../support/tonearm-command.ts';
 import { CONFIG_BUSY, untilAccepted } from '../support/until-accepted.ts';
@@ -196,7 +197,15 @@ for (const mode of sampleOf(MODES)) {
     }
     await writer.stop();
     await cluster.waitUntilHealthy();
+    // Cursors of a path index and a multikey index are carried through a rebalance, a restart and a restore.
+    const pages = new ParcelPages();
+    await insertParcels(client, WAIT_MS);
+    await pages.checkNext(client, WAIT_MS);
     await world.weigh(1, 15);
+    await pages.checkNext(client, WAIT_MS);
+    await cluster.replicaSet('s1')[0]!.restart();
+    await cluster.waitUntilHealthy();
+    await pages.checkNext(client, WAIT_MS);
     const ids = await readIds(client);
     const found = new Set(ids);
     assert.equal(found.size, ids.length);
@@ -218,6 +227,7 @@ for (const mode of sampleOf(MODES)) {
     assert.equal(again.exitCode, 0, again.problems);
     assert.match(again.output, /^s2 was restored up to \S+, from backup .*\nBuckets: 15 restored/);
     assert.deepEqual(await readIds(client), ids);
+    await pages.checkNext(client, WAIT_MS);
     await world.backUp();
     await eventually('no critical issue remains', async () => {
       const statuses = await Promise.all(cluster.instances.map((one) => one.status()));

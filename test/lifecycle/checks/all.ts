@@ -1,5 +1,6 @@
 import type { World } from '../world.ts';
 import { checkArchive, checkListedTimes } from './archive.ts';
+import { checkConditions } from './conditions.ts';
 import { checkJobs, checkStream } from './jobs-and-streams.ts';
 import { checkReady } from './ready.ts';
 import { checkDeclared, checkMigrations, checkRows } from './rows.ts';
@@ -13,6 +14,7 @@ export const checks: readonly ((world: World) => Promise<void>)[] = [
   checkMigrations,
   checkDeclared,
   checkRows,
+  checkConditions,
   checkJobs,
   checkStream,
   checkArchive,
