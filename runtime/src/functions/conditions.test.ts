@@ -86,7 +86,7 @@ describe('random conditions and orders', () => {
       owners[at] = to;
       // The router learns of the previous move, and not of this one.
       await storages.router.routes.discover('default');
-      for await (const _ of storages.move(at + 1, from, to));
+      await storages.moveAtOnce(at + 1, from, to);
     };
     for (let run = 0; run < QUERIES; run++) {
       const query = randomQuery(random);
@@ -212,7 +212,7 @@ describe('a transaction of one sharding key', async () => {
     const seen = await run((things) =>
       Array.from(things.pairs([['in', 'id', [1, 2, 50]]] as never), (row) => {
         things.delete([2, 'bob'] as never);
-        things.replace({ ...row, id: 50 } as never);
+        things.replace({ ...row, id: 50 });
         return nameOf(row);
       }),
     );

@@ -145,8 +145,8 @@ function withoutIndex(condition: ResolvedCondition): ResolvedCondition {
 /** Whether `order` asks for the opposite direction of the scan. */
 function opposes({ order }: SelectQuery, { index, operator, lead }: Scan): boolean {
   if (order === undefined) return false;
-  if (order !== 'asc' && order !== 'desc')
-    throw refusal('order', `order must be "asc" or "desc", not "${String(order)}".`);
+  if (!['asc', 'desc'].includes(order))
+    throw refusal('order', `order must be "asc" or "desc", not "${order}".`);
   if (index.type === 'hash' && lead === undefined && order === 'desc') throw unordered(index);
   const isOneRow = index.type === 'hash' && operator === '=';
   return !isOneRow && (order === 'desc') !== operator.startsWith('<');

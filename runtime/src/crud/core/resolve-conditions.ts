@@ -95,7 +95,9 @@ export function resolveConditions(
 /** Returns the keys of a condition, each as a list of values. Only `in` has more or fewer than one. */
 export function givenKeys({ operator, values }: Condition): readonly (readonly unknown[])[] {
   if (operator !== 'in') return [values];
-  return Array.from(values, (key, at) => (Array.isArray(key) ? key : [exactPart(values, at, key)]));
+  return Array.from(values, (key, at) =>
+    Array.isArray(key) ? (key as readonly unknown[]) : [exactPart(values, at, key)],
+  );
 }
 
 function comparedKeys(

@@ -116,7 +116,7 @@ describe('the condition "in"', () => {
       const { storages, orders, buckets } = await start();
       const [moved = 0] = buckets;
       const from = Math.floor((moved - 1) / 100);
-      for await (const _ of storages.move(moved, from, (from + 1) % 3));
+      await storages.moveAtOnce(moved, from, (from + 1) % 3);
       const found = await orders[read]([['in', 'customer', [0, 1, 2, 3]]], slow);
       assert.equal(typeof found === 'number' ? found : found.length, 40);
     }

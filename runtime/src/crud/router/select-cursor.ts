@@ -110,7 +110,10 @@ export class SelectCursor {
     const { name, options, requests } = this.#options;
     const make: MakeRequest<null> = (space) => {
       const scan = this.#open(space);
-      return (timeoutMs) => this.#fetch(scan, timeoutMs);
+      return (timeoutMs) => {
+        if (scan.plan.filters.some(isNewerFilter)) this.#options.calls.requireListConditions();
+        return this.#fetch(scan, timeoutMs);
+      };
     };
     await requests.scan(name, options, make, this.#scan?.space);
     const { batchSize } = options;
@@ -124,7 +127,6 @@ export class SelectCursor {
   }
 
   async #fetch(scan: Scan, timeoutMs: number): Promise<StorageAnswer<null>> {
-    if (scan.plan.filters.some(isNewerFilter)) this.#options.calls.requireListConditions();
     const { awaited } = scan.merge;
     const asked = awaited.map((at) => scan.sources[at]).filter((source) => source !== undefined);
     const answers = await Promise.all(asked.map((source) => this.#ask(scan, source, timeoutMs)));

@@ -72,7 +72,7 @@ const COLUMNS: Readonly<Record<string, Column>> = {
     asked: [null, 'bb'],
     collation: 'unicode_ci',
     array: 'tags',
-    read: (item) => item as unknown as Value,
+    read: (item) => item,
   },
   'lines[*].sku': { stored: [1, 2, 3], asked: [1.5], array: 'lines', read: ({ sku }) => sku },
   'lines[*].count': { stored: [null, 1, 2.5], array: 'lines', read: ({ count }) => count },

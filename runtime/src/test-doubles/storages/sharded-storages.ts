@@ -153,6 +153,11 @@ export class ShardedStorages {
     await destination.write(become('active'));
   }
 
+  async moveAtOnce(id: number, from: number, to: number): Promise<void> {
+    const steps = this.move(id, from, to);
+    while ((await steps.next()).done !== true);
+  }
+
   /** Starts the replica sets, and creates the spaces on each of them. */
   static async start(
     spaces: readonly SpaceDefinition[],
