@@ -203,7 +203,9 @@ for (const mode of sampleOf(MODES)) {
     await pages.checkNext(client, WAIT_MS);
     await world.weigh(1, 15);
     await pages.checkNext(client, WAIT_MS);
-    await cluster.replicaSet('s1')[0]!.restart();
+    const restarted = cluster.replicaSet('s1')[0]!;
+    await restarted.kill();
+    restarted.start();
     await cluster.waitUntilHealthy();
     await pages.checkNext(client, WAIT_MS);
     const ids = await readIds(client);
