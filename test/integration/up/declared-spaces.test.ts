@@ -11,10 +11,16 @@ import { LONG_LEASE, OperatedCluster } from '../../support/operated-cluster.ts';
 import { needsKubectl } from '../../support/tonearm-up.ts';
 
 const APPLICATION = path.join(import.meta.dirname, '../../local/fixtures/declared');
-/** Without a canary, the rollout would begin with `wallets-storage-1`. */
+/** Without a canary, the rollout begins with `FIRST`. */
 const CANARY = 'wallets-storage-2';
+const FIRST = 'wallets-storage-1';
 
-const release = (value: string): object => ({ env: [{ name: 'RELEASE', value }] });
+const release = (value: string): object => ({
+  env: [
+    { name: 'RELEASE', value },
+    { name: 'TONEARM_MEMTX_MEMORY', value: String(32 * 2 ** 20) },
+  ],
+});
 const manifest = {
   apiVersion: 'tonearm.dev/v1alpha1',
   kind: 'Cluster',
@@ -54,6 +60,15 @@ describe('the operator with declared spaces', needsKubectl, () => {
     const from = written;
     await up.wait('more writes are served', () => written > from + 60);
     return message;
+  }
+
+  async function stallsWith(cause: RegExp): Promise<void> {
+    await up.wait(
+      `Stalled says ${cause}`,
+      async () => cause.test(await up.condition('Stalled')),
+      250,
+    );
+    assert.match(await stopsWith('RolloutFailed'), cause);
   }
 
   async function podsOf(wanted: string): Promise<readonly string[]> {
@@ -106,13 +121,41 @@ describe('the operator with declared spaces', needsKubectl, () => {
     assert.equal((await podsOf('2')).length, 6);
   });
 
-  it('rolls out a field and an index, and stops an incompatible change at one follower', async (t) => {
+  it('rolls out a field and an index, and stops an incompatible change at one follower', async () => {
     await up.editSpec({ ...release('3'), rollout: null });
     assert.match(
       await stopsWith('RolloutFailed'),
       /wallets-storage-1-\d.*field "currency" is absent/,
     );
     assert.deepEqual([(await podsOf('2')).length, (await podsOf('3')).length], [5, 1]);
+  });
+
+  it('returns to the old code if a migration throws on its last rows', async () => {
+    assert.equal((await up.request('PUT', '/archive', { bytes: 1 })).status, 200);
+    const leader = await leaderOf(FIRST);
+    await up.editSpec(release('4'));
+    await stallsWith(/could not complete migration "0001-add-currency": row .* no currency/);
+    assert.equal(await up.wait('the set has a leader', () => leaderOf(FIRST)), leader);
+    assert.deepEqual([(await podsOf('2')).length, (await podsOf('4')).length], [5, 1]);
+  });
+
+  it('stops at the first follower if the migration does not fit in memory', async () => {
+    assert.equal((await up.request('PUT', '/archive', { bytes: 64_000 })).status, 200);
+    await up.editSpec(release('5'));
+    await stallsWith(
+      /too little memory for migration .* needs at least \d+ MiB, and \d+ MiB are free/,
+    );
+    assert.deepEqual([(await podsOf('2')).length, (await podsOf('5')).length], [5, 1]);
+  });
+
+  it('rolls back without a trace, and has served every write', async (t) => {
+    await up.editSpec(release('2'));
+    await up.reaches('Realised');
+    await up.wait('no migration is reported', async () =>
+      (await up.statuses()).every(({ issues }) =>
+        issues.every(({ topic }) => topic !== 'migrations'),
+      ),
+    );
     isLoading = false;
     await load;
     t.diagnostic(`${written} writes`);
