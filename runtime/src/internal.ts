@@ -9,6 +9,12 @@ export { BUCKETS_DO_NOT_FIT, COPIES_TO_RECEIVE, REPLICAS_LABEL } from './contrac
 export { CAPACITY_TOPIC } from './contract/capacity.ts';
 export type { ClusterFunctions, JobRuns } from './contract/function-stats.ts';
 export { MEMORY_SHARE_MAX, type MemoryUse, usedShareOf } from './contract/memory-use.ts';
+export type {
+  ListedConflict,
+  MergeSide,
+  MergeStatus,
+  ResolvedConflicts,
+} from './contract/merge.ts';
 export { hasNeverSynced } from './contract/never-synced.ts';
 export { readMetadata } from './crud/core/fields.ts';
 export { hasPaths, keysOf } from './storage/core/spaces/index-paths.ts';

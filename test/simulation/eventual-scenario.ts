@@ -28,8 +28,8 @@ import { writeRows } from './eventual-writers.ts';
 import { RunRecord } from './run-record.ts';
 import type { Scenario, ScenarioRun } from './scenario.ts';
 
-const SET = '00000000-0000-4000-8000-000000000a00';
-const FAILOVER_TIMEOUT_MS = 1000;
+export const SET = '00000000-0000-4000-8000-000000000a00';
+export const FAILOVER_TIMEOUT_MS = 1000;
 const GENTLE_STEPS = 3;
 const ROUGH_STEPS = 6;
 const RECOVERY_MS = 20_000;
@@ -304,7 +304,7 @@ class EventualRun {
   }
 }
 
-const UUIDS = [1, 2, 3, 4].map((index) => `00000000-0000-4000-8000-0000000000a${index}`);
+export const UUIDS = [1, 2, 3, 4].map((index) => `00000000-0000-4000-8000-0000000000a${index}`);
 /**
  * In mode `eventual`, each instance derives its term numbers from its UUID, so that no two instances use the same term.
  * The first two UUIDs here yield the same numbers, which plants the bug `one-slot`. Config validation would reject
@@ -317,7 +317,7 @@ const SAME_SLOT = [
   '00000000-0000-4000-8000-0000000000a4',
 ];
 
-function uriOf(uuid: string): string {
+export function uriOf(uuid: string): string {
   return `i${uuid.slice(-4)}:1`;
 }
 
@@ -325,7 +325,7 @@ function nameOf(uuid: string): string {
   return uuid.slice(-2);
 }
 
-function topologyOf(
+export function topologyOf(
   uuids: readonly string[],
   { mode, fences }: { readonly mode: Mode; readonly fences: boolean },
 ): Topology {

@@ -107,6 +107,18 @@ export const sampledSeeds: readonly SampledSeeds[] = [
     least: { done: 8000, leaderships: 50, 'two lead': 1, 'rows lost': 50 },
   },
   {
+    scenario: 'merge',
+    shows: 'every write of two masters is applied once or listed, whatever interrupts the merge',
+    seeds: 20,
+    least: {
+      done: 8000,
+      'conflicts: written': 300,
+      'leaders killed in a merge': 3,
+      'partitions in a merge': 5,
+      reseeds: 3,
+    },
+  },
+  {
     scenario: 'disabled',
     shows:
       'a set that is led as the config says loses nothing acknowledged, whatever the config names when',

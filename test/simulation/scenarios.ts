@@ -5,6 +5,7 @@ import { clusterScenario } from './cluster-scenario.ts';
 import { configScenario } from './config/config-scenario.ts';
 import { eventualScenario } from './eventual-scenario.ts';
 import { membershipScenario } from './membership-scenario.ts';
+import { mergeScenario } from './merge-scenario.ts';
 import { modesScenario } from './modes-scenario.ts';
 import { replicationScenario } from './replication.ts';
 import type { Scenario } from './scenario.ts';
@@ -22,6 +23,7 @@ export const scenarios: readonly Scenario[] = [
   backupScenario(),
   backupScenario(undefined, true),
   eventualScenario(),
+  mergeScenario,
   eventualScenario(undefined, 'disabled'),
   modesScenario(),
   ...[...clusterFocuses, ...raftFocuses].map((focus) => clusterScenario({ focus })),

@@ -47,6 +47,7 @@ import { type VshardGroupsApi, vshardGroupsApi } from '../sharding/vshard-groups
 import type { ConfigApi } from './config/config-api.ts';
 import { configFor } from './config/config-for.ts';
 import { changeBy } from './config/config-guard.ts';
+import { type MergeApi, mergeApi } from './merge-api.ts';
 import { disableStopped, enableInstances } from './repair-instances.ts';
 
 export interface AdminApi {
@@ -59,6 +60,7 @@ export interface AdminApi {
   readonly events: Events;
   readonly vshardGroups: VshardGroupsApi;
   readonly rebalancer: RebalancerApi;
+  readonly merges: MergeApi;
   status(): Promise<InstanceStatus>;
   /** Returns the roles that a user may enable, with their direct dependencies. */
   roles(): readonly { readonly name: string; readonly dependencies: readonly string[] }[];
@@ -115,6 +117,8 @@ export interface AdminServiceOptions {
   readonly leaderOf: (replicaSetUuid: string) => { readonly uuid: string } | undefined;
   /** Returns the rebalancer service, or undefined if this instance has not joined a replica set yet. */
   readonly rebalancer: () => RebalancerService | undefined;
+  /** Whether every instance can merge lost rows. */
+  readonly canMerge: () => boolean;
   readonly status: () => Promise<InstanceStatus>;
   readonly handlers: () => InternalHandlers;
   readonly onExpelled: (config: ClusterConfig) => void;
@@ -158,6 +162,7 @@ function apiFor(
     events: options.events,
     vshardGroups,
     rebalancer: rebalancerApi({ rebalancer: options.rebalancer, groups: vshardGroups }),
+    merges: mergeApi({ ...options, topology }, options.canMerge),
     status: options.status,
     roles: () => roles.listedRoles,
     prepare: (request) => callOwn(options.handlers(), configMethods.prepare, request),

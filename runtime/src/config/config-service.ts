@@ -45,6 +45,7 @@ import {
   timeoutScaleOf,
   topologyOf,
 } from './core/read-sections.ts';
+import { refuseNewAutoMerge } from './core/topology/auto-merge.ts';
 import { nameIn, replaceUuids } from './core/topology/names.ts';
 import { refusalOfIssues, validateConfig } from './core/topology/validate-config.ts';
 import type { KnownDecision } from './core/two-phase/decisions.ts';
@@ -79,6 +80,8 @@ export interface ConfigHooks {
   openProvider(config: StateProviderConfig): StateProvider;
   /** Returns whether every instance supports changing the state provider. Default: true. */
   canChangeProvider?(): boolean;
+  /** Returns whether every instance can merge lost rows. Default: true. */
+  canMerge?(): boolean;
   /** Returns whether every instance can store a section with `/` in its name. Default: true. */
   canNestSections?(): boolean;
   /**
@@ -386,7 +389,7 @@ export class ConfigService {
       const refusal = { code: 'NOT_SUPPORTED', message, field: `sections.${nested}` };
       return { kind: 'refused', refusal };
     }
-    return planChange({
+    const planned = planChange({
       ...options,
       missing: options.missing ?? [],
       patch,
@@ -398,6 +401,9 @@ export class ConfigService {
       attempt: random.uuid(),
       storesBuckets: hooks.storesBuckets?.bind(hooks),
     });
+    if (planned.kind === 'refused' || hooks.canMerge?.() !== false) return planned;
+    const refusal = refuseNewAutoMerge(patch, active);
+    return refusal === undefined ? planned : { kind: 'refused', refusal };
   }
 
   async #change(wanted: ConfigPatch, options: PatchOptions): Promise<PatchResult> {

@@ -59,6 +59,8 @@ export const capabilities = [
   'list-conditions',
   /** Reads nil as the default that a field was added with. */
   'missing-values',
+  /** Merges the rows in `lost/`, and accepts `auto_merge` in the topology. */
+  'wal-merge',
 ] as const;
 export type Capability = (typeof capabilities)[number];
 

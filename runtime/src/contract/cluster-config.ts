@@ -119,6 +119,8 @@ export const replicaSetSchema = z.strictObject({
   weight: z.number().min(0).default(0),
   vshard_group: z.string().default('default'),
   all_rw: z.boolean().default(false),
+  /** Whether the leader merges the rows that a partition has left in `lost/`. Default: false. */
+  auto_merge: z.boolean().optional(),
   /** A locked replica set neither sends nor receives buckets. Default: false. */
   locked: z.boolean().optional(),
   /**

@@ -584,6 +584,7 @@ export class Instance {
         },
         openProvider: this.#openProvider,
         canChangeProvider: () => this.#membership.capabilities.has('provider-change'),
+        canMerge: () => !this.#membership.capabilities.isKnownToLack('wal-merge'),
         canNestSections: () => this.#membership.capabilities.has('config-files'),
         amend: (patch, active) => this.#roles.amend(patch, active.sections),
         review: (change) =>
@@ -618,6 +619,7 @@ export class Instance {
       lacksPaths: () => this.#membership.capabilities.isKnownToLack('index-paths'),
       hasMissingValues: () => this.#membership.capabilities.has('missing-values'),
       lacksMissingValues: () => this.#membership.capabilities.isKnownToLack('missing-values'),
+      canMerge: () => !this.#membership.capabilities.isKnownToLack('wal-merge'),
       hasWritableTransfers: () => this.#membership.capabilities.has('writable-transfers'),
       replicaSetUuid,
       clock: systemClock,
@@ -784,6 +786,7 @@ export class Instance {
       clock: systemClock,
       leaderOf: (uuid) => this.#replicaSet?.failover.leaderOf(uuid),
       rebalancer: () => this.#replicaSet?.rebalancer,
+      canMerge: () => !this.#membership.capabilities.isKnownToLack('wal-merge'),
       status: () => this.#status(),
       handlers: () => this.#handlers(),
       onExpelled: (config) => this.#expelled(config),

@@ -41,6 +41,7 @@ import type { TaskRegistry } from '../foundation/task-registry.ts';
 import type { Membership } from '../membership/membership.ts';
 import { serve } from '../net/peer-method.ts';
 import { type InternalHandlers, mergeHandlers, type Peers } from '../net/peers.ts';
+import { MergeService } from '../replication/merge/merge-service.ts';
 import { PeerAbsence } from '../replication/peer-absence.ts';
 import type { TakenSnapshot } from '../replication/peer-methods.ts';
 import { replicationMethods } from '../replication/peer-methods.ts';
@@ -105,6 +106,7 @@ export interface ReplicaSetServicesOptions {
   readonly hasWritableTransfers: () => boolean;
   readonly hasMissingValues: () => boolean;
   readonly lacksMissingValues: () => boolean;
+  readonly canMerge: () => boolean;
   readonly backups: BackupServices;
   readonly snapshots: InstanceOptions['snapshots'];
   readonly config: () => ClusterConfig | undefined;
@@ -150,6 +152,7 @@ export class ReplicaSetServices implements JoinedReplicaSet {
   readonly site: SiteWatcher;
   readonly #copier: SetCopier;
   readonly #replica: Replica;
+  readonly #merge: MergeService;
   readonly #survey: BucketSurvey;
   readonly #replication: ReplicationService;
   readonly #replicaReads: ReplicaReads;
@@ -190,6 +193,7 @@ export class ReplicaSetServices implements JoinedReplicaSet {
     this.storage = this.#replica.storage;
     this.coordinator = this.#replica.coordinator;
     this.#replication = this.#replica.replication;
+    this.#merge = this.#buildMerge();
     this.#survey = this.#buildSurvey();
     this.buckets = this.#buildBuckets();
     this.#replicaReads = new ReplicaReads({
@@ -231,6 +235,7 @@ export class ReplicaSetServices implements JoinedReplicaSet {
       ...this.coordinator.issues(),
       ...this.changes.issues(),
       ...this.storage.issues(),
+      ...this.#merge.issues(),
       ...this.schema.issues(),
       ...this.#absence.issues(),
       ...this.buckets.issues(),
@@ -272,6 +277,7 @@ export class ReplicaSetServices implements JoinedReplicaSet {
       if (this.#wasWritable) this.#ledMs = this.#options.clock.monotonicMs();
       this.#wasWritable = isWritable;
       this.#absence.leads(isWritable);
+      this.#merge.wake();
       this.#wakeArchives();
       this.rebalancer.leadersChanged();
       this.#options.onWritableChange();
@@ -286,6 +292,7 @@ export class ReplicaSetServices implements JoinedReplicaSet {
     this.#options.tasks.run('notify the peers that this instance is running', (signal) =>
       this.#absence.runs(signal),
     );
+    this.#options.tasks.run('merge lost rows', (signal) => this.#merge.run(signal));
     this.#options.tasks.run('move buckets', (signal) => this.buckets.run(signal));
     this.#options.tasks.run('balance buckets', (signal) => this.rebalancer.run(signal));
     this.#options.tasks.run('archive the WAL', (signal) => this.archiver.run(signal));
@@ -304,6 +311,7 @@ export class ReplicaSetServices implements JoinedReplicaSet {
     await this.failover.configure(topology);
     await this.coordinator.configure(topology, config.meta.version);
     this.rebalancer.wake();
+    this.#merge.wake();
     this.#wakeArchives();
   }
 
@@ -320,6 +328,26 @@ export class ReplicaSetServices implements JoinedReplicaSet {
 
   #nameOf(uuid: string): string {
     return nameIn(topologyOf(this.#options.config()))(uuid);
+  }
+
+  #buildMerge(): MergeService {
+    const { clock, logger, httpPeers: peers, config, roles, canMerge } = this.#options;
+    return new MergeService({
+      storage: this.storage,
+      clock,
+      logger,
+      peers,
+      topology: () => topologyOf(config()),
+      isSupported: canMerge,
+      hasRoles: () => roles().appliedAsLeader,
+      hook: (conflict) => {
+        for (const { role } of roles().activeRoles) {
+          const resolution = role.resolveConflict?.(conflict);
+          if (resolution !== undefined) return resolution;
+        }
+        return undefined;
+      },
+    });
   }
 
   #buildSurvey(): BucketSurvey {
@@ -467,6 +495,7 @@ export class ReplicaSetServices implements JoinedReplicaSet {
     return mergeHandlers(
       this.#replica.handlers({ onPull: ({ seat }) => this.#absence.heard(seat.uuid) }),
       this.#absence.handlers(),
+      this.#merge.handlers(),
       this.buckets.handlers(),
       this.schema.handlers(),
       this.stranded.handlers(),

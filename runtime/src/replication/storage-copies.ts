@@ -60,11 +60,14 @@ export class StorageCopies {
   readonly #snapshots: ReplicaSnapshots;
   #joinFailure: string | undefined;
   #archived: () => number | undefined = () => undefined;
+  #merged: () => number | undefined = () => undefined;
 
   constructor(options: StorageCopiesOptions) {
     this.#options = options;
     const slowestFollower = (): number | undefined => {
-      const needed = [options.leader()?.slowest, this.#archived()].flatMap((row) => row ?? []);
+      const needed = [options.leader()?.slowest, this.#archived(), this.#merged()].flatMap(
+        (row) => row ?? [],
+      );
       return needed.length === 0 ? undefined : Math.min(...needed);
     };
     this.#snapshots = new ReplicaSnapshots({ ...options, slowestFollower });
@@ -92,6 +95,16 @@ export class StorageCopies {
    */
   keepWalAfter(archived: () => number | undefined): void {
     this.#archived = archived;
+  }
+
+  /** Like `keepWalAfter`, for the rows that a merge of lost rows may need. */
+  keepWalForMerge(merged: () => number | undefined): void {
+    this.#merged = merged;
+  }
+
+  /** Whether keeping the rows after `sequence` has made the WAL half as large as it may get. */
+  isKeptWalLarge(sequence: number): boolean {
+    return this.#snapshots.isKeptWalLarge(sequence);
   }
 
   /** The memory that a restart would need for rows and indexes. */

@@ -303,7 +303,8 @@ export class StorageService {
 
   issues(): readonly Issue[] {
     const ofTerm = this.#leader?.issues() ?? [];
-    return [...this.#store.lost.issues(), ...this.copies.issues(), ...ofTerm];
+    const lost = this.#store.lost.issues((file) => this.#store.isMerged(file, this.replicaSetUuid));
+    return [...lost, ...this.copies.issues(), ...ofTerm];
   }
 
   handlers(watch: { onPull?: (request: PullRequest) => void } = {}): InternalHandlers {

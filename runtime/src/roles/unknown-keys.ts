@@ -42,6 +42,7 @@ const ROLE_KEYS = keysOf<RoleDefinition>({
   tasks: 0,
   admin: 0,
   getIssues: 0,
+  resolveConflict: 0,
   graphql: 0,
 });
 const TASK_KEYS = keysOf<RoleTask>({ everyMs: 0, run: 0 });

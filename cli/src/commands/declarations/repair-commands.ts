@@ -12,6 +12,7 @@ import {
   outputOption,
 } from '../../target-options.ts';
 import type { BucketsOptions, InstancesOptions } from '../repair.ts';
+import { addMergeCommands } from './merge-commands.ts';
 
 export function addRepairCommands(
   program: Command,
@@ -74,6 +75,7 @@ export function addRepairCommands(
       const { repairBuckets } = await import('../repair.ts');
       await repairBuckets(options, console);
     });
+  addMergeCommands(add, console);
   addOfflineCommands(repair, console);
 }
 

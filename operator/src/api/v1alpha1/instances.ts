@@ -185,6 +185,12 @@ export const instancesShape = {
     .describe(
       'Whether followers also accept writes and forward them to the leader. Default: false.',
     ),
+  autoMerge: z
+    .boolean()
+    .optional()
+    .describe(
+      'Whether the writes of both sides of a network partition are merged when it ends. Needs failover mode eventual, and a replica set without buckets. Default: false.',
+    ),
   failoverPriority: z
     .array(ordinalSchema)
     .max(REPLICAS_MAX)

@@ -64,6 +64,7 @@ function optionalFields(template: ReplicaSetTemplate): Record<string, unknown> {
   const given = Object.entries({
     zone,
     allRw: template.allRw,
+    autoMerge: template.autoMerge,
     failoverPriority,
     instances,
     resources,

@@ -13,6 +13,7 @@ import {
 } from '../../testing/snapshots.ts';
 import { toJson } from '../config-draft.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
+import { readTopology } from '../topology.ts';
 import { keepSetConfig } from './keep-set-config.ts';
 
 const SET = 'employees-storage-1';
@@ -54,9 +55,26 @@ function serverAfter(snapshot: ClusterSnapshot): unknown {
 function upgraded(snapshot: ClusterSnapshot): ClusterSnapshot {
   return snapshot.instances.reduce(
     (edited, { podName }) =>
-      editStatus(edited, podName, (status) => ({ ...status, capabilities: ['all-rw'] })),
+      editStatus(edited, podName, (status) => ({
+        ...status,
+        capabilities: ['all-rw', 'wal-merge'],
+      })),
     snapshot,
   );
+}
+
+function merging(name: string, mode: 'eventual' | 'stateful'): ClusterSnapshot {
+  const { cluster, config, ...rest } = upgraded(editSetSpec(settled, name, { autoMerge: true }));
+  const stored = readTopology(config);
+  const topology = toJson({ ...stored, failover: { ...stored.failover, mode } });
+  return {
+    ...rest,
+    cluster: {
+      ...cluster,
+      spec: { ...cluster.spec, failover: { ...cluster.spec.failover, mode } },
+    },
+    config: { ...config!, sections: { ...config!.sections, topology } },
+  };
 }
 
 function moved(snapshot: ClusterSnapshot): ClusterSnapshot {
@@ -99,6 +117,37 @@ describe('keepSetConfig', () => {
       })),
       want: [
         `complain AllRwUnsupported: ReplicaSet ${SET} sets allRw, but ${POD} runs a version without it. Upgrade spec.image.`,
+      ],
+    },
+    {
+      name: 'turns autoMerge on',
+      snapshot: merging('employees-router-1', 'eventual'),
+      want: [
+        'edit ChangingReplicaSet: ReplicaSet employees-router-1 merges lost rows automatically.',
+      ],
+    },
+    {
+      name: 'holds autoMerge back while an instance would reject it',
+      snapshot: editStatus(merging('employees-router-1', 'eventual'), POD, (status) => ({
+        ...status,
+        capabilities: ['all-rw'],
+      })),
+      want: [
+        `complain AutoMergeUnsupported: ReplicaSet employees-router-1 sets autoMerge, but ${POD} runs a version without it. Upgrade spec.image.`,
+      ],
+    },
+    {
+      name: 'rejects autoMerge in another failover mode',
+      snapshot: merging('employees-router-1', 'stateful'),
+      want: [
+        'complain AutoMergeUnsupported: ReplicaSet employees-router-1 sets autoMerge, but it needs spec.failover.mode eventual in the Cluster. Change the mode, or remove autoMerge.',
+      ],
+    },
+    {
+      name: 'rejects autoMerge on a storage',
+      snapshot: merging(SET, 'eventual'),
+      want: [
+        `complain AutoMergeUnsupported: ReplicaSet ${SET} sets autoMerge, but it stores buckets, whose lost rows are merged only by "tonearm repair merge". Remove autoMerge.`,
       ],
     },
     {

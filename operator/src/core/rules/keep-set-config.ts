@@ -17,6 +17,7 @@ import { refuseStorageWithoutVolume } from '../storage-volumes.ts';
 import { readTopology } from '../topology.ts';
 import type { Verdict } from '../verdict.ts';
 import { isLeaving, memberSets } from '../wanted-sets.ts';
+import { keepAutoMerge } from './keep-auto-merge.ts';
 
 type SetConfig = Pick<ReplicaSetConfig, 'roles' | 'weight' | 'locked'>;
 
@@ -25,6 +26,7 @@ export function keepSetConfig(snapshot: ClusterSnapshot): readonly Verdict[] {
   return memberSets(snapshot).flatMap((replicaSet) => [
     ...keepSet(snapshot, replicaSet),
     ...keepAllRw(snapshot, replicaSet),
+    ...keepAutoMerge(snapshot, replicaSet),
     ...podSlotsOf(snapshot, replicaSet)
       .filter(isPresent)
       .flatMap((slot) => keepInstance(snapshot, replicaSet, slot)),

@@ -41,7 +41,12 @@ const STOPPED_ROLLOUT = new Set([
 ]);
 
 /** A part of the spec is withheld, because an instance runs a release that does not support it. */
-const UNSUPPORTED = new Set(['AllRwUnsupported', 'S3OptionsUnsupported', 'UsersUnsupported']);
+const UNSUPPORTED = new Set([
+  'AllRwUnsupported',
+  'AutoMergeUnsupported',
+  'S3OptionsUnsupported',
+  'UsersUnsupported',
+]);
 
 /** These problems make a cluster `Degraded`, but must not keep every later deployment from succeeding. */
 const ADVISORY = new Set([

@@ -28,11 +28,11 @@ const QUEUE_FUNCTION = /^(queue\.create_tube$|queue\.tube\..+:drop$|tonearm\.job
 const STREAM_GRANT = 'tonearm.stream.';
 
 /**
- * The system spaces that hold the inputs of jobs, the tasks of tubes and the events of streams. The read grant `*` does not
- * cover them, because it would bypass the grants for those.
+ * The system spaces that hold the inputs of jobs, the tasks of tubes, the events of streams and conflicting rows. The read
+ * grant `*` does not cover them, because it would bypass the grants for those.
  */
 function holdsPayloads(space: string): boolean {
-  return space === '_job' || space.startsWith('_stream_log:');
+  return space === '_job' || space === '_merge_changes' || space.startsWith('_stream_log:');
 }
 
 export class Grants {

@@ -12,6 +12,7 @@ import type { ArgumentsOf, Declaration, OutputOf } from './declaration.ts';
 import { failoverOperations } from './failover.ts';
 import { instanceOperations } from './instance.ts';
 import { jobOperations } from './jobs.ts';
+import { mergeOperations } from './merge.ts';
 import { monitoringOperations } from './monitoring.ts';
 import { shardingOperations } from './sharding.ts';
 import { topologyOperations } from './topology.ts';
@@ -21,6 +22,7 @@ export type AdminOperations = typeof instanceOperations &
   typeof configOperations &
   typeof failoverOperations &
   typeof shardingOperations &
+  typeof mergeOperations &
   typeof dataOperations &
   typeof jobOperations &
   typeof backupOperations &
@@ -34,6 +36,7 @@ export const adminOperations: AdminOperations = {
   ...configOperations,
   ...failoverOperations,
   ...shardingOperations,
+  ...mergeOperations,
   ...dataOperations,
   ...jobOperations,
   ...backupOperations,

@@ -27,6 +27,7 @@ const replicaSetChangesSchema = z.strictObject({
   rebalancer: z.boolean().exactOptional(),
   locked: z.boolean().exactOptional(),
   all_rw: z.boolean().exactOptional(),
+  auto_merge: z.boolean().exactOptional(),
 });
 const replicaSetSchema = replicaSetChangesSchema.extend({
   uuid: z.string().exactOptional().describe('Leave it out to create a replica set.'),

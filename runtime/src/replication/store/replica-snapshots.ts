@@ -274,12 +274,22 @@ export class ReplicaSnapshots {
     });
   }
 
+  isKeptWalLarge(sequence: number): boolean {
+    const { snapshots, log } = this.#options.store;
+    const isKept = sequence < (snapshots.all[0]?.start.sequence ?? 0);
+    return isKept && log.bytes > this.#keptBytesMax() / 2;
+  }
+
+  #keptBytesMax(): number {
+    const { freeBytes } = this.#options.disk.space();
+    const share = Number.isFinite(freeBytes) ? freeBytes * LAGGARD_LOG_SHARE : 0;
+    return Math.max(this.#options.limits.laggardLogBytes, share);
+  }
+
   /** Returns the sequence number after which the WAL must be kept for followers. */
   #neededBehind(): number {
-    const { store, disk, limits, slowestFollower } = this.#options;
-    const { freeBytes } = disk.space();
-    const share = Number.isFinite(freeBytes) ? freeBytes * LAGGARD_LOG_SHARE : 0;
-    const isTooLarge = store.log.bytes > Math.max(limits.laggardLogBytes, share);
+    const { store, slowestFollower } = this.#options;
+    const isTooLarge = store.log.bytes > this.#keptBytesMax();
     return isTooLarge ? Number.POSITIVE_INFINITY : (slowestFollower() ?? Number.POSITIVE_INFINITY);
   }
 }

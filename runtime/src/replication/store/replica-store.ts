@@ -14,7 +14,7 @@ import type { Clock } from '../../foundation/clock.ts';
 import { Condition } from '../../foundation/condition.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import { Exclusive } from '../../foundation/exclusive.ts';
-import type { OpenTransaction } from '../../storage/core/engine.ts';
+import type { OpenTransaction, Reader } from '../../storage/core/engine.ts';
 import type { MemoryEngine } from '../../storage/core/memory/memory-engine.ts';
 import { RowCodec } from '../../storage/core/rows.ts';
 import { endLoad, moveExcess, prepareIndexes } from '../../storage/engine-slices.ts';
@@ -29,10 +29,12 @@ import {
 } from '../../storage/snapshot/snapshot-switch.ts';
 import type { Batch } from '../../storage/wal/core/log-format.ts';
 import { continuesLog, nextProbe } from '../../storage/wal/core/log-matching.ts';
+import type { LostFile } from '../../storage/wal/core/lost-file.ts';
 import { BEFORE_ALL, TermHistory } from '../../storage/wal/core/term-history.ts';
 import { LostRows } from '../../storage/wal/lost-rows.ts';
 import { ReplicaLog } from '../../storage/wal/replica-log.ts';
 import type { RowsAnswer } from '../core/messages.ts';
+import { isMerged, readProgress } from '../merge/core/merge-spaces.ts';
 import type { JoinedSnapshot } from '../snapshot-join.ts';
 import { type PromiseRecord, TermPromise } from '../term-promise.ts';
 import type { ReplicaStoreOptions } from './replica-store-options.ts';
@@ -184,6 +186,23 @@ export class ReplicaStore {
     });
   }
 
+  /** Reads the current rows, whether or not they are acknowledged. */
+  look<T>(work: (reader: Reader) => T): T {
+    const view = this.usableEngine().begin();
+    try {
+      return work(view);
+    } finally {
+      view.rollback();
+    }
+  }
+
+  /** Whether the data has every row of a lost file, or lists it as a conflict. */
+  isMerged(file: Omit<LostFile, 'origin'>, replicaSetUuid: string): boolean {
+    if (!this.isUsable || this.#engine.isOpen) return false;
+    const progress = this.look((reader) => readProgress(reader, replicaSetUuid, file.term));
+    return isMerged(file, progress, this.history);
+  }
+
   /** Commits a transaction and queues its rows for the WAL. Returns the last row's sequence number, if it wrote any. */
   commit(transaction: OpenTransaction, term: number): number | undefined {
     const rowCount = transaction.commit();
@@ -194,6 +213,7 @@ export class ReplicaStore {
   committed(rowCount: number, spaces: Iterable<number>, term: number): number {
     this.#pendingTerm = term;
     this.#applied += rowCount;
+    this.#engine.rows.endTransaction();
     this.#note(spaces);
     const { written } = this.#engine.capture;
     if (written.size > 0) {
@@ -324,7 +344,7 @@ export class ReplicaStore {
       if (!new TermHistory(runs).has(position)) return false;
       const { disk, logger } = this.#options;
       await this.#promise.save();
-      await this.lost.keep(await this.#log.allBehind(position.sequence));
+      await this.#keepLost(position.sequence);
       this.generation++;
       await this.#log.close();
       await commitJoin(disk, { name, end, keepsOld: this.isComplete });
@@ -450,7 +470,7 @@ export class ReplicaStore {
   /** Truncates the WAL after `sequence`. Snapshots that contain truncated rows are removed first. */
   async #cut(sequence: number): Promise<void> {
     await this.#promise.save();
-    await this.lost.keep(await this.#log.allBehind(sequence));
+    await this.#keepLost(sequence);
     this.generation++;
     const usable = this.snapshots.newestUpTo(sequence, this.#log.first);
     if (usable === undefined && this.#log.first > 1) {
@@ -465,6 +485,12 @@ export class ReplicaStore {
     );
     this.#exchangeEngine(await reloadEngine(this.#options, this.#log, usable));
     this.#applied = sequence;
+  }
+
+  async #keepLost(sequence: number): Promise<void> {
+    const names = this.#engine.catalog.inOrder().map(({ id, name }) => [id, name] as const);
+    const origin = { runs: this.history.runs, spaces: Object.fromEntries(names) };
+    await this.lost.keep(await this.#log.allBehind(sequence), origin);
   }
 
   /** Prepares the engine for being replaced. */

@@ -11,6 +11,7 @@
  */
 import type { z } from 'zod';
 import type { Sections } from '../../contract/cluster-config.ts';
+import type { MergeConflict, MergeResolution } from '../../contract/merge.ts';
 import type { AdminFunction } from './admin-function.ts';
 import type { AnyFunctions } from './define-function.ts';
 import type { DeclaredSpace } from './define-space.ts';
@@ -137,6 +138,12 @@ export interface RoleDefinition<
    * Returns problems to list among the instance's issues. It is called for every status request, so it must be quick.
    */
   getIssues?(context: OwnContext<Config>): readonly RoleIssue[];
+  /**
+   * Called on the leader for each row that both sides of a partition have written, when lost rows are merged. It must be
+   * synchronous and have no side effects, because a dry run or a repeated merge calls it too. The first role that returns
+   * a value decides.
+   */
+  resolveConflict?(conflict: MergeConflict): MergeResolution;
   readonly graphql?: RoleGraphql;
 }
 

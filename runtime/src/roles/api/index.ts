@@ -1,5 +1,6 @@
 export { hasRight, type Identity, type Right } from '../../auth/core/identity.ts';
 export { callerOf, needs } from '../../auth/route-rights.ts';
+export type { MergeConflict, MergeResolution } from '../../contract/merge.ts';
 export { AppError, type AppErrorOptions } from '../../foundation/app-error.ts';
 export type { Budget } from '../../foundation/budget.ts';
 export { ClusterError, type ErrorCode } from '../../foundation/errors.ts';

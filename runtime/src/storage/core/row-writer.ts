@@ -39,6 +39,12 @@ export interface RowSpace {
  */
 export const EXACT_KEY_MARK = 0xd2;
 
+/**
+ * A WAL batch holds several transactions, and a merge of lost rows must tell them apart. The first row of each but the
+ * first transaction therefore has the header of an array 16 (this byte) instead of a fixarray. Older releases read both.
+ */
+export const TRANSACTION_MARK = 0xdc;
+
 /** How many free bytes precede every payload, so that a header can be added without copying the payload. */
 export const PAYLOAD_HEADROOM = 64;
 
@@ -55,6 +61,8 @@ export class RowWriter {
   #bytes = new Uint8Array(FIRST_CAPACITY);
   #length = 0;
   #count = 0;
+  /** The number of buffered rows when the last transaction ended, or -1 if none has ended since `take`. */
+  #ended = -1;
 
   /** The number of buffered rows. */
   get count(): number {
@@ -77,10 +85,15 @@ export class RowWriter {
 
   row(row: Row): void {
     const encoded = this.#codec.encodeRow(row);
-    this.#reserve(encoded.length);
-    this.#bytes.set(encoded, this.#length);
-    this.#length += encoded.length;
+    this.#reserve(encoded.length + 2);
+    const at = this.#header(fieldCount(encoded, 0));
+    this.#bytes.set(encoded.subarray(1), at);
+    this.#length = at + encoded.length - 1;
     this.#count += 1;
+  }
+
+  endTransaction(): void {
+    this.#ended = this.#count;
   }
 
   /** Records all rows of a WAL batch's payload, and returns their number. */
@@ -106,6 +119,16 @@ export class RowWriter {
 
   /** Returns all buffered rows and empties the buffer. */
   take(): TakenRows {
+    const taken = { payload: this.peek(), rowCount: this.#count };
+    if (this.#bytes.length > LARGEST_KEPT) this.#bytes = new Uint8Array(FIRST_CAPACITY);
+    this.#length = 0;
+    this.#count = 0;
+    this.#ended = -1;
+    return taken;
+  }
+
+  /** Returns a copy of the buffered rows, as the payload of a batch. */
+  peek(): Uint8Array {
     const rowCount = this.#count;
     const whole = new Uint8Array(PAYLOAD_HEADROOM + ARRAY_HEADER + this.#length);
     const payload = whole.subarray(PAYLOAD_HEADROOM);
@@ -115,26 +138,35 @@ export class RowWriter {
     payload[3] = rowCount >>> 8;
     payload[4] = rowCount;
     payload.set(this.#bytes.subarray(0, this.#length), ARRAY_HEADER);
-    if (this.#bytes.length > LARGEST_KEPT) this.#bytes = new Uint8Array(FIRST_CAPACITY);
-    this.#length = 0;
-    this.#count = 0;
-    return { payload, rowCount };
+    return payload;
+  }
+
+  /** Writes the array header of the next row, and returns the offset after it. */
+  #header(fields: number): number {
+    const at = this.#length;
+    if (this.#count !== this.#ended) {
+      this.#bytes[at] = 0x90 | fields;
+      return at + 1;
+    }
+    this.#bytes[at] = TRANSACTION_MARK;
+    this.#bytes[at + 1] = 0;
+    this.#bytes[at + 2] = fields;
+    return at + 3;
   }
 
   #raw(kind: number, owner: RowSpace, from: Uint8Array, start: number, end: number): void {
     const space = owner.id;
     const size = end - start;
-    this.#reserve(size + 7);
+    this.#reserve(size + 9);
     const bytes = this.#bytes;
-    let at = this.#length;
-    bytes[at] = 0x93;
-    bytes[at + 1] = kind;
-    bytes[at + 2] = owner.hasScalarKey === true ? EXACT_KEY_MARK : 0xce;
-    bytes[at + 3] = space >>> 24;
-    bytes[at + 4] = space >>> 16;
-    bytes[at + 5] = space >>> 8;
-    bytes[at + 6] = space;
-    at += 7;
+    let at = this.#header(3);
+    bytes[at] = kind;
+    bytes[at + 1] = owner.hasScalarKey === true ? EXACT_KEY_MARK : 0xce;
+    bytes[at + 2] = space >>> 24;
+    bytes[at + 3] = space >>> 16;
+    bytes[at + 4] = space >>> 8;
+    bytes[at + 5] = space;
+    at += 6;
     // Most rows are so short that a loop is faster than a native call.
     if (size <= SHORT) for (let i = 0; i < size; i++) bytes[at + i] = from[start + i] as number;
     else copyBytes(from, start, end, bytes, at);

@@ -1,6 +1,6 @@
 /**
  * Saves the rows that were truncated from this WAL because their leader was deposed and the new leader did not have
- * them. They are kept in `lost/<term>.xlog` for inspection, and are never applied again.
+ * them. They are kept in `lost/<term>.xlog` until a merge has applied or listed them.
  *
  * Normally no client was told that these rows were written, because they had not reached all in-sync replicas. There
  * are two exceptions. The space or the request may have required only the leader's own WAL. Or the new leader was
@@ -8,17 +8,40 @@
  *
  * The rows are saved before the WAL is truncated, so a crash between the two steps does not lose them.
  */
+import { z } from 'zod';
 import type { Issue } from '../../contract/instance-status.ts';
 import type { RowCodec } from '../core/rows.ts';
 import type { Disk } from '../disk.ts';
-import { type Batch, encodeBatch, encodeHeader, joined, validBatches } from './core/log-format.ts';
+import {
+  type Batch,
+  encodeBatch,
+  encodeHeader,
+  type FoundBatch,
+  joined,
+  lastSequence,
+  validBatches,
+} from './core/log-format.ts';
+import { type LostFile, type LostOrigin, lostOriginSchema } from './core/lost-file.ts';
 
 const FOLDER = 'lost';
+const PIECE_BYTES = 256 * 1024;
+
+/** A part of a file that is read at once. It ends at the offset `end`, with the row `last`. */
+interface Piece {
+  readonly end: number;
+  readonly last: number;
+}
+
+interface KeptFile {
+  readonly file: LostFile;
+  readonly count: number;
+  readonly pieces: readonly Piece[];
+}
 
 export class LostRows {
   readonly #disk: Disk;
   readonly #codec: RowCodec;
-  readonly #counts = new Map<number, number>();
+  readonly #kept = new Map<number, KeptFile>();
 
   constructor(disk: Disk, codec: RowCodec) {
     this.#disk = disk;
@@ -27,10 +50,10 @@ export class LostRows {
 
   async load(): Promise<void> {
     for (const name of await this.#disk.list(FOLDER)) {
-      const bytes = await this.#disk.read(`${FOLDER}/${name}`);
-      if (bytes === undefined || !name.endsWith('.xlog')) continue;
-      const batches = validBatches(bytes);
-      this.#counts.set(Number.parseInt(name, 10), this.#count(batches));
+      if (!/^\d+\.xlog$/.test(name)) continue;
+      const term = Number.parseInt(name, 10);
+      const bytes = await this.#disk.read(rowsPath(term));
+      if (bytes !== undefined) this.#note(term, validBatches(bytes), await this.#readOrigin(term));
     }
   }
 
@@ -38,41 +61,119 @@ export class LostRows {
    * Saves batches that are about to be truncated from the WAL, merging them into one file per term. A term is skipped
    * if its only row is the `begin-term` marker, which carries no data.
    */
-  async keep(batches: readonly Batch[]): Promise<void> {
+  async keep(batches: readonly Batch[], origin?: LostOrigin): Promise<void> {
     for (const term of new Set(batches.map((batch) => batch.term))) {
       const cut = batches.filter((batch) => batch.term === term);
       if (this.#count(cut) === 0) continue;
-      const path = `${FOLDER}/${term}.xlog`;
-      const before = validBatches((await this.#disk.read(path)) ?? new Uint8Array());
+      const before = validBatches((await this.#disk.read(rowsPath(term))) ?? new Uint8Array());
       const bySequence = new Map([...before, ...cut].map((batch) => [batch.firstSequence, batch]));
       const all = [...bySequence.values()].toSorted((a, b) => a.firstSequence - b.firstSequence);
-      await this.#disk.writeAtomic(path, encoded(all));
-      this.#counts.set(term, this.#count(all));
+      const saved = origin && (await this.#saveOrigin(term, origin));
+      const bytes = encoded(all);
+      await this.#disk.writeAtomic(rowsPath(term), bytes);
+      this.#note(term, validBatches(bytes), saved ?? null);
     }
   }
 
   /** The number of lost rows over all terms. */
   get count(): number {
-    return [...this.#counts.values()].reduce((sum, count) => sum + count, 0);
+    return [...this.#kept.values()].reduce((sum, { count }) => sum + count, 0);
   }
 
-  issues(): readonly Issue[] {
-    return [...this.#counts].map(([term, count]) => ({
-      level: 'warning',
-      topic: 'lost-rows',
-      message:
-        `${count} rows of term ${term} are not in the data: their leader was deposed, and the new leader ` +
-        'did not have them. The writes may have been acknowledged if the promotion was forced, ' +
-        'or if they did not wait for the in-sync members (ack: local, failover mode eventual). ' +
-        `They are kept in ${FOLDER}/${term}.xlog; remove the file when it is not needed.`,
-    }));
+  /** Returns the files that have rows, and forgets those that a user has deleted. */
+  async files(): Promise<readonly LostFile[]> {
+    for (const term of [...this.#kept.keys()]) {
+      if ((await this.#disk.size(rowsPath(term))) === undefined) this.#kept.delete(term);
+    }
+    return [...this.#kept.values()].flatMap(({ file, count }) => (count > 0 ? [file] : []));
+  }
+
+  /** Returns the next batches of a term that have rows from `sequence` on, or none at the end of the file. */
+  async read(term: number, sequence: number): Promise<readonly Batch[]> {
+    const pieces = this.#kept.get(term)?.pieces ?? [];
+    const at = pieces.findIndex(({ last }) => last >= sequence);
+    const piece = pieces[at];
+    if (piece === undefined) return [];
+    const start = pieces[at - 1]?.end ?? 0;
+    const bytes = await this.#disk.readPart(rowsPath(term), start, piece.end - start);
+    return validBatches(bytes ?? new Uint8Array())
+      .filter((batch) => lastSequence(batch) >= sequence)
+      .map(({ firstSequence, rowCount, payload }) => ({ term, firstSequence, rowCount, payload }));
+  }
+
+  /** Deletes a file, unless it has gained rows since it was described. */
+  async remove({ term, first, last }: Omit<LostFile, 'origin'>): Promise<void> {
+    const file = this.#kept.get(term)?.file;
+    if (file?.first !== first || file.last !== last) return;
+    await this.#disk.remove(rowsPath(term));
+    this.#kept.delete(term);
+    await this.#disk.remove(originPath(term));
+  }
+
+  issues(isMerged: (file: LostFile) => boolean = () => false): readonly Issue[] {
+    return [...this.#kept.values()]
+      .filter(({ file }) => !isMerged(file))
+      .map(({ file: { term }, count }) => ({
+        level: 'warning',
+        topic: 'lost-rows',
+        message:
+          `${count} rows of term ${term} are not in the data: their leader was deposed, and the new leader ` +
+          'did not have them. The writes may have been acknowledged if the promotion was forced, ' +
+          'or if they did not wait for the in-sync members (ack: local, failover mode eventual). ' +
+          `They are kept in ${rowsPath(term)}. Recover them with "tonearm repair merge", or remove the file.`,
+      }));
+  }
+
+  #note(term: number, batches: readonly FoundBatch[], origin: LostOrigin | null): void {
+    const pieces: Piece[] = [];
+    for (const [at, batch] of batches.entries()) {
+      const isFull = batch.end - (pieces.at(-1)?.end ?? 0) >= PIECE_BYTES;
+      if (isFull || at === batches.length - 1)
+        pieces.push({ end: batch.end, last: lastSequence(batch) });
+    }
+    const [first, last] = [batches[0]?.firstSequence ?? 0, pieces.at(-1)?.last ?? 0];
+    const file = { term, first, last, origin };
+    this.#kept.set(term, { file, count: this.#count(batches), pieces });
+  }
+
+  /** The names from an earlier truncation win, because they describe the later rows of the term. */
+  async #saveOrigin(term: number, { runs, spaces }: LostOrigin): Promise<LostOrigin> {
+    const origin = {
+      runs: runs.filter((run) => run.term <= term),
+      spaces: { ...spaces, ...this.#kept.get(term)?.file.origin?.spaces },
+    };
+    const text = `${JSON.stringify({ v: 1, ...origin })}\n`;
+    await this.#disk.writeAtomic(originPath(term), new TextEncoder().encode(text));
+    return origin;
+  }
+
+  /** Releases up to 0.3.0 saved no origin. A damaged one counts as missing, so that the instance still starts. */
+  async #readOrigin(term: number): Promise<LostOrigin | null> {
+    const bytes = await this.#disk.read(originPath(term));
+    try {
+      const text = new TextDecoder().decode(bytes);
+      const { runs, spaces } = lostOriginSchema.extend({ v: z.literal(1) }).parse(JSON.parse(text));
+      return { runs, spaces };
+    } catch {
+      return null;
+    }
   }
 
   #count(batches: readonly Batch[]): number {
-    return batches
-      .flatMap(({ payload }) => this.#codec.decode(payload))
-      .filter((row) => row.kind !== 'begin-term').length;
+    const isData = ({ kind }: { readonly kind: string }): boolean => kind !== 'begin-term';
+    return batches.reduce(
+      (sum, { payload }) => sum + this.#codec.decode(payload).filter(isData).length,
+      0,
+    );
   }
+}
+
+function rowsPath(term: number): string {
+  return `${FOLDER}/${term}.xlog`;
+}
+
+function originPath(term: number): string {
+  return `${FOLDER}/${term}.json`;
 }
 
 function encoded(batches: readonly Batch[]): Uint8Array {

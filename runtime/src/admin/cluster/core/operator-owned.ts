@@ -52,6 +52,7 @@ const REPLICA_SET_FIELDS = [
   ['vshard_group', 'spec.vshardGroup'],
   ['locked', 'spec.locked'],
   ['all_rw', 'spec.allRw'],
+  ['auto_merge', 'spec.autoMerge'],
 ] as const;
 
 /**

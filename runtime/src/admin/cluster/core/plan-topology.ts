@@ -37,6 +37,7 @@ export interface ReplicaSetEdit {
   readonly rebalancer?: boolean;
   readonly locked?: boolean;
   readonly all_rw?: boolean;
+  readonly auto_merge?: boolean;
   readonly joins: readonly Join[];
 }
 

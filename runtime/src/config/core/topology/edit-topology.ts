@@ -51,6 +51,7 @@ export type FailoverPatch = Readonly<Record<string, Json>>;
 export type ReplicaSetPatch = Partial<
   Pick<ReplicaSetConfig, 'alias' | 'weight' | 'vshard_group' | 'locked' | 'rebalancer' | 'all_rw'>
 > & {
+  readonly auto_merge?: boolean;
   readonly roles?: readonly string[];
   /**
    * The UUIDs of the instances to move to the front of the failover priority. The other instances follow in their
@@ -164,9 +165,11 @@ export function editReplicaSet(
     );
   }
   const order = [...(wanted ?? []), ...replicaSet.failover_priority, ...members];
+  // Releases up to 0.3.0 reject `auto_merge` even if it is false, so it is stored only if it is true.
+  const { auto_merge: merges, ...others } = { ...replicaSet, ...fields };
   return withReplicaSet(topology, uuid, {
-    ...replicaSet,
-    ...fields,
+    ...others,
+    ...(merges === true && { auto_merge: true }),
     roles: [...(roles ?? replicaSet.roles)],
     failover_priority: [...new Set(order)].filter((one) => members.includes(one)),
   });

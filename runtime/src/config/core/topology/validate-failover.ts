@@ -10,10 +10,25 @@ export function validateFailover(view: ValidationView): readonly ConfigIssue[] {
   return [
     ...(failover.fencing_enabled ? orderTimeouts(failover) : []),
     ...refuseMask(failover),
+    ...limitAutoMerge(view),
     // Instances choose their own terms in every mode but `stateful`, and no two may choose the same one. That includes
     // mode `raft`, because a replica set that is too small for Raft behaves as in mode `disabled`.
     ...(failover.mode === 'stateful' ? [] : requireOwnTerms(view.topology)),
   ];
+}
+
+function limitAutoMerge({ topology, storesBuckets }: ValidationView): readonly ConfigIssue[] {
+  const { mode } = topology.failover;
+  return Object.entries(topology.replicasets).flatMap(([uuid, { auto_merge, roles }]) => {
+    if (auto_merge !== true) return [];
+    const hasBuckets = storesBuckets?.(roles) ?? roles.includes('vshard-storage');
+    if (mode === 'eventual' && !hasBuckets) return [];
+    const why = hasBuckets
+      ? 'is not for a replica set that stores buckets'
+      : `needs failover mode "eventual", not "${mode}"`;
+    const message = `${why}: turn it off, and merge lost rows with "tonearm repair merge"`;
+    return [{ field: `sections.topology.replicasets.${uuid}.auto_merge`, rule: 'FO-27', message }];
+  });
 }
 
 function refuseMask({ state_provider: provider }: FailoverConfig): readonly ConfigIssue[] {

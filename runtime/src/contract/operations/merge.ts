@@ -1,0 +1,44 @@
+/** Operations that merge the rows in `lost/` into a replica set's data. */
+import {
+  conflictPageSchema,
+  listConflictsSchema,
+  mergeStatusSchema,
+  mergeTargetSchema,
+  resolveConflictsSchema,
+  resolvedConflictsSchema,
+  startMergeSchema,
+} from '../merge.ts';
+import type { Declarations } from './declaration.ts';
+
+export const mergeOperations = {
+  startMerge: {
+    summary: "Start merging a replica set's lost rows",
+    route: 'POST /admin/repair/merge',
+    right: 'admin',
+    input: startMergeSchema,
+    output: mergeStatusSchema,
+    audit: ['replicaSet', 'dryRun'],
+  },
+  getMerge: {
+    summary: 'Get the progress of the last merge that was requested from the leader',
+    route: 'GET /admin/repair/merge',
+    right: 'admin',
+    input: mergeTargetSchema,
+    output: mergeStatusSchema,
+  },
+  listMergeConflicts: {
+    summary: 'List the lost transactions that were not merged, with the rows of both sides',
+    route: 'GET /admin/repair/conflicts',
+    right: 'admin',
+    input: listConflictsSchema,
+    output: conflictPageSchema,
+  },
+  resolveMergeConflicts: {
+    summary: 'Apply or discard conflicting transactions',
+    route: 'POST /admin/repair/conflicts/resolve',
+    right: 'admin',
+    input: resolveConflictsSchema,
+    output: resolvedConflictsSchema,
+    audit: ['replicaSet', 'side', 'id', 'after'],
+  },
+} as const satisfies Declarations;

@@ -1,0 +1,131 @@
+/** Reads and writes the rows that lost changes name. Tuples keep their exact bytes. */
+import type { ListedConflict } from '../../../contract/merge.ts';
+import { ClusterError } from '../../../foundation/errors.ts';
+import { decode } from '../../../net/core/msgpack/decode.ts';
+import type { Tuple, Value } from '../../../net/core/values/values.ts';
+import type { MemoryEngine } from '../../../storage/core/memory/memory-engine.ts';
+import type { MemorySpace } from '../../../storage/core/memory/memory-space.ts';
+import type { MemoryTransaction } from '../../../storage/core/memory/memory-transaction.ts';
+import type { Change, Conflict, ConflictKey } from './merge-spaces.ts';
+import { useOf } from './read-lost.ts';
+import { keyOf } from './wal-rows.ts';
+
+/** These errors say that a row does not fit the data. Any other, such as full memory, stops a merge instead. */
+const REJECTIONS: ReadonlySet<string> = new Set([
+  'DUPLICATE_KEY',
+  'TUPLE_INVALID',
+  'SCHEMA_MISSING',
+  'REQUEST_INVALID',
+  'WRONG_BUCKET',
+  'BUCKET_MOVING',
+]);
+
+const SHOWN_CHANGES = 100;
+const SHOWN_BYTES = 256 * 1024;
+
+export function isRejection(error: unknown): error is ClusterError {
+  return error instanceof ClusterError && REJECTIONS.has(error.code);
+}
+
+export function writesRow({ kind }: Change): boolean {
+  return kind === 'replace' || kind === 'delete';
+}
+
+export function conflictId([term, sequence]: ConflictKey): string {
+  return `${term}-${sequence}`;
+}
+
+/** Returns a copy of the stored row that has the change's key, or undefined if there is none. */
+export function currentRow(engine: MemoryEngine, change: Change): Uint8Array | undefined {
+  const space = engine.catalog.find(change.space);
+  if (space === undefined || space.indexes.length === 0 || !writesRow(change)) return undefined;
+  let handle: number;
+  try {
+    handle = find(space, change);
+  } catch (error) {
+    if (isRejection(error)) return undefined;
+    throw error;
+  }
+  if (handle === 0) return undefined;
+  const { arena } = engine.memory;
+  const start = arena.startOf(handle);
+  return new Uint8Array(arena.chunkOf(handle).subarray(start, start + arena.sizeOf(handle)));
+}
+
+export function isReceiptTaken(engine: MemoryEngine, change: Change): boolean {
+  return useOf(change.space) === 'receipt' && currentRow(engine, change) !== undefined;
+}
+
+/** A row that is not here may have left with its bucket, so a delete of it cannot be called done. */
+export function mayHaveMoved(engine: MemoryEngine, change: Change): boolean {
+  if (change.kind !== 'delete' || engine.catalog.find(change.space)?.sharding === undefined)
+    return false;
+  return (
+    currentRow(engine, change) === undefined &&
+    engine.buckets.idsOf('sent', 'garbage', 'gone').length > 0
+  );
+}
+
+/** Makes a change as an ordinary write, so that it is checked and streams capture it. */
+export function applyChange(
+  engine: MemoryEngine,
+  transaction: MemoryTransaction,
+  change: Change,
+): void {
+  if (change.isSuperseded === true) return;
+  const space = engine.catalog.byName(change.space);
+  transaction.touched.add(space.id);
+  const { kind, bytes } = change;
+  if (kind === 'replace') {
+    space.check.check(bytes, 0, bytes.length);
+    engine.replace(space, bytes, 0, bytes.length);
+    return;
+  }
+  const handle = find(space, change);
+  if (handle !== 0) engine.remove(space, handle);
+}
+
+export function namedRow(
+  engine: MemoryEngine,
+  space: string,
+  bytes: Uint8Array | undefined,
+): Record<string, Value> | undefined {
+  if (bytes === undefined) return undefined;
+  const format = engine.catalog.find(space)?.definition.format ?? [];
+  const tuple = decode(bytes) as Tuple;
+  return Object.fromEntries(tuple.map((value, at) => [format[at]?.name ?? `[${at}]`, value]));
+}
+
+export function showConflict(engine: MemoryEngine, conflict: Conflict, offset = 0): ListedConflict {
+  const { key, reason, message, mayApply } = conflict;
+  const changes: ListedConflict['changes'] = [];
+  let bytes = 0;
+  for (const change of conflict.changes.slice(offset, offset + SHOWN_CHANGES)) {
+    if (bytes > SHOWN_BYTES) break;
+    const { space, kind } = change;
+    const parts = engine.catalog.find(space)?.definition.indexes[0]?.parts ?? [];
+    const current = currentRow(engine, change);
+    bytes += change.bytes.length + (current?.length ?? 0);
+    changes.push({
+      space,
+      operation: kind,
+      key: writesRow(change) ? decode(keyOf(change, parts)) : null,
+      lost: namedRow(engine, space, kind === 'replace' ? change.bytes : undefined) ?? null,
+      surviving: namedRow(engine, space, current) ?? null,
+    });
+  }
+  const changeCount = conflict.changes.length;
+  return { id: conflictId(key), reason, message, mayApply, changeCount, changes };
+}
+
+function find(space: MemorySpace, change: Change): number {
+  const index = space.primary();
+  const { parts } = index.definition;
+  const key = keyOf(change, parts);
+  if (index.keys.check(key, 0) !== parts.length) {
+    const message = `The primary key of "${space.name}" has other parts on the surviving side.`;
+    throw new ClusterError('TUPLE_INVALID', { message });
+  }
+  space.overlay?.warmKey(index, key, 0);
+  return index.findKey(key, 0);
+}

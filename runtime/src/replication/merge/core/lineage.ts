@@ -1,0 +1,33 @@
+/** Finds where the WAL of a lost file forked from the surviving WAL, and which rows it wrote afterwards. */
+import type { LostFile } from '../../../storage/wal/core/lost-file.ts';
+import { TermHistory, type TermRun } from '../../../storage/wal/core/term-history.ts';
+
+export interface Lineage {
+  /** The terms of the lost WAL, up to the end of the file. */
+  readonly history: TermHistory;
+  /** The last row that both WALs have. */
+  readonly fork: number;
+  /** The rows that only the lost WAL has, in order. The row that begins a term is left out, as it has no data. */
+  readonly runs: readonly TermRun[];
+}
+
+/** Returns undefined if the fork cannot be determined. */
+export function lineageOf(file: LostFile, surviving: TermHistory): Lineage | undefined {
+  const known = file.origin?.runs ?? sharedRuns(file, surviving);
+  if (known?.at(-1)?.term !== file.term) return undefined;
+  const all = known.map((run) => (run.term === file.term ? { ...run, last: file.last } : run));
+  const ends = new Map(surviving.runs.map(({ term, last }) => [term, last]));
+  const fork = all.reduce(
+    (most, run) => Math.max(most, Math.min(run.last, ends.get(run.term) ?? 0)),
+    0,
+  );
+  const runs = all
+    .map((run) => ({ ...run, first: Math.max(run.first, fork) + 1 }))
+    .filter(({ first, last }) => first <= last);
+  return { history: new TermHistory(all), fork, runs };
+}
+
+/** Two WALs that share a row of a term also share everything before it. */
+function sharedRuns({ term }: LostFile, surviving: TermHistory): readonly TermRun[] {
+  return surviving.runs.filter((run) => run.term <= term);
+}

@@ -1,0 +1,203 @@
+/**
+ * Judges a bounded run of consecutive lost transactions. The caller shows it the surviving WAL since the fork and the
+ * listed conflicts, and then asks for the verdict on each transaction in order.
+ */
+import { decode } from '../../../net/core/msgpack/decode.ts';
+import type { Tuple } from '../../../net/core/values/values.ts';
+import type { MemoryEngine } from '../../../storage/core/memory/memory-engine.ts';
+import type { TermHistory } from '../../../storage/wal/core/term-history.ts';
+import { askHook, type ConflictHook } from './ask-hook.ts';
+import { conflictId, currentRow, isReceiptTaken, mayHaveMoved, writesRow } from './changed-rows.ts';
+import { type KeyMark, KeyMarks } from './key-marks.ts';
+import {
+  type Change,
+  type Conflict,
+  type Objection,
+  PROGRESS_SPACE,
+  progressOf,
+} from './merge-spaces.ts';
+import { type LostChange, type LostTransaction, useOf } from './read-lost.ts';
+import { isData, type OtherRow, type WalRow, type WalTransaction } from './wal-rows.ts';
+
+export type Verdict =
+  | {
+      readonly kind: 'applied' | 'resolved' | 'identical' | 'empty';
+      readonly changes: readonly Change[];
+    }
+  | {
+      readonly kind: 'conflict';
+      readonly changes: readonly Change[];
+      readonly objection: Objection;
+    };
+
+interface Marked extends LostChange {
+  readonly mark: KeyMark | undefined;
+}
+
+export interface WindowOptions {
+  readonly engine: MemoryEngine;
+  readonly transactions: readonly LostTransaction[];
+  /** The terms of the lost WAL. */
+  readonly lineage: TermHistory;
+  readonly hook: ConflictHook;
+}
+
+export class MergeWindow {
+  readonly #options: WindowOptions;
+  readonly #marks = new Map<string, KeyMarks>();
+  /** The ids of the spaces whose definition the surviving side has changed since the fork. */
+  readonly #altered = new Set<number>();
+  #objection: Objection | undefined;
+
+  constructor(options: WindowOptions) {
+    this.#options = options;
+    const written = options.transactions.flatMap(({ changes }) => changes.filter(writesRow));
+    for (const [name, rows] of Map.groupBy(written, ({ space }) => space)) {
+      const parts = options.engine.catalog.find(name)?.definition.indexes[0]?.parts;
+      if (parts !== undefined) this.#marks.set(name, new KeyMarks(parts, rows));
+    }
+    for (const { first, changes } of options.transactions) {
+      for (const change of changes) if (useOf(change.space) === 'job') this.seeLater(change, first);
+    }
+  }
+
+  /** Records that the lost transaction at `first` writes a job's row. */
+  seeLater(change: Change, first: number): void {
+    const mark = this.#markOf(change);
+    if (mark !== undefined) mark.lastLost = first;
+  }
+
+  seeSurviving({ rows }: WalTransaction): void {
+    if (rows.some((row) => this.#isOwnProgress(row))) return;
+    for (const row of rows) {
+      if (!isData(row)) {
+        this.#seeSchema(row);
+        continue;
+      }
+      const space = this.#nameOf(row.space);
+      if (useOf(space) === 'migration') {
+        const message = 'The surviving side has started a migration since the fork.';
+        this.#objection ??= { reason: 'schema-change', message, mayApply: true };
+      }
+      const mark = this.#marks.get(space)?.find(row);
+      if (mark !== undefined) mark.isWritten = true;
+    }
+  }
+
+  missSurviving(): void {
+    const message =
+      'No member has the WAL since the fork any more, so the surviving side may have written these keys.';
+    this.#objection = { reason: 'unknown-history', message, mayApply: true };
+  }
+
+  seeConflict({ key, changes }: Pick<Conflict, 'key' | 'changes'>): void {
+    for (const change of changes) {
+      const mark = this.#markOf(change);
+      if (mark !== undefined) mark.conflict ??= conflictId(key);
+    }
+  }
+
+  judge(transaction: LostTransaction): Verdict {
+    const changes = transaction.changes.map((change): Marked => {
+      const mark = this.#markOf(change);
+      return { ...change, mark, isSuperseded: (mark?.lastLost ?? 0) > transaction.first };
+    });
+    if (changes.every(({ isSuperseded }) => isSuperseded)) return { kind: 'empty', changes: [] };
+    const objections = [
+      transaction.objection,
+      ...changes.map((change) => this.#forbid(change)),
+      this.#objection,
+      ...changes.map((change) => this.#doubt(change)),
+    ].filter((one) => one !== undefined);
+    const objection = objections.find(({ mayApply }) => !mayApply) ?? objections[0];
+    if (objection !== undefined) return { kind: 'conflict', changes, objection };
+    if (!changes.some(({ mark }) => mark?.isWritten)) return { kind: 'applied', changes };
+    const finals = new Map(changes.map((change) => [change.mark, change]));
+    // If only a part is identical, both sides may have counted from the same value, and one of the updates would vanish.
+    if ([...finals.values()].every((change) => this.#isStored(change)))
+      return { kind: 'identical', changes: [] };
+    return this.#resolve(changes, finals);
+  }
+
+  #resolve(changes: readonly Marked[], finals: ReadonlyMap<KeyMark | undefined, Marked>): Verdict {
+    const { engine, hook } = this.#options;
+    const resolved: Change[] = [];
+    for (const change of changes) {
+      if (change.mark?.isWritten !== true) resolved.push(change);
+      if (change.mark?.isWritten !== true || finals.get(change.mark) !== change) continue;
+      let message = `The surviving side has written the same key of "${change.space}" since the fork.`;
+      let answer: readonly Change[] | undefined;
+      try {
+        answer = useOf(change.space) === 'data' ? askHook(engine, change, hook) : undefined;
+      } catch (error) {
+        const why = error instanceof Error ? error.message : 'it threw';
+        message += ` resolveConflict failed: ${why.slice(0, 500)}`;
+      }
+      if (answer === undefined)
+        return {
+          kind: 'conflict',
+          changes,
+          objection: { reason: 'written', message, mayApply: true },
+        };
+      resolved.push(...answer);
+    }
+    return { kind: 'resolved', changes: resolved };
+  }
+
+  /** Returns why a change must never be applied. */
+  #forbid(change: Marked): Objection | undefined {
+    const { engine } = this.#options;
+    const use = useOf(change.space);
+    const isWritten = change.mark?.isWritten === true;
+    const hasRun = use === 'receipt' || (use === 'job' && change.kind === 'delete');
+    if ((hasRun && isWritten) || isReceiptTaken(engine, change)) {
+      const message =
+        'The surviving side has handled the same call or job, which must not take effect twice.';
+      return { reason: 'retried', message, mayApply: false };
+    }
+    if (!isWritten || !mayHaveMoved(engine, change)) return undefined;
+    const message = `The deleted row of "${change.space}" may have moved to another replica set.`;
+    return { reason: 'bucket-change', message, mayApply: false };
+  }
+
+  /** Returns why a change is applied only if a user chooses it. */
+  #doubt({ space, spaceId, mark }: Marked): Objection | undefined {
+    const isOther = this.#nameOf(spaceId) !== space || this.#altered.has(spaceId);
+    if (mark === undefined || (isOther && useOf(space) === 'data')) {
+      const message = `The surviving side has changed or dropped "${space}" since the fork.`;
+      return { reason: 'schema-change', message, mayApply: true };
+    }
+    if (mark.conflict === undefined) return undefined;
+    const message = `It writes a key of "${space}" that conflict ${mark.conflict} writes too.`;
+    return { reason: 'follows-conflict', message, mayApply: true };
+  }
+
+  #isStored(change: Change): boolean {
+    const current = currentRow(this.#options.engine, change);
+    if (change.kind === 'delete') return current === undefined;
+    const { bytes } = change;
+    return current?.length === bytes.length && current.every((byte, at) => byte === bytes[at]);
+  }
+
+  /** Whether the row shows that its transaction merged an earlier transaction of the same lost WAL. */
+  #isOwnProgress(row: WalRow): boolean {
+    if (row.kind !== 'replace' || this.#nameOf(row.space) !== PROGRESS_SPACE) return false;
+    const { term, next } = progressOf(decode(row.bytes) as Tuple);
+    return this.#options.lineage.has({ term, sequence: next - 1 });
+  }
+
+  #seeSchema(row: OtherRow): void {
+    if (row.kind === 'truncate') this.#marks.get(this.#nameOf(row.space))?.writeAll();
+    else if (row.kind === 'create-space') this.#altered.add(row.definition.id);
+    else if (row.kind === 'alter-space' || (row.kind === 'drop-index' && row.index === 0))
+      this.#altered.add(row.space);
+  }
+
+  #markOf(change: Change): KeyMark | undefined {
+    return writesRow(change) ? this.#marks.get(change.space)?.find(change) : undefined;
+  }
+
+  #nameOf(spaceId: number): string {
+    return this.#options.engine.catalog.findId(spaceId)?.name ?? '';
+  }
+}

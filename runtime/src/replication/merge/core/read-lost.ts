@@ -1,0 +1,168 @@
+/** Decides what a lost transaction contains that may be merged, without looking at the surviving side's rows. */
+import { decode } from '../../../net/core/msgpack/decode.ts';
+import type { Tuple } from '../../../net/core/values/values.ts';
+import { BUCKET_SPACE } from '../../../storage/core/buckets/bucket-row.ts';
+import { isStreamSpace } from '../../../storage/core/capture/stream-spaces.ts';
+import { isOwnSpace } from '../../../storage/core/spaces/own-spaces.ts';
+import type { Integer } from '../../../storage/core/spaces/sequences.ts';
+import {
+  type BranchState,
+  type Change,
+  type Objection,
+  PROGRESS_SPACE,
+  type Progress,
+  progressOf,
+} from './merge-spaces.ts';
+import { type DataRow, isData, type OtherRow, type WalTransaction } from './wal-rows.ts';
+
+export interface LostChange extends Change {
+  /** The id of the space on the lost side. */
+  readonly spaceId: number;
+}
+
+export interface LostTransaction {
+  readonly first: number;
+  readonly next: number;
+  readonly changes: readonly LostChange[];
+  readonly sequences: readonly (readonly [name: string, value: Integer])[];
+  readonly objection: Objection | undefined;
+  /** If a merge on the lost side wrote this transaction, the progress that it made. */
+  readonly copyOf: Progress | undefined;
+  /** The state after this transaction. */
+  readonly state: BranchState;
+}
+
+type SpaceUse = 'data' | 'job' | 'receipt' | 'migration' | 'bucket' | 'derived' | 'other';
+
+const SYSTEM_SPACES: Readonly<Record<string, SpaceUse>> = {
+  _job: 'job',
+  _receipt: 'receipt',
+  _idempotency_key: 'receipt',
+  _once: 'receipt',
+  _migrations: 'migration',
+  _migration_rows: 'migration',
+  _space_history: 'derived',
+  [BUCKET_SPACE]: 'bucket',
+};
+
+/** The surviving side makes its own rows in a `derived` space: stream events, copies for a migration, and conflicts. */
+export function useOf(space: string): SpaceUse {
+  if (!isOwnSpace(space)) return 'data';
+  const isDerived = isStreamSpace(space) || /^_(merge|copy_of_)/.test(space);
+  return isDerived ? 'derived' : (SYSTEM_SPACES[space] ?? 'other');
+}
+
+const BLOCKS: Readonly<Record<NonNullable<BranchState['blocked']>, Objection>> = {
+  migration: {
+    reason: 'schema-change',
+    message: 'The lost side had started a migration, so its rows may have another meaning.',
+    mayApply: true,
+  },
+  bucket: {
+    reason: 'bucket-change',
+    message:
+      'The lost side had changed the state of a bucket, so its writes may belong to a transfer.',
+    mayApply: false,
+  },
+  missing: {
+    reason: 'unknown-history',
+    message: 'Earlier rows of the lost side are missing, and this transaction may depend on them.',
+    mayApply: true,
+  },
+};
+
+const NO_BYTES = new Uint8Array();
+
+export function readLost(
+  transaction: WalTransaction,
+  before: BranchState,
+  nameOf: (spaceId: number) => string | undefined,
+): LostTransaction {
+  const reader = new LostReader(before, nameOf);
+  for (const row of transaction.rows) {
+    if (isData(row)) reader.data(row);
+    else reader.other(row);
+  }
+  const { changes, sequences, copyOf, state } = reader;
+  const found = [state.blocked === null ? undefined : BLOCKS[state.blocked], ...reader.objections];
+  const objections = found.filter((one) => one !== undefined);
+  const objection = objections.find(({ mayApply }) => !mayApply) ?? objections[0];
+  const { first, rows } = transaction;
+  return { first, next: first + rows.length, changes, sequences, objection, copyOf, state };
+}
+
+class LostReader {
+  readonly changes: LostChange[] = [];
+  readonly sequences: [string, Integer][] = [];
+  readonly objections: Objection[] = [];
+  copyOf: Progress | undefined;
+  state: BranchState;
+  readonly #nameOf: (spaceId: number) => string | undefined;
+
+  constructor(state: BranchState, nameOf: (spaceId: number) => string | undefined) {
+    this.state = state;
+    this.#nameOf = nameOf;
+  }
+
+  data({ kind, space: spaceId, bytes }: DataRow): void {
+    const space = this.#name(spaceId);
+    const use = useOf(space);
+    if (space === PROGRESS_SPACE && kind === 'replace')
+      this.copyOf = progressOf(decode(bytes) as Tuple);
+    // A receipt expires on the surviving side by itself, and until then it keeps a retry from running again.
+    if (use === 'derived' || (use === 'receipt' && kind === 'delete')) return;
+    this.changes.push({ space, spaceId, kind, bytes });
+    if (use === 'data' && spaceId in this.state.changed)
+      this.#object(`The lost side had created, altered or truncated "${space}".`, true);
+    else this.#system(space, use);
+  }
+
+  other(row: OtherRow): void {
+    switch (row.kind) {
+      case 'begin-term':
+        return;
+      case 'set-sequence':
+        if (row.value !== null) this.sequences.push([row.name, row.value]);
+        return;
+      case 'create-sequence':
+        this.#schema(row.kind, row.definition.name, -1);
+        return;
+      case 'drop-sequence':
+        this.#schema(row.kind, row.name, -1);
+        return;
+      default:
+        this.#space(row);
+    }
+  }
+
+  #system(space: string, use: SpaceUse): void {
+    if (use === 'migration' || use === 'other')
+      this.#object(`The rows of "${space}" describe the lost side alone.`, false);
+    if ((use === 'bucket' || use === 'migration') && this.state.blocked !== 'bucket')
+      this.state = { ...this.state, blocked: use };
+  }
+
+  #space(
+    row: Extract<OtherRow, { readonly space: number } | { readonly kind: 'create-space' }>,
+  ): void {
+    const id = row.kind === 'create-space' ? row.definition.id : row.space;
+    let name = row.kind === 'create-space' ? row.definition.name : this.#name(id);
+    if (row.kind === 'alter-space') ({ name } = row);
+    if (row.kind !== 'create-index' && row.kind !== 'drop-index')
+      this.state = { ...this.state, changed: { ...this.state.changed, [id]: name } };
+    if (!isOwnSpace(name)) this.#schema(row.kind, name, id);
+  }
+
+  #schema(kind: string, space: string, spaceId: number): void {
+    this.changes.push({ space, spaceId, kind, bytes: NO_BYTES });
+    this.#object(`A ${kind} of "${space}" cannot be merged. Repeat it if it is needed.`, false);
+  }
+
+  #object(message: string, mayApply: boolean): void {
+    this.objections.push({ reason: 'schema-change', message, mayApply });
+  }
+
+  #name(spaceId: number): string {
+    return this.state.changed[spaceId] ?? this.#nameOf(spaceId) ?? `#${spaceId}`;
+  }
+}

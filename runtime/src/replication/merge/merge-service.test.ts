@@ -1,0 +1,477 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { topologySchema } from '../../contract/cluster-config.ts';
+import type { ListedConflict, MergeSide, MergeStatus } from '../../contract/merge.ts';
+import { silentLogger } from '../../foundation/logger.ts';
+import { callOwn, type PeerMethod, type PeerReply } from '../../net/peer-method.ts';
+import { bucketFormat } from '../../storage/core/buckets/bucket-row.ts';
+import {
+  logName,
+  spacesOfStream,
+  streamSpace,
+  streamTuple,
+} from '../../storage/core/capture/stream-spaces.ts';
+import type { Transaction } from '../../storage/core/engine.ts';
+import { MemoryEngine } from '../../storage/core/memory/memory-engine.ts';
+import type { FieldOptions, IndexOptions } from '../../storage/core/spaces/space-definition.ts';
+import type { Batch } from '../../storage/wal/core/log-format.ts';
+import { SimulatedDisk } from '../../test-doubles/simulated/simulated-disk.ts';
+import { SimulatedNetwork } from '../../test-doubles/simulated/simulated-peers.ts';
+import { SeededRandom } from '../../testing/seeded-random.ts';
+import { SimulatedClock } from '../../testing/simulated-clock.ts';
+import type { Leadership } from '../leadership.ts';
+import { StorageService } from '../storage-service.ts';
+import type { ConflictHook } from './core/ask-hook.ts';
+import { MergeService } from './merge-service.ts';
+import { mergeMethods } from './peer-methods.ts';
+
+const SET = '00000000-0000-4000-8000-0000000000f0';
+const OWN = '00000000-0000-4000-8000-000000000001';
+const NEVER = new AbortController().signal;
+
+type Work = (tx: Transaction) => unknown;
+
+const id = { name: 'id', type: 'unsigned' } as const;
+const text = { name: 'text', type: 'string' } as const;
+const primary = { name: 'primary', parts: ['id'] };
+
+function create(
+  tx: Transaction,
+  name: string,
+  format: readonly FieldOptions[],
+  indexes: readonly IndexOptions[] = [primary],
+): void {
+  tx.createSpace(name, { format });
+  for (const index of indexes) tx.createIndex(name, index);
+}
+
+function notes(tx: Transaction): void {
+  create(tx, 'notes', [id, text]);
+  tx.insert('notes', [1, 'common']);
+}
+
+function put(...rows: readonly (readonly [number, string])[]): Work {
+  return (tx) => rows.map((row) => tx.replace('notes', row));
+}
+
+/** A leader that has continued in term 2 without the rows that a second engine wrote in term 1. */
+class Fork {
+  readonly clock = new SimulatedClock();
+  readonly random = new SeededRandom(1);
+  readonly disk = new SimulatedDisk({ clock: this.clock, random: this.random, latencyMs: 0 });
+  readonly storage: StorageService;
+  readonly service: MergeService;
+  hook: ConflictHook = () => undefined;
+  isSupported = true;
+  #current: Leadership = { kind: 'none', term: 0, reason: 'nobody was appointed' };
+  #onChange = (): void => undefined;
+
+  constructor() {
+    const { clock, random } = this;
+    this.storage = new StorageService({
+      disk: this.disk.mount(),
+      clock,
+      logger: silentLogger,
+      identity: { uuid: OWN, logIncarnation: 1 },
+      replicaSetUuid: SET,
+      leadership: {
+        current: () => this.#current,
+        onChange: (listener) => {
+          this.#onChange = listener;
+          return () => undefined;
+        },
+        proposeInSync: async () => 'stored',
+      },
+      logMode: 'write',
+      limits: { segmentBytes: 100, recentBytes: 1 },
+      defer: (flush) => void clock.sleep(0).then(flush),
+      fatal: (error) => assert.fail(error as Error),
+    });
+    const topology = topologySchema.parse({
+      servers: { [OWN]: { uri: 'a:1', http_uri: 'a:2', alias: 'a', replicaset_uuid: SET } },
+      replicasets: { [SET]: { alias: 'set', failover_priority: [OWN] } },
+    });
+    this.service = new MergeService({
+      storage: this.storage,
+      clock,
+      logger: silentLogger,
+      peers: new SimulatedNetwork({ clock, random }).peersFor(OWN),
+      topology: () => topology,
+      isSupported: () => this.isSupported,
+      hasRoles: () => true,
+      hook: (conflict) => this.hook(conflict),
+      limits: { windowBytes: 1, sliceTransactions: 2 },
+    });
+  }
+
+  /** Each item of `lost` is one WAL batch. `keep` may change what is saved. */
+  static async of(
+    common: Work,
+    lost: readonly (Work | readonly Work[])[],
+    surviving: readonly Work[] = [],
+    keep: 'all' | 'as 0.3.0' | 'without the first' = 'all',
+  ): Promise<Fork> {
+    const fork = new Fork();
+    const { storage } = fork;
+    await fork.finish(storage.open());
+    fork.service.run(NEVER).catch(assert.fail);
+    await fork.#lead(1);
+    await fork.finish(storage.write(common));
+    const { store } = storage.copies;
+    const engine = new MemoryEngine();
+    for (const batch of await fork.finish(store.log.allBehind(0))) engine.applyBatch(batch);
+    let next = store.end.sequence + 1;
+    const batches = lost.map((works): Batch => {
+      for (const work of [works].flat()) {
+        const tx = engine.begin();
+        work(tx);
+        tx.commit();
+        if (keep !== 'as 0.3.0') engine.rows.endTransaction();
+      }
+      const batch = engine.takeBatch(1, next);
+      next += batch.rowCount;
+      return batch;
+    });
+    const spaces = Object.fromEntries(engine.catalog.inOrder().map((one) => [one.id, one.name]));
+    const origin =
+      keep === 'as 0.3.0' ? undefined : { runs: [{ term: 1, first: 1, last: next - 1 }], spaces };
+    await fork.finish(store.lost.keep(batches.slice(keep === 'without the first' ? 1 : 0), origin));
+    await fork.#lead(2);
+    for (const work of surviving) await fork.finish(storage.write(work));
+    return fork;
+  }
+
+  async finish<T>(work: Promise<T>): Promise<T> {
+    let isDone = false;
+    const end = (): void => {
+      isDone = true;
+    };
+    work.then(end, end);
+    while (!isDone) await this.clock.advance(1);
+    return work;
+  }
+
+  call<M extends PeerMethod>(method: M, body: object = {}): Promise<PeerReply<M>> {
+    const request = { replicaSet: 'set', ...body };
+    return this.finish(
+      Promise.resolve().then(() => callOwn(this.service.handlers(), method, request)),
+    );
+  }
+
+  async merge(dryRun = false): Promise<MergeStatus> {
+    let status = await this.call(mergeMethods.start, { dryRun });
+    while (status.state === 'running') status = await this.call(mergeMethods.status);
+    assert.equal(status.error, null);
+    return status;
+  }
+
+  async conflicts(): Promise<readonly ListedConflict[]> {
+    return (await this.call(mergeMethods.conflicts)).conflicts;
+  }
+
+  async reasons(): Promise<readonly string[]> {
+    await this.merge();
+    return (await this.conflicts()).map(({ reason }) => reason);
+  }
+
+  async resolve(side: MergeSide): Promise<number> {
+    return (await this.call(mergeMethods.resolve, { side })).unresolved;
+  }
+
+  rows(space = 'notes'): readonly string[] {
+    return this.storage.copies.store.look((reader) => reader.select(space, [])).map(String);
+  }
+
+  async #lead(term: number): Promise<void> {
+    const inSync = [{ uuid: OWN, incarnation: 1 }];
+    this.#current = { kind: 'leader', term, deadlineMs: Number.POSITIVE_INFINITY, inSync };
+    this.#onChange();
+    await this.clock.advance(1);
+  }
+}
+
+describe('merging lost rows', () => {
+  it('agrees with a model for random transactions, in a dry run too', async () => {
+    for (let seed = 1; seed <= 25; seed++) {
+      const random = new SeededRandom(seed);
+      const draw = (side: string, count: number) =>
+        Array.from({ length: count }, (_, at) => {
+          const keys = new Set([0, 0].map(() => Math.floor(random.fraction() * 40)));
+          return [...keys].map((key) => [key, `${side}${at}`] as const);
+        });
+      const [lost, surviving] = [draw('lost', 18), draw('surviving', 4)];
+      const batches = [0, 1, 2].map((at) =>
+        lost.slice(6 * at, 6 * at + 6).map((rows) => put(...rows)),
+      );
+      const fork = await Fork.of(
+        notes,
+        batches,
+        surviving.map((rows) => put(...rows)),
+      );
+      const model = new Map<number, string>([[1, 'common'], ...surviving.flat()]);
+      const blocked = new Set(surviving.flat().map(([key]) => key));
+      const conflicts = lost.filter((rows) => {
+        const isConflict = rows.some(([key]) => blocked.has(key));
+        for (const [key, value] of rows) {
+          if (isConflict) blocked.add(key);
+          else model.set(key, value);
+        }
+        return isConflict;
+      });
+      const expected = (): string[] => [...model].toSorted(([a], [b]) => a - b).map(String);
+      const { position } = fork.storage;
+      assert.equal((await fork.merge(true)).conflicts, conflicts.length, `seed ${seed}`);
+      assert.deepEqual(fork.storage.position, position);
+      assert.equal((await fork.merge()).conflicts, conflicts.length, `seed ${seed}`);
+      assert.deepEqual(fork.rows(), expected());
+      assert.deepEqual(fork.disk.names('lost'), []);
+      for (const [key, value] of conflicts.flat()) model.set(key, value);
+      assert.equal(await fork.resolve('lost'), 0);
+      assert.deepEqual(fork.rows(), expected());
+    }
+  });
+
+  const histories: Readonly<Record<string, readonly Work[]>> = {
+    deleted: [(tx) => tx.delete('notes', [1])],
+    truncated: [(tx) => tx.truncate('notes')],
+    'changed and restored': [put([1, 'other']), put([1, 'common'])],
+  };
+  for (const [what, surviving] of Object.entries(histories)) {
+    it(`lists a write of a row that the surviving side has ${what}`, async () => {
+      assert.deepEqual(await (await Fork.of(notes, [put([1, 'lost'])], surviving)).reasons(), [
+        'written',
+      ]);
+    });
+  }
+
+  it('sees a write that arrives during the merge, before it is in the WAL', async () => {
+    const fork = await Fork.of(notes, [put([2, 'lost'])]);
+    const { log } = fork.storage.copies.store;
+    const exclusively = fork.storage.copies.store.exclusively.bind(fork.storage.copies.store);
+    fork.storage.copies.store.exclusively = (task) =>
+      exclusively(() => {
+        const isDue = fork.rows().length === 1 && log.end.sequence > 5;
+        if (isDue) fork.storage.write(put([2, 'late'])).catch(assert.fail);
+        return task();
+      });
+    assert.deepEqual(await fork.reasons(), ['written']);
+    assert.deepEqual(fork.rows(), ['1,common', '2,late']);
+  });
+
+  it('compares keys by their collation, and lists what a unique index rejects', async () => {
+    const users: Work = (tx) =>
+      create(
+        tx,
+        'users',
+        [{ ...text, collation: 'unicode_ci' }, id],
+        [
+          { name: 'primary', parts: ['text'] },
+          { name: 'id', parts: ['id'] },
+        ],
+      );
+    const add =
+      (name: string, number: number): Work =>
+      (tx) =>
+        tx.insert('users', [name, number]);
+    const fork = await Fork.of(
+      users,
+      [add('ANN', 1), add('bob', 2), add('eve', 3)],
+      [add('ann', 2)],
+    );
+    assert.deepEqual(await fork.reasons(), ['written', 'rejected']);
+    assert.deepEqual(fork.rows('users'), ['ann,2', 'eve,3']);
+  });
+
+  it('skips a transaction only if all of it is identical, and shows both rows of the others', async () => {
+    const fork = await Fork.of(
+      notes,
+      [put([2, 'same']), put([3, 'same'], [4, 'lost'])],
+      [put([2, 'same'], [3, 'same'])],
+    );
+    assert.equal((await fork.merge()).identical, 1);
+    const [conflict] = await fork.conflicts();
+    const lost = { id: 4, text: 'lost' };
+    assert.deepEqual(conflict?.changes[1], {
+      space: 'notes',
+      operation: 'replace',
+      key: [4],
+      lost,
+      surviving: null,
+    });
+    assert.match(fork.service.issues()[0]?.message ?? '', /^1 lost transactions conflict/);
+    assert.equal(await fork.resolve('surviving'), 0);
+    assert.deepEqual([fork.service.issues(), fork.storage.issues()], [[], []]);
+  });
+
+  it('follows the answers of a hook, and lists a conflict if the hook fails', async () => {
+    const answers: readonly (() => unknown)[] = [
+      () => 'lost',
+      () => 'surviving',
+      () => ({ id: 12, text: 'both' }),
+      () => ({ id: 99, text: 'another key' }),
+      () => ({ id: 14, text: 7 }),
+      () => ({ id: 15, txet: 'misspelled' }),
+      () => Promise.reject(new Error('async')),
+      () => assert.fail('broken'),
+    ];
+    const side = (value: string): Work[] => answers.map((_, at) => put([10 + at, value]));
+    const fork = await Fork.of(notes, side('lost'), side('own'));
+    fork.hook = ({ key }) => answers[Number(key[0]) - 10]?.() as undefined;
+    assert.equal((await fork.merge()).resolved, 3);
+    assert.deepEqual(fork.rows().slice(1, 5), ['10,lost', '11,own', '12,both', '13,own']);
+    const messages = (await fork.conflicts()).map(({ message }) => message.split('failed: ')[1]);
+    assert.match(
+      messages.join('\n'),
+      /another primary key\n.*text.*\n.*no field "txet"\n.*async\nbroken/,
+    );
+  });
+
+  it('moves a sequence beyond the ids of the lost side, even those in conflict', async () => {
+    const numbered: Work = (tx) => {
+      tx.createSequence('ids');
+      create(tx, 'notes', [id, text], [{ ...primary, sequence: 'ids' }]);
+    };
+    const add =
+      (value: string): Work =>
+      (tx) =>
+        tx.insert('notes', [null, value]);
+    const both: Work = (tx) => [add('lost')(tx), add('lost')(tx)];
+    const fork = await Fork.of(numbered, [both], [add('own')]);
+    assert.deepEqual(await fork.reasons(), ['written']);
+    await fork.finish(fork.storage.write(add('next')));
+    assert.deepEqual(fork.rows(), ['1,own', '3,next']);
+  });
+
+  it('never applies a schema change, and does not confuse spaces that have the same id', async () => {
+    const fill = (name: string): Work[] => [
+      (tx) => create(tx, name, [id]),
+      (tx) => tx.insert(name, [7]),
+    ];
+    const fork = await Fork.of(
+      notes,
+      [...fill('theirs'), put([2, 'lost'])],
+      fill('ours').slice(0, 1),
+    );
+    assert.deepEqual(await fork.reasons(), ['schema-change', 'schema-change']);
+    assert.equal(await fork.resolve('lost'), 2);
+    assert.deepEqual([fork.rows('ours'), fork.rows()], [[], ['1,common', '2,lost']]);
+  });
+
+  it('lists everything after a migration on either side', async () => {
+    const common: Work = (tx) => [notes(tx), create(tx, '_migrations', [id])];
+    const migrate: Work = (tx) => tx.insert('_migrations', [1]);
+    const theirs = await Fork.of(common, [put([2, 'before']), migrate, put([3, 'after'])]);
+    assert.deepEqual(await theirs.reasons(), ['schema-change', 'schema-change']);
+    assert.deepEqual(await (await Fork.of(common, [put([2, 'lost'])], [migrate])).reasons(), [
+      'schema-change',
+    ]);
+  });
+
+  it('does not apply a mutation that was retried, even after its receipt was released', async () => {
+    const common: Work = (tx) => [notes(tx), create(tx, '_receipt', [id])];
+    const mutate =
+      (key: number): Work =>
+      (tx) => [put([key, 'paid'])(tx), tx.insert('_receipt', [1])];
+    const fork = await Fork.of(
+      common,
+      [mutate(2)],
+      [mutate(3), (tx) => tx.delete('_receipt', [1])],
+    );
+    assert.deepEqual(await fork.reasons(), ['retried']);
+    assert.equal(await fork.resolve('lost'), 1);
+    assert.deepEqual(fork.rows(), ['1,common', '3,paid']);
+  });
+
+  it('never stores a job that the lost side has completed', async () => {
+    const common: Work = (tx) => create(tx, '_job', [id, text]);
+    const schedule: Work = (tx) => [tx.insert('_job', [1, 'due']), tx.insert('_job', [2, 'due'])];
+    const fork = await Fork.of(common, [schedule, (tx) => tx.delete('_job', [1])]);
+    const seen = new Set<string>();
+    fork.storage.watchCommits(() => seen.add(fork.rows('_job').join()));
+    assert.deepEqual(await fork.reasons(), []);
+    assert.deepEqual([...seen], ['', '2,due']);
+  });
+
+  describe('with buckets', () => {
+    const stream = {
+      name: 's',
+      spaces: ['items'],
+      limitBytes: 1e6,
+      whenFull: 'reject',
+      startsWithRows: false,
+    } as const;
+    const sharded: Work = (tx) => {
+      create(tx, '_bucket', bucketFormat);
+      for (const bucket of [1, 2]) tx.insert('_bucket', [bucket, 'active', 1, null, null]);
+      const byBucket = { name: 'bucket_id', unique: false, parts: ['bucket_id'] };
+      create(tx, 'items', [id, { name: 'bucket_id', type: 'unsigned' }], [primary, byBucket]);
+      for (const { name, format, indexes } of [streamSpace, ...spacesOfStream(stream)])
+        create(tx, name, format, indexes);
+      tx.insert('_stream', streamTuple(stream));
+    };
+    const add =
+      (key: number, bucket: number): Work =>
+      (tx) =>
+        tx.insert('items', [key, bucket]);
+    const send: Work = (tx) => tx.replace('_bucket', [2, 'sent', 2, 'other', 'transfer']);
+
+    it('captures merged rows as new events, and lists the rows of a bucket that has left', async () => {
+      const fork = await Fork.of(sharded, [add(1, 1), add(2, 2)], [add(3, 1), send]);
+      assert.deepEqual(await fork.reasons(), ['rejected']);
+      assert.deepEqual(
+        fork.rows(logName('s')).map((row) => row.slice(0, 3)),
+        ['1,1', '1,2'],
+      );
+    });
+
+    it('applies nothing after the lost side has changed a bucket', async () => {
+      const fork = await Fork.of(sharded, [add(1, 1), send, add(2, 1)]);
+      assert.deepEqual(await fork.reasons(), ['bucket-change', 'bucket-change']);
+      assert.equal(await fork.resolve('lost'), 2);
+    });
+  });
+
+  it('overwrites nothing if the WAL since the fork has been collected', async () => {
+    const fork = await Fork.of(notes, [put([2, 'lost'])]);
+    for (let round = 0; round < 12; round++) {
+      await fork.finish(fork.storage.write(put([2, 'own'])));
+      await fork.finish(fork.storage.copies.snapshot(NEVER));
+    }
+    assert.deepEqual(await fork.reasons(), ['unknown-history']);
+    assert.deepEqual(fork.rows(), ['1,common', '2,own']);
+  });
+
+  it('lists a gap in the lost rows, and what follows it', async () => {
+    const fork = await Fork.of(
+      notes,
+      [put([2, 'gone']), put([3, 'lost'])],
+      [],
+      'without the first',
+    );
+    assert.deepEqual(await fork.reasons(), ['unknown-history', 'unknown-history']);
+    assert.equal(await fork.resolve('lost'), 1);
+    assert.deepEqual(fork.rows(), ['1,common', '3,lost']);
+  });
+
+  it('takes each batch of an earlier release as one transaction', async () => {
+    const lost = [[put([1, 'lost']), put([2, 'lost'])], put([3, 'lost'])];
+    const fork = await Fork.of(notes, lost, [put([1, 'own'])], 'as 0.3.0');
+    assert.deepEqual(await fork.reasons(), ['written']);
+    assert.deepEqual(fork.rows(), ['1,own', '3,lost']);
+  });
+
+  it('keeps a file of an earlier release whose fork is unknown, and says why', async () => {
+    const fork = await Fork.of(notes, []);
+    const { log, lost } = fork.storage.copies.store;
+    const batches = await fork.finish(log.allBehind(1));
+    await fork.finish(lost.keep(batches.map((batch) => ({ ...batch, term: 7 }))));
+    assert.match((await fork.merge()).skipped.join(), /lost\/7.xlog of a cannot be merged/);
+    assert.deepEqual(fork.disk.names('lost'), ['7.xlog']);
+  });
+
+  it('is rejected while an instance runs an earlier release', async () => {
+    const fork = await Fork.of(notes, [put([2, 'lost'])]);
+    fork.isSupported = false;
+    await assert.rejects(fork.merge(), { code: 'NOT_SUPPORTED' });
+  });
+});

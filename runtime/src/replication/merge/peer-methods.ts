@@ -1,0 +1,56 @@
+/** The peer methods of merging. The leader calls the first four on its members, and the admin API calls the others. */
+import { z } from 'zod';
+import { positionSchema } from '../../contract/instance-status.ts';
+import {
+  conflictPageSchema,
+  listConflictsSchema,
+  mergeStatusSchema,
+  resolveConflictsSchema,
+  resolvedConflictsSchema,
+  startMergeSchema,
+} from '../../contract/merge.ts';
+import { EMPTY, type PeerMethods } from '../../net/peer-method.ts';
+import { lostFileSchema } from '../../storage/wal/core/lost-file.ts';
+
+const batchSchema = z.object({
+  firstSequence: z.int(),
+  rowCount: z.int(),
+  payload: z.custom<Uint8Array>((value) => value instanceof Uint8Array),
+});
+
+export const CANNOT_MERGE =
+  'Lost rows can be merged only when every instance runs a version that supports it. Upgrade the others first.';
+
+const ofSet = z.object({ replicaSetUuid: z.string() });
+
+export const mergeMethods = {
+  files: {
+    name: 'merge.files',
+    /** `settled` is a row that every member has and that no merge still needs. */
+    input: ofSet.extend({ settled: z.int() }),
+    output: z.object({ end: positionSchema, files: z.array(lostFileSchema) }),
+  },
+  read: {
+    name: 'merge.read',
+    input: ofSet.extend({ term: z.int(), sequence: z.int() }),
+    output: z.object({ batches: z.array(batchSchema) }),
+  },
+  wal: {
+    name: 'merge.wal',
+    input: ofSet.extend({ term: z.int(), after: z.int() }),
+    output: z.object({ batches: z.array(batchSchema) }),
+  },
+  remove: {
+    name: 'merge.remove',
+    input: ofSet.extend({ file: lostFileSchema.omit({ origin: true }) }),
+    output: EMPTY,
+  },
+  start: { name: 'merge.start', input: startMergeSchema, output: mergeStatusSchema },
+  status: { name: 'merge.status', input: EMPTY, output: mergeStatusSchema },
+  conflicts: { name: 'merge.conflicts', input: listConflictsSchema, output: conflictPageSchema },
+  resolve: {
+    name: 'merge.resolve',
+    input: resolveConflictsSchema,
+    output: resolvedConflictsSchema,
+  },
+} satisfies PeerMethods;
