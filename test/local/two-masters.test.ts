@@ -20,7 +20,7 @@ type Note = readonly [id: number, text: string];
 
 const WRITES = 5000;
 const SHARED_EVERY = 20;
-const PATIENCE_MS = 90_000;
+const PATIENCE_MS = Number(process.env["PM"] ?? 90_000);
 
 describe('two masters', () => {
   const folder = mkdtempSync(path.join(tmpdir(), 'tonearm-two-masters-'));
@@ -101,32 +101,40 @@ describe('two masters', () => {
 
   /** Waits until both instances have the same rows, and each note is either stored or listed, exactly once. */
   function accountFor(notes: readonly Note[]): Promise<void> {
-    return eventually(async () => {
-      const leader = await set.settled();
-      assert.ok(!(await topics()).includes('lost-rows'));
-      const [rows = [], others] = await Promise.all(
-        set.instances.map((one) => set.rowsAt(one, 'notes')),
-      );
-      assert.deepEqual(rows, others);
-      const listed = (await listAll(leader)).flatMap(({ changes }) =>
-        changes.map(({ lost }) => Object.values(lost as object)),
-      );
-      const ids = new Set(notes.map(([id]) => id));
-      const found = [...rows, ...listed].filter(([id]) => ids.has(id as number));
-      assert.deepEqual(found.map(String).toSorted(), notes.map(String).toSorted());
-    }, PATIENCE_MS);
+    return eventually(
+      'every write is accounted for',
+      async () => {
+        const leader = await set.settled();
+        assert.ok(!(await topics()).includes('lost-rows'));
+        const [rows = [], others] = await Promise.all(
+          set.instances.map((one) => set.rowsAt(one, 'notes')),
+        );
+        assert.deepEqual(rows, others);
+        const listed = (await listAll(leader)).flatMap(({ changes }) =>
+          changes.map(({ lost }) => Object.values(lost as Record<string, unknown>)),
+        );
+        const ids = new Set(notes.map(([id]) => id));
+        const found = [...rows, ...listed].filter(([id]) => ids.has(id as number));
+        assert.deepEqual(found.map(String).toSorted(), notes.map(String).toSorted());
+      },
+      PATIENCE_MS,
+    );
   }
 
   /** Runs a command again if it finds no settled leader, which happens when a starved instance is taken for dead. */
   function run(command: string): Promise<string> {
-    return eventually(async () => {
-      const { exitCode, output, problems } = await runTonearm(
-        await set.settled(),
-        command.split(' '),
-      );
-      assert.equal(exitCode, 0, `${command}: ${output}${problems}`);
-      return output;
-    }, PATIENCE_MS);
+    return eventually(
+      command,
+      async () => {
+        const { exitCode, output, problems } = await runTonearm(
+          await set.settled(),
+          command.split(' '),
+        );
+        assert.equal(exitCode, 0, `${command}: ${output}${problems}`);
+        return output;
+      },
+      PATIENCE_MS,
+    );
   }
 
   it('merges on request, asks the role, and resolves the other conflicts by side', async () => {
@@ -145,7 +153,7 @@ describe('two masters', () => {
 
     await run('repair merge rows');
     await accountFor(notes.filter(([id]) => id !== 0));
-    await eventually(async () => assert.ok((await topics()).includes('merge')));
+    await waitUntil('the conflicts raise an issue', async () => (await topics()).includes('merge'));
     assert.match(
       await run('repair conflicts rows'),
       /written: .*\n {2}replace notes \[40\]\n +lost: +\{"id":40/,

@@ -5,6 +5,7 @@
  * At the end, all members must have the same rows, and `lost/` must be empty. `merge-checker.ts` checks the rows.
  */
 import type { Topology } from '../../runtime/src/contract/cluster-config.ts';
+import type { MergeSide } from '../../runtime/src/contract/merge.ts';
 import { ClusterError } from '../../runtime/src/foundation/errors.ts';
 import { silentLogger } from '../../runtime/src/foundation/logger.ts';
 import { MergeService } from '../../runtime/src/replication/merge/merge-service.ts';
@@ -29,7 +30,10 @@ const KEYS = 150;
 const RECOVERY_MS = 40_000;
 const NEVER = new AbortController().signal;
 
-export const mergeScenario: Scenario = { name: 'merge', run: (seed) => new MergeStory(seed).run() };
+/** `blindly` plants a bug: it resolves every conflict for that side, so that the other side's write disappears. */
+export function mergeScenario(blindly?: MergeSide): Scenario {
+  return { name: 'merge', run: (seed) => new MergeStory(seed, blindly).run() };
+}
 
 class MergeStory {
   readonly #clock = new SimulatedClock({ isAlone: true });
@@ -44,7 +48,7 @@ class MergeStory {
   #isWriting = true;
   #reads = 0;
 
-  constructor(seed: number) {
+  constructor(seed: number, blindly: MergeSide | undefined) {
     const [clock, random] = [this.#clock, new SeededRandom(seed)];
     this.#random = random;
     this.#network = new SimulatedNetwork({ clock, random });
@@ -71,7 +75,7 @@ class MergeStory {
       onTransaction: () => undefined,
       onWritable: () => undefined,
       membershipFor: (machine, gate) => this.#gossip.join(uriOf(machine.uuid), machine.uuid, gate),
-      moreFor: (_machine, parts) => this.#mergeService(parts),
+      moreFor: (_machine, parts) => this.#mergeService(parts, blindly),
       onFatal: (machine, error) => this.#onFatal(machine, error),
     };
     this.#machines = uuids.map((uuid) => new Machine(uuid, SET, world));
@@ -161,7 +165,10 @@ class MergeStory {
     }
   }
 
-  #mergeService({ storage, clock, peers }: ProcessParts): MoreServices {
+  #mergeService(
+    { storage, clock, peers }: ProcessParts,
+    blindly: MergeSide | undefined,
+  ): MoreServices {
     const service = new MergeService({
       storage,
       clock,
@@ -170,7 +177,7 @@ class MergeStory {
       topology: () => this.#topology,
       isSupported: () => true,
       hasRoles: () => true,
-      hook: () => undefined,
+      hook: () => blindly,
       limits: { windowBytes: 400, sliceTransactions: 3 },
     });
     const { lost } = storage.copies.store;

@@ -19,6 +19,7 @@ import type { EventualBug } from './eventual-bugs.ts';
 import { eventualScenario } from './eventual-scenario.ts';
 import { type MembershipBug } from './membership-bugs.ts';
 import { membershipScenario } from './membership-scenario.ts';
+import { mergeScenario } from './merge-scenario.ts';
 import { MODE_NOT_REPORTED, modesScenario } from './modes-scenario.ts';
 import { raftBugs } from './raft-bugs.ts';
 import { replicationScenario } from './replication.ts';
@@ -99,6 +100,12 @@ export const plantedBugs: readonly PlantedBug[] = [
     finding,
     scenario: eventualScenario(bug as EventualBug),
   })),
+  {
+    name: 'merge: a lost row overwrites a newer one',
+    scenario: mergeScenario('lost'),
+    from: 1,
+    finding: /does not have write/,
+  },
   {
     name: 'modes: the first leader does not wait for the other members',
     scenario: modesScenario(MODE_NOT_REPORTED),

@@ -23,7 +23,7 @@ export const scenarios: readonly Scenario[] = [
   backupScenario(),
   backupScenario(undefined, true),
   eventualScenario(),
-  mergeScenario,
+  mergeScenario(),
   eventualScenario(undefined, 'disabled'),
   modesScenario(),
   ...[...clusterFocuses, ...raftFocuses].map((focus) => clusterScenario({ focus })),

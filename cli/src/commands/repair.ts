@@ -37,7 +37,7 @@ export async function disableInstances(
   const target = await findTarget(options, process.env);
   const warning = [
     `Make sure that ${instances.join(', ')} is stopped. A leader that is merely unreachable keeps accepting writes.`,
-    'Writes that no other instance has will be missing from the cluster. If the instance returns, it moves them to lost/.',
+    'Writes that no other instance has will be missing from the cluster. If the instance returns, it moves them to lost/, and "tonearm repair merge" recovers them.',
   ].join('\n');
   if (options.yes !== true) await confirm(warning, 'stopped');
 

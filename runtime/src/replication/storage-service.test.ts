@@ -531,7 +531,7 @@ describe("a follower's storage", () => {
     }
     assert.deepEqual(await deposed.storage.read(rows), [[7]]);
     assert.deepEqual(deposed.storage.position, { term: 2, sequence: 4 });
-    assert.deepEqual(deposed.disk.names('lost'), ['1.xlog']);
+    assert.deepEqual(deposed.disk.names('lost'), ['1.json', '1.xlog']);
     assert.match(deposed.storage.issues()[0]!.message, /^3 rows of term 1 /);
     await deposed.storage.close();
     await deposed.start();

@@ -237,4 +237,14 @@ it('runs each mutation once through leader kills, beside instances of 0.3.0', {
       assert.ok(functions.some(({ name }) => name === 'app.roles.storage.increment'));
     },
   );
+
+  const set = (await cluster.routers[1]!.status()).replicaSet?.uuid;
+  const merge = await cluster.routers[1]!.request('POST', '/admin/repair/merge', {
+    replicaSet: set,
+  });
+  assert.match(JSON.stringify(merge.body), /NOT_SUPPORTED/);
+  const route = `/admin/topology/replica-sets/${set}`;
+  const automatic = await cluster.routers[1]!.request('PATCH', route, { auto_merge: true });
+  assert.match(JSON.stringify(automatic.body), /auto_merge/);
+  assert.notEqual(automatic.status, 200);
 });

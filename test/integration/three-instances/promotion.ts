@@ -1,18 +1,22 @@
 import assert from 'node:assert/strict';
 import { before, describe, it } from 'node:test';
+import { mergeStatusSchema } from '../../../runtime/src/contract/merge.ts';
 import { SeededRandom } from '../../../runtime/src/testing/seeded-random.ts';
 import { RowWriters } from '../../soak/row-writers.ts';
 import { setUuid } from '../../support/first-config.ts';
 import type { LocalInstance } from '../../support/local-instance.ts';
 import { NOT_SERVING } from '../../support/local-instance.ts';
 import type { ReplicaSet } from '../../support/replica-set.ts';
-import { despite, waitUntil } from '../../support/wait-until.ts';
+import { runTonearm } from '../../support/tonearm-command.ts';
+import { despite, eventually, waitUntil } from '../../support/wait-until.ts';
 
 const replicaSetUuid = setUuid(0);
 
 export function describePromotion(started: () => ReplicaSet): void {
   describe('promotion of real instances', () => {
     let set: ReplicaSet;
+    let away: readonly LocalInstance[] = [];
+    let written: unknown;
     before(() => {
       set = started();
     });
@@ -49,6 +53,8 @@ export function describePromotion(started: () => ReplicaSet): void {
         return view?.inSync.includes(to) === false ? true : undefined;
       });
       await load.finish();
+      written = await set.rowsAt(leader, 'row');
+      away = [leader, lost];
       await Promise.all([leader.crash(), lost.crash()]);
       last.start();
       await waitUntil(
@@ -70,6 +76,18 @@ export function describePromotion(started: () => ReplicaSet): void {
         issues.filter(({ level }) => level === 'critical').map(({ topic }) => topic),
         ['forced-promotion'],
       );
+    });
+
+    it('recovers the rows that a forced promotion gave up, once from two copies', async () => {
+      for (const instance of away) instance.start();
+      const merged = await eventually('the lost rows are merged', async () => {
+        const args = ['repair', 'merge', 'rows', '-o', 'json'];
+        const { exitCode, output, problems } = await runTonearm(await set.settled(), args);
+        assert.equal(exitCode, 0, problems);
+        return mergeStatusSchema.parse(JSON.parse(output));
+      });
+      assert.equal(merged.unresolved, 0);
+      assert.deepEqual(await set.rowsAt(await set.settled(), 'row'), written);
     });
   });
 }

@@ -7,6 +7,7 @@
 import type { MergeStatus } from '../../contract/merge.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import { ClusterError } from '../../foundation/errors.ts';
+import { rejected } from '../../foundation/rejected.ts';
 import type { MemoryEngine } from '../../storage/core/memory/memory-engine.ts';
 import type { MemoryTransaction } from '../../storage/core/memory/memory-transaction.ts';
 import type { Batch } from '../../storage/wal/core/log-format.ts';
@@ -138,10 +139,7 @@ export class MergeRun {
       .filter(({ term, last }) => term === run.term && last >= progress.next)
       .toSorted((a, b) => a.first - b.first);
     if (source === undefined) return [];
-    const { catalog } = this.#engine();
-    const { spaces } = source.origin ?? file.origin ?? {};
-    const nameOf = (id: number): string | undefined =>
-      spaces ? spaces[id] : catalog.findId(id)?.name;
+    const nameOf = this.#namesIn(source.origin === null ? file : source);
     const found: LostTransaction[] = [];
     let bytes = 0;
     for await (const batch of this.#batches(source, progress.next, run.last)) {
@@ -154,6 +152,12 @@ export class MergeRun {
       if (bytes >= limits.windowBytes) break;
     }
     return found;
+  }
+
+  /** A file of an earlier release has no names, so the spaces from before the fork are taken from this side. */
+  #namesIn({ origin }: LostFile): (spaceId: number) => string | undefined {
+    const { catalog } = this.#engine();
+    return (id) => (origin === null ? catalog.findId(id)?.name : origin.spaces[id]);
   }
 
   async *#batches(file: HeldFile, from: number, last: number): AsyncGenerator<LostBatch> {
@@ -240,7 +244,7 @@ export class MergeRun {
         }
       } catch (error) {
         // An error must not leave this task, because the store would take it for a disk failure.
-        writes.push(Promise.reject(error));
+        writes.push(rejected(error));
       }
       return { settled: Promise.allSettled(writes) };
     });

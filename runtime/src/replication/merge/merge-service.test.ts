@@ -114,7 +114,7 @@ class Fork {
     const fork = new Fork();
     const { storage } = fork;
     await fork.finish(storage.open());
-    fork.service.run(NEVER).catch(assert.fail);
+    fork.service.run(NEVER).catch((error: unknown) => assert.ifError(error));
     await fork.#lead(1);
     await fork.finish(storage.write(common));
     const { store } = storage.copies;
@@ -142,12 +142,10 @@ class Fork {
   }
 
   async finish<T>(work: Promise<T>): Promise<T> {
-    let isDone = false;
-    const end = (): void => {
-      isDone = true;
-    };
+    const ended = new AbortController();
+    const end = (): void => ended.abort();
     work.then(end, end);
-    while (!isDone) await this.clock.advance(1);
+    while (!ended.signal.aborted) await this.clock.advance(1);
     return work;
   }
 
@@ -251,7 +249,8 @@ describe('merging lost rows', () => {
     fork.storage.copies.store.exclusively = (task) =>
       exclusively(() => {
         const isDue = fork.rows().length === 1 && log.end.sequence > 5;
-        if (isDue) fork.storage.write(put([2, 'late'])).catch(assert.fail);
+        if (isDue)
+          fork.storage.write(put([2, 'late'])).catch((error: unknown) => assert.ifError(error));
         return task();
       });
     assert.deepEqual(await fork.reasons(), ['written']);
@@ -358,7 +357,10 @@ describe('merging lost rows', () => {
   });
 
   it('lists everything after a migration on either side', async () => {
-    const common: Work = (tx) => [notes(tx), create(tx, '_migrations', [id])];
+    const common: Work = (tx) => {
+      notes(tx);
+      create(tx, '_migrations', [id]);
+    };
     const migrate: Work = (tx) => tx.insert('_migrations', [1]);
     const theirs = await Fork.of(common, [put([2, 'before']), migrate, put([3, 'after'])]);
     assert.deepEqual(await theirs.reasons(), ['schema-change', 'schema-change']);
@@ -368,7 +370,10 @@ describe('merging lost rows', () => {
   });
 
   it('does not apply a mutation that was retried, even after its receipt was released', async () => {
-    const common: Work = (tx) => [notes(tx), create(tx, '_receipt', [id])];
+    const common: Work = (tx) => {
+      notes(tx);
+      create(tx, '_receipt', [id]);
+    };
     const mutate =
       (key: number): Work =>
       (tx) => [put([key, 'paid'])(tx), tx.insert('_receipt', [1])];

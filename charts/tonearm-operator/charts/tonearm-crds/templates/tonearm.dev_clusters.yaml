@@ -1153,6 +1153,9 @@ spec:
                       allRw:
                         type: boolean
                         description: "Whether followers also accept writes and forward them to the leader. Default: false."
+                      autoMerge:
+                        type: boolean
+                        description: "Whether the writes of both sides of a network partition are merged when it ends. Needs failover mode eventual, and a replica set without buckets. Default: false."
                       failoverPriority:
                         type: array
                         description: Pod ordinals in order of preference as leader. Instances that are not listed come last.

@@ -102,20 +102,28 @@ export function showConflict(engine: MemoryEngine, conflict: Conflict, offset = 
   let bytes = 0;
   for (const change of conflict.changes.slice(offset, offset + SHOWN_CHANGES)) {
     if (bytes > SHOWN_BYTES) break;
-    const { space, kind } = change;
-    const parts = engine.catalog.find(space)?.definition.indexes[0]?.parts ?? [];
     const current = currentRow(engine, change);
     bytes += change.bytes.length + (current?.length ?? 0);
-    changes.push({
-      space,
-      operation: kind,
-      key: writesRow(change) ? decode(keyOf(change, parts)) : null,
-      lost: namedRow(engine, space, kind === 'replace' ? change.bytes : undefined) ?? null,
-      surviving: namedRow(engine, space, current) ?? null,
-    });
+    changes.push(showChange(engine, change, current));
   }
   const changeCount = conflict.changes.length;
   return { id: conflictId(key), reason, message, mayApply, changeCount, changes };
+}
+
+function showChange(
+  engine: MemoryEngine,
+  change: Change,
+  current: Uint8Array | undefined,
+): ListedConflict['changes'][number] {
+  const { space, kind, bytes } = change;
+  const parts = engine.catalog.find(space)?.definition.indexes[0]?.parts ?? [];
+  return {
+    space,
+    operation: kind,
+    key: writesRow(change) ? decode(keyOf(change, parts)) : null,
+    lost: namedRow(engine, space, kind === 'replace' ? bytes : undefined) ?? null,
+    surviving: namedRow(engine, space, current) ?? null,
+  };
 }
 
 function find(space: MemorySpace, change: Change): number {

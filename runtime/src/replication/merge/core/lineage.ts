@@ -14,7 +14,7 @@ export interface Lineage {
 /** Returns undefined if the fork cannot be determined. */
 export function lineageOf(file: LostFile, surviving: TermHistory): Lineage | undefined {
   const known = file.origin?.runs ?? sharedRuns(file, surviving);
-  if (known?.at(-1)?.term !== file.term) return undefined;
+  if (known.at(-1)?.term !== file.term) return undefined;
   const all = known.map((run) => (run.term === file.term ? { ...run, last: file.last } : run));
   const ends = new Map(surviving.runs.map(({ term, last }) => [term, last]));
   const fork = all.reduce(
