@@ -10,6 +10,7 @@ import {
   mergeStatusSchema,
 } from '../../runtime/src/contract/merge.ts';
 import { key, requestType } from '../../runtime/src/net/core/iproto/protocol.ts';
+import { spaceIdOf } from '../soak/row-checker.ts';
 import { setUuid } from '../support/first-config.ts';
 import type { LocalInstance } from '../support/local-instance.ts';
 import { ReplicaSet } from '../support/replica-set.ts';
@@ -32,10 +33,12 @@ describe('two masters', () => {
       instances: 2,
       application: path.join(import.meta.dirname, 'fixtures/two-masters-application.ts'),
       role: 'notes',
-      failover: { mode: 'eventual', failover_timeout: 1 },
+      failover: { mode: 'eventual', failover_timeout: 2 },
       environment: { TWO_MASTERS_FOLDER: folder },
     });
-    await set.settled();
+    const client = await set.connect(await set.leader());
+    await spaceIdOf(client, 'notes');
+    client.close();
   });
   after(async () => {
     await set.stop();
@@ -44,6 +47,11 @@ describe('two masters', () => {
 
   /** Returns the notes that each side has acknowledged. Some of them have the same id on both sides. */
   async function writeApart(from: number, count: number): Promise<readonly Note[]> {
+    // A follower takes over alone only after it has recorded that it once had all rows.
+    const leader = await set.settled();
+    const { workdir } = set.instances.find((instance) => instance !== leader)!;
+    const hasSynced = (): boolean => existsSync(path.join(workdir, 'data/in-sync.json'));
+    await waitUntil('the follower has caught up', hasSynced, PATIENCE_MS);
     writeFileSync(fileOf('partition'), '');
     const written = await Promise.all(
       set.instances.map(async (instance, side) => {
@@ -177,7 +185,6 @@ describe('two masters', () => {
 
   for (const [round, victim] of ['leader', 'follower'].entries()) {
     it(`merges 5,000 writes of each side although the ${victim} is killed during the merge`, async () => {
-      await set.settled();
       const notes = await writeApart((round + 1) * 100_000, WRITES);
       writeFileSync(fileOf('pause'), '');
       rmSync(fileOf('partition'));
