@@ -173,9 +173,21 @@ export class SpaceRequests {
     const deadlineMs = this.#clock.monotonicMs() + timeoutMs;
     const leftMs = (): number => Math.max(1, Math.ceil(deadlineMs - this.#clock.monotonicMs()));
     let delayMs = 0;
+    let refusal: Refused | Stale | undefined;
     for (;;) {
-      const answer = await attempt(leftMs(), leftMs);
+      const attemptMs = leftMs();
+      let answer: StorageAnswer<Result>;
+      try {
+        answer = await attempt(attemptMs, leftMs);
+      } catch (error) {
+        // The deadline has cut the last attempt short. What the call has waited for is the more useful error.
+        const isCut = error instanceof ClusterError && error.code === 'NO_LEADER';
+        throw isCut && refusal !== undefined && 2 * attemptMs < timeoutMs
+          ? notDone(refusal, timeoutMs)
+          : error;
+      }
       if (answer.kind === 'done') return answer.result;
+      refusal = answer;
       if (!isWorthRepeating(leftMs() - delayMs, timeoutMs)) throw notDone(answer, timeoutMs);
       // The first retry has no delay, because the attempt may have failed only for lack of the schema that the storage
       // has just reported. Further retries back off, because a schema change or a bucket move is then still in
