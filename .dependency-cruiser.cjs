@@ -23,6 +23,7 @@ const subsystems = [
   'functions',
   'jobs',
   'streams',
+  'evolution',
   'backup',
   'built-in-roles',
   'admin',

@@ -17,5 +17,13 @@ export type {
 } from './contract/merge.ts';
 export { hasNeverSynced } from './contract/never-synced.ts';
 export { readMetadata } from './crud/core/fields.ts';
+export {
+  CHECK_FILES,
+  CHECK_FOLDER_VARIABLE,
+  type CheckReport,
+  type CheckVerdict,
+  checkReportSchema,
+  isWorse,
+} from './evolution/core/check-report.ts';
 export { hasPaths, keysOf } from './storage/core/spaces/index-paths.ts';
 export { filledLength, withMissingValues } from './storage/core/spaces/missing-values.ts';

@@ -9,17 +9,21 @@ export interface ProgramOptions {
   readonly env?: Readonly<Record<string, string>>;
   /** Whether to show the program's output live, on standard error. Otherwise it is shown only if the program fails. */
   readonly isShown?: boolean;
+  /** The program is killed after this time. Default: no limit. */
+  readonly timeoutMs?: number;
 }
 
 /** Runs a program, and resolves with its standard output. */
 export function runProgram(
   program: string,
   args: readonly string[],
-  { cwd, env, isShown = false }: ProgramOptions,
+  { cwd, env, isShown = false, timeoutMs }: ProgramOptions,
 ): Promise<string> {
   const child = spawn(program, args, {
     cwd,
     env: { ...childEnvironment(), ...env },
+    timeout: timeoutMs,
+    killSignal: 'SIGKILL',
     stdio: isShown ? ['ignore', 2, 2] : ['ignore', 'pipe', 'pipe'],
   });
   let [output, errors] = ['', ''];

@@ -22,11 +22,11 @@ export async function askLeader<M extends PeerMethod>(
   replicaSetUuid: string,
   method: M,
   body: PeerInput<M>,
+  timeoutMs = TIMEOUT_MS,
 ): Promise<PeerReply<M>> {
   const leader = leaderOf(replicaSetUuid)?.uuid;
   const address = leader === undefined ? undefined : addressOf(topology(), leader);
-  if (address !== undefined)
-    return callPeer(peers, address, method, body, { timeoutMs: TIMEOUT_MS });
+  if (address !== undefined) return callPeer(peers, address, method, body, { timeoutMs });
   const name = topology().replicasets[replicaSetUuid]?.alias ?? replicaSetUuid;
   throw new ClusterError('NO_LEADER', { message: `Replica set ${name} has no leader now.` });
 }

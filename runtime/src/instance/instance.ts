@@ -38,6 +38,7 @@ import { EventService } from '../events/event-service.ts';
 import { watchMembers, watchState } from '../events/failure-watch.ts';
 import { watchRebalancer } from '../events/rebalancer-watch.ts';
 import { RunRecord } from '../events/run-record.ts';
+import { collectDeployments, evolutionMethods } from '../evolution/deployments.ts';
 import { ThreadRenewals } from '../failover/lease/adapters/thread-renewals.ts';
 import { type Clock, systemClock } from '../foundation/clock.ts';
 import type { ClusterKeyring } from '../foundation/keyring.ts';
@@ -710,6 +711,7 @@ export class Instance {
       }),
       serve(adminMethods.report, async () => withoutMembership(await this.#report())),
       serve(rpcMethods.call, this.#services.rpc.handle),
+      serve(evolutionMethods.describe, () => this.#services.describeDeployment()),
       serve(spaceMethods.write, this.#services.forwarder.handle),
       ...this.#webUi.handlers(this.#replicaSet?.storage),
       ...this.#services.functionStorage.handlers(),
@@ -800,6 +802,7 @@ export class Instance {
       issueLoginCode: () => this.#auth.http.issueCode(),
       schema: this.#services.schema,
       migrations: () => this.#services.migrations(),
+      application: () => collectDeployments(this.#services.leaders),
       data: this.#webUi.data,
       jobs: this.work.admin,
       activity: this.#webUi.activity,

@@ -18,6 +18,8 @@ import { CrudFastPath } from '../crud/fast-path/crud-fast-path.ts';
 import { FastPathTargets } from '../crud/fast-path/fast-path-targets.ts';
 import { CrudRouter } from '../crud/router/crud-router.ts';
 import { CRUD_STORAGE } from '../crud/router/storage-calls.ts';
+import type { Deployment } from '../evolution/core/describe-application.ts';
+import { describeDeployment } from '../evolution/deployments.ts';
 import type { Leaders } from '../failover/ask-leader.ts';
 import { type Clock, systemClock } from '../foundation/clock.ts';
 import type { Logger } from '../foundation/logger.ts';
@@ -102,6 +104,7 @@ export class RoleServices {
   readonly failures: FailureLog;
   readonly stats: FunctionStats;
   readonly #fastPathTargets: FastPathTargets;
+  readonly #builtIn = new Set<string>();
   readonly #options: RoleServicesOptions;
   /**
    * Caches the HTTP routes of the roles' functions. The key is the map of role definitions, which a hot reload
@@ -272,7 +275,7 @@ export class RoleServices {
       logger,
       failures: this.failures,
       countersOf: (role, fn) =>
-        builtIn.has(role) ? undefined : this.stats.of('rpc', `${role}.${fn}`),
+        this.#builtIn.has(role) ? undefined : this.stats.of('rpc', `${role}.${fn}`),
       entryOf: (role, name) =>
         functions.entryOf(role, name) ??
         work.entryOf(role, name) ??
@@ -286,8 +289,8 @@ export class RoleServices {
       },
       makeContext: (scope) => this.#makeContext(scope),
     });
-    const builtIn = new Set(this.host.definitions.keys());
-    for (const { name } of roles) builtIn.delete(name);
+    for (const name of this.host.definitions.keys()) this.#builtIn.add(name);
+    for (const { name } of roles) this.#builtIn.delete(name);
   }
 
   /**
@@ -339,6 +342,18 @@ export class RoleServices {
 
   migrations(): Promise<MigrationsOverview> {
     return migrationsOverview(this.leaders);
+  }
+
+  describeDeployment(): Promise<Deployment> {
+    const { replicaSetUuid, storage } = this.#requireReplicaSet();
+    return describeDeployment({
+      roles: this.host.definitions.values(),
+      builtIn: [...this.#builtIn],
+      asked: this.leaders.topology().replicasets[replicaSetUuid]?.roles ?? [],
+      hasOlderRuntime: this.#options.lacksListConditions(),
+      storage,
+      countJobs: async () => (this.work.hasJobs ? this.work.jobs.survey.countStored() : []),
+    });
   }
 
   /** Called when the leader of any replica set may have changed. */

@@ -4,6 +4,7 @@ import { flushCompileCache } from 'node:module';
 import { networkInterfaces } from 'node:os';
 import type { AuthBackend } from '../auth/auth-backend.ts';
 import { TIGHT_LIMIT_BYTES } from '../contract/memory-limit.ts';
+import { CHECK_FOLDER_VARIABLE } from '../evolution/core/check-report.ts';
 import { systemClock } from '../foundation/clock.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import { createLogger, type Logger } from '../foundation/logger.ts';
@@ -76,6 +77,9 @@ export async function runCluster(options: ClusterOptions): Promise<void> {
   if (isRunning)
     throw new TypeError('runCluster was called twice in this process: one process is one instance');
   isRunning = true;
+  const checkFolder = process.env[CHECK_FOLDER_VARIABLE];
+  if (checkFolder !== undefined)
+    await (await import('./check-and-exit.ts')).checkAndExit(checkFolder, options);
   const settings = readOrExit(options);
   const logger = createLogger({
     level: settings.options.logLevel,

@@ -1,11 +1,12 @@
-/** Declares `tonearm create`, `build`, `reload` and `pack`. Their actions are imported when they run. */
+/** Declares `tonearm create`, `build`, `check`, `reload` and `pack`. Their actions are imported when they run. */
 import { type Command, Option } from 'commander';
 import type { Console } from '../../console.ts';
 import type { PackOptions } from '../../pack/pack-options.ts';
+import type { CheckOptions } from '../../project/check.ts';
 import type { CreateOptions } from '../../project/create.ts';
 import type { ReloadOptions } from '../../project/reload.ts';
 import type { OutputOptions } from '../../project/report.ts';
-import { addTargetOptions, outputOption } from '../../target-options.ts';
+import { addKubernetesOption, addTargetOptions, outputOption } from '../../target-options.ts';
 
 export function addProjectCommands(
   program: Command,
@@ -56,7 +57,22 @@ export function addProjectCommands(
     .action(async (names: readonly string[], options: ReloadOptions) =>
       (await import('../../project/reload.ts')).reloadCluster(names, options, console),
     );
+  addCheckCommand(program, console, stateOption);
   addPackCommand(program, console);
+}
+
+function addCheckCommand(program: Command, console: Console, stateOption: () => Option): void {
+  addKubernetesOption(addTargetOptions(program.command('check'), stateOption))
+    .description(
+      "compare a project's code with a running cluster, and show what a rollout would do to each space, function and job",
+    )
+    .argument('[path]', "the project's directory", '.')
+    .option('--script <file>', "the application's entry file; default: main.ts")
+    .option('--online', 'also exit with code 1 if writes would pause, or calls or jobs would wait')
+    .addHelpText('after', CHECK_EXAMPLES)
+    .action(async (path: string, options: CheckOptions) =>
+      (await import('../../project/check.ts')).checkProject(path, options, console),
+    );
 }
 
 function addPackCommand(program: Command, console: Console): void {
@@ -171,6 +187,20 @@ Steps, which \`tonearm pack\` also runs by itself:
 Example:
   # Build the project in ./shop.
   tonearm build ./shop`;
+
+const CHECK_EXAMPLES = `
+The command runs the entry file up to runCluster, with this shell's environment. It changes nothing.
+
+Exit codes:
+  0  the rollout can start
+  1  the rollout is unsafe, or needs more memory than there is
+  2  the comparison could not be made
+
+Examples:
+  # Compare the project in this directory with the local cluster.
+  tonearm check
+  # In a pipeline, accept only a rollout during which nothing waits.
+  tonearm check --kubernetes production/shop --online`;
 
 const RELOAD_EXAMPLES = `
 The instances must run with the option roles_reload_allowed, which \`tonearm up\` sets.

@@ -13,6 +13,7 @@ import type { CallableName } from '../../contract/operations/table.ts';
 import type { OperatorStatus } from '../../contract/operator-status.ts';
 import type { PreparedReload, ReloadResult } from '../../contract/reload.ts';
 import type { LoginCode } from '../../contract/web-ui.ts';
+import type { ClusterDeployments } from '../../evolution/deployments.ts';
 import type { ClusterSchema } from '../../schema/ddl/cluster-schema.ts';
 import type { AdminFunctions } from '../admin-functions.ts';
 import type { AdminApi } from '../admin-service.ts';
@@ -31,6 +32,7 @@ export interface AdminServices {
   readonly issueLoginCode: () => LoginCode;
   readonly schema: ClusterSchema;
   readonly migrations: () => Promise<MigrationsOverview>;
+  readonly application: () => Promise<ClusterDeployments>;
   readonly data: DataAdmin;
   readonly jobs: JobAdmin;
   readonly activity: ClusterActivity;

@@ -47,6 +47,21 @@ export const dataOperations = {
     right: 'read',
     output: migrationsOverviewSchema,
   },
+  describeApplication: {
+    summary: 'Describe what each replica set runs and stores, for "tonearm check"',
+    route: 'GET /admin/application',
+    right: 'read',
+    output: z.object({
+      replicaSets: z.array(
+        z.object({
+          name: z.string(),
+          error: z.string().nullable(),
+          /** Null if there is an error. Only the runtime reads it, and its format may change. */
+          deployment: z.unknown(),
+        }),
+      ),
+    }),
+  },
   listSpaces: {
     summary: 'List spaces with their sizes',
     route: 'GET /admin/spaces',

@@ -5,59 +5,43 @@
  * ready until the leader has added the fields and indexes that the follower's code declares.
  */
 import type { Issue } from '../../contract/instance-status.ts';
-import type { Clock } from '../../foundation/clock.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import { Exclusive } from '../../foundation/exclusive.ts';
 import type { Logger } from '../../foundation/logger.ts';
 import { WakeUp } from '../../foundation/wake-up.ts';
-import type { Migration, MigrationContext } from '../../roles/api/define-migration.ts';
 import type { DeclaredSpace } from '../../roles/api/define-space.ts';
 import type { BucketStorage } from '../../sharding/buckets/bucket-storage.ts';
 import type { Reader } from '../../storage/core/engine.ts';
 import { named } from './core/compare-shapes.ts';
 import {
   defaultedAdditions,
-  explainRefusal,
   judgeDeclaration,
   mayAdd,
   showDifferences,
   type Verdict,
-  withoutDefaults,
 } from './core/plan-declared.ts';
 import { pendingMigrations, readSchemaState, type SchemaState } from './core/schema-state.ts';
 import { createShape, type SpaceShape, wantedShape } from './core/space-shape.ts';
-import { awaitPathSupport, whyPathsMustWait } from './path-support.ts';
-import { rehearseMigrations } from './rehearse-migrations.ts';
+import { awaitPathSupport } from './path-support.ts';
+import { ReleaseJudge, type ReleaseJudgeOptions } from './release-judge.ts';
 import { isTransient } from './schema-peers.ts';
 import type { SpaceAdditions } from './space-additions.ts';
 
-export interface DeclaredSpacesOptions {
+export interface DeclaredSpacesOptions extends ReleaseJudgeOptions {
   readonly storage: BucketStorage;
   readonly additions: SpaceAdditions;
-  readonly instance: MigrationContext['instance'];
-  readonly clock: Clock;
   readonly logger: Logger;
-  /** The application's migrations, in order. */
-  readonly migrations: readonly Migration[];
   /** Returns the spaces that the enabled roles declare. */
   readonly declared: () => readonly DeclaredSpace[];
   /** Whether this instance is the leader, and has applied its roles with `isLeader` true. */
   readonly isServing: () => boolean;
   /** Whether this instance has been in sync with a leader since it started. */
   readonly hasFollowed: () => boolean;
-  /** Whether an instance is known to run a release that cannot read indexes with paths. Default: false. */
-  readonly lacksPaths?: () => boolean;
-  /** Returns the migration that has failed on this instance. Its record may have been withdrawn since. */
-  readonly failure?: () => { readonly name: string; readonly error: string } | undefined;
-  /** Whether an instance is known to lack the capability `missing-values`. Default: false. */
-  readonly lacksMissingValues?: () => boolean;
   /** Whether another replica set has yet to copy a field with a default that these spaces have here. Default: false. */
   readonly isSpreading?: (spaces: readonly string[]) => Promise<boolean>;
   /** Called when a declaration is rejected after its role has started. */
   readonly onRefusal: () => void;
 }
-
-type Rehearsed = ReturnType<typeof rehearseMigrations>;
 
 const BUSY_MS = 200;
 const IDLE_MS = 5000;
@@ -67,9 +51,9 @@ const SPREAD_MS = 30_000;
 export class DeclaredSpaces {
   readonly #options: DeclaredSpacesOptions;
   readonly #known: readonly string[];
+  readonly #judge: ReleaseJudge;
   readonly #wakeUp: WakeUp;
   readonly #work = new Exclusive();
-  #rehearsal: { readonly key: string; readonly spaces: Rehearsed } | undefined;
   #refusal: string | undefined;
   #warnings: readonly string[] = [];
   /** The space to which the leader is currently adding fields or indexes. */
@@ -87,6 +71,7 @@ export class DeclaredSpaces {
   constructor(options: DeclaredSpacesOptions) {
     this.#options = options;
     this.#known = options.migrations.map(({ name }) => name);
+    this.#judge = new ReleaseJudge(options);
     this.#wakeUp = new WakeUp(options.clock);
   }
 
@@ -127,7 +112,7 @@ export class DeclaredSpaces {
     await this.#createMissing(shapes);
     const state = await storage.read(readSchemaState);
     if (pendingMigrations(state, this.#known).length === 0) return;
-    for (const wanted of await this.#addable(state, shapes))
+    for (const wanted of await this.#judge.addable(state, shapes))
       if (mayAdd('fields', state, wanted, this.#known))
         await additions.complete({ wanted, migrations: this.#known });
   }
@@ -171,7 +156,7 @@ export class DeclaredSpaces {
    * nothing.
    */
   async check(spaces: readonly DeclaredSpace[]): Promise<string | undefined> {
-    return this.#refusalOf(await this.#state(), spaces.map(wantedShape));
+    return this.#judge.refusalOf(await this.#state(), spaces.map(wantedShape), this.#failedHere);
   }
 
   /**
@@ -195,7 +180,7 @@ export class DeclaredSpaces {
       );
       if (isLeader)
         this.#failedHere = state.migrations.find((each) => each.state === 'failed')?.name;
-      let refusal = await this.#refusalOf(state, shapes);
+      let refusal = await this.#judge.refusalOf(state, shapes, this.#failedHere);
       if (refusal === undefined && isLeader) await this.#createMissing(shapes);
       // Just after a promotion, the storage is already writable while `isLeader` is still false. Nothing is added until
       // the two agree, which they do once the roles have been applied with `isLeader` true.
@@ -204,75 +189,6 @@ export class DeclaredSpaces {
       if (mayAsk) await this.#watchSpread(state, shapes);
       this.#refusal = refusal;
       this.#isChecked ||= mayAsk;
-    });
-  }
-
-  async #refusalOf(state: SchemaState, shapes: readonly SpaceShape[]): Promise<string | undefined> {
-    const tooEarly =
-      this.#options.lacksPaths?.() === true && whyPathsMustWait(state.spaces, shapes);
-    if (typeof tooEarly === 'string') return tooEarly;
-    const known = this.#known;
-    const hasOlderRuntime = this.#options.lacksMissingValues?.() === true;
-    const refusal = refusalOf(state, await this.#addable(state, shapes), {
-      known,
-      rehearsed: [],
-      hasOlderRuntime,
-    });
-    const pending = pendingMigrations(state, known);
-    if (refusal === undefined || pending.length === 0) return refusal;
-    return this.#refusalAfter(state, shapes, { known, rehearsed: pending, hasOlderRuntime });
-  }
-
-  /** Returns why the declarations cannot be applied even after the pending migrations, which are `terms.rehearsed`. */
-  async #refusalAfter(
-    state: SchemaState,
-    shapes: readonly SpaceShape[],
-    terms: RefusalTerms,
-  ): Promise<string | undefined> {
-    const pending = terms.rehearsed;
-    const begun = state.migrations.find(
-      (each) => pending.includes(each.name) && each.state !== 'pending',
-    );
-    const failed = this.#explainFailure(pending, begun);
-    if (failed !== undefined || begun !== undefined) return failed;
-    return this.#rehearsedRefusal(state, shapes, terms);
-  }
-
-  async #rehearsedRefusal(
-    state: SchemaState,
-    shapes: readonly SpaceShape[],
-    terms: RefusalTerms,
-  ): Promise<string | undefined> {
-    const rehearsal = await this.#rehearse(state, terms.rehearsed);
-    return (
-      rehearsal &&
-      (rehearsal.unfinished ?? refusalOf({ ...state, spaces: rehearsal.spaces }, shapes, terms))
-    );
-  }
-
-  /**
-   * Returns the shapes from which fields may be added now. A new field does not get its default before a migration that
-   * may rebuild its space, because that migration may compute other values. Code would read the default meanwhile.
-   */
-  async #addable(
-    state: SchemaState,
-    shapes: readonly SpaceShape[],
-  ): Promise<readonly SpaceShape[]> {
-    const pending = pendingMigrations(state, this.#known);
-    if (
-      pending.length === 0 ||
-      shapes.every((each) => defaultedAdditions(state, each).length === 0)
-    )
-      return shapes;
-    const rehearsal = await this.#rehearse(state, pending);
-    return shapes.map((wanted) => {
-      const added = defaultedAdditions(state, wanted);
-      const isClear =
-        rehearsal !== undefined &&
-        rehearsal.unfinished === undefined &&
-        !rehearsal.steps.some(({ kind, space }) => kind === 'remake' && space === wanted.name) &&
-        defaultedAdditions({ ...state, spaces: rehearsal.spaces }, wanted).length === added.length;
-      return isClear ? wanted : withoutDefaults(wanted);
     });
   }
 
@@ -292,37 +208,6 @@ export class DeclaredSpaces {
       !isOver &&
       (shapes.some(isArriving) || (await isSpreading?.(shapes.map(({ name }) => name))) === true);
     if (!this.#isSpreading) this.#spreadUntilMs = Number.NEGATIVE_INFINITY;
-  }
-
-  /**
-   * Returns a refusal if the migration that would make the spaces match the declaration has failed. Only the instance on
-   * which it failed rejects the declaration. Another instance may already run a release that corrects the migration,
-   * and must be able to start.
-   */
-  #explainFailure(
-    [next]: readonly string[],
-    begun: SchemaState['migrations'][number] | undefined,
-  ): string | undefined {
-    const failure = this.#options.failure?.();
-    const failed = (name: string): string =>
-      `Migration "${name}" failed, so the stored spaces are not as this code declares them.`;
-    if (begun?.state === 'running') return undefined;
-    if (failure !== undefined && failure.name === next)
-      return `${failed(failure.name)} The cause: ${failure.error}.`;
-    return begun !== undefined && begun.name === this.#failedHere ? failed(begun.name) : undefined;
-  }
-
-  /**
-   * Predicts the space definitions after the pending migrations, by running those migrations without any rows. The
-   * result is cached, so that the application's migration code runs only once for the same input.
-   */
-  #rehearse({ spaces }: SchemaState, pending: readonly string[]): Rehearsed {
-    const key = JSON.stringify([spaces, pending]);
-    if (this.#rehearsal?.key !== key) {
-      const migrations = this.#options.migrations.filter(({ name }) => pending.includes(name));
-      this.#rehearsal = { key, spaces: rehearseMigrations(spaces, migrations, this.#options) };
-    }
-    return this.#rehearsal.spaces;
   }
 
   async #createMissing(shapes: readonly SpaceShape[]): Promise<void> {
@@ -353,7 +238,7 @@ export class DeclaredSpaces {
     const migrations = this.#known;
     const state = await this.#state();
     const parts = ['space', 'fields', 'indexes'] as const;
-    for (const wanted of await this.#addable(state, shapes)) {
+    for (const wanted of await this.#judge.addable(state, shapes)) {
       if (!parts.some((part) => mayAdd(part, state, wanted, migrations))) continue;
       const { kind, reason = '' } = await additions.request({ wanted, migrations });
       if (kind === 'done' || kind === 'unsupported') continue;
@@ -366,30 +251,6 @@ export class DeclaredSpaces {
     [this.#adding, this.#failure] = [undefined, undefined];
     return undefined;
   }
-}
-
-interface RefusalTerms {
-  readonly known: readonly string[];
-  readonly rehearsed: readonly string[];
-  readonly hasOlderRuntime: boolean;
-}
-
-function refusalOf(
-  state: SchemaState,
-  shapes: readonly SpaceShape[],
-  terms: RefusalTerms,
-): string | undefined {
-  const refusals = shapes.flatMap((wanted) => {
-    const verdict = judgeDeclaration(state, wanted, terms.known);
-    if (verdict.kind === 'incompatible')
-      return explainRefusal(wanted.name, verdict.differences, terms);
-    const [field] =
-      verdict.kind === 'extend' && terms.hasOlderRuntime ? defaultedAdditions(state, wanted) : [];
-    return field === undefined
-      ? []
-      : `Space "${wanted.name}" cannot get the field "${field}" with its default while an instance runs Tonearm 0.3.0 or earlier, which would read it as null. Upgrade all instances first, or add the field with remakeSpace in a migration.`;
-  });
-  return refusals.length === 0 ? undefined : refusals.join('\n');
 }
 
 function warningsOf(verdict: Verdict): readonly string[] {

@@ -141,6 +141,18 @@ function copySize(shape: SpaceShape, { rows, bytes }: RowsSize): SpaceSize {
   return { rows, bytes, indexBytes: rows * perRow.reduce((sum, each) => sum + each, 0) };
 }
 
+/** Returns the least that this many new indexes take, and what is free. It is undefined if there is no memory limit. */
+export function roomForIndexes(
+  { limitBytes, usedBytes, spaces }: MemoryFigures,
+  space: string,
+  count: number,
+): Pick<MemoryFit, 'neededBytes' | 'availableBytes'> | undefined {
+  if (limitBytes === null) return undefined;
+  const rows = spaces.find(({ name }) => name === space)?.rows ?? 0;
+  const availableBytes = Math.max(0, writableBytes(limitBytes) - usedBytes);
+  return { neededBytes: rows * count * TREE_BYTES, availableBytes };
+}
+
 function totalOf({ bytes, indexBytes }: SpaceSize): number {
   return Math.floor(bytes + indexBytes);
 }

@@ -1,0 +1,86 @@
+/** Predicts what a rollout of an application would do to a cluster, with the comparisons that its instances use. */
+import { z } from 'zod';
+import type { Clock } from '../foundation/clock.ts';
+import type { Migration } from '../roles/api/define-migration.ts';
+import type { AnyRole, RoleDefinition } from '../roles/api/define-role.ts';
+import { checkDefinitions } from '../roles/check-definitions.ts';
+import { orderMigrations } from '../schema/migrations/core/order-migrations.ts';
+import { pendingMigrations } from '../schema/spaces/core/schema-state.ts';
+import { ReleaseJudge } from '../schema/spaces/release-judge.ts';
+import { type CheckReport, type Finding, reportOf } from './core/check-report.ts';
+import {
+  functionFindings,
+  jobFindings,
+  type RoleChange,
+  roleChangeOf,
+  roleFindings,
+} from './core/code-findings.ts';
+import { type Deployment, deploymentSchema, describeRole } from './core/describe-application.ts';
+import { migrationFindings, spaceFindings } from './core/space-findings.ts';
+
+export interface Application {
+  readonly roles: readonly AnyRole[];
+  readonly migrations?: readonly Migration[];
+}
+
+interface ReplicaSet extends RoleChange {
+  readonly name: string;
+  readonly deployment: Deployment;
+}
+
+const clusterSchema = z.object({
+  replicaSets: z.array(z.object({ name: z.string(), deployment: deploymentSchema })),
+});
+
+const NO_UUID = '00000000-0000-4000-8000-000000000000';
+
+/** `cluster` is the response of `GET /admin/application`. Throws a `TypeError` if the application is invalid. */
+export async function checkApplication(
+  cluster: unknown,
+  application: Application,
+  clock: Clock,
+): Promise<CheckReport> {
+  const definitions = application.roles as readonly RoleDefinition[];
+  checkDefinitions(definitions);
+  const migrations = orderMigrations(application.migrations ?? []);
+  const roles = definitions.map(describeRole);
+  const sets = clusterSchema
+    .parse(cluster)
+    .replicaSets.map((set): ReplicaSet => ({ ...set, ...roleChangeOf(set.deployment, roles) }));
+  const ofSpaces: Finding[] = [];
+  for (const set of sets) ofSpaces.push(...(await checkSpaces(set, migrations, clock)));
+  const stored = sets.flatMap(({ deployment }) => deployment.jobs);
+  return reportOf([
+    ...sets.flatMap(roleFindings),
+    ...ofSpaces,
+    ...sets.flatMap(functionFindings),
+    ...jobFindings(sets, stored),
+  ]);
+}
+
+async function checkSpaces(
+  { name, deployment, running, next }: ReplicaSet,
+  migrations: readonly Migration[],
+  clock: Clock,
+): Promise<readonly Finding[]> {
+  const { hasOlderRuntime, memory } = deployment;
+  const state = { ...deployment.schema, sequences: [] };
+  const judge = new ReleaseJudge({
+    migrations,
+    clock,
+    instance: { uuid: NO_UUID, name, replicaSetUuid: NO_UUID },
+    lacksPaths: () => hasOlderRuntime,
+    lacksMissingValues: () => hasOlderRuntime,
+  });
+  const known = migrations.map((each) => each.name);
+  const pending = pendingMigrations(state, known);
+  const rehearsal = await judge.rehearse(state, pending);
+  const declared = next.flatMap(({ spaces }) => spaces);
+  const refusals = new Map<string, string | undefined>();
+  for (const { shape } of declared) refusals.set(shape.name, await judge.refusalOf(state, [shape]));
+  const plan = {
+    ...{ replicaSet: name, state, memory, known, pending, rehearsal, refusals, next: declared },
+    running: running.flatMap(({ spaces }) => spaces),
+  };
+  return [...spaceFindings(plan), ...migrationFindings(plan)];
+}

@@ -1,0 +1,247 @@
+/** Predicts what a rollout does to the spaces of one replica set. */
+import {
+  explainMisfit,
+  judgeMemoryFit,
+  type MemoryFigures,
+  type RowStep,
+  roomForIndexes,
+} from '../../schema/migrations/core/memory-fit.ts';
+import { compareShapes, named } from '../../schema/spaces/core/compare-shapes.ts';
+import { judgeDeclaration, showDifferences } from '../../schema/spaces/core/plan-declared.ts';
+import type { SchemaState } from '../../schema/spaces/core/schema-state.ts';
+import type { SpaceShape } from '../../schema/spaces/core/space-shape.ts';
+import { withFields } from '../../storage/core/spaces/altered-format.ts';
+import { type Access, judgeAccess } from '../../storage/core/spaces/judge-access.ts';
+import { spaceFormat } from '../../storage/core/spaces/space-definition.ts';
+import type { CheckVerdict, Finding } from './check-report.ts';
+import type { DeclarationDescription } from './describe-application.ts';
+
+export interface SpacePlan {
+  readonly replicaSet: string;
+  readonly state: SchemaState;
+  readonly memory: MemoryFigures;
+  /** The declarations of the roles that the replica set runs, before and after the rollout. */
+  readonly running: readonly DeclarationDescription[];
+  readonly next: readonly DeclarationDescription[];
+  /** The migrations of the new code, and those of them that the replica set has not completed. */
+  readonly known: readonly string[];
+  readonly pending: readonly string[];
+  /** What the pending migrations do, or undefined if that could not be predicted. */
+  readonly rehearsal:
+    | {
+        readonly spaces: readonly SpaceShape[];
+        readonly steps: readonly RowStep[];
+        readonly unfinished?: string;
+      }
+    | undefined;
+  /** Why an instance would reject a declaration, by the name of the space. */
+  readonly refusals: ReadonlyMap<string, string | undefined>;
+}
+
+type Note = readonly [verdict: CheckVerdict, reason: string];
+
+const MIB = 2 ** 20;
+const NOT_SPREAD =
+  'The release has a new migration, so each replica set makes these changes only when it is updated. Until then, crud calls from new code that need them fail.';
+
+export function spaceFindings(plan: SpacePlan): Finding[] {
+  const { running, next, rehearsal } = plan;
+  const names = new Set([
+    ...[...next, ...running].map(({ name }) => name),
+    ...(rehearsal?.steps ?? []).map(({ space }) => space),
+  ]);
+  return [...names].flatMap((name) => findingsOf('space', name, notesOf(plan, name)));
+}
+
+export function migrationFindings({ pending, rehearsal }: SpacePlan): Finding[] {
+  return pending.flatMap((name) => {
+    if (rehearsal === undefined) {
+      const reason =
+        'A new migration reads rows, throws or takes too long without rows, so its effect is unknown. It may pause writes or need more memory.';
+      return findingsOf('migration', name, [['pauses-writes', reason]]);
+    }
+    if (rehearsal.unfinished?.includes(`"${name}"`) === true)
+      return findingsOf('migration', name, [['unsafe', rehearsal.unfinished]]);
+    const copies = rehearsal.steps.some(
+      (step) => step.migration === name && step.kind === 'remake',
+    );
+    return [{ kind: 'migration', name, verdict: copies ? 'pauses-writes' : 'online', reasons: [] }];
+  });
+}
+
+function findingsOf(kind: string, name: string, notes: readonly Note[]): Finding[] {
+  if (notes.length === 0) return [{ kind, name, verdict: 'unchanged', reasons: [] }];
+  return notes.map(([verdict, reason]) => ({ kind, name, verdict, reasons: [reason] }));
+}
+
+function notesOf(plan: SpacePlan, name: string): readonly Note[] {
+  const refusal = plan.refusals.get(name);
+  if (refusal !== undefined) return [['unsafe', refusal]];
+  const [before, after] = [named(plan.running, name), named(plan.next, name)];
+  const steps = (plan.rehearsal?.steps ?? []).filter(({ space }) => space === name);
+  const ofSteps = steps.flatMap((step) => stepNotes(plan, step));
+  if (after === undefined) return steps.length > 0 ? ofSteps : removalNotes(plan, name);
+  return [
+    ...ofSteps,
+    ...declarationNotes(plan, after),
+    ...(before === undefined
+      ? []
+      : [...nameNotes(before, after), ...oldCodeNotes(plan, before, after)]),
+  ];
+}
+
+function rowsOf({ memory }: SpacePlan, space: string): number | undefined {
+  return named(memory.spaces, space)?.rows;
+}
+
+function stepNotes(plan: SpacePlan, step: RowStep): readonly Note[] {
+  const by = `Migration "${step.migration}"`;
+  switch (step.kind) {
+    case 'remake':
+      return [
+        ['pauses-writes', `${by} copies the space. Writes to it fail until the copy ends.`],
+        ...misfitNotes(plan, step),
+      ];
+    case 'change-rows':
+      return [
+        ['online', `${by} changes rows in the background, so code sees them before and after.`],
+      ];
+    case 'drop-index':
+      return [['online', `${by} drops an index.`]];
+    default: {
+      const what = step.kind === 'rename' ? `renames it to "${step.to}"` : 'drops it with its rows';
+      return named(plan.running, step.space) === undefined
+        ? [['online', `${by} ${what}.`]]
+        : [
+            [
+              'pauses-writes',
+              `${by} ${what}. The running code declares it, and then cannot use it.`,
+            ],
+          ];
+    }
+  }
+}
+
+function misfitNotes({ memory, rehearsal, replicaSet }: SpacePlan, step: RowStep): readonly Note[] {
+  const fit = judgeMemoryFit(memory, rehearsal?.steps ?? []);
+  if (fit?.fits !== false || fit.space !== step.space) return [];
+  return [
+    ['needs-memory', `On ${replicaSet}, if the rows keep their size, ${explainMisfit(fit)}.`],
+  ];
+}
+
+/** A space that disappears from the code while one with the same fields appears has probably been renamed. */
+function removalNotes(plan: SpacePlan, name: string): readonly Note[] {
+  const stored = named(plan.state.spaces, name);
+  const twin = plan.next.find(
+    ({ shape }) =>
+      stored !== undefined &&
+      named(plan.state.spaces, shape.name) === undefined &&
+      judgeAccess(stored, shape).kind !== 'never',
+  );
+  if (twin === undefined || rowsOf(plan, name) === 0)
+    return [
+      ['online', 'The new code does not declare it. Its rows stay until a migration drops it.'],
+    ];
+  const reason = `The new code declares "${twin.name}" instead, which would start empty. Keep the name, or move the rows with renameSpace('${name}', '${twin.name}') in a migration.`;
+  return [['unsafe', reason]];
+}
+
+function storedAfter({ rehearsal, state }: SpacePlan, name: string): SpaceShape | undefined {
+  return named(rehearsal?.spaces ?? state.spaces, name);
+}
+
+function declarationNotes(plan: SpacePlan, after: DeclarationDescription): readonly Note[] {
+  const { state, known, rehearsal } = plan;
+  const migrated = { ...state, spaces: rehearsal?.spaces ?? state.spaces };
+  const verdict = judgeDeclaration(migrated, after.shape, known);
+  const stored = storedAfter(plan, after.name);
+  if (verdict.kind === 'incompatible')
+    return [['pauses-writes', `It needs a migration: ${showDifferences(verdict.differences)}.`]];
+  if (stored === undefined)
+    return verdict.kind === 'older'
+      ? [['unsafe', 'A migration that this code lacks has removed the space.']]
+      : [['online', 'The space is new.']];
+  if (verdict.kind === 'older') return rollbackNotes(accessOf(stored, after));
+  return additionNotes(plan, stored, after.shape);
+}
+
+function accessOf(stored: SpaceShape, { shape, names }: DeclarationDescription): Access {
+  return judgeAccess(
+    stored,
+    shape,
+    Object.keys(names).filter((field) => names[field] === null),
+  );
+}
+
+function rollbackNotes({ kind, reasons }: Access): readonly Note[] {
+  const start = 'The stored space is newer than this code';
+  if (kind === 'always') return [['online', `${start}, and stays as it is.`]];
+  if (kind === 'never')
+    return [['unsafe', `${start}, which cannot use it: ${reasons.join('; ')}.`]];
+  return [['waits', `${start}, so some calls fail: ${reasons.join('; ')}.`]];
+}
+
+function additionNotes(plan: SpacePlan, stored: SpaceShape, wanted: SpaceShape): readonly Note[] {
+  const { fields, indexes } = compareShapes(stored, wanted);
+  const notes = [
+    ...fields.map(
+      ({ name }): Note => [
+        'online',
+        `Field "${name}" is ${named(stored.format, name) ? 'widened' : 'added'}.`,
+      ],
+    ),
+    ...indexes.map(
+      ({ name, unique }): Note => [
+        'online',
+        `Index "${name}" is built${unique ? ', unless rows violate it' : ''}.`,
+      ],
+    ),
+  ];
+  if (notes.length > 0 && plan.pending.length > 0) notes.push(['waits', NOT_SPREAD]);
+  const full = indexes.filter(
+    ({ parts }) => !parts.some(({ excludeNull, path }) => excludeNull ?? path),
+  );
+  const room = roomForIndexes(plan.memory, wanted.name, full.length);
+  if (room === undefined || room.neededBytes <= room.availableBytes) return notes;
+  const [needed, free] = [Math.ceil(room.neededBytes / MIB), Math.floor(room.availableBytes / MIB)];
+  const reason = `On ${plan.replicaSet}, the new indexes need at least ${needed} MiB, and ${free} MiB are free. Raise the memory limit first.`;
+  return [...notes, ['needs-memory', reason]];
+}
+
+function nameNotes(before: DeclarationDescription, after: DeclarationDescription): readonly Note[] {
+  return Object.entries(after.names).flatMap(([stored, name]): Note[] => {
+    const earlier = before.names[stored];
+    if (earlier === undefined || earlier === name) return [];
+    if (earlier === null) return [['online', `Field "${name}" is no longer retired.`]];
+    const what = name === null ? 'retired' : `renamed to "${name}"`;
+    return [['online', `Field "${earlier}" is ${what}.`]];
+  });
+}
+
+/** The running code serves until the end of the rollout, and again after a rollback. */
+function oldCodeNotes(
+  plan: SpacePlan,
+  before: DeclarationDescription,
+  after: DeclarationDescription,
+): readonly Note[] {
+  const [present, stored] = [named(plan.state.spaces, after.name), storedAfter(plan, after.name)];
+  if (present === undefined || stored === undefined) return [];
+  const { fields, indexes } = compareShapes(stored, after.shape);
+  const final = {
+    ...stored,
+    format: spaceFormat(stored.name, withFields(stored.format, fields)),
+    indexes: [...stored.indexes, ...indexes],
+  };
+  const { kind, reasons } = accessOf(final, before);
+  const known = accessOf(present, before).reasons;
+  const added = reasons.filter((reason) => !known.includes(reason));
+  if (added.length === 0) return [];
+  const calls = kind === 'never' ? 'all calls' : 'some calls';
+  return [
+    [
+      'waits',
+      `Afterwards, ${calls} of the running code wait, also after a rollback: ${added.join('; ')}.`,
+    ],
+  ];
+}

@@ -1,0 +1,64 @@
+/** Collects what every replica set runs and stores, which is what `tonearm check` compares new code with. */
+import { askLeader, type Leaders } from '../failover/ask-leader.ts';
+import { ClusterError } from '../foundation/errors.ts';
+import type { StoredJobs } from '../jobs/core/compare-jobs.ts';
+import { EMPTY, type PeerMethods } from '../net/peer-method.ts';
+import { PeerError } from '../net/peers.ts';
+import type { RoleDefinition } from '../roles/api/define-role.ts';
+import { readMemoryFigures } from '../schema/migrations/core/memory-fit.ts';
+import { readSchemaState } from '../schema/spaces/core/schema-state.ts';
+import type { BucketStorage } from '../sharding/buckets/bucket-storage.ts';
+import { type Deployment, deploymentSchema, describeRole } from './core/describe-application.ts';
+
+export const evolutionMethods = {
+  /** Instances of version 0.3.0 lack this method. */
+  describe: { name: 'evolution.describe', input: EMPTY, output: deploymentSchema },
+} satisfies PeerMethods;
+
+/** A leader reads all of its jobs to count them. */
+const LIMIT_MS = 50_000;
+
+export interface ClusterDeployments {
+  readonly replicaSets: readonly {
+    readonly name: string;
+    readonly error: string | null;
+    readonly deployment: Deployment | null;
+  }[];
+}
+
+export interface OwnDeployment extends Pick<Deployment, 'builtIn' | 'asked' | 'hasOlderRuntime'> {
+  readonly roles: Iterable<RoleDefinition>;
+  readonly storage: BucketStorage;
+  readonly countJobs: () => Promise<readonly StoredJobs[]>;
+}
+
+export async function describeDeployment({
+  roles,
+  storage,
+  countJobs,
+  ...facts
+}: OwnDeployment): Promise<Deployment> {
+  const { state, memory } = await storage.read((reader) => ({
+    state: readSchemaState(reader),
+    memory: readMemoryFigures(reader),
+  }));
+  const { sequences: _sequences, ...schema } = state;
+  return { ...facts, roles: [...roles].map(describeRole), schema, memory, jobs: await countJobs() };
+}
+
+export async function collectDeployments(leaders: Leaders): Promise<ClusterDeployments> {
+  const asked = Object.entries(leaders.topology().replicasets).map(
+    async ([uuid, { alias: name }]) => {
+      try {
+        const deployment = await askLeader(leaders, uuid, evolutionMethods.describe, {}, LIMIT_MS);
+        return { name, error: null, deployment };
+      } catch (error) {
+        if (!(error instanceof PeerError) && !(error instanceof ClusterError)) throw error;
+        const isOlder = error instanceof ClusterError && error.code === 'NOT_FOUND';
+        const reason = isOlder ? 'Its leader runs Tonearm 0.3.0 or earlier.' : error.message;
+        return { name, error: reason, deployment: null };
+      }
+    },
+  );
+  return { replicaSets: (await Promise.all(asked)).toSorted((a, b) => (a.name < b.name ? -1 : 1)) };
+}

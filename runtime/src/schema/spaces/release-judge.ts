@@ -1,0 +1,171 @@
+/**
+ * Decides whether a release's declarations and migrations can be applied to the spaces of a replica set. It reads no
+ * storage, so instances and `tonearm check` both use it, and cannot disagree.
+ */
+import type { Migration } from '../../roles/api/define-migration.ts';
+import {
+  defaultedAdditions,
+  explainRefusal,
+  judgeDeclaration,
+  withoutDefaults,
+} from './core/plan-declared.ts';
+import { pendingMigrations, type SchemaState } from './core/schema-state.ts';
+import type { SpaceShape } from './core/space-shape.ts';
+import { whyPathsMustWait } from './path-support.ts';
+import { type RehearsalOptions, rehearseMigrations } from './rehearse-migrations.ts';
+
+export interface ReleaseJudgeOptions extends RehearsalOptions {
+  /** The application's migrations, in order. */
+  readonly migrations: readonly Migration[];
+  /** Whether an instance is known to run a release that cannot read indexes with paths. Default: false. */
+  readonly lacksPaths?: () => boolean;
+  /** Returns the migration that has failed on this instance. Its record may have been withdrawn since. */
+  readonly failure?: () => { readonly name: string; readonly error: string } | undefined;
+  /** Whether an instance is known to lack the capability `missing-values`. Default: false. */
+  readonly lacksMissingValues?: () => boolean;
+}
+
+type Rehearsed = ReturnType<typeof rehearseMigrations>;
+
+export class ReleaseJudge {
+  readonly #options: ReleaseJudgeOptions;
+  readonly #known: readonly string[];
+  #rehearsal: { readonly key: string; readonly spaces: Rehearsed } | undefined;
+
+  constructor(options: ReleaseJudgeOptions) {
+    this.#options = options;
+    this.#known = options.migrations.map(({ name }) => name);
+  }
+
+  /**
+   * Returns why the declarations cannot be applied, or undefined if they can. `failedHere` is the migration that was in
+   * the failed state when this instance was last the leader.
+   */
+  async refusalOf(
+    state: SchemaState,
+    shapes: readonly SpaceShape[],
+    failedHere?: string,
+  ): Promise<string | undefined> {
+    const tooEarly =
+      this.#options.lacksPaths?.() === true && whyPathsMustWait(state.spaces, shapes);
+    if (typeof tooEarly === 'string') return tooEarly;
+    const known = this.#known;
+    const hasOlderRuntime = this.#options.lacksMissingValues?.() === true;
+    const refusal = refusalOf(state, await this.addable(state, shapes), {
+      known,
+      rehearsed: [],
+      hasOlderRuntime,
+    });
+    const pending = pendingMigrations(state, known);
+    if (refusal === undefined || pending.length === 0) return refusal;
+    const terms = { known, rehearsed: pending, hasOlderRuntime };
+    return this.#refusalAfter(state, shapes, terms, failedHere);
+  }
+
+  /** Returns why the declarations cannot be applied even after the pending migrations, which are `terms.rehearsed`. */
+  async #refusalAfter(
+    state: SchemaState,
+    shapes: readonly SpaceShape[],
+    terms: RefusalTerms,
+    failedHere: string | undefined,
+  ): Promise<string | undefined> {
+    const pending = terms.rehearsed;
+    const begun = state.migrations.find(
+      (each) => pending.includes(each.name) && each.state !== 'pending',
+    );
+    const failed = this.#explainFailure(pending, begun, failedHere);
+    if (failed !== undefined || begun !== undefined) return failed;
+    return this.#rehearsedRefusal(state, shapes, terms);
+  }
+
+  /**
+   * Returns a refusal if the migration that would make the spaces match the declaration has failed. Only the instance on
+   * which it failed rejects the declaration. Another instance may already run a release that corrects the migration,
+   * and must be able to start.
+   */
+  #explainFailure(
+    [next]: readonly string[],
+    begun: SchemaState['migrations'][number] | undefined,
+    failedHere: string | undefined,
+  ): string | undefined {
+    const failure = this.#options.failure?.();
+    const failed = (name: string): string =>
+      `Migration "${name}" failed, so the stored spaces are not as this code declares them.`;
+    if (begun?.state === 'running') return undefined;
+    if (failure !== undefined && failure.name === next)
+      return `${failed(failure.name)} The cause: ${failure.error}.`;
+    return begun !== undefined && begun.name === failedHere ? failed(begun.name) : undefined;
+  }
+
+  async #rehearsedRefusal(
+    state: SchemaState,
+    shapes: readonly SpaceShape[],
+    terms: RefusalTerms,
+  ): Promise<string | undefined> {
+    const rehearsal = await this.rehearse(state, terms.rehearsed);
+    return (
+      rehearsal &&
+      (rehearsal.unfinished ?? refusalOf({ ...state, spaces: rehearsal.spaces }, shapes, terms))
+    );
+  }
+
+  /**
+   * Returns the shapes from which fields may be added now. A new field does not get its default before a migration that
+   * may rebuild its space, because that migration may compute other values. Code would read the default meanwhile.
+   */
+  async addable(state: SchemaState, shapes: readonly SpaceShape[]): Promise<readonly SpaceShape[]> {
+    const pending = pendingMigrations(state, this.#known);
+    if (
+      pending.length === 0 ||
+      shapes.every((each) => defaultedAdditions(state, each).length === 0)
+    )
+      return shapes;
+    const rehearsal = await this.rehearse(state, pending);
+    return shapes.map((wanted) => {
+      const added = defaultedAdditions(state, wanted);
+      const isClear =
+        rehearsal !== undefined &&
+        rehearsal.unfinished === undefined &&
+        !rehearsal.steps.some(({ kind, space }) => kind === 'remake' && space === wanted.name) &&
+        defaultedAdditions({ ...state, spaces: rehearsal.spaces }, wanted).length === added.length;
+      return isClear ? wanted : withoutDefaults(wanted);
+    });
+  }
+
+  /**
+   * Predicts the space definitions after the pending migrations, by running those migrations without any rows. The
+   * result is cached, so that the application's migration code runs only once for the same input.
+   */
+  rehearse({ spaces }: SchemaState, pending: readonly string[]): Rehearsed {
+    const key = JSON.stringify([spaces, pending]);
+    if (this.#rehearsal?.key !== key) {
+      const migrations = this.#options.migrations.filter(({ name }) => pending.includes(name));
+      this.#rehearsal = { key, spaces: rehearseMigrations(spaces, migrations, this.#options) };
+    }
+    return this.#rehearsal.spaces;
+  }
+}
+
+interface RefusalTerms {
+  readonly known: readonly string[];
+  readonly rehearsed: readonly string[];
+  readonly hasOlderRuntime: boolean;
+}
+
+function refusalOf(
+  state: SchemaState,
+  shapes: readonly SpaceShape[],
+  terms: RefusalTerms,
+): string | undefined {
+  const refusals = shapes.flatMap((wanted) => {
+    const verdict = judgeDeclaration(state, wanted, terms.known);
+    if (verdict.kind === 'incompatible')
+      return explainRefusal(wanted.name, verdict.differences, terms);
+    const [field] =
+      verdict.kind === 'extend' && terms.hasOlderRuntime ? defaultedAdditions(state, wanted) : [];
+    return field === undefined
+      ? []
+      : `Space "${wanted.name}" cannot get the field "${field}" with its default while an instance runs Tonearm 0.3.0 or earlier, which would read it as null. Upgrade all instances first, or add the field with remakeSpace in a migration.`;
+  });
+  return refusals.length === 0 ? undefined : refusals.join('\n');
+}
