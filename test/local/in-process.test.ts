@@ -4,6 +4,7 @@
  */
 import './in-process/changed-fields.ts';
 import './in-process/database-users.ts';
+import './in-process/declaration-pairs.ts';
 import './in-process/disk-space.ts';
 import './in-process/field-types.ts';
 import './in-process/graphql-api.ts';

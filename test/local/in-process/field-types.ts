@@ -21,12 +21,11 @@ import {
 import { z } from 'zod';
 import { isIndexable } from '../../../runtime/src/storage/core/spaces/field-types.ts';
 import { bodyOf } from '../../../runtime/src/testing/admin-request.ts';
-import { COOKIE, OneInstance } from '../../../runtime/src/testing/one-instance.ts';
+import { COOKIE, type OneInstance } from '../../../runtime/src/testing/one-instance.ts';
 import { Transfers } from '../../support/transfer.ts';
 import { eventually } from '../../support/wait-until.ts';
 import { type FieldCase, fieldCases, type Spellings } from './field-type-cases.ts';
-
-const BUCKETS = 300;
+import { startTwoReplicaSets } from './two-replica-sets.ts';
 
 /** The fields have a type that is known only at run time, so the compiler is told that they hold anything. */
 function declare({ name, field }: FieldCase) {
@@ -95,33 +94,11 @@ const role = defineRole({
   },
 });
 
-const instances: OneInstance[] = [];
+let instances: readonly OneInstance[] = [];
 let router: OneInstance;
 let client: Client;
 let direct: Client;
 let lastId = 0;
-
-async function startTwoReplicaSets(): Promise<void> {
-  const servers: Record<string, object> = {};
-  const replicasets: Record<string, object> = {};
-  const assignment: object[] = [];
-  for (const [at, alias] of ['a', 'b'].entries()) {
-    router = await OneInstance.unconfigured([role], {});
-    instances.push(router);
-    const { uuid } = await router.status();
-    const replicaset_uuid = `00000000-0000-4000-8000-00000000${alias}000`;
-    const addresses = { uri: `127.0.0.1:${router.port}`, http_uri: new URL(router.url).host };
-    servers[uuid] = { ...addresses, alias, replicaset_uuid };
-    const roles = ['crud-storage', 'crud-router', 'app'];
-    replicasets[replicaset_uuid] = { alias, roles, weight: 1, failover_priority: [uuid] };
-    const half = BUCKETS / 2;
-    assignment.push({ replicaset_uuid, first: at * half + 1, last: (at + 1) * half });
-  }
-  const topology = { servers, replicasets, failover: { mode: 'disabled' } };
-  const group = { bucket_count: BUCKETS, bootstrapped: true, assignment };
-  bodyOf(await router.patch({ topology, vshard_groups: { default: group } }));
-  for (const instance of instances) await instance.comesTo('RolesConfigured');
-}
 
 async function post(url: string, json: string): Promise<unknown> {
   return bodyOf(await router.send('POST', url, json, 'application/json'));
@@ -250,7 +227,8 @@ async function findOrReject(own: Declared, keys: Spellings, ids: readonly number
 
 describe('every field type', () => {
   before(async () => {
-    await startTwoReplicaSets();
+    const sets = await startTwoReplicaSets([role], ['app']);
+    [instances, router] = [sets, sets[1]];
     const options = { addresses: `127.0.0.1:${router.port}`, password: COOKIE, timeoutMs: 30_000 };
     client = await connect(options);
     direct = await connect({ ...options, direct: true });
