@@ -27,6 +27,7 @@ export function manifestOf(shape: Shape, directory: string, initialReplicas = 1)
       env: [
         { name: 'MIGRATIONS', value: String(shape.migrations) },
         { name: 'DECLARED', value: String(shape.declared) },
+        { name: 'EVOLVED', value: String(shape.evolved) },
       ],
       bucketCount: BUCKETS,
       failover: {

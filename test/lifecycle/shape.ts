@@ -25,6 +25,8 @@ export interface Shape {
   readonly migrations: number;
   /** How many extra fields, each with an index, have been added to `account`, the space declared in the application. */
   readonly declared: number;
+  /** How many releases have renamed a field and a job. */
+  readonly evolved: number;
   /** The current value of the test's own section in `spec.config`, which the step `setting` changes. */
   readonly setting: number;
   /** The number of the backup directory in use. */
@@ -55,6 +57,7 @@ export const FIRST_SHAPE: Shape = {
   imageTag: 1,
   migrations: 0,
   declared: 0,
+  evolved: 0,
   setting: 0,
   destination: 1,
   isDestinationDown: false,

@@ -57,7 +57,7 @@ const UP_SLOTS = 0.65;
 
 /** The longest suites. They start before the others of their kind, so that none is left to run alone at the end. */
 const LONG =
-  /\/([\w-]*cluster|backup|config|crud-connectors|exactly-once|in-process|install[\w-]*|jobs-and-streams|join-killed|lifecycle|migrations|planted-faults|release-[\d-]+|restore-replica-set|rollout|sharding|tutorial)\.test/;
+  /\/([\w-]*cluster|backup|config|crud-connectors|evolution|exactly-once|in-process|install[\w-]*|jobs-and-streams|join-killed|lifecycle|migrations|planted-faults|release-[\d-]+|restore-replica-set|rollout|sharding|tutorial)\.test/;
 
 function inParallel(files: readonly string[]): readonly Job[] {
   const left = new Set([...files.filter((file) => LONG.test(file) && !UNIT.test(file)), ...files]);

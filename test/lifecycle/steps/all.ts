@@ -5,6 +5,7 @@
 import type { Step } from '../step.ts';
 import { backup } from './backup.ts';
 import { config, refuse, schema } from './config.ts';
+import { evolve } from './evolve.ts';
 import { fillDisk } from './fill-disk.ts';
 import { freeze } from './freeze.ts';
 import { importRows } from './import.ts';
@@ -34,6 +35,7 @@ export const steps: readonly Step[] = [
   schema,
   migrate,
   declare,
+  evolve,
   rollout,
   kill,
   freeze,

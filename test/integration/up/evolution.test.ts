@@ -1,0 +1,170 @@
+/**
+ * Rolls out the everyday changes of code under load, rolls them back halfway, and rolls them out again. A soak has a
+ * million rows.
+ */
+import assert from 'node:assert/strict';
+import { spawnSync } from 'node:child_process';
+import path from 'node:path';
+import { after, before, describe, it } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { SeededRandom } from '@tonearm/runtime/testing';
+import { API_VERSION, CLUSTER } from '../../lifecycle/manifest.ts';
+import { untilPasses } from '../../lifecycle/patience.ts';
+import { RunningCluster } from '../../lifecycle/running-cluster.ts';
+import { LONG_LEASE } from '../../support/operated-cluster.ts';
+import { bareEnvironment, TONEARM } from '../../support/programs.ts';
+import { isSoak } from '../../support/soak.ts';
+import { firings, newWallets, type oldBank, oldWallets } from '../fixtures/evolving/bank.ts';
+
+const application = path.join(import.meta.dirname, '../fixtures/evolving');
+const ROWS = isSoak ? 1_000_000 : 10_000;
+const [WRITERS, PAUSE_MS] = isSoak ? [16, 5] : [4, 40];
+const BATCH = 5000;
+const OPENING = 100;
+const LONGEST_TIMER_MS = 8000;
+const ROLLOUT_MS = 400_000;
+const patient = { timeoutMs: 120_000 };
+
+function manifest(release: string, rollout: object = {}): object {
+  return {
+    apiVersion: API_VERSION,
+    kind: 'Cluster',
+    metadata: { name: CLUSTER },
+    spec: {
+      image: `localhost/bank:${release}`,
+      env: [{ name: 'RELEASE', value: release }],
+      bucketCount: 300,
+      failover: LONG_LEASE,
+      rollout: { minLeaderSeconds: 0, ...rollout },
+      replicaSets: [
+        { name: 'router', initialReplicas: 1, roles: ['failover-coordinator', 'crud-router'] },
+        { name: 'storage', count: 2, initialReplicas: 2, roles: ['bank'], volume: { size: '1Gi' } },
+      ],
+    },
+  };
+}
+
+describe('a rollout that renames a field and a job, and adds and retires a field', () => {
+  const cluster = new RunningCluster({ application, provider: 'stateboard', ...patient });
+  const deposits = new Map<number, number>();
+  const gold = new Set<number>();
+  const failures: string[] = [];
+  const served = { 1: 0, 2: 0 } as Record<number, number>;
+  let tickets = 0;
+  let isLoading = true;
+  let load: Promise<unknown> = Promise.resolve();
+
+  const bank = async () => (await cluster.client()).role<typeof oldBank>('bank');
+
+  async function depositOnce(id: number, delayMs: number): Promise<void> {
+    const { balance, release } = await (await bank()).deposit({ id, ticket: tickets++, delayMs });
+    deposits.set(id, (deposits.get(id) ?? 0) + 1);
+    served[release]! += 1;
+    if (release === 2) gold.add(id);
+    assert.equal(balance, OPENING + deposits.get(id)!);
+    const row = await (await cluster.client()).space(oldWallets).get(id, { mode: 'write' });
+    assert.deepEqual(row, { id, credit: balance, branch: 'Ulm' });
+  }
+
+  /** Each writer has its own wallets, so it knows their balances. */
+  async function keepDepositing(writer: number): Promise<void> {
+    const random = new SeededRandom(writer);
+    while (isLoading) {
+      const id = random.integer(random.chance(0.5) ? 20 : ROWS / WRITERS) * WRITERS + writer;
+      await depositOnce(id, random.integer(LONGEST_TIMER_MS)).catch((error: unknown) =>
+        failures.push(String(error)),
+      );
+      await sleep(PAUSE_MS);
+    }
+  }
+
+  function check(release: string, ...flags: readonly string[]) {
+    const [program, ...args] = [...TONEARM, 'check', application, '--state', cluster.state];
+    const env = { ...bareEnvironment(), RELEASE: release };
+    return spawnSync(program, [...args, ...flags], { env, encoding: 'utf8' });
+  }
+
+  async function reaches(upToDate: string): Promise<void> {
+    const wanted = { UpToDate: upToDate, Ready: 'True' };
+    await untilPasses(upToDate, () => cluster.requireConditions(wanted), ROLLOUT_MS);
+    assert.deepEqual(failures, []);
+  }
+
+  before(async () => {
+    await cluster.serve(manifest('old'));
+    await reaches('True');
+    const wallets = (await cluster.client()).space(oldWallets);
+    for (let first = 0; first < ROWS; first += BATCH) {
+      const rows = Array.from({ length: BATCH }, (_, at) => ({
+        ...{ id: first + at, credit: OPENING, branch: 'Ulm' },
+      }));
+      assert.deepEqual((await wallets.insertMany(rows)).errors, []);
+    }
+    // These timers are still pending at the checks, and are cancelled by neither rollout.
+    for (let id = 0; id < 20; id++) await depositOnce(id, 30_000);
+  });
+  after(async () => {
+    isLoading = false;
+    await load;
+    await cluster[Symbol.asyncDispose]();
+  });
+
+  it('is online according to "tonearm check", unless the former names are left out', () => {
+    const careless = check('careless');
+    assert.equal(careless.status, 1, careless.stderr);
+    assert.match(careless.stdout, /^space +wallet +unsafe$[^]*^job +release-hold +unsafe$/m);
+    assert.match(careless.stdout, /storedAs: 'credit'[^]*formerNames/);
+    const careful = check('new', '--online', '--output', 'json');
+    assert.equal(careful.status, 0, careful.stdout + careful.stderr);
+    const { verdict, findings } = JSON.parse(careful.stdout);
+    assert.equal(verdict, 'online');
+    assert.deepEqual(
+      findings.map((each: Record<string, string>) => `${each['name']} ${each['verdict']}`),
+      [
+        ...['wallet online', 'firing unchanged', 'bank.deposit unchanged'],
+        ...['bank.total unchanged', 'expire-hold online'],
+      ],
+    );
+    const broken = check('missing');
+    assert.equal(broken.status, 2);
+    assert.match(broken.stderr, /main\.ts could not be loaded/);
+  });
+
+  it('fails no request on the way to the first replica set and back', async () => {
+    load = Promise.all(Array.from({ length: WRITERS }, (_, writer) => keepDepositing(writer)));
+    await cluster.api.apply(manifest('new', { canary: `${CLUSTER}-storage-1` }));
+    await reaches('False AwaitingCanaryApproval');
+    await untilPasses('the new code to serve', async () => assert.ok(served[2]! > 20));
+    assert.ok((await (await bank()).total()) > ROWS * OPENING);
+    await cluster.api.apply(manifest('old'));
+    await reaches('True');
+  });
+
+  it('fails no request on the way to all instances', async () => {
+    await cluster.api.apply(manifest('new'));
+    await reaches('True');
+    isLoading = false;
+    await load;
+    assert.deepEqual(failures, []);
+  });
+
+  it('has kept every value, and fires every timer once', async (t) => {
+    const client = await cluster.client();
+    assert.equal(await (await bank()).total(), ROWS * OPENING + tickets);
+    let count = 0;
+    for await (const row of client.space(newWallets).pairs([], { mode: 'write' })) {
+      const [id, tier] = [count++, gold.has(row.id) ? 'gold' : 'basic'];
+      assert.deepEqual(row, { id, balance: OPENING + (deposits.get(id) ?? 0), tier });
+    }
+    assert.equal(count, ROWS);
+    await untilPasses('the timers', async () => {
+      const { jobs } = (await cluster.admin('GET', '/admin/jobs')) as {
+        jobs: { counts: object }[];
+      };
+      assert.deepEqual(jobs.flatMap(({ counts }) => Object.values(counts)).filter(Boolean), []);
+    });
+    const times = await Array.fromAsync(client.space(firings).pairs([], { mode: 'write' }));
+    assert.deepEqual([times.length, times.filter((row) => row.times !== 1)], [tickets, []]);
+    t.diagnostic(`${ROWS} rows, ${served[1]} deposits by old code and ${served[2]} by new code`);
+  });
+});
