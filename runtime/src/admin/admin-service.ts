@@ -26,6 +26,7 @@ import type {
   PrepareRequest,
 } from '../contract/two-phase.ts';
 import type { Events } from '../events/events.ts';
+import type { Leaders } from '../failover/ask-leader.ts';
 import { failoverOverview } from '../failover/failover-overview.ts';
 import { type PauseAnswer, pauseFailover } from '../failover/failover-pause.ts';
 import {
@@ -114,6 +115,8 @@ export interface AdminServiceOptions {
   readonly roles: RoleHost;
   readonly peers: Peers;
   readonly clock: Clock;
+  /** Reaches the leaders over the binary protocol, whereas `peers` uses HTTP. */
+  readonly leaders: Leaders;
   readonly leaderOf: (replicaSetUuid: string) => { readonly uuid: string } | undefined;
   /** Returns the rebalancer service, or undefined if this instance has not joined a replica set yet. */
   readonly rebalancer: () => RebalancerService | undefined;
@@ -162,7 +165,7 @@ function apiFor(
     events: options.events,
     vshardGroups,
     rebalancer: rebalancerApi({ rebalancer: options.rebalancer, groups: vshardGroups }),
-    merges: mergeApi({ ...options, topology }, options.canMerge),
+    merges: mergeApi(options.leaders, options.canMerge),
     status: options.status,
     roles: () => roles.listedRoles,
     prepare: (request) => callOwn(options.handlers(), configMethods.prepare, request),

@@ -786,6 +786,7 @@ export class Instance {
       roles: this.#roles,
       peers: this.#peers,
       clock: systemClock,
+      leaders: this.#services.leaders,
       leaderOf: (uuid) => this.#replicaSet?.failover.leaderOf(uuid),
       rebalancer: () => this.#replicaSet?.rebalancer,
       canMerge: () => !this.#membership.capabilities.isKnownToLack('wal-merge'),
