@@ -21,7 +21,7 @@ type Note = readonly [id: number, text: string];
 
 const WRITES = 5000;
 const SHARED_EVERY = 20;
-const PATIENCE_MS = Number(process.env["PM"] ?? 90_000);
+const PATIENCE_MS = 90_000;
 
 describe('two masters', () => {
   const folder = mkdtempSync(path.join(tmpdir(), 'tonearm-two-masters-'));

@@ -163,7 +163,8 @@ describe('a rollout that renames a field and a job, and adds and retires a field
       };
       assert.deepEqual(jobs.flatMap(({ counts }) => Object.values(counts)).filter(Boolean), []);
     });
-    const times = await Array.fromAsync(client.space(firings).pairs([], { mode: 'write' }));
+    const times = [];
+    for await (const row of client.space(firings).pairs([], { mode: 'write' })) times.push(row);
     assert.deepEqual([times.length, times.filter((row) => row.times !== 1)], [tickets, []]);
     t.diagnostic(`${ROWS} rows, ${served[1]} deposits by old code and ${served[2]} by new code`);
   });

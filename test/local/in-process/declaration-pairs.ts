@@ -63,7 +63,7 @@ class Release {
     const role = defineRole({
       name: 'app',
       spaces: [inputs, ...this.spaces.values()],
-      functions: Object.fromEntries(functions),
+      functions: Object.fromEntries<(typeof functions)[number][1]>(functions),
       init: (context) => void this.contexts.set(context.instance.uuid, context),
     });
     const remade = pairs.filter(({ edits }) => side === 'next' && edits[0] === 'remake');
@@ -140,7 +140,7 @@ class Caller {
         assert.deepEqual(await space.get(id, options), this.#expected(release.side, id)),
       ),
       this.#attempt(name, async (options) => {
-        const [side, entries] = (await read(id as never, options)) as [Side, [string, unknown][]];
+        const [side, entries] = (await read(id, options)) as [Side, [string, unknown][]];
         assert.deepEqual(Object.fromEntries(entries), this.#expected(side, id));
       }),
     ]);
@@ -165,7 +165,7 @@ class Caller {
           if (isStale(error)) assert.equal(await seenBy(id), undefined);
           throw error;
         });
-        const seen = JSON.parse((await seenBy(id))!);
+        const seen = JSON.parse((await seenBy(id))!) as Row;
         for (const [field, schema, value] of given)
           if (schema.parse(value) !== undefined) assert.equal(seen[field], schema.parse(value));
       }),
@@ -192,10 +192,11 @@ class Caller {
     const isOnline = ['unchanged', 'online'].includes(this.#verdicts.get(finding)!);
     for (let timeoutMs = isOnline ? READ.timeoutMs : 400; ; timeoutMs *= 2) {
       try {
-        return await call({ timeoutMs });
+        await call({ timeoutMs });
+        return;
       } catch (error) {
         if (isStale(error) && !isOnline) return void this.refused.add(finding);
-        if (error instanceof ClusterError && timeoutMs < READ.timeoutMs && isLate(error)) continue;
+        if (error instanceof ClusterError && isLate(error, timeoutMs)) continue;
         const { name, edits } = this.#pair;
         throw new Error(`${name} (${edits.join(', ')}): ${String(error)}`, { cause: error });
       }
@@ -209,8 +210,10 @@ function isStale(error: unknown): boolean {
   return error instanceof ClusterError && error.code === 'SCHEMA_STALE';
 }
 
-function isLate({ code, status }: ClusterError): boolean {
-  return status === 504 || ['NO_LEADER', 'OUTCOME_UNKNOWN', 'OVERLOADED'].includes(code);
+function isLate({ code, status }: ClusterError, timeoutMs: number): boolean {
+  if (code === 'OVERLOADED') return timeoutMs < 8 * READ.timeoutMs;
+  const isTimeout = status === 504 || ['NO_LEADER', 'OUTCOME_UNKNOWN'].includes(code);
+  return isTimeout && timeoutMs < READ.timeoutMs;
 }
 
 async function describeCluster(instance: OneInstance) {
@@ -276,8 +279,12 @@ async function play(seed: number, hasMigration: boolean): Promise<void> {
       [ofA, ofA.contexts.get((await a.status()).uuid)!],
       [ofB, ofB.contexts.get((await b.status()).uuid)!],
     ] as const;
-    for (const action of ['write', 'read', 'call'] as const)
-      await Promise.all(callers.flatMap((caller) => sides.map((side) => caller[action](...side))));
+    // All pairs at once would overload the instances.
+    for (let from = 0; from < PAIRS; from += 4)
+      for (const action of ['write', 'read', 'call'] as const) {
+        const some = callers.slice(from, from + 4);
+        await Promise.all(some.flatMap((caller) => sides.map((side) => caller[action](...side))));
+      }
   };
   await round(old, old);
   await deploy(a, next);
