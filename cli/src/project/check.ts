@@ -40,7 +40,7 @@ const LOAD_LIMIT_MS = 120_000;
 const STOPPER = 'tonearm-check';
 
 const SUMMARIES: Readonly<Record<CheckVerdict, string>> = {
-  unchanged: 'No space, function or job changes.',
+  unchanged: 'No declaration changes. What functions and jobs do is not compared.',
   online: 'The rollout is online.',
   waits: 'Some calls or jobs wait during the rollout. A call that waits fails at its timeout.',
   'pauses-writes': 'The rollout pauses writes.',

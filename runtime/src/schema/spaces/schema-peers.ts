@@ -27,7 +27,7 @@ import { admitsFormat } from '../../storage/core/spaces/altered-format.ts';
 import { filledLength } from '../../storage/core/spaces/missing-values.ts';
 import { spaceFormat } from '../../storage/core/spaces/space-definition.ts';
 import { schemaMethods } from '../peer-methods.ts';
-import { compareShapes, haveSameOrder, named } from './core/compare-shapes.ts';
+import { compareShapes, named } from './core/compare-shapes.ts';
 import {
   canInherit,
   type Heir,
@@ -252,10 +252,10 @@ export class SchemaPeers {
     const own = await storage.read(readSchemaState);
     const stored = named(own.spaces, wanted.name);
     if (stored === undefined || !areEquallyMigrated(own, peer)) return undefined;
-    const { conflicts } = compareShapes(stored, wanted);
+    const { conflicts, isReordered } = compareShapes(stored, wanted);
     const remedy = 'Rebuild it with remakeSpace in a migration.';
     if (conflicts.length > 0) return `${showDifferences(conflicts, peer.name)}. ${remedy}`;
-    if (!haveSameOrder(stored, wanted)) return `its fields are in another order. ${remedy}`;
+    if (isReordered) return `its fields are in another order. ${remedy}`;
     if (baselineOf(peer, wanted.name) === undefined) return undefined;
     const isAllowed = (state: SchemaState): boolean => areEquallyMigrated(state, peer);
     try {

@@ -32,6 +32,8 @@ export interface ShapeComparison {
    */
   readonly surplus: readonly ShapeDifference[];
   readonly conflicts: readonly ShapeDifference[];
+  /** Whether the definitions have different fields at a position. Only copies on two replica sets must agree on that. */
+  readonly isReordered: boolean;
 }
 
 interface Found {
@@ -55,7 +57,10 @@ export function compareShapes(stored: SpaceShape, wanted: SpaceShape): ShapeComp
   const [storedSecondary, wantedSecondary] = [stored.indexes.slice(1), wanted.indexes.slice(1)];
   for (const name of namesIn(storedSecondary, wantedSecondary))
     compareIndex(name, named(storedSecondary, name), named(wantedSecondary, name), found);
-  return found;
+  const isReordered = stored.format.some(
+    ({ name }, at) => name !== (wanted.format[at]?.name ?? name),
+  );
+  return { ...found, isReordered };
 }
 
 export function hasAdditions({
@@ -63,11 +68,6 @@ export function hasAdditions({
   indexes,
 }: Pick<ShapeComparison, 'fields' | 'indexes'>): boolean {
   return fields.length > 0 || indexes.length > 0;
-}
-
-/** Returns whether two definitions of a space have the same field name at every position that both of them define. */
-export function haveSameOrder(a: SpaceShape, b: SpaceShape): boolean {
-  return a.format.every(({ name }, at) => name === (b.format[at]?.name ?? name));
 }
 
 function optionConflicts(stored: SpaceShape, wanted: SpaceShape): ShapeDifference[] {

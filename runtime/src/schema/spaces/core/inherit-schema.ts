@@ -7,7 +7,7 @@
 import { recordNew } from '../../../sharding/core/migration-record.ts';
 import type { Transaction } from '../../../storage/core/engine.ts';
 import { dropSpace } from '../../migrations/core/space-names.ts';
-import { compareShapes, hasAdditions, haveSameOrder, named } from './compare-shapes.ts';
+import { compareShapes, hasAdditions, named } from './compare-shapes.ts';
 import {
   areEquallyMigrated,
   newerMigrations,
@@ -118,11 +118,7 @@ export function outdatedSpaces(
     const stored = named(own.spaces, shape.name);
     if (stored === undefined) return true;
     const comparison = compareShapes(stored, shape);
-    if (
-      hasAdditions(comparison) ||
-      comparison.conflicts.length > 0 ||
-      !haveSameOrder(stored, shape)
-    )
+    if (hasAdditions(comparison) || comparison.conflicts.length > 0 || comparison.isReordered)
       return true;
     // The only possible difference left is that this replica set has more fields or indexes than the donor. That counts
     // as outdated only for a space in the config section `schema`. For any other space, this replica set may simply be
