@@ -16,6 +16,7 @@ import type { InstanceCommand } from '../../support/instance-command.ts';
 import { LocalCluster } from '../../support/local-cluster.ts';
 import type { LocalInstance } from '../../support/local-instance.ts';
 import { extractRuntime, hasCommit } from '../../support/released-runtime.ts';
+import { runTonearm } from '../../support/tonearm-command.ts';
 import { eventually, waitUntil } from '../../support/wait-until.ts';
 import type { counting } from '../fixtures/mixed-counters.ts';
 
@@ -247,4 +248,21 @@ it('runs each mutation once through leader kills, beside instances of 0.3.0', {
   const automatic = await cluster.routers[1]!.request('PATCH', route, { auto_merge: true });
   assert.match(JSON.stringify(automatic.body), /auto_merge/);
   assert.notEqual(automatic.status, 200);
+
+  const [oldRouter, newRouter] = [cluster.routers[0]!, cluster.routers[1]!];
+  const refusesCheck = async (through: LocalInstance, reason: RegExp): Promise<void> => {
+    const project = path.dirname(old.args[1]!);
+    const { exitCode, problems } = await runTonearm(through, ['check', project], through.password);
+    assert.match(problems, reason);
+    assert.equal(exitCode, 2);
+  };
+  await refusesCheck(oldRouter, /the cluster runs Tonearm 0\.3\.0 or earlier/);
+  await refusesCheck(newRouter, /Its leader runs Tonearm 0\.3\.0 or earlier/);
+  await oldRouter.stop();
+  upgraded.add(oldRouter.name);
+  oldRouter.start();
+  await cluster.ready([oldRouter]);
+  await eventually('the project of 0.3.0 is named as the cause', () =>
+    refusesCheck(newRouter, /the project needs @tonearm\/runtime 0\.4\.0/),
+  );
 });
