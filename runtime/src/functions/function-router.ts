@@ -39,6 +39,7 @@ import {
 } from './core/messages.ts';
 import { routeInput } from './core/routed-input.ts';
 import { ownVersionOf } from './core/versions/describe-function.ts';
+import { callFingerprintOf, describeRows, type RowTerms } from './core/versions/describe-rows.ts';
 import {
   asksForTerms,
   encodeTerms,
@@ -101,6 +102,7 @@ interface Names {
   readonly full: string;
   readonly onStorage: string;
   readonly fingerprint: string;
+  readonly rows: RowTerms;
   /** Until this time, calls carry their terms from the start, because a storage has recently asked for them. */
   sendsTermsUntilMs: number;
 }
@@ -428,6 +430,7 @@ export class FunctionRouter {
     if (asksForTerms(error)) {
       names.sendsTermsUntilMs = this.#options.clock.monotonicMs() + SENDS_TERMS_MS;
       this.#addTermsIfAsked(call, definition, route, request);
+      request.rows ??= JSON.stringify(names.rows);
       return waitForCode(names.full, 'differs');
     }
     const isAbsent =
@@ -466,13 +469,14 @@ export class FunctionRouter {
     // An application may list one definition under several names.
     if (known?.role === role && known.name === name) return known;
     const onStorage = storageName(definition.kind, name);
-    const { fingerprint } = ownVersionOf(definition);
+    const rows = describeRows(definition, this.#options.roles().definitions.values());
     const names = {
       role,
       name,
       full: `${role}.${name}`,
       onStorage,
-      fingerprint,
+      fingerprint: callFingerprintOf(definition, rows),
+      rows,
       sendsTermsUntilMs: 0,
     };
     this.#names.set(definition, names);
@@ -539,7 +543,7 @@ function readOf({ route, request }: Pending<QueryRequest>, timeoutMs: number): B
 function attemptOf(sending: Sending, timeoutMs: number): BucketCall {
   const { route, id, isIdempotencyKey, deadline, isRepeat } = sending;
   const { group, role, fn } = route;
-  const { input, user, key, bucketId, fingerprint, terms } = sending.request;
+  const { input, user, key, bucketId, fingerprint, terms, rows } = sending.request;
   const requestTimeoutMs = ATTEMPT_MS + route.timeoutMs - timeoutMs;
   const waitMs = Math.min(timeoutMs, requestTimeoutMs);
   const sent: MutationRequest = {
@@ -555,6 +559,7 @@ function attemptOf(sending: Sending, timeoutMs: number): BucketCall {
     fingerprint,
   };
   if (terms !== undefined) sent.terms = terms;
+  if (rows !== undefined) sent.rows = rows;
   return { group, role, fn, bucketId, mode: 'write', args: [sent], timeoutMs, requestTimeoutMs };
 }
 

@@ -23,6 +23,7 @@ import type { BucketStorage } from '../sharding/buckets/bucket-storage.ts';
 import { isStreamSpace } from '../storage/core/capture/stream-spaces.ts';
 import type { MemoryTransaction } from '../storage/core/memory/memory-transaction.ts';
 import type { CallMeter } from './call-meter.ts';
+import { CallerVersions } from './caller-versions.ts';
 import { isTooLate } from './core/attempt-times.ts';
 import { callKeyOf, isSameKey, showKey } from './core/call-key.ts';
 import { encodeResult, readInput } from './core/function-values.ts';
@@ -39,6 +40,7 @@ import {
 } from './core/messages.ts';
 import { takeInput } from './core/routed-input.ts';
 import { ownVersionOf } from './core/versions/describe-function.ts';
+import { callFingerprintOf, describeRows } from './core/versions/describe-rows.ts';
 import {
   receiveInput,
   requireFit,
@@ -47,12 +49,14 @@ import {
   waitForCode,
 } from './core/versions/other-version.ts';
 import { originOf } from './core/versions/part-origins.ts';
+import type { CallerRows } from './core/versions/translate-rows.ts';
 import { FunctionBudgets, isBudgetExceeded } from './function-budgets.ts';
 import { FunctionScopes } from './function-scopes.ts';
 import { addJobs, openTransaction, type TransactionJobs } from './local-space.ts';
 import { functionMethods } from './peer-methods.ts';
 import { ReadSlice } from './read-slice.ts';
 import { type ReceiptLimits, type ReceiptSlot, Receipts } from './receipts.ts';
+import { ReturnedRows, replayRows } from './returned-rows.ts';
 
 export interface FunctionStorageOptions {
   /** The storage of the replica set that the instance has joined. */
@@ -79,12 +83,18 @@ export interface Target {
   readonly definition: AnyFunction;
   readonly section: string;
   readonly context: RoleContext;
+  readonly rows?: ReturnedRows | undefined;
 }
 
 interface PartRequest extends QueryAllRequest {
   readonly readSlice: ReadSlice | undefined;
   /** Receives the spaces that the function opens. */
   readonly opened: Set<DefinedSpace>;
+}
+
+interface Commit extends Pick<Target, 'fn' | 'rows'> {
+  readonly slot: ReceiptSlot;
+  readonly request: MutationRequest;
 }
 
 type RunRequest = QueryRequest | PartRequest;
@@ -144,8 +154,12 @@ export class FunctionStorage {
     return (_context, given: unknown) => {
       const request = mutationRequestSchema.safeParse(given).data ?? absent();
       const slot = this.receipts.slotOf(fn, request);
-      const find: Work = (rows) =>
-        (Receipts.exist(rows) ? this.#earlier(rows, slot) : undefined) ?? absent();
+      const none = { fingerprint: undefined, spaces: [], keys: [], output: null };
+      const caller = (): CallerRows => new CallerVersions(none).of(request);
+      const find: Work = (rows) => {
+        const earlier = Receipts.exist(rows) ? this.#earlier(rows, slot) : undefined;
+        return earlier === undefined ? absent() : this.#replay(rows, slot, earlier, { fn, caller });
+      };
       return this.#options.storage().write(find, { timeoutMs: request.waitMs });
     };
   }
@@ -218,29 +232,37 @@ export class FunctionStorage {
   }: RoleDefinition): Map<string, RoleFunction> {
     const entries = Object.entries(functions).map(([name, definition]) => {
       const fn = `${role}.${name}`;
-      const entry = (context: RoleContext, request: unknown): Promise<unknown> =>
-        this.#serve({ fn, definition, section, context }, request);
+      let callers: CallerVersions | undefined;
+      const entry = (context: RoleContext, request: unknown): Promise<unknown> => {
+        callers ??= this.#callersOf(definition);
+        return this.#serve({ fn, definition, section, context }, callers, request);
+      };
       return [storageName(definition.kind, name), entry] as const;
     });
     return new Map(entries);
   }
 
-  #serve(target: Target, given: unknown): Promise<unknown> {
-    const { kind } = target.definition;
+  #callersOf(definition: AnyFunction): CallerVersions {
+    const rows = describeRows(definition, this.#options.roles());
+    return new CallerVersions({ ...rows, fingerprint: callFingerprintOf(definition, rows) });
+  }
+
+  #serve(called: Target, callers: CallerVersions, given: unknown): Promise<unknown> {
+    const { kind } = called.definition;
     if (kind === 'mutation') {
       const mutation = mutationRequestSchema.parse(given);
-      requireTerms(target.definition, mutation);
+      const target = forCaller(called, callers, mutation, mutation.isIdempotencyKey);
       return this.commitOnce(target, mutation, (engine) => this.runIn(target, mutation, engine));
     }
     const storage = this.#options.storage();
     if (kind === 'query') {
       const query = queryRequestSchema.parse(given);
-      requireTerms(target.definition, query);
+      const target = forCaller(called, callers, query, false);
       const options = query.waitMs === undefined ? undefined : { timeoutMs: query.waitMs };
       return storage.read((reader) => this.runIn(target, query, reader), options);
     }
     const request = queryAllRequestSchema.parse(given);
-    requireTerms(target.definition, request);
+    const target = forCaller(called, callers, request, false);
     return storage.read((reader) => this.#readPart(target, request, reader));
   }
 
@@ -257,21 +279,22 @@ export class FunctionStorage {
 
   /** Commits `run`, which returns an encoded result, unless an earlier attempt of the request has an outcome. */
   async commitOnce(
-    target: Pick<Target, 'fn' | 'context'>,
+    target: Pick<Target, 'fn' | 'context' | 'rows'>,
     request: MutationRequest,
     run: (transaction: MemoryTransaction) => Uint8Array,
   ): Promise<Outcome> {
     const slot = this.receipts.slotOf(target.fn, request);
+    const call = { fn: target.fn, rows: target.rows, slot, request };
     const work: Work = (transaction) => [true, run(transaction)];
     try {
       try {
-        return await this.#once(slot, request, work);
+        return await this.#once(call, work);
       } catch (thrown) {
         if (!(thrown instanceof ClusterError) || thrown.code !== 'MEMORY_FULL') throw thrown;
         // Even a mutation that deletes rows needs memory, to record its outcome, so it too fails when memory is full.
         // To let it through, the mutation runs again with a little memory beyond the limit. This second run commits
         // only if it frees space.
-        return await this.#once(slot, request, ifShrinking(work, thrown), true);
+        return await this.#once(call, ifShrinking(work, thrown), true);
       }
     } catch (thrown) {
       // A run that has used up its budget may have outlasted the router's wait, so the next attempt may be on its way.
@@ -282,7 +305,7 @@ export class FunctionStorage {
       // failed. To prevent that, the failure is recorded as the call's outcome.
       this.#options.failures?.recordOnce(target.fn, thrown);
       const outcome = failure(errorToSend(asRoleError(thrown)));
-      return this.#once(slot, request, () => outcome);
+      return this.#once(call, () => outcome);
     }
   }
 
@@ -290,21 +313,19 @@ export class FunctionStorage {
    * Runs `work` and records its outcome (the receipt) in one transaction. If another attempt of the call has already
    * recorded an outcome, that one is returned instead.
    */
-  #once(
-    slot: ReceiptSlot,
-    request: MutationRequest,
-    work: Work,
-    mayUseReserve = false,
-  ): Promise<Outcome> {
+  #once({ fn, rows, slot, request }: Commit, work: Work, mayUseReserve = false): Promise<Outcome> {
     const receipts = this.receipts;
     const attempt = (transaction: MemoryTransaction): Outcome => {
       const earlier = this.#earlier(transaction, slot);
-      if (earlier !== undefined) return earlier;
+      if (earlier !== undefined)
+        return rows
+          ? this.#replay(transaction, slot, earlier, { fn, caller: rows.caller })
+          : earlier;
       if (isTooLate(request.deadline, this.#options.clock.wallMs()))
         throw new ClusterError('REQUEST_EXPIRED');
       receipts.requireRoom(transaction, slot);
       const outcome = work(transaction);
-      receipts.record(transaction, slot, outcome);
+      receipts.record(transaction, slot, outcome, outcome[0] ? rows?.noted : undefined);
       return outcome;
     };
     const write: Work = mayUseReserve
@@ -317,6 +338,19 @@ export class FunctionStorage {
     const earlier = this.receipts.find(transaction, slot);
     if (earlier !== 'reused') return earlier;
     return failure(errorToSend(new ClusterError('IDEMPOTENCY_KEY_REUSED')));
+  }
+
+  /** Returns a recorded outcome with the rows that the caller declares. */
+  #replay(
+    transaction: MemoryTransaction,
+    slot: ReceiptSlot,
+    earlier: Outcome,
+    { fn, caller }: { readonly fn: string; readonly caller: () => CallerRows },
+  ): Outcome {
+    const note = earlier[0] ? this.receipts.rowNoteOf(transaction, slot) : undefined;
+    if (note === undefined) return earlier;
+    const result = replayRows(fn, { result: earlier[1], note }, caller());
+    return result instanceof ClusterError ? failure(errorToSend(result)) : [true, result];
   }
 
   /** Runs the function within its budget, and records the run in the statistics. */
@@ -353,7 +387,7 @@ export class FunctionStorage {
     engine: MemoryTransaction,
     meter: CallMeter,
   ): Uint8Array {
-    const { fn, definition } = target;
+    const { fn, definition, rows } = target;
     const terms = termsOf(definition, request);
     const input =
       target.job === undefined
@@ -363,12 +397,14 @@ export class FunctionStorage {
     const keyed = { fn, key: request.key, bucketId: request.bucketId, user: request.user };
     requireSameKey(target, input, request);
     const mayWrite = definition.kind === 'mutation';
-    const tx = openTransaction(engine, { fn, keyed, mayWrite, meter, buckets: undefined });
+    const open = openTransaction(engine, { fn, keyed, mayWrite, meter, buckets: undefined });
+    const tx = rows?.watch(open, engine, request.bucketId) ?? open;
     const jobs = mayWrite ? this.#options.jobs?.() : undefined;
     if (jobs !== undefined) addJobs(tx, jobs, engine, { call: keyed, meter });
     const result = definition.run(tx, input, this.#contextOf(target, request.user));
     refuseThenable(result);
-    const encoded = encodeResult(definition.output, result);
+    const own = encodeResult(definition.output, result);
+    const encoded = rows?.translate(own) ?? own;
     if (terms !== undefined) requireFit(fn, terms, encoded);
     return encoded;
   }
@@ -379,9 +415,10 @@ export class FunctionStorage {
     input: unknown,
     { engine, meter }: { readonly engine: MemoryTransaction; readonly meter: CallMeter },
   ): Uint8Array {
-    const { fn, definition } = target;
+    const { fn, definition, rows } = target;
     const call = { fn, keyed: undefined, mayWrite: false, meter, buckets: slice?.buckets };
-    const open = openTransaction(engine, call) as (space: DefinedSpace) => unknown;
+    const plain = openTransaction(engine, call);
+    const open = (rows?.watch(plain, engine) ?? plain) as (space: DefinedSpace) => unknown;
     const tx = (space: DefinedSpace): unknown => {
       const local = open(space);
       opened.add(space);
@@ -392,7 +429,8 @@ export class FunctionStorage {
     const part = slice === undefined ? run() : slice.run(meter, run);
     refuseThenable(part);
     // A part is not validated, because the output schema describes the merged result.
-    return encodeResult(undefined, part);
+    const encoded = encodeResult(undefined, part);
+    return rows?.translate(encoded) ?? encoded;
   }
 
   #contextOf({ context, section }: Target, user: string): FunctionContext {
@@ -403,6 +441,21 @@ export class FunctionStorage {
       config: (schema) => parsedConfig(schema, context.config.get(section)),
     };
   }
+}
+
+/** Prepares a call for its caller's version, or throws the request for the caller's terms. */
+function forCaller(
+  target: Target,
+  callers: CallerVersions,
+  request: QueryAllRequest,
+  isNoted: boolean,
+): Target {
+  const { fn, definition } = target;
+  requireTerms(definition, request);
+  const caller = callers.of(request);
+  if (!caller.hasOtherRows && !isNoted) return target;
+  const rows = new ReturnedRows({ fn, definition, own: callers.own, caller, isNoted });
+  return { ...target, rows };
 }
 
 /**

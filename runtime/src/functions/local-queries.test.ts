@@ -23,6 +23,7 @@ async function failLocally(
     return ROUTED;
   };
   const router = new FunctionRouter({
+    roles: () => ({ definitions: new Map() }),
     clock,
     random: new SeededRandom(1),
     router: { call, bucketCount: () => 10 },

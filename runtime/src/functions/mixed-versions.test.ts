@@ -2,119 +2,12 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { z } from 'zod';
-import { ClusterError } from '../foundation/errors.ts';
-import { silentLogger } from '../foundation/logger.ts';
-import { decodeInternal, encodeInternal } from '../net/core/internal-codec.ts';
-import { decode } from '../net/core/msgpack/decode.ts';
-import { callOwn, type PeerMethod } from '../net/peer-method.ts';
-import { type AnyFunction, mutation, query, queryAll } from '../roles/api/define-function.ts';
-import type { RoleDefinition } from '../roles/api/define-role.ts';
+import type { ClusterError } from '../foundation/errors.ts';
+import { type AnyFunction, mutation, queryAll } from '../roles/api/define-function.ts';
 import { defineSpace } from '../roles/api/define-space.ts';
-import type { BucketCall } from '../sharding/buckets/bucket-call.ts';
-import { createSpace } from '../sharding/spaces/space-access.ts';
-import { EngineStorage } from '../test-doubles/storages/engine-storage.ts';
-import { SeededRandom } from '../testing/seeded-random.ts';
+import { counters, type Version, World } from '../test-doubles/storages/mixed-world.ts';
 import { compareFunctions } from './core/versions/compare-functions.ts';
 import { describeFunction } from './core/versions/describe-function.ts';
-import { FunctionRouter } from './function-router.ts';
-import { FunctionStorage } from './function-storage.ts';
-import { StorageVersions } from './storage-versions.ts';
-
-type Version = AnyFunction | undefined;
-
-const counters = defineSpace({
-  name: 'counter',
-  fields: { id: 'string', value: 'unsigned' },
-  primaryKey: ['id'],
-  shardingKey: ['id'],
-});
-
-const roleOf = (f: Version): RoleDefinition => ({ name: 'r', functions: f ? { f } : {} });
-
-/** One replica set for each version in `storages`. The first one serves the keyed calls. */
-class World {
-  nowMs = 0;
-  storages: Version[];
-  /** Makes the messages look as they do if one side runs 0.3.0. */
-  hasOldRuntime = false;
-  onSleep = (): unknown => undefined;
-  readonly sent: object[] = [];
-  readonly asked: string[] = [];
-  readonly #engine = new EngineStorage();
-  readonly #clock = {
-    wallMs: () => this.nowMs,
-    monotonicMs: () => this.nowMs,
-    sleep: async (ms: number) => {
-      this.nowMs += ms;
-      this.onSleep();
-    },
-  };
-
-  constructor(storages: Version[]) {
-    this.storages = storages;
-  }
-
-  static async start(...storages: Version[]): Promise<World> {
-    const world = new World(storages);
-    await createSpace(world.#engine, counters);
-    await world.#storageOf(undefined).prepare(true);
-    return world;
-  }
-
-  /** Returns a function that calls through a router with this version. */
-  caller(version: Version): (input?: unknown, options?: object) => Promise<unknown> {
-    const [role, clock] = [roleOf(version), this.#clock];
-    const router = {
-      bucketCount: () => 1,
-      owners: () => this.storages.map((_, at) => String(at)),
-      call: (call: BucketCall) => this.#serve(this.storages[0], call),
-      whole: {
-        read: async (call: BucketCall) =>
-          new Map((await Promise.all(this.storages.map((f) => this.#serve(f, call)))).entries()),
-      },
-      ask: (set: string, method: PeerMethod, body: unknown) => {
-        this.asked.push(method.name);
-        return callOwn(this.#storageOf(this.storages[Number(set)]).handlers(), method, body);
-      },
-    } as never;
-    const functions = new FunctionRouter({
-      router,
-      callHere: () => undefined,
-      releases: { add: () => undefined },
-      versions: new StorageVersions({ router, clock, isSupported: () => !this.hasOldRuntime }),
-      roles: () => ({ definitions: new Map([['r', role]]), enabled: () => ['r'] }),
-      topology: () => ({ replicasets: { set: { roles: ['r'], vshard_group: 'g' } } }) as never,
-      clock,
-      random: new SeededRandom(this.sent.length),
-    });
-    return async (input, options) =>
-      decode(await functions.call({ role: 'r', name: 'f', input, user: 'u', options }));
-  }
-
-  async commits(): Promise<unknown> {
-    const count = query({ by: () => 'a', run: (tx) => tx(counters).get('a')?.value ?? 0 });
-    const before = this.storages;
-    this.storages = [count];
-    return this.caller(count)().finally(() => (this.storages = before));
-  }
-
-  #storageOf(version: Version): FunctionStorage {
-    const limits = { bytes: 1e6, idempotencyKeyTtlMs: 1e9 };
-    const roles = () => [roleOf(version)];
-    return new FunctionStorage({ storage: () => this.#engine, roles, clock: this.#clock, limits });
-  }
-
-  async #serve(version: Version, { fn, args }: BucketCall): Promise<unknown> {
-    const [storage, role] = [this.#storageOf(version), roleOf(version)];
-    const entry = storage.entryOf(role, fn) ?? storage.absentEntryOf(role, fn);
-    const message = `Role "r" has no function "${fn}".`;
-    if (entry === undefined) throw new ClusterError('ROLE_FUNCTION_UNKNOWN', { message });
-    const request = decodeInternal(Uint8Array.from(encodeInternal(args[0]))) as object;
-    this.sent.push(request);
-    const unread = this.hasOldRuntime && { fingerprint: undefined, terms: undefined };
-    return entry({ logger: silentLogger } as never, { ...request, ...unread } as never);
-  }
-}
 
 /** A mutation that counts its commits, and returns its input unless `more` says otherwise. */
 function pay(shape: z.ZodRawShape = {}, more: object = {}, result?: unknown): AnyFunction {

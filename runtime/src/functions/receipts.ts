@@ -23,6 +23,7 @@ import type { MemoryTransaction } from '../storage/core/memory/memory-transactio
 import { receiptExpiry } from './core/attempt-times.ts';
 import { encodeValue } from './core/function-values.ts';
 import type { MutationRequest, Outcome } from './core/messages.ts';
+import type { NotedResult } from './returned-rows.ts';
 
 export interface ReceiptLimits {
   /** The memory limit for all receipts together. The receipts of calls with an idempotency key may use half of it. */
@@ -78,6 +79,8 @@ type Receipt = readonly [
   isSuccess: boolean,
   outcome: Uint8Array,
   requestHash: Uint8Array | null,
+  /** It follows the fields of the format, so earlier releases keep it and ignore it. */
+  rowNote?: Uint8Array,
 ];
 
 /** The space and key under which one call's receipt (its recorded outcome) is stored. */
@@ -160,12 +163,15 @@ export class Receipts {
 
   /** The outcome of an earlier attempt, or `'reused'` if the idempotency key belongs to another request. */
   find(reader: MemoryTransaction, slot: ReceiptSlot): Outcome | 'reused' | undefined {
-    const rows = reader.encodedRows(slot.space);
-    writeKey(rows.writer, slot.bucketId, slot.id);
-    const receipt = rows.get() as Receipt | undefined;
+    const receipt = receiptAt(reader, slot);
     if (receipt === undefined) return undefined;
     const [, , , isSuccess, outcome, requestHash] = receipt;
     return compareValues(requestHash, slot.requestHash) === 0 ? [isSuccess, outcome] : 'reused';
+  }
+
+  /** Returns what a receipt says about the rows in its result (see `returned-rows.ts`). */
+  rowNoteOf(reader: MemoryTransaction, slot: ReceiptSlot): Uint8Array | undefined {
+    return receiptAt(reader, slot)?.[RECEIPT_FIELDS];
   }
 
   requireRoom(reader: MemoryTransaction, { space }: ReceiptSlot): void {
@@ -186,16 +192,22 @@ export class Receipts {
     });
   }
 
-  record(transaction: MemoryTransaction, slot: ReceiptSlot, outcome: Outcome): void {
+  record(
+    transaction: MemoryTransaction,
+    slot: ReceiptSlot,
+    outcome: Outcome,
+    noted?: NotedResult,
+  ): void {
     const rows = transaction.encodedRows(slot.space);
     const { writer } = rows;
-    writer.arrayHeader(RECEIPT_FIELDS);
+    writer.arrayHeader(noted === undefined ? RECEIPT_FIELDS : RECEIPT_FIELDS + 1);
     writer.value(slot.bucketId);
     writer.value(slot.id);
     writer.value(slot.expires);
     writer.value(outcome[0]);
-    writer.binary(outcome[1]);
+    writer.binary(noted?.result ?? outcome[1]);
     writer.value(slot.requestHash);
+    if (noted !== undefined) writer.binary(noted.note);
     rows.replace();
   }
 
@@ -234,6 +246,12 @@ export class Receipts {
       } while (after !== undefined);
     }
   }
+}
+
+function receiptAt(reader: MemoryTransaction, slot: ReceiptSlot): Receipt | undefined {
+  const rows = reader.encodedRows(slot.space);
+  writeKey(rows.writer, slot.bucketId, slot.id);
+  return rows.get() as Receipt | undefined;
 }
 
 function writeKey(writer: MsgpackWriter, bucketId: number, id: ReceiptSlot['id']): void {

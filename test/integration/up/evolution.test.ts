@@ -14,11 +14,18 @@ import { RunningCluster } from '../../lifecycle/running-cluster.ts';
 import { LONG_LEASE } from '../../support/operated-cluster.ts';
 import { bareEnvironment, TONEARM } from '../../support/programs.ts';
 import { isSoak } from '../../support/soak.ts';
-import { firings, newWallets, type oldBank, oldWallets } from '../fixtures/evolving/bank.ts';
+import {
+  firings,
+  newWallets,
+  type oldBank,
+  oldWallets,
+  type Visit,
+} from '../fixtures/evolving/bank.ts';
 
 const application = path.join(import.meta.dirname, '../fixtures/evolving');
 const ROWS = isSoak ? 1_000_000 : 10_000;
 const [WRITERS, PAUSE_MS] = isSoak ? [16, 5] : [4, 40];
+const VISITED = 16;
 const BATCH = 5000;
 const OPENING = 100;
 const LONGEST_TIMER_MS = 8000;
@@ -37,7 +44,11 @@ function manifest(release: string, rollout: object = {}): object {
       failover: LONG_LEASE,
       rollout: { minLeaderSeconds: 0, ...rollout },
       replicaSets: [
-        { name: 'router', initialReplicas: 1, roles: ['failover-coordinator', 'crud-router'] },
+        {
+          name: 'router',
+          initialReplicas: 1,
+          roles: ['failover-coordinator', 'crud-router', 'teller'],
+        },
         { name: 'storage', count: 2, initialReplicas: 2, roles: ['bank'], volume: { size: '1Gi' } },
       ],
     },
@@ -56,12 +67,43 @@ describe('a rollout that renames a field and a job, and adds and retires a field
 
   const bank = async () => (await cluster.client()).role<typeof oldBank>('bank');
 
-  async function depositOnce(id: number, delayMs: number): Promise<void> {
-    const { balance, release } = await (await bank()).deposit({ id, ticket: tickets++, delayMs });
+  function count(id: number, { balance, release }: Visit['receipt']): void {
     deposits.set(id, (deposits.get(id) ?? 0) + 1);
     served[release]! += 1;
     if (release === 2) gold.add(id);
     assert.equal(balance, OPENING + deposits.get(id)!);
+  }
+
+  function walletOf(id: number, release: number): object {
+    const balance = OPENING + (deposits.get(id) ?? 0);
+    if (release === 1) return { id, credit: balance, branch: 'Ulm' };
+    return { id, balance, tier: gold.has(id) ? 'gold' : 'basic' };
+  }
+
+  /** Calls from the storages, until each release has got rows from the other. It uses wallets that no writer has. */
+  async function visitBothWays(): Promise<void> {
+    const ways = new Set<string>();
+    for (let at = 0; !(ways.has('1 2') && ways.has('2 1')); at++) {
+      assert.ok(at < 200, `Only these callers and storages met: ${[...ways].join(', ')}`);
+      const id = ROWS - 1 - (at % VISITED);
+      const input = { id, ticket: tickets++, delayMs: 0 };
+      const seen = (await (await cluster.client()).call('teller.visit', [input])) as Visit;
+      count(id, seen.receipt);
+      const expected = walletOf(id, seen.caller);
+      assert.deepEqual([seen.receipt.wallet, seen.wallet], [expected, expected]);
+      const keys = Object.keys(expected);
+      assert.deepEqual(seen.firstWallets.map(Object.keys), [keys, keys]);
+      ways.add(`${seen.caller} ${seen.receipt.release}`);
+    }
+  }
+
+  async function depositOnce(id: number, delayMs: number): Promise<void> {
+    const receipt = await (await bank()).deposit({ id, ticket: tickets++, delayMs });
+    const { balance } = receipt;
+    count(id, receipt);
+    // A client gets the rows of its router's release.
+    for (const wallet of [receipt.wallet, await (await bank()).wallet(id)])
+      assert.deepEqual(wallet, walletOf(id, 'credit' in wallet ? 1 : 2));
     const row = await (await cluster.client()).space(oldWallets).get(id, { mode: 'write' });
     assert.deepEqual(row, { id, credit: balance, branch: 'Ulm' });
   }
@@ -70,7 +112,8 @@ describe('a rollout that renames a field and a job, and adds and retires a field
   async function keepDepositing(writer: number): Promise<void> {
     const random = new SeededRandom(writer);
     while (isLoading) {
-      const id = random.integer(random.chance(0.5) ? 20 : ROWS / WRITERS) * WRITERS + writer;
+      const id =
+        random.integer(random.chance(0.5) ? 20 : (ROWS - VISITED) / WRITERS) * WRITERS + writer;
       await depositOnce(id, random.integer(LONGEST_TIMER_MS)).catch((error: unknown) =>
         failures.push(String(error)),
       );
@@ -121,7 +164,8 @@ describe('a rollout that renames a field and a job, and adds and retires a field
     assert.deepEqual(
       findings.map((each: Record<string, string>) => `${each['name']} ${each['verdict']}`),
       [
-        ...['wallet online', 'firing unchanged', 'bank.deposit unchanged'],
+        ...['wallet online', 'firing unchanged', 'bank.deposit online'],
+        ...['bank.wallet unchanged', 'bank.firstWallets unchanged'],
         ...['bank.total unchanged', 'expire-hold online'],
       ],
     );
@@ -136,6 +180,7 @@ describe('a rollout that renames a field and a job, and adds and retires a field
     await reaches('False AwaitingCanaryApproval');
     await untilPasses('the new code to serve', async () => assert.ok(served[2]! > 20));
     assert.ok((await (await bank()).total()) > ROWS * OPENING);
+    await visitBothWays();
     await cluster.api.apply(manifest('old'));
     await reaches('True');
   });
@@ -151,12 +196,10 @@ describe('a rollout that renames a field and a job, and adds and retires a field
   it('has kept every value, and fires every timer once', async (t) => {
     const client = await cluster.client();
     assert.equal(await (await bank()).total(), ROWS * OPENING + tickets);
-    let count = 0;
-    for await (const row of client.space(newWallets).pairs([], { mode: 'write' })) {
-      const [id, tier] = [count++, gold.has(row.id) ? 'gold' : 'basic'];
-      assert.deepEqual(row, { id, balance: OPENING + (deposits.get(id) ?? 0), tier });
-    }
-    assert.equal(count, ROWS);
+    let id = 0;
+    for await (const row of client.space(newWallets).pairs([], { mode: 'write' }))
+      assert.deepEqual(row, walletOf(id++, 2));
+    assert.equal(id, ROWS);
     await untilPasses('the timers', async () => {
       const { jobs } = (await cluster.admin('GET', '/admin/jobs')) as {
         jobs: { counts: object }[];

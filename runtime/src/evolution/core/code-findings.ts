@@ -68,8 +68,12 @@ export function functionFindings({ running, next }: RoleChange): Finding[] {
       ),
     );
   const [before, after] = [functionsOf(running), functionsOf(next)];
+  const spaces = {
+    running: running.flatMap((role) => role.spaces),
+    next: next.flatMap((role) => role.spaces),
+  };
   return [...new Set([...after.keys(), ...before.keys()])].map((name) => {
-    const { verdict, reasons } = compareFunctions(before.get(name), after.get(name));
+    const { verdict, reasons } = compareFunctions(before.get(name), after.get(name), spaces);
     return { kind: 'function', name, verdict, reasons };
   });
 }

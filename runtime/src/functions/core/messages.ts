@@ -12,6 +12,8 @@ const requestSchema = z.object({
   fingerprint: z.string().optional(),
   /** The router's `CallerTerms`, once a storage has asked for them. */
   terms: z.string().optional(),
+  /** The router's `RowTerms`, if a storage has asked for the terms of this very call. */
+  rows: z.string().optional(),
 });
 
 /** Without `buckets`, the storage tries to read all its buckets. */

@@ -1,6 +1,7 @@
 /** Predicts what happens to the calls of a function while two versions of an application run side by side. */
 import { compareInputs, type InputComparison } from '../../../roles/core/compare-inputs.ts';
 import { isSameDescription } from '../../../roles/core/describe-input.ts';
+import { asStoredRows, type NameChange, nameChangesOf, type SpaceNames } from './compare-rows.ts';
 import { conflictOf, type FunctionDescription } from './describe-function.ts';
 import { resultType } from './result-types.ts';
 
@@ -30,8 +31,40 @@ const HOW_MANY = { 'some-wait': 'Some calls', 'all-wait': 'All calls' } as const
 export function compareFunctions(
   running: FunctionDescription | undefined,
   next: FunctionDescription | undefined,
+  spaces: Readonly<Record<'running' | 'next', readonly SpaceNames[]>> = { running: [], next: [] },
 ): FunctionComparison {
-  if (isSameDescription(running, next))
+  const changes = nameChangesOf(spaces.running, spaces.next);
+  const compared = compareVersions(running, next, changes);
+  if (running === undefined || next === undefined) return compared;
+  const notes = changes.flatMap((change) => notesOn(running, next, change));
+  if (notes.length === 0) return compared;
+  const verdict = compared.verdict === 'unchanged' ? 'online' : compared.verdict;
+  return { ...compared, verdict, reasons: [...compared.reasons, ...new Set(notes)] };
+}
+
+/** Only a run shows what a function without `output` returns, so these waits can be named but not predicted. */
+function notesOn(
+  running: FunctionDescription,
+  next: FunctionDescription,
+  { space, running: before, next: after }: NameChange,
+): string[] {
+  if (running.output !== null && next.output !== null) return [];
+  const keys = new Set([...(running.keys ?? []), ...(next.keys ?? [])]);
+  return [...new Set([...before.keys(), ...after.keys()])].flatMap((name) =>
+    keys.has(name) && before.get(name) !== after.get(name)
+      ? [
+          `"run" has the key "${name}", which names a changed field of space "${space}". Calls may wait if only one version builds its result with that key. Declare "output" to have it compared.`,
+        ]
+      : [],
+  );
+}
+
+function compareVersions(
+  running: FunctionDescription | undefined,
+  next: FunctionDescription | undefined,
+  changes: readonly NameChange[],
+): FunctionComparison {
+  if (isSameDescription(running && { ...running, keys: [] }, next && { ...next, keys: [] }))
     return { verdict: 'unchanged', reasons: [], oldCalls: 'run', newCalls: 'run' };
   if (running === undefined) {
     const reason = 'The function is new, so its calls wait until the storage has the new code.';
@@ -46,9 +79,10 @@ export function compareFunctions(
     const reason = `${conflict}, so all calls between the old and the new code wait.`;
     return summary([{ fate: 'all-wait', reason }], [{ fate: 'all-wait', reason }]);
   }
+  const [before, after] = asStoredRows(running, next, changes);
   return summary(
-    findings(running, next, 'from the old code to new storages'),
-    findings(next, running, 'from the new code to old storages'),
+    findings(before, after, 'from the old code to new storages'),
+    findings(after, before, 'from the new code to old storages'),
   );
 }
 

@@ -5,7 +5,7 @@ import {
   fingerprintOf,
   type InputDescription,
 } from '../../../roles/core/describe-input.ts';
-import { sourceTokens } from './source-tokens.ts';
+import { literalKeys, sourceTokens } from './source-tokens.ts';
 
 export interface FunctionDescription {
   readonly kind: FunctionKind;
@@ -16,11 +16,13 @@ export interface FunctionDescription {
   /** The fingerprints of the callbacks' source. They are null if the function has no such callback. */
   readonly by: string | null;
   readonly merge: string | null;
+  /** The keys of the object literals in `run`. They matter only if a space has changed, and are not in the fingerprint. */
+  readonly keys?: readonly string[];
 }
 
 /** What an instance knows about its own version of a function. */
 export interface OwnVersion extends FunctionDescription {
-  /** A router and a storage with the same fingerprint need no further checks. */
+  /** A router and a storage with the same fingerprint read the input and check the result alike. */
   readonly fingerprint: string;
 }
 
@@ -36,6 +38,7 @@ export function describeFunction(fn: AnyFunction): FunctionDescription {
     version: fn.version ?? null,
     by: source(fn.by),
     merge: source(fn.merge),
+    keys: literalKeys(fn.run),
   };
 }
 
@@ -43,7 +46,7 @@ export function ownVersionOf(fn: AnyFunction): OwnVersion {
   let own = known.get(fn);
   if (own === undefined) {
     const description = describeFunction(fn);
-    own = { ...description, fingerprint: fingerprintOf(description) };
+    own = { ...description, fingerprint: fingerprintOf({ ...description, keys: undefined }) };
     known.set(fn, own);
   }
   return own;

@@ -45,10 +45,18 @@ export function isWaitForCode(fn: string, error: unknown): boolean {
 /** Throws the storage's request for the router's terms if it needs them. */
 export function requireTerms(definition: AnyFunction, { fingerprint, terms }: Versioned): void {
   if (terms !== undefined || fingerprint === undefined) return;
-  if (fingerprint === ownVersionOf(definition).fingerprint) return;
+  if (!isOwnVersion(definition, fingerprint)) throw askForTerms();
+}
+
+/** The fingerprint of a call starts with that of its function (see `callFingerprintOf`). */
+function isOwnVersion(definition: AnyFunction, fingerprint: string | undefined): boolean {
+  return fingerprint?.startsWith(ownVersionOf(definition).fingerprint) === true;
+}
+
+export function askForTerms(): ClusterError {
   // Only the function's router may retry this, so the code must not be one that the layers below it retry.
   const message = 'The storage runs another version of the function.';
-  throw new ClusterError('SCHEMA_CONFLICT', { field: TERMS, message });
+  return new ClusterError('SCHEMA_CONFLICT', { field: TERMS, message });
 }
 
 export function asksForTerms(error: unknown): boolean {
@@ -66,7 +74,7 @@ export function termsOf(
   definition: AnyFunction,
   { fingerprint, terms }: Versioned,
 ): CallerTerms | undefined {
-  if (terms === undefined || fingerprint === ownVersionOf(definition).fingerprint) return undefined;
+  if (terms === undefined || isOwnVersion(definition, fingerprint)) return undefined;
   return JSON.parse(terms) as CallerTerms;
 }
 

@@ -96,3 +96,30 @@ function firstOf<T>(items: Iterable<T>, test: (item: T) => string | undefined): 
   }
   return undefined;
 }
+
+/** Returns the alternatives for an item of an array, or for the property `key`, of a value with one of these types. */
+export function typesInside(types: readonly InputDescription[], key?: string): InputDescription[] {
+  return types.flatMap(alternativesOf).flatMap((type) => {
+    if (type.type === 'any' || type.type === 'opaque') return [ANY];
+    if (key === undefined) return type.type === 'array' ? [type.of] : [];
+    if (type.type === 'record') return [type.of];
+    if (type.type !== 'object') return [];
+    return (Object.hasOwn(type.fields, key) ? type.fields[key] : type.rest) ?? [];
+  });
+}
+
+/** Returns the properties that an object with one of these types can have, or undefined if it can have any. */
+export function fieldsStatedBy(types: readonly InputDescription[]): Set<string> | undefined {
+  const all = types.flatMap(alternativesOf);
+  const isOpen = (type: InputDescription): boolean =>
+    type.type === 'object'
+      ? (type.rest?.type ?? 'never') !== 'never'
+      : ['any', 'opaque', 'record'].includes(type.type);
+  if (all.some(isOpen)) return undefined;
+  return new Set(all.flatMap((type) => (type.type === 'object' ? Object.keys(type.fields) : [])));
+}
+
+function alternativesOf(type: InputDescription): InputDescription[] {
+  if (type.type === 'optional') return alternativesOf(type.of);
+  return type.type === 'union' ? type.options.flatMap(alternativesOf) : [type];
+}

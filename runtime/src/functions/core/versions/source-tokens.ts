@@ -12,3 +12,25 @@ export function sourceTokens(callback: object): string[] {
     .filter((token, at) => token !== ',' || !/^[)\]}]$/.test(code[at + 1] ?? ''))
     .map((token) => (/^['"]./.test(token) ? `"${token.slice(1, -1)}"` : token));
 }
+
+/** Returns the keys that a callback's source writes as `key: value`, in order. */
+export function literalKeys(callback: object): string[] {
+  const tokens = sourceTokens(callback);
+  const keys = tokens.filter(
+    (_, at) => tokens[at + 1] === ':' && ['{', ','].includes(tokens[at - 1] ?? ''),
+  );
+  return [...new Set(keys.map((key) => key.replace(/^"(.*)"$/, '$1')))].sort();
+}
+
+const besideRest = new WeakMap<object, ReadonlySet<string> | undefined>();
+
+/** Returns the names that a callback's source takes out in patterns such as `{ name, ...rest }`, if it has any. */
+export function namesBesideRest(callback: object): ReadonlySet<string> | undefined {
+  if (!besideRest.has(callback)) {
+    const source = sourceTokens(callback).join(' ');
+    const patterns = [...source.matchAll(/\{ ([^{}]+) , \. \. \. \S+ \} (?:=|\) = >|of )/g)];
+    const names = patterns.flatMap(([, taken = '']) => taken.split(' '));
+    besideRest.set(callback, names.length === 0 ? undefined : new Set(names));
+  }
+  return besideRest.get(callback);
+}

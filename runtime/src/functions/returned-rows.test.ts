@@ -1,0 +1,291 @@
+/** Tests results with rows between routers and storages that declare a space differently. */
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { z } from 'zod';
+import { describeRole } from '../evolution/core/describe-application.ts';
+import { mutation, query, queryAll } from '../roles/api/define-function.ts';
+import { type DeclaredSpace, defineSpace } from '../roles/api/define-space.ts';
+import type { Transaction } from '../roles/api/transaction.ts';
+import { compareShapes } from '../schema/spaces/core/compare-shapes.ts';
+import { wantedShape } from '../schema/spaces/core/space-shape.ts';
+import { createSpace } from '../sharding/spaces/space-access.ts';
+import { withFields } from '../storage/core/spaces/altered-format.ts';
+import { counters, type Version, World } from '../test-doubles/storages/mixed-world.ts';
+import { compareFunctions } from './core/versions/compare-functions.ts';
+import { describeFunction } from './core/versions/describe-function.ts';
+
+type Run = (tx: Transaction) => unknown;
+
+const base = { name: 'user', primaryKey: ['id'], shardingKey: ['id'] } as const;
+const old = defineSpace({ ...base, fields: { id: 'string', credit: 'integer', branch: 'string' } });
+const next = defineSpace({
+  ...base,
+  fields: {
+    id: 'string',
+    balance: { type: 'integer', storedAs: 'credit' },
+    branch: { type: 'string', default: 'online', isRetired: true },
+    tier: { type: 'string', default: 'basic' },
+  },
+});
+const oldRow = { id: 'a', credit: 5, branch: 'Ulm' };
+const nextRow = { id: 'a', balance: 5, tier: 'gold' };
+const KEY = { idempotencyKey: 'k' };
+const by = (): string => 'a';
+
+const reads = (space: DeclaredSpace, run: Run, more: object = {}): Version => ({
+  ...query({ by, run: run as never }),
+  spaces: [space],
+  ...more,
+});
+
+/** Returns a mutation that also counts its commits. */
+function writes(space: DeclaredSpace, run: Run, more: object = {}): Version {
+  const counted = (tx: Transaction): unknown => {
+    tx(counters).upsert({ id: 'a', value: 1 }, [['+', 'value', 1]]);
+    return run(tx);
+  };
+  return { ...mutation({ by, run: counted as never }), spaces: [space], ...more };
+}
+
+/** Returns the same function for the old and for the next declaration. */
+function both(
+  define: typeof reads,
+  run: (tx: Transaction, space: typeof old) => unknown,
+  more: (space: typeof old) => object = () => ({}),
+): [Version, Version] {
+  const of = (space: typeof old): Version => define(space, (tx) => run(tx, space), more(space));
+  return [of(old), of(next as never)];
+}
+
+async function call(world: World, caller: Version, storage = caller, options?: object) {
+  world.storages = [storage];
+  return world.caller(caller)(undefined, options);
+}
+
+async function extend(world: World): Promise<void> {
+  const { fields } = compareShapes(wantedShape(old), wantedShape(next));
+  await world.engine.write((rows) => rows.alterSpace('user', withFields(old.format, fields)));
+  const run: Run = (tx) => tx(next).update('a', [['=', 'tier', 'gold']]);
+  await call(world, { ...mutation({ by, run: run as never }), spaces: [next] });
+}
+
+async function start(isExtended = true): Promise<World> {
+  const world = await World.start();
+  await createSpace(world.engine, old);
+  await call(world, { ...mutation({ by, run: (tx) => tx(old).insert(oldRow) }), spaces: [old] });
+  if (isExtended) await extend(world);
+  return world;
+}
+
+function predicted(running: Version, after: Version): string {
+  const spacesOf = (fn: Version) => describeRole({ name: 'r', spaces: fn?.spaces ?? [] }).spaces;
+  const { verdict, reasons } = compareFunctions(
+    describeFunction(running!),
+    describeFunction(after!),
+    {
+      running: spacesOf(running),
+      next: spacesOf(after),
+    },
+  );
+  return [verdict, ...reasons].join(' ');
+}
+
+const stale = (field: string): object => ({ code: 'SCHEMA_STALE', field });
+const get = (tx: Transaction, space: typeof old): unknown => tx(space).get('a');
+
+describe('a row that another version returns', () => {
+  const shapes: [string, (row: object) => unknown][] = [
+    ['alone', (row) => row],
+    ['in arrays and objects', (row) => ({ page: { rows: [row, null, [row]] }, count: 2 })],
+    ['with more properties', (row) => ({ ...row, extra: 1, friend: row })],
+  ];
+  for (const [where, wrap] of shapes)
+    for (const define of [reads, writes])
+      it(`arrives as the caller declares it, ${where}, from a function that ${define.name}`, async () => {
+        const world = await start();
+        const [before, after] = both(define, (tx, space) => wrap(tx(space).getOrThrow('a')));
+        assert.deepEqual(await call(world, before, after), wrap(oldRow));
+        assert.deepEqual(await call(world, after, before), wrap(nextRow));
+        assert.equal(predicted(before, after), 'unchanged');
+      });
+
+  it('has the default of a field that is not stored yet', async () => {
+    const [before, after] = both(reads, get);
+    assert.deepEqual(await call(await start(false), after, before), { ...nextRow, tier: 'basic' });
+  });
+
+  it('has the values that it had before it was deleted', async () => {
+    const [before, after] = both(writes, (tx, space) => tx(space).delete('a'));
+    assert.deepEqual(await call(await start(), before, after), oldRow);
+    assert.deepEqual(await call(await start(), after, before), nextRow);
+  });
+
+  it('waits if it could be either a deleted row or its successor', async () => {
+    const world = await start();
+    const [before, after] = both(writes, (tx, space) => tx(space).insert(tx(space).delete('a')!));
+    await assert.rejects(call(world, after, before), stale('tier'));
+    assert.equal(await world.commits(), 0);
+  });
+
+  it('waits if a value does not fit, or a missing field may be filled from another', async () => {
+    const world = await start(false);
+    const negative = writes(old, (tx) => tx(old).update('a', [['=', 'credit', -1]]));
+    const narrow = defineSpace({ ...base, fields: { id: 'string', credit: 'unsigned' } });
+    await assert.rejects(call(world, writes(narrow, by), negative), stale('credit'));
+    const moved = defineSpace({
+      ...base,
+      fields: { id: 'string', credit: 'integer', city: { type: 'string', isNullable: true } },
+    });
+    await assert.rejects(call(world, writes(moved, by), negative), stale('city'));
+    assert.equal(await world.commits(), 0);
+  });
+
+  it('follows two fields that swap their names', async () => {
+    const swapped = defineSpace({
+      ...base,
+      fields: {
+        id: 'string',
+        credit: { type: 'string', storedAs: 'branch' },
+        branch: { type: 'integer', storedAs: 'credit' },
+      },
+    });
+    const [before] = both(reads, get);
+    const row = await call(await start(), reads(swapped, by), before);
+    assert.deepEqual(row, { id: 'a', credit: 'Ulm', branch: 5 });
+  });
+
+  for (const sliced of [false, true])
+    it(`is merged with the rows of the caller's version (sliced: ${sliced})`, async () => {
+      const world = await start();
+      const [before, after] = [old, next].map((space) => ({
+        ...queryAll({ run: (tx) => tx(space as typeof old).select(), merge: (all) => all.flat() }),
+        ...{ sliced, spaces: [space] },
+      }));
+      world.storages = [before, after];
+      assert.deepEqual(await world.caller(before)(), [oldRow, oldRow]);
+      assert.deepEqual(await world.caller(after)(), [nextRow, nextRow]);
+    });
+
+  it('costs the declarations in one request, and nothing between equal versions', async () => {
+    const world = await start();
+    const [before, after] = both(reads, get);
+    for (const storage of [before, after]) {
+      world.storages = [storage];
+      const caller = world.caller(before);
+      for (let n = 0; n < 2; n++) assert.deepEqual(await caller(), oldRow);
+    }
+    const hadRows = world.sent.slice(2).map((request) => 'rows' in request);
+    assert.deepEqual(hadRows, [false, false, false, true, false]);
+  });
+});
+
+describe('a result that is derived from a row', () => {
+  const credit = reads(old, (tx) => ({ credit: tx(old).getOrThrow('a').credit }));
+  const balance = reads(next, (tx) => ({ balance: tx(next).getOrThrow('a').balance }));
+
+  it('waits if its key was renamed with the field', async () => {
+    const world = await start();
+    await assert.rejects(call(world, credit, balance), stale('balance'));
+    await assert.rejects(call(world, balance, credit), stale('credit'));
+    assert.match(predicted(credit, balance), /^online .*"credit".* may wait/);
+  });
+
+  it('is left alone if both versions write the same key', async () => {
+    const world = await start();
+    const kept = reads(next, (tx) => ({ credit: tx(next).getOrThrow('a').balance }));
+    assert.deepEqual(await call(world, credit, kept), { credit: 5 });
+    assert.deepEqual(await call(world, kept, credit), { credit: 5 });
+  });
+
+  it('may have the new name of a field as a key beside the row', async () => {
+    const world = await start();
+    const before = reads(old, (tx) => ({ balance: 1, row: tx(old).get('a') }));
+    const after = reads(next, (tx) => ({ balance: 2, row: tx(next).get('a') }));
+    assert.deepEqual(await call(world, before, after), { balance: 2, row: oldRow });
+    assert.deepEqual(await call(world, after, before), { balance: 1, row: nextRow });
+  });
+
+  it('waits if one version adds a key that is a field of the other', async () => {
+    const world = await start();
+    const [before] = both(reads, get);
+    const kept = reads(next, (tx) => ({ ...tx(next).get('a'), credit: 0 }));
+    await assert.rejects(call(world, kept, before), stale('credit'));
+    await assert.rejects(call(world, before, kept), stale('credit'));
+  });
+
+  it('waits if the rest of a row lacks a field of the caller', async () => {
+    const rest = reads(old, (tx) => {
+      const { credit: _credit, ...others } = tx(old).getOrThrow('a');
+      return others;
+    });
+    await assert.rejects(call(await start(), reads(next, by), rest), stale('tier'));
+  });
+});
+
+describe('a row in a result that has an output schema', () => {
+  it('is translated if the schema is that of the space', async () => {
+    const world = await start();
+    const [before, after] = both(
+      writes,
+      (tx, space) => ({ rows: tx(space).select() }),
+      (space) => ({ output: z.object({ rows: z.array(space.validator.nullable()) }) }),
+    );
+    assert.deepEqual(await call(world, before, after), { rows: [oldRow] });
+    assert.deepEqual(await call(world, after, before), { rows: [nextRow] });
+    assert.match(predicted(before, after), /^online/);
+  });
+
+  it('keeps the names of an unchanged schema, and gains no field', async () => {
+    const world = await start();
+    const output = z.object({ id: z.string(), credit: z.int(), branch: z.string() });
+    const [before] = both(reads, get, () => ({ output }));
+    const after = reads(next, () => oldRow, { output });
+    assert.deepEqual(await call(world, after, before), oldRow);
+    assert.deepEqual(await call(world, before, after), oldRow);
+  });
+
+  it('waits if a part of it has a renamed field that the schema allows to be absent', async () => {
+    const world = await start();
+    const [before, after] = both(reads, get, (space) => ({
+      output: z.object({ [space === old ? 'credit' : 'balance']: z.int().optional() }),
+    }));
+    await assert.rejects(call(world, before, after), stale('balance'));
+    await assert.rejects(call(world, after, before), stale('credit'));
+    assert.match(predicted(before, after), /^waits/);
+  });
+});
+
+describe('a row in the receipt of an idempotency key', () => {
+  const [before, after] = both(writes, (tx, space) => [tx(space).get('a')]);
+
+  it('is replayed as each caller declares it, with the values of that time', async () => {
+    for (const caller of [before, after])
+      for (const storage of [before, after]) {
+        const world = await start();
+        await call(world, caller, storage, KEY);
+        await call(world, { ...mutation({ by, run: (tx) => tx(old).delete('a') }), spaces: [old] });
+        for (const replaying of [before, after, undefined]) {
+          world.storages = [replaying];
+          assert.deepEqual(await world.caller(before)(undefined, KEY), [oldRow]);
+          assert.deepEqual(await world.caller(after)(undefined, KEY), [nextRow]);
+        }
+        assert.equal(await world.commits(), 1);
+      }
+  });
+
+  it('has the default of a field that was added later', async () => {
+    const world = await start(false);
+    await call(world, before, before, KEY);
+    await extend(world);
+    assert.deepEqual(await call(world, after, after, KEY), [{ ...nextRow, tier: 'basic' }]);
+  });
+
+  it('is reported as applied if it cannot be translated', async () => {
+    const world = await start();
+    await call(world, before, before, KEY);
+    const retyped = defineSpace({ ...base, fields: { id: 'string', credit: 'string' } });
+    const applied = { code: 'OUTCOME_UNKNOWN', field: 'credit', message: /^r\.f was applied/ };
+    await assert.rejects(call(world, writes(retyped, by), before, KEY), applied);
+    assert.equal(await world.commits(), 1);
+  });
+});

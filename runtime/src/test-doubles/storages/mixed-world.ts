@@ -1,0 +1,121 @@
+/** Connects routers and storages that run different versions of the function `r.f`, over one engine. */
+import { ClusterError } from '../../foundation/errors.ts';
+import { silentLogger } from '../../foundation/logger.ts';
+import { FunctionRouter } from '../../functions/function-router.ts';
+import { FunctionStorage } from '../../functions/function-storage.ts';
+import { StorageVersions } from '../../functions/storage-versions.ts';
+import { decodeInternal, encodeInternal } from '../../net/core/internal-codec.ts';
+import { decode } from '../../net/core/msgpack/decode.ts';
+import { callOwn, type PeerMethod } from '../../net/peer-method.ts';
+import { type AnyFunction, query } from '../../roles/api/define-function.ts';
+import type { RoleDefinition } from '../../roles/api/define-role.ts';
+import { type DeclaredSpace, defineSpace } from '../../roles/api/define-space.ts';
+import type { BucketCall } from '../../sharding/buckets/bucket-call.ts';
+import { createSpace } from '../../sharding/spaces/space-access.ts';
+import { SeededRandom } from '../../testing/seeded-random.ts';
+import { EngineStorage } from './engine-storage.ts';
+
+/** A function, and the spaces of its role. */
+export type Version = (AnyFunction & { readonly spaces?: readonly DeclaredSpace[] }) | undefined;
+
+export const counters = defineSpace({
+  name: 'counter',
+  fields: { id: 'string', value: 'unsigned' },
+  primaryKey: ['id'],
+  shardingKey: ['id'],
+});
+
+const roleOf = (f: Version): RoleDefinition => ({
+  name: 'r',
+  functions: f ? { f } : {},
+  spaces: f?.spaces ?? [],
+});
+
+/** One replica set for each version in `storages`. The first one serves the keyed calls. */
+export class World {
+  nowMs = 0;
+  storages: Version[];
+  /** Makes the messages look as they do if one side runs 0.3.0. */
+  hasOldRuntime = false;
+  onSleep = (): unknown => undefined;
+  readonly sent: object[] = [];
+  readonly asked: string[] = [];
+  readonly engine = new EngineStorage();
+  readonly #started = new Map<Version, readonly [FunctionStorage, RoleDefinition]>();
+  readonly #clock = {
+    wallMs: () => this.nowMs,
+    monotonicMs: () => this.nowMs,
+    sleep: async (ms: number) => {
+      this.nowMs += ms;
+      this.onSleep();
+    },
+  };
+
+  constructor(storages: Version[]) {
+    this.storages = storages;
+  }
+
+  static async start(...storages: Version[]): Promise<World> {
+    const world = new World(storages);
+    await createSpace(world.engine, counters);
+    await world.#storageOf(undefined)[0].prepare(true);
+    return world;
+  }
+
+  /** Returns a function that calls through a router with this version. */
+  caller(version: Version): (input?: unknown, options?: object) => Promise<unknown> {
+    const [role, clock] = [roleOf(version), this.#clock];
+    const router = {
+      bucketCount: () => 1,
+      owners: () => this.storages.map((_, at) => String(at)),
+      call: (call: BucketCall) => this.#serve(this.storages[0], call),
+      whole: {
+        read: async (call: BucketCall) =>
+          new Map((await Promise.all(this.storages.map((f) => this.#serve(f, call)))).entries()),
+      },
+      ask: (set: string, method: PeerMethod, body: unknown) => {
+        this.asked.push(method.name);
+        return callOwn(this.#storageOf(this.storages[Number(set)])[0].handlers(), method, body);
+      },
+    } as never;
+    const functions = new FunctionRouter({
+      router,
+      callHere: () => undefined,
+      releases: { add: () => undefined },
+      versions: new StorageVersions({ router, clock, isSupported: () => !this.hasOldRuntime }),
+      roles: () => ({ definitions: new Map([['r', role]]), enabled: () => ['r'] }),
+      topology: () => ({ replicasets: { set: { roles: ['r'], vshard_group: 'g' } } }) as never,
+      clock,
+      random: new SeededRandom(this.sent.length),
+    });
+    return async (input, options) =>
+      decode(await functions.call({ role: 'r', name: 'f', input, user: 'u', options }));
+  }
+
+  async commits(): Promise<unknown> {
+    const count = query({ by: () => 'a', run: (tx) => tx(counters).get('a')?.value ?? 0 });
+    const before = this.storages;
+    this.storages = [count];
+    return this.caller(count)().finally(() => (this.storages = before));
+  }
+
+  #storageOf(version: Version): readonly [FunctionStorage, RoleDefinition] {
+    const limits = { bytes: 1e6, idempotencyKeyTtlMs: 1e9 };
+    const role = roleOf(version);
+    const options = { storage: () => this.engine, roles: () => [role], clock: this.#clock, limits };
+    const started = this.#started.get(version) ?? [new FunctionStorage(options), role];
+    this.#started.set(version, started);
+    return started;
+  }
+
+  async #serve(version: Version, { fn, args }: BucketCall): Promise<unknown> {
+    const [storage, role] = this.#storageOf(version);
+    const entry = storage.entryOf(role, fn) ?? storage.absentEntryOf(role, fn);
+    const message = `Role "r" has no function "${fn}".`;
+    if (entry === undefined) throw new ClusterError('ROLE_FUNCTION_UNKNOWN', { message });
+    const request = decodeInternal(Uint8Array.from(encodeInternal(args[0]))) as object;
+    this.sent.push(request);
+    const unread = this.hasOldRuntime && { fingerprint: undefined, terms: undefined };
+    return entry({ logger: silentLogger } as never, { ...request, ...unread } as never);
+  }
+}
