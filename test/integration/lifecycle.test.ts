@@ -11,7 +11,7 @@ import { reasonAgainstMounting } from '../support/small-disk.ts';
 
 const STEPS = `
   destination-down sets:3 write config destination-up evolve restore:after-3
-  import replicas:1=2 sets:2 bad-function:loop overload kill:leader-1
+  import replicas:1=2 sets:2 bad-function:loop overload merge:1 kill:leader-1
   read-only hibernate freeze:2 switch-site
   fill:add squeeze:sets squeeze:limit fill-disk:1 delete
 `;
@@ -29,6 +29,7 @@ it('restores to a time between two config changes during an outage, and keeps wo
   assert.equal(counts['bad functions'], 1);
   assert.equal(counts['overloads'], 1);
   assert.equal(counts['evolutions'], 1);
+  assert.equal(counts['merges'], 1);
   assert.equal(counts['site switchovers'], 1);
   assert.equal(
     counts['full disks'],

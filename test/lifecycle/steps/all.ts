@@ -12,6 +12,7 @@ import { importRows } from './import.ts';
 import { kill, restart } from './kill.ts';
 import { loseSet } from './lose-set.ts';
 import { deleteRows, fill, resize } from './memory.ts';
+import { merge } from './merge.ts';
 import { hibernate, readOnly } from './modes.ts';
 import { mutate } from './mutate.ts';
 import { destinationDown, destinationUp, etcdDown, etcdUp } from './outages.ts';
@@ -39,6 +40,7 @@ export const steps: readonly Step[] = [
   rollout,
   kill,
   freeze,
+  merge,
   badFunction,
   overload,
   restart,

@@ -49,7 +49,7 @@ export const restart: Step = {
   },
 };
 
-async function podOf({ cluster }: World, target: string): Promise<string> {
+export async function podOf({ cluster }: World, target: string): Promise<string> {
   if (target === 'router') return ROUTER_POD;
   const [role, set] = target.split('-');
   const name = storageName(Number(set));
