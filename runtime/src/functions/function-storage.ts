@@ -92,11 +92,6 @@ interface PartRequest extends QueryAllRequest {
   readonly opened: Set<DefinedSpace>;
 }
 
-interface Commit extends Pick<Target, 'fn' | 'rows'> {
-  readonly slot: ReceiptSlot;
-  readonly request: MutationRequest;
-}
-
 type RunRequest = QueryRequest | PartRequest;
 
 type Work = (transaction: MemoryTransaction) => Outcome;
@@ -283,18 +278,16 @@ export class FunctionStorage {
     request: MutationRequest,
     run: (transaction: MemoryTransaction) => Uint8Array,
   ): Promise<Outcome> {
-    const slot = this.receipts.slotOf(target.fn, request);
-    const call = { fn: target.fn, rows: target.rows, slot, request };
     const work: Work = (transaction) => [true, run(transaction)];
     try {
       try {
-        return await this.#once(call, work);
+        return await this.#once(target, request, work);
       } catch (thrown) {
         if (!(thrown instanceof ClusterError) || thrown.code !== 'MEMORY_FULL') throw thrown;
         // Even a mutation that deletes rows needs memory, to record its outcome, so it too fails when memory is full.
         // To let it through, the mutation runs again with a little memory beyond the limit. This second run commits
         // only if it frees space.
-        return await this.#once(call, ifShrinking(work, thrown), true);
+        return await this.#once(target, request, ifShrinking(work, thrown), true);
       }
     } catch (thrown) {
       // A run that has used up its budget may have outlasted the router's wait, so the next attempt may be on its way.
@@ -305,7 +298,7 @@ export class FunctionStorage {
       // failed. To prevent that, the failure is recorded as the call's outcome.
       this.#options.failures?.recordOnce(target.fn, thrown);
       const outcome = failure(errorToSend(asRoleError(thrown)));
-      return this.#once(call, () => outcome);
+      return this.#once(target, request, () => outcome);
     }
   }
 
@@ -313,8 +306,14 @@ export class FunctionStorage {
    * Runs `work` and records its outcome (the receipt) in one transaction. If another attempt of the call has already
    * recorded an outcome, that one is returned instead.
    */
-  #once({ fn, rows, slot, request }: Commit, work: Work, mayUseReserve = false): Promise<Outcome> {
+  #once(
+    { fn, rows }: Pick<Target, 'fn' | 'rows'>,
+    request: MutationRequest,
+    work: Work,
+    mayUseReserve = false,
+  ): Promise<Outcome> {
     const receipts = this.receipts;
+    const slot = receipts.slotOf(fn, request);
     const attempt = (transaction: MemoryTransaction): Outcome => {
       const earlier = this.#earlier(transaction, slot);
       if (earlier !== undefined)
