@@ -143,9 +143,9 @@ async function resolveAll(
 }
 
 function describeMerge(status: MergeStatus): readonly string[] {
-  const { dryRun, rowsDone, applied, resolved, identical, conflicts, preview } = status;
+  const { dryRun, rowsDone, applied, resolved, conflicts, preview } = status;
   if (rowsDone === 0) return ['No lost rows were found that can be merged.'];
-  const counts = `${applied} applied, ${resolved} resolved by a role, ${identical} already present, ${conflicts} in conflict`;
+  const counts = `${applied} applied, ${resolved} resolved by a role, ${conflicts} in conflict`;
   const summary = dryRun
     ? `Nothing was changed. A merge would give these transactions: ${counts}.`
     : `Transactions: ${counts}.`;

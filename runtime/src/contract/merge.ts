@@ -72,7 +72,6 @@ export const mergeStatusSchema = z.object({
   rowsTotal: z.int(),
   applied: z.int().describe('Transactions that were applied unchanged.'),
   resolved: z.int().describe("Transactions whose conflicts a role's hook resolved."),
-  identical: z.int().describe('Transactions whose result was already in the data.'),
   conflicts: z.int(),
   unresolved: z.int().describe('All conflicts that the replica set lists.'),
   skipped: z.array(z.string()).describe('Why an instance or a file was left out.'),

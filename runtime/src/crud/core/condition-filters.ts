@@ -32,8 +32,7 @@ export function conditionFilters(
     const group = groupOf(conditions, condition);
     return filters.map((filter) => {
       if (!isMultikey(filter) || group === onEntry) return filter;
-      // `!=` must hold for every item, so it cannot share a group with what its index requires of some item.
-      return { ...filter, along: null, group: filter.operator === '!=' ? -1 - group : group };
+      return { ...filter, along: null, group };
     });
   });
 }

@@ -138,8 +138,10 @@ function requiredBy(
   space: SpaceDefinition,
   { operator, operand, part }: Asked,
 ): Pick<ResolvedCondition, 'required'> {
+  // `!=` also matches the rows that an index leaves out, because an index often has the name of its field.
+  if (operator === '!=') return {};
   const named = space.indexes.find(({ name }) => name === operand);
-  const parts = named?.parts ?? (part?.path === undefined || operator === '!=' ? [] : [part]);
+  const parts = named?.parts ?? (part?.path === undefined ? [] : [part]);
   const required = parts.filter((one) => one.excludeNull === true || isMultikeyPart(one));
   return required.length === 0 ? {} : { required };
 }

@@ -2,14 +2,16 @@
 import type {
   ConflictPage,
   ListConflicts,
-  MergeSide,
   ResolveConflicts,
   ResolvedConflicts,
 } from '../../contract/merge.ts';
+import type { Clock } from '../../foundation/clock.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import type { Reader } from '../../storage/core/engine.ts';
 import type { MemoryEngine } from '../../storage/core/memory/memory-engine.ts';
+import type { MemoryTransaction } from '../../storage/core/memory/memory-transaction.ts';
 import type { StorageService } from '../storage-service.ts';
+import { ChangeMarks } from './core/change-marks.ts';
 import {
   applyChange,
   conflictId,
@@ -17,6 +19,7 @@ import {
   isRejection,
   mayHaveMoved,
   showConflict,
+  whyElsewhere,
 } from './core/changed-rows.ts';
 import {
   type Conflict,
@@ -29,60 +32,113 @@ import {
 
 const PAGE_BYTES = 1024 * 1024;
 const RESOLVE_PAGE = 200;
+const LEADING = { consistency: 'acknowledged' } as const;
+
+interface Host {
+  readonly storage: StorageService;
+  readonly clock: Clock;
+}
 
 export function listConflicts(
   storage: StorageService,
   request: ListConflicts,
 ): Promise<ConflictPage> {
-  return storage.read(
-    (reader) => {
-      const { engine } = storage.copies.store;
-      const keys = chosenKeys(reader, request, request.limit + 1);
-      const conflicts: ConflictPage['conflicts'] = [];
-      let bytes = 0;
-      for (const key of keys.slice(0, request.limit)) {
-        if (bytes > PAGE_BYTES) break;
-        const conflict = requireConflict(reader, key);
-        bytes += conflict.changes.reduce((sum, change) => sum + change.bytes.length, 0);
-        conflicts.push(showConflict(engine, conflict, request.offset));
-      }
-      const next = keys.length > conflicts.length ? (conflicts.at(-1)?.id ?? null) : null;
-      return { total: countConflicts(reader), conflicts, next };
-    },
-    { consistency: 'acknowledged' },
-  );
+  return storage.read((reader) => {
+    const { engine } = storage.copies.store;
+    const keys = chosenKeys(reader, request, request.limit + 1);
+    const conflicts: ConflictPage['conflicts'] = [];
+    let bytes = 0;
+    for (const key of keys.slice(0, request.limit)) {
+      if (bytes > PAGE_BYTES) break;
+      const conflict = requireConflict(reader, key);
+      bytes += conflict.changes.reduce((sum, change) => sum + change.bytes.length, 0);
+      conflicts.push(showConflict(engine, conflict, request.offset));
+    }
+    const next = keys.length > conflicts.length ? (conflicts.at(-1)?.id ?? null) : null;
+    return { total: countConflicts(reader), conflicts, next };
+  }, LEADING);
 }
 
 export async function resolveConflicts(
-  storage: StorageService,
+  host: Host,
   request: ResolveConflicts,
 ): Promise<ResolvedConflicts> {
-  const leading = { consistency: 'acknowledged' } as const;
-  const keys = await storage.read((reader) => chosenKeys(reader, request, RESOLVE_PAGE), leading);
-  const failures = await Promise.all(keys.map((key) => resolve(storage, key, request.side)));
+  const { storage } = host;
+  const keys = await storage.read((reader) => chosenKeys(reader, request, RESOLVE_PAGE), LEADING);
+  const older = request.side === 'lost' ? await markOlder(host, keys) : undefined;
+  const failures = await Promise.all(
+    keys.map((key) =>
+      resolve(storage, key, (transaction, conflict) => {
+        if (older !== undefined)
+          applyLost(storage.copies.store.engine, transaction, conflict, older);
+      }),
+    ),
+  );
   const failed = failures.filter((failure) => failure !== undefined);
   const last = keys.length === RESOLVE_PAGE ? keys.at(-1) : undefined;
   return {
     resolved: keys.length - failed.length,
     failed,
-    unresolved: await storage.read(countConflicts, leading),
+    unresolved: await storage.read(countConflicts, LEADING),
     next: last === undefined ? null : conflictId(last),
   };
+}
+
+/** Marks the keys of these conflicts that an older conflict could still overwrite with its earlier rows. */
+async function markOlder(
+  { storage, clock }: Host,
+  keys: readonly ConflictKey[],
+): Promise<ChangeMarks> {
+  const marks = await storage.read((reader) => {
+    const changes = keys.flatMap((key) => requireConflict(reader, key).changes);
+    return new ChangeMarks(storage.copies.store.engine, changes);
+  }, LEADING);
+  const [term, sequence] = keys[0] ?? [0, 0];
+  let after: ConflictKey | undefined;
+  do {
+    after = await storage.read((reader) => {
+      const older = conflictKeys(reader, after, RESOLVE_PAGE).filter(
+        (key) => (key[0] - term || key[1] - sequence) < 0,
+      );
+      for (const conflict of older.map((key) => requireConflict(reader, key)))
+        if (conflict.mayApply) marks.seeConflict(conflict);
+      return older[RESOLVE_PAGE - 1];
+    }, LEADING);
+    await clock.sleep(0);
+  } while (after !== undefined);
+  return marks;
+}
+
+function applyLost(
+  engine: MemoryEngine,
+  transaction: MemoryTransaction,
+  conflict: Conflict,
+  older: ChangeMarks,
+): void {
+  try {
+    requireApplicable(engine, conflict);
+    const id = conflict.changes.map((change) => older.of(change)?.conflict).find(Boolean);
+    if (id !== undefined) {
+      const message = `The older conflict ${id} writes one of its keys. Resolve that one first.`;
+      throw new ClusterError('REQUEST_INVALID', { field: 'id', message });
+    }
+    for (const change of conflict.changes) applyChange(engine, transaction, change);
+  } catch (error) {
+    if (conflict.mayApply) older.seeConflict(conflict);
+    throw error;
+  }
 }
 
 async function resolve(
   storage: StorageService,
   key: ConflictKey,
-  side: MergeSide,
+  work: (transaction: MemoryTransaction, conflict: Conflict) => void,
 ): Promise<ResolvedConflicts['failed'][number] | undefined> {
   try {
     await storage.write((transaction) => {
-      const { engine } = storage.copies.store;
       const conflict = requireConflict(transaction, key);
       removeConflict(transaction, key);
-      if (side === 'surviving') return;
-      requireApplicable(engine, conflict);
-      for (const change of conflict.changes) applyChange(engine, transaction, change);
+      work(transaction, conflict);
     });
     return undefined;
   } catch (error) {
@@ -97,11 +153,12 @@ function requireApplicable(engine: MemoryEngine, { mayApply, message, changes }:
     why ??= 'The surviving side has handled the same call.';
   if (changes.some((change) => mayHaveMoved(engine, change)))
     why ??= 'A row that it deletes may have moved to another replica set.';
-  if (why === undefined) return;
-  throw new ClusterError('REQUEST_INVALID', {
-    field: 'side',
-    message: `${why} Only the side "surviving" can be chosen.`,
-  });
+  const refusal =
+    why === undefined
+      ? changes.map((change) => whyElsewhere(engine, change)).find(Boolean)
+      : `${why} Only the side "surviving" can be chosen.`;
+  if (refusal !== undefined)
+    throw new ClusterError('REQUEST_INVALID', { field: 'side', message: refusal });
 }
 
 function chosenKeys(

@@ -281,14 +281,14 @@ describe('merging lost rows', () => {
     assert.deepEqual(fork.rows('users'), ['ann,2', 'eve,3']);
   });
 
-  it('skips a transaction only if all of it is identical, and shows both rows of the others', async () => {
+  it('lists equal writes, which may be two increments, and shows both rows', async () => {
     const fork = await Fork.of(
       notes,
       [put([2, 'same']), put([3, 'same'], [4, 'lost'])],
       [put([2, 'same'], [3, 'same'])],
     );
-    assert.equal((await fork.merge()).identical, 1);
-    const [conflict] = await fork.conflicts();
+    assert.deepEqual(await fork.reasons(), ['written', 'written']);
+    const [, conflict] = await fork.conflicts();
     const lost = { id: 4, text: 'lost' };
     assert.deepEqual(conflict?.changes[1], {
       space: 'notes',
@@ -297,9 +297,37 @@ describe('merging lost rows', () => {
       lost,
       surviving: null,
     });
-    assert.match(fork.service.issues()[0]?.message ?? '', /^1 lost transactions conflict/);
+    assert.match(fork.service.issues()[0]?.message ?? '', /^2 lost transactions conflict/);
     assert.equal(await fork.resolve('surviving'), 0);
     assert.deepEqual([fork.service.issues(), fork.storage.issues()], [[], []]);
+  });
+
+  it('does not let an older conflict overwrite the rows of a newer one', async () => {
+    const common: Work = (tx) =>
+      create(tx, 'notes', [id, text], [primary, { name: 'text', parts: ['text'] }]);
+    // The fillers put the first and the last conflict on different pages.
+    const fillers = Array.from({ length: 200 }, (_, at) => [10 + at, `filler ${at}`] as const);
+    const fork = await Fork.of(
+      common,
+      [
+        [
+          put([1, 'taken']),
+          put([1, 'second']),
+          ...fillers.map((row) => put(row)),
+          put([1, 'last']),
+        ],
+      ],
+      [put([1, 'own'], [2, 'taken'], ...fillers)],
+    );
+    await fork.merge();
+    const [oldest, second] = await fork.conflicts();
+    const { failed } = await fork.call(mergeMethods.resolve, { side: 'lost', id: second?.id });
+    assert.match(failed[0]?.message ?? '', new RegExp(`older conflict ${oldest?.id} `));
+    const { next } = await fork.call(mergeMethods.resolve, { side: 'lost' });
+    const { unresolved } = await fork.call(mergeMethods.resolve, { side: 'lost', after: next });
+    assert.deepEqual([unresolved, fork.rows()[0]], [3, '1,own']);
+    await fork.finish(fork.storage.write((tx) => tx.delete('notes', [2])));
+    assert.deepEqual([await fork.resolve('lost'), fork.rows()[0]], [0, '1,last']);
   });
 
   it('follows the answers of a hook, and lists a conflict if the hook fails', async () => {
@@ -397,6 +425,53 @@ describe('merging lost rows', () => {
     assert.deepEqual([...seen], ['', '2,due']);
   });
 
+  describe('with mutation jobs', () => {
+    const [NEVER_EXPIRES, SOON] = [Number.MAX_SAFE_INTEGER, 5];
+    const receipt =
+      (job: string, expires: number, isSuccess = true): Work =>
+      (tx) =>
+        tx.replace('_receipt', [1, `job:${job}`, expires, isSuccess, new Uint8Array(), null]);
+    const cause: Work = (tx) =>
+      tx.replace('_receipt', [1, 'cause:set', SOON, true, new Uint8Array(), new Uint8Array()]);
+    const all =
+      (...works: readonly Work[]): Work =>
+      (tx) =>
+        works.map((work) => work(tx));
+    const common: Work = (tx) => {
+      notes(tx);
+      create(tx, '_receipt', [id, text], [{ name: 'primary', parts: ['id', 'text'] }]);
+      all(cause, receipt('failed', SOON, false))(tx);
+    };
+    /** A job takes effect, and its receipt is then allowed to expire. */
+    const run = (job: string, key: number): Work[] => [
+      all(put([key, job]), receipt(job, NEVER_EXPIRES), cause),
+      all(receipt(job, SOON), cause),
+    ];
+
+    it('applies each job that only the lost side ran, also after a failed attempt', async () => {
+      const expire: Work = (tx) => tx.delete('_receipt', [1, 'job:failed']);
+      for (const surviving of [[cause], [expire]]) {
+        const fork = await Fork.of(
+          common,
+          [...run('a', 2), ...run('b', 3), ...run('failed', 4)],
+          surviving,
+        );
+        const dry = await fork.merge(true);
+        assert.deepEqual([dry.applied, dry.conflicts, await fork.reasons()], [3, 0, []]);
+        assert.deepEqual(fork.rows(), ['1,common', '2,a', '3,b', '4,failed']);
+        assert.doesNotMatch(fork.rows('_receipt').join(), new RegExp(`${NEVER_EXPIRES}`));
+      }
+    });
+
+    it('lists only the effect of a job, and applies it unless both sides ran the job', async () => {
+      const lost = [...run('both', 2), ...run('failed', 1)];
+      const fork = await Fork.of(common, lost, [...run('both', 3), put([1, 'own'])]);
+      assert.deepEqual(await fork.reasons(), ['retried', 'written']);
+      assert.equal(await fork.resolve('lost'), 1);
+      assert.deepEqual(fork.rows(), ['1,failed', '3,both']);
+    });
+  });
+
   describe('with buckets', () => {
     const stream = {
       name: 's',
@@ -427,6 +502,16 @@ describe('merging lost rows', () => {
         fork.rows(logName('s')).map((row) => row.slice(0, 3)),
         ['1,1', '1,2'],
       );
+    });
+
+    it('does not show a hook the row of a bucket that has left as deleted', async () => {
+      const common: Work = (tx) => [sharded(tx), add(2, 2)(tx)];
+      const collect: Work = (tx) => [tx.delete('items', [2]), send(tx)];
+      const fork = await Fork.of(common, [(tx) => tx.replace('items', [2, 2, 'lost'])], [collect]);
+      fork.hook = () => 'surviving';
+      assert.deepEqual(await fork.reasons(), ['rejected']);
+      const { failed } = await fork.call(mergeMethods.resolve, { side: 'lost' });
+      assert.match(failed[0]?.message ?? '', /^Bucket 2 has moved.*through a router/);
     });
 
     it('applies nothing after the lost side has changed a bucket', async () => {

@@ -179,7 +179,7 @@ export class MergeService {
       serve(mergeMethods.resolve, async (request) => {
         if (!this.#turns.isIdle)
           throw forbidden('Lost rows are being merged or resolved. Try again when that has ended.');
-        return this.#turns.run(() => resolveConflicts(storage, request));
+        return this.#turns.run(() => resolveConflicts(this.#options, request));
       }),
     ]);
   }
@@ -255,8 +255,8 @@ export class MergeService {
     return this.#turns.run(async () => {
       const borrowWal = (after: number): Promise<readonly LostBatch[]> => this.#borrowWal(after);
       await new MergeRun({ ...this.#options, limits, borrowWal, files, status, signal }).run();
-      const { dryRun, applied, resolved, identical, conflicts } = status;
-      const counts = { applied, resolved, identical, conflicts };
+      const { dryRun, applied, resolved, conflicts } = status;
+      const counts = { applied, resolved, conflicts };
       if (!dryRun) this.#options.logger.info(counts, 'lost rows were merged');
     });
   }
@@ -348,7 +348,7 @@ export class MergeService {
 }
 
 function newStatus(state: MergeStatus['state'], id: string, dryRun: boolean): MergeStatus {
-  const counts = { applied: 0, resolved: 0, identical: 0, conflicts: 0, unresolved: 0 };
+  const counts = { applied: 0, resolved: 0, conflicts: 0, unresolved: 0 };
   const lists = { skipped: [], preview: [] };
   return { state, id, dryRun, rowsDone: 0, rowsTotal: 0, ...counts, ...lists, error: null };
 }

@@ -193,11 +193,12 @@ function groupsOf(conditions: readonly ModelCondition[]): (readonly ModelConditi
 }
 
 function matches(row: ModelRow, group: readonly ModelCondition[]): boolean {
-  const [operator, operand] = group[0] as ModelCondition;
-  const items = itemsOf(row, operand);
+  const [operator, operand, value] = group[0] as ModelCondition;
   const passes = (item: Value): boolean => group.every((one) => holds(row, item, one));
-  if (operator !== '!=') return items.some(passes);
-  return items.every(passes) && (items.length > 0 || !(operand in INDEXES));
+  if (operator !== '!=') return itemsOf(row, operand).some(passes);
+  const compared = columnsOf(operand).slice(0, Array.isArray(value) ? value.length : 1);
+  const hasItems = compared.some((name) => columnOf(name).array !== undefined);
+  return (hasItems ? itemsOf(row, operand) : [{}]).every(passes);
 }
 
 export function nameOf(row: object): string {

@@ -8,6 +8,7 @@ import type { MemorySpace } from '../../../storage/core/memory/memory-space.ts';
 import type { MemoryTransaction } from '../../../storage/core/memory/memory-transaction.ts';
 import type { Change, Conflict, ConflictKey } from './merge-spaces.ts';
 import { useOf } from './read-lost.ts';
+import { isFinal } from './receipt-rows.ts';
 import { keyOf } from './wal-rows.ts';
 
 /** These errors say that a row does not fit the data. Any other, such as full memory, stops a merge instead. */
@@ -53,7 +54,8 @@ export function currentRow(engine: MemoryEngine, change: Change): Uint8Array | u
 }
 
 export function isReceiptTaken(engine: MemoryEngine, change: Change): boolean {
-  return useOf(change.space) === 'receipt' && currentRow(engine, change) !== undefined;
+  const stored = useOf(change.space) === 'receipt' ? currentRow(engine, change) : undefined;
+  return stored !== undefined && isFinal(change, stored);
 }
 
 /** A row that is not here may have left with its bucket, so a delete of it cannot be called done. */
@@ -63,6 +65,17 @@ export function mayHaveMoved(engine: MemoryEngine, change: Change): boolean {
   return (
     currentRow(engine, change) === undefined &&
     engine.buckets.idsOf('sent', 'garbage', 'gone').length > 0
+  );
+}
+
+/** Returns why a row cannot be written because of its bucket, and what to do about it. */
+export function whyElsewhere(engine: MemoryEngine, change: Change): string | undefined {
+  if (change.kind !== 'replace') return undefined;
+  const bucket = engine.catalog.find(change.space)?.sharding?.bucketOf(change.bytes) ?? 0;
+  if (bucket === 0 || engine.buckets.isWritable(bucket)) return undefined;
+  return (
+    `Bucket ${bucket} has moved or is moving to another replica set. ` +
+    'To keep this write, repeat it through a router, and then choose the side "surviving".'
   );
 }
 

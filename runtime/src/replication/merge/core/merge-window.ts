@@ -7,8 +7,9 @@ import type { Tuple } from '../../../net/core/values/values.ts';
 import type { MemoryEngine } from '../../../storage/core/memory/memory-engine.ts';
 import type { TermHistory } from '../../../storage/wal/core/term-history.ts';
 import { askHook, type ConflictHook } from './ask-hook.ts';
-import { conflictId, currentRow, isReceiptTaken, mayHaveMoved, writesRow } from './changed-rows.ts';
-import { type KeyMark, KeyMarks } from './key-marks.ts';
+import { ChangeMarks } from './change-marks.ts';
+import { isReceiptTaken, mayHaveMoved, whyElsewhere } from './changed-rows.ts';
+import type { KeyMark } from './key-marks.ts';
 import {
   type Change,
   type Conflict,
@@ -17,11 +18,13 @@ import {
   progressOf,
 } from './merge-spaces.ts';
 import { type LostChange, type LostTransaction, useOf } from './read-lost.ts';
+import { isJobReceipt } from './receipt-rows.ts';
 import { isData, type OtherRow, type WalRow, type WalTransaction } from './wal-rows.ts';
 
+/** An `empty` transaction has nothing but the runtime's own records, and is not counted. */
 export type Verdict =
   | {
-      readonly kind: 'applied' | 'resolved' | 'identical' | 'empty';
+      readonly kind: 'applied' | 'resolved' | 'empty';
       readonly changes: readonly Change[];
     }
   | {
@@ -44,18 +47,15 @@ export interface WindowOptions {
 
 export class MergeWindow {
   readonly #options: WindowOptions;
-  readonly #marks = new Map<string, KeyMarks>();
+  readonly #marks: ChangeMarks;
   /** The ids of the spaces whose definition the surviving side has changed since the fork. */
   readonly #altered = new Set<number>();
   #objection: Objection | undefined;
 
   constructor(options: WindowOptions) {
     this.#options = options;
-    const written = options.transactions.flatMap(({ changes }) => changes.filter(writesRow));
-    for (const [name, rows] of Map.groupBy(written, ({ space }) => space)) {
-      const parts = options.engine.catalog.find(name)?.definition.indexes[0]?.parts;
-      if (parts !== undefined) this.#marks.set(name, new KeyMarks(parts, rows));
-    }
+    const all = options.transactions.flatMap(({ changes }) => changes);
+    this.#marks = new ChangeMarks(options.engine, all);
     for (const { first, changes } of options.transactions) {
       for (const change of changes) if (useOf(change.space) === 'job') this.seeLater(change, first);
     }
@@ -63,7 +63,7 @@ export class MergeWindow {
 
   /** Records that the lost transaction at `first` writes a job's row. */
   seeLater(change: Change, first: number): void {
-    const mark = this.#markOf(change);
+    const mark = this.#marks.of(change);
     if (mark !== undefined) mark.lastLost = first;
   }
 
@@ -79,7 +79,9 @@ export class MergeWindow {
         const message = 'The surviving side has started a migration since the fork.';
         this.#objection ??= { reason: 'schema-change', message, mayApply: true };
       }
-      const mark = this.#marks.get(space)?.find(row);
+      // Only the write of a receipt shows that a call or job was handled here. Its expiry does not.
+      if (useOf(space) === 'receipt' && row.kind === 'delete') continue;
+      const mark = this.#marks.inSpace(space)?.find(row);
       if (mark !== undefined) mark.isWritten = true;
     }
   }
@@ -90,19 +92,17 @@ export class MergeWindow {
     this.#objection = { reason: 'unknown-history', message, mayApply: true };
   }
 
-  seeConflict({ key, changes }: Pick<Conflict, 'key' | 'changes'>): void {
-    for (const change of changes) {
-      const mark = this.#markOf(change);
-      if (mark !== undefined) mark.conflict ??= conflictId(key);
-    }
+  seeConflict(conflict: Pick<Conflict, 'key' | 'changes'>): void {
+    this.#marks.seeConflict(conflict);
   }
 
   judge(transaction: LostTransaction): Verdict {
     const changes = transaction.changes.map((change): Marked => {
-      const mark = this.#markOf(change);
+      const mark = this.#marks.of(change);
       return { ...change, mark, isSuperseded: (mark?.lastLost ?? 0) > transaction.first };
     });
     if (changes.every(({ isSuperseded }) => isSuperseded)) return { kind: 'empty', changes: [] };
+    if (changes.every(isJobReceipt)) return this.#judgeJobStep(transaction, changes);
     const objections = [
       transaction.objection,
       ...changes.map((change) => this.#forbid(change)),
@@ -112,14 +112,23 @@ export class MergeWindow {
     const objection = objections.find(({ mayApply }) => !mayApply) ?? objections[0];
     if (objection !== undefined) return { kind: 'conflict', changes, objection };
     if (!changes.some(({ mark }) => mark?.isWritten)) return { kind: 'applied', changes };
-    const finals = new Map(changes.map((change) => [change.mark, change]));
-    // If only a part is identical, both sides may have counted from the same value, and one of the updates would vanish.
-    if ([...finals.values()].every((change) => this.#isStored(change)))
-      return { kind: 'identical', changes: [] };
-    return this.#resolve(changes, finals);
+    // Equal rows conflict too, because both sides may have counted from the same value.
+    return this.#resolve(changes);
   }
 
-  #resolve(changes: readonly Marked[], finals: ReadonlyMap<KeyMark | undefined, Marked>): Verdict {
+  /**
+   * Judges a transaction that only records the state of a mutation job. It has nothing that a user could choose, so it is
+   * dropped instead of listed. At worst, the receipt of the job's effect then never expires.
+   */
+  #judgeJobStep({ objection }: LostTransaction, changes: readonly Marked[]): Verdict {
+    const isSafe =
+      (objection ?? this.#objection) === undefined &&
+      changes.every((change) => this.#doubt(change) === undefined && !change.mark?.isWritten);
+    return { kind: 'empty', changes: isSafe ? changes : [] };
+  }
+
+  #resolve(changes: readonly Marked[]): Verdict {
+    const finals = new Map(changes.map((change) => [change.mark, change]));
     const { engine, hook } = this.#options;
     const resolved: Change[] = [];
     for (const change of changes) {
@@ -161,22 +170,19 @@ export class MergeWindow {
   }
 
   /** Returns why a change is applied only if a user chooses it. */
-  #doubt({ space, spaceId, mark }: Marked): Objection | undefined {
+  #doubt(change: Marked): Objection | undefined {
+    const { space, spaceId, mark } = change;
     const isOther = this.#nameOf(spaceId) !== space || this.#altered.has(spaceId);
     if (mark === undefined || (isOther && useOf(space) === 'data')) {
       const message = `The surviving side has changed or dropped "${space}" since the fork.`;
       return { reason: 'schema-change', message, mayApply: true };
     }
+    // The rows of a bucket that has left look deleted, so this must be decided before a hook sees them.
+    const elsewhere = whyElsewhere(this.#options.engine, change);
+    if (elsewhere !== undefined) return { reason: 'rejected', message: elsewhere, mayApply: true };
     if (mark.conflict === undefined) return undefined;
     const message = `It writes a key of "${space}" that conflict ${mark.conflict} writes too.`;
     return { reason: 'follows-conflict', message, mayApply: true };
-  }
-
-  #isStored(change: Change): boolean {
-    const current = currentRow(this.#options.engine, change);
-    if (change.kind === 'delete') return current === undefined;
-    const { bytes } = change;
-    return current?.length === bytes.length && current.every((byte, at) => byte === bytes[at]);
   }
 
   /** Whether the row shows that its transaction merged an earlier transaction of the same lost WAL. */
@@ -187,14 +193,10 @@ export class MergeWindow {
   }
 
   #seeSchema(row: OtherRow): void {
-    if (row.kind === 'truncate') this.#marks.get(this.#nameOf(row.space))?.writeAll();
+    if (row.kind === 'truncate') this.#marks.inSpace(this.#nameOf(row.space))?.writeAll();
     else if (row.kind === 'create-space') this.#altered.add(row.definition.id);
     else if (row.kind === 'alter-space' || (row.kind === 'drop-index' && row.index === 0))
       this.#altered.add(row.space);
-  }
-
-  #markOf(change: Change): KeyMark | undefined {
-    return writesRow(change) ? this.#marks.get(change.space)?.find(change) : undefined;
   }
 
   #nameOf(spaceId: number): string {

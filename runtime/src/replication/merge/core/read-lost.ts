@@ -13,6 +13,7 @@ import {
   type Progress,
   progressOf,
 } from './merge-spaces.ts';
+import { isCause } from './receipt-rows.ts';
 import { type DataRow, isData, type OtherRow, type WalTransaction } from './wal-rows.ts';
 
 export interface LostChange extends Change {
@@ -111,6 +112,8 @@ class LostReader {
       this.copyOf = progressOf(decode(bytes) as Tuple);
     // A receipt expires on the surviving side by itself, and until then it keeps a retry from running again.
     if (use === 'derived' || (use === 'receipt' && kind === 'delete')) return;
+    // A cause tells a restore where to cut the WALs at the time of the lost write, which has passed.
+    if (isCause({ space, kind, bytes })) return;
     this.changes.push({ space, spaceId, kind, bytes });
     if (use === 'data' && spaceId in this.state.changed)
       this.#object(`The lost side had created, altered or truncated "${space}".`, true);

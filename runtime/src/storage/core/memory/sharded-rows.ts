@@ -50,6 +50,11 @@ export class ShardedRows {
     return bucketIn(bytes, locateField(bytes, this.#arena.startOf(handle), this.#field));
   }
 
+  /** Returns the bucket of an encoded tuple, or 0 if it has none. */
+  bucketOf(tuple: Uint8Array): number {
+    return bucketIn(tuple, locateField(tuple, 0, this.#field));
+  }
+
   /**
    * Throws unless a new tuple's bucket is writable on this replica set. The same applies to the tuple `previous` that
    * it replaces (0 if none). `positions` holds the offsets of the new tuple's fields.
