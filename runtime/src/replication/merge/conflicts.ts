@@ -18,6 +18,7 @@ import {
   isReceiptTaken,
   isRejection,
   mayHaveMoved,
+  replacesOtherJob,
   showConflict,
   whyElsewhere,
 } from './core/changed-rows.ts';
@@ -122,7 +123,13 @@ function applyLost(
       const message = `The older conflict ${id} writes one of its keys. Resolve that one first.`;
       throw new ClusterError('REQUEST_INVALID', { field: 'id', message });
     }
-    for (const change of conflict.changes) applyChange(engine, transaction, change);
+    for (const change of conflict.changes) {
+      if (replacesOtherJob(engine, change)) {
+        const message = 'Another job has the number of its job. Try again when that one has ended.';
+        throw new ClusterError('DUPLICATE_KEY', { message });
+      }
+      applyChange(engine, transaction, change);
+    }
   } catch (error) {
     if (conflict.mayApply) older.seeConflict(conflict);
     throw error;

@@ -425,6 +425,66 @@ describe('merging lost rows', () => {
     assert.deepEqual([...seen], ['', '2,due']);
   });
 
+  describe('with jobs that have the same number', () => {
+    const common: Work = (tx) => {
+      notes(tx);
+      create(tx, '_job', [id, { name: 'tag', type: 'string' }]);
+    };
+    const job =
+      (tag: string, work: Work = () => undefined): Work =>
+      (tx) => [tx.replace('_job', [1, tag]), work(tx)];
+    const withJob =
+      (tag: string): Work =>
+      (tx) => [common(tx), job(tag)(tx)];
+    const end: Work = (tx) => tx.delete('_job', [1]);
+
+    it('applies a mutation whose job has ended, and keeps the other job', async () => {
+      const fork = await Fork.of(common, [job('lost', put([2, 'lost'])), end], [job('own')]);
+      assert.deepEqual(await fork.reasons(), ['retried']);
+      assert.deepEqual([fork.rows(), fork.rows('_job')], [['1,common', '2,lost'], ['1,own']]);
+    });
+
+    it('follows a transaction that replaces a job, or enqueues and cancels one', async () => {
+      const replaced = await Fork.of(withJob('old'), [(tx) => [end(tx), job('new')(tx)]]);
+      assert.deepEqual([await replaced.reasons(), replaced.rows('_job')], [[], ['1,new']]);
+      const cancelled = await Fork.of(common, [job('new', end)]);
+      assert.deepEqual([await cancelled.reasons(), cancelled.rows('_job')], [[], []]);
+    });
+
+    it('ends a job although the next one with its number is in conflict', async () => {
+      const lost = [end, job('new', put([1, 'lost']))];
+      const fork = await Fork.of(withJob('old'), lost, [put([1, 'own'])]);
+      assert.deepEqual([await fork.reasons(), fork.rows('_job')], [['written'], []]);
+    });
+
+    it('stores a lost job only when the other job has ended', async () => {
+      const fork = await Fork.of(common, [job('lost', put([2, 'lost']))], [job('own')]);
+      assert.deepEqual(await fork.reasons(), ['written']);
+      assert.deepEqual([await fork.resolve('lost'), fork.rows('_job')], [1, ['1,own']]);
+      await fork.finish(fork.storage.write(end));
+      assert.deepEqual([await fork.resolve('lost'), fork.rows('_job')], [0, ['1,lost']]);
+    });
+
+    it('does not bring back a job that the surviving side has completed', async () => {
+      const fork = await Fork.of(withJob('both'), [job('both')], [job('both'), end]);
+      assert.deepEqual(await fork.reasons(), ['retried']);
+      assert.deepEqual([await fork.resolve('lost'), fork.rows('_job')], [1, []]);
+    });
+
+    it('cancels only the job that the lost side cancelled', async () => {
+      const cancel: Work = (tx) => [end(tx), put([1, 'lost'])(tx)];
+      for (const [later, left] of [
+        ['old', []],
+        ['new', ['1,new']],
+      ] as const) {
+        const fork = await Fork.of(withJob('old'), [cancel], [put([1, 'own'])]);
+        assert.deepEqual(await fork.reasons(), ['written']);
+        await fork.finish(fork.storage.write(job(later)));
+        assert.deepEqual([await fork.resolve('lost'), fork.rows('_job')], [0, left]);
+      }
+    });
+  });
+
   describe('with mutation jobs', () => {
     const [NEVER_EXPIRES, SOON] = [Number.MAX_SAFE_INTEGER, 5];
     const receipt =

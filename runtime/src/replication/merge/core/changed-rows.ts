@@ -58,6 +58,27 @@ export function isReceiptTaken(engine: MemoryEngine, change: Change): boolean {
   return stored !== undefined && isFinal(change, stored);
 }
 
+/** Returns what identifies the job in a row of `_job`. Its key does not, because a bucket reuses the numbers of its jobs. */
+export function jobTagOf(
+  engine: MemoryEngine,
+  space: string,
+  row: Uint8Array | undefined,
+): string | null {
+  const tag = useOf(space) === 'job' ? namedRow(engine, space, row)?.['tag'] : undefined;
+  return typeof tag === 'string' ? tag : null;
+}
+
+export function storedJobTag(engine: MemoryEngine, change: Change): string | null {
+  const { space } = change;
+  return useOf(space) === 'job' ? jobTagOf(engine, space, currentRow(engine, change)) : null;
+}
+
+export function replacesOtherJob(engine: MemoryEngine, change: Change): boolean {
+  if (change.kind !== 'replace' || change.isSuperseded === true) return false;
+  const stored = storedJobTag(engine, change);
+  return stored !== null && stored !== jobTagOf(engine, change.space, change.bytes);
+}
+
 /** A row that is not here may have left with its bucket, so a delete of it cannot be called done. */
 export function mayHaveMoved(engine: MemoryEngine, change: Change): boolean {
   if (change.kind !== 'delete' || engine.catalog.find(change.space)?.sharding === undefined)
@@ -94,6 +115,7 @@ export function applyChange(
     engine.replace(space, bytes, 0, bytes.length);
     return;
   }
+  if (storedJobTag(engine, change) !== (change.jobTag ?? null)) return;
   const handle = find(space, change);
   if (handle !== 0) engine.remove(space, handle);
 }

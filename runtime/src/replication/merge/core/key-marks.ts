@@ -18,6 +18,8 @@ export interface KeyMark {
   conflict: string | undefined;
   /** The first row of the last lost transaction that writes the key. */
   lastLost: number;
+  /** The same for the last one that deletes it. */
+  lastDeleted: number;
 }
 
 type Keyed = Parameters<typeof keyOf>[0];
@@ -31,7 +33,7 @@ export class KeyMarks {
     const keys = rows.map((row) => this.#keyOf(row)).sort((a, b) => this.#compare(a, b));
     this.#marks = keys
       .filter((key, at) => at === 0 || this.#compare(keys[at - 1] ?? [], key) !== 0)
-      .map((key) => ({ key, isWritten: false, conflict: undefined, lastLost: 0 }));
+      .map((key) => ({ key, isWritten: false, conflict: undefined, lastLost: 0, lastDeleted: 0 }));
   }
 
   find(row: Keyed): KeyMark | undefined {

@@ -51,6 +51,8 @@ export interface Change {
   readonly bytes: Uint8Array;
   /** True for a job's row that the lost side wrote again later. Storing it would let the job run a second time. */
   readonly isSuperseded?: boolean;
+  /** The tag of the job that a delete removes, or null if there is none. A later job may get the same key. */
+  readonly jobTag?: string | null;
 }
 
 export type ConflictKey = readonly [term: number, sequence: number];
@@ -132,7 +134,13 @@ export function addConflict(transaction: Transaction, conflict: Conflict): void 
   const { key, reason, message, mayApply, changes } = conflict;
   transaction.insert(CONFLICT_SPACE, [...key, reason, message, mayApply]);
   const bytes = encode(
-    changes.map((one) => [one.space, one.kind, one.bytes, one.isSuperseded === true]),
+    changes.map((one) => [
+      one.space,
+      one.kind,
+      one.bytes,
+      one.isSuperseded === true,
+      one.jobTag ?? null,
+    ]),
   );
   for (let part = 0; part * PART_BYTES < bytes.length; part++) {
     const piece = bytes.subarray(part * PART_BYTES, (part + 1) * PART_BYTES);
@@ -170,12 +178,14 @@ export function readConflict(reader: Reader, key: ConflictKey): Conflict | undef
     string,
     Uint8Array,
     boolean,
+    string | null,
   ])[];
-  const changes = stored.map(([space, kind, bytes, isSuperseded]) => ({
+  const changes = stored.map(([space, kind, bytes, isSuperseded, jobTag]) => ({
     space,
     kind,
     bytes,
     isSuperseded,
+    jobTag,
   }));
   return { key, reason, message, mayApply, changes } as Conflict;
 }

@@ -8,7 +8,13 @@ import type { MemoryEngine } from '../../../storage/core/memory/memory-engine.ts
 import type { TermHistory } from '../../../storage/wal/core/term-history.ts';
 import { askHook, type ConflictHook } from './ask-hook.ts';
 import { ChangeMarks } from './change-marks.ts';
-import { isReceiptTaken, mayHaveMoved, whyElsewhere } from './changed-rows.ts';
+import {
+  isReceiptTaken,
+  jobTagOf,
+  mayHaveMoved,
+  storedJobTag,
+  whyElsewhere,
+} from './changed-rows.ts';
 import type { KeyMark } from './key-marks.ts';
 import {
   type Change,
@@ -50,6 +56,8 @@ export class MergeWindow {
   readonly #marks: ChangeMarks;
   /** The ids of the spaces whose definition the surviving side has changed since the fork. */
   readonly #altered = new Set<number>();
+  /** Has the tag of each job that the window writes, and says whether the surviving side has written that job too. */
+  readonly #jobs = new Map<string | null, boolean>();
   #objection: Objection | undefined;
 
   constructor(options: WindowOptions) {
@@ -57,14 +65,19 @@ export class MergeWindow {
     const all = options.transactions.flatMap(({ changes }) => changes);
     this.#marks = new ChangeMarks(options.engine, all);
     for (const { first, changes } of options.transactions) {
-      for (const change of changes) if (useOf(change.space) === 'job') this.seeLater(change, first);
+      for (const change of changes.filter(({ space }) => useOf(space) === 'job')) {
+        this.seeLater(change, first);
+        if (change.kind === 'replace') this.#jobs.set(this.#tagOf(change), false);
+      }
     }
   }
 
   /** Records that the lost transaction at `first` writes a job's row. */
   seeLater(change: Change, first: number): void {
     const mark = this.#marks.of(change);
-    if (mark !== undefined) mark.lastLost = first;
+    if (mark === undefined) return;
+    mark.lastLost = first;
+    if (change.kind === 'delete') mark.lastDeleted = first;
   }
 
   seeSurviving({ rows }: WalTransaction): void {
@@ -82,7 +95,10 @@ export class MergeWindow {
       // Only the write of a receipt shows that a call or job was handled here. Its expiry does not.
       if (useOf(space) === 'receipt' && row.kind === 'delete') continue;
       const mark = this.#marks.inSpace(space)?.find(row);
-      if (mark !== undefined) mark.isWritten = true;
+      if (mark === undefined) continue;
+      mark.isWritten = true;
+      const tag = this.#tagOf({ ...row, space });
+      if (tag !== null && this.#jobs.has(tag)) this.#jobs.set(tag, true);
     }
   }
 
@@ -97,10 +113,7 @@ export class MergeWindow {
   }
 
   judge(transaction: LostTransaction): Verdict {
-    const changes = transaction.changes.map((change): Marked => {
-      const mark = this.#marks.of(change);
-      return { ...change, mark, isSuperseded: (mark?.lastLost ?? 0) > transaction.first };
-    });
+    const changes = this.#marked(transaction);
     if (changes.every(({ isSuperseded }) => isSuperseded)) return { kind: 'empty', changes: [] };
     if (changes.every(isJobReceipt)) return this.#judgeJobStep(transaction, changes);
     const objections = [
@@ -114,6 +127,23 @@ export class MergeWindow {
     if (!changes.some(({ mark }) => mark?.isWritten)) return { kind: 'applied', changes };
     // Equal rows conflict too, because both sides may have counted from the same value.
     return this.#resolve(changes);
+  }
+
+  /** Leaves out the states of a job that has ended, so that they cannot conflict with another job that has its number. */
+  #marked({ changes, first }: LostTransaction): readonly Marked[] {
+    const marks = changes.map((change) => this.#marks.of(change));
+    const finalKinds = new Map(changes.map(({ kind }, at) => [marks[at], kind]));
+    return changes.flatMap((change, at) => {
+      const mark = marks[at];
+      if (mark === undefined || useOf(change.space) !== 'job') return { ...change, mark };
+      const isSuperseded = mark.lastLost > first;
+      if (change.kind === 'delete') {
+        const jobTag = storedJobTag(this.#options.engine, change);
+        return { ...change, mark, jobTag, isSuperseded: isSuperseded && mark.isWritten };
+      }
+      const hasEnded = mark.lastDeleted > first || finalKinds.get(mark) === 'delete';
+      return hasEnded ? [] : { ...change, mark, isSuperseded };
+    });
   }
 
   /**
@@ -158,8 +188,13 @@ export class MergeWindow {
     const { engine } = this.#options;
     const use = useOf(change.space);
     const isWritten = change.mark?.isWritten === true;
-    const hasRun = use === 'receipt' || (use === 'job' && change.kind === 'delete');
-    if ((hasRun && isWritten) || isReceiptTaken(engine, change)) {
+    if (use === 'job' && change.kind === 'delete' && isWritten) {
+      const message =
+        'It ends a job that the surviving side has handled too, or whose number that side has given to another job.';
+      return { reason: 'retried', message, mayApply: false };
+    }
+    const hasRun = use === 'receipt' ? isWritten : this.#jobs.get(this.#tagOf(change)) === true;
+    if (hasRun || isReceiptTaken(engine, change)) {
       const message =
         'The surviving side has handled the same call or job, which must not take effect twice.';
       return { reason: 'retried', message, mayApply: false };
@@ -197,6 +232,10 @@ export class MergeWindow {
     else if (row.kind === 'create-space') this.#altered.add(row.definition.id);
     else if (row.kind === 'alter-space' || (row.kind === 'drop-index' && row.index === 0))
       this.#altered.add(row.space);
+  }
+
+  #tagOf({ space, kind, bytes }: Change): string | null {
+    return kind === 'replace' ? jobTagOf(this.#options.engine, space, bytes) : null;
   }
 
   #nameOf(spaceId: number): string {
