@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { systemClock } from '../foundation/clock.ts';
 import { defineMigration, type Migration } from '../roles/api/define-migration.ts';
-import { type AnyRole, defineRole, type RoleDefinition } from '../roles/api/define-role.ts';
+import { type AnyRole, defineRole } from '../roles/api/define-role.ts';
 import { type DeclaredSpace, defineSpace } from '../roles/api/define-space.ts';
 import { wantedShape } from '../schema/spaces/core/space-shape.ts';
 import { checkApplication } from './check-application.ts';
@@ -25,7 +25,7 @@ const bank = (space: DeclaredSpace, name = 'bank'): AnyRole =>
 function deployment(limitMib: number, changes: Partial<Deployment> = {}): Deployment {
   const size = { name: 'wallet', rows: 1_000_000, tupleBytes: 40 * MIB, indexBytes: 20 * MIB };
   return {
-    roles: [describeRole(bank(wallets) as RoleDefinition)],
+    roles: [describeRole(bank(wallets))],
     ...{ builtIn: [], asked: ['bank'], hasOlderRuntime: false, jobs: [] },
     schema: { spaces: [wantedShape(wallets)], history: [], migrations: [] },
     memory: { limitBytes: limitMib * MIB, usedBytes: 60 * MIB, spaces: [size] },

@@ -8,6 +8,7 @@ import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { SeededRandom } from '@tonearm/runtime/testing';
+import { checkReportSchema } from '../../../runtime/src/evolution/core/check-report.ts';
 import { API_VERSION, CLUSTER } from '../../lifecycle/manifest.ts';
 import { untilPasses } from '../../lifecycle/patience.ts';
 import { RunningCluster } from '../../lifecycle/running-cluster.ts';
@@ -159,10 +160,10 @@ describe('a rollout that renames a field and a job, and adds and retires a field
     assert.match(careless.stdout, /storedAs: 'credit'[^]*formerNames/);
     const careful = check('new', '--online', '--output', 'json');
     assert.equal(careful.status, 0, careful.stdout + careful.stderr);
-    const { verdict, findings } = JSON.parse(careful.stdout);
+    const { verdict, findings } = checkReportSchema.parse(JSON.parse(careful.stdout));
     assert.equal(verdict, 'online');
     assert.deepEqual(
-      findings.map((each: Record<string, string>) => `${each['name']} ${each['verdict']}`),
+      findings.map((each) => `${each.name} ${each.verdict}`),
       [
         ...['wallet online', 'firing unchanged', 'bank.deposit online'],
         ...['bank.wallet unchanged', 'bank.firstWallets unchanged'],
@@ -202,7 +203,7 @@ describe('a rollout that renames a field and a job, and adds and retires a field
     assert.equal(id, ROWS);
     await untilPasses('the timers', async () => {
       const { jobs } = (await cluster.admin('GET', '/admin/jobs')) as {
-        jobs: { counts: object }[];
+        jobs: { counts: Record<string, number> }[];
       };
       assert.deepEqual(jobs.flatMap(({ counts }) => Object.values(counts)).filter(Boolean), []);
     });
