@@ -34,7 +34,7 @@ export interface Rehearsal {
   readonly spaces: readonly SpaceShape[];
   /** The steps that remake, rename or drop an existing space, drop an index of it or change its rows, in order. */
   readonly steps: readonly RehearsedStep[];
-  /** Why the migrations must not run, if one still throws the reminder that it was printed with. */
+  /** Why the migrations must not run, if one still has the reminder or a placeholder that it was printed with. */
   readonly unfinished?: string;
 }
 
@@ -75,10 +75,9 @@ export async function rehearseMigrations(
       try {
         if (!signal.aborted) await migration.up(noting(context, migration.name, { shapes, steps }));
       } catch (error) {
-        if (!(error instanceof Error) || !error.message.startsWith(UNFINISHED)) throw error;
-        unfinished = {
-          unfinished: `Migration "${migration.name}" is not complete. ${error.message}`,
-        };
+        const mistake = mistakeOf(error);
+        if (mistake === undefined) throw error;
+        unfinished = { unfinished: `Migration "${migration.name}" is not complete. ${mistake}` };
         return;
       }
     }
@@ -87,6 +86,13 @@ export async function rehearseMigrations(
   const isKnown = hasEnded && !signal.aborted;
   abort.abort(new Error('the rehearsal is over'));
   return isKnown ? { spaces: [...shapes.values()], steps, ...unfinished } : undefined;
+}
+
+/** Describes an error that the real run would throw too. Any other may come from the lack of rows. */
+function mistakeOf(error: unknown): string | undefined {
+  if (error instanceof ReferenceError && error.message.endsWith(' is not defined'))
+    return `The variable ${error.message}.`;
+  return error instanceof Error && error.message.startsWith(UNFINISHED) ? error.message : undefined;
 }
 
 /** Returns a context that also appends the steps on existing spaces to `steps`. */

@@ -159,8 +159,7 @@ function refusalOf(
 ): string | undefined {
   const refusals = shapes.flatMap((wanted) => {
     const verdict = judgeDeclaration(state, wanted, terms.known);
-    if (verdict.kind === 'incompatible')
-      return explainRefusal(wanted.name, verdict.differences, terms);
+    if (verdict.kind === 'incompatible') return explainRefusal(wanted, verdict.differences, terms);
     const [field] =
       verdict.kind === 'extend' && terms.hasOlderRuntime ? defaultedAdditions(state, wanted) : [];
     return field === undefined

@@ -396,6 +396,38 @@ describe('the migration that is printed for a field that disappears', () => {
     assert.equal((await openSpace(set.storage, 'item').get([1]))?.['a remark'], 'a');
   });
 
+  it('comes after advice that names the edit which needs no migration', async () => {
+    const set = await setWith();
+    const misspelled = item({ fields: { ...withoutNote, remark: { ...text, storedAs: 'nite' } } });
+    assert.match(
+      (await set.refusal(misspelled)) ?? '',
+      /"remark" has storedAs: 'nite', but.*change that to storedAs: 'note'.*remark: value/,
+    );
+    const { id, ...others } = fields;
+    const rekeyed = item({
+      fields: { key: id, ...others },
+      primaryKey: ['key'],
+      shardingKey: ['key'],
+    });
+    assert.match((await set.refusal(rekeyed)) ?? '', /add storedAs: 'id'/);
+    const required = item({ fields: { ...fields, count: 'unsigned' } });
+    assert.match((await set.refusal(required)) ?? '', /nullable, or has a constant default/);
+  });
+
+  it('does not carry over the values of another field that has taken its name', async () => {
+    const set = await setWith();
+    const { city: _city, ...others } = withoutNote;
+    const shifted = {
+      ...others,
+      note: { type: 'string', storedAs: 'city' },
+      remark: text,
+    } as const;
+    const next = item({ fields: shifted, indexes: {} });
+    const [refusal, printed] = await printedFor(set, next);
+    assert.match(refusal, /\(\{ \.\.\.row \}\) =>/);
+    assert.match((await set.refusal(next, printed)) ?? '', /deletes the values of note/);
+  });
+
   it('is rejected by a follower until it is completed, if its values have no certain place', async () => {
     for (const more of [
       {},

@@ -5,34 +5,64 @@
 import { admitsType } from '../../../storage/core/spaces/altered-format.ts';
 import type { FieldFormat } from '../../../storage/core/spaces/field-types.ts';
 import type { ShapeDifference } from './compare-shapes.ts';
+import type { SpaceShape } from './space-shape.ts';
 
 /** Starts the message that an incomplete migration throws. A rehearsal recognizes it. */
 export const UNFINISHED = 'TODO:';
 
 const IDENTIFIER = /^[a-z_]\w*$/i;
 
+const ADDITION =
+  ' A new field needs no migration if it is nullable, or has a constant default and no index.';
+
 /** Returns the sentences that offer changes without a migration, each with a space before it. */
-export function onlineAdvice(differences: readonly ShapeDifference[]): string {
-  const { gone, come } = movedFields(differences);
+export function onlineAdvice(wanted: SpaceShape, differences: readonly ShapeDifference[]): string {
+  const { gone } = movedFields(differences);
   const [first] = gone;
-  if (first === undefined) return '';
+  if (first === undefined) return differences.some(({ isNewField }) => isNewField) ? ADDITION : '';
   const which = gone.length === 1 ? `"${first.name}"` : 'a field';
-  const needed = gone.every(({ isNullable }) => isNullable) ? '' : ' and a constant default';
+  const isOptional = ({ isNullable, missingValue }: FieldFormat): boolean =>
+    isNullable && missingValue === undefined;
+  const needed = gone.every(isOptional) ? '' : ' and a constant default';
   const retire = ` To stop using ${which} without a migration, keep it in the declaration with isRetired: true${needed}.`;
-  const [successor] = come;
-  if (successor === undefined) return retire;
+  return renameAdvice(wanted, differences) + retire;
+}
+
+/** Offers `storedAs` if the sharding key differs because one of its fields is not stored. */
+export function keyAdvice(wanted: SpaceShape, differences: readonly ShapeDifference[]): string {
+  const { come } = movedFields(differences);
+  const isRenamed = come.some(({ name }) => wanted.shardingKey?.includes(name));
+  return isRenamed ? renameAdvice(wanted, differences) : '';
+}
+
+function renameAdvice(wanted: SpaceShape, differences: readonly ShapeDifference[]): string {
+  const { gone, come } = movedFields(differences);
+  const [first, successor] = [gone[0], come[0]];
+  if (first === undefined || successor === undefined) return '';
+  const unknown = come
+    .map(({ name }) => [name, declaredName(wanted, name)] as const)
+    .filter(([stored, name]) => stored !== name)
+    .map(
+      ([stored, name]) =>
+        ` Field "${name}" has storedAs: ${quoted(stored)}, but the database has no field of that name.`,
+    );
   const pair =
     gone.length === 1 && come.length === 1
-      ? `"${first.name}" was renamed to "${successor.name}"`
+      ? `"${first.name}" was renamed to "${declaredName(wanted, successor.name)}"`
       : 'a field was renamed';
-  const old = gone.length === 1 ? quoted(first.name) : "'<its old name>'";
-  return ` If ${pair}, add storedAs: ${old} to the new field, which needs no migration.${retire}`;
+  const old = gone.length === 1 ? quoted(first.name) : "'<its name in the database>'";
+  const edit =
+    unknown.length === come.length
+      ? `change that to storedAs: ${old}`
+      : `add storedAs: ${old} to the new field`;
+  return `${unknown.join('')} If ${pair}, ${edit}, which needs no migration.`;
 }
 
 export function stepsFor(
-  space: string,
+  wanted: SpaceShape,
   differences: readonly ShapeDifference[],
 ): readonly string[] {
+  const space = wanted.name;
   if (differences.every(({ dropIndexes }) => dropIndexes !== undefined)) {
     const indexes = new Set(differences.flatMap(({ dropIndexes = [] }) => dropIndexes));
     return [...indexes].map((index) => `await context.dropIndex('${space}', '${index}');`);
@@ -42,18 +72,21 @@ export function stepsFor(
   const { gone, come } = movedFields(differences);
   const [from, to] = [gone[0], come[0]];
   if (from === undefined) return [remake('(row) => ({ ...row /* , converted fields */ })')];
-  if (gone.length === 1 && come.length === 1 && to !== undefined && admitsType(to.type, from.type))
-    return [
-      remake(`({ ${keyOf(from.name)}: value, ...row }) => ({ ...row, ${keyOf(to.name)}: value })`),
-    ];
-  const taken = gone.map(({ name }, at) =>
+  // If another field has taken over the name of one that disappears, the function gets that other field's value.
+  const readable = gone.filter(({ name }) => !wanted.renames?.some(([, each]) => each === name));
+  const isPair = gone.length === 1 && readable.length === 1 && come.length === 1;
+  if (isPair && to !== undefined && admitsType(to.type, from.type)) {
+    const target = keyOf(declaredName(wanted, to.name));
+    return [remake(`({ ${keyOf(from.name)}: value, ...row }) => ({ ...row, ${target}: value })`)];
+  }
+  const taken = readable.map(({ name }, at) =>
     IDENTIFIER.test(name) ? name : `${quoted(name)}: old${at}`,
   );
   const names = gone.map(({ name }) => name).join(', ');
   const todo = `${UNFINISHED} the next step deletes the values of ${names}. Carry over those that you need, then remove this line.`;
   return [
     `throw new Error(${quoted(todo)});`,
-    remake(`({ ${taken.join(', ')}, ...row }) => ({ ...row /* , converted fields */ })`),
+    remake(`({ ${[...taken, '...row'].join(', ')} }) => ({ ...row /* , converted fields */ })`),
   ];
 }
 
@@ -64,6 +97,10 @@ function movedFields(differences: readonly ShapeDifference[]): {
 } {
   const removals = differences.flatMap(({ removal }) => removal ?? []);
   return { gone: removals.map(({ field }) => field), come: removals[0]?.newFields ?? [] };
+}
+
+function declaredName({ renames }: SpaceShape, stored: string): string {
+  return renames?.find(([each]) => each === stored)?.[1] ?? stored;
 }
 
 function keyOf(name: string): string {

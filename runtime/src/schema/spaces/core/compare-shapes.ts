@@ -19,6 +19,8 @@ export interface ShapeDifference {
   readonly isFinal?: true;
   /** For a stored field that is not wanted: that field, and all wanted fields that are not stored. */
   readonly removal?: { readonly field: FieldFormat; readonly newFields: readonly FieldFormat[] };
+  /** True for a wanted field that is not stored. */
+  readonly isNewField?: true;
 }
 
 export interface ShapeComparison {
@@ -117,7 +119,7 @@ function fieldDifference(space: SpaceShape, shape: SpaceShape, name: string): Sh
   const stored = named(space.format, name);
   const wanted = asStored(shape, name, stored);
   const shown = { what: `field "${name}"`, stored: showField(stored), wanted: showField(wanted) };
-  if (stored === undefined) return shown;
+  if (stored === undefined) return { ...shown, isNewField: true };
   if (wanted === undefined) {
     const newFields = shape.format.filter((field) => !named(space.format, field.name));
     return { ...shown, removal: { field: stored, newFields } };

@@ -10,7 +10,7 @@
  *
  * Any other difference that is not a pure addition is rejected, and needs a migration.
  */
-import { onlineAdvice, stepsFor } from './advise-change.ts';
+import { keyAdvice, onlineAdvice, stepsFor } from './advise-change.ts';
 import { compareShapes, hasAdditions, named, type ShapeDifference } from './compare-shapes.ts';
 import {
   baselineOf,
@@ -120,21 +120,22 @@ export function showDifferences(
 
 /** Builds the error message for an incompatible declaration, including a migration that would apply it. */
 export function explainRefusal(
-  space: string,
+  wanted: SpaceShape,
   differences: readonly ShapeDifference[],
   migrations: { readonly known: readonly string[]; readonly rehearsed: readonly string[] },
 ): string {
+  const space = wanted.name;
   const problem = `Space "${space}" cannot be changed as it is declared: ${showDifferences(differences)}.`;
   if (differences.some(({ isFinal }) => isFinal === true))
-    return `${problem} Stored rows cannot change their buckets. Restore the declaration, or declare a space with a new name and copy the rows to it through crud.`;
+    return `${problem}${keyAdvice(wanted, differences)} Stored rows cannot change their buckets. Restore the declaration, or declare a space with a new name and copy the rows to it through crud.`;
   const { known, rehearsed } = migrations;
   const tried =
     rehearsed.length === 0
       ? ''
       : ` That is what remains after ${rehearsed.map((name) => `"${name}"`).join(', ')}.`;
   const name = `${nextPrefix(known.at(-1))}-change-${space.replaceAll(/[^\w.-]/g, '-')}`;
-  const steps = stepsFor(space, differences).join(' ');
-  const online = onlineAdvice(differences);
+  const steps = stepsFor(wanted, differences).join(' ');
+  const online = onlineAdvice(wanted, differences);
   const restore = online === '' ? 'Restore' : 'Otherwise, restore';
   return (
     `${problem}${tried}${online} ${restore} the declaration, or pass this migration to runCluster: ` +

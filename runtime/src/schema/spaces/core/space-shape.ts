@@ -47,6 +47,8 @@ export interface SpaceShape {
   readonly shardingFunction?: string;
   /** The constant defaults of a declaration, as missing values by field name. A stored space has none. */
   readonly defaults?: Readonly<Record<string, string>>;
+  /** The stored and the declared name of each field with `storedAs`. Only advice uses them, so peers ignore them. */
+  readonly renames?: readonly (readonly [stored: string, declared: string])[];
 }
 
 /** The definition that `createSpace` accepts. */
@@ -106,8 +108,17 @@ export function wantedShape(options: SpaceOptions): SpaceShape {
     space,
     isSharded(space) ? { key, func: DEFAULT_SHARDING_FUNCTION } : undefined,
   );
-  const defaults = isDeclaredSpace(options) ? RowView.of(options).constantDefaults() : {};
-  return Object.keys(defaults).length === 0 ? shape : { ...shape, defaults };
+  if (!isDeclaredSpace(options)) return shape;
+  const view = RowView.of(options);
+  const defaults = view.constantDefaults();
+  const renames = [...view.fields, ...view.retired].flatMap(({ stored, name }) =>
+    stored === name ? [] : [[stored, name] as const],
+  );
+  return {
+    ...shape,
+    ...(Object.keys(defaults).length > 0 && { defaults }),
+    ...(renames.length > 0 && { renames }),
+  };
 }
 
 function shapeOf(space: SpaceDefinition, sharding: Sharding | undefined): SpaceShape {
