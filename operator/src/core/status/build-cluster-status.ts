@@ -21,8 +21,8 @@ import { isSettled, readTopology } from '../topology.ts';
 import type { Reason, Verdict } from '../verdict.ts';
 import { managedSections } from '../wanted-sections.ts';
 import { memberSets } from '../wanted-sets.ts';
-import { withCapacityWarning } from './capacity-warning.ts';
 import { buildConditions, type Fact } from './conditions.ts';
+import { withWarnings } from './instance-warnings.ts';
 import { clusterKstatus, isUnapplied } from './kstatus.ts';
 import { readiness } from './readiness.ts';
 import { summarize } from './replica-set-facts.ts';
@@ -116,7 +116,7 @@ function factsOf(snapshot: ClusterSnapshot, verdicts: readonly Verdict[]): reado
     serving,
     upToDate(verdicts, outage),
     progressing(verdicts, missing),
-    withCapacityWarning(degraded(verdicts, hibernated ?? serving), snapshot),
+    withWarnings(degraded(verdicts, hibernated ?? serving), snapshot),
     specValid(verdicts),
     bootstrapped(snapshot),
     singlePointOfFailure(snapshot),

@@ -55,6 +55,20 @@ describe('a resource that is nearly full', () => {
   });
 });
 
+describe('a job that no code can run', () => {
+  it('is named in Degraded, which does not claim that there are no problems', () => {
+    const snapshot = editStatus(running().snapshot(), `${SET}-0`, (status) => ({
+      ...status,
+      issues: [{ level: 'warning', topic: 'jobs', message: 'Job "pay" has 22 stored jobs.' }],
+    }));
+    const { status, message } = conditionIn(snapshot, 'Degraded') ?? {};
+    assert.deepEqual(
+      [status, message],
+      ['False', `Instance ${SET}-0: Job "pay" has 22 stored jobs.`],
+    );
+  });
+});
+
 describe('an ordinary change', () => {
   it('stays Ready when count is raised', () => {
     const world = running();

@@ -1,0 +1,26 @@
+/** Shows the warnings of instances in the `Degraded` condition, without making it true. */
+import { CAPACITY_TOPIC } from '@tonearm/runtime/internal';
+import { type ClusterSnapshot, statusOf } from '../snapshot.ts';
+import type { Fact } from './conditions.ts';
+
+/** These topics report work that waits, such as stranded jobs. A rollout raises them briefly, so they keep the reason. */
+const APPLICATION_TOPICS = ['jobs', 'streams', 'schema'];
+
+export function withWarnings(degraded: Fact, snapshot: ClusterSnapshot): Fact {
+  if (degraded.reason !== 'Healthy') return degraded;
+  const capacity = warningsOf(snapshot, [CAPACITY_TOPIC]);
+  if (capacity !== undefined) return { ...degraded, reason: 'CapacityLow', message: capacity };
+  const application = warningsOf(snapshot, APPLICATION_TOPICS);
+  return application === undefined ? degraded : { ...degraded, message: application };
+}
+
+function warningsOf({ instances }: ClusterSnapshot, topics: readonly string[]): string | undefined {
+  const [first, ...others] = instances
+    .flatMap((instance) => statusOf(instance) ?? [])
+    .flatMap(({ name, issues }) =>
+      issues
+        .filter(({ topic }) => topics.includes(topic))
+        .map(({ message }) => `Instance ${name}: ${message}`),
+    );
+  return first !== undefined && others.length > 0 ? `${first} And ${others.length} more.` : first;
+}
