@@ -126,9 +126,13 @@ async function runEntry(cwd: string, entry: string, folder: string): Promise<voi
     });
   } catch (error) {
     if (!(error instanceof CommandError)) throw error;
-    const [, ...output] = error.message.split('\n');
+    const [failure = '', ...output] = error.message.split('\n');
     if (output.some((line) => line.includes(`"${STOPPER}"`)))
       throw new CommandError('the project needs @tonearm/runtime 0.4.0 or later for this command');
-    throw new CommandError([`${relative(entry)} could not be loaded:`, ...output].join('\n'));
+    const cause = failure.endsWith('SIGKILL')
+      ? `it did not call runCluster within ${LOAD_LIMIT_MS / 1000} s, or was killed`
+      : failure.replace(/^".*" failed/, 'it failed');
+    const summary = `${relative(entry)} could not be loaded: ${cause}`;
+    throw new CommandError([summary, ...output].join('\n'));
   }
 }

@@ -1,10 +1,14 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { runInThisContext } from 'node:vm';
 import { systemClock } from '../foundation/clock.ts';
 import { defineMigration, type Migration } from '../roles/api/define-migration.ts';
 import { type AnyRole, defineRole } from '../roles/api/define-role.ts';
 import { type DeclaredSpace, defineSpace } from '../roles/api/define-space.ts';
+import { type AnyStream, stream } from '../roles/api/define-stream.ts';
+import { compareShapes } from '../schema/spaces/core/compare-shapes.ts';
 import { wantedShape } from '../schema/spaces/core/space-shape.ts';
+import { declaredEvents } from '../streams/declared-events.ts';
 import { checkApplication } from './check-application.ts';
 import { type Deployment, describeRole } from './core/describe-application.ts';
 
@@ -94,6 +98,79 @@ describe('checkApplication', () => {
       up: (context) => context.renameSpace('wallet', 'purse'),
     });
     assert.equal((await check([deployment(500)], role, [rename])).verdict, 'pauses-writes');
+  });
+
+  it('rejects a space that is renamed while it gets a field', async () => {
+    const purses = defineSpace({
+      ...key,
+      name: 'purse',
+      fields: { ...fields, currency: 'string' },
+    });
+    assert.match((await check([deployment(500)], bank(purses))).reasons, /renameSpace/);
+  });
+
+  it('says that a corrected default does not reach the rows of a release that was rolled back', async () => {
+    const withRate = (rate: number): DeclaredSpace =>
+      defineSpace({ ...key, fields: { ...fields, rate: { type: 'unsigned', default: rate } } });
+    const stored = wantedShape(wallets);
+    const added = compareShapes(stored, wantedShape(withRate(50))).fields;
+    const spaces = [{ ...stored, format: [...stored.format, ...added] }];
+    const set = deployment(500, { schema: { spaces, history: [], migrations: [] } });
+    assert.match((await check([set], bank(withRate(5)))).reasons, /"rate".*still read as 50,/);
+    assert.equal((await check([set], bank(withRate(50)))).verdict, 'unchanged');
+  });
+
+  it('rejects a printed migration whose placeholder was not replaced', async () => {
+    const up = runInThisContext('(context) => context.remakeSpace(walletSpace, (row) => row)');
+    const pasted = defineMigration({ name: '0001-pasted', up: up as Migration['up'] });
+    const { verdict, reasons } = await check([deployment(500)], bank(withCurrency), [pasted]);
+    assert.equal(verdict, 'unsafe');
+    assert.match(reasons, /The variable walletSpace is not defined/);
+  });
+
+  describe('with a stream', () => {
+    const streaming = (space: DeclaredSpace, options: Partial<AnyStream> = {}): AnyRole => {
+      const feed = stream({ name: 'feed', spaces: [space], run: () => undefined });
+      return defineRole({ name: 'bank', spaces: [space], streams: [{ ...feed, ...options }] });
+    };
+    const storage = describeRole(defineRole({ name: 'vshard-storage' }) as RoleDefinition);
+    const roles = [storage, describeRole(streaming(wallets) as RoleDefinition)];
+    const sets = [deployment(500, { roles, builtIn: [storage.name] })];
+
+    it('says how to drop one that is removed or gets other spaces', async () => {
+      assert.equal((await check(sets, streaming(wallets))).verdict, 'unchanged');
+      assert.match((await check(sets, bank(wallets))).reasons, /stream drop feed.*writes/);
+      const spaces = [wallets, defineSpace({ ...key, name: 'purse', fields })];
+      const wider = await check(sets, streaming(wallets, { spaces }));
+      assert.deepEqual([wider.verdict, /stream drop feed/.test(wider.reasons)], ['waits', true]);
+    });
+
+    it('requires "upgrade" exactly if the handler would stop at an earlier event', async () => {
+      const optional = { type: 'string', isNullable: true } as const;
+      const event = { space: 'wallet', before: null, after: { id: 1, credit: 5 } } as never;
+      for (const [changed, stops] of [
+        [{ ...fields, currency: 'string' }, true],
+        [{ ...fields, currency: { type: 'string', default: 'EUR' } }, false],
+        [{ ...fields, currency: optional }, false],
+        [{ id: 'unsigned', currency: optional }, true],
+        [{ id: 'unsigned' }, false],
+        [{ id: 'unsigned', credit: 'string' }, true],
+        [{ id: 'unsigned', credit: 'integer' }, false],
+      ] as const) {
+        const space = defineSpace({ ...key, fields: changed });
+        const deliver = (): unknown => declaredEvents([event], { spaces: [space] });
+        if (stops) assert.throws(deliver, { code: 'SCHEMA_STALE' });
+        else deliver();
+        const remake = defineMigration({
+          name: '0001-remake',
+          up: (context) => context.remakeSpace(space, (row) => row),
+        });
+        const strict = await check(sets, streaming(space), [remake]);
+        assert.equal(strict.verdict, stops ? 'unsafe' : 'pauses-writes');
+        const lenient = await check(sets, streaming(space, { upgrade: (row) => row }), [remake]);
+        assert.equal(lenient.verdict, 'pauses-writes');
+      }
+    });
   });
 
   it('rejects code that lacks a role which a replica set runs', async () => {

@@ -17,6 +17,7 @@ import {
 } from './core/code-findings.ts';
 import { type Deployment, deploymentSchema, describeRole } from './core/describe-application.ts';
 import { migrationFindings, spaceFindings } from './core/space-findings.ts';
+import { streamFindings } from './core/stream-findings.ts';
 
 export interface Application {
   readonly roles: readonly AnyRole[];
@@ -59,10 +60,11 @@ export async function checkApplication(
 }
 
 async function checkSpaces(
-  { name, deployment, running, next }: ReplicaSet,
+  set: ReplicaSet,
   migrations: readonly Migration[],
   clock: Clock,
 ): Promise<readonly Finding[]> {
+  const { name, deployment, running, next } = set;
   const { hasOlderRuntime, memory } = deployment;
   const state = { ...deployment.schema, sequences: [] };
   const judge = new ReleaseJudge({
@@ -82,5 +84,5 @@ async function checkSpaces(
     ...{ replicaSet: name, state, memory, known, pending, rehearsal, refusals, next: declared },
     running: running.flatMap(({ spaces }) => spaces),
   };
-  return [...spaceFindings(plan), ...migrationFindings(plan)];
+  return [...spaceFindings(plan), ...migrationFindings(plan), ...streamFindings(set, plan)];
 }

@@ -262,6 +262,19 @@ describe('compareJobs', () => {
     [{}, { kind: 'mutation' }, 'charge unsafe'],
   ];
 
+  it('rejects a careless rename even if the queue is empty at that moment', () => {
+    const compare = (old: Partial<AnyJob>, next: Partial<AnyJob>) =>
+      compareJobs(
+        [describeJob({ ...define('handler', [], {}), ...old })],
+        [describeJob({ ...define('handler', [], {}), name: 'bill', ...next })],
+        [],
+      ).at(-1)!;
+    assert.equal(compare({}, {}).verdict, 'unsafe');
+    assert.match(compare({}, { input: discounted }).reasons[0]!, /formerNames: \['charge'\]/);
+    assert.equal(compare({}, { input: z.string() }).verdict, 'online');
+    assert.equal(compare(cron, cron).verdict, 'online');
+  });
+
   it('predicts the effect of each change on stored timers', () => {
     const described = (options: Partial<AnyJob>) => [
       describeJob({ ...define('handler', [], {}), ...options }),

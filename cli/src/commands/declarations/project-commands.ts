@@ -64,7 +64,7 @@ export function addProjectCommands(
 function addCheckCommand(program: Command, console: Console, stateOption: () => Option): void {
   addKubernetesOption(addTargetOptions(program.command('check'), stateOption))
     .description(
-      "compare a project's code with a running cluster, and show what a rollout would do to each space, function and job",
+      "compare a project's code with a running cluster, and show what a rollout would do to each space, function, job and stream",
     )
     .argument('[path]', "the project's directory", '.')
     .option('--script <file>', "the application's entry file; default: main.ts")

@@ -17,7 +17,7 @@ export const checkVerdicts = [
 export type CheckVerdict = (typeof checkVerdicts)[number];
 
 const findingSchema = z.object({
-  /** `space`, `function`, `job`, `migration` or `role`. */
+  /** `space`, `function`, `job`, `stream`, `migration` or `role`. */
   kind: z.string(),
   name: z.string(),
   verdict: z.enum(checkVerdicts),

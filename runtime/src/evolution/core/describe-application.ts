@@ -7,6 +7,7 @@ import {
 import { describeJob, type JobDescription, type StoredJobs } from '../../jobs/core/compare-jobs.ts';
 import type { RoleDefinition } from '../../roles/api/define-role.ts';
 import type { DeclaredSpace } from '../../roles/api/define-space.ts';
+import type { AnyStream } from '../../roles/api/define-stream.ts';
 import { RowView } from '../../roles/api/row-view.ts';
 import { dependenciesOf } from '../../roles/role-functions.ts';
 import { memoryFiguresSchema } from '../../schema/migrations/core/memory-fit.ts';
@@ -21,6 +22,16 @@ const declarationSchema = z.object({
 });
 export type DeclarationDescription = z.infer<typeof declarationSchema>;
 
+const streamSchema = z.object({
+  name: z.string(),
+  /** The names of its spaces, sorted. */
+  spaces: z.array(z.string()).readonly(),
+  /** Whether its handler has no `upgrade`, and so waits at an event whose row does not fit. */
+  isStrict: z.boolean(),
+  whenFull: z.string(),
+});
+export type StreamDescription = z.infer<typeof streamSchema>;
+
 const roleSchema = z.object({
   name: z.string(),
   dependencies: z.array(z.string()).readonly(),
@@ -28,6 +39,7 @@ const roleSchema = z.object({
   spaces: z.array(declarationSchema).readonly(),
   functions: z.record(z.string(), z.custom<FunctionDescription>()),
   jobs: z.array(z.custom<JobDescription>()).readonly(),
+  streams: z.array(streamSchema).readonly().default([]),
 });
 export type RoleDescription = z.infer<typeof roleSchema>;
 
@@ -48,7 +60,7 @@ export const deploymentSchema = z.object({
 export type Deployment = z.infer<typeof deploymentSchema>;
 
 export function describeRole(role: RoleDefinition): RoleDescription {
-  const { name, permanent = false, spaces = [], functions = {}, jobs = [] } = role;
+  const { name, permanent = false, spaces = [], functions = {}, jobs = [], streams = [] } = role;
   return {
     name,
     dependencies: dependenciesOf(role),
@@ -58,6 +70,16 @@ export function describeRole(role: RoleDefinition): RoleDescription {
       Object.entries(functions).map(([each, fn]) => [each, describeFunction(fn)]),
     ),
     jobs: jobs.map(describeJob),
+    streams: streams.map(describeStream),
+  };
+}
+
+function describeStream({ name, spaces, run, upgrade, whenFull }: AnyStream): StreamDescription {
+  return {
+    name,
+    spaces: spaces.map((space) => space.name).sort(),
+    isStrict: run !== undefined && upgrade === undefined,
+    whenFull: whenFull ?? 'reject',
   };
 }
 

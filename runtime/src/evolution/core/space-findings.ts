@@ -12,6 +12,8 @@ import type { SchemaState } from '../../schema/spaces/core/schema-state.ts';
 import type { SpaceShape } from '../../schema/spaces/core/space-shape.ts';
 import { withFields } from '../../storage/core/spaces/altered-format.ts';
 import { type Access, judgeAccess } from '../../storage/core/spaces/judge-access.ts';
+import { valueOfNil } from '../../storage/core/spaces/missing-values.ts';
+import { showValue } from '../../storage/core/spaces/show-value.ts';
 import { spaceFormat } from '../../storage/core/spaces/space-definition.ts';
 import type { CheckVerdict, Finding } from './check-report.ts';
 import type { DeclarationDescription } from './describe-application.ts';
@@ -38,7 +40,7 @@ export interface SpacePlan {
   readonly refusals: ReadonlyMap<string, string | undefined>;
 }
 
-type Note = readonly [verdict: CheckVerdict, reason: string];
+export type Note = readonly [verdict: CheckVerdict, reason: string];
 
 const MIB = 2 ** 20;
 const NOT_SPREAD =
@@ -69,7 +71,7 @@ export function migrationFindings({ pending, rehearsal }: SpacePlan): Finding[] 
   });
 }
 
-function findingsOf(kind: string, name: string, notes: readonly Note[]): Finding[] {
+export function findingsOf(kind: string, name: string, notes: readonly Note[]): Finding[] {
   if (notes.length === 0) return [{ kind, name, verdict: 'unchanged', reasons: [] }];
   return notes.map(([verdict, reason]) => ({ kind, name, verdict, reasons: [reason] }));
 }
@@ -84,6 +86,7 @@ function notesOf(plan: SpacePlan, name: string): readonly Note[] {
   return [
     ...ofSteps,
     ...declarationNotes(plan, after),
+    ...defaultNotes(plan, before, after),
     ...(before === undefined
       ? []
       : [...nameNotes(before, after), ...oldCodeNotes(plan, before, after)]),
@@ -130,14 +133,14 @@ function misfitNotes({ memory, rehearsal, replicaSet }: SpacePlan, step: RowStep
   ];
 }
 
-/** A space that disappears from the code while one with the same fields appears has probably been renamed. */
+/** A space that disappears from the code while one with its fields, or some of them, appears has probably been renamed. */
 function removalNotes(plan: SpacePlan, name: string): readonly Note[] {
   const stored = named(plan.state.spaces, name);
   const twin = plan.next.find(
     ({ shape }) =>
       stored !== undefined &&
       named(plan.state.spaces, shape.name) === undefined &&
-      judgeAccess(stored, shape).kind !== 'never',
+      [judgeAccess(stored, shape), judgeAccess(shape, stored)].some(({ kind }) => kind !== 'never'),
   );
   if (twin === undefined || rowsOf(plan, name) === 0)
     return [
@@ -207,6 +210,22 @@ function additionNotes(plan: SpacePlan, stored: SpaceShape, wanted: SpaceShape):
   const [needed, free] = [Math.ceil(room.neededBytes / MIB), Math.floor(room.availableBytes / MIB)];
   const reason = `On ${plan.replicaSet}, the new indexes need at least ${needed} MiB, and ${free} MiB are free. Raise the memory limit first.`;
   return [...notes, ['needs-memory', reason]];
+}
+
+/** A field keeps the missing value that it was added with, even if that release was rolled back. */
+function defaultNotes(
+  plan: SpacePlan,
+  before: DeclarationDescription | undefined,
+  { name: space, shape, names }: DeclarationDescription,
+): readonly Note[] {
+  return Object.entries(shape.defaults ?? {}).flatMap(([field, value]): Note[] => {
+    const name = names[field];
+    if (typeof name !== 'string' || before?.shape.defaults?.[field] === value) return [];
+    const kept = named(storedAfter(plan, space)?.format ?? [], field)?.missingValue;
+    if (kept === undefined || kept === value) return [];
+    const reason = `The new default of "${name}" applies only to new rows. Rows that do not store the field still read as ${showValue(valueOfNil(kept))}, with which it was added. Use changeRows to change them.`;
+    return [['online', reason]];
+  });
 }
 
 function nameNotes(before: DeclarationDescription, after: DeclarationDescription): readonly Note[] {

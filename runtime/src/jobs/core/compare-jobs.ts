@@ -81,10 +81,29 @@ export function compareJobs(
   const nameOf = (name: string): string =>
     running.find((old) => namesOf(old).includes(name) && removed.includes(old))?.name ?? name;
   const names = new Set([...removed, ...unknown].map(({ name }) => nameOf(name)));
+  const fresh = next.filter((job) => !running.some((old) => isSameJob(old, job)));
   const gone = [...names].map((name) =>
-    summary(name, undefinedJobs(unknown.filter((some) => nameOf(some.name) === name))),
+    summary(name, [
+      ...undefinedJobs(unknown.filter((some) => nameOf(some.name) === name)),
+      ...removed.flatMap((old) => (old.name === name ? probableRename(old, fresh) : [])),
+    ]),
   );
   return [...kept, ...gone];
+}
+
+/**
+ * A busy queue is often empty, so the stored jobs do not show that a name is in use. A job that disappears while one with
+ * its kind and input appears has probably been renamed, and the running code enqueues it until the rollout ends.
+ */
+function probableRename(old: JobDescription, fresh: readonly JobDescription[]): Finding[] {
+  const twin = fresh.find(
+    ({ kind, input }) =>
+      kind === old.kind && ['same', 'compatible'].includes(compareInputs(old.input, input).verdict),
+  );
+  if (twin === undefined || old.cron !== null) return [];
+  const names = [...old.formerNames, old.name].map((name) => `'${name}'`).join(', ');
+  const reason = `The new code defines "${twin.name}" instead, so jobs that the running code enqueues during the rollout would never start. If it is renamed, give it formerNames: [${names}]. Otherwise, remove "${old.name}" in a later rollout.`;
+  return [['unsafe', reason]];
 }
 
 function isSameJob(old: JobDescription, job: JobDescription): boolean {
@@ -96,7 +115,8 @@ function losesUpgrade(
   job: JobDescription,
   stored: readonly StoredJobs[],
 ): boolean {
-  return old.hasUpgrade && !job.hasUpgrade && stored.some(({ version }) => version < old.version);
+  const upgraded = Math.min(old.version, job.version);
+  return old.hasUpgrade && !job.hasUpgrade && stored.some(({ version }) => version < upgraded);
 }
 
 function summary(name: string, findings: readonly Finding[]): JobComparison {
