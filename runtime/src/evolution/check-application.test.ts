@@ -121,7 +121,7 @@ describe('checkApplication', () => {
   });
 
   it('rejects a printed migration whose placeholder was not replaced', async () => {
-    const up = runInThisContext('(context) => context.remakeSpace(walletSpace, (row) => row)');
+    const up: unknown = runInThisContext('(context) => context.remakeSpace(walletSpace, (row) => row)');
     const pasted = defineMigration({ name: '0001-pasted', up: up as Migration['up'] });
     const { verdict, reasons } = await check([deployment(500)], bank(withCurrency), [pasted]);
     assert.equal(verdict, 'unsafe');
@@ -133,8 +133,8 @@ describe('checkApplication', () => {
       const feed = stream({ name: 'feed', spaces: [space], run: () => undefined });
       return defineRole({ name: 'bank', spaces: [space], streams: [{ ...feed, ...options }] });
     };
-    const storage = describeRole(defineRole({ name: 'vshard-storage' }) as RoleDefinition);
-    const roles = [storage, describeRole(streaming(wallets) as RoleDefinition)];
+    const storage = describeRole(defineRole({ name: 'vshard-storage' }));
+    const roles = [storage, describeRole(streaming(wallets))];
     const sets = [deployment(500, { roles, builtIn: [storage.name] })];
 
     it('says how to drop one that is removed or gets other spaces', async () => {

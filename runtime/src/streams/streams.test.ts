@@ -293,6 +293,18 @@ describe('a stream', () => {
     );
   });
 
+  it('writes only the cursors of buckets with events when its space is dropped', async () => {
+    using world = await new JobWorld(appWith({ from: 'now' })).start();
+    await put(world, 0, 'a');
+    await write(world, 0, (rows) => rows.dropSpace('item'));
+    const cursors = await world.select('_stream_cursor:feed');
+    assert.deepEqual(
+      cursors.map(([bucket]) => bucket),
+      [1],
+    );
+    assert.deepEqual(shown(await drain(world)), ['insert 1 0 a', 'clear 1']);
+  });
+
   it('is paused after a restore, and then starts a new epoch with a fresh copy', async () => {
     using world = await new JobWorld(appWith()).start();
     await put(world, 0, 'a');

@@ -20,6 +20,7 @@ import { integerAt, locateField } from '../memory/raw-values.ts';
 import { iterators, type Range, Selection } from '../memory/selection.ts';
 import {
   ACKNOWLEDGED_FIELD,
+  COPYING_FIELD,
   type Cursor,
   cursorName,
   cursorOf,
@@ -162,11 +163,15 @@ export class ChangeCapture {
   /** Runs before a space loses its name. The events that are still in the log keep the field names that it had. */
   leaving(space: MemorySpace): void {
     this.emptying(space);
-    this.#changeCursors(space, (cursor, stream) => {
-      const upTo = this.#lastNumber(stream, cursor.bucketId);
-      const earlier = [space.name, upTo, layoutOf(space.definition)] as const;
-      const layouts = upTo > cursor.acknowledged ? [...cursor.layouts, earlier] : cursor.layouts;
-      return { ...withoutCopyOf(cursor, space.name), layouts };
+    const layout = layoutOf(space.definition);
+    this.#changeCursors(space, (stream, bucketId) => {
+      // Most buckets have neither events nor a copy. Rewriting their cursors would block the leader for a long time.
+      const last = this.#lastEvent(stream, bucketId);
+      if (last === 0 && !this.#hasFlag(stream, bucketId, COPYING_FIELD)) return undefined;
+      const cursor = withoutCopyOf(this.#cursor(stream, bucketId), space.name);
+      const upTo = this.#lastNumber(stream, bucketId);
+      if (upTo <= cursor.acknowledged) return cursor;
+      return { ...cursor, layouts: [...cursor.layouts, [space.name, upTo, layout]] };
     });
   }
 
@@ -174,8 +179,8 @@ export class ChangeCapture {
   arrived(space: MemorySpace): void {
     if (this.streamsOf(space) === undefined) return;
     if (this.#engine.buckets.countOf('sending') > 0) space.sharding?.requireNoMoves();
-    this.#changeCursors(space, (cursor) => {
-      const others = withoutCopyOf(cursor, space.name);
+    this.#changeCursors(space, (stream, bucketId) => {
+      const others = withoutCopyOf(this.#cursor(stream, bucketId), space.name);
       return { ...others, copySpaces: [...others.copySpaces, space.name] };
     });
   }
@@ -219,11 +224,13 @@ export class ChangeCapture {
 
   #changeCursors(
     space: MemorySpace,
-    change: (cursor: Cursor, stream: CapturingStream) => Cursor,
+    change: (stream: CapturingStream, bucketId: number) => Cursor | undefined,
   ): void {
     for (const stream of this.streamsOf(space) ?? []) {
-      for (const bucketId of this.#ownBuckets())
-        this.#storeCursor(stream, change(this.#cursor(stream, bucketId), stream));
+      for (const bucketId of this.#ownBuckets()) {
+        const changed = change(stream, bucketId);
+        if (changed !== undefined) this.#storeCursor(stream, changed);
+      }
     }
   }
 
@@ -309,22 +316,30 @@ export class ChangeCapture {
     return size <= IMAGES_BYTES_MAX;
   }
 
-  #lastNumber({ log, cursors }: CapturingStream, bucketId: number): number {
-    const key = this.#keyOf(bucketId);
-    this.#range.bytes = key;
+  /** Returns the handle of a bucket's last event, or 0. */
+  #lastEvent({ log }: CapturingStream, bucketId: number): number {
+    this.#range.bytes = this.#keyOf(bucketId);
     this.#selection.start(log, log.primary(), this.#range);
-    const last = this.#selection.nextOfAll();
+    return this.#selection.nextOfAll();
+  }
+
+  #lastNumber(stream: CapturingStream, bucketId: number): number {
+    const last = this.#lastEvent(stream, bucketId);
     if (last !== 0) return this.#integerOf(last, 1);
-    const cursor = cursors.primary().findKey(key, 0);
+    const cursor = stream.cursors.primary().findKey(this.#keyOf(bucketId), 0);
     return cursor === 0 ? 0 : this.#integerOf(cursor, ACKNOWLEDGED_FIELD);
   }
 
-  #isSkipping({ cursors }: WithCursors, bucketId: number): boolean {
+  #isSkipping(stream: WithCursors, bucketId: number): boolean {
+    return this.#hasFlag(stream, bucketId, SKIPPING_FIELD);
+  }
+
+  #hasFlag({ cursors }: WithCursors, bucketId: number, field: number): boolean {
     const handle = cursors.primary().findKey(this.#keyOf(bucketId), 0);
     if (handle === 0) return false;
     const { arena } = this.#engine.memory;
     const bytes = arena.chunkOf(handle);
-    return bytes[locateField(bytes, arena.startOf(handle), SKIPPING_FIELD)] === MSGPACK_TRUE;
+    return bytes[locateField(bytes, arena.startOf(handle), field)] === MSGPACK_TRUE;
   }
 
   #cursor({ cursors }: WithCursors, bucketId: number): Cursor {

@@ -171,12 +171,23 @@ export interface Cursor {
 
 export const ACKNOWLEDGED_FIELD = 1;
 export const SKIPPING_FIELD = 2;
+export const COPYING_FIELD = 3;
 
 export function cursorOf(bucketId: number, tuple: Tuple | undefined): Cursor {
   const stored: readonly Value[] = tuple ?? [bucketId, 0, false, false, 0, 0, [], null, []];
   const [, acknowledged, isSkipping, , epoch, origin, copySpaces, copyAfter, layouts] = stored;
-  const cursor = { acknowledged, isSkipping, epoch, origin, copySpaces, copyAfter, layouts };
-  return { bucketId, ...cursor, isFirstCopy: stored[9] === true } as unknown as Cursor;
+  const isFirstCopy = stored[9] === true;
+  return {
+    bucketId,
+    acknowledged,
+    isSkipping,
+    epoch,
+    origin,
+    copySpaces,
+    copyAfter,
+    layouts,
+    isFirstCopy,
+  } as unknown as Cursor;
 }
 
 export function cursorTuple(cursor: Cursor): Tuple {
