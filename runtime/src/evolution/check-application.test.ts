@@ -121,7 +121,9 @@ describe('checkApplication', () => {
   });
 
   it('rejects a printed migration whose placeholder was not replaced', async () => {
-    const up: unknown = runInThisContext('(context) => context.remakeSpace(walletSpace, (row) => row)');
+    const up: unknown = runInThisContext(
+      '(context) => context.remakeSpace(walletSpace, (row) => row)',
+    );
     const pasted = defineMigration({ name: '0001-pasted', up: up as Migration['up'] });
     const { verdict, reasons } = await check([deployment(500)], bank(withCurrency), [pasted]);
     assert.equal(verdict, 'unsafe');

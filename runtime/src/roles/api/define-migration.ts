@@ -10,7 +10,7 @@ import type { FieldOptions, IndexOptions } from '../../storage/core/spaces/space
 import type { AtomicRows, Space, SpaceDefinition, SpaceRow } from './role-context.ts';
 
 export interface ChangeRowsOptions {
-  /** The number of rows per transaction. Other requests wait while a transaction runs. Default: 200. */
+  /** The most rows per transaction. A transaction also ends after 50 ms or 1 MiB of rows. Default: 200. */
   readonly batchSize?: number;
 }
 

@@ -27,6 +27,12 @@ import type { MigrationSteps } from './migration-steps.ts';
 import { isSeeded, SeedingRows, seededSpace } from './seeded-rows.ts';
 
 const BATCH_SIZE_DEFAULT = 200;
+/**
+ * A batch also ends at these limits. One that blocks the leader for seconds costs it its lease, and would do the same
+ * to every later leader.
+ */
+const BATCH_MS = 50;
+const BATCH_BYTES = 1024 * 1024;
 
 export const BEGINNING = { rows: 0, after: new Uint8Array() };
 
@@ -47,6 +53,11 @@ export interface RowsToChange {
   readonly batchSize: number | undefined;
 }
 
+interface FoundRow {
+  readonly tuple: Tuple;
+  readonly place: Uint8Array;
+}
+
 interface Batch {
   readonly change: ChangeStoredRow;
   readonly migration: string;
@@ -56,6 +67,7 @@ interface Batch {
    */
   readonly isWhole: boolean;
   readonly size: number;
+  readonly isLate: () => boolean;
   /** The number of rows that earlier batches have scanned. */
   readonly rows: number;
   readonly after: Uint8Array;
@@ -79,6 +91,7 @@ export async function changeRows(steps: MigrationSteps, work: RowsToChange): Pro
       const batch = {
         change,
         size,
+        isLate: () => clock.monotonicMs() - beganMs >= BATCH_MS,
         rows,
         after,
         migration: record.name,
@@ -98,24 +111,18 @@ function placeIn(step: StepRecord | undefined): Partial<Pick<Batch, 'rows' | 'af
 }
 
 function changeBatch(transaction: Transaction, space: SpaceDefinition, batch: Batch): StepRecord {
-  const { change, size, rows, after } = batch;
+  const { change, rows, after } = batch;
   const [primary] = space.indexes;
   if (primary === undefined) return 'passed';
-  const tuples: Tuple[] = [];
-  let last = after;
-  // The scan resumes with `after`, which marks the place of the previous batch's last row in the index. It cannot ask
-  // for "keys greater than the last one", because the primary index may be a hash index, which has no key order.
-  const range = { index: primary.name, iterator: 'ALL', key: encode([]), limit: size } as const;
-  const place = after.length === 0 ? undefined : after;
-  transaction.visit(space.name, { ...range, after: place }, (bytes, start) => {
-    tuples.push(decodeRemembering(bytes, start) as Tuple);
-    last = placeOf(primary.parts, bytes, start);
-  });
+  const { found, isLast } = readBatch(transaction, { space: space.name, primary }, batch);
   const others = new SeedingRows(transaction, batch.migration);
   const requireBucket = keepBuckets(transaction, { name: space.name, copy: space.name });
-  for (const tuple of tuples.filter(
-    (each) => batch.isWhole || isSeeded(transaction, space, each),
-  )) {
+  const wanted = found.map(({ tuple }) => batch.isWhole || isSeeded(transaction, space, tuple));
+  let reached = { rows, after };
+  for (const [at, { tuple, place }] of found.entries()) {
+    if (at > 0 && batch.isLate()) return reached;
+    reached = { rows: reached.rows + 1, after: place };
+    if (wanted[at] !== true) continue;
     const key = primary.parts.map(({ field }) => exactPart(tuple, field, tuple[field] ?? null));
     const row = toRow(space, tuple);
     try {
@@ -130,8 +137,30 @@ function changeBatch(transaction: Transaction, space: SpaceDefinition, batch: Ba
       throw ofRow(error, space, key);
     }
   }
-  const seen = rows + tuples.length;
-  return tuples.length < size ? { rows: seen } : { rows: seen, after: last };
+  return isLast ? { rows: reached.rows } : reached;
+}
+
+function readBatch(
+  transaction: Transaction,
+  {
+    space,
+    primary,
+  }: { readonly space: string; readonly primary: SpaceDefinition['indexes'][number] },
+  { size, after }: Batch,
+): { readonly found: readonly FoundRow[]; readonly isLast: boolean } {
+  const found: FoundRow[] = [];
+  let bytesLeft = BATCH_BYTES;
+  // The scan resumes with `after`, which marks the place of the previous batch's last row in the index. It cannot ask
+  // for "keys greater than the last one", because the primary index may be a hash index, which has no key order.
+  const range = { index: primary.name, iterator: 'ALL', key: encode([]), limit: size } as const;
+  const from = after.length === 0 ? undefined : after;
+  transaction.visit(space, { ...range, after: from }, (bytes, start, end) => {
+    if (bytesLeft <= 0) return;
+    bytesLeft -= end - start;
+    const tuple = decodeRemembering(bytes, start) as Tuple;
+    found.push({ tuple, place: placeOf(primary.parts, bytes, start) });
+  });
+  return { found, isLast: found.length < size && bytesLeft > 0 };
 }
 
 /**

@@ -127,6 +127,44 @@ describe('a space that is remade', () => {
     assert.deepEqual([...client.refusals], ['SCHEMA_STALE']);
   });
 
+  it('is copied in small batches if its rows are slow to convert or large', async () => {
+    const definition = {
+      ...NUMBERS,
+      format: [NUMBERS.format[0], { name: 'text', type: 'string' }],
+    } as const;
+    for (const [rowMs, length] of [
+      [20, 1],
+      [0, 400_000],
+    ] as const) {
+      const storage = new EngineStorage();
+      await createSpace(storage, definition);
+      const ids = Array.from({ length: 10 }, (_, id) => id);
+      for (const id of ids)
+        await storage.write((rows) => rows.insert('accounts', [id, 'x'.repeat(length)]));
+      let nowMs = 0;
+      const clock: Clock = { ...systemClock, monotonicMs: () => nowMs };
+      const batches: unknown[][] = [];
+      let isOpen = false;
+      const remake: RemakeRow = (row) => {
+        nowMs += rowMs;
+        if (!isOpen) batches.push([]);
+        batches.at(-1)?.push(row['id']);
+        isOpen = true;
+        queueMicrotask(() => {
+          isOpen = false;
+        });
+        return row;
+      };
+      const up: Migration['up'] = (context) => context.remakeSpace(definition, remake);
+      await migrate(storage, { migration: defineMigration({ name: '0001-copy', up }), clock });
+      assert.deepEqual(batches, [[0, 1, 2], [3, 4, 5], [6, 7, 8], [9]]);
+      const copied = await storage.read((reader) =>
+        reader.select('accounts', []).map(([id]) => id),
+      );
+      assert.deepEqual(copied, ids);
+    }
+  });
+
   it('keeps every acknowledged write when leaders die during the copy', async () => {
     const writes = fc.array(fc.integer({ min: 1, max: 20 }), { minLength: 1, maxLength: 4 });
     await fc.assert(
