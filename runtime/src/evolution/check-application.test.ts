@@ -7,10 +7,11 @@ import { type AnyRole, defineRole } from '../roles/api/define-role.ts';
 import { type DeclaredSpace, defineSpace } from '../roles/api/define-space.ts';
 import { type AnyStream, stream } from '../roles/api/define-stream.ts';
 import { compareShapes } from '../schema/spaces/core/compare-shapes.ts';
-import { wantedShape } from '../schema/spaces/core/space-shape.ts';
+import { wantedShape } from '../schema/spaces/wanted-shape.ts';
 import { declaredEvents } from '../streams/declared-events.ts';
 import { checkApplication } from './check-application.ts';
-import { type Deployment, describeRole } from './core/describe-application.ts';
+import { type Deployment } from './core/deployment.ts';
+import { describeRole } from './describe-role.ts';
 
 const MIB = 2 ** 20;
 const key = { name: 'wallet', primaryKey: ['id'], shardingKey: ['id'] } as const;

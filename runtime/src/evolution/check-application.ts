@@ -15,9 +15,10 @@ import {
   roleChangeOf,
   roleFindings,
 } from './core/code-findings.ts';
-import { type Deployment, deploymentSchema, describeRole } from './core/describe-application.ts';
+import { type Deployment, deploymentSchema } from './core/deployment.ts';
 import { migrationFindings, spaceFindings } from './core/space-findings.ts';
 import { streamFindings } from './core/stream-findings.ts';
+import { describeRole } from './describe-role.ts';
 
 export interface Application {
   readonly roles: readonly AnyRole[];

@@ -8,7 +8,8 @@ import type { RoleDefinition } from '../roles/api/define-role.ts';
 import { readMemoryFigures } from '../schema/migrations/core/memory-fit.ts';
 import { readSchemaState } from '../schema/spaces/core/schema-state.ts';
 import type { BucketStorage } from '../sharding/buckets/bucket-storage.ts';
-import { type Deployment, deploymentSchema, describeRole } from './core/describe-application.ts';
+import { type Deployment, deploymentSchema } from './core/deployment.ts';
+import { describeRole } from './describe-role.ts';
 
 export const evolutionMethods = {
   /** Instances of version 0.3.0 lack this method. */
@@ -47,10 +48,11 @@ export async function describeDeployment({
 }
 
 export async function collectDeployments(leaders: Leaders): Promise<ClusterDeployments> {
+  const patient = { ...leaders, timeoutMs: LIMIT_MS };
   const asked = Object.entries(leaders.topology().replicasets).map(
     async ([uuid, { alias: name }]) => {
       try {
-        const deployment = await askLeader(leaders, uuid, evolutionMethods.describe, {}, LIMIT_MS);
+        const deployment = await askLeader(patient, uuid, evolutionMethods.describe, {});
         return { name, error: null, deployment };
       } catch (error) {
         if (!(error instanceof PeerError) && !(error instanceof ClusterError)) throw error;

@@ -9,6 +9,8 @@ export interface Leaders {
   readonly topology: () => Topology;
   readonly peers: Peers;
   readonly leaderOf: (replicaSetUuid: string) => { readonly uuid: string } | undefined;
+  /** The timeout of each call. Default: 5 s. */
+  readonly timeoutMs?: number;
 }
 
 const TIMEOUT_MS = 5000;
@@ -18,11 +20,10 @@ const TIMEOUT_MS = 5000;
  * instance knows no leader of the replica set.
  */
 export async function askLeader<M extends PeerMethod>(
-  { topology, peers, leaderOf }: Leaders,
+  { topology, peers, leaderOf, timeoutMs = TIMEOUT_MS }: Leaders,
   replicaSetUuid: string,
   method: M,
   body: PeerInput<M>,
-  timeoutMs = TIMEOUT_MS,
 ): Promise<PeerReply<M>> {
   const leader = leaderOf(replicaSetUuid)?.uuid;
   const address = leader === undefined ? undefined : addressOf(topology(), leader);

@@ -3,8 +3,8 @@
  * are too long to be sent with every call, so the storage asks for them when it meets a new fingerprint.
  */
 import type { QueryAllRequest } from './core/messages.ts';
-import type { RowTerms, SpaceRows } from './core/versions/describe-rows.ts';
 import { askForTerms } from './core/versions/other-version.ts';
+import type { RowTerms, SpaceRows } from './core/versions/row-terms.ts';
 import type { CallerRows } from './core/versions/translate-rows.ts';
 
 export interface OwnRows extends RowTerms {

@@ -8,7 +8,7 @@ import type { Transaction } from '../roles/api/transaction.ts';
 import { withSpaces } from '../roles/api/typed-space.ts';
 import { withDeclaration } from '../schema/migrations/declared-remake.ts';
 import { compareShapes } from '../schema/spaces/core/compare-shapes.ts';
-import { wantedShape } from '../schema/spaces/core/space-shape.ts';
+import { wantedShape } from '../schema/spaces/wanted-shape.ts';
 import { createSpaceIn } from '../sharding/spaces/space-access.ts';
 import { MemoryEngine } from '../storage/core/memory/memory-engine.ts';
 import type { MemoryTransaction } from '../storage/core/memory/memory-transaction.ts';

@@ -8,7 +8,7 @@ import type { ConditionOf } from '../roles/api/row-types.ts';
 import type { SpaceReader } from '../roles/api/transaction.ts';
 import { typedSpace } from '../roles/api/typed-space.ts';
 import { compareShapes } from '../schema/spaces/core/compare-shapes.ts';
-import { wantedShape } from '../schema/spaces/core/space-shape.ts';
+import { wantedShape } from '../schema/spaces/wanted-shape.ts';
 import { withFields } from '../storage/core/spaces/altered-format.ts';
 import { ShardedStorages } from '../test-doubles/storages/sharded-storages.ts';
 import { CallMeter } from './call-meter.ts';

@@ -39,7 +39,6 @@ import {
 } from './core/messages.ts';
 import { routeInput } from './core/routed-input.ts';
 import { ownVersionOf } from './core/versions/describe-function.ts';
-import { callFingerprintOf, describeRows, type RowTerms } from './core/versions/describe-rows.ts';
 import {
   asksForTerms,
   encodeTerms,
@@ -49,6 +48,8 @@ import {
   waitForCode,
 } from './core/versions/other-version.ts';
 import { firstUnlike, isSameCode, originOf } from './core/versions/part-origins.ts';
+import type { RowTerms } from './core/versions/row-terms.ts';
+import { callFingerprintOf, describeRows } from './describe-rows.ts';
 import { FunctionBudgets } from './function-budgets.ts';
 import type { ReceiptReleases } from './receipt-releases.ts';
 import { SlicedRead } from './sliced-read.ts';

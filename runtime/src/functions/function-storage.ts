@@ -40,7 +40,6 @@ import {
 } from './core/messages.ts';
 import { takeInput } from './core/routed-input.ts';
 import { ownVersionOf } from './core/versions/describe-function.ts';
-import { callFingerprintOf, describeRows } from './core/versions/describe-rows.ts';
 import {
   receiveInput,
   requireFit,
@@ -50,6 +49,7 @@ import {
 } from './core/versions/other-version.ts';
 import { originOf } from './core/versions/part-origins.ts';
 import type { CallerRows } from './core/versions/translate-rows.ts';
+import { callFingerprintOf, describeRows } from './describe-rows.ts';
 import { FunctionBudgets, isBudgetExceeded } from './function-budgets.ts';
 import { FunctionScopes } from './function-scopes.ts';
 import { addJobs, openTransaction, type TransactionJobs } from './local-space.ts';

@@ -2,12 +2,12 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { z } from 'zod';
-import { describeRole } from '../evolution/core/describe-application.ts';
+import { describeRole } from '../evolution/describe-role.ts';
 import { mutation, query, queryAll } from '../roles/api/define-function.ts';
 import { type DeclaredSpace, defineSpace } from '../roles/api/define-space.ts';
 import type { Transaction } from '../roles/api/transaction.ts';
 import { compareShapes } from '../schema/spaces/core/compare-shapes.ts';
-import { wantedShape } from '../schema/spaces/core/space-shape.ts';
+import { wantedShape } from '../schema/spaces/wanted-shape.ts';
 import { createSpace } from '../sharding/spaces/space-access.ts';
 import { withFields } from '../storage/core/spaces/altered-format.ts';
 import { counters, type Version, World } from '../test-doubles/storages/mixed-world.ts';

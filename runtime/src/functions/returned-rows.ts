@@ -12,8 +12,8 @@ import type { Transaction } from '../roles/api/transaction.ts';
 import type { MemoryTransaction } from '../storage/core/memory/memory-transaction.ts';
 import type { Caller } from './caller-versions.ts';
 import { encodeValue } from './core/function-values.ts';
-import { describeSpaceRows, type RowNames } from './core/versions/describe-rows.ts';
 import { waitForCode } from './core/versions/other-version.ts';
+import type { RowNames } from './core/versions/row-terms.ts';
 import { namesBesideRest } from './core/versions/source-tokens.ts';
 import {
   type CallerRows,
@@ -25,6 +25,7 @@ import {
   translateRows,
   Untranslatable,
 } from './core/versions/translate-rows.ts';
+import { describeSpaceRows } from './describe-rows.ts';
 import { SpaceLayout } from './space-layout.ts';
 import { type Deleting, UndeclaredFields } from './undeclared-fields.ts';
 

@@ -4,11 +4,10 @@ import path from 'node:path';
 import { type Application, checkApplication } from '../evolution/check-application.ts';
 import { CHECK_FILES } from '../evolution/core/check-report.ts';
 import { systemClock } from '../foundation/clock.ts';
-import type { RoleDefinition } from '../roles/api/define-role.ts';
 import { JobServices } from './job-services.ts';
 
 export async function checkAndExit(folder: string, application: Application): Promise<never> {
-  JobServices.check(application.roles as readonly RoleDefinition[]);
+  JobServices.check(application.roles);
   const cluster: unknown = JSON.parse(
     await readFile(path.join(folder, CHECK_FILES.cluster), 'utf8'),
   );

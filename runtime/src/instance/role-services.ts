@@ -18,7 +18,7 @@ import { CrudFastPath } from '../crud/fast-path/crud-fast-path.ts';
 import { FastPathTargets } from '../crud/fast-path/fast-path-targets.ts';
 import { CrudRouter } from '../crud/router/crud-router.ts';
 import { CRUD_STORAGE } from '../crud/router/storage-calls.ts';
-import type { Deployment } from '../evolution/core/describe-application.ts';
+import type { Deployment } from '../evolution/core/deployment.ts';
 import { describeDeployment } from '../evolution/deployments.ts';
 import type { Leaders } from '../failover/ask-leader.ts';
 import { type Clock, systemClock } from '../foundation/clock.ts';

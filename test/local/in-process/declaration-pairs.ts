@@ -16,7 +16,7 @@ import {
 import { SeededRandom } from '@tonearm/runtime/testing';
 import { z } from 'zod';
 import { checkApplication } from '../../../runtime/src/evolution/check-application.ts';
-import type { Deployment } from '../../../runtime/src/evolution/core/describe-application.ts';
+import type { Deployment } from '../../../runtime/src/evolution/core/deployment.ts';
 import { systemClock } from '../../../runtime/src/foundation/clock.ts';
 import { bodyOf } from '../../../runtime/src/testing/admin-request.ts';
 import type { OneInstance } from '../../../runtime/src/testing/one-instance.ts';

@@ -7,10 +7,10 @@
  */
 
 import { z } from 'zod';
+import type { SchemaGuard } from '../../roles/core/schema-guard.ts';
 import { callTimeoutMs } from '../../sharding/router/core/call-timeout.ts';
 import type { RowObject } from './flatten.ts';
 import { ownNames } from './option-names.ts';
-import type { SchemaGuard } from './schema-guard.ts';
 
 export const readModes = ['read', 'write'] as const;
 export type ReadMode = (typeof readModes)[number];

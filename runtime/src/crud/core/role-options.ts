@@ -4,9 +4,9 @@
  */
 
 import { ClusterError } from '../../foundation/errors.ts';
+import { GuardOnly } from '../../roles/core/schema-guard.ts';
 import { callTimeoutMs } from '../../sharding/router/core/call-timeout.ts';
 import type { CrudOptions } from './call-options.ts';
-import { GuardOnly } from './schema-guard.ts';
 
 const NONE: CrudOptions = {};
 

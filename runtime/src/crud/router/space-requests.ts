@@ -9,6 +9,7 @@
 import type { Clock } from '../../foundation/clock.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import { within } from '../../foundation/within.ts';
+import type { SchemaGuard } from '../../roles/core/schema-guard.ts';
 import { isWorthRepeating } from '../../sharding/router/core/call-timeout.ts';
 import type { CrudOptions } from '../core/call-options.ts';
 import {
@@ -18,7 +19,6 @@ import {
   withSchemaVersion,
 } from '../core/common-space.ts';
 import { type CrudSpace, isSameSpace } from '../core/crud-space.ts';
-import type { SchemaGuard } from '../core/schema-guard.ts';
 import type { Refused, Stale, StorageAnswer } from '../core/storage-messages.ts';
 import type { SpaceCache } from './space-cache.ts';
 import { DEFAULT_GROUP } from './storage-calls.ts';

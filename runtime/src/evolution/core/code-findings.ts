@@ -4,7 +4,7 @@ import { compareFunctions } from '../../functions/core/versions/compare-function
 import { compareJobs, type JobDescription, type StoredJobs } from '../../jobs/core/compare-jobs.ts';
 import { enabledRoles, orderRoles } from '../../roles/core/order-roles.ts';
 import type { Finding } from './check-report.ts';
-import type { Deployment, RoleDescription } from './describe-application.ts';
+import type { Deployment, RoleDescription } from './deployment.ts';
 
 /** The application's own roles that a replica set runs, before and after the rollout. */
 export interface RoleChange {

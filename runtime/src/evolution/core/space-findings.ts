@@ -16,7 +16,7 @@ import { valueOfNil } from '../../storage/core/spaces/missing-values.ts';
 import { showValue } from '../../storage/core/spaces/show-value.ts';
 import { spaceFormat } from '../../storage/core/spaces/space-definition.ts';
 import type { CheckVerdict, Finding } from './check-report.ts';
-import type { DeclarationDescription } from './describe-application.ts';
+import type { DeclarationDescription } from './deployment.ts';
 
 export interface SpacePlan {
   readonly replicaSet: string;

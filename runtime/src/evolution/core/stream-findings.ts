@@ -4,7 +4,7 @@ import { fitsField } from '../../storage/core/spaces/field-types.ts';
 import { judgeAccess } from '../../storage/core/spaces/judge-access.ts';
 import type { Finding } from './check-report.ts';
 import type { RoleChange } from './code-findings.ts';
-import type { StreamDescription } from './describe-application.ts';
+import type { StreamDescription } from './deployment.ts';
 import { findingsOf, type Note, type SpacePlan } from './space-findings.ts';
 
 export function streamFindings({ running, next }: RoleChange, plan: SpacePlan): Finding[] {

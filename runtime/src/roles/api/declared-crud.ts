@@ -5,8 +5,9 @@
  * A role's router checks the declaration against the schema that each request is built for (`SchemaGuard`), so a write
  * to a space that does not fit is never sent. A client has no schema, and relies on the checks of rows and errors here.
  */
-import { GuardOnly, type SchemaGuard } from '../../crud/core/schema-guard.ts';
+
 import { ClusterError, isErrorCode } from '../../foundation/errors.ts';
+import { GuardOnly, type SchemaGuard } from '../core/schema-guard.ts';
 import type { Crud, CrudCondition, CrudManyResult, CrudPlan, CrudRow } from './crud.ts';
 import { selectPage } from './crud-pages.ts';
 import { declaredError, type Written } from './declared-errors.ts';

@@ -21,11 +21,12 @@ import {
   type Verdict,
 } from './core/plan-declared.ts';
 import { pendingMigrations, readSchemaState, type SchemaState } from './core/schema-state.ts';
-import { createShape, type SpaceShape, wantedShape } from './core/space-shape.ts';
+import { createShape, type SpaceShape } from './core/space-shape.ts';
 import { awaitPathSupport } from './path-support.ts';
 import { ReleaseJudge, type ReleaseJudgeOptions } from './release-judge.ts';
 import { isTransient } from './schema-peers.ts';
 import type { SpaceAdditions } from './space-additions.ts';
+import { wantedShape } from './wanted-shape.ts';
 
 export interface DeclaredSpacesOptions extends ReleaseJudgeOptions {
   readonly storage: BucketStorage;

@@ -15,7 +15,8 @@ import { withFields } from '../../storage/core/spaces/altered-format.ts';
 import type { RowStep } from '../migrations/core/memory-fit.ts';
 import { UNFINISHED } from './core/advise-change.ts';
 import { named } from './core/compare-shapes.ts';
-import { type SpaceOptions, type SpaceShape, wantedShape } from './core/space-shape.ts';
+import { type SpaceOptions, type SpaceShape } from './core/space-shape.ts';
+import { wantedShape } from './wanted-shape.ts';
 
 const REHEARSAL_LIMIT_MS = 2000;
 

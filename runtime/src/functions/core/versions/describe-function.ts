@@ -1,5 +1,5 @@
 /** Describes what two versions of a mutation or query must agree on, as JSON. */
-import type { AnyFunction, FunctionKind } from '../../../roles/api/define-function.ts';
+import type { z } from 'zod';
 import {
   describeInput,
   fingerprintOf,
@@ -7,8 +7,19 @@ import {
 } from '../../../roles/core/describe-input.ts';
 import { literalKeys, sourceTokens } from './source-tokens.ts';
 
+/** The part of a function's definition that two versions compare. Of a callback, only the source is read. */
+export interface FunctionCode {
+  readonly kind: 'mutation' | 'query' | 'queryAll';
+  readonly input?: z.ZodType;
+  readonly output?: z.ZodType;
+  readonly version?: number;
+  readonly by?: object;
+  readonly run: object;
+  readonly merge?: object;
+}
+
 export interface FunctionDescription {
-  readonly kind: FunctionKind;
+  readonly kind: FunctionCode['kind'];
   readonly input: InputDescription;
   readonly output: InputDescription | null;
   /** The option `version`. */
@@ -26,9 +37,9 @@ export interface OwnVersion extends FunctionDescription {
   readonly fingerprint: string;
 }
 
-const known = new WeakMap<AnyFunction, OwnVersion>();
+const known = new WeakMap<FunctionCode, OwnVersion>();
 
-export function describeFunction(fn: AnyFunction): FunctionDescription {
+export function describeFunction(fn: FunctionCode): FunctionDescription {
   const source = (callback: object | undefined): string | null =>
     callback === undefined ? null : fingerprintOf(sourceTokens(callback));
   return {
@@ -42,7 +53,7 @@ export function describeFunction(fn: AnyFunction): FunctionDescription {
   };
 }
 
-export function ownVersionOf(fn: AnyFunction): OwnVersion {
+export function ownVersionOf(fn: FunctionCode): OwnVersion {
   let own = known.get(fn);
   if (own === undefined) {
     const description = describeFunction(fn);

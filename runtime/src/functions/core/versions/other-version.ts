@@ -9,10 +9,14 @@
 import { isOwnError } from '../../../foundation/app-error.ts';
 import { ClusterError } from '../../../foundation/errors.ts';
 import { decode } from '../../../net/core/msgpack/decode.ts';
-import type { AnyFunction } from '../../../roles/api/define-function.ts';
 import { type KeptFields, keptFields, misreadInput } from '../../../roles/core/misread-input.ts';
 import { takeInput } from '../routed-input.ts';
-import { conflictOf, type FunctionDescription, ownVersionOf } from './describe-function.ts';
+import {
+  conflictOf,
+  type FunctionCode,
+  type FunctionDescription,
+  ownVersionOf,
+} from './describe-function.ts';
 import { misfitOf } from './result-types.ts';
 
 /** How the router's version has read one input, and what it expects of the result. It is sent as JSON. */
@@ -43,13 +47,13 @@ export function isWaitForCode(fn: string, error: unknown): boolean {
 }
 
 /** Throws the storage's request for the router's terms if it needs them. */
-export function requireTerms(definition: AnyFunction, { fingerprint, terms }: Versioned): void {
+export function requireTerms(definition: FunctionCode, { fingerprint, terms }: Versioned): void {
   if (terms !== undefined || fingerprint === undefined) return;
   if (!isOwnVersion(definition, fingerprint)) throw askForTerms();
 }
 
 /** The fingerprint of a call starts with that of its function (see `callFingerprintOf`). */
-function isOwnVersion(definition: AnyFunction, fingerprint: string | undefined): boolean {
+function isOwnVersion(definition: FunctionCode, fingerprint: string | undefined): boolean {
   return fingerprint?.startsWith(ownVersionOf(definition).fingerprint) === true;
 }
 
@@ -63,7 +67,7 @@ export function asksForTerms(error: unknown): boolean {
   return isOwnError(error, 'SCHEMA_CONFLICT') && error.field === TERMS;
 }
 
-export function encodeTerms(definition: AnyFunction, input: Uint8Array): string {
+export function encodeTerms(definition: FunctionCode, input: Uint8Array): string {
   const { version, merge, output } = ownVersionOf(definition);
   const kept = keptFields(definition.input, decode(input));
   return JSON.stringify({ version, merge, output, kept } satisfies CallerTerms);
@@ -71,7 +75,7 @@ export function encodeTerms(definition: AnyFunction, input: Uint8Array): string 
 
 /** Returns the router's terms, or undefined if it runs the same version or has sent none. */
 export function termsOf(
-  definition: AnyFunction,
+  definition: FunctionCode,
   { fingerprint, terms }: Versioned,
 ): CallerTerms | undefined {
   if (terms === undefined || isOwnVersion(definition, fingerprint)) return undefined;
@@ -81,7 +85,7 @@ export function termsOf(
 /** Parses an input that a router has accepted. If this version rejects it, that is not the caller's mistake. */
 export function receiveInput(
   fn: string,
-  definition: AnyFunction,
+  definition: FunctionCode,
   input: Uint8Array,
   terms: CallerTerms | undefined,
 ): unknown {
@@ -96,7 +100,7 @@ export function receiveInput(
 
 function requireReadable(
   fn: string,
-  definition: AnyFunction,
+  definition: FunctionCode,
   input: Uint8Array,
   terms: CallerTerms,
 ): void {
@@ -124,7 +128,11 @@ export function requireFit(
 }
 
 /** Like `requireFit`, for a mutation that has committed. Its caller must not conclude that nothing was written. */
-export function requireCommittedFit(fn: string, definition: AnyFunction, result: Uint8Array): void {
+export function requireCommittedFit(
+  fn: string,
+  definition: FunctionCode,
+  result: Uint8Array,
+): void {
   const { output } = ownVersionOf(definition);
   const field = output === null ? undefined : misfitOf(output, decode(result));
   if (field === undefined) return;

@@ -6,10 +6,9 @@
  * that returns their sum.
  */
 import { z } from 'zod';
-import type { AnyFunction } from '../../../roles/api/define-function.ts';
-import type { SpaceDefinition } from '../../../roles/api/space-definition.ts';
 import { fingerprintOf } from '../../../roles/core/describe-input.ts';
 import { isPlainObject } from '../function-values.ts';
+import type { FunctionCode } from './describe-function.ts';
 import { sourceTokens } from './source-tokens.ts';
 
 /** Identifies the code that has produced a part. */
@@ -33,9 +32,14 @@ export interface DecodedPart {
 /** The kinds of the values at each path. */
 type Shape = Map<string, Set<string>>;
 
-const sources = new WeakMap<AnyFunction, Omit<Origin, 'spaces'>>();
+interface OpenedSpace {
+  readonly name: string;
+  readonly format: readonly { readonly name: string; readonly type: string }[];
+}
 
-export function originOf(definition: AnyFunction, opened: Iterable<SpaceDefinition>): Origin {
+const sources = new WeakMap<FunctionCode, Omit<Origin, 'spaces'>>();
+
+export function originOf(definition: FunctionCode, opened: Iterable<OpenedSpace>): Origin {
   let source = sources.get(definition);
   if (source === undefined) {
     const run = sourceTokens(definition.run);

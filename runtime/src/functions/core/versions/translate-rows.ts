@@ -8,8 +8,8 @@ import type { InputDescription } from '../../../roles/core/describe-input.ts';
 import { type FieldFormat, fitsField } from '../../../storage/core/spaces/field-types.ts';
 import { valueOfNil } from '../../../storage/core/spaces/missing-values.ts';
 import { encodeValue, isPlainObject } from '../function-values.ts';
-import { type RowNames, type SpaceRows, storedNamesOf } from './describe-rows.ts';
 import { fieldsStatedBy, resultType, typesInside } from './result-types.ts';
+import { type RowNames, type SpaceRows, storedNamesOf } from './row-terms.ts';
 
 type Row = Readonly<Record<string, unknown>>;
 

@@ -5,8 +5,8 @@ import type { Migration } from '../../../roles/api/define-migration.ts';
 import type { SpaceDefinition } from '../../../roles/api/role-context.ts';
 import { createSpace } from '../../../sharding/spaces/space-access.ts';
 import { EngineStorage } from '../../../test-doubles/storages/engine-storage.ts';
-import { wantedShape } from '../../spaces/core/space-shape.ts';
 import { rehearseMigrations } from '../../spaces/rehearse-migrations.ts';
+import { wantedShape } from '../../spaces/wanted-shape.ts';
 import {
   judgeMemoryFit,
   type MemoryFigures,

@@ -8,7 +8,7 @@ import type { ShapeDifference } from './compare-shapes.ts';
 import type { SpaceShape } from './space-shape.ts';
 
 /** Starts the message that an incomplete migration throws. A rehearsal recognizes it. */
-export const UNFINISHED = 'TODO:';
+export const UNFINISHED = 'This migration is unfinished:';
 
 const IDENTIFIER = /^[a-z_]\w*$/i;
 
@@ -83,9 +83,9 @@ export function stepsFor(
     IDENTIFIER.test(name) ? name : `${quoted(name)}: old${at}`,
   );
   const names = gone.map(({ name }) => name).join(', ');
-  const todo = `${UNFINISHED} the next step deletes the values of ${names}. Carry over those that you need, then remove this line.`;
+  const warning = `${UNFINISHED} the next step deletes the values of ${names}. Carry over those that you need, then remove this line.`;
   return [
-    `throw new Error(${quoted(todo)});`,
+    `throw new Error(${quoted(warning)});`,
     remake(`({ ${[...taken, '...row'].join(', ')} }) => ({ ...row /* , converted fields */ })`),
   ];
 }

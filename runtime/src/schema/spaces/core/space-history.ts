@@ -75,7 +75,7 @@ export function hasMark(reader: Reader, kind: MarkKind, name: string, migration 
 
 export function markedSpaces(reader: Reader, kind: MarkKind): readonly string[] {
   if (reader.space(HISTORY_SPACE) === undefined) return [];
-  return reader.select(HISTORY_SPACE, [kind]).map(([, name]) => String(name));
+  return reader.select(HISTORY_SPACE, [kind]).map(([, name]) => name as string);
 }
 
 export function deleteMark(transaction: Transaction, kind: MarkKind, name: string): void {

@@ -2,11 +2,8 @@
  * A shape is a space's definition without its numeric IDs. IDs differ between replica sets, so shapes are what replica
  * sets compare and copy.
  */
-
 import { z } from 'zod';
 import { collations } from '../../../net/core/values/collations.ts';
-import { isDeclaredSpace } from '../../../roles/api/define-space.ts';
-import { RowView } from '../../../roles/api/row-view.ts';
 import {
   DEFAULT_SHARDING_FUNCTION,
   shardingFunctionName,
@@ -100,25 +97,11 @@ export function storedShape(reader: Reader, space: SpaceDefinition): SpaceShape 
 }
 
 /** The shape of a space that is created with these options. */
-export function wantedShape(options: SpaceOptions): SpaceShape {
+export function shapeOfOptions(options: SpaceOptions): SpaceShape {
   const space = completeDefinition(options);
   const primary = shapeOf(space, undefined).indexes[0]?.parts ?? [];
   const key = options.shardingKey ?? primary.map(({ field }) => field);
-  const shape = shapeOf(
-    space,
-    isSharded(space) ? { key, func: DEFAULT_SHARDING_FUNCTION } : undefined,
-  );
-  if (!isDeclaredSpace(options)) return shape;
-  const view = RowView.of(options);
-  const defaults = view.constantDefaults();
-  const renames = [...view.fields, ...view.retired].flatMap(({ stored, name }) =>
-    stored === name ? [] : [[stored, name] as const],
-  );
-  return {
-    ...shape,
-    ...(Object.keys(defaults).length > 0 && { defaults }),
-    ...(renames.length > 0 && { renames }),
-  };
+  return shapeOf(space, isSharded(space) ? { key, func: DEFAULT_SHARDING_FUNCTION } : undefined);
 }
 
 function shapeOf(space: SpaceDefinition, sharding: Sharding | undefined): SpaceShape {

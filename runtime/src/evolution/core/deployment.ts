@@ -1,18 +1,10 @@
-/** Describes a version of an application, and what a replica set stores for it, as JSON. */
+/** A version of an application, and what a replica set stores for it, as JSON. */
 import { z } from 'zod';
-import {
-  describeFunction,
-  type FunctionDescription,
-} from '../../functions/core/versions/describe-function.ts';
-import { describeJob, type JobDescription, type StoredJobs } from '../../jobs/core/compare-jobs.ts';
-import type { RoleDefinition } from '../../roles/api/define-role.ts';
-import type { DeclaredSpace } from '../../roles/api/define-space.ts';
-import type { AnyStream } from '../../roles/api/define-stream.ts';
-import { RowView } from '../../roles/api/row-view.ts';
-import { dependenciesOf } from '../../roles/role-functions.ts';
+import type { FunctionDescription } from '../../functions/core/versions/describe-function.ts';
+import type { JobDescription, StoredJobs } from '../../jobs/core/compare-jobs.ts';
 import { memoryFiguresSchema } from '../../schema/migrations/core/memory-fit.ts';
 import { schemaStateSchema } from '../../schema/spaces/core/schema-state.ts';
-import { spaceShapeSchema, wantedShape } from '../../schema/spaces/core/space-shape.ts';
+import { spaceShapeSchema } from '../../schema/spaces/core/space-shape.ts';
 
 const declarationSchema = z.object({
   name: z.string(),
@@ -58,36 +50,3 @@ export const deploymentSchema = z.object({
   jobs: z.array(z.custom<StoredJobs>()).readonly(),
 });
 export type Deployment = z.infer<typeof deploymentSchema>;
-
-export function describeRole(role: RoleDefinition): RoleDescription {
-  const { name, permanent = false, spaces = [], functions = {}, jobs = [], streams = [] } = role;
-  return {
-    name,
-    dependencies: dependenciesOf(role),
-    isPermanent: permanent,
-    spaces: spaces.map(describeDeclaration),
-    functions: Object.fromEntries(
-      Object.entries(functions).map(([each, fn]) => [each, describeFunction(fn)]),
-    ),
-    jobs: jobs.map(describeJob),
-    streams: streams.map(describeStream),
-  };
-}
-
-function describeStream({ name, spaces, run, upgrade, whenFull }: AnyStream): StreamDescription {
-  return {
-    name,
-    spaces: spaces.map((space) => space.name).sort(),
-    isStrict: run !== undefined && upgrade === undefined,
-    whenFull: whenFull ?? 'reject',
-  };
-}
-
-function describeDeclaration(space: DeclaredSpace): DeclarationDescription {
-  const { fields, retired } = RowView.of(space);
-  const names = Object.fromEntries<string | null>([
-    ...fields.map(({ stored, name }) => [stored, name] as const),
-    ...retired.map(({ stored }) => [stored, null] as const),
-  ]);
-  return { name: space.name, shape: wantedShape(space), names };
-}

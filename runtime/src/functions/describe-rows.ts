@@ -1,34 +1,11 @@
-/** Describes, as JSON, how one version of an application reads the rows in a function's result. */
-import type { AnyFunction } from '../../../roles/api/define-function.ts';
-import type { RoleDefinition } from '../../../roles/api/define-role.ts';
-import type { DefinedSpace } from '../../../roles/api/defined-space.ts';
-import { RowView } from '../../../roles/api/row-view.ts';
-import { fingerprintOf, type InputDescription } from '../../../roles/core/describe-input.ts';
-import type { FieldFormat } from '../../../storage/core/spaces/field-types.ts';
-import { ownVersionOf } from './describe-function.ts';
-
-/** What it takes to recognize the rows of a declaration. Receipts store it, so it is short. */
-export interface RowNames {
-  readonly space: string;
-  /** Two declarations with the same fingerprint have the same rows. */
-  readonly fingerprint: string;
-  /** A renamed field has its declared and its stored name. */
-  readonly names: readonly (string | readonly [name: string, stored: string])[];
-}
-
-export interface SpaceRows extends RowNames {
-  /** The format of each of `names`. Its `missingValue` is the field's constant default. */
-  readonly formats: readonly FieldFormat[];
-  /** The stored names of the retired fields. */
-  readonly retired: readonly string[];
-}
-
-export interface RowTerms {
-  readonly spaces: readonly SpaceRows[];
-  /** The keys of the object literals in the source of `run`. */
-  readonly keys: readonly string[];
-  readonly output: InputDescription | null;
-}
+/** Derives the `RowTerms` of a function from the declarations of the application's roles. */
+import type { AnyFunction } from '../roles/api/define-function.ts';
+import type { RoleDefinition } from '../roles/api/define-role.ts';
+import type { DefinedSpace } from '../roles/api/defined-space.ts';
+import { RowView } from '../roles/api/row-view.ts';
+import { fingerprintOf } from '../roles/core/describe-input.ts';
+import { ownVersionOf } from './core/versions/describe-function.ts';
+import type { RowTerms, SpaceRows } from './core/versions/row-terms.ts';
 
 const known = new WeakMap<DefinedSpace, SpaceRows>();
 
@@ -75,9 +52,4 @@ export function describeRows(definition: AnyFunction, roles: Iterable<RoleDefini
 export function callFingerprintOf(definition: AnyFunction, { spaces, keys }: RowTerms): string {
   const rows = fingerprintOf([spaces.map(({ fingerprint }) => fingerprint).sort(), keys]);
   return ownVersionOf(definition).fingerprint + rows;
-}
-
-/** Returns the stored name of each field, by its declared name. */
-export function storedNamesOf({ names }: RowNames): Map<string, string> {
-  return new Map(names.map((each) => (typeof each === 'string' ? [each, each] : each)));
 }

@@ -1,0 +1,47 @@
+/** Describes a role's declarations as JSON, which another version of the application can compare with its own. */
+import { describeFunction } from '../functions/core/versions/describe-function.ts';
+import { describeJob } from '../jobs/core/compare-jobs.ts';
+import type { RoleDefinition } from '../roles/api/define-role.ts';
+import type { DeclaredSpace } from '../roles/api/define-space.ts';
+import type { AnyStream } from '../roles/api/define-stream.ts';
+import { RowView } from '../roles/api/row-view.ts';
+import { dependenciesOf } from '../roles/role-functions.ts';
+import { wantedShape } from '../schema/spaces/wanted-shape.ts';
+import type {
+  DeclarationDescription,
+  RoleDescription,
+  StreamDescription,
+} from './core/deployment.ts';
+
+export function describeRole(role: RoleDefinition): RoleDescription {
+  const { name, permanent = false, spaces = [], functions = {}, jobs = [], streams = [] } = role;
+  return {
+    name,
+    dependencies: dependenciesOf(role),
+    isPermanent: permanent,
+    spaces: spaces.map(describeDeclaration),
+    functions: Object.fromEntries(
+      Object.entries(functions).map(([each, fn]) => [each, describeFunction(fn)]),
+    ),
+    jobs: jobs.map(describeJob),
+    streams: streams.map(describeStream),
+  };
+}
+
+function describeStream({ name, spaces, run, upgrade, whenFull }: AnyStream): StreamDescription {
+  return {
+    name,
+    spaces: spaces.map((space) => space.name).sort(),
+    isStrict: run !== undefined && upgrade === undefined,
+    whenFull: whenFull ?? 'reject',
+  };
+}
+
+function describeDeclaration(space: DeclaredSpace): DeclarationDescription {
+  const { fields, retired } = RowView.of(space);
+  const names = Object.fromEntries<string | null>([
+    ...fields.map(({ stored, name }) => [stored, name] as const),
+    ...retired.map(({ stored }) => [stored, null] as const),
+  ]);
+  return { name: space.name, shape: wantedShape(space), names };
+}
