@@ -40,7 +40,7 @@ async function open(t: TestContext, failover: (typeof MODES)[number], sizes: rea
   }));
   const cluster = await startCluster({
     ...{
-      main: new URL('fixtures/backup/main.ts', import.meta.url),
+      main: new URL('fixtures/parcels-application.ts', import.meta.url),
       failover,
       bucketCount: BUCKETS,
     },
