@@ -181,6 +181,12 @@ export class RunningCluster extends TonearmUp {
     return Promise.all(statuses);
   }
 
+  /** Waits for the pod's snapshot in progress, and takes another if anything was written since that one began. */
+  async takeSnapshot(pod: string): Promise<void> {
+    const { status, body } = await this.#request(pod, 'POST', '/admin/snapshot', {});
+    assert.equal(status, 200, JSON.stringify(body));
+  }
+
   /** Returns the folder of the pod's data volume. */
   async volumeOf(pod: string): Promise<string> {
     const { spec } = await this.get<{ spec: { volumeName: string } }>(`pvc/data-${pod}`);

@@ -2,7 +2,7 @@
  * Mounts a small file system that fills up quickly, for an instance's working directory. It needs the right to mount.
  */
 import { spawnSync } from 'node:child_process';
-import { appendFileSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
+import { appendFileSync, mkdirSync, mkdtempSync, rmSync, statfsSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 
@@ -32,6 +32,18 @@ export class SmallDisk {
     insist(mount('-o', `remount,size=${size}`, this.#folder));
   }
 
+  /** Shrinks the file system to the size of its files plus `freeBytes`, even while a process writes to it. */
+  shrink(freeBytes: number): void {
+    for (;;) {
+      const used = this.#usedBytes();
+      const failure = mount('-o', `remount,size=${used + freeBytes}`, this.#folder);
+      // The kernel rejects a size that the files have outgrown since they were measured.
+      if (failure !== undefined && this.#usedBytes() !== used) continue;
+      insist(failure);
+      return;
+    }
+  }
+
   /** Takes all free space with a file, as another program might. */
   fill(): void {
     try {
@@ -48,6 +60,11 @@ export class SmallDisk {
   /** Unmounts lazily, because a process that was just stopped may still have files open. */
   unmount(): void {
     spawnSync('/bin/umount', ['-l', this.#folder]);
+  }
+
+  #usedBytes(): number {
+    const { blocks, bfree, bsize } = statfsSync(this.#folder);
+    return (blocks - bfree) * bsize;
   }
 }
 

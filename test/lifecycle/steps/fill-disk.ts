@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { cpSync, lstatSync, mkdtempSync, rmSync, statfsSync, symlinkSync } from 'node:fs';
+import { cpSync, lstatSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs';
 import path from 'node:path';
 import { reasonAgainstMounting, SmallDisk } from '../../support/small-disk.ts';
 import { isOneOf } from '../../support/wait-until.ts';
@@ -42,8 +42,9 @@ export const fillDisk: Step = {
     const pid = cluster.pidOf(pod);
     await world.withFault([DISK_FULL], async () => {
       await workload.stopLoad();
-      const { blocks, bfree, bsize } = statfsSync(folder);
-      disk.resize(String((blocks - bfree) * bsize + LEFT_BYTES));
+      // An instance whose data has shrunk takes a snapshot soon after it starts. That would free space on the full volume.
+      await cluster.takeSnapshot(pod);
+      disk.shrink(LEFT_BYTES);
       const rejection = await untilPasses('a write to be rejected', async () => {
         const errors = await workload.writeMany(10 * PROBES, CLIENT_TIMEOUT_MS);
         return errors.find((error) => isOneOf([DISK_FULL], error)) ?? assert.fail(errors.join());
