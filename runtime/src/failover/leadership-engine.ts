@@ -14,6 +14,7 @@ import type { GrantAnswer } from './peer-methods.ts';
 
 export interface KnownLeader {
   readonly uuid: string;
+  /** It is 0 for an instance that is presumed to lead, until gossip brings its term. */
   readonly term: number;
 }
 

@@ -48,7 +48,7 @@ interface Held {
 export interface Flight {
   readonly leader: KnownLeader;
   readonly sentMs: number;
-  /** Called when another instance leads in a higher term. The call may have completed by then. */
+  /** Called when the leadership under which the call was sent has ended. The call may have completed by then. */
   readonly overtaken: (by: KnownLeader) => void;
   readonly mode: 'read' | 'write';
 }
@@ -213,7 +213,7 @@ export class ReplicaSetGate {
     const { leader } = this;
     this.#announced = leader;
     if (leader === undefined) return;
-    const overtaken = this.#flights.toArray().filter((flight) => flight.leader.term < leader.term);
+    const overtaken = this.#flights.toArray().filter((flight) => supersedes(leader, flight.leader));
     for (const flight of overtaken) if (flight.mode === 'read') flight.overtaken(leader);
     if (overtaken.some(({ mode }) => mode === 'write')) void this.#giveUp(overtaken, leader);
   }
@@ -382,4 +382,13 @@ export class ReplicaSetGate {
       return false;
     }
   }
+}
+
+/**
+ * Learning the term of a presumed leader changes nothing. A later term of the same instance does, because it may have
+ * restarted on another machine, from where it cannot close its old connections.
+ */
+function supersedes(leader: KnownLeader, earlier: KnownLeader): boolean {
+  const isConfirmation = earlier.term === 0 && earlier.uuid === leader.uuid;
+  return leader.term > earlier.term && !isConfirmation;
 }

@@ -286,6 +286,22 @@ describe('a router whose leader does not respond', () => {
     assert.equal(read.outcome, 'read');
   });
 
+  for (const [when, term, uuid, outcome, sent] of [
+    ['keeps waiting when it only learns the term of its leader', 0, A, 'waits', 2],
+    ['stops waiting when it had presumed the wrong leader', 0, B, 'OUTCOME_UNKNOWN', 3],
+    ['stops waiting when the leader returns in a later term', 1, A, 'OUTCOME_UNKNOWN', 3],
+  ] as const)
+    it(when, async () => {
+      const fixture = new Fixture();
+      fixture.moveTo({ uuid: A, term });
+      const write = fixture.call();
+      fixture.call({ mode: 'read' });
+      await fixture.clock.advance(0);
+      fixture.moveTo({ uuid, term: 2 });
+      await fixture.clock.advance(2000);
+      assert.deepEqual([write.outcome, fixture.open.length], [outcome, sent]);
+    });
+
   it('accepts a response that was in flight during a switchover', async () => {
     const fixture = new Fixture();
     const write = fixture.call();
