@@ -1,8 +1,12 @@
 /** Tests results with rows between routers and storages that declare a space differently. */
 import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
 import { describe, it } from 'node:test';
 import { z } from 'zod';
 import { describeRole } from '../evolution/describe-role.ts';
+import { decode } from '../net/core/msgpack/decode.ts';
+import { encode } from '../net/core/msgpack/encode.ts';
+import type { Tuple } from '../net/core/values/values.ts';
 import { mutation, query, queryAll } from '../roles/api/define-function.ts';
 import { type DeclaredSpace, defineSpace } from '../roles/api/define-space.ts';
 import type { Transaction } from '../roles/api/transaction.ts';
@@ -271,6 +275,25 @@ describe('a row in the receipt of an idempotency key', () => {
         }
         assert.equal(await world.commits(), 1);
       }
+  });
+
+  it('is stored and read in its first format', async () => {
+    const stored = decode(
+      readFileSync(new URL('testdata/receipt-with-rows.msgpack', import.meta.url)),
+    ) as Tuple;
+    const writing = await start();
+    await call(writing, before, before, KEY);
+    assert.deepEqual(
+      (await writing.engine.read((rows) => rows.select('_idempotency_key', []))).map((row) =>
+        encode(row),
+      ),
+      [encode(stored)],
+    );
+
+    const reading = await start();
+    await reading.engine.write((rows) => rows.insert('_idempotency_key', stored));
+    assert.deepEqual(await call(reading, after, after, KEY), [nextRow]);
+    assert.equal(await reading.commits(), 0);
   });
 
   it('has the default of a field that was added later', async () => {

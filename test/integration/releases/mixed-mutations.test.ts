@@ -190,6 +190,16 @@ it('runs each mutation once through leader kills, beside instances of 0.3.0', {
   );
   const advance = (): Promise<unknown> => Promise.all(writers.map((writer) => writer.advance()));
 
+  /** Repeats an earlier call of each writer that has idempotency keys, through both routers. */
+  const repeatCalls = async (valueOf: (writer: number) => number): Promise<void> => {
+    for (const client of clients)
+      for (const { id, ranOn } of writers.filter((writer) => writer.id % 2 === 1)) {
+        const value = valueOf(id);
+        const repeated = await countersOf(client).increment(id, { idempotencyKey: String(value) });
+        assert.deepEqual(repeated, { id, value, ranOn: ranOn[value - 1] });
+      }
+  };
+
   let fromReceipts = 0;
   for (const kill of KILLS) {
     await advance();
@@ -208,6 +218,8 @@ it('runs each mutation once through leader kills, beside instances of 0.3.0', {
       `${kill.leader} to ${kill.successor}: receipts answered the writers ${found.map(({ id }) => id).join(' ')}`,
     );
     fromReceipts += found.length;
+    // The successor reads the last receipts that the dead leader acknowledged.
+    await repeatCalls((writer) => counts[writer]!);
     if (kill.returnsAs === NEW) upgraded.add(leader.name);
     leader.start();
     await cluster.ready([leader]);
@@ -217,12 +229,9 @@ it('runs each mutation once through leader kills, beside instances of 0.3.0', {
     assert.ifError(failure);
   assert.ok(fromReceipts > 0, 'No kill interrupted a committed mutation.');
 
+  // A storage of 0.3.0 ran the first calls.
+  await repeatCalls(() => 1);
   for (const client of clients) {
-    // Each router also repeats the first calls of the other, which a storage of 0.3.0 ran.
-    for (const { id, ranOn } of writers.filter((writer) => writer.id % 2 === 1)) {
-      const repeated = await countersOf(client).increment(id, { idempotencyKey: '1' });
-      assert.deepEqual(repeated, { value: 1, ranOn: ranOn[0] });
-    }
     assert.deepEqual(
       new Map((await countersOf(client).all()).map(({ id, value }) => [id, value])),
       new Map(writers.map(({ id, ranOn }) => [id, ranOn.length])),
