@@ -25,6 +25,7 @@ import type { BucketTable } from './bucket-table.ts';
 import { FormatCheck } from './format-check.ts';
 import { IndexBuild } from './indexes/index-build.ts';
 import type { IndexMemory, MemoryIndex } from './indexes/memory-index.ts';
+import { MisfitRows } from './paths/misfit-rows.ts';
 import { newIndex, PathIndex } from './paths/path-index.ts';
 import { type LocatedRow, misfitError } from './paths/row-entries.ts';
 import { ShardedRows } from './sharded-rows.ts';
@@ -477,12 +478,12 @@ export class MemorySpace {
   }
 
   #checkAllPaths(handles: Uint32Array, index: PathIndex): void {
-    try {
-      for (const handle of handles) this.#requireFit(index, index.located(handle));
-    } catch (error) {
-      index.dispose();
-      throw error;
-    }
+    const misfits = new MisfitRows(this.#memory.arena, this.#definition, index);
+    for (const handle of handles) misfits.add(handle);
+    const error = misfits.error();
+    if (error === undefined) return;
+    index.dispose();
+    throw error;
   }
 
   #requireFit(index: PathIndex, row: LocatedRow): void {

@@ -10,8 +10,8 @@
  */
 import { assert } from '../../../../foundation/assert.ts';
 import type { IndexDefinition, SpaceDefinition } from '../../spaces/space-definition.ts';
+import { MisfitRows } from '../paths/misfit-rows.ts';
 import { newIndex, PathIndex } from '../paths/path-index.ts';
-import { type Misfit, misfitError } from '../paths/row-entries.ts';
 import { TupleCheck } from '../tuple-check.ts';
 import { KeyOrder } from './key-order.ts';
 import type { IndexMemory, MemoryIndex } from './memory-index.ts';
@@ -40,8 +40,7 @@ export class IndexBuild {
   #isOver = false;
   /** How many rows in the new index repeat the key of another row. It stays 0 for an index that is not unique. */
   #duplicates = 0;
-  #misfits = 0;
-  #lastMisfit: Misfit | undefined;
+  readonly #misfits: MisfitRows | undefined;
 
   constructor(memory: IndexMemory, space: BuiltSpace, definition: IndexDefinition) {
     const primary = space.primary.definition;
@@ -51,6 +50,8 @@ export class IndexBuild {
     this.#order = new KeyOrder(memory.arena, primary, primary);
     this.#lastPositions = new Int32Array(this.#check.positions.length);
     this.index = newIndex(memory, space.definition, definition);
+    if (this.index instanceof PathIndex)
+      this.#misfits = new MisfitRows(memory.arena, space.definition, this.index);
   }
 
   get isFilled(): boolean {
@@ -119,8 +120,8 @@ export class IndexBuild {
       this.#isFilled && !this.#isOver,
       'a built index must be taken only once, after its build finishes',
     );
-    if (this.#misfits > 0 && this.#lastMisfit !== undefined)
-      throw misfitError(this.#space.definition, this.index.definition.name, this.#lastMisfit);
+    const error = this.#misfits?.error();
+    if (error !== undefined) throw error;
     if (this.#duplicates > 0) return 'duplicate';
     this.#isOver = true;
     return this.index;
@@ -133,11 +134,7 @@ export class IndexBuild {
   }
 
   #add(handle: number): void {
-    const misfit = this.#misfitOf(handle);
-    if (misfit !== undefined) {
-      this.#misfits += 1;
-      this.#lastMisfit = misfit;
-    }
+    this.#misfits?.add(handle);
     this.#duplicates += this.#sharedKeys(handle);
     this.index.add(handle);
   }
@@ -145,12 +142,7 @@ export class IndexBuild {
   #take(handle: number): void {
     this.index.remove(handle);
     this.#duplicates -= this.#sharedKeys(handle);
-    if (this.#misfitOf(handle) !== undefined) this.#misfits -= 1;
-  }
-
-  #misfitOf(handle: number): Misfit | undefined {
-    const { index } = this;
-    return index instanceof PathIndex ? index.misfitOf(index.located(handle)) : undefined;
+    this.#misfits?.remove(handle);
   }
 
   /** Counts the keys of this tuple that a unique index already has. */

@@ -240,6 +240,23 @@ describe('indexes with paths', () => {
     assertIndexed(build((tx) => [3, 2, 90].map((id) => tx.delete('s', [id]))));
   });
 
+  it('name a stored row that does not fit, and not one that was corrected during the build', () => {
+    const refused = (corrected: number, isOnline: boolean, message: RegExp): void => {
+      const engine = newEngine([primary]);
+      within(engine, (tx) => {
+        for (let id = 0; id < 150; id++) tx.insert('s', rowWith(id, [id === 2 ? true : id]));
+      });
+      if (isOnline) engine.beginIndex('s', tag, 0)!.step(200);
+      within(engine, (tx) => {
+        for (let id = 0; id < corrected; id++) tx.replace('s', rowWith(id, ['a']));
+      });
+      assert.throws(() => within(engine, (tx) => tx.createIndex('s', tag)), { message });
+    };
+    for (const isOnline of [true, false])
+      refused(2, isOnline, /not boolean\. This is in row \[2\]\. In all, 148 rows do not fit/);
+    refused(149, true, /not unsigned\. In all, 1 row does not fit/);
+  });
+
   it('reject a row with a wrong nested value, naming the path', () => {
     const engine = newEngine(all);
     const refused = (row: Tuple, field: string, message: RegExp): void =>

@@ -215,12 +215,13 @@ export function misfitError(
   space: SpaceDefinition,
   index: string,
   { part, wanted, found }: Misfit,
+  where = '',
 ): ClusterError {
   const field = partName(space.format, part);
   const instead = found === undefined ? 'but it is missing' : `not ${found}`;
   return new ClusterError('TUPLE_INVALID', {
     field,
-    message: `For the index "${index}" of "${space.name}", "${field}" must be ${wanted}, ${instead}.`,
+    message: `For the index "${index}" of "${space.name}", "${field}" must be ${wanted}, ${instead}.${where}`,
     protocolNumber: found === undefined ? errorNumber.FIELD_MISSING : errorNumber.FIELD_TYPE,
   });
 }
