@@ -1,7 +1,7 @@
 /** Tests rollouts whose migration does not fit or fails, in two storage replica sets of two instances each. */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
-import type { InstanceStatus } from '@tonearm/runtime/contract';
+import { type InstanceStatus, migrationsOverviewSchema } from '@tonearm/runtime/contract';
 import {
   type DeclaredSpace,
   defineMigration,
@@ -56,6 +56,21 @@ describe('a rollout with a migration', () => {
     return (body as InstanceStatus).migration?.state;
   }
 
+  /** Waits until both the router and the first storage's follower list the migrations like this. */
+  async function awaitListed(wanted: RegExp): Promise<void> {
+    for (const instance of [cluster.instance(0), cluster.instance(1, 1)])
+      await eventually('the migrations are listed', async () => {
+        const { body } = await instance.request('GET', '/admin/migrations');
+        const views = migrationsOverviewSchema
+          .parse(body)
+          .replicaSets.flatMap(({ migrations }) => migrations);
+        assert.match(
+          views.map(({ name, state, error }) => `${name} ${state}: ${error}`).join('\n'),
+          wanted,
+        );
+      });
+  }
+
   async function schemaIssues(set: number): Promise<string> {
     const { issues } = await cluster.instance(set).status();
     return issues
@@ -84,6 +99,7 @@ describe('a rollout with a migration', () => {
       /"0001" does not fit in memory: the copy of "note" needs at least \d+ MiB/,
     );
     assert.equal(await stateOf(1), 'refused');
+    await awaitListed(/^0001 failed: the copy of "note" needs at least .*$/);
     assert.equal((await cluster.instance(1, 1).request('GET', '/health/ready')).status, 503);
     await replaceAll('short');
     await cluster.healthy();
@@ -113,11 +129,13 @@ describe('a rollout with a migration', () => {
       const { error } = await cluster.instance(1, 1).status();
       assert.match(error ?? '', /"0001" failed when this instance was the leader: .*the last row/);
     });
+    await awaitListed(/^0001 failed: .*the last row$/);
   });
 
   it('moves buckets after a rollback', async () => {
     await cluster.restart(1, 1, OLD);
     await cluster.healthy();
+    await awaitListed(/^$/);
     const before = await cluster.on(1).space('note').count();
     await cluster.addStorage(OLD);
     await waitUntil(

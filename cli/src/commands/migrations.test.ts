@@ -30,6 +30,14 @@ describe('the table of migrations', () => {
     ]);
   });
 
+  it('does not say that there are none while a leader is unavailable', () => {
+    const replicaSets = [{ ...replicaSet('storage-1', []), error: 'It has no leader.' }];
+    assert.deepEqual(renderMigrations({ replicaSets }), [
+      'Status unknown',
+      '  storage-1: It has no leader.',
+    ]);
+  });
+
   it('says that there are none', () => {
     assert.deepEqual(renderMigrations({ replicaSets: [replicaSet('storage-1', [])] }), [
       'The application has no migrations.',

@@ -39,6 +39,7 @@ export function renderMigrations({ replicaSets }: MigrationsOverview): readonly 
     }
     return [name, `${done}/${replicaSets.length}`, others.join('; ')];
   });
+  if (rows.length === 0 && silent.length > 0) return ['Status unknown', ...silent];
   return [
     ...(rows.length === 0
       ? ['The application has no migrations.']

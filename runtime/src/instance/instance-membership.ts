@@ -147,6 +147,15 @@ export class InstanceMembership {
     return downMembers(this.service.heard(), topology, systemClock.wallMs());
   }
 
+  /** Returns the UUIDs of the instances that advertise this state, and are not known to be down. */
+  inState(state: InstanceStateName): ReadonlySet<string> {
+    const found = this.service
+      .entries()
+      .filter(({ status }) => status === 'alive' || status === 'suspect')
+      .filter(({ payload }) => payload['state'] === state);
+    return new Set(found.flatMap(({ payload }) => payload['uuid'] ?? []));
+  }
+
   view(): GossipView[] {
     return describeMembership(this.service);
   }

@@ -70,6 +70,7 @@ import type { AnyRole } from '../roles/api/define-role.ts';
 import { rpcMethods } from '../roles/peer-methods.ts';
 import type { RoleHost } from '../roles/role-host.ts';
 import { orderMigrations } from '../schema/migrations/core/order-migrations.ts';
+import { migrationsOverview } from '../schema/migrations/migrations-overview.ts';
 import { HttpListener } from '../server/adapters/http-listener.ts';
 import { type Auth, cartridgeSessionRoutes } from '../server/http/auth/session-handlers.ts';
 import { buildHttpApp } from '../server/http/http-app.ts';
@@ -802,7 +803,8 @@ export class Instance {
       databaseUsers: this.#auth.databaseUsers,
       issueLoginCode: () => this.#auth.http.issueCode(),
       schema: this.#services.schema,
-      migrations: () => this.#services.migrations(),
+      migrations: () =>
+        migrationsOverview(this.#services.leaders, this.#membership.inState('OperationError')),
       application: () => collectDeployments(this.#services.leaders),
       data: this.#webUi.data,
       jobs: this.work.admin,

@@ -9,7 +9,6 @@ import { expirationRole } from '../built-in-roles/expiration/expiration.ts';
 import { shardedQueueRoles } from '../built-in-roles/sharded-queue.ts';
 import type { ConfigService } from '../config/config-service.ts';
 import { topologyOf, vshardGroupsOf } from '../config/core/read-sections.ts';
-import type { MigrationsOverview } from '../contract/migrations.ts';
 import { isReadOnly } from '../contract/read-only.ts';
 import { isFrozen } from '../contract/site.ts';
 import type { CrudSpace } from '../crud/core/crud-space.ts';
@@ -41,7 +40,6 @@ import { FunctionStats } from '../roles/function-stats.ts';
 import { RoleHost, type RoleScope } from '../roles/role-host.ts';
 import { RpcService } from '../roles/rpc-service.ts';
 import { ClusterSchema } from '../schema/ddl/cluster-schema.ts';
-import { migrationsOverview } from '../schema/migrations/migrations-overview.ts';
 import { crudRoutes } from '../server/http/crud-routes.ts';
 import { functionRoutes } from '../server/http/function-routes.ts';
 import { streamRoutes } from '../server/http/stream-routes.ts';
@@ -338,10 +336,6 @@ export class RoleServices {
       if (ofFunctions !== undefined) await app.register(ofFunctions);
       await app.register(streamRoutes({ router, clock: systemClock, version: RUNTIME_VERSION }));
     };
-  }
-
-  migrations(): Promise<MigrationsOverview> {
-    return migrationsOverview(this.leaders);
   }
 
   describeDeployment(): Promise<Deployment> {

@@ -32,11 +32,12 @@ export function Migrations(): ReactNode {
             {silent.length > 0 && (
               <Notice tone="warn">No leader responds in {silent.join(', ')}.</Notice>
             )}
-            {runs.length === 0 ? (
+            {runs.length === 0 && silent.length === 0 && (
               <Empty icon="data" title="The application has no migrations">
                 Declare them with defineMigration, and pass them to runCluster.
               </Empty>
-            ) : (
+            )}
+            {runs.length > 0 && (
               <Card title="Migrations">
                 <Table
                   label="Migrations"

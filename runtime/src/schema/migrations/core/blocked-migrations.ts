@@ -1,0 +1,20 @@
+/**
+ * Adds to a leader's list the migrations that have stopped a rollout. A leader with the old code has no record of a
+ * migration that was withdrawn or that does not fit, so its list alone would show that all is done.
+ */
+import type { InstanceStatus } from '../../../contract/instance-status.ts';
+import type { MigrationView } from '../../../contract/migrations.ts';
+
+export function withBlocked(
+  ofLeader: readonly MigrationView[],
+  ofMembers: readonly InstanceStatus['migration'][],
+): MigrationView[] {
+  const views = [...ofLeader];
+  for (const migration of ofMembers) {
+    if (migration?.state !== 'failed' && migration?.state !== 'refused') continue;
+    const { name, rows, error } = migration;
+    if (views.some((view) => view.name === name)) continue;
+    views.push({ name, state: 'failed', isKnown: false, rows, began: null, ended: null, error });
+  }
+  return views.toSorted((a, b) => (a.name < b.name ? -1 : 1));
+}
