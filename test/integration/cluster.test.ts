@@ -3,7 +3,7 @@
  * write load. No acknowledged write may be lost or duplicated, and a replica set may never have two leaders.
  */
 import assert from 'node:assert/strict';
-import { existsSync } from 'node:fs';
+import { existsSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { after, before, describe, it, type TestContext } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -284,6 +284,10 @@ describe('a cluster of real processes with a real etcd', { skip: absent }, () =>
     assert.match(lost[0]?.message ?? '', /^1 rows of term \d+ are not in the data/);
     const file = /kept in (lost\/\d+\.xlog)/.exec(lost[0]?.message ?? '')?.[1] ?? '';
     assert.ok(existsSync(path.join(leader.workdir, 'data', file)));
+    rmSync(path.join(leader.workdir, 'data', file));
+    await cluster.wait('the issue of the deleted file has ended', async () =>
+      (await lostRows(leader)).every(({ message }) => !message.includes(file)),
+    );
   });
 
   it('has every row after all instances were killed at once', async (test) => {

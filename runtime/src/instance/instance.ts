@@ -739,6 +739,7 @@ export class Instance {
   }
 
   #status(): ReturnType<typeof describeInstance> {
+    this.#replicaSet?.storage.copies.store.lost.refresh();
     return describeInstance({
       capacities: this.#capacities(),
       options: this.#settings,

@@ -42,6 +42,7 @@ import { areLocal, refuseSynchronous, SynchronousSpaces } from './acknowledgemen
 import { type RequiredEntries, requireUnion, sameInSyncEntry } from './core/leader-progress.ts';
 import { type PromiseAnswer, type PullAnswer, type PullRequest } from './core/messages.ts';
 import type { LeadershipPort } from './leadership.ts';
+import { missingBefore } from './merge/core/lineage.ts';
 import { replicationMethods } from './peer-methods.ts';
 import { requireReplicaSet, StorageCopies } from './storage-copies.ts';
 import { type StorageFigures, storageFigures } from './storage-figures.ts';
@@ -303,7 +304,10 @@ export class StorageService {
 
   issues(): readonly Issue[] {
     const ofTerm = this.#leader?.issues() ?? [];
-    const lost = this.#store.lost.issues((file) => this.#store.isMerged(file, this.replicaSetUuid));
+    const lost = this.#store.lost.issues(
+      (file) => this.#store.isMerged(file, this.replicaSetUuid),
+      (file) => missingBefore(file, this.#store.history),
+    );
     return [...lost, ...this.copies.issues(), ...ofTerm];
   }
 

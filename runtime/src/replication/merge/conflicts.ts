@@ -19,7 +19,6 @@ import {
   isRejection,
   mayHaveMoved,
   replacesOtherJob,
-  showConflict,
   whyElsewhere,
 } from './core/changed-rows.ts';
 import {
@@ -30,6 +29,8 @@ import {
   readConflict,
   removeConflict,
 } from './core/merge-spaces.ts';
+import { whyOutdated } from './core/row-schema.ts';
+import { showConflict } from './core/show-conflict.ts';
 
 const PAGE_BYTES = 1024 * 1024;
 const RESOLVE_PAGE = 200;
@@ -53,7 +54,7 @@ export function listConflicts(
       if (bytes > PAGE_BYTES) break;
       const conflict = requireConflict(reader, key);
       bytes += conflict.changes.reduce((sum, change) => sum + change.bytes.length, 0);
-      conflicts.push(showConflict(engine, conflict, request.offset));
+      conflicts.push(showConflict(engine, reader, conflict, request.offset));
     }
     const next = keys.length > conflicts.length ? (conflicts.at(-1)?.id ?? null) : null;
     return { total: countConflicts(reader), conflicts, next };
@@ -117,7 +118,7 @@ function applyLost(
   older: ChangeMarks,
 ): void {
   try {
-    requireApplicable(engine, conflict);
+    requireApplicable(engine, transaction, conflict);
     const id = conflict.changes.map((change) => older.of(change)?.conflict).find(Boolean);
     if (id !== undefined) {
       const message = `The older conflict ${id} writes one of its keys. Resolve that one first.`;
@@ -154,7 +155,8 @@ async function resolve(
   }
 }
 
-function requireApplicable(engine: MemoryEngine, { mayApply, message, changes }: Conflict): void {
+function requireApplicable(engine: MemoryEngine, reader: Reader, conflict: Conflict): void {
+  const { mayApply, message, changes } = conflict;
   let why = mayApply ? undefined : message;
   if (changes.some((change) => isReceiptTaken(engine, change)))
     why ??= 'The surviving side has handled the same call.';
@@ -162,7 +164,8 @@ function requireApplicable(engine: MemoryEngine, { mayApply, message, changes }:
     why ??= 'A row that it deletes may have moved to another replica set.';
   const refusal =
     why === undefined
-      ? changes.map((change) => whyElsewhere(engine, change)).find(Boolean)
+      ? (whyOutdated(reader, conflict) ??
+        changes.map((change) => whyElsewhere(engine, change)).find(Boolean))
       : `${why} Only the side "surviving" can be chosen.`;
   if (refusal !== undefined)
     throw new ClusterError('REQUEST_INVALID', { field: 'side', message: refusal });

@@ -16,7 +16,7 @@ import type { TermRun } from '../../storage/wal/core/term-history.ts';
 import type { StorageService } from '../storage-service.ts';
 import type { ReplicaStore } from '../store/replica-store.ts';
 import type { ConflictHook } from './core/ask-hook.ts';
-import { applyChange, isRejection, showConflict } from './core/changed-rows.ts';
+import { applyChange, isRejection } from './core/changed-rows.ts';
 import { type Lineage, lineageOf } from './core/lineage.ts';
 import {
   addConflict,
@@ -32,6 +32,8 @@ import {
 } from './core/merge-spaces.ts';
 import { MergeWindow, type Verdict } from './core/merge-window.ts';
 import { type LostTransaction, readLost, useOf } from './core/read-lost.ts';
+import { NO_MIGRATIONS } from './core/row-schema.ts';
+import { showConflict } from './core/show-conflict.ts';
 import { isData, transactionsOf } from './core/wal-rows.ts';
 
 export type LostBatch = Omit<Batch, 'term'>;
@@ -184,6 +186,7 @@ export class MergeRun {
       reason: 'unknown-history',
       message,
       mayApply: false,
+      schema: { migrations: NO_MIGRATIONS, fields: new Map<string, string[]>() },
       changes: [],
     } as const;
     const blocked = progress.blocked ?? 'missing';
@@ -202,7 +205,8 @@ export class MergeRun {
     const { hook, limits } = this.#options;
     await this.#createSpaces();
     const lineage = step.lineage.history;
-    const window = new MergeWindow({ engine: this.#engine(), transactions, lineage, hook });
+    const { origin } = step.file;
+    const window = new MergeWindow({ engine: this.#engine(), transactions, lineage, origin, hook });
     await this.#seeLaterJobs(window, step, transactions);
     await this.#seeConflicts(window);
     this.#seen = step.lineage.fork;
@@ -280,7 +284,9 @@ export class MergeRun {
     const changes = verdict.kind === 'resolved' ? lost.changes : verdict.changes;
     const conflict = { ...objection, key: [progress.term, lost.first] as const, changes };
     window.seeConflict(conflict);
-    return commit((transaction) => this.#list(transaction, conflict));
+    return commit((transaction) =>
+      this.#list(transaction, { ...conflict, schema: window.schemaOf(transaction, lost) }),
+    );
   }
 
   /** A transaction that a merge wrote on the lost side is a copy. Its original is merged from its own file. */
@@ -303,7 +309,7 @@ export class MergeRun {
     else {
       this.#dryConflicts.push(conflict);
       if (status.preview.length < PREVIEW_CONFLICTS)
-        status.preview.push(showConflict(this.#engine(), conflict));
+        status.preview.push(showConflict(this.#engine(), transaction, conflict));
     }
     status.conflicts++;
   }

@@ -22,6 +22,7 @@ import { SimulatedClock } from '../../testing/simulated-clock.ts';
 import type { Leadership } from '../leadership.ts';
 import { StorageService } from '../storage-service.ts';
 import type { ConflictHook } from './core/ask-hook.ts';
+import { describeSpaces, migrationsDigest } from './core/row-schema.ts';
 import { MergeService } from './merge-service.ts';
 import { mergeMethods } from './peer-methods.ts';
 
@@ -132,9 +133,11 @@ class Fork {
       next += batch.rowCount;
       return batch;
     });
-    const spaces = Object.fromEntries(engine.catalog.inOrder().map((one) => [one.id, one.name]));
+    const schema = { ...describeSpaces(engine), migrations: migrationsDigest(engine.begin()) };
     const origin =
-      keep === 'as 0.3.0' ? undefined : { runs: [{ term: 1, first: 1, last: next - 1 }], spaces };
+      keep === 'as 0.3.0'
+        ? undefined
+        : { runs: [{ term: 1, first: 1, last: next - 1 }], ...schema };
     await fork.finish(store.lost.keep(batches.slice(keep === 'without the first' ? 1 : 0), origin));
     await fork.#lead(2);
     for (const work of surviving) await fork.finish(storage.write(work));
@@ -174,6 +177,14 @@ class Fork {
 
   async resolve(side: MergeSide): Promise<number> {
     return (await this.call(mergeMethods.resolve, { side })).unresolved;
+  }
+
+  /** Repeats a write and a snapshot until the WAL since the fork is gone. */
+  async collectWal(work: Work): Promise<void> {
+    for (let round = 0; round < 12; round++) {
+      await this.finish(this.storage.write(work));
+      await this.finish(this.storage.copies.snapshot(NEVER));
+    }
   }
 
   rows(space = 'notes'): readonly string[] {
@@ -397,6 +408,69 @@ describe('merging lost rows', () => {
     ]);
   });
 
+  describe('with a schema that has changed since the lost write', () => {
+    const migrate =
+      (number: number, began = 'here', state = 'done'): Work =>
+      (tx) =>
+        tx.replace('_migrations', [number, state, 0, began]);
+    const common: Work = (tx) => {
+      notes(tx);
+      create(tx, '_migrations', [id]);
+      migrate(1)(tx);
+    };
+    const append =
+      (name: string): Work =>
+      (tx) =>
+        tx.alterSpace('notes', [id, text, { name, type: 'string', isNullable: true }]);
+    const reorder: Work = (tx) => {
+      tx.dropSpace('notes');
+      create(tx, 'notes', [text, id]);
+      tx.insert('notes', ['own', 1]);
+    };
+    const [lost, own] = [put([1, 'lost']), put([1, 'own'])];
+
+    for (const [what, change, refusal] of [
+      ['a migration', migrate(2), /not written under the migrations/],
+      ['reordered fields', reorder, /field "id" of "notes" .* another position/],
+      ['an appended field', append('more'), undefined],
+      ['a migration that has not begun', migrate(2, '', 'pending'), undefined],
+    ] as const)
+      for (const when of ['after the merge', 'before the merge', 'in a collected WAL'])
+        it(`${refusal ? 'refuses' : 'applies'} the lost side with ${what} ${when}`, async () => {
+          const fork = await Fork.of(common, [lost], [own]);
+          if (when === 'after the merge') await fork.merge();
+          await fork.finish(fork.storage.write(change));
+          if (when === 'in a collected WAL') await fork.collectWal(migrate(1));
+          await fork.merge();
+          const rows = {
+            key: [1],
+            lost: { id: 1, text: 'lost' },
+            surviving: { id: 1, text: 'own' },
+          };
+          assert.partialDeepStrictEqual(await fork.conflicts(), [
+            { mayApply: !refusal, changes: [rows] },
+          ]);
+          const before = fork.rows();
+          const { failed } = await fork.call(mergeMethods.resolve, { side: 'lost' });
+          assert.match(failed[0]?.message ?? '', refusal ?? /^$/);
+          assert.deepEqual(fork.rows(), refusal ? before : ['1,lost']);
+          assert.equal(await fork.resolve('surviving'), 0);
+        });
+
+    const longer: Work = (tx) => tx.replace('notes', [1, 'lost', 'a@example.com']);
+    for (const [what, theirs, ours] of [
+      ['only the lost side has migrated', [migrate(2), lost], []],
+      ['both sides have run the migration since', [lost, migrate(2, 'there')], [migrate(2)]],
+      ['each side has appended another field', [append('email'), longer], [append('phone')]],
+    ] as const)
+      for (const file of ['all', 'as 0.3.0'] as const)
+        it(`keeps the surviving row if ${what} (saved: ${file})`, async () => {
+          const fork = await Fork.of(common, theirs, [own, ...ours], file);
+          await fork.merge();
+          assert.deepEqual([await fork.resolve('lost'), fork.rows()], [2, ['1,own']]);
+        });
+  });
+
   it('does not apply a mutation that was retried, even after its receipt was released', async () => {
     const common: Work = (tx) => {
       notes(tx);
@@ -583,10 +657,7 @@ describe('merging lost rows', () => {
 
   it('overwrites nothing if the WAL since the fork has been collected', async () => {
     const fork = await Fork.of(notes, [put([2, 'lost'])]);
-    for (let round = 0; round < 12; round++) {
-      await fork.finish(fork.storage.write(put([2, 'own'])));
-      await fork.finish(fork.storage.copies.snapshot(NEVER));
-    }
+    await fork.collectWal(put([2, 'own']));
     assert.deepEqual(await fork.reasons(), ['unknown-history']);
     assert.deepEqual(fork.rows(), ['1,common', '2,own']);
   });
@@ -598,6 +669,7 @@ describe('merging lost rows', () => {
       [],
       'without the first',
     );
+    assert.match(fork.storage.issues()[0]?.message ?? '', /lacks the 1 lost rows before these/);
     assert.deepEqual(await fork.reasons(), ['unknown-history', 'unknown-history']);
     assert.equal(await fork.resolve('lost'), 1);
     assert.deepEqual(fork.rows(), ['1,common', '3,lost']);

@@ -35,6 +35,7 @@ import { LostRows } from '../../storage/wal/lost-rows.ts';
 import { ReplicaLog } from '../../storage/wal/replica-log.ts';
 import type { RowsAnswer } from '../core/messages.ts';
 import { isMerged, readProgress } from '../merge/core/merge-spaces.ts';
+import { describeSpaces, migrationsDigest } from '../merge/core/row-schema.ts';
 import type { JoinedSnapshot } from '../snapshot-join.ts';
 import { type PromiseRecord, TermPromise } from '../term-promise.ts';
 import type { ReplicaStoreOptions } from './replica-store-options.ts';
@@ -488,8 +489,8 @@ export class ReplicaStore {
   }
 
   async #keepLost(sequence: number): Promise<void> {
-    const names = this.#engine.catalog.inOrder().map(({ id, name }) => [id, name] as const);
-    const origin = { runs: this.history.runs, spaces: Object.fromEntries(names) };
+    const migrations = this.isUsable && !this.#engine.isOpen ? this.look(migrationsDigest) : null;
+    const origin = { runs: this.history.runs, ...describeSpaces(this.#engine), migrations };
     await this.lost.keep(await this.#log.allBehind(sequence), origin);
   }
 

@@ -88,6 +88,11 @@ export class LostRows {
     return [...this.#kept.values()].flatMap(({ file, count }) => (count > 0 ? [file] : []));
   }
 
+  /** Looks for deleted files in the background, so that their issues end. If the disk fails, the issues stay. */
+  refresh(): void {
+    this.files().catch(() => undefined);
+  }
+
   /** Returns the next batches of a term that have rows from `sequence` on, or none at the end of the file. */
   async read(term: number, sequence: number): Promise<readonly Batch[]> {
     const pieces = this.#kept.get(term)?.pieces ?? [];
@@ -110,17 +115,22 @@ export class LostRows {
     await this.#disk.remove(originPath(term));
   }
 
-  issues(isMerged: (file: LostFile) => boolean = () => false): readonly Issue[] {
+  /** `missingOf` counts the lost rows of a file's term that the file lacks. */
+  issues(
+    isMerged: (file: LostFile) => boolean = () => false,
+    missingOf: (file: LostFile) => number = () => 0,
+  ): readonly Issue[] {
     return [...this.#kept.values()]
       .filter(({ file }) => !isMerged(file))
-      .map(({ file: { term }, count }) => ({
+      .map(({ file, file: { term }, count }) => ({
         level: 'warning',
         topic: 'lost-rows',
         message:
           `${count} rows of term ${term} are not in the data: their leader was deposed, and the new leader ` +
           'did not have them. The writes may have been acknowledged if the promotion was forced, ' +
           'or if they did not wait for the in-sync members (ack: local, failover mode eventual). ' +
-          `They are kept in ${rowsPath(term)}. Recover them with "tonearm repair merge", or remove the file.`,
+          `They are kept in ${rowsPath(term)}. Recover them with "tonearm repair merge" before this instance or its ` +
+          `volume is removed, or remove the file.${describeMissing(missingOf(file))}`,
       }));
   }
 
@@ -137,10 +147,16 @@ export class LostRows {
   }
 
   /** The names from an earlier truncation win, because they describe the later rows of the term. */
-  async #saveOrigin(term: number, { runs, spaces }: LostOrigin): Promise<LostOrigin> {
+  async #saveOrigin(
+    term: number,
+    { runs, spaces, fields, migrations }: LostOrigin,
+  ): Promise<LostOrigin> {
+    const earlier = this.#kept.get(term)?.file.origin;
     const origin = {
       runs: runs.filter((run) => run.term <= term),
-      spaces: { ...spaces, ...this.#kept.get(term)?.file.origin?.spaces },
+      spaces: { ...spaces, ...earlier?.spaces },
+      fields: { ...fields, ...earlier?.fields },
+      migrations: earlier?.migrations ?? migrations,
     };
     const text = `${JSON.stringify({ v: 1, ...origin })}\n`;
     await this.#disk.writeAtomic(originPath(term), new TextEncoder().encode(text));
@@ -152,8 +168,10 @@ export class LostRows {
     const bytes = await this.#disk.read(originPath(term));
     try {
       const text = new TextDecoder().decode(bytes);
-      const { runs, spaces } = lostOriginSchema.extend({ v: z.literal(1) }).parse(JSON.parse(text));
-      return { runs, spaces };
+      const { v: _version, ...origin } = lostOriginSchema
+        .extend({ v: z.literal(1) })
+        .parse(JSON.parse(text));
+      return origin;
     } catch {
       return null;
     }
@@ -166,6 +184,11 @@ export class LostRows {
       0,
     );
   }
+}
+
+function describeMissing(rows: number): string {
+  if (rows === 0) return '';
+  return ` The file lacks the ${rows} lost rows before these, which the WAL no longer had.`;
 }
 
 function rowsPath(term: number): string {

@@ -1,14 +1,14 @@
 /** Reads and writes the rows that lost changes name. Tuples keep their exact bytes. */
-import type { ListedConflict } from '../../../contract/merge.ts';
 import { ClusterError } from '../../../foundation/errors.ts';
 import { decode } from '../../../net/core/msgpack/decode.ts';
 import type { Tuple, Value } from '../../../net/core/values/values.ts';
 import type { MemoryEngine } from '../../../storage/core/memory/memory-engine.ts';
 import type { MemorySpace } from '../../../storage/core/memory/memory-space.ts';
 import type { MemoryTransaction } from '../../../storage/core/memory/memory-transaction.ts';
-import type { Change, Conflict, ConflictKey } from './merge-spaces.ts';
+import type { Change, ConflictKey } from './merge-spaces.ts';
 import { useOf } from './read-lost.ts';
 import { isFinal } from './receipt-rows.ts';
+import { fieldNames } from './row-schema.ts';
 import { keyOf } from './wal-rows.ts';
 
 /** These errors say that a row does not fit the data. Any other, such as full memory, stops a merge instead. */
@@ -20,9 +20,6 @@ const REJECTIONS: ReadonlySet<string> = new Set([
   'WRONG_BUCKET',
   'BUCKET_MOVING',
 ]);
-
-const SHOWN_CHANGES = 100;
-const SHOWN_BYTES = 256 * 1024;
 
 export function isRejection(error: unknown): error is ClusterError {
   return error instanceof ClusterError && REJECTIONS.has(error.code);
@@ -126,39 +123,12 @@ export function namedRow(
   bytes: Uint8Array | undefined,
 ): Record<string, Value> | undefined {
   if (bytes === undefined) return undefined;
-  const format = engine.catalog.find(space)?.definition.format ?? [];
+  return withNames(fieldNames(engine.catalog.find(space)?.definition), bytes);
+}
+
+export function withNames(names: readonly string[], bytes: Uint8Array): Record<string, Value> {
   const tuple = decode(bytes) as Tuple;
-  return Object.fromEntries(tuple.map((value, at) => [format[at]?.name ?? `[${at}]`, value]));
-}
-
-export function showConflict(engine: MemoryEngine, conflict: Conflict, offset = 0): ListedConflict {
-  const { key, reason, message, mayApply } = conflict;
-  const changes: ListedConflict['changes'] = [];
-  let bytes = 0;
-  for (const change of conflict.changes.slice(offset, offset + SHOWN_CHANGES)) {
-    if (bytes > SHOWN_BYTES) break;
-    const current = currentRow(engine, change);
-    bytes += change.bytes.length + (current?.length ?? 0);
-    changes.push(showChange(engine, change, current));
-  }
-  const changeCount = conflict.changes.length;
-  return { id: conflictId(key), reason, message, mayApply, changeCount, changes };
-}
-
-function showChange(
-  engine: MemoryEngine,
-  change: Change,
-  current: Uint8Array | undefined,
-): ListedConflict['changes'][number] {
-  const { space, kind, bytes } = change;
-  const parts = engine.catalog.find(space)?.definition.indexes[0]?.parts ?? [];
-  return {
-    space,
-    operation: kind,
-    key: writesRow(change) ? decode(keyOf(change, parts)) : null,
-    lost: namedRow(engine, space, kind === 'replace' ? bytes : undefined) ?? null,
-    surviving: namedRow(engine, space, current) ?? null,
-  };
+  return Object.fromEntries(tuple.map((value, at) => [names[at] ?? `[${at}]`, value]));
 }
 
 function find(space: MemorySpace, change: Change): number {

@@ -31,3 +31,9 @@ export function lineageOf(file: LostFile, surviving: TermHistory): Lineage | und
 function sharedRuns({ term }: LostFile, surviving: TermHistory): readonly TermRun[] {
   return surviving.runs.filter((run) => run.term <= term);
 }
+
+/** Counts the lost rows of a file's term that precede the file. A snapshot had let the WAL drop them. */
+export function missingBefore(file: LostFile, surviving: TermHistory): number {
+  const run = lineageOf(file, surviving)?.runs.find(({ term }) => term === file.term);
+  return run === undefined ? 0 : Math.max(0, file.first - run.first);
+}

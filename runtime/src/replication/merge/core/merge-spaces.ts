@@ -57,7 +57,15 @@ export interface Change {
 
 export type ConflictKey = readonly [term: number, sequence: number];
 
+/** The schema under which the rows of a conflict were written (see `row-schema.ts`). */
+export interface RowSchema {
+  readonly migrations: string;
+  /** The field names of the application's spaces, by space name. They are null if they were not recorded. */
+  readonly fields: ReadonlyMap<string, readonly string[] | null>;
+}
+
 export interface Conflict extends Objection {
+  readonly schema: RowSchema;
   readonly key: ConflictKey;
   readonly changes: readonly Change[];
 }
@@ -87,6 +95,8 @@ const SPACES: readonly (readonly [name: string, keyParts: number, readonly Field
       { name: 'reason', type: 'string' },
       { name: 'message', type: 'string' },
       { name: 'may_apply', type: 'boolean' },
+      { name: 'migrations', type: 'string' },
+      { name: 'fields', type: 'array' },
     ],
   ],
   [
@@ -132,7 +142,8 @@ export function isMerged(
 
 export function addConflict(transaction: Transaction, conflict: Conflict): void {
   const { key, reason, message, mayApply, changes } = conflict;
-  transaction.insert(CONFLICT_SPACE, [...key, reason, message, mayApply]);
+  const { migrations, fields } = conflict.schema;
+  transaction.insert(CONFLICT_SPACE, [...key, reason, message, mayApply, migrations, [...fields]]);
   const bytes = encode(
     changes.map((one) => [
       one.space,
@@ -171,7 +182,8 @@ export function conflictKeys(
 export function readConflict(reader: Reader, key: ConflictKey): Conflict | undefined {
   const tuple = reader.space(CONFLICT_SPACE) && reader.get(CONFLICT_SPACE, key);
   if (tuple === undefined) return undefined;
-  const [, , reason, message, mayApply] = tuple;
+  const [, , reason, message, mayApply, migrations, fields] = tuple;
+  const schema = { migrations, fields: new Map(fields as [string, string[]][]) } as RowSchema;
   const parts = reader.select(CHANGES_SPACE, key).map((part) => part[3] as Uint8Array);
   const stored = decode(joined(parts)) as readonly (readonly [
     string,
@@ -187,5 +199,5 @@ export function readConflict(reader: Reader, key: ConflictKey): Conflict | undef
     isSuperseded,
     jobTag,
   }));
-  return { key, reason, message, mayApply, changes } as Conflict;
+  return { key, reason, message, mayApply, schema, changes } as Conflict;
 }

@@ -4,7 +4,9 @@
  */
 import { decode } from '../../../net/core/msgpack/decode.ts';
 import type { Tuple } from '../../../net/core/values/values.ts';
+import type { Reader } from '../../../storage/core/engine.ts';
 import type { MemoryEngine } from '../../../storage/core/memory/memory-engine.ts';
+import type { LostOrigin } from '../../../storage/wal/core/lost-file.ts';
 import type { TermHistory } from '../../../storage/wal/core/term-history.ts';
 import { askHook, type ConflictHook } from './ask-hook.ts';
 import { ChangeMarks } from './change-marks.ts';
@@ -22,9 +24,11 @@ import {
   type Objection,
   PROGRESS_SPACE,
   progressOf,
+  type RowSchema,
 } from './merge-spaces.ts';
 import { type LostChange, type LostTransaction, useOf } from './read-lost.ts';
 import { isJobReceipt } from './receipt-rows.ts';
+import { fieldNames, migrationsDigest, NO_MIGRATIONS } from './row-schema.ts';
 import { isData, type OtherRow, type WalRow, type WalTransaction } from './wal-rows.ts';
 
 /** An `empty` transaction has nothing but the runtime's own records, and is not counted. */
@@ -48,6 +52,7 @@ export interface WindowOptions {
   readonly transactions: readonly LostTransaction[];
   /** The terms of the lost WAL. */
   readonly lineage: TermHistory;
+  readonly origin: LostOrigin | null;
   readonly hook: ConflictHook;
 }
 
@@ -127,6 +132,22 @@ export class MergeWindow {
     if (!changes.some(({ mark }) => mark?.isWritten)) return { kind: 'applied', changes };
     // Equal rows conflict too, because both sides may have counted from the same value.
     return this.#resolve(changes);
+  }
+
+  /** Returns the schema under which a transaction was written. A space with one id only ever gains fields at its end. */
+  schemaOf(reader: Reader, { changes, state }: LostTransaction): RowSchema {
+    const { origin, engine } = this.#options;
+    const spaces = new Map(changes.map(({ space, spaceId }) => [space, spaceId]));
+    const namesOf = (id: number): readonly string[] | null => {
+      if (origin !== null) return origin.fields[id] ?? null;
+      return id in state.changed ? null : fieldNames(engine.catalog.findId(id)?.definition);
+    };
+    const fields = [...spaces]
+      .filter(([space]) => useOf(space) === 'data')
+      .map(([space, id]) => [space, namesOf(id)] as const);
+    const hasNeitherMigrated = this.#objection === undefined && state.blocked === null;
+    const migrations = hasNeitherMigrated ? migrationsDigest(reader) : origin?.migrations;
+    return { migrations: migrations ?? NO_MIGRATIONS, fields: new Map(fields) };
   }
 
   /** Leaves out the states of a job that has ended, so that they cannot conflict with another job that has its number. */

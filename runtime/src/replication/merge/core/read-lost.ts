@@ -57,7 +57,7 @@ const BLOCKS: Readonly<Record<NonNullable<BranchState['blocked']>, Objection>> =
   migration: {
     reason: 'schema-change',
     message: 'The lost side had started a migration, so its rows may have another meaning.',
-    mayApply: true,
+    mayApply: false,
   },
   bucket: {
     reason: 'bucket-change',

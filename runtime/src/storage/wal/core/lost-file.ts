@@ -9,6 +9,10 @@ export const lostOriginSchema = z.object({
   runs: z.array(rangeSchema).readonly(),
   /** The names of the spaces, by id. */
   spaces: z.record(z.string(), z.string()),
+  /** The field names of the spaces, by id. */
+  fields: z.record(z.string(), z.array(z.string()).readonly()),
+  /** A digest of the migrations that had begun, or null if the data could not be read. */
+  migrations: z.string().nullable(),
 });
 export type LostOrigin = z.infer<typeof lostOriginSchema>;
 
