@@ -102,7 +102,7 @@ describe('a replica set whose leaders are killed', () => {
         return (await one.status()).issues.find(({ topic }) => topic === 'migrations');
       }),
     );
-    assert.match(issue.message, /^Migration "0002-raise" was applied here, but is missing /);
+    assert.match(issue.message, /^Migration "0002-raise" is only partly applied, and is missing /);
     await lead(other, '2');
     await looksAt(looked + 100);
     await lead(one, '2');

@@ -79,6 +79,10 @@ export async function listConflicts(
   for (const line of page.conflicts.flatMap(describeConflict)) console.line(line);
   const more = page.next === null ? '' : ` See the next ones with --after ${page.next}.`;
   console.line(`${page.total} conflicts are unresolved.${more}`);
+  if (page.total === 0)
+    console.line(
+      `To look for lost rows that are not merged yet, run "tonearm repair merge ${replicaSet} --dry-run".`,
+    );
 }
 
 export async function resolveConflicts(

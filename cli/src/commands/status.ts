@@ -12,9 +12,10 @@ import { StateDirectory } from '../embedded/state-directory.ts';
 import type { SelectionOptions } from '../hosts/application.ts';
 import { meansApplication } from '../hosts/host-target.ts';
 import { printInstances } from '../hosts/lifecycle.ts';
-import { openMattersOf } from '../progress/cluster-stage.ts';
+import { openMattersOf, warningOf } from '../progress/cluster-stage.ts';
 import { failureIn } from '../progress/last-words.ts';
 import { namesApplication } from '../target-options.ts';
+import { printable } from '../terminal/columns.ts';
 
 export interface StatusOptions extends SelectionOptions {
   readonly state: string;
@@ -83,6 +84,9 @@ async function printClusters(
   if (failure !== undefined) matters.push(`  ${failure.text}`);
   if (matters.length > 0) console.line(console.bold('Problems'));
   for (const line of matters) console.line(line);
+  const warnings = clusters.flatMap((cluster) => warningOf(cluster) ?? []);
+  if (warnings.length > 0) console.line(console.bold('Warnings'));
+  for (const warning of warnings) console.line(`  ${printable(warning)}`);
 }
 
 async function readItems(url: string): Promise<readonly unknown[]> {

@@ -5,7 +5,7 @@ import { adminRequest, type FailoverOverview } from '@tonearm/runtime/contract';
 import { renderOverview } from '../commands/failover/failover-table.ts';
 import { callAdmin } from '../connection/admin-client.ts';
 import type { Console } from '../console.ts';
-import { openMattersOf } from '../progress/cluster-stage.ts';
+import { openMattersOf, warningOf } from '../progress/cluster-stage.ts';
 import { columns, printable } from '../terminal/columns.ts';
 import { findScope, isLeader, isReady, replicaSetOf, type Scope } from './find-scope.ts';
 import { Kubectl, type KubectlOptions } from './kubectl.ts';
@@ -24,6 +24,7 @@ export async function printStatus(
   const scope = await findScope(kubectl, name);
   const { cluster } = scope;
   const problems = [...openMattersOf(cluster)];
+  const warning = warningOf(cluster);
   // If the instances cannot be queried, as when the user may not read the cookie Secret, the Kubernetes status is still
   // shown.
   const failover = await readOverview(kubectl, scope).catch((error: unknown) => {
@@ -49,7 +50,7 @@ export async function printStatus(
     node: pod.spec.nodeName ?? null,
   }));
   if (options.output === 'json') {
-    console.line(JSON.stringify({ ...summary, pods, failover, problems }, undefined, 2));
+    console.line(JSON.stringify({ ...summary, pods, failover, problems, warning }, undefined, 2));
     return;
   }
   const rows = pods.map((pod) => [
@@ -71,6 +72,7 @@ export async function printStatus(
     ...(problems.length === 0
       ? []
       : ['', console.bold('Problems'), ...problems.map((one) => `  ${printable(one)}`)]),
+    ...(warning === null ? [] : ['', console.bold('Warnings'), `  ${printable(warning)}`]),
   ];
   for (const line of lines) console.line(line);
 }

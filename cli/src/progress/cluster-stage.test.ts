@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { allRunSince, obstacleOf, openMattersOf, stageOf } from './cluster-stage.ts';
+import { allRunSince, obstacleOf, openMattersOf, stageOf, warningOf } from './cluster-stage.ts';
 
 type Conditions = Readonly<Record<string, readonly [status: string, message?: string]>>;
 
@@ -12,6 +12,15 @@ function cluster(conditions: Conditions): object {
   }));
   return { status: { conditions: list } };
 }
+
+describe('warningOf', () => {
+  it('returns only a warning that is not already listed as a problem', () => {
+    const quoted = 'Instance a-0: 3 lost transactions conflict.';
+    assert.equal(warningOf(cluster({ Degraded: ['False', quoted] })), quoted);
+    assert.equal(warningOf(cluster({ Degraded: ['True', quoted] })), null);
+    assert.equal(warningOf(cluster({ Degraded: ['False', 'No problems were found.'] })), null);
+  });
+});
 
 describe('stageOf', () => {
   it('advances from the manifest through the processes and the config to ready', () => {

@@ -69,6 +69,12 @@ export function openMattersOf(cluster: unknown): readonly string[] {
   return [...new Set(messages)];
 }
 
+/** Returns the warning of an instance that `Degraded` quotes while it is false, or null. */
+export function warningOf(cluster: unknown): string | null {
+  const message = conditionText(cluster, 'Degraded', 'message');
+  return !isTrue(cluster, 'Degraded') && /^Instance \S+: /.test(message) ? message : null;
+}
+
 /** Whether every pod is ready and its process started at or after `began`, an ISO 8601 time in whole seconds. */
 export function allRunSince(pods: readonly unknown[], began: string): boolean {
   const containers = pods.map((pod) => listAt(pod, 'status', 'containerStatuses'));

@@ -6,6 +6,7 @@ import { childrenOf } from '../../support/processes.ts';
 import { awaitSettled } from '../checks/settled.ts';
 import { drafts } from '../fixtures/drafts.ts';
 import { storageName } from '../manifest.ts';
+import { untilPasses } from '../patience.ts';
 import { isCalm } from '../shape.ts';
 import { onlyIf, type Step } from '../step.ts';
 import type { World } from '../world.ts';
@@ -44,6 +45,12 @@ export const merge: Step = {
     assert.deepEqual([conflicts, skipped], [2, []]);
     assert.ok(applied >= lost.length - 2, output);
     assert.deepEqual(await idsWithout(world, text), rewritten);
+    await untilPasses('the status to show the conflicts', async () => {
+      assert.match(await cluster.tonearm('failover', 'status'), /2 lost transactions conflict/);
+      // A failure or nearly full memory takes the place of this warning in the condition.
+      if ((await cluster.condition('Degraded'))?.reason !== 'Healthy') return;
+      assert.match(await cluster.tonearm('status'), /Warnings\n.*2 lost transactions conflict/);
+    });
 
     await cluster.tonearm('repair', 'resolve', name, '--all', '--side', 'lost');
     assert.deepEqual(await idsWithout(world, text), []);

@@ -3,8 +3,11 @@ import { CAPACITY_TOPIC } from '@tonearm/runtime/internal';
 import { type ClusterSnapshot, statusOf } from '../snapshot.ts';
 import type { Fact } from './conditions.ts';
 
-/** These topics report work that waits, such as stranded jobs. A rollout raises them briefly, so they keep the reason. */
-const APPLICATION_TOPICS = ['jobs', 'streams', 'schema'];
+/**
+ * These topics report work that waits, such as stranded jobs, with the most urgent first. An ordinary rollout or
+ * failover can raise them, so they keep the reason.
+ */
+const APPLICATION_TOPICS = ['merge', 'jobs', 'streams', 'schema', 'migrations', 'lost-rows'];
 
 export function withWarnings(degraded: Fact, snapshot: ClusterSnapshot): Fact {
   if (degraded.reason !== 'Healthy') return degraded;
@@ -15,12 +18,13 @@ export function withWarnings(degraded: Fact, snapshot: ClusterSnapshot): Fact {
 }
 
 function warningsOf({ instances }: ClusterSnapshot, topics: readonly string[]): string | undefined {
-  const [first, ...others] = instances
-    .flatMap((instance) => statusOf(instance) ?? [])
-    .flatMap(({ name, issues }) =>
+  const statuses = instances.flatMap((instance) => statusOf(instance) ?? []);
+  const [first, ...others] = topics.flatMap((wanted) =>
+    statuses.flatMap(({ name, issues }) =>
       issues
-        .filter(({ topic }) => topics.includes(topic))
+        .filter(({ topic }) => topic === wanted)
         .map(({ message }) => `Instance ${name}: ${message}`),
-    );
+    ),
+  );
   return first !== undefined && others.length > 0 ? `${first} And ${others.length} more.` : first;
 }

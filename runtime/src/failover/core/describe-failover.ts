@@ -12,7 +12,13 @@ import type { InstanceStatus, ReplicaSetView } from '../../contract/instance-sta
 export type Statuses = ReadonlyMap<string, InstanceStatus>;
 
 /** The topics of the instance issues that the failover overview shows. Issues with other topics are omitted. */
-const TOPICS: readonly string[] = ['failover', 'state-provider', 'forced-promotion', 'lost-rows'];
+const TOPICS: readonly string[] = [
+  'failover',
+  'state-provider',
+  'forced-promotion',
+  'lost-rows',
+  'merge',
+];
 
 export function describeFailover(topology: Topology, statuses: Statuses): FailoverOverview {
   const { mode, state_provider: provider } = topology.failover;

@@ -400,11 +400,10 @@ function isPassing(error: unknown): boolean {
 function issueOf(view: MigrationView): Omit<Issue, 'topic'> | undefined {
   const { name, state, isKnown, error } = view;
   if (!isKnown) {
-    const advice =
+    const message =
       state === 'done'
-        ? ''
-        : ' It stopped after it had made changes, so buckets do not move until a corrected migration with this name completes.';
-    const message = `Migration "${name}" was applied here, but is missing from the code of this instance.${advice}`;
+        ? `Migration "${name}" was applied here, but is missing from the code of this instance.`
+        : `Migration "${name}" is only partly applied, and is missing from the code of this instance. Buckets do not move until a corrected migration with this name completes.`;
     return state === 'pending' ? undefined : { level: 'warning', message };
   }
   if (state === 'failed') {

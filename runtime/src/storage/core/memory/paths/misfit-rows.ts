@@ -46,7 +46,7 @@ export class MisfitRows {
     const [[handle, misfit] = [undefined, this.#last]] = this.#examples;
     const rows = this.#count === 1 ? '1 row does' : `${this.#count} rows do`;
     const example = handle === undefined ? '' : ` This is in row ${this.#showKey(handle)}.`;
-    const where = `${example} In all, ${rows} not fit the index.`;
+    const where = `${example} In this replica set, ${rows} not fit the index.`;
     return misfitError(this.#space, this.#index.definition.name, misfit, where);
   }
 

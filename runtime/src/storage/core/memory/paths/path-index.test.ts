@@ -253,8 +253,12 @@ describe('indexes with paths', () => {
       assert.throws(() => within(engine, (tx) => tx.createIndex('s', tag)), { message });
     };
     for (const isOnline of [true, false])
-      refused(2, isOnline, /not boolean\. This is in row \[2\]\. In all, 148 rows do not fit/);
-    refused(149, true, /not unsigned\. In all, 1 row does not fit/);
+      refused(
+        2,
+        isOnline,
+        /not boolean\. This is in row \[2\]\. In this replica set, 148 rows do not fit/,
+      );
+    refused(149, true, /not unsigned\. In this replica set, 1 row does not fit/);
   });
 
   it('reject a row with a wrong nested value, naming the path', () => {
