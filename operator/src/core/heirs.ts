@@ -11,6 +11,7 @@ import { isPresent, podSlotsOf } from './pod-slots.ts';
 import { resolveRoles } from './roles.ts';
 import type { ClusterSnapshot } from './snapshot.ts';
 import { readTopology } from './topology.ts';
+import { keepConflicts } from './unmerged-writes.ts';
 import { keepUnshardedRows } from './unsharded-rows.ts';
 import { type Verdict, wait } from './verdict.ts';
 import { comingTemplated, isLeaving, memberSets } from './wanted-sets.ts';
@@ -23,6 +24,7 @@ export function prepareRemoval(
   replicaSet: ReplicaSet,
 ): Verdict | undefined {
   return (
+    keepConflicts(snapshot, replicaSet) ??
     drain(snapshot, replicaSet) ??
     keepUnshardedRows(snapshot, replicaSet) ??
     awaitHeir(snapshot, replicaSet)

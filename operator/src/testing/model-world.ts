@@ -325,12 +325,19 @@ export class ModelWorld {
     this.#spreadConfig();
   }
 
+  /** In the modes `disabled` and `eventual`, the failover priority alone decides who leads. */
+  #candidates(uuid: string, priority: readonly string[]): readonly string[] {
+    const mode = effectiveMode(this.topology(), uuid);
+    const allowed = mode === 'disabled' ? priority.slice(0, 1) : priority;
+    const alive = allowed.filter((one) => this.isAlive(one));
+    return mode === 'eventual' ? alive.slice(0, 1) : alive;
+  }
+
   #elect(): void {
     const { replicasets } = this.topology();
     for (const uuid of this.leaders.keys()) if (!(uuid in replicasets)) this.leaders.delete(uuid);
     for (const [uuid, { failover_priority: priority }] of Object.entries(replicasets)) {
-      const isFixed = effectiveMode(this.topology(), uuid) === 'disabled';
-      const alive = (isFixed ? priority.slice(0, 1) : priority).filter((one) => this.isAlive(one));
+      const alive = this.#candidates(uuid, priority);
       const leader = this.leaders.get(uuid);
       if (leader !== undefined && alive.includes(leader)) continue;
       const next = alive.find((one) => this.mayLead(uuid, one));

@@ -17,6 +17,7 @@ import type { RolloutStatus } from '../../api/v1alpha1/rollout.ts';
 import { once } from '../lookup.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import { successorsOf, switchOver } from '../switchover.ts';
+import { guardLostRows } from '../unmerged-writes.ts';
 import { act, type Verdict, wait } from '../verdict.ts';
 import { awaitUpdatedPods, reportFailure } from './await-pods.ts';
 import { chooseSets, combineSteps, phaseOf, updatingSets } from './concurrency.ts';
@@ -280,9 +281,9 @@ function updateSet(snapshot: ClusterSnapshot, set: Target, revision: string): St
   const follower = set.outdated.findLast(({ slot }) => slot !== leader);
   const member = follower ?? set.outdated[0];
   if (member === undefined || leader === undefined) return step(awaitTemplate(set));
-  if (follower !== undefined)
-    return step(awaitNewLeader(snapshot, set) ?? restart(snapshot, set, follower));
-  return updateLeader(snapshot, set, member, revision);
+  if (follower === undefined) return updateLeader(snapshot, set, member, revision);
+  const awaited = awaitNewLeader(snapshot, set);
+  return awaited === undefined ? restart(snapshot, set, follower) : step(awaited);
 }
 
 function updateLeader(
@@ -310,7 +311,7 @@ function updateLeader(
     return step(switchOver(snapshot, { leader, successor }, { reason: 'SwitchingOver', message }));
   }
   const isOnlyCopy = holdsOnlyCopy(set, member);
-  return isOnlyCopy ? keepOnlyCopy(set, leader.name) : step(restart(snapshot, set, member));
+  return isOnlyCopy ? keepOnlyCopy(set, leader.name) : restart(snapshot, set, member);
 }
 
 function awaitSupervisor(
@@ -337,17 +338,22 @@ function awaitSupervisor(
  * Restarts a pod by evicting it. Unlike a deletion, an eviction respects the PodDisruptionBudget, so the rollout and a
  * concurrent node drain cannot take down two members of one replica set.
  */
-function restart(snapshot: ClusterSnapshot, { isStorage }: Target, member: Member): Verdict {
+function restart(snapshot: ClusterSnapshot, set: Target, member: Member): Step {
+  const { isStorage, replicaSet } = set;
   const { slot, pod } = member;
   const newest = isStorage ? undefined : newestEndpoint(snapshot, member);
-  if (newest !== undefined)
-    return wait('RollingUpdate', `The rolling update waits for Services to use pod ${newest}.`);
+  if (newest !== undefined) {
+    const message = `The rolling update waits for Services to use pod ${newest}.`;
+    return { sets: [set], verdicts: [wait('RollingUpdate', message)] };
+  }
   const action = { kind: 'evict-pod', name: slot.name, uid: pod?.metadata.uid ?? '' } as const;
-  return act(
+  const eviction = act(
     [action],
     'RestartingPod',
     `Evicting pod ${slot.name} to update it, as soon as its PodDisruptionBudget allows.`,
   );
+  if (replicaSet.spec.volume !== undefined) return { sets: [set], verdicts: [eviction] };
+  return { sets: [set], verdicts: guardLostRows(snapshot, replicaSet, slot, eviction) };
 }
 
 function reportRollback(failure: NonNullable<RolloutStatus['rolledBack']>): readonly Verdict[] {

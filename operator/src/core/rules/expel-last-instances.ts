@@ -23,6 +23,7 @@ import { editTopology } from '../config-draft.ts';
 import { isDown, isPresent, type PodSlot, podSlotsOf } from '../pod-slots.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import { type KnownServer, readTopology, writableLeader } from '../topology.ts';
+import { guardLostRows } from '../unmerged-writes.ts';
 import type { Verdict } from '../verdict.ts';
 import { act, wait } from '../verdict.ts';
 import { isLeaving, memberSets } from '../wanted-sets.ts';
@@ -51,17 +52,15 @@ function expelLast(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): readonly 
     return [wait('WaitingForLeader', message)];
   }
   if (leader === last.name) return [giveUpLeadership(snapshot, staying, last)];
-  return [
-    {
-      kind: 'edit',
-      edit: editTopology(
-        (topology) => expelInstance(topology, uuid),
-        (topology) => keepLeader(topology, slots.find(({ name }) => name === leader)?.server),
-      ),
-      reason: 'ExpellingInstance',
-      message: `Expelling instance ${last.name}.`,
-    },
-  ];
+  return guardLostRows(snapshot, replicaSet, last, {
+    kind: 'edit',
+    edit: editTopology(
+      (topology) => expelInstance(topology, uuid),
+      (topology) => keepLeader(topology, slots.find(({ name }) => name === leader)?.server),
+    ),
+    reason: 'ExpellingInstance',
+    message: `Expelling instance ${last.name}.`,
+  });
 }
 
 function awaitStaying(staying: readonly PodSlot[], last: PodSlot): Verdict | undefined {

@@ -21,10 +21,12 @@ import {
 import { acceptsLoss, isGroupGivenUp } from '../drain.ts';
 import { prepareRemoval } from '../heirs.ts';
 import { replicaSetUuidOf } from '../identity.ts';
+import { podSlotsOf } from '../pod-slots.ts';
 import { isBootstrapped } from '../progress.ts';
 import { holdRemoval } from '../site/followed-sets.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import { isSettled, type KnownServer, readTopology, serversIn } from '../topology.ts';
+import { warnOfLostRows } from '../unmerged-writes.ts';
 import type { Verdict } from '../verdict.ts';
 import { act, wait } from '../verdict.ts';
 import { isLeaving, memberSets } from '../wanted-sets.ts';
@@ -34,6 +36,8 @@ export function removeReplicaSets(snapshot: ClusterSnapshot): readonly Verdict[]
     const isGoing = isLeaving(snapshot, replicaSet);
     if (!isGoing && replicaSet.spec.replicas > 0) return [];
     const verdict = expelAll(snapshot, replicaSet);
+    if (verdict?.reason === 'ExpellingReplicaSet')
+      return warnOfLostRows(replicaSet, podSlotsOf(snapshot, replicaSet), verdict);
     if (verdict !== undefined) return [verdict];
     return isGoing ? [letGo(snapshot, replicaSet)] : [];
   });
