@@ -26,6 +26,7 @@ import type { CallMeter } from './call-meter.ts';
 import { CallerVersions } from './caller-versions.ts';
 import { isTooLate } from './core/attempt-times.ts';
 import { callKeyOf, isSameKey, showKey } from './core/call-key.ts';
+import { endUserOf } from './core/end-user.ts';
 import { encodeResult, readInput } from './core/function-values.ts';
 import {
   failure,
@@ -435,6 +436,7 @@ export class FunctionStorage {
   #contextOf({ context, section }: Target, user: string): FunctionContext {
     return {
       user,
+      endUser: endUserOf(user),
       now: this.#options.clock.wallMs(),
       logger: context.logger,
       config: (schema) => parsedConfig(schema, context.config.get(section)),

@@ -13,8 +13,10 @@ export type ShardingKey = ShardingKeyPart | readonly ShardingKeyPart[];
 
 /** The third parameter of `run`. */
 export interface FunctionContext {
-  /** The authenticated user, or `role:<name>` for a call from a role. */
+  /** The authenticated user, `role:<name>` for a call from a role, or `end-user:<id>` for one from a browser. */
   readonly user: string;
+  /** The ID of the end user for whom an exposed function was called. No other kind of caller can set it. */
+  readonly endUser?: string | undefined;
   /** The storage's clock at the start of the call, in milliseconds since 1970. */
   readonly now: number;
   readonly logger: Logger;

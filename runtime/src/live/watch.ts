@@ -1,0 +1,34 @@
+/** What the surfaces of live queries (roles, the binary protocol and HTTP) see of a watch. */
+import type { ClusterError } from '../foundation/errors.ts';
+
+export interface WatchCall {
+  readonly role: string;
+  readonly name: string;
+  readonly input: unknown;
+  readonly user: string;
+  readonly group?: string | undefined;
+}
+
+export type WatchUpdate =
+  /** The query's result in MessagePack. */
+  | { readonly kind: 'result'; readonly result: Uint8Array }
+  /** The last result may be out of date. The watch goes on, and a result follows once the query can run again. */
+  | { readonly kind: 'stale'; readonly error: ClusterError }
+  /** The query has failed, and the watch has ended. */
+  | { readonly kind: 'failed'; readonly error: ClusterError };
+
+/** A watch keeps only its latest update, so one that is never read costs no more than one that is. */
+export interface Watch {
+  /** Returns the latest update, or undefined if it has been taken already. */
+  take(): WatchUpdate | undefined;
+  close(): void;
+}
+
+export interface Watches {
+  /**
+   * Starts to watch a keyed query. The first result is read after this call, so a watcher that comes from another
+   * router does not go back in time. `onUpdate` is called whenever `take` has something new, but never before `open`
+   * has returned. This throws if the function is not a keyed query, the input is invalid, or a limit is reached.
+   */
+  open(call: WatchCall, onUpdate: () => void): Watch;
+}
