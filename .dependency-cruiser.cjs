@@ -21,6 +21,7 @@ const subsystems = [
   'crud',
   'schema',
   'functions',
+  'live',
   'jobs',
   'streams',
   'evolution',

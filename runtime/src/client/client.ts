@@ -15,6 +15,7 @@ import { type TypedSpace, typedSpace } from '../roles/api/typed-space.ts';
 import type { DeclaredRows } from '../streams/declared-events.ts';
 import type { CallOptions, Calls } from './calls.ts';
 import { type ClientJob, ClientJobs } from './client-jobs.ts';
+import { ClientWatches } from './client-watches.ts';
 import type { DirectRoutes } from './direct-routes.ts';
 import type { EndpointPool } from './endpoint-pool.ts';
 import { callFrame } from './question.ts';
@@ -40,14 +41,17 @@ export class Client implements AsyncDisposable {
   readonly #crud: Crud;
   readonly #functions: RoleFunctions;
   readonly #jobs: ClientJobs;
+  readonly #watches: ClientWatches;
 
   /**
    * `timeoutMs` is the timeout that the user passed to `connect`, or undefined if there was none. In that case, a
    * role's mutations and queries use their own default timeout, and not that of `calls`.
    */
   constructor(endpoints: EndpointPool, calls: Calls, routes?: DirectRoutes, timeoutMs?: number) {
+    this.#watches = new ClientWatches(endpoints, systemClock);
     this.#functions = new RoleFunctions({
       calls,
+      watches: this.#watches,
       clock: systemClock,
       random: systemRandom,
       timeoutMs,
@@ -106,8 +110,9 @@ export class Client implements AsyncDisposable {
     return (await this.#calls.run(call, options))[0];
   }
 
-  /** Stops the job workers, waits for their handlers and for running calls, and then closes all connections. */
+  /** Ends the watches, stops the job workers, waits for their handlers and for running calls, and then closes all connections. */
   async close(): Promise<void> {
+    this.#watches.close();
     // Without workers, the client must reject new calls from this moment on, and not only after an `await`.
     const stopping = this.#jobs.stop();
     if (stopping !== undefined) await stopping;

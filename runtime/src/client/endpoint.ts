@@ -123,6 +123,11 @@ export class Endpoint {
     return connection;
   }
 
+  /** Returns whether requests are still sent on this connection. */
+  uses(connection: PeerConnection): boolean {
+    return this.#connection === connection;
+  }
+
   /** Must be called for every request that gets a response or is lost. */
   ended(question: Question): void {
     this.#reads.delete(question);

@@ -4,7 +4,11 @@ export { DateTime } from '../net/core/values/datetime.ts';
 export { Decimal, decimal, type Rounding } from '../net/core/values/decimal.ts';
 export { type DefinedSpace, defineSpace } from '../roles/api/define-space.ts';
 export { type ChangeEvent, isChangeOf } from '../roles/api/define-stream.ts';
-export type { MutationCallOptions, QueryCallOptions } from '../roles/api/function-client.ts';
+export type {
+  MutationCallOptions,
+  QueryCallOptions,
+  WatchOptions,
+} from '../roles/api/function-client.ts';
 export type { Page } from '../roles/api/pages.ts';
 export type { ConditionOf, KeyOf, NewRowOf, OperationOf, RowOf } from '../roles/api/row-types.ts';
 export type { CallOptions } from './calls.ts';

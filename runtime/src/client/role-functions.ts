@@ -21,13 +21,15 @@ import { encodeValue } from '../functions/core/function-values.ts';
 import { maySucceedSoon } from '../net/core/execution-proof.ts';
 import { EncodedValue } from '../net/core/values/encoded-value.ts';
 import type { Value } from '../net/core/values/values.ts';
-import type { MutationCallOptions } from '../roles/api/function-client.ts';
+import type { MutationCallOptions, WatchOptions } from '../roles/api/function-client.ts';
 import type { CallOptions, Calls, OwnRetries } from './calls.ts';
+import type { ClientWatches } from './client-watches.ts';
 import { judgeOutcome, type Verdict } from './judge-outcome.ts';
 import { callFrame, type Outcome } from './question.ts';
 
 export interface RoleFunctionsOptions {
   readonly calls: Calls;
+  readonly watches: Pick<ClientWatches, 'watch'>;
   readonly clock: Clock;
   readonly random: Random;
   /** The timeout that was given to `connect`, if any. */
@@ -66,8 +68,13 @@ export class RoleFunctions {
    * is not mistaken for a promise when an async function returns it.
    */
   of(role: string): object {
-    const method = (name: string) => (input: unknown, options?: Options) =>
-      this.call(`${role}.${name}`, input, options ?? {});
+    const method = (name: string): unknown => {
+      const fn = `${role}.${name}`;
+      const call = (input: unknown, options?: Options) => this.call(fn, input, options ?? {});
+      call.watch = (input: unknown, options?: WatchOptions) =>
+        this.#options.watches.watch(fn, input, options);
+      return call;
+    };
     return new Proxy(
       {},
       {

@@ -9,7 +9,15 @@ export interface Usage {
 }
 
 export interface Capacity extends Usage {
-  readonly resource: 'disk' | 'idempotency_keys' | 'receipts' | 'jobs' | 'stream' | 'connections';
+  readonly resource:
+    | 'disk'
+    | 'idempotency_keys'
+    | 'receipts'
+    | 'jobs'
+    | 'stream'
+    | 'connections'
+    | 'watches'
+    | 'watch_memory';
   /** The name of a stream. */
   readonly name?: string;
   /** Whether requests fail because the resource has run out. */

@@ -25,3 +25,12 @@ export function copyBytes(
 ): void {
   copy.call(from, to, at, start, end);
 }
+
+export function isSameBytes(one: Uint8Array, other: Uint8Array): boolean {
+  return Buffer.compare(one, other) === 0;
+}
+
+/** Returns a string with one character for each byte, which can be the key of a map. */
+export function textOfBytes(bytes: Uint8Array): string {
+  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('latin1');
+}

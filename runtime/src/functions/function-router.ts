@@ -91,6 +91,8 @@ export interface FunctionCall {
   readonly attempt?: ClientAttempt | undefined;
   /** The sharding key, if the runtime has built the input itself. The router then leaves its validation to the storage. */
   readonly key?: CallKey;
+  /** Makes a query ignore `preferReplica`. A follower's rows could take a watcher back in time. */
+  readonly needsLeader?: boolean;
 }
 
 type Route = Pick<BucketCall, 'role' | 'fn' | 'timeoutMs'> & { readonly group: string };
@@ -173,6 +175,18 @@ export class FunctionRouter {
     }
   }
 
+  /** Throws if the function is unknown. */
+  kindOf(call: FunctionCall): AnyFunction['kind'] {
+    return (this.find(call.role, call.name) ?? this.#unknown(call)).kind;
+  }
+
+  /** Validates a call of a keyed function without sending it, and returns where it would go. */
+  locate(call: FunctionCall): { readonly group: string; readonly bucketId: number } {
+    const definition = this.find(call.role, call.name) ?? this.#unknown(call);
+    const route = this.#routeOf(call, definition);
+    return { group: route.group, bucketId: this.#keyedRequest(call, definition, route).bucketId };
+  }
+
   /** Returns the error for a call that this instance has rejected. It is a 503 if the storages' version would accept it. */
   async #blame(
     call: FunctionCall,
@@ -206,8 +220,7 @@ export class FunctionRouter {
     const request = this.#keyedRequest(call, definition, route);
     const deadlineMs = clock.monotonicMs() + route.timeoutMs;
     const pending = { call, definition, route, request, deadlineMs };
-    const here =
-      definition.preferReplica === true ? undefined : callHere(readOf(pending, route.timeoutMs));
+    const here = prefersReplica(pending) ? undefined : callHere(readOf(pending, route.timeoutMs));
     return (here ?? this.#routeQuery(pending, route.timeoutMs)).catch((error: unknown) => {
       const send = (timeoutMs: number): Promise<unknown> => this.#routeQuery(pending, timeoutMs);
       // Only the router can wait for a leader and follow a bucket that has moved.
@@ -222,10 +235,9 @@ export class FunctionRouter {
     const { router } = this.#options;
     const { call, definition } = pending;
     const read = readOf(pending, timeoutMs);
-    const sent =
-      definition.preferReplica === true
-        ? router.readReplica(read, FOLLOWERS_FIRST)
-        : router.call(read);
+    const sent = prefersReplica(pending)
+      ? router.readReplica(read, FOLLOWERS_FIRST)
+      : router.call(read);
     if (definition.output === undefined || this.#storagesCheck) return sent;
     return sent.then((result) => {
       requireFit(
@@ -530,6 +542,10 @@ export class FunctionRouter {
       message: `Role "${role}" has no mutation or query "${name}"${suggestion}`,
     });
   }
+}
+
+function prefersReplica({ call, definition }: Pending<QueryRequest>): boolean {
+  return definition.preferReplica === true && call.needsLeader !== true;
 }
 
 function readOf({ route, request }: Pending<QueryRequest>, timeoutMs: number): BucketCall {

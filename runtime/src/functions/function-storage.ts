@@ -255,7 +255,12 @@ export class FunctionStorage {
       const query = queryRequestSchema.parse(given);
       const target = forCaller(called, callers, query, false);
       const options = query.waitMs === undefined ? undefined : { timeoutMs: query.waitMs };
-      return storage.read((reader) => this.runIn(target, query, reader), options);
+      const read = (reader: MemoryTransaction): Uint8Array => {
+        const result = this.runIn(target, query, reader);
+        reader.markQueried();
+        return result;
+      };
+      return storage.read(read, options);
     }
     const request = queryAllRequestSchema.parse(given);
     const target = forCaller(called, callers, request, false);

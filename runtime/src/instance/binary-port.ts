@@ -10,6 +10,7 @@ import type { Keyring } from '../foundation/keyring.ts';
 import type { Logger } from '../foundation/logger.ts';
 import type { FunctionRouter } from '../functions/function-router.ts';
 import { QUEUE_API } from '../jobs/tubes/core/tube-config.ts';
+import type { Watches } from '../live/watch.ts';
 import type { Tracing } from '../metrics/tracing.ts';
 import type { InstanceTls } from '../net/adapters/instance-tls.ts';
 import type { PeerConnectionPool } from '../net/connections/peer-connection-pool.ts';
@@ -25,6 +26,7 @@ import { IprotoServer } from '../server/iproto/iproto-server.ts';
 import { usersOf } from '../server/iproto/iproto-users.ts';
 import { withStreams } from '../server/iproto/stream-calls.ts';
 import { isTubePut, withTubes } from '../server/iproto/tube-calls.ts';
+import { withWatches } from '../server/iproto/watch-calls.ts';
 import { withEnqueue, withWorkers } from '../server/iproto/worker-calls.ts';
 import type { WriteForwarder } from '../sharding/spaces/write-forwarder.ts';
 import type { StreamRouter } from '../streams/stream-router.ts';
@@ -42,6 +44,7 @@ export interface BinaryPortOptions {
   readonly internalCalls: InternalCalls;
   readonly fastPath: FastPath;
   readonly functions: FunctionRouter;
+  readonly watches: Watches;
   readonly streams: StreamRouter;
   readonly queues: Pick<JobServices, 'workers' | 'tubes'>;
   readonly forwarder: WriteForwarder;
@@ -57,7 +60,8 @@ export interface BinaryPortOptions {
 export function binaryPort(options: BinaryPortOptions): IprotoServer {
   const { settings, uuid, replicaSet, roles, internalCalls, fastPath, clock, logger } = options;
   const port = Number(settings.uri.slice(settings.uri.lastIndexOf(':') + 1));
-  const untraced = withApplication(options, withStreams(options.streams, callRole(roles)));
+  const others = withWatches(options, withStreams(options.streams, callRole(roles)));
+  const untraced = withApplication(options, others);
   const ofRole = options.tracing?.calls(untraced) ?? untraced;
   const server = new IprotoServer({
     storage: replicaSet.storage.requests,

@@ -300,6 +300,7 @@ export class Instance {
       options: options.application ?? new Map(),
       roles: options.roles,
       receipts: this.#settings.receipts,
+      watchLimits: this.#settings.watchLimits,
       applicationClock: options.applicationClock ?? systemClock,
       releasesReceipts: () => this.#membership.capabilities.has('receipt-release'),
       checksFunctionVersions: () => this.#membership.capabilities.has('function-versions'),
@@ -674,6 +675,7 @@ export class Instance {
     this.#replicaSet = replicaSet;
     this.#methods = undefined;
     this.#tasks.run('find buckets', (signal) => this.#services.router.routes.run(signal));
+    this.#tasks.run('follow watched buckets', (signal) => this.#services.watches.feeds.run(signal));
     return replicaSet;
   }
 
@@ -689,6 +691,7 @@ export class Instance {
       failures: this.#services.failures,
       fastPath: this.#services.fastPath,
       functions: this.#services.functions,
+      watches: this.#services.watches,
       streams: this.work.streamRouter,
       forwarder: this.#services.forwarder,
       links: this.#peerConnections.calls,
@@ -716,6 +719,7 @@ export class Instance {
       serve(spaceMethods.write, this.#services.forwarder.handle),
       ...this.#webUi.handlers(this.#replicaSet?.storage),
       ...this.#services.functionStorage.handlers(),
+      ...this.#services.changeSource.handlers(),
       ...this.work.handlers(),
       ...this.#configAdmin.handlers(),
       ...this.#events.handlers(),
@@ -735,7 +739,7 @@ export class Instance {
       receipts: this.#settings.receipts,
       connections: this.#binaryPort?.connections ?? 0,
       connectionsLimit: this.#settings.connectionsLimit,
-    });
+    }).concat(this.#services.watches.capacities());
   }
 
   #status(): ReturnType<typeof describeInstance> {

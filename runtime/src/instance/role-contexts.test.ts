@@ -67,6 +67,7 @@ class Fixture {
         instance: { uuid: SET_A, name: 'a', replicaSetUuid: SET_A, options: new Map() },
         admin: {} as RoleContext['admin'],
         metrics: {} as RoleContext['metrics'],
+        watches: {} as never,
         jobs: {} as RoleContext['jobs'],
         storage: this.storage,
         forwarder: { space: (_name, local) => local },

@@ -5,10 +5,16 @@ import { crudContext } from '../crud/router/crud-context.ts';
 import type { CrudRouter } from '../crud/router/crud-router.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import type { FunctionRouter } from '../functions/function-router.ts';
+import { iterateWatch, type WatchOwner } from '../live/iterate.ts';
+import type { Watches } from '../live/watch.ts';
 import { decode } from '../net/core/msgpack/decode.ts';
 import { traced } from '../net/core/remote-stack.ts';
 
-import { functionClient } from '../roles/api/function-client.ts';
+import {
+  type CallFunctionOf,
+  functionClient,
+  type WatchFunctionOf,
+} from '../roles/api/function-client.ts';
 
 import type { RoleContext, RpcCallOptions, SpaceDefinition } from '../roles/api/role-context.ts';
 
@@ -44,6 +50,7 @@ export interface RoleContextOptions {
   readonly router: RouterService;
   readonly crud: CrudRouter;
   readonly functions: Pick<FunctionRouter, 'call'>;
+  readonly watches: Watches;
   readonly jobs: RoleContext['jobs'];
   readonly schema: ClusterSchema;
   readonly config: () => ClusterConfig | undefined;
@@ -72,6 +79,19 @@ export function makeRoleContext(options: RoleContextOptions, scope: RoleScope): 
   };
   const rpcCall: RoleContext['rpc']['call'] = (role, fn, args, call = {}) =>
     traced(options.rpcCall(role, fn, args, call));
+  const user = `role:${scope.role}`;
+  const callFunction: CallFunctionOf = async (role, name, input, given) =>
+    decode(await traced(options.functions.call({ role, name, input, options: given, user })));
+  const watchFunction: WatchFunctionOf = (role, name, input, given) => {
+    const call = { role, name, input, user, group: given?.group };
+    const owner: WatchOwner = {
+      open: (onUpdate) => options.watches.open(call, onUpdate),
+      signal: scope.signal,
+      warn: (error) =>
+        scope.logger.warn({ error, fn: `${role}.${name}` }, 'a watch may be out of date'),
+    };
+    return iterateWatch(owner, given);
+  };
   return {
     instance: options.instance,
     logger: scope.logger,
@@ -90,11 +110,7 @@ export function makeRoleContext(options: RoleContextOptions, scope: RoleScope): 
       requireLeader('once', options);
       await once(key, fn);
     },
-    call: (of) =>
-      functionClient(of, async (role, name, input, given) => {
-        const call = { role, name, input, options: given, user: `role:${scope.role}` };
-        return decode(await traced(options.functions.call(call)));
-      }),
+    call: (of) => functionClient(of, callFunction, watchFunction),
     jobs: options.jobs,
     rpc: {
       call: rpcCall,

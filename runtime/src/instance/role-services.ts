@@ -29,6 +29,9 @@ import { FunctionStorage } from '../functions/function-storage.ts';
 import { ReceiptReleases } from '../functions/receipt-releases.ts';
 import type { ReceiptLimits } from '../functions/receipts.ts';
 import { StorageVersions } from '../functions/storage-versions.ts';
+import { ChangeSource } from '../live/change-source.ts';
+import type { WatchLimits } from '../live/core/watch-rules.ts';
+import { WatchService } from '../live/watch-service.ts';
 import type { MetricsService } from '../metrics/metrics-service.ts';
 import type { Tracing } from '../metrics/tracing.ts';
 import type { PeerConnectionPool } from '../net/connections/peer-connection-pool.ts';
@@ -60,6 +63,7 @@ export interface RoleServicesOptions {
   readonly exposesErrors: boolean;
   readonly allowsCallroWrites: boolean;
   readonly receipts: ReceiptLimits;
+  readonly watchLimits: WatchLimits;
   readonly budgets: FunctionBudgets;
   /** The clock of functions, jobs and streams. */
   readonly applicationClock: Clock;
@@ -95,6 +99,8 @@ export class RoleServices {
   readonly crud: CrudRouter;
   readonly functions: FunctionRouter;
   readonly functionStorage: FunctionStorage;
+  readonly watches: WatchService;
+  readonly changeSource: ChangeSource;
   readonly work: JobServices;
   readonly fastPath: CrudFastPath;
   readonly schema: ClusterSchema;
@@ -202,6 +208,17 @@ export class RoleServices {
       clock: options.applicationClock,
       random: systemRandom,
     });
+    this.watches = new WatchService({
+      functions: this.functions,
+      router: this.router,
+      clock: systemClock,
+      limits: options.watchLimits,
+      code: () => this.host.definitions,
+    });
+    this.changeSource = new ChangeSource({
+      storage: () => replicaSet()?.storage,
+      random: systemRandom,
+    });
     const functions = new FunctionStorage({
       failures: this.failures,
       stats: this.stats,
@@ -283,6 +300,8 @@ export class RoleServices {
       onApplied: () => {
         buckets()?.leadershipChanged();
         work.wake();
+        this.changeSource.invalidate();
+        this.watches.rolesApplied();
         void replicaSet()?.uniqueIndexes.check();
       },
       makeContext: (scope) => this.#makeContext(scope),
@@ -354,6 +373,7 @@ export class RoleServices {
   leadersChanged(): void {
     this.router.leadersChanged();
     this.#fastPathTargets.leadersChanged();
+    this.watches.feeds.wake();
   }
 
   #makeContext(scope: RoleScope): ReturnType<typeof makeRoleContext> {
@@ -375,6 +395,7 @@ export class RoleServices {
         router: this.router,
         crud: this.crud,
         functions: this.functions,
+        watches: this.watches,
         jobs: this.work.jobRouter.forUser(`role:${scope.role}`),
         schema: this.schema,
         config: () => config().active,

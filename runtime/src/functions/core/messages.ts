@@ -1,6 +1,12 @@
 /** The request that a router sends to a storage to run a mutation or query, and the storage's reply. */
 import { z } from 'zod';
-import { decodeInternal, encodeInternal, openAnswer } from '../../net/core/internal-codec.ts';
+import type { ClusterError } from '../../foundation/errors.ts';
+import {
+  decodeInternal,
+  encodeInternal,
+  errorReceived,
+  openAnswer,
+} from '../../net/core/internal-codec.ts';
 import { callKeySchema } from './call-key.ts';
 import { originSchema } from './versions/part-origins.ts';
 
@@ -86,6 +92,11 @@ type SentError = Extract<Parameters<typeof openAnswer>[0], { readonly ok: false 
 
 export function failure(error: SentError): Outcome {
   return [false, Uint8Array.from(encodeInternal(error))];
+}
+
+/** Returns the error that `failure` has encoded. */
+export function errorOfOutcome(bytes: Uint8Array): ClusterError {
+  return errorReceived(decodeInternal(bytes) as SentError);
 }
 
 /** Returns the encoded result, or throws the recorded error. */

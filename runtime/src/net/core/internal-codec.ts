@@ -80,7 +80,7 @@ export function errorToSend(error: ClusterError): InternalError {
   return { ...rendered, code: 'ROLE_FAILED', details: { [APP_ERROR]: appError } };
 }
 
-function errorReceived({ code, message, field, details }: InternalError): ClusterError {
+export function errorReceived({ code, message, field, details }: InternalError): ClusterError {
   const appError = code === 'ROLE_FAILED' ? details?.[APP_ERROR] : undefined;
   return (
     (appError === undefined ? undefined : receivedAppError({ ...appError, field }, message)) ??

@@ -1,4 +1,5 @@
 /** The types that callers get from the `functions` of a role. */
+import type { ClusterError } from '../../foundation/errors.ts';
 import type { DefinedFunction } from './define-function.ts';
 
 export interface QueryCallOptions {
@@ -14,6 +15,18 @@ export interface MutationCallOptions extends QueryCallOptions {
    * running the mutation again.
    */
   readonly idempotencyKey?: string | undefined;
+}
+
+export interface WatchOptions {
+  /** Ends the loop, without an error. */
+  readonly signal?: AbortSignal | undefined;
+  /**
+   * Called when the last result may be out of date, for example because its replica set is down. The watch goes on, and
+   * yields a result as soon as it is current again. Default: a warning.
+   */
+  readonly onError?: ((error: ClusterError) => void) | undefined;
+  /** The vshard group. It is needed only if replica sets of several groups run the role. */
+  readonly group?: string | undefined;
 }
 
 /** The part of a role that callers of its functions need. */
@@ -33,6 +46,13 @@ type Method<Input, Result, Options> = undefined extends Input
   ? (input?: Input, options?: Options) => Promise<Result>
   : (input: Input, options?: Options) => Promise<Result>;
 
+interface Watchable<Input, Result> {
+  /** Yields the query's result, and then the latest result whenever that has changed. */
+  readonly watch: undefined extends Input
+    ? (input?: Input, options?: WatchOptions) => AsyncIterable<Result>
+    : (input: Input, options?: WatchOptions) => AsyncIterable<Result>;
+}
+
 /** A client with one method per function of a role. `More` adds options to every call. */
 export type FunctionClient<Functions, More = unknown> = {
   readonly [Name in keyof Functions]: Functions[Name] extends DefinedFunction<
@@ -44,7 +64,8 @@ export type FunctionClient<Functions, More = unknown> = {
         Input,
         Result,
         (Kind extends 'mutation' ? MutationCallOptions : QueryCallOptions) & More
-      >
+      > &
+        (Kind extends 'query' ? Watchable<Input, Result> : unknown)
     : never;
 };
 
@@ -55,13 +76,24 @@ export type CallFunctionOf = (
   options?: MutationCallOptions,
 ) => Promise<unknown>;
 
+export type WatchFunctionOf = (
+  role: string,
+  name: string,
+  input: unknown,
+  options?: WatchOptions,
+) => AsyncIterable<unknown>;
+
 export function functionClient<Functions>(
   role: RoleWithFunctions<Functions>,
   call: CallFunctionOf,
+  watch: WatchFunctionOf,
 ): FunctionClient<Functions> {
-  const methods = Object.keys(role.functions ?? {}).map((name) => [
-    name,
-    (input: unknown, options?: MutationCallOptions) => call(role.name, name, input, options),
-  ]);
+  const methods = Object.keys(role.functions ?? {}).map((name) => {
+    const method = (input: unknown, options?: MutationCallOptions) =>
+      call(role.name, name, input, options);
+    method.watch = (input: unknown, options?: WatchOptions) =>
+      watch(role.name, name, input, options);
+    return [name, method];
+  });
   return Object.fromEntries(methods) as FunctionClient<Functions>;
 }

@@ -61,6 +61,7 @@ export type {
   MutationCallOptions,
   QueryCallOptions,
   RoleWithFunctions,
+  WatchOptions,
 } from './function-client.ts';
 export { keyOfRow } from './key-of-row.ts';
 export type { Metrics } from './metrics.ts';

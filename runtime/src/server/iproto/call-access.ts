@@ -6,6 +6,7 @@ import { resolveRole } from '../../contract/role-aliases.ts';
 import { requireCrudAccess } from '../../crud/functions/crud-access.ts';
 import { CRUD_STORAGE } from '../../crud/router/storage-calls.ts';
 import { CLIENT_CALL } from '../../functions/core/client-protocol.ts';
+import { isWatchCall, WATCH_CALLS } from '../../live/core/client-protocol.ts';
 import { viewId } from '../../storage/core/spaces/schema-views.ts';
 import { isStreamCall } from '../../streams/core/consumer-protocol.ts';
 import { parseBoxSpaceCall } from './box-space-calls.ts';
@@ -29,7 +30,10 @@ export function roleOf(name: string): string {
  */
 export function requireCall(user: SessionUser, name: string, firstArgument: () => unknown): void {
   if (user.isPeer) return;
-  if (name === CLIENT_CALL) return requireFunction(user, firstArgument());
+  if (name === CLIENT_CALL || name === WATCH_CALLS.open)
+    return requireFunction(user, firstArgument());
+  // The other calls of watches reach only those that this connection has opened.
+  if (isWatchCall(name)) return;
   if (isStreamCall(name)) return requireStream(user, firstArgument());
   requireOtherCall(user, name, firstArgument);
 }

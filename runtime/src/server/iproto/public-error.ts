@@ -6,7 +6,7 @@ import type { SessionUser } from './iproto-users.ts';
 /** Returns the error that a binary protocol client may see, and logs it if it is unexpected. `guest` is anonymous. */
 export function publicError(
   failures: FailureLog,
-  user: SessionUser,
+  user: Pick<SessionUser, 'name'>,
   request: string,
   thrown: unknown,
 ): unknown {

@@ -64,5 +64,17 @@ function wordingOf({ resource, name }: Capacity): Wording {
         whenFull: 'new connections are closed',
         advice: 'Raise connections_limit, or let the clients share connections.',
       };
+    case 'watches':
+      return {
+        subject: 'The table of watches',
+        whenFull: 'new watches fail with OVERLOADED',
+        advice: 'Raise watch_limit, or add routers.',
+      };
+    case 'watch_memory':
+      return {
+        subject: 'The memory for watches',
+        whenFull: 'watches whose results grow are not updated, and new ones get no result',
+        advice: 'Raise watch_memory, add routers, or return fewer rows.',
+      };
   }
 }

@@ -179,6 +179,17 @@ export const optionDefinitions = {
     default: 10_000,
     description: 'Maximum number of binary protocol connections, including those from peers.',
   },
+  watch_limit: {
+    type: 'number',
+    default: 20_000,
+    description: 'Maximum number of [watches](live-queries.md#limits) on this instance.',
+  },
+  watch_memory: {
+    type: 'number',
+    default: 64 * 1024 * 1024,
+    description:
+      'The memory for the inputs and results of [watches](live-queries.md#limits) on this instance, in bytes.',
+  },
   callro_writes: {
     type: 'boolean',
     default: true,
@@ -307,6 +318,7 @@ export interface InstanceOptions {
   readonly guestAccess: GuestAccess;
   readonly exposesErrors: boolean;
   readonly connectionsLimit: number;
+  readonly watchLimits: { readonly watches: number; readonly bytes: number };
   readonly callroWrites: boolean;
   /** The application's limits on one run of a function. A limit that is not set is absent. */
   readonly functionBudget: Readonly<
@@ -409,6 +421,10 @@ export function buildInstanceOptions(
     guestAccess: readOneOf('guest_access', read.text('guest_access'), ['none', 'read', 'write']),
     exposesErrors: read.flag('expose_errors'),
     connectionsLimit: readAtLeast(read, 'connections_limit', 1),
+    watchLimits: {
+      watches: readAtLeast(read, 'watch_limit', 0),
+      bytes: readAtLeast(read, 'watch_memory', 0),
+    },
     callroWrites: read.flag('callro_writes'),
     functionBudget: readFunctionBudget(read),
     receipts: readReceipts(read, readRowMemory(given, memoryLimitBytes)),

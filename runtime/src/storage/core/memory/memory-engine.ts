@@ -69,6 +69,7 @@ export class MemoryEngine extends MemoryRows implements Engine {
     this.capture.forget();
     // The keys of replayed rows are not recorded, so a bucket copy that is still running must not finish.
     if (this.changedKeys.size > 0) this.changedKeys.clear();
+    this.changedBuckets = undefined;
     let at = firstField(payload, 0);
     for (let left = fieldCount(payload, 0); left > 0; left--) {
       const end = skip(payload, at);

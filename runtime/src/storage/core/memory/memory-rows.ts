@@ -23,6 +23,7 @@ import type { EncodedOperations } from '../tuple-update-operations.ts';
 import { Arena } from './arena.ts';
 import { BucketTable } from './bucket-table.ts';
 import { Catalog } from './catalog.ts';
+import type { ChangedBuckets } from './changed-buckets.ts';
 import type { ChangedKeys } from './changed-keys.ts';
 import { Compactor } from './compactor.ts';
 import { DiscardedTuples } from './discarded-tuples.ts';
@@ -94,6 +95,8 @@ export class MemoryRows {
   protected readonly compactor: Compactor = new Compactor(this);
   /** One record for each bucket transfer that copies writable buckets. The set is almost always empty. */
   readonly changedKeys = new Set<ChangedKeys>();
+  /** It is set while routers may be watching this leader's buckets, and dropped by any change that it cannot list. */
+  changedBuckets: ChangedBuckets | undefined = undefined;
   readonly #keys = new MsgpackWriter();
   readonly #updated = new MsgpackWriter();
   #lent = new MsgpackWriter();
@@ -282,6 +285,7 @@ export class MemoryRows {
   changedSchema(row: Row, change: SchemaChange): void {
     assert(this.#open !== undefined, 'the schema must change inside a transaction');
     this.schemaVersion += 1;
+    this.changedBuckets = undefined;
     const undo = (): void => {
       // A client may already have seen the new schema. The rollback changes the schema again, so the version increases.
       this.schemaVersion += 1;
@@ -421,6 +425,7 @@ export class MemoryRows {
     if (space === this.capture.definitions) this.capture.forget();
     space.overlay?.change(to === 0 ? from : to);
     if (this.changedKeys.size > 0) this.#recordKeys(space, from, to);
+    if (this.changedBuckets?.written(space, from, to) === false) this.changedBuckets = undefined;
     if (this.#open !== undefined) this.#open.done.push({ space, from, to });
     else if (from !== 0) this.memory.arena.free(from);
   }

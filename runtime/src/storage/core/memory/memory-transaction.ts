@@ -144,6 +144,11 @@ export class MemoryTransaction implements OpenTransaction {
     return usedBytes > limitBytes;
   }
 
+  /** Records that a keyed query has read the touched spaces, so that later writes to them reach its watchers. */
+  markQueried(): void {
+    this.#engine.changedBuckets?.queried(this.touched);
+  }
+
   /** Gives a bucket a new epoch and a fresh copy in every change stream. */
   restartStreamsOf(bucketId: number): void {
     assert(!this.#ended, 'a transaction must not be used after it ends');

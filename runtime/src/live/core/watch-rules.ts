@@ -1,0 +1,72 @@
+/** The limits of live queries, and which errors a watch survives. */
+import { AppError } from '../../foundation/app-error.ts';
+import { ClusterError, type ErrorCode, mayPassOnRetry } from '../../foundation/errors.ts';
+import { didYouMean } from '../../foundation/suggest.ts';
+import { isNotExecuted, maySucceedSoon } from '../../net/core/execution-proof.ts';
+
+export interface WatchLimits {
+  readonly watches: number;
+  /** The memory for the inputs and results of all watches. */
+  readonly bytes: number;
+}
+
+const INPUT_BYTES_MAX = 16 * 1024;
+const RESULT_BYTES_MAX = 1024 * 1024;
+const OPTIONS = ['signal', 'onError', 'group'];
+
+/** These errors describe an instance or the way to it, and not the query. */
+const OF_THE_CLUSTER: ReadonlySet<ErrorCode> = new Set([
+  'OUTCOME_UNKNOWN',
+  'ROLE_UNKNOWN',
+  'STATE_FORBIDS',
+  'STORAGE_FAILED',
+]);
+
+/** Returns whether a watch goes on after this error, because the same query may succeed later. */
+export function isSurvivable(error: ClusterError): boolean {
+  if (error instanceof AppError) return false;
+  const isPassing = maySucceedSoon(error) || isNotExecuted(error) || OF_THE_CLUSTER.has(error.code);
+  return isPassing || mayPassOnRetry(error);
+}
+
+export function checkWatchOptions(options: object): void {
+  const field = Object.keys(options).find((name) => !OPTIONS.includes(name));
+  if (field === undefined) return;
+  const message = `${field} is not an option of a watch${didYouMean(field, OPTIONS)}`;
+  throw new ClusterError('REQUEST_INVALID', { field, message });
+}
+
+export function requireKeyedQuery(fn: string, kind: string): void {
+  if (kind === 'query') return;
+  const advice = kind === 'queryAll' ? ' Call it periodically instead.' : '';
+  throw new ClusterError('REQUEST_INVALID', {
+    message: `${fn} is a ${kind}, and only a query with "by" can be watched.${advice}`,
+  });
+}
+
+export function requireSmallInput(fn: string, bytes: number): void {
+  if (bytes <= INPUT_BYTES_MAX) return;
+  throw new ClusterError('REQUEST_INVALID', {
+    field: 'input',
+    message: `The input of a watch of ${fn} has ${bytes} bytes, and the limit is ${INPUT_BYTES_MAX}.`,
+  });
+}
+
+export function requireSmallResult(fn: string, bytes: number): void {
+  if (bytes <= RESULT_BYTES_MAX) return;
+  throw new ClusterError('BUDGET_EXCEEDED', {
+    message: `The result of ${fn} has ${bytes} bytes, and a watch allows ${RESULT_BYTES_MAX}. Return fewer rows, for example with "first".`,
+  });
+}
+
+export function tooManyWatches({ watches }: WatchLimits): ClusterError {
+  return new ClusterError('OVERLOADED', {
+    message: `This instance has reached its limit of ${watches} watches. Raise watch_limit, or add routers.`,
+  });
+}
+
+export function watchMemoryFull({ bytes }: WatchLimits): ClusterError {
+  return new ClusterError('OVERLOADED', {
+    message: `The watches of this instance have reached their limit of ${bytes} bytes. Raise watch_memory, add routers, or return fewer rows.`,
+  });
+}

@@ -1,0 +1,48 @@
+/** Presents a watch as an async iterable, for roles and for the TypeScript client. */
+import type { ClusterError } from '../foundation/errors.ts';
+import { decode } from '../net/core/msgpack/decode.ts';
+import type { WatchOptions } from '../roles/api/function-client.ts';
+import { checkWatchOptions } from './core/watch-rules.ts';
+import type { Watch } from './watch.ts';
+
+export interface WatchOwner {
+  readonly open: (onUpdate: () => void) => Watch;
+  /** Aborts when the role stops or the client is closed. */
+  readonly signal: AbortSignal;
+  readonly warn: (error: ClusterError) => void;
+}
+
+/** The watch opens when the loop starts, and closes when the loop ends or a signal aborts. */
+export async function* iterateWatch(
+  owner: WatchOwner,
+  options: WatchOptions = {},
+): AsyncGenerator<unknown, void> {
+  checkWatchOptions(options);
+  const { onError = owner.warn } = options;
+  const signals = options.signal === undefined ? [owner.signal] : [owner.signal, options.signal];
+  const isOver = (): boolean => signals.some(({ aborted }) => aborted);
+  if (isOver()) return;
+  let wake = (): void => undefined;
+  const watch = owner.open(() => wake());
+  // The loop may be suspended for good, so the watch is closed here and not only in `finally`.
+  const stop = (): void => {
+    watch.close();
+    wake();
+  };
+  for (const signal of signals) signal.addEventListener('abort', stop);
+  try {
+    while (!isOver()) {
+      const update = watch.take();
+      if (update === undefined)
+        await new Promise<void>((resolve) => {
+          wake = resolve;
+        });
+      else if (update.kind === 'result') yield decode(update.result);
+      else if (update.kind === 'stale') onError(update.error);
+      else throw update.error;
+    }
+  } finally {
+    for (const signal of signals) signal.removeEventListener('abort', stop);
+    watch.close();
+  }
+}
