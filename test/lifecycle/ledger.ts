@@ -52,6 +52,11 @@ export class Ledger {
     return this.#writes.get(key)?.at(-1)?.value;
   }
 
+  /** Returns whether a write of this value was acknowledged, or may have been applied. */
+  hasWritten(key: string, value: number): boolean {
+    return this.#writes.get(key)?.some((write) => write.value === value) === true;
+  }
+
   /** Records that a write was sent. Its outcome is unknown until `acknowledge` or `reject` is called. */
   send(key: string, value: number | undefined, nowMs: number): Write {
     if (!this.isWritable(key)) throw new Error(`${key} has a write of unknown outcome.`);

@@ -16,6 +16,7 @@ import { type Contents, Ledger } from './ledger.ts';
 import { Mirror } from './mirror.ts';
 import { CLIENT_TIMEOUT_MS, messageOf } from './patience.ts';
 import { type RunningCluster, SHORT_TIMEOUT_MS } from './running-cluster.ts';
+import { Watcher } from './watcher.ts';
 
 /** The prefix of the ledger keys of config sections. The key of a row starts with the name of its space instead. */
 export const CONFIG_KEY = 'config/';
@@ -65,6 +66,7 @@ export class Workload {
   /** Further errors that writes may get, while a step causes them on purpose. */
   tolerated: readonly RegExp[] = [];
   readonly ballast: Ballast;
+  readonly watcher: Watcher;
   readonly counts = { acknowledged: 0, rejected: 0, unknown: 0 };
   readonly #cluster: RunningCluster;
   readonly #random: SeededRandom;
@@ -77,6 +79,7 @@ export class Workload {
     this.#cluster = cluster;
     this.#random = random;
     this.ballast = new Ballast(cluster, this);
+    this.watcher = new Watcher(cluster);
   }
 
   /** Continues the stream and the idempotency keys of a cluster that has handed over without loss. */

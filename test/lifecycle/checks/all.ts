@@ -4,6 +4,7 @@ import { checkConditions } from './conditions.ts';
 import { checkJobs, checkStream } from './jobs-and-streams.ts';
 import { checkReady } from './ready.ts';
 import { checkDeclared, checkMigrations, checkRows } from './rows.ts';
+import { checkWatcher } from './watcher.ts';
 
 /**
  * The checks that run in this order after a step, once the cluster has finished reconciling and the write load has
@@ -14,6 +15,7 @@ export const checks: readonly ((world: World) => Promise<void>)[] = [
   checkMigrations,
   checkDeclared,
   checkRows,
+  checkWatcher,
   checkConditions,
   checkJobs,
   checkStream,

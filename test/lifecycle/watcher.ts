@@ -1,0 +1,74 @@
+/** Watches some accounts through all steps, and records what a watcher must never see. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { isOneOf } from '../support/wait-until.ts';
+import { DISRUPTIONS, POD_DOWN } from './expected-errors.ts';
+import type { storage } from './fixtures/accounts.ts';
+import { messageOf } from './patience.ts';
+import type { RunningCluster } from './running-cluster.ts';
+
+/** This many keys reach nearly every bucket. */
+const WATCHED = 100;
+const PAUSE_MS = 300;
+
+export class Watcher {
+  /** The latest result for each account, which is null if it has no row. An account that may be out of date is absent. */
+  readonly latest = new Map<number, number | null>();
+  readonly ids = Array.from({ length: WATCHED }, (_, id) => id);
+  readonly faults: string[] = [];
+  /** The values that were seen since the last check, by account. */
+  readonly seen: [id: number, value: number][] = [];
+  readonly #highest = new Map<number, number>();
+  readonly #cluster: RunningCluster;
+  #isStarted = false;
+
+  constructor(cluster: RunningCluster) {
+    this.#cluster = cluster;
+  }
+
+  /** Watches until the cluster is stopped. */
+  start(): void {
+    if (this.#isStarted) return;
+    this.#isStarted = true;
+    void this.#run().finally(() => {
+      this.#isStarted = false;
+    });
+  }
+
+  /** The test closes its client when the router gets another port, which ends the watches. */
+  async #run(): Promise<void> {
+    while (this.#cluster.isRunning) {
+      const client = await this.#connect();
+      const watch = client?.role<typeof storage>('storage').balance.watch;
+      const follow = async (id: number): Promise<void> => {
+        const onError = (): void => void this.latest.delete(id);
+        for await (const value of watch?.(id, { onError }) ?? []) this.#saw(id, value);
+      };
+      await Promise.all(
+        this.ids.map((id) =>
+          follow(id).catch((error: unknown) => this.faults.push(messageOf(error))),
+        ),
+      );
+      this.latest.clear();
+      await sleep(PAUSE_MS);
+    }
+  }
+
+  async #connect() {
+    try {
+      return await this.#cluster.client();
+    } catch (error) {
+      if (!isOneOf([...DISRUPTIONS, POD_DOWN], error)) this.faults.push(messageOf(error));
+      return undefined;
+    }
+  }
+
+  /** Every write to an account stores a higher value than all earlier ones. */
+  #saw(id: number, value: number | null): void {
+    this.latest.set(id, value);
+    if (value === null) return;
+    const highest = this.#highest.get(id) ?? 0;
+    if (value < highest) this.faults.push(`Account ${id} went back from ${highest} to ${value}.`);
+    this.#highest.set(id, value);
+    this.seen.push([id, value]);
+  }
+}
