@@ -1,18 +1,20 @@
 /**
- * Rolls out the everyday changes of code under load, rolls them back halfway, and rolls them out again. A soak has a
- * million rows.
+ * Rolls out the everyday changes of code under load, rolls them back halfway, and rolls them out again. A thousand
+ * watchers go through that, and then through kills and scaling. A soak has a million rows.
  */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { ReplicaSet } from '@tonearm/operator/api';
 import { SeededRandom } from '@tonearm/runtime/testing';
 import { checkReportSchema } from '../../../runtime/src/evolution/core/check-report.ts';
-import { API_VERSION, CLUSTER } from '../../lifecycle/manifest.ts';
+import { API_VERSION, CLUSTER, ROUTER_POD, storageName } from '../../lifecycle/manifest.ts';
 import { untilPasses } from '../../lifecycle/patience.ts';
 import { RunningCluster } from '../../lifecycle/running-cluster.ts';
 import { LONG_LEASE } from '../../support/operated-cluster.ts';
+import { childrenOf } from '../../support/processes.ts';
 import { bareEnvironment, TONEARM } from '../../support/programs.ts';
 import { isSoak } from '../../support/soak.ts';
 import {
@@ -22,6 +24,8 @@ import {
   oldWallets,
   type Visit,
 } from '../fixtures/evolving/bank.ts';
+import type { gauges } from '../fixtures/evolving/gauges.ts';
+import { Watchers } from './steps/watchers.ts';
 
 const application = path.join(import.meta.dirname, '../fixtures/evolving');
 const ROWS = isSoak ? 1_000_000 : 10_000;
@@ -33,7 +37,7 @@ const LONGEST_TIMER_MS = 8000;
 const ROLLOUT_MS = 400_000;
 const patient = { timeoutMs: 120_000 };
 
-function manifest(release: string, rollout: object = {}): object {
+function manifest(release: string, rollout: object = {}, count = 2): object {
   return {
     apiVersion: API_VERSION,
     kind: 'Cluster',
@@ -50,7 +54,13 @@ function manifest(release: string, rollout: object = {}): object {
           initialReplicas: 1,
           roles: ['failover-coordinator', 'crud-router', 'teller'],
         },
-        { name: 'storage', count: 2, initialReplicas: 2, roles: ['bank'], volume: { size: '1Gi' } },
+        {
+          name: 'storage',
+          count,
+          initialReplicas: 2,
+          roles: ['bank', 'gauges'],
+          volume: { size: '1Gi' },
+        },
       ],
     },
   };
@@ -62,6 +72,7 @@ describe('a rollout that renames a field and a job, and adds and retires a field
   const gold = new Set<number>();
   const failures: string[] = [];
   const served = { 1: 0, 2: 0 } as Record<number, number>;
+  let watchers: Watchers;
   let tickets = 0;
   let isLoading = true;
   let load: Promise<unknown> = Promise.resolve();
@@ -146,6 +157,7 @@ describe('a rollout that renames a field and a job, and adds and retires a field
     }
     // These timers are still pending at the checks, and are cancelled by neither rollout.
     for (let id = 0; id < 20; id++) await depositOnce(id, 30_000);
+    watchers = new Watchers((await cluster.client()).role<typeof gauges>('gauges'));
   });
   after(async () => {
     isLoading = false;
@@ -165,9 +177,10 @@ describe('a rollout that renames a field and a job, and adds and retires a field
     assert.deepEqual(
       findings.map((each) => `${each.name} ${each.verdict}`),
       [
-        ...['wallet online', 'firing unchanged', 'bank.deposit online'],
+        ...['wallet online', 'firing unchanged', 'gauge unchanged', 'bank.deposit online'],
         ...['bank.wallet unchanged', 'bank.firstWallets unchanged'],
-        ...['bank.total unchanged', 'expire-hold online'],
+        ...['bank.total unchanged', 'gauges.raise unchanged', 'gauges.read unchanged'],
+        'expire-hold online',
       ],
     );
     const broken = check('missing');
@@ -187,8 +200,10 @@ describe('a rollout that renames a field and a job, and adds and retires a field
   });
 
   it('fails no request on the way to all instances', async () => {
-    await cluster.api.apply(manifest('new'));
-    await reaches('True');
+    await watchers.through(async () => {
+      await cluster.api.apply(manifest('new'));
+      await reaches('True');
+    });
     isLoading = false;
     await load;
     assert.deepEqual(failures, []);
@@ -211,5 +226,56 @@ describe('a rollout that renames a field and a job, and adds and retires a field
     for await (const row of client.space(firings).pairs([], { mode: 'write' })) times.push(row);
     assert.deepEqual([times.length, times.filter((row) => row.times !== 1)], [tickets, []]);
     t.diagnostic(`${ROWS} rows, ${served[1]} deposits by old code and ${served[2]} by new code`);
+  });
+
+  /** Returns the pods of a storage replica set, the leader first. */
+  async function podsOf(set: number): Promise<readonly [string, string]> {
+    const name = storageName(set);
+    const { status } = await cluster.get<ReplicaSet>(`replicasets/${name}`);
+    const [first, second] = [`${name}-0`, `${name}-1`];
+    return status?.leader === first ? [first, second] : [second, first];
+  }
+
+  function signal(pod: string, name: NodeJS.Signals): void {
+    process.kill(childrenOf(cluster.pidOf(pod))[0]!, name);
+  }
+
+  async function hasSets(count: number): Promise<void> {
+    const hasBuckets = async (): Promise<void> => {
+      const sets = await cluster.api.list<ReplicaSet>('replicasets');
+      const storages = sets.filter(({ metadata }) => metadata.name.includes('-storage-'));
+      assert.deepEqual(
+        storages.map(({ status }) => [status?.bucketCount, status?.readyReplicas]),
+        Array.from({ length: count }, () => [300 / count, 2]),
+      );
+    };
+    await untilPasses(`${count} replica sets`, hasBuckets, ROLLOUT_MS);
+  }
+
+  it('shows watchers no unacknowledged write of a killed leader, and follows a restarted router', async () => {
+    await watchers.through(async () => {
+      const pairs = await Promise.all([1, 2].map(podsOf));
+      const victims = [...pairs.map(([leader]) => leader), ROUTER_POD];
+      const pids = victims.map((pod) => cluster.pidOf(pod));
+      // The leaders apply writes that their frozen followers never get.
+      for (const [, follower] of pairs) signal(follower, 'SIGSTOP');
+      const raises = watchers.raiseAll();
+      await sleep(200);
+      for (const [leader] of pairs) signal(leader, 'SIGKILL');
+      for (const [, follower] of pairs) signal(follower, 'SIGCONT');
+      await raises;
+      signal(ROUTER_POD, 'SIGKILL');
+      for (const [at, pod] of victims.entries()) await cluster.awaitRestart(pod, pids[at]!);
+      await hasSets(2);
+    });
+  });
+
+  it('keeps watchers current from two to three replica sets, and from three to one', async (t) => {
+    for (const count of [3, 1])
+      await watchers.through(async () => {
+        await cluster.api.apply(manifest('new', {}, count));
+        await hasSets(count);
+      });
+    t.diagnostic(`The watchers got ${watchers.results} results.`);
   });
 });
