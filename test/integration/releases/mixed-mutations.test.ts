@@ -188,7 +188,20 @@ it('runs each mutation once through leader kills, beside instances of 0.3.0', {
       (_, at) => new Writer(client, router * WRITERS_PER_ROUTER + at),
     ),
   );
-  const advance = (): Promise<unknown> => Promise.all(writers.map((writer) => writer.advance()));
+  // The watcher may reach the old router first, which cannot serve it. Old leaders report no changes.
+  const addresses = cluster.routers.map((router) => router.addresses);
+  const watcher = running.use(await connect({ addresses, password: cluster.router.password }));
+  const watch = countersOf(watcher).value.watch(0, { onError: () => undefined });
+  const values = watch[Symbol.asyncIterator]();
+  let watched = 0;
+  const advance = async (): Promise<void> => {
+    await Promise.all(writers.map((writer) => writer.advance()));
+    for (const written = writers[0]!.ranOn.length; watched < written; ) {
+      const value = Number((await values.next()).value);
+      assert.ok(value >= watched, `The watcher went from ${watched} to ${value}.`);
+      watched = value;
+    }
+  };
 
   /** Repeats an earlier call of each writer that has idempotency keys, through both routers. */
   const repeatCalls = async (valueOf: (writer: number) => number): Promise<void> => {
@@ -257,6 +270,10 @@ it('runs each mutation once through leader kills, beside instances of 0.3.0', {
   const automatic = await cluster.routers[1]!.request('PATCH', route, { auto_merge: true });
   assert.match(JSON.stringify(automatic.body), /auto_merge/);
   assert.notEqual(automatic.status, 200);
+  const { addresses: ofLeader, password } = await inSyncLeader(cluster);
+  const onLeader = running.use(await connect({ addresses: ofLeader, password }));
+  const createTagged = () => onLeader.call('app.roles.storage.createTagged');
+  await assert.rejects(createTagged(), { code: 'NOT_SUPPORTED', message: /JSON path.*0\.3\.0/ });
 
   const [oldRouter, newRouter] = [cluster.routers[0]!, cluster.routers[1]!];
   const refusesCheck = async (through: LocalInstance, reason: RegExp): Promise<void> => {
@@ -274,4 +291,5 @@ it('runs each mutation once through leader kills, beside instances of 0.3.0', {
   await eventually('the project of 0.3.0 is named as the cause', () =>
     refusesCheck(newRouter, /the project needs @tonearm\/runtime 0\.4\.0/),
   );
+  await eventually('the index with a path is accepted', () => assert.doesNotReject(createTagged));
 });
