@@ -8,6 +8,7 @@ export const suiteNames = [
   'capture',
   'sustained',
   'report',
+  'live',
   'large-key',
   'overload',
   'develop',
@@ -77,6 +78,7 @@ Suites
   shop          the shop's checkout over HTTP, beside Fastify with a transaction or a stored function in PostgreSQL
   sustained     minutes of the shop's deposits at full speed: errors, the longest pause, and whether the rate lasts
   report        the shop's report over many orders: its time, how long other calls wait, and its exactness in a rebalance
+  live          the delay from a write to its watcher, and the memory and CPU that idle watches cost a router
   memory        memory per row apart from the fixed cost, beside Tarantool
   capture       inserts with a change stream on their space or on another, beside inserts without a stream
   shards        memory and latency of a router in front of 1 to 40 replica sets
@@ -90,7 +92,7 @@ Suites
 Options
   --rounds=N       measure everything N times and show medians (5; start, rebalance, large-key, backup, transfer, ycsb, keys, shop, memory: 3)
   --seconds=N      of each measurement, after a warm-up (1; sustained: 180; shop: 5)
-  --rows=N         in the space before it is measured (1000000; replication, sharding, release, tls: 100000; rebalance, ycsb, keys: 200000; large-key: 300000; transfer: 500000; report: 1500000; scale: 10000; jobs, functions: 20000; shop, sustained: 2000 customers)
+  --rows=N         in the space before it is measured (1000000; replication, sharding, release, tls: 100000; rebalance, ycsb, keys: 200000; large-key: 300000; transfer: 500000; report: 1500000; scale, live: 10000; jobs, functions: 20000; shop, sustained: 2000 customers)
   --sizes=N,N      growth, backup: numbers of rows (100000,1000000,10000000); fleet: of replica sets (50,500); shards: (1,5,10,20,40); failover: of idle instances (5,20,50)
   --instances=N    scale: the size of the cluster before it grows by a tenth; at least 6 (100)
   --keep=DIR       scale: keep all logs there, and CPU profiles of a router and a storage leader
@@ -139,6 +141,7 @@ const ROWS: Readonly<Partial<Record<SuiteName, number>>> = {
   shop: 2000,
   sustained: 2000,
   report: 1_500_000,
+  live: 10_000,
   transfer: 500_000,
   scale: 10_000,
   jobs: 20_000,

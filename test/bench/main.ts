@@ -20,6 +20,7 @@ import { runJobs } from './jobs.ts';
 import { runJoin } from './join.ts';
 import { runKeys } from './keys.ts';
 import { renderLargeKey, runLargeKey } from './large-key.ts';
+import { runLive } from './live.ts';
 import { renderOverload, runOverload } from './overload.ts';
 import { type Pause, runPauses } from './pauses.ts';
 import { type RebalanceFigure, runRebalance } from './rebalance.ts';
@@ -83,6 +84,7 @@ const suites = {
   memory: runRowMemory,
   sustained: runSustained,
   report: runReport,
+  live: runLive,
   capture: runCapture,
   jobs: runJobs,
   transfer: runTransfer,
