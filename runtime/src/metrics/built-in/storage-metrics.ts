@@ -117,7 +117,7 @@ export const storageMetrics: readonly BuiltInMetric[] = [
     gauge('tonearm_disk_size_bytes', 'Size of the data volume', ({ disk }) => disk.totalBytes),
     gauge(
       'tonearm_capacity_used_ratio',
-      'Used share, from 0 to 1, of disk, idempotency_keys, receipts, jobs, connections, or the stream of that name',
+      'Used share, from 0 to 1, of disk, idempotency_keys, receipts, jobs, connections, watches, watch_memory, or the stream of that name',
       ({ capacities }) =>
         capacities.map((one) => ({
           labels: { resource: one.resource, name: one.name ?? '' },
