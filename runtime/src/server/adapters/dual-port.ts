@@ -34,11 +34,14 @@ export class DualPort {
     });
   }
 
+  /** Returns false for a plaintext request if TLS is required. */
+  allows({ socket, url = '' }: IncomingMessage): boolean {
+    return this.#tls.allowsPlaintext || 'encrypted' in socket || ALWAYS_PLAINTEXT.test(url);
+  }
+
   /** Responds with an error to a plaintext request if TLS is required. Returns true if the request was rejected. */
-  rejectsPlaintext({ socket, url = '' }: IncomingMessage, response: ServerResponse): boolean {
-    if (this.#tls.allowsPlaintext || 'encrypted' in socket || ALWAYS_PLAINTEXT.test(url)) {
-      return false;
-    }
+  rejectsPlaintext(request: IncomingMessage, response: ServerResponse): boolean {
+    if (this.allows(request)) return false;
     const error = new ClusterError('FORBIDDEN', {
       message: 'This cluster requires TLS: use https:// with the same port.',
     });

@@ -1,19 +1,23 @@
 /**
  * The HTTP server on the instance's HTTP port. Fastify accepts no new routes once it is serving, so when the routes
  * change, a new Fastify application is swapped in. The new application takes all further requests, and the old one is
- * closed after its last response.
+ * closed after its last response. Its WebSockets and the streams of browsers end at once, and their clients reconnect.
  */
 
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
+import type { Duplex } from 'node:stream';
 import type { FastifyInstance } from 'fastify';
 import type { Logger } from '../../foundation/logger.ts';
 import { nodeHttp } from '../../foundation/node-http.ts';
 import type { InstanceTls } from '../../net/adapters/instance-tls.ts';
+import { retirementOf } from '../http/app-retirement.ts';
 import { ClientConnections } from './client-connections.ts';
 import { DualPort } from './dual-port.ts';
+import { WebSockets } from './web-sockets.ts';
 
 interface Served {
   readonly app: FastifyInstance;
+  readonly webSockets: WebSockets;
   requestCount: number;
   isRetired: boolean;
 }
@@ -31,10 +35,14 @@ export class HttpListener {
   readonly #dualPort: DualPort | undefined;
   #served: Served | undefined;
   #arrived: Arrived[] = [];
+  #isStopping = false;
 
   constructor(logger: Logger, tls?: InstanceTls) {
     this.#logger = logger;
-    this.#server = nodeHttp.createServer((request, response) => {
+    const options = {
+      shouldUpgradeCallback: (request: IncomingMessage) => this.#upgrades(request),
+    };
+    this.#server = nodeHttp.createServer(options, (request, response) => {
       if (this.#dualPort?.rejectsPlaintext(request, response) !== true)
         this.#dispatch(request, response);
     });
@@ -62,14 +70,21 @@ export class HttpListener {
 
   swap(app: FastifyInstance): void {
     const old = this.#served;
-    this.#served = { app, requestCount: 0, isRetired: false };
+    const webSockets = new WebSockets(app);
+    this.#served = { app, webSockets, requestCount: 0, isRetired: false };
+    // Node before 24.9 ignores `shouldUpgradeCallback`, and upgrades whenever there is a listener.
+    this.#server.off('upgrade', this.#upgrade);
+    if (webSockets.areServed) this.#server.on('upgrade', this.#upgrade);
+    if (this.#isStopping) endStreams(this.#served);
     if (old === undefined) return;
+    endStreams(old);
     old.isRetired = true;
     this.#closeWhenIdle(old);
   }
 
-  /** Gives the application's clients up to `limitMs` to finish and disconnect. All requests are still served. */
+  /** Gives the application's clients up to `limitMs` to finish and disconnect. All requests that end are still served. */
   drain(limitMs: number): Promise<void> {
+    this.#beginStop();
     return this.#clients.drain(limitMs);
   }
 
@@ -78,6 +93,7 @@ export class HttpListener {
    * `onClose` hooks get another `graceMs`.
    */
   async close(graceMs: number): Promise<void> {
+    this.#beginStop();
     const closed = new Promise<void>((resolve) => this.#server.close(() => resolve()));
     this.#dualPort?.close();
     this.#server.closeIdleConnections();
@@ -86,6 +102,29 @@ export class HttpListener {
     clearTimeout(timer);
     if (this.#served !== undefined) await this.#closeApp(this.#served.app, graceMs);
   }
+
+  #beginStop(): void {
+    this.#isStopping = true;
+    if (this.#served !== undefined) endStreams(this.#served);
+  }
+
+  /** Other offers of an upgrade, such as the `h2c` that some HTTP clients always send, are served as ordinary requests. */
+  #upgrades(request: IncomingMessage): boolean {
+    return (
+      this.#served?.webSockets.areServed === true &&
+      request.headers.upgrade?.toLowerCase() === 'websocket' &&
+      this.#dualPort?.allows(request) !== false
+    );
+  }
+
+  readonly #upgrade = (request: IncomingMessage, socket: Duplex, head: Buffer): void => {
+    try {
+      if (this.#upgrades(request)) return this.#served?.webSockets.accept(request, socket, head);
+    } catch (error) {
+      this.#logger.error({ error }, 'a role failed to accept a WebSocket');
+    }
+    socket.destroy();
+  };
 
   #dispatch(request: IncomingMessage, response: ServerResponse): void {
     const served = this.#served;
@@ -137,4 +176,9 @@ export class HttpListener {
       clearTimeout(timer);
     }
   }
+}
+
+function endStreams({ app, webSockets }: Served): void {
+  retirementOf(app).abort();
+  webSockets.close();
 }
