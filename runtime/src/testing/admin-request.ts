@@ -12,7 +12,12 @@ export interface Answer {
   readonly body: unknown;
 }
 
-export interface AdminRequest {
+export interface RequestOptions {
+  /** More headers. An `authorization` replaces the credentials of `admin`, and the value `undefined` removes a header. */
+  readonly headers?: Readonly<Record<string, string | undefined>> | undefined;
+}
+
+export interface AdminRequest extends RequestOptions {
   /** The body, which is sent unchanged. */
   readonly text?: string | undefined;
   readonly mediaType?: string;
@@ -28,20 +33,32 @@ export function asJson(body: unknown): AdminRequest {
 export async function sendAsAdmin(
   method: string,
   url: string,
-  { text, mediaType = 'application/json', cookie = COOKIE, timeoutMs }: AdminRequest = {},
+  {
+    text,
+    mediaType = 'application/json',
+    cookie = COOKIE,
+    timeoutMs,
+    headers: given,
+  }: AdminRequest = {},
 ): Promise<Answer> {
   const authorization = `Basic ${Buffer.from(`admin:${cookie}`).toString('base64')}`;
   const signal = AbortSignal.timeout(timeoutMs ?? REQUEST_LIMIT_MS);
-  const request =
-    text === undefined
-      ? { method, signal, headers: { authorization } }
-      : { method, signal, headers: { authorization, 'content-type': mediaType }, body: text };
-  const response = await fetch(url, request);
+  const sent = new Headers({ authorization });
+  if (text !== undefined) sent.set('content-type', mediaType);
+  overwrite(sent, given);
+  const response = await fetch(url, { method, signal, headers: sent, body: text ?? null });
   const { status, headers } = response;
   const answer = await response.text();
   if (answer === '') return { status, body: undefined };
   const isJson = /[/+]json\b/.test(headers.get('content-type') ?? '');
   return { status, body: isJson ? JSON.parse(answer) : answer };
+}
+
+function overwrite(headers: Headers, given: RequestOptions['headers'] = {}): void {
+  for (const [name, value] of Object.entries(given)) {
+    if (value === undefined) headers.delete(name);
+    else headers.set(name, value);
+  }
 }
 
 /** Returns the body of a successful response. Otherwise it throws the instance's error, with its `code`. */

@@ -1,4 +1,4 @@
-export type { Answer } from './admin-request.ts';
+export type { Answer, RequestOptions } from './admin-request.ts';
 export type { StartClusterOptions, TestReplicaSet } from './cluster/cluster-options.ts';
 export { startCluster } from './cluster/start-cluster.ts';
 export type { TestCluster } from './cluster/test-cluster.ts';

@@ -10,7 +10,7 @@ import type { Instance } from '../instance/instance.ts';
 import type { Migration } from '../roles/api/define-migration.ts';
 import type { AnyRole } from '../roles/api/define-role.ts';
 import type { WebUiPage } from '../server/http/web-ui/application-pages.ts';
-import { type Answer, COOKIE, sendAsAdmin } from './admin-request.ts';
+import { type Answer, asJson, COOKIE, type RequestOptions, sendAsAdmin } from './admin-request.ts';
 import { freePorts } from './free-ports.ts';
 import { ShiftedClock } from './job-helpers.ts';
 
@@ -185,10 +185,8 @@ export class OneInstance implements AsyncDisposable {
     return this.request('PATCH', '/admin/config', { sections });
   }
 
-  request(method: string, url: string, body?: unknown): Promise<Answer> {
-    return body === undefined
-      ? this.send(method, url)
-      : this.send(method, url, JSON.stringify(body), 'application/json');
+  request(method: string, url: string, body?: unknown, options?: RequestOptions): Promise<Answer> {
+    return sendAsAdmin(method, `${this.url}${url}`, { ...asJson(body), headers: options?.headers });
   }
 
   send(method: string, url: string, text?: string, mediaType = ''): Promise<Answer> {

@@ -1,6 +1,7 @@
 import type { AuthBackend } from '../auth/auth-backend.ts';
 import type { Migration } from '../roles/api/define-migration.ts';
 import type { AnyRole } from '../roles/api/define-role.ts';
+import type { RequestOptions } from './admin-request.ts';
 import { type JobHelpers, jobHelpers } from './job-helpers.ts';
 import { type Answer, COOKIE, OneInstance } from './one-instance.ts';
 
@@ -23,7 +24,7 @@ export interface StartedInstance extends JobHelpers, AsyncDisposable {
   readonly addresses: string;
   readonly password: string;
   /** Sends an HTTP request, authenticated as `admin`, with `body` as JSON. */
-  request(method: string, path: string, body?: unknown): Promise<Answer>;
+  request(method: string, path: string, body?: unknown, options?: RequestOptions): Promise<Answer>;
   /** Changes sections of the cluster config, and resolves after the roles have applied the change. */
   patch(sections: Readonly<Record<string, unknown>>): Promise<Answer>;
   /** Stops the instance and deletes its data. */
@@ -53,7 +54,7 @@ export async function startInstance({
     url: one.url,
     addresses: `127.0.0.1:${one.port}`,
     password: COOKIE,
-    request: (method, path, body) => one.request(method, path, body),
+    request: (method, path, body, more) => one.request(method, path, body, more),
     patch: (wanted) => one.patch(wanted),
     stop,
     [Symbol.asyncDispose]: stop,

@@ -5,7 +5,14 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, openSync, readFileSync } from 'node:fs';
 import type { InstanceStatus } from '../../contract/instance-status.ts';
-import { type Answer, asJson, bodyOf, COOKIE, sendAsAdmin } from '../admin-request.ts';
+import {
+  type Answer,
+  asJson,
+  bodyOf,
+  COOKIE,
+  type RequestOptions,
+  sendAsAdmin,
+} from '../admin-request.ts';
 
 export interface InstanceProcessSpec {
   readonly name: string;
@@ -49,9 +56,16 @@ export abstract class InstanceProcess {
 
   abstract start(): void;
 
-  /** Sends an HTTP request, authenticated as `admin`, with `body` as JSON. */
-  request(method: string, route: string, body?: unknown, timeoutMs?: number): Promise<Answer> {
-    return sendAsAdmin(method, `${this.url}${route}`, { ...asJson(body), timeoutMs });
+  /** Sends an HTTP request, authenticated as `admin`, with `body` as JSON. A number is a timeout in milliseconds. */
+  request(
+    method: string,
+    route: string,
+    body?: unknown,
+    options?: RequestOptions | number,
+  ): Promise<Answer> {
+    const more =
+      typeof options === 'number' ? { timeoutMs: options } : { headers: options?.headers };
+    return sendAsAdmin(method, `${this.url}${route}`, { ...asJson(body), ...more });
   }
 
   async status(timeoutMs?: number): Promise<InstanceStatus> {

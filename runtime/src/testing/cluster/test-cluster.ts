@@ -1,7 +1,7 @@
 /** A cluster of real processes on loopback, for the integration tests of an application. */
 import type { InstanceStatus } from '../../contract/instance-status.ts';
 import { loadYaml } from '../../contract/yaml.ts';
-import { type Answer, bodyOf, COOKIE, sendAsAdmin } from '../admin-request.ts';
+import { type Answer, bodyOf, COOKIE, type RequestOptions, sendAsAdmin } from '../admin-request.ts';
 import type { ClusterPlan } from './cluster-options.ts';
 import { waitFor } from './form-cluster.ts';
 import { whyUnhealthy } from './judge-health.ts';
@@ -56,8 +56,13 @@ export class TestCluster implements AsyncDisposable {
   }
 
   /** Sends an HTTP request to `main`, authenticated as `admin`, with `body` as JSON. */
-  request(method: string, route: string, body?: unknown): Promise<Answer> {
-    return this.main.request(method, route, body);
+  request(
+    method: string,
+    route: string,
+    body?: unknown,
+    options?: RequestOptions,
+  ): Promise<Answer> {
+    return this.main.request(method, route, body, options);
   }
 
   /** Replaces all of the application's config sections with `config`, which is an object or a YAML string. */
