@@ -33,6 +33,7 @@ const subsystems = [
   'stateboard',
   'launcher',
   'client',
+  'browser',
   'instance',
   'testing',
   'test-doubles',
@@ -137,6 +138,12 @@ module.exports = {
         pathNot: '^runtime/src/contract/yaml\\.ts$',
         dependencyTypesNot: ['type-only'],
       },
+    },
+    {
+      name: 'browser-client-imports-only-types',
+      severity: 'error',
+      from: { path: '^runtime/src/browser/', pathNot: tests },
+      to: { pathNot: '^runtime/src/browser/', dependencyTypesNot: ['type-only'] },
     },
     {
       name: 'operator-knows-no-cli',

@@ -3,6 +3,7 @@
 /** The entry points for applications. One that is neither listed here nor internal is closed to new names. */
 const PUBLIC_ENTRIES = [
   '@tonearm/runtime',
+  '@tonearm/runtime/browser',
   '@tonearm/runtime/client',
   '@tonearm/runtime/role',
   '@tonearm/runtime/testing',

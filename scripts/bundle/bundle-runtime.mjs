@@ -18,6 +18,8 @@ const sources = path.join(runtime, 'src');
 /** Extra entry points of the bundle: files that are started by their path, and that `package.json` does not name. */
 const PROGRAMS = ['launcher/main', 'launcher/compile', 'launcher/use-compiled', 'stateboard/main'];
 const THREADS = ['failover/lease/adapters/thread'];
+/** The browser client is bundled alone, because the shared chunks import Node's modules. */
+const BROWSER = 'browser/index';
 
 /**
  * The libraries that are bundled, with all that they import. Startup loads them, and no object of theirs reaches an
@@ -34,7 +36,11 @@ export async function bundleRuntime() {
     isBundled: (id) => id === 'zod' || BUNDLED.test(id),
     treeshake: { manualPureFunctions: ['z'] },
   });
-  const output = [...threads, ...shared];
+  const browser = await bundle([BROWSER], 'chunks', {
+    isBundled: () => false,
+    platform: 'browser',
+  });
+  const output = [...threads, ...shared, ...browser];
   const files = output.map((file) => [
     file.fileName,
     file.type === 'chunk' ? minify(file) : file.source,
@@ -43,11 +49,11 @@ export async function bundleRuntime() {
   return new Map([...files, ['third-party-licenses.txt', licensesOf(modules)]]);
 }
 
-async function bundle(names, chunkFolder, { isBundled, treeshake = true }) {
+async function bundle(names, chunkFolder, { isBundled, treeshake = true, platform = 'node' }) {
   const build = await rolldown({
     cwd: root,
     input: Object.fromEntries(names.map((name) => [name, path.join(sources, `${name}.ts`)])),
-    platform: 'node',
+    platform,
     tsconfig: false,
     transform: { target: 'node24' },
     treeshake,
@@ -73,7 +79,8 @@ async function bundle(names, chunkFolder, { isBundled, treeshake = true }) {
 function entries() {
   const { exports, bin } = JSON.parse(readFileSync(path.join(runtime, 'package.json'), 'utf8'));
   const named = [...Object.values(exports).map((one) => one.default), ...Object.values(bin)];
-  return [...named.map((file) => file.replace(/^\.\/dist\/|\.js$/g, '')), ...PROGRAMS];
+  const names = named.map((file) => file.replace(/^\.\/dist\/|\.js$/g, ''));
+  return [...names.filter((name) => name !== BROWSER), ...PROGRAMS];
 }
 
 /**

@@ -1,10 +1,14 @@
 /** Tests hot reload of roles on a real process whose source files change. */
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, before, beforeEach, describe, it } from 'node:test';
+import { connect } from '@tonearm/runtime/browser';
+import type { BrowserApi, DefinedFunction } from '@tonearm/runtime/role';
 import { startCluster, startInstance, type TestCluster } from '@tonearm/runtime/testing';
+import { eventually } from '../support/wait-until.ts';
 
 const root = path.resolve(import.meta.dirname, '../..');
 
@@ -16,7 +20,10 @@ await runCluster({ roles: [${roles}], migrations: [${migrations}] });
 console.log('after runCluster');
 `;
 
-const role = (init = '', rest = ''): string => `import { defineRole } from '@tonearm/runtime/role';
+const role = (
+  init = '',
+  rest = '',
+): string => `import { defineBrowserApi, defineRole, query } from '@tonearm/runtime/role';
 import { word } from './word.ts';
 import mark from './mark.cjs';
 export const role = defineRole({
@@ -33,6 +40,7 @@ export const role = defineRole({
     const space = { format: [{ name: 'id', type: 'unsigned' }], indexes: [{ name: 'id', parts: ['id'] }] };
     if (isLeader) await context.createSpace({ name: 'row', ...space });
   },
+  functions: { word: query({ by: () => 'key', run: () => word }) },
   stop: () => console.log('stopped ' + word),
   ${rest}
 });`;
@@ -83,6 +91,37 @@ describe('reloading roles', () => {
     assert.equal(after.replicaSet?.term, before.replicaSet?.term);
     assert.match(cluster.main.log(), /^stopped old$/m);
     assert.equal(cluster.main.log().match(/^after runCluster$/gm)?.length, 1);
+  });
+
+  it('moves WebSockets and the watches of browsers to the new code', async (test) => {
+    const routes = `context.http.register(async (app) => {
+      await app.register(import('@fastify/websocket'));
+      app.get('/socket', { websocket: true }, (socket) => socket.send(word));
+      await app.register(context.http.expose(defineBrowserApi({ name: 'all', role, functions: { word: 'public' } })));
+    });`;
+    write('roles/role.ts', role(routes));
+    await reload();
+    const open = (): WebSocket => new WebSocket(`${cluster.url.replace('http', 'ws')}/socket`);
+    const socket = open();
+    assert.equal(((await once(socket, 'message')) as [MessageEvent])[0].data, 'old');
+    const closed = once(socket, 'close');
+    type Api = BrowserApi<
+      { word: DefinedFunction<'query', undefined, string> },
+      { word: 'public' }
+    >;
+    let latest = '';
+    test.after(
+      connect<Api>(cluster.url).word.watch(undefined, (result) => {
+        latest = result;
+      }),
+    );
+    await eventually('the first result', async () => assert.equal(latest, 'old'));
+
+    write('roles/word.ts', "export const word: string = 'new';");
+    await reload();
+    assert.equal(((await closed) as [{ code: number }])[0].code, 1001);
+    assert.equal(((await once(open(), 'message')) as [MessageEvent])[0].data, 'new');
+    await eventually('the new result', async () => assert.equal(latest, 'new'));
   });
 
   const mistakes: readonly (readonly [string, string, string, RegExp])[] = [

@@ -68,6 +68,7 @@ class Fixture {
         admin: {} as RoleContext['admin'],
         metrics: {} as RoleContext['metrics'],
         watches: {} as never,
+        expose: () => assert.fail('nothing is exposed'),
         jobs: {} as RoleContext['jobs'],
         storage: this.storage,
         forwarder: { space: (_name, local) => local },

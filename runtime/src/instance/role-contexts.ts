@@ -51,6 +51,7 @@ export interface RoleContextOptions {
   readonly crud: CrudRouter;
   readonly functions: Pick<FunctionRouter, 'call'>;
   readonly watches: Watches;
+  readonly expose: RoleContext['http']['expose'];
   readonly jobs: RoleContext['jobs'];
   readonly schema: ClusterSchema;
   readonly config: () => ClusterConfig | undefined;
@@ -96,7 +97,7 @@ export function makeRoleContext(options: RoleContextOptions, scope: RoleScope): 
     instance: options.instance,
     logger: scope.logger,
     signal: scope.signal,
-    http: { register: scope.registerHttp },
+    http: { register: scope.registerHttp, expose: options.expose },
     metrics: options.metrics,
     admin: options.admin,
     space: (name) => options.forwarder.space(name, openSpace(storage, name)),

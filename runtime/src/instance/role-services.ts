@@ -396,6 +396,11 @@ export class RoleServices {
         crud: this.crud,
         functions: this.functions,
         watches: this.watches,
+        expose: (api) => async (app) => {
+          const { addBrowserRoutes } = await import('../server/http/browser/browser-routes.ts');
+          const { functions, watches, failures } = this;
+          addBrowserRoutes(app, { api, functions, watches, failures, signal: scope.signal });
+        },
         jobs: this.work.jobRouter.forUser(`role:${scope.role}`),
         schema: this.schema,
         config: () => config().active,

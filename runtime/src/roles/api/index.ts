@@ -20,6 +20,7 @@ export type {
   CrudPlan,
   CrudSelectOptions,
 } from './crud.ts';
+export { type BrowserApi, defineBrowserApi, type EndUser } from './define-browser-api.ts';
 export {
   type DefinedFunction,
   type FunctionContext,

@@ -1,0 +1,26 @@
+import type { BrowserFailure } from '../contract/browser-protocol.ts';
+
+/** The failure of a call or a watch. Its `code` is that of an `AppError`, one of Tonearm's, or `NETWORK_ERROR`. */
+export class ApiError extends Error {
+  override readonly name: string = 'ApiError';
+  readonly code: string;
+  /** The HTTP status, or 0 if there was no response. */
+  readonly status: number;
+  readonly field: string | undefined;
+  readonly details: Readonly<Record<string, unknown>> | undefined;
+
+  constructor({ code, message, status, field, details }: BrowserFailure, cause?: unknown) {
+    super(message, { cause });
+    this.code = code;
+    this.status = status;
+    this.field = field;
+    this.details = details;
+  }
+}
+
+export function asApiError(thrown: unknown): ApiError {
+  if (thrown instanceof ApiError) return thrown;
+  const reason = thrown instanceof Error ? thrown.message : String(thrown);
+  const message = `The server cannot be reached: ${reason}`;
+  return new ApiError({ code: 'NETWORK_ERROR', status: 0, message }, thrown);
+}

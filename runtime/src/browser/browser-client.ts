@@ -1,0 +1,88 @@
+/** The types of the browser client, which it derives from the type of an API. */
+import type { DateTime } from '../net/core/values/datetime.ts';
+import type { Decimal } from '../net/core/values/decimal.ts';
+import type { DefinedFunction } from '../roles/api/define-function.ts';
+import type { ApiError } from './api-error.ts';
+
+export interface ConnectOptions {
+  /** The bearer token. A function is called for each call and each connection, so it can return a renewed token. */
+  readonly token?: string | (() => string | undefined | Promise<string | undefined>) | undefined;
+  /** Set this to `'include'` to send cookies to another origin. */
+  readonly credentials?: 'omit' | 'same-origin' | 'include';
+  /** Replaces the global `fetch`, for example to add headers. */
+  readonly fetch?: typeof fetch;
+}
+
+export interface CallOptions {
+  /** The timeout in milliseconds, including retries, at most a minute. Default: 10000. */
+  readonly timeoutMs?: number | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
+
+export interface MutationOptions extends CallOptions {
+  /** Makes the call safe to repeat, also after the page has been loaded again. The key belongs to the user. */
+  readonly idempotencyKey?: string | undefined;
+}
+
+export interface WatchOptions {
+  /** Called when the watch has ended with an error. Default: the error is thrown as an uncaught exception. */
+  readonly onError?: (error: ApiError) => void;
+  /** Called when the last result may be out of date. The watch goes on, and `onResult` is called once it has recovered. */
+  readonly onStale?: (error: ApiError) => void;
+}
+
+/** A value as JSON carries it. An integer is a string only beyond 2^53. */
+export type AsJson<Value> = Value extends Decimal | DateTime | Uint8Array
+  ? string
+  : Value extends bigint
+    ? number | string
+    : Value extends object
+      ? { [Key in keyof Value]: AsJson<Value[Key]> }
+      : Value;
+
+type Without<Input, Field> = Input extends object ? Omit<Input, Field & string> : Input;
+
+/** The input without the field that the router sets. It is optional if no required field remains. */
+type InputOf<Input, Rule> = Rule extends { readonly userField: infer Field }
+  ? OptionalIfEmpty<Without<Input, Field>>
+  : Input;
+
+type OptionalIfEmpty<Input> = [keyof Input] extends [never]
+  ? Readonly<Record<string, never>> | undefined
+  : object extends Input
+    ? Input | undefined
+    : Input;
+
+type Call<Input, Result, Options> = undefined extends Input
+  ? (input?: Input, options?: Options) => Promise<Result>
+  : (input: Input, options?: Options) => Promise<Result>;
+
+interface Watchable<Input, Result> {
+  /** Calls `onResult` with the query's result, and again whenever that changes. Returns a function that stops the watch. */
+  watch(input: Input, onResult: (result: Result) => void, options?: WatchOptions): () => void;
+}
+
+type Method<Kind, Input, Result> = Kind extends 'mutation'
+  ? Call<Input, Result, MutationOptions>
+  : Call<Input, Result, CallOptions> & (Kind extends 'query' ? Watchable<Input, Result> : unknown);
+
+/** What `defineBrowserApi` returns, as far as the client's types need it. */
+export interface ApiTypes {
+  readonly '~types'?: { readonly functions: unknown; readonly rules: unknown };
+}
+
+type Methods<Functions, Rules> = {
+  readonly [Name in keyof Rules & keyof Functions]: Functions[Name] extends DefinedFunction<
+    infer Kind,
+    infer Input,
+    infer Result
+  >
+    ? Method<Kind, AsJson<InputOf<Input, Rules[Name]>>, AsJson<Result>>
+    : never;
+};
+
+/** A client with one method for each exposed function. */
+export type BrowserClient<Api extends ApiTypes> = Methods<
+  NonNullable<Api['~types']>['functions'],
+  NonNullable<Api['~types']>['rules']
+>;

@@ -1,0 +1,28 @@
+/** The client for browsers. This folder uses only web APIs, and imports only types from the rest of the runtime. */
+
+import type { ApiTypes, BrowserClient, ConnectOptions } from './browser-client.ts';
+import { Calls } from './calls.ts';
+import { Transport } from './transport.ts';
+import { Watches } from './watches.ts';
+
+/** Returns a client for the API that a role serves at `url`. It sends nothing until it is used. */
+export function connect<Api extends ApiTypes>(
+  url: string,
+  options: ConnectOptions = {},
+): BrowserClient<Api> {
+  const transport = new Transport(url, options);
+  const calls = new Calls(transport);
+  const watches = new Watches(transport);
+  // Each method is made once, because UI frameworks compare functions by identity.
+  const methods = new Map<string, object>();
+  const get = (_target: object, name: string | symbol): object | undefined => {
+    // Without `then`, the client is not mistaken for a promise when an async function returns it.
+    if (typeof name !== 'string' || name === 'then' || name === 'toJSON') return undefined;
+    const method =
+      methods.get(name) ??
+      Object.assign(calls.call.bind(calls, name), { watch: watches.add.bind(watches, name) });
+    methods.set(name, method);
+    return method;
+  };
+  return new Proxy({}, { get }) as BrowserClient<Api>;
+}

@@ -1,0 +1,10 @@
+export { ApiError } from './api-error.ts';
+export type {
+  AsJson,
+  BrowserClient,
+  CallOptions,
+  ConnectOptions,
+  MutationOptions,
+  WatchOptions,
+} from './browser-client.ts';
+export { connect } from './connect.ts';

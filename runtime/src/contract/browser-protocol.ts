@@ -1,0 +1,58 @@
+/**
+ * The messages between the browser client and the routes of `context.http.expose`. Pages outlive rollouts, so fields
+ * may only be added. This file has only types, so that the client's bundle stays free of the runtime's code.
+ */
+
+/** The body of `POST <prefix>/call/<function>`. A success is answered with `{ result }`. */
+export interface BrowserCall {
+  readonly input?: unknown;
+  readonly options?: object | undefined;
+  /** Set by a client that retries. */
+  readonly attempt?: BrowserAttempt | undefined;
+}
+
+export interface BrowserAttempt {
+  /** A random ID that all attempts of one call share. */
+  readonly id: string;
+  /** Whether an earlier attempt may have run. */
+  readonly isRepeat: boolean;
+  /** When the attempt was sent, on the cluster's wall clock as the client estimates it. */
+  readonly sentAt: number;
+}
+
+/**
+ * What a failed attempt means for its call:
+ *
+ *   final     The error is the outcome of the call, whatever became of earlier attempts.
+ *   refused   This attempt did not run, and another would not either. Earlier attempts may have run.
+ *   again     This attempt did not run, but another may.
+ *   unknown   This attempt may have run. Another one will return its outcome.
+ */
+export type Verdict = 'final' | 'refused' | 'again' | 'unknown';
+
+export interface BrowserFailure {
+  readonly code: string;
+  readonly message: string;
+  readonly status: number;
+  readonly field?: string | undefined;
+  readonly details?: Readonly<Record<string, unknown>> | undefined;
+}
+
+export interface FailedAttempt extends BrowserFailure {
+  readonly verdict: Verdict;
+  /** The router's wall clock, if it has rejected the attempt because of its `sentAt`. */
+  readonly clock?: number;
+}
+
+/** An item of `{ watches }`, the body of `POST <prefix>/watch`. */
+export interface BrowserWatch {
+  readonly name: string;
+  readonly input?: unknown;
+}
+
+/** The data of a server-sent event in the response. `at` is the position of a watch in the request. */
+export type WatchEvent =
+  | { readonly heartbeatMs: number }
+  | { readonly at: number; readonly result: unknown }
+  | { readonly at: number; readonly stale: BrowserFailure }
+  | { readonly at: number; readonly failed: BrowserFailure };

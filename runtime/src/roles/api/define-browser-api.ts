@@ -1,0 +1,148 @@
+/** Declares which functions of a role browsers may call, and for whom (`docs/guides/browsers.md`). */
+import type { FastifyRequest } from 'fastify';
+import { didYouMean } from '../../foundation/suggest.ts';
+import type { AnyFunction, AnyFunctions, DefinedFunction } from './define-function.ts';
+import type { RoleWithFunctions } from './function-client.ts';
+
+/** An authenticated person. The names are those of a JSON Web Token, so its verified claims can be returned unchanged. */
+export interface EndUser {
+  /** The user's ID, which functions get as `context.endUser`. */
+  readonly sub: string;
+  /** When the credentials expire, in seconds since 1970. The user's watches end then. */
+  readonly exp?: number | undefined;
+}
+
+/** Admits authenticated users. Unless it has `allow`, the call's sharding key must be the user's ID. */
+export interface UserRule<User, Input> {
+  /** The field of the input that the router sets to the user's ID. The browser leaves it out. */
+  readonly userField?: keyof NonNullable<Input> & string;
+  /** Returns whether the user may make this call. It gets the validated input, and replaces the check of the key. */
+  readonly allow?: (user: User, input: Input) => boolean | Promise<boolean>;
+}
+
+type RulesFor<Functions, User> = {
+  readonly [Name in keyof Functions]?: Functions[Name] extends DefinedFunction<
+    AnyFunction['kind'],
+    infer Input,
+    unknown
+  >
+    ? 'public' | UserRule<User, Input>
+    : never;
+};
+
+export interface BrowserLimits {
+  /** The size of a request's body. Default: 102400. */
+  readonly bodyBytes: number;
+  /** Default: 100. */
+  readonly watchesPerConnection: number;
+  /** The watches of one user on one router. Default: 500. */
+  readonly watchesPerUser: number;
+  /** The watches of public queries on one router, for all callers together. Default: 10000. */
+  readonly publicWatches: number;
+  /** After at most this time a connection ends, and the browser authenticates again. Default: 900000. */
+  readonly connectionMs: number;
+  /** The interval between heartbeats. Default: 20000. */
+  readonly heartbeatMs: number;
+}
+
+const DEFAULT_LIMITS: BrowserLimits = {
+  bodyBytes: 102_400,
+  watchesPerConnection: 100,
+  watchesPerUser: 500,
+  publicWatches: 10_000,
+  connectionMs: 900_000,
+  heartbeatMs: 20_000,
+};
+/** Timers overflow beyond this value, and browsers wait for more than two heartbeats. */
+const LIMIT_MAX = 500_000_000;
+
+type Authenticate<User> = (request: FastifyRequest) => User | undefined | Promise<User | undefined>;
+
+export interface BrowserApiOptions<Functions, User, Rules> {
+  /** Keeps the idempotency keys and retries of this API's users apart from those of other APIs. Do not change it. */
+  readonly name: string;
+  readonly role: RoleWithFunctions<Functions>;
+  /** Returns who sent the request. To reject it, return undefined or throw an error that has a 4xx `statusCode`. */
+  readonly authenticate?: Authenticate<User>;
+  /** The exposed functions. A `'public'` one runs for everybody, and is not told the user. */
+  readonly functions: Rules;
+  /** The vshard group. It is needed only if replica sets of several groups run the role. */
+  readonly group?: string;
+  readonly limits?: Partial<BrowserLimits>;
+}
+
+export type AnyRule = 'public' | UserRule<EndUser, Readonly<Record<string, unknown>>>;
+
+export interface ExposedFunction {
+  readonly definition: AnyFunction;
+  readonly rule: AnyRule;
+}
+
+export interface BrowserApi<Functions = unknown, Rules = unknown> {
+  readonly name: string;
+  readonly role: string;
+  readonly authenticate: Authenticate<EndUser> | undefined;
+  readonly functions: ReadonlyMap<string, ExposedFunction>;
+  readonly group: string | undefined;
+  readonly limits: BrowserLimits;
+  /** This property only carries types, and is never set at run time. */
+  readonly '~types'?: { readonly functions: Functions; readonly rules: Rules };
+}
+
+/** Defines an API for `context.http.expose`. Throws a `TypeError` for a rule that could not protect its function. */
+export function defineBrowserApi<
+  Functions,
+  const Rules extends RulesFor<Functions, User>,
+  User extends EndUser = EndUser,
+>(options: BrowserApiOptions<Functions, User, Rules>): BrowserApi<Functions, Rules> {
+  const { name, role, authenticate, group } = options;
+  const fail = (problem: string): never => {
+    throw new TypeError(`The browser API ${JSON.stringify(name)} is invalid: ${problem}`);
+  };
+  if (typeof name !== 'string' || name === '') fail('name must be a non-empty string.');
+  const defined = new Map(Object.entries((role.functions ?? {}) as AnyFunctions));
+  const functions = new Map<string, ExposedFunction>();
+  for (const [fn, rule] of Object.entries(options.functions as Record<string, AnyRule>)) {
+    const definition =
+      defined.get(fn) ??
+      fail(`the role "${role.name}" has no function "${fn}"${didYouMean(fn, [...defined.keys()])}`);
+    const problem = problemOfRule(rule, definition, authenticate !== undefined);
+    if (problem !== undefined) fail(`functions.${fn} ${problem}`);
+    functions.set(fn, { definition, rule });
+  }
+  const limits = { ...DEFAULT_LIMITS, ...options.limits };
+  for (const [limit, value] of Object.entries(limits)) {
+    if (!(limit in DEFAULT_LIMITS))
+      fail(`limits.${limit} is not a limit${didYouMean(limit, Object.keys(DEFAULT_LIMITS))}`);
+    if (!Number.isInteger(value) || value < 1 || value > LIMIT_MAX)
+      fail(`limits.${limit} must be an integer from 1 to ${LIMIT_MAX}.`);
+  }
+  return { name, role: role.name, authenticate, functions, group, limits };
+}
+
+function problemOfRule(
+  rule: unknown,
+  { kind, input }: AnyFunction,
+  authenticates: boolean,
+): string | undefined {
+  if (rule === 'public') return undefined;
+  if (typeof rule !== 'object' || rule === null)
+    return 'must be "public", or an object with userField or allow.';
+  const { userField, allow, ...others } = rule as Readonly<Record<string, unknown>>;
+  const [other] = Object.keys(others);
+  if (other !== undefined) return `has "${other}", but a rule has only userField and allow.`;
+  if (!authenticates) return 'is not public, so the API needs authenticate.';
+  if (allow !== undefined && typeof allow !== 'function')
+    return 'has an allow that is no function.';
+  if (allow === undefined && kind === 'queryAll')
+    return 'reads the rows of all users, so it needs allow.';
+  return userField === undefined ? undefined : problemOfUserField(userField, input);
+}
+
+function problemOfUserField(userField: unknown, input: AnyFunction['input']): string | undefined {
+  // A schema would strip a misspelt field, and keep the ID that the browser has put into the real one.
+  const { shape } = (input ?? { shape: {} }) as { readonly shape?: object };
+  if (typeof userField === 'string' && (shape === undefined || userField in shape))
+    return undefined;
+  return `has the userField ${JSON.stringify(userField)}, which is not a field of the function's input.`;
+}

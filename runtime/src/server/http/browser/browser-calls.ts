@@ -1,0 +1,115 @@
+/**
+ * Runs a browser's call of a function, and tells the browser what a failure means for its retries.
+ *
+ * A storage finds a receipt by the attempt's ID alone, and a browser chooses that ID. The router therefore replaces it
+ * with a hash that covers the API, the user and the function. No choice of ID can then reach anybody else's receipt.
+ */
+import { createHash } from 'node:crypto';
+import { z } from 'zod';
+import type { BrowserCall, Verdict } from '../../../contract/browser-protocol.ts';
+import { parseBody } from '../../../contract/parse-body.ts';
+import { isOwnError } from '../../../foundation/app-error.ts';
+import { systemClock } from '../../../foundation/clock.ts';
+import { ClusterError } from '../../../foundation/errors.ts';
+import { isFresh } from '../../../functions/core/attempt-times.ts';
+import { readCallOptions } from '../../../functions/core/call-options.ts';
+import type { FunctionCall, FunctionRouter } from '../../../functions/function-router.ts';
+import { maySucceedSoon } from '../../../net/core/execution-proof.ts';
+import { asClusterError } from '../../../net/internal-calls.ts';
+import type { BrowserApi } from '../../../roles/api/define-browser-api.ts';
+import type { Admit, Admitted } from './admission.ts';
+
+/**
+ * A receipt is stored for longer than the timeout, so a browser may not choose a long one. It is rejected and not
+ * shortened, because the browser would then retry after the receipt has expired.
+ */
+const TIMEOUT_MS_MAX = 60_000;
+
+const callSchema = z.strictObject({
+  input: z.unknown().optional(),
+  options: z
+    .strictObject({
+      timeoutMs: z.number().positive().max(TIMEOUT_MS_MAX).optional(),
+      idempotencyKey: z.string().optional(),
+    })
+    .optional(),
+  attempt: z
+    .object({ id: z.string().min(16).max(64), isRepeat: z.boolean(), sentAt: z.number() })
+    .optional(),
+}) satisfies z.ZodType<BrowserCall>;
+
+export interface CallServices {
+  readonly api: BrowserApi;
+  readonly functions: Pick<FunctionRouter, 'call'>;
+}
+
+export type CallOutcome =
+  | { readonly result: Uint8Array }
+  | { readonly thrown: unknown; readonly verdict: Verdict; readonly clock?: number };
+
+export async function runCall(
+  { api, functions }: CallServices,
+  admit: Admit,
+  name: string,
+  body: unknown,
+): Promise<CallOutcome> {
+  let call: FunctionCall;
+  let isMutation: boolean;
+  try {
+    const given = parseBody(callSchema, body);
+    const admitted = await admit(name, given.input);
+    call = scopedCall(api, admitted, given);
+    isMutation = admitted.definition.kind === 'mutation';
+    // An attempt that was delayed on its way could arrive after the receipt of another attempt has expired.
+    const clock = systemClock.wallMs();
+    if (isMutation && given.attempt !== undefined && !isFresh(given.attempt.sentAt, clock))
+      return { thrown: new ClusterError('REQUEST_EXPIRED'), verdict: 'again', clock };
+  } catch (thrown) {
+    return { thrown, verdict: maySucceedSoon(asClusterError(thrown)) ? 'again' : 'refused' };
+  }
+  try {
+    return { result: await functions.call(call) };
+  } catch (thrown) {
+    return { thrown, verdict: verdictOf(asClusterError(thrown), isMutation) };
+  }
+}
+
+function scopedCall(
+  api: BrowserApi,
+  { role, name, input, user, definition, endUser }: Admitted,
+  { options = {}, attempt }: z.output<typeof callSchema>,
+): FunctionCall {
+  readCallOptions(options, definition.kind);
+  const key = options.idempotencyKey;
+  if (key !== undefined && endUser === undefined)
+    throw new ClusterError('REQUEST_INVALID', {
+      field: 'idempotencyKey',
+      message: `idempotencyKey cannot be used with ${name}: it is public, so all callers would share their keys.`,
+    });
+  const idempotencyKey = key === undefined ? undefined : hashOf(api.name, key);
+  return {
+    role,
+    name,
+    input,
+    user,
+    options: { ...options, idempotencyKey, group: api.group },
+    attempt: attempt && {
+      id: hashOf(api.name, user, name, attempt.id),
+      isRepeat: attempt.isRepeat,
+    },
+  };
+}
+
+function hashOf(...parts: readonly string[]): string {
+  return createHash('sha256').update(JSON.stringify(parts)).digest('base64url').slice(0, 32);
+}
+
+/**
+ * Judges an error of the function router. A mutation that has not reached its storage counts as unknown, because
+ * browsers and proxies resend requests by themselves, so an unmarked copy of this attempt may have run.
+ */
+function verdictOf(error: ClusterError, isMutation: boolean): Verdict {
+  if (isOwnError(error, 'OUTCOME_UNKNOWN') || maySucceedSoon(error))
+    return isMutation ? 'unknown' : 'again';
+  return 'final';
+}

@@ -1,0 +1,75 @@
+/** The two routes of `context.http.expose`. `contract/browser-protocol.ts` describes their messages. */
+import type { FastifyInstance, FastifyRequest, onRequestHookHandler } from 'fastify';
+import type { BrowserFailure, FailedAttempt } from '../../../contract/browser-protocol.ts';
+import { ClusterError, renderError } from '../../../foundation/errors.ts';
+import type { Watches } from '../../../live/watch.ts';
+import { asClusterError } from '../../../net/internal-calls.ts';
+import type { FailureLog } from '../../../roles/failure-log.ts';
+import { retirementOf } from '../app-retirement.ts';
+import { publicErrorOf } from '../public-error.ts';
+import { admissionOf } from './admission.ts';
+import { type CallServices, runCall } from './browser-calls.ts';
+import { BrowserWatches } from './browser-watches.ts';
+import { resultJson } from './watch-stream.ts';
+
+export interface BrowserRoutesOptions extends CallServices {
+  readonly watches: Watches;
+  readonly failures: FailureLog;
+  /** Aborts when the exposing role stops. */
+  readonly signal: AbortSignal;
+}
+
+const STREAM_HEADERS = {
+  'content-type': 'text/event-stream; charset=utf-8',
+  'cache-control': 'no-store, no-transform',
+  'x-accel-buffering': 'no',
+  // An idle connection would delay the stop of the instance.
+  connection: 'close',
+};
+
+export function addBrowserRoutes(app: FastifyInstance, options: BrowserRoutesOptions): void {
+  const { api, failures } = options;
+  const route = { bodyLimit: api.limits.bodyBytes, onRequest: requireJson };
+  const describe = (request: FastifyRequest, thrown: unknown): BrowserFailure => {
+    const error = publicErrorOf(failures, request)(asClusterError(thrown), thrown);
+    return { ...renderError(error), status: error.status };
+  };
+
+  app.post<{ Params: { name: string } }>('/call/:name', route, async (request, reply) => {
+    const admit = admissionOf(api, request);
+    const outcome = await runCall(options, admit, request.params.name, request.body);
+    void reply.type('application/json; charset=utf-8');
+    if ('result' in outcome) return `{"result":${resultJson(outcome.result)}}`;
+    const { thrown, ...judgement } = outcome;
+    const failed: FailedAttempt = { ...describe(request, thrown), ...judgement };
+    return reply.code(failed.status).send(JSON.stringify(failed));
+  });
+
+  const watches = new BrowserWatches(api, options.watches);
+  const ends = [options.signal, retirementOf(app).signal];
+  const close = (): void => {
+    watches.close();
+    for (const signal of ends) signal.removeEventListener('abort', close);
+  };
+  for (const signal of ends) signal.addEventListener('abort', close);
+  app.addHook('onClose', async () => close());
+
+  app.post('/watch', route, async (request, reply) => {
+    const stream = await watches.open(admissionOf(api, request), request.body, (thrown) =>
+      describe(request, thrown),
+    );
+    if (request.raw.socket.destroyed) stream.finish();
+    reply.raw.once('close', () => stream.destroy());
+    return reply.headers(STREAM_HEADERS).send(stream);
+  });
+}
+
+/**
+ * Protects APIs that authenticate with a cookie from cross-site request forgery. A page of another origin can send
+ * forms and plain text, but it can send JSON only if a CORS preflight request has allowed that.
+ */
+const requireJson: onRequestHookHandler = ({ headers }, _reply, done) => {
+  if (/^application\/json\s*(;|$)/i.test(headers['content-type'] ?? '')) return done();
+  const message = 'The request needs the header "content-type: application/json".';
+  done(new ClusterError('REQUEST_INVALID', { field: 'content-type', message }));
+};
