@@ -14,11 +14,11 @@ spec:
     - name: router
       count: 1
       initialReplicas: 1
-      roles: [failover-coordinator, app.roles.api]
+      roles: [failover-coordinator, app.roles.storefront]
     - name: storage
       count: 2
       initialReplicas: 2
-      roles: [app.roles.shop]
+      roles: [app.roles.shop, app.roles.logins]
       weight: 1
       volume:
         size: 1Gi

@@ -1,6 +1,8 @@
 import { runCluster } from '@tonearm/runtime';
 import { mirror } from './mirror/role.ts';
 import { api } from './roles/api.ts';
+import { logins } from './roles/logins.ts';
 import { shop } from './roles/shop.ts';
+import { storefront } from './roles/storefront.ts';
 
-await runCluster({ appName: 'shop', roles: [shop, api, mirror] });
+await runCluster({ appName: 'shop', roles: [shop, api, mirror, logins, storefront] });

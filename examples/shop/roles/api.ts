@@ -1,4 +1,4 @@
-/** Public routes on the router. A real shop would authenticate the customer here. */
+/** A route for trusted services. It authenticates nobody, so do not enable this role where customers can reach it. */
 import { defineRole } from '@tonearm/runtime/role';
 import { z } from 'zod';
 import { basket, shop } from './shop.ts';
