@@ -103,7 +103,13 @@ function errorOf(body: Readonly<Record<string, Value>>): ClusterError {
   const appError = receivedAppError({ code: name, status, field, details }, message);
   if (appError !== undefined) return appError;
   const code = typeof name === 'string' && isErrorCode(name) ? name : 'ROLE_FAILED';
-  return new ClusterError(code, { message, ...(typeof field === 'string' ? { field } : {}) });
+  return new ClusterError(code, {
+    message,
+    ...(typeof field === 'string' ? { field } : {}),
+    ...(typeof details === 'object' && details !== null
+      ? { details: details as Readonly<Record<string, Value>> }
+      : {}),
+  });
 }
 
 const STACK = '0';

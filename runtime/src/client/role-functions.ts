@@ -95,7 +95,9 @@ export class RoleFunctions {
       input: new EncodedValue(encodeValue(input, 'input')),
     });
     const id = this.#idPrefix + (this.#idCount++).toString(36);
-    const options = { group: group ?? null, idempotencyKey: given.idempotencyKey ?? null };
+    const { idempotencyKey = null, waitFor } = given;
+    // A router of 0.3.0 rejects an option that it does not know, even if it is null.
+    const options = { group: group ?? null, idempotencyKey, ...(waitFor != null && { waitFor }) };
     const retries = new Attempts(id, options, this.#cluster, this.#spent);
     try {
       const [reply] = await calls.run({ ...KIND, frame, retries }, { timeoutMs, signal });

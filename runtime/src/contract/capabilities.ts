@@ -61,6 +61,8 @@ export const capabilities = [
   'missing-values',
   /** Merges the rows in `lost/`, and accepts `auto_merge` in the topology. */
   'wal-merge',
+  /** Records the jobs that a caller waits for, and enqueues a job's compensation when it dies. */
+  'awaited-jobs',
 ] as const;
 export type Capability = (typeof capabilities)[number];
 

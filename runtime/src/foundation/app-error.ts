@@ -42,6 +42,9 @@ const SHARED_CODES: ReadonlySet<ErrorCode> = new Set([
 const NEWER_CODES: ReadonlySet<string> = new Set<ErrorCode>([
   'BUDGET_EXCEEDED',
   'DISK_FULL',
+  'JOB_DEAD',
+  'JOB_OUTCOME_UNKNOWN',
+  'JOB_STILL_RUNNING',
   'OVERLOADED',
 ]);
 

@@ -231,6 +231,21 @@ const catalog = {
     message: 'The backlog of a change stream has reached its limit.',
     hint: 'Nothing was applied. Run or resume the consumer of the stream, raise its `backlogBytes`, or drop it.',
   },
+  JOB_DEAD: {
+    status: 500,
+    message: 'The mutation was applied, but one of the jobs that it caused is dead.',
+    hint: 'Do not send it again as a new call. `details` has its result, and the name, ID and error of the job. Unless the job has a compensation, correct the cause and run `tonearm job retry`.',
+  },
+  JOB_STILL_RUNNING: {
+    status: 504,
+    message: 'The mutation was applied, but one of the jobs that it caused has not ended yet.',
+    hint: 'Do not send it again as a new call. Its jobs go on, and `details` has its result. To wait longer, repeat a call that had an idempotency key, with the same key.',
+  },
+  JOB_OUTCOME_UNKNOWN: {
+    status: 504,
+    message: 'The mutation was applied, but it is not known whether its jobs have succeeded.',
+    hint: 'Do not send it again as a new call. `details` has its result. A job was cancelled or not recorded, so read the rows that it should have changed.',
+  },
   BUDGET_EXCEEDED: {
     status: 500,
     message: 'A function exceeded its budget of time, writes or memory.',

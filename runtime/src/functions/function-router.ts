@@ -71,6 +71,23 @@ export interface FunctionRouterOptions {
   readonly budgets?: FunctionBudgets;
   /** Default: the storages are not asked about calls that this instance rejects, and none of them runs 0.3.0. */
   readonly versions?: Pick<StorageVersions, 'wouldAccept' | 'areChecked'>;
+  /** Serves the option `waitFor`. Default: the option is rejected. */
+  readonly jobWaits?: () => JobWaits;
+}
+
+export interface AppliedMutation {
+  readonly result: Uint8Array;
+  /** The IDs of the jobs to wait for. It is undefined if the storage has not recorded them. */
+  readonly jobs: readonly string[] | undefined;
+}
+
+export interface JobWaits {
+  /** Calls `mutate`, and resolves with its result once its jobs are done. If it could not wait, it throws at once instead. */
+  after(
+    fn: string,
+    deadlineMs: number,
+    mutate: () => Promise<AppliedMutation>,
+  ): Promise<Uint8Array>;
 }
 
 export interface ClientAttempt {
@@ -339,7 +356,7 @@ export class FunctionRouter {
   }
 
   #mutate(call: FunctionCall, definition: AnyFunction): Promise<Uint8Array> {
-    const { clock, router, callHere } = this.#options;
+    const { clock } = this.#options;
     const { attempt, options } = call;
     const route = this.#routeOf(call, definition);
     const sending: Sending = {
@@ -353,11 +370,29 @@ export class FunctionRouter {
       deadlineMs: clock.monotonicMs() + route.timeoutMs,
       isRepeat: attempt?.isRepeat ?? false,
     };
-    const first = attemptOf(sending, route.timeoutMs);
+    if (options?.waitFor != null) return this.#sendAndWait(sending);
+    return this.#send(sending, (outcome) => this.#finish(sending, outcome));
+  }
+
+  /** The wait begins after the retries have ended, so none of its errors can send the mutation again. */
+  #sendAndWait(sending: Sending): Promise<Uint8Array> {
+    const waits = this.#options.jobWaits?.();
+    if (waits === undefined) throw new ClusterError('NOT_SUPPORTED', { field: 'waitFor' });
+    const { full } = this.#namesOf(sending.call, sending.definition);
+    return waits.after(full, sending.deadlineMs, () =>
+      this.#send(sending, (outcome) => ({
+        result: this.#finish(sending, outcome),
+        jobs: outcome[2],
+      })),
+    );
+  }
+
+  #send<T>(sending: Sending, finish: (outcome: Outcome) => T): Promise<T> {
+    const { router, callHere } = this.#options;
+    const first = attemptOf(sending, sending.route.timeoutMs);
     // Only the first attempt may run locally. Retries go through the router, which can wait for a leader and follow a
     // bucket that has moved.
     const sent = (callHere(first) ?? router.call(first)) as Promise<Outcome>;
-    const finish = (outcome: Outcome): Uint8Array => this.#finish(sending, outcome);
     return sent.then(finish, (error: unknown) => this.#retry(sending, error).then(finish));
   }
 
@@ -577,6 +612,7 @@ function attemptOf(sending: Sending, timeoutMs: number): BucketCall {
   };
   if (terms !== undefined) sent.terms = terms;
   if (rows !== undefined) sent.rows = rows;
+  if (sending.call.options?.waitFor != null) sent.awaitsJobs = true;
   return { group, role, fn, bucketId, mode: 'write', args: [sent], timeoutMs, requestTimeoutMs };
 }
 

@@ -329,7 +329,10 @@ export class FunctionStorage {
       if (isTooLate(request.deadline, this.#options.clock.wallMs()))
         throw new ClusterError('REQUEST_EXPIRED');
       receipts.requireRoom(transaction, slot);
-      const outcome = work(transaction);
+      const outcome =
+        request.awaitsJobs === true
+          ? this.#listingJobs(transaction, slot, work)
+          : work(transaction);
       receipts.record(transaction, slot, outcome, outcome[0] ? rows?.noted : undefined);
       return outcome;
     };
@@ -337,6 +340,13 @@ export class FunctionStorage {
       ? (transaction) => transaction.withReserve(() => attempt(transaction))
       : attempt;
     return this.#options.storage().write(write, { timeoutMs: request.waitMs });
+  }
+
+  /** Runs `work`, and adds the jobs that it has enqueued to its outcome. They can be awaited while its receipt lasts. */
+  #listingJobs(transaction: MemoryTransaction, { expires }: ReceiptSlot, work: Work): Outcome {
+    const run = (): Outcome => work(transaction);
+    const [outcome, jobs] = this.#options.jobs?.().track(expires, run) ?? [run(), []];
+    return [outcome[0], outcome[1], jobs];
   }
 
   #earlier(transaction: MemoryTransaction, slot: ReceiptSlot): Outcome | undefined {
@@ -355,7 +365,8 @@ export class FunctionStorage {
     const note = earlier[0] ? this.receipts.rowNoteOf(transaction, slot) : undefined;
     if (note === undefined) return earlier;
     const result = replayRows(fn, { result: earlier[1], note }, caller());
-    return result instanceof ClusterError ? failure(errorToSend(result)) : [true, result];
+    if (result instanceof ClusterError) return failure(errorToSend(result));
+    return earlier[2] === undefined ? [true, result] : [true, result, earlier[2]];
   }
 
   /** Runs the function within its budget, and records the run in the statistics. */

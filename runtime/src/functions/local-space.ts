@@ -49,6 +49,8 @@ export interface TransactionJobs {
     given: readonly [job: AnyJob, input: unknown, options: object | undefined],
   ): string;
   cancel(engine: MemoryTransaction, call: KeyedCall, id: unknown): boolean;
+  /** Runs `work`, and also returns the IDs of the jobs that it enqueues, which a caller can wait for until that time. */
+  track<T>(until: number, work: () => T): readonly [result: T, jobs: readonly string[]];
 }
 
 /** Adds `enqueue` and `cancel` to the transaction of a mutation. */

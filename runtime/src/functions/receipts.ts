@@ -20,7 +20,7 @@ import type { BucketStorage } from '../sharding/buckets/bucket-storage.ts';
 import { createSpaceIn } from '../sharding/spaces/space-access.ts';
 import { BUCKET_ID } from '../storage/core/buckets/sharding-metadata.ts';
 import type { MemoryTransaction } from '../storage/core/memory/memory-transaction.ts';
-import { receiptExpiry } from './core/attempt-times.ts';
+import { receiptExpiry, TIMEOUT_MS_MAX } from './core/attempt-times.ts';
 import { encodeValue } from './core/function-values.ts';
 import type { MutationRequest, Outcome } from './core/messages.ts';
 import type { NotedResult } from './returned-rows.ts';
@@ -42,6 +42,8 @@ const KEY_RECEIPTS = '_idempotency_key';
 const SPACES = [CALL_RECEIPTS, KEY_RECEIPTS] as const;
 
 const JOB_PREFIX = 'job:';
+const JOB_END_PREFIX = 'end:';
+const NOTHING = new Uint8Array();
 const EXPIRY_INDEX = 'expires';
 const SWEEP_ROWS = 1000;
 const RECEIPT_FIELDS = 6;
@@ -79,8 +81,9 @@ type Receipt = readonly [
   isSuccess: boolean,
   outcome: Uint8Array,
   requestHash: Uint8Array | null,
-  /** It follows the fields of the format, so earlier releases keep it and ignore it. */
-  rowNote?: Uint8Array,
+  /** These follow the fields of the format, so earlier releases keep them and ignore them. */
+  rowNote?: Uint8Array | null,
+  jobs?: readonly string[],
 ];
 
 /** The space and key under which one call's receipt (its recorded outcome) is stored. */
@@ -99,6 +102,22 @@ export interface ReceiptSlot {
 /** The receipt of a mutation job. The prefix keeps it apart from those of calls. */
 export function jobReceiptSlot(bucketId: number, jobId: string, expires: number): ReceiptSlot {
   return { space: CALL_RECEIPTS, bucketId, id: JOB_PREFIX + jobId, expires, requestHash: null };
+}
+
+function jobEndSlot(
+  space: ReceiptSlot['space'],
+  bucketId: number,
+  jobId: string,
+  expires: number,
+): ReceiptSlot {
+  const id = JOB_END_PREFIX + jobId;
+  return {
+    space,
+    bucketId,
+    id: space === KEY_RECEIPTS ? digest(id) : id,
+    expires,
+    requestHash: null,
+  };
 }
 
 /** Returns the memory that idempotency keys use, and how much they may use now. */
@@ -165,13 +184,14 @@ export class Receipts {
   find(reader: MemoryTransaction, slot: ReceiptSlot): Outcome | 'reused' | undefined {
     const receipt = receiptAt(reader, slot);
     if (receipt === undefined) return undefined;
-    const [, , , isSuccess, outcome, requestHash] = receipt;
-    return compareValues(requestHash, slot.requestHash) === 0 ? [isSuccess, outcome] : 'reused';
+    const [, , , isSuccess, outcome, requestHash, , jobs] = receipt;
+    if (compareValues(requestHash, slot.requestHash) !== 0) return 'reused';
+    return jobs === undefined ? [isSuccess, outcome] : [isSuccess, outcome, jobs];
   }
 
   /** Returns what a receipt says about the rows in its result (see `returned-rows.ts`). */
   rowNoteOf(reader: MemoryTransaction, slot: ReceiptSlot): Uint8Array | undefined {
-    return receiptAt(reader, slot)?.[RECEIPT_FIELDS];
+    return receiptAt(reader, slot)?.[RECEIPT_FIELDS] ?? undefined;
   }
 
   requireRoom(reader: MemoryTransaction, { space }: ReceiptSlot): void {
@@ -200,7 +220,9 @@ export class Receipts {
   ): void {
     const rows = transaction.encodedRows(slot.space);
     const { writer } = rows;
-    writer.arrayHeader(noted === undefined ? RECEIPT_FIELDS : RECEIPT_FIELDS + 1);
+    const jobs = outcome[2];
+    const noteFields = noted === undefined ? 0 : 1;
+    writer.arrayHeader(RECEIPT_FIELDS + (jobs === undefined ? noteFields : 2));
     writer.value(slot.bucketId);
     writer.value(slot.id);
     writer.value(slot.expires);
@@ -208,7 +230,35 @@ export class Receipts {
     writer.binary(noted?.result ?? outcome[1]);
     writer.value(slot.requestHash);
     if (noted !== undefined) writer.binary(noted.note);
+    else if (jobs !== undefined) writer.value(null);
+    if (jobs !== undefined) writer.value(jobs);
     rows.replace();
+  }
+
+  /**
+   * Records that an awaited job has succeeded, and which jobs it has enqueued. A record that lasts longer than any call
+   * counts as an idempotency key. If those have no room, it lasts only long enough for a caller that is waiting now.
+   */
+  recordJobEnd(
+    transaction: MemoryTransaction,
+    { bucketId, jobId, expires }: { bucketId: number; jobId: string; expires: number },
+    enqueued: readonly string[],
+  ): void {
+    const now = this.#clock.wallMs();
+    const isLong = expires > receiptExpiry(now + TIMEOUT_MS_MAX);
+    const keys = isLong ? keyUsage(transaction, this.#limits) : undefined;
+    const slot =
+      keys !== undefined && keys.used < keys.limit
+        ? jobEndSlot(KEY_RECEIPTS, bucketId, jobId, expires)
+        : jobEndSlot(CALL_RECEIPTS, bucketId, jobId, isLong ? receiptExpiry(now) : expires);
+    this.record(transaction, slot, [true, NOTHING, enqueued]);
+  }
+
+  /** Returns the jobs that an awaited job has enqueued, or undefined if there is no record of its success. */
+  findJobEnd(reader: MemoryTransaction, bucketId: number, jobId: string): Outcome[2] {
+    const inSpace = (space: ReceiptSlot['space']): Outcome[2] =>
+      receiptAt(reader, jobEndSlot(space, bucketId, jobId, 0))?.[7];
+    return inSpace(CALL_RECEIPTS) ?? inSpace(KEY_RECEIPTS);
   }
 
   /** Deletes the receipts of finished calls. Those of a bucket that is moving stay until they expire. */

@@ -307,6 +307,7 @@ export class Instance {
       supportsJobs: () => this.#membership.capabilities.has('jobs-and-streams'),
       hasRuntimeWithoutJobs: () => this.#membership.capabilities.isKnownToLack('jobs-and-streams'),
       dropsJobMarks: () => this.#membership.capabilities.isKnownToLack('job-marks'),
+      lacksAwaitedJobs: () => this.#membership.capabilities.isKnownToLack('awaited-jobs'),
       exposesErrors: this.#settings.exposesErrors,
       allowsCallroWrites: this.#settings.callroWrites,
       lacksListConditions: () => this.#membership.capabilities.isKnownToLack('list-conditions'),

@@ -19,6 +19,7 @@ import { JobCatalog } from '../jobs/job-catalog.ts';
 import { JobRouter, type Storages } from '../jobs/job-router.ts';
 import { checkSchedules } from '../jobs/job-schedules.ts';
 import { type JobFigures, JobService } from '../jobs/job-service.ts';
+import { JobWaiter } from '../jobs/job-waiter.ts';
 import { JobWorkers } from '../jobs/job-workers.ts';
 import { TubeRouter } from '../jobs/tubes/tube-router.ts';
 import { TubeSection, type TubeSectionOptions } from '../jobs/tubes/tube-section.ts';
@@ -54,6 +55,7 @@ export interface JobServicesOptions {
   readonly patchConfig: TubeSectionOptions['patch'];
   readonly hasOlderRuntime: () => boolean;
   readonly dropsJobMarks: () => boolean;
+  readonly lacksAwaitedJobs: () => boolean;
 }
 
 const NO_SECTIONS: Sections = {};
@@ -64,6 +66,7 @@ export class JobServices implements StorageWork {
   readonly jobRouter: JobRouter;
   readonly streamRouter: StreamRouter;
   readonly workers: JobWorkers;
+  readonly waiter: JobWaiter;
   readonly tubes: TubeRouter;
   readonly admin: JobAdmin;
   readonly #options: JobServicesOptions;
@@ -93,6 +96,7 @@ export class JobServices implements StorageWork {
       groupOf,
       groupsOf: (role) => options.functionRouter.groupsOf(role),
       bucketCount: (of) => router.bucketCount(of),
+      dropsCompensations: options.lacksAwaitedJobs,
     });
     const calls = new JobCalls({ clock, callHere, call: (call) => router.call(call) });
     const functions = options.functionStorage;
@@ -109,6 +113,7 @@ export class JobServices implements StorageWork {
       dropsMarks: options.dropsJobMarks,
     });
     this.workers = new JobWorkers(this.jobRouter, catalog, clock);
+    this.waiter = new JobWaiter({ clock, logger, router, isUnsupported: options.lacksAwaitedJobs });
     const { random, sections } = host;
     this.tubes = new TubeRouter({
       ...{ clock, router, random, jobs: this.jobRouter, placement: catalog.placement },
@@ -157,6 +162,7 @@ export class JobServices implements StorageWork {
   /** Ends the background work of the routers. */
   close(): void {
     this.jobRouter.lostClaims.close();
+    this.waiter.close();
   }
 
   stop(): Promise<void> {
@@ -181,6 +187,7 @@ export class JobServices implements StorageWork {
 
   /** Must be called when the roles, the config or the leadership may have changed. */
   wake(): void {
+    this.jobs.awaited.recheck();
     this.jobs.storage.changes.notify();
     this.streams.storage.changes.notify();
   }
@@ -247,10 +254,12 @@ export class JobServices implements StorageWork {
     const definitions = await storage.read((reader) => reader.spaces(), { consistency: 'local' });
     const idsOf = (names: readonly string[]): ReadonlySet<number> =>
       new Set(definitions.filter(({ name }) => names.includes(name)).map(({ id }) => id));
+    const bucketIds = idsOf([BUCKET_SPACE]);
     const jobIds = idsOf([BUCKET_SPACE, JOB_SPACE]);
     const streamIds = idsOf([BUCKET_SPACE, ...ofStreams]);
     storage.watchCommits((spaces) => {
       for (const id of spaces) {
+        if (bucketIds.has(id)) jobs.awaited.recheck();
         if (jobIds.has(id)) jobs.storage.changes.notify();
         if (streamIds.has(id)) streams.storage.changes.notify();
       }

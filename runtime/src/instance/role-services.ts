@@ -73,6 +73,8 @@ export interface RoleServicesOptions {
   readonly hasRuntimeWithoutJobs: () => boolean;
   /** Whether some instance is known to lack the capability `job-marks`. */
   readonly dropsJobMarks: () => boolean;
+  /** Whether some instance is known to lack the capability `awaited-jobs`. */
+  readonly lacksAwaitedJobs: () => boolean;
   /** Whether every instance accepts the early release of receipts. */
   readonly releasesReceipts: () => boolean;
   readonly checksFunctionVersions: () => boolean;
@@ -193,6 +195,7 @@ export class RoleServices {
       budgets: options.budgets,
       router: this.router,
       callHere: (call) => this.#callHere(call),
+      jobWaits: () => this.work.waiter,
       versions: new StorageVersions({
         router: this.router,
         clock: systemClock,
@@ -247,6 +250,7 @@ export class RoleServices {
       patchConfig: (patch, by) => options.config().patch(patch, by),
       hasOlderRuntime: options.hasRuntimeWithoutJobs,
       dropsJobMarks: options.dropsJobMarks,
+      lacksAwaitedJobs: options.lacksAwaitedJobs,
     });
     this.work = work;
     this.host = new RoleHost({

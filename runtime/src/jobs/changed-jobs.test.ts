@@ -262,6 +262,17 @@ describe('compareJobs', () => {
     [{}, { kind: 'mutation' }, 'charge unsafe'],
   ];
 
+  it('rejects the removal of a compensation that the running code still names', () => {
+    const refund = { ...define('mutation', [], {}), name: 'refund' };
+    const plain = define('handler', [], {});
+    const named = { ...plain, onDead: refund };
+    const verdicts = (old: AnyJob[], next: AnyJob[]): string[] =>
+      compareJobs(old.map(describeJob), next.map(describeJob), []).map(({ verdict }) => verdict);
+    assert.deepEqual(verdicts([named, refund], [plain]), ['online', 'unsafe']);
+    assert.deepEqual(verdicts([named, refund], [plain, refund]), ['online', 'unchanged']);
+    assert.deepEqual(verdicts([plain, refund], [plain]), ['unchanged', 'online']);
+  });
+
   it('rejects a careless rename even if the queue is empty at that moment', () => {
     const compare = (old: Partial<AnyJob>, next: Partial<AnyJob>) =>
       compareJobs(

@@ -106,6 +106,7 @@ export class JobAttempts {
     const cause = ownCause(this.#host);
     const suspect = isSuspect(job) ? { failedAttempt: job.failedAttempt } : null;
     const delivery: Delivery = { ...ofJob, bucketId, key, input, mark, user, cause, suspect };
+    if (job.awaitedUntil !== null) delivery.awaitedUntil = job.awaitedUntil;
     try {
       const address = { group, bucketId, role, fn: DELIVER };
       // An attempt without a reply may have hung its target, so the next leader must get it only as a suspect.

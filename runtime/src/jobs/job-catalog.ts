@@ -1,5 +1,6 @@
 /** The jobs that the running code defines. */
 import { scrubSecrets } from '../config/core/secret-sections.ts';
+import { isOwnError } from '../foundation/app-error.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import { runGuarded } from '../foundation/running-code.ts';
 import { bucketOfCallKey, type CallKey } from '../functions/core/call-key.ts';
@@ -7,7 +8,8 @@ import type { AnyJob } from '../roles/api/defined-job.ts';
 import { namesOf, queuesOf, readQueueName } from '../roles/core/job-names.ts';
 import { requireBuckets } from '../sharding/buckets/bucket-call.ts';
 import { failureOf } from './core/failure.ts';
-import type { Job, JobTarget } from './core/job-row.ts';
+import type { Compensation, Job, JobTarget } from './core/job-row.ts';
+import { type CheckedInput, checkInput, newJob } from './core/new-job.ts';
 import { type Reading, readStored } from './core/stored-input.ts';
 import { Declarations, type Declared, type WorkHost } from './work-host.ts';
 
@@ -18,6 +20,8 @@ export interface JobPlacement {
   readonly groupOf: (role: string) => string;
   readonly groupsOf: (role: string) => readonly string[];
   readonly bucketCount: (group: string) => number;
+  /** Whether some instance is known to drop a job's compensation. Default: false. */
+  readonly dropsCompensations?: () => boolean;
 }
 
 /** The definition that reads a queue. */
@@ -127,6 +131,37 @@ export class JobCatalog extends Declarations<AnyJob> {
     if (definition.kind !== 'mutation' || key === undefined) return null;
     const chosen = group ?? this.placement.groupOf(role.name);
     return [chosen, this.bucketOf(key, chosen), key];
+  }
+
+  /** Returns the `onDead` of a new job with this input. It runs in `group` if that has its role. */
+  compensationOf(
+    { name, onDead }: AnyJob,
+    given: unknown,
+    group: string,
+  ): Compensation | undefined {
+    if (onDead === undefined) return undefined;
+    if (this.placement.dropsCompensations?.() === true) {
+      const message = `Job "${name}" has "onDead", which needs a Tonearm newer than 0.3.0 on every instance. Nothing was written. Finish the upgrade.`;
+      throw new ClusterError('SCHEMA_STALE', { message });
+    }
+    const { role, definition } = this.require(onDead);
+    const { bytes: input, mark, key = [] } = checkCompensation(name, definition, given);
+    const chosen = this.placement.groupsOf(role.name).includes(group)
+      ? group
+      : this.placement.groupOf(role.name);
+    const target: JobTarget = [chosen, this.bucketOf(key, chosen), key];
+    const job = newJob(definition, { input, key, target }, undefined);
+    return [job.name, target, mark, job.failuresMax, job.order];
+  }
+}
+
+function checkCompensation(job: string, compensation: AnyJob, given: unknown): CheckedInput {
+  try {
+    return checkInput(compensation, given);
+  } catch (error) {
+    if (!isOwnError(error, 'REQUEST_INVALID')) throw error;
+    const message = `The input of job "${job}" does not fit its compensation "${compensation.name}": ${error.message}`;
+    throw new ClusterError('REQUEST_INVALID', { message, field: error.field ?? 'input' });
   }
 }
 

@@ -121,7 +121,18 @@ export class JobRouter {
     const key = own ?? [callId ?? random.uuid()];
     const target = catalog.targetOf(declared, own, group);
     const isMarked = idempotencyKey === undefined || !this.#options.dropsMarks();
-    const place = { input: bytes, key, target, ...(isMarked && { mark }) };
+    const onDead =
+      definition.onDead &&
+      runGuarded(`job "${definition.name}"`, () =>
+        catalog.compensationOf(definition, input, group),
+      );
+    const place = {
+      input: bytes,
+      key,
+      target,
+      ...(isMarked && { mark }),
+      ...(onDead && { onDead }),
+    };
     const wanted = newJob(definition, place, options);
     return this.put(wanted, { user, attempt, idempotencyKey, timeoutMs, group });
   }

@@ -16,6 +16,7 @@ import type { InternalHandlers } from '../net/peers.ts';
 import type { RoleDefinition, RoleFunction, RoleIssue } from '../roles/api/define-role.ts';
 import type { RoleContext } from '../roles/api/role-context.ts';
 import { readQueueName } from '../roles/core/job-names.ts';
+import { AwaitedJobs } from './awaited-jobs.ts';
 import { jobId } from './core/job-row.ts';
 import {
   ACT,
@@ -29,7 +30,9 @@ import {
   listRequestSchema,
   type NewJob,
   newJobSchema,
+  PROGRESS,
   PUT,
+  progressRequestSchema,
   STORAGE_ROLE,
 } from './core/messages.ts';
 import { pausedBy } from './core/paused.ts';
@@ -64,6 +67,7 @@ const NO_JOBS = { delayed: 0, ready: 0, blocked: 0, running: 0, dead: 0 } as con
 
 export class JobService {
   readonly storage: JobStorage;
+  readonly awaited: AwaitedJobs;
   readonly runner: JobRunner;
   readonly survey: JobSurvey;
   readonly #options: JobServiceOptions;
@@ -73,11 +77,13 @@ export class JobService {
   constructor(options: JobServiceOptions) {
     this.#options = options;
     const { host, catalog, calls, functions, nextCronTime } = options;
-    const storage = new JobStorage(host, catalog);
-    const targets = new JobTargets(host, catalog, functions);
+    const awaited = new AwaitedJobs(host, catalog, functions.receipts);
+    const storage = new JobStorage(host, catalog, awaited);
+    const targets = new JobTargets(host, catalog, functions, awaited);
     const attempts = new JobAttempts(host, calls, storage, catalog);
     this.survey = new JobSurvey(host, catalog, storage);
     this.storage = storage;
+    this.awaited = awaited;
     this.runner = new JobRunner({ host, catalog, storage, attempts, nextCronTime });
     this.#deliver = (context, given: unknown) =>
       targets.deliver(context, deliverySchema.parse(given));
@@ -86,6 +92,7 @@ export class JobService {
       [ACT, (_context, given: unknown) => storage.act(actRequestSchema.parse(given))],
       [FORGET, (_context, given: unknown) => targets.forget(forgetRequestSchema.parse(given))],
       [LIST, (_context, given: unknown) => storage.list(listRequestSchema.parse(given))],
+      [PROGRESS, (_context, given: unknown) => awaited.read(progressRequestSchema.parse(given))],
       [COUNT, () => storage.counts()],
       ...tubeEntries(host, storage),
     ]);
@@ -106,6 +113,7 @@ export class JobService {
       serve(jobMethods.wait, async ({ name, waitMs, queues }) =>
         this.storage.wait(name, waitMs, queues),
       ),
+      serve(jobMethods.progress, async (request) => this.awaited.wait(request)),
       ...tubeHandlers(this.#options.host, this.storage),
     ]);
   }
@@ -176,7 +184,10 @@ export class JobService {
 /** A repeat of an idempotency key is the same request, although other code may have sent it. */
 function withoutCode(request: Uint8Array): Uint8Array {
   const job = decode(request) as unknown as NewJob;
-  return encodeValue({ ...job, name: readQueueName(job.name).name, mark: undefined }, 'input');
+  return encodeValue(
+    { ...job, name: readQueueName(job.name).name, mark: undefined, onDead: undefined },
+    'input',
+  );
 }
 
 function byCurrentName(queues: readonly JobCounts[], catalog: JobCatalog): JobCounts[] {

@@ -13,16 +13,25 @@ import type { AnyJob } from '../roles/api/defined-job.ts';
 import { createSpaceIn } from '../sharding/spaces/space-access.ts';
 import type { Reader, Transaction } from '../storage/core/engine.ts';
 import type { MemoryTransaction } from '../storage/core/memory/memory-transaction.ts';
+import type { AwaitedJobs } from './awaited-jobs.ts';
 import { buriedBySetRestore } from './core/after-restore.ts';
-import { JOB_SPACE, type Job, jobId, jobSpace, readJobId, tagOf } from './core/job-row.ts';
+import {
+  JOB_SPACE,
+  type Job,
+  type JobTarget,
+  jobId,
+  jobSpace,
+  readJobId,
+  tagOf,
+} from './core/job-row.ts';
 import type { ActRequest, ActResult, ListRequest, NewJob } from './core/messages.ts';
-import { checkInput, newJob } from './core/new-job.ts';
+import { checkInput, newJob, readAwaited } from './core/new-job.ts';
 import { pausedBy } from './core/paused.ts';
 import { acted, backoffOf } from './core/transitions.ts';
 import { WAITS_FOR_TARGET } from './core/waiting.ts';
 import type { JobCatalog } from './job-catalog.ts';
 import { scheduleSpace } from './job-schedules.ts';
-import { type JobCounts, JobTable } from './job-table.ts';
+import { type JobCounts, type JobOrigin, JobTable, type TableHooks } from './job-table.ts';
 import { Notifier } from './notifier.ts';
 import { recordCause } from './record-cause.ts';
 import { TubeCounters } from './tubes/core/tube-counters.ts';
@@ -51,13 +60,15 @@ export class JobStorage implements TransactionJobs {
   waits = 0;
   readonly #host: WorkHost;
   readonly #catalog: JobCatalog;
+  readonly #awaited: AwaitedJobs;
   readonly #tagPrefix: string;
   /** The latest revoked claims, because a claim can arrive after its revocation. */
   readonly #revoked = new Set<string>();
   #tagCount = 0;
   #turn = 0;
 
-  constructor(host: WorkHost, catalog: JobCatalog) {
+  constructor(host: WorkHost, catalog: JobCatalog, awaited: AwaitedJobs) {
+    this.#awaited = awaited;
     this.#host = host;
     this.#catalog = catalog;
     this.changes = new Notifier(host.clock);
@@ -91,17 +102,22 @@ export class JobStorage implements TransactionJobs {
   buryIfRestored(table: JobTable, job: Job): boolean {
     if (job.target === null) return false;
     const host = this.#host;
-    const [group, bucketId] = job.target;
+    const isHere = ([group, bucketId]: JobTarget): boolean =>
+      group === host.group() && host.storage().buckets.isReadable(bucketId);
     // An effect on this replica set was undone by the same restore, so the job has to run again.
-    if (group === host.group() && host.storage().buckets.isReadable(bucketId)) return false;
+    if (isHere(job.target) && (job.onDead === null || isHere(job.onDead[1]))) return false;
     const buried = buriedBySetRestore(job, host.sections(), host.replicaSetUuid());
-    if (buried !== undefined) table.change(job, buried);
+    // The job may have had its effect, so there may be nothing to compensate.
+    if (buried !== undefined) table.changeUncompensated(job, buried);
     return buried !== undefined;
   }
 
-  table(rows: Transaction): JobTable {
+  table(rows: Transaction & TableHooks['memory']): JobTable {
     const { storage, clock } = this.#host;
-    return new JobTable(rows, storage().buckets, Math.floor(clock.wallMs()));
+    return new JobTable(rows, storage().buckets, Math.floor(clock.wallMs()), {
+      onAwaitedEnd: this.#awaited.ended,
+      memory: rows,
+    });
   }
 
   /** Runs a transaction that may use the memory reserve, because finishing jobs is a way out of a full memory. */
@@ -116,7 +132,11 @@ export class JobStorage implements TransactionJobs {
     return this.#host.storage().read((rows) => (hasJobs(rows) ? work(this.table(rows)) : none));
   }
 
-  add(rows: Transaction, given: NewJob, from: { bucketId: number; user: string }): Job {
+  add(
+    rows: Transaction,
+    given: NewJob,
+    from: Pick<JobOrigin, 'bucketId' | 'user' | 'awaitedUntil'>,
+  ): Job {
     if (!hasJobs(rows)) {
       const message = `Job "${given.name}" cannot be stored, because the code on this storage has no jobs.`;
       throw new ClusterError('SCHEMA_MISSING', { message });
@@ -124,7 +144,12 @@ export class JobStorage implements TransactionJobs {
     const table = this.table(rows);
     this.#turn = Math.max(this.#turn + 1, table.now * 1000);
     const tag = tagOf(this.#tagPrefix + (this.#tagCount++).toString(36), this.#host.group());
-    return table.add(given, { bucketId: from.bucketId, user: from.user, tag, turn: this.#turn });
+    const { bucketId, user, awaitedUntil = null } = from;
+    return table.add(given, { bucketId, user, tag, turn: this.#turn, awaitedUntil });
+  }
+
+  track<T>(until: number, work: () => T): readonly [result: T, jobs: readonly string[]] {
+    return this.#awaited.track(until, work);
   }
 
   enqueue(
@@ -145,8 +170,13 @@ export class JobStorage implements TransactionJobs {
     }
     const group = isHere ? this.#host.group() : undefined;
     const target = this.#catalog.targetOf({ role, definition }, own, group);
-    const wanted = newJob(definition, { input: bytes, mark, key, target }, options);
-    return jobId(this.add(rows, wanted, { bucketId, user }));
+    const onDead = this.#catalog.compensationOf(definition, input, this.#host.group());
+    const [isAwaited, others] = readAwaited(options);
+    const wanted = newJob(definition, { input: bytes, mark, key, target, onDead }, others);
+    const awaitedUntil = isAwaited && target !== null ? this.#awaited.until : null;
+    const added = this.add(rows, wanted, { bucketId, user, awaitedUntil });
+    this.#awaited.enqueued(added);
+    return jobId(added);
   }
 
   cancel(rows: MemoryTransaction, call: KeyedCall, id: unknown): boolean {
@@ -170,8 +200,7 @@ export class JobStorage implements TransactionJobs {
       const next = acted(job, action, table.now, (failures) => this.#backoffMs(job, failures));
       if (next === undefined) return { outcome: 'refused', job };
       if (next !== job) table.change(job, withinMemory(rows, job, next));
-      if (action.kind === 'finish' && action.cause != null)
-        recordCause(this.#host, rows, bucketId, action.cause);
+      if (action.kind === 'finish') this.#recordFinish(rows, job, action);
       this.tubeCalls.changed(job, next, action.kind);
       return { outcome: next === null ? 'removed' : 'changed', job: next ?? job };
     });
@@ -181,6 +210,15 @@ export class JobStorage implements TransactionJobs {
     if (outcome !== undefined && result.job !== null && result.outcome !== 'refused')
       this.count(result.job.name, outcome);
     return result;
+  }
+
+  #recordFinish(
+    rows: MemoryTransaction,
+    job: Job,
+    { cause, enqueued }: Extract<ActRequest['action'], { readonly kind: 'finish' }>,
+  ): void {
+    if (cause != null) recordCause(this.#host, rows, job.bucketId, cause);
+    if (enqueued != null) this.#awaited.recordSuccess(rows, job, enqueued);
   }
 
   count(queue: string, outcome: AttemptOutcome): void {

@@ -5,7 +5,17 @@ import type { Tuple } from '../net/core/values/values.ts';
 import { readQueueName } from '../roles/core/job-names.ts';
 import type { SelectOptions, Transaction } from '../storage/core/engine.ts';
 import type { BucketTable } from '../storage/core/memory/bucket-table.ts';
+import type { MemoryTransaction } from '../storage/core/memory/memory-transaction.ts';
+import { PAGE_BYTES } from '../storage/core/memory/size-classes.ts';
 import {
+  compensated,
+  compensationDue,
+  compensationDueAt,
+  compensationJob,
+  compensationTag,
+} from './core/compensation.ts';
+import {
+  type Compensation,
   compareTurns,
   JOB_SPACE,
   type Job,
@@ -34,6 +44,8 @@ import { lowestNumberOf } from './tubes/core/tube-task.ts';
 const BATCH_ROWS = 500;
 const BATCH_BYTES = 1024 * 1024;
 const PAGE_ROWS_MAX = 64;
+/** What a change of a job may allocate beyond the size of its rows, because memory comes in pages. */
+const SLACK_BYTES = 2 * PAGE_BYTES;
 
 export interface JobCounts {
   readonly name: string;
@@ -47,6 +59,16 @@ export interface JobOrigin {
   readonly tag: string;
   /** The time in microseconds, later than that of any job before. */
   readonly turn: number;
+  /** Default: nobody waits for the job. */
+  readonly awaitedUntil?: number | null;
+  /** A time in the past, if the job must count as due since then. */
+  readonly dueAt?: number;
+}
+
+export interface TableHooks {
+  /** It is called when an awaited job succeeds, dies or is deleted. */
+  readonly onAwaitedEnd: (job: Job) => void;
+  readonly memory: Partial<Pick<MemoryTransaction, 'isBeyondMemoryLimit' | 'hasRoomFor'>>;
 }
 
 export interface ClaimOptions {
@@ -63,8 +85,11 @@ export class JobTable {
   readonly now: number;
   readonly #rows: Transaction;
   readonly #buckets: BucketTable;
+  readonly #hooks: TableHooks | undefined;
+  #hasChanged = false;
 
-  constructor(rows: Transaction, buckets: BucketTable, now: number) {
+  constructor(rows: Transaction, buckets: BucketTable, now: number, hooks?: TableHooks) {
+    this.#hooks = hooks;
     this.#rows = rows;
     this.#buckets = buckets;
     this.now = now;
@@ -78,9 +103,10 @@ export class JobTable {
     return hasName ? job : undefined;
   }
 
-  add(given: NewJob, { bucketId, user, tag, turn }: JobOrigin): Job {
+  add(given: NewJob, origin: JobOrigin): Job {
     const { now } = this;
-    const dueAt = Math.max(now, given.at ?? now + given.delayMs);
+    const { bucketId, user, tag, turn, awaitedUntil = null } = origin;
+    const dueAt = origin.dueAt ?? Math.max(now, given.at ?? now + given.delayMs);
     const order = given.order === null ? null : encode([given.order, given.key]);
     const waiting = dueAt > now ? 'delayed' : 'ready';
     const last = Number(this.#rows.max(JOB_SPACE, [bucketId])?.[1] ?? 0);
@@ -113,13 +139,33 @@ export class JobTable {
       stack: null,
       claimId: null,
       mark: given.mark ?? null,
+      awaitedUntil,
+      onDead: given.onDead ?? null,
+      compensationId: null,
     };
     this.#rows.insert(JOB_SPACE, jobTuple(job));
     return job;
   }
 
-  /** Stores the next state of a job. If the job leaves its order, the one behind it is unblocked. */
+  /** Stores the next state of a job. If it dies, its compensation is enqueued. */
   change(job: Job, next: Next): void {
+    const due = next && compensationDue(job, next);
+    this.changeUncompensated(job, next && due ? this.#compensate(next, due) : next);
+  }
+
+  #compensate(dead: Job, due: Compensation): Job {
+    const { bucketId, user, turn, awaitedUntil } = dead;
+    const origin = { bucketId, user, turn, awaitedUntil, tag: compensationTag(dead) };
+    const dueAt = compensationDueAt(dead, this.now);
+    const compensation = this.add(compensationJob(dead, due), { ...origin, dueAt });
+    return compensated(dead, compensation, this.#hooks?.memory.isBeyondMemoryLimit !== true);
+  }
+
+  /** If the job leaves its order, the one behind it is unblocked. */
+  changeUncompensated(job: Job, next: Next): void {
+    this.#hasChanged = true;
+    const hasEnded = next === null || next.state === 'done' || next.state === 'dead';
+    if (hasEnded && job.awaitedUntil !== null) this.#hooks?.onAwaitedEnd(job);
     if (next === null) this.#rows.delete(JOB_SPACE, [job.bucketId, job.number], () => []);
     else this.#rows.replace(JOB_SPACE, jobTuple(next));
     if (next?.order != null) return;
@@ -148,6 +194,7 @@ export class JobTable {
     let bytes = 0;
     let changed = 0;
     for (const job of count > 0 ? this.ready(queues) : []) {
+      if (!this.#hasRoomFor(job)) break;
       const reason = objectionTo(job);
       if (reason !== undefined) this.change(job, heldForOtherCode(job, reason, this.now));
       else if (admits?.(job) !== false) jobs.push(this.#claim(job, claimId, leaseMs));
@@ -158,6 +205,15 @@ export class JobTable {
       if (jobs.length >= count || ++changed >= BATCH_ROWS || bytes >= BATCH_BYTES) break;
     }
     return jobs;
+  }
+
+  /**
+   * A transaction keeps the old rows until it commits, so in a full memory a whole batch would fail every time. A batch
+   * that ends early has changed a job, and its commit starts the next one.
+   */
+  #hasRoomFor({ input }: Job): boolean {
+    const bytes = 2 * input.length + SLACK_BYTES;
+    return !this.#hasChanged || this.#hooks?.memory.hasRoomFor?.(bytes) !== false;
   }
 
   #claim(job: Job, claimId: string | null, leaseMs = job.leaseMs): Job {
@@ -198,7 +254,8 @@ export class JobTable {
       bytes += job.input.length;
       if (due.push(job) >= BATCH_ROWS || bytes >= BATCH_BYTES) break;
     }
-    for (const found of due) {
+    for (const [at, found] of due.entries()) {
+      if (!this.#hasRoomFor(found)) return due.slice(0, at);
       // Deleting an earlier job of the batch may have unblocked this one.
       const job = found.state === 'blocked' ? (this.get(found) ?? found) : found;
       this.change(job, woken(job, this.now, expiryOf(job)));

@@ -14,11 +14,13 @@
 import { ClusterError } from '../foundation/errors.ts';
 import { Exclusive } from '../foundation/exclusive.ts';
 import { isTooLate, receiptExpiry } from '../functions/core/attempt-times.ts';
+import type { Outcome } from '../functions/core/messages.ts';
 import { type FunctionStorage, isOfTheStorage } from '../functions/function-storage.ts';
 import { jobReceiptSlot } from '../functions/receipts.ts';
 import type { AnyFunction } from '../roles/api/define-function.ts';
 import type { RoleContext } from '../roles/api/role-context.ts';
 import type { MemoryTransaction } from '../storage/core/memory/memory-transaction.ts';
+import type { AwaitedJobs } from './awaited-jobs.ts';
 import { wasStopped } from './core/failure.ts';
 import {
   decodeReceipt,
@@ -27,7 +29,12 @@ import {
   NO_RECEIPT,
   uncountedFailure,
 } from './core/job-receipt.ts';
-import type { Delivery, DeliveryFailure, DeliveryOutcome } from './core/messages.ts';
+import type {
+  Delivery,
+  DeliveryFailure,
+  DeliveryOutcome,
+  DeliverySuccess,
+} from './core/messages.ts';
 import type { JobCatalog } from './job-catalog.ts';
 import { ownCause, recordCause } from './record-cause.ts';
 import { loggedError, scrubbedFailure, type WorkHost } from './work-host.ts';
@@ -37,20 +44,23 @@ const NOTHING = new Uint8Array();
 /** The mark of a running suspect must outlast the outage that the suspect causes. */
 const OUTAGE_MS_MAX = 86_400_000;
 
-/** Returns null for a success. */
-type Work = (rows: MemoryTransaction) => DeliveryFailure | null;
+type Ending = DeliveryFailure | DeliverySuccess;
+type Work = (rows: MemoryTransaction) => Ending;
 
 export class JobTargets {
   readonly #host: WorkHost;
   readonly #catalog: JobCatalog;
   readonly #functions: Pick<FunctionStorage, 'receipts' | 'runIn'>;
+  readonly #awaited: Pick<AwaitedJobs, 'track'>;
   readonly #suspects = new Exclusive();
 
   constructor(
     host: WorkHost,
     catalog: JobCatalog,
     functions: Pick<FunctionStorage, 'receipts' | 'runIn'>,
+    awaited: Pick<AwaitedJobs, 'track'>,
   ) {
+    this.#awaited = awaited;
     this.#host = host;
     this.#catalog = catalog;
     this.#functions = functions;
@@ -59,21 +69,21 @@ export class JobTargets {
   /** Rejects if the attempt has no outcome, as when this storage cannot run the job now. */
   async deliver(context: RoleContext, delivery: Delivery): Promise<DeliveryOutcome> {
     const run = this.#runOf(context, delivery);
-    const attempt = (): Promise<DeliveryFailure | null> => this.#attempt(context, delivery, run);
-    const failure = await (delivery.suspect == null
+    const attempt = (): Promise<Ending> => this.#attempt(context, delivery, run);
+    const ending = await (delivery.suspect == null
       ? attempt()
       : this.#suspects.run(() => this.#marked(context, delivery, attempt)));
-    return failure ?? { cause: ownCause(this.#host) };
+    return 'error' in ending ? ending : { ...ending, cause: ownCause(this.#host) };
   }
 
   async #marked(
     { logger }: RoleContext,
     delivery: Delivery,
-    attempt: () => Promise<DeliveryFailure | null>,
-  ): Promise<DeliveryFailure | null> {
+    attempt: () => Promise<Ending>,
+  ): Promise<Ending> {
     const { name, id } = delivery;
     const own = { isMarked: false };
-    const mark = (rows: MemoryTransaction): DeliveryFailure | null | undefined => {
+    const mark = (rows: MemoryTransaction): Ending | undefined => {
       const receipt = this.#admit(rows, delivery);
       if ('outcome' in receipt) return receipt.outcome;
       const failure = uncountedFailure(receipt, delivery);
@@ -107,16 +117,18 @@ export class JobTargets {
     return this.#host.storage().write((rows) => rows.withReserve(() => unmark(rows)), options);
   }
 
-  /** Resolves with null for a success. */
   async #attempt(
     context: RoleContext,
     delivery: Delivery,
     run: (rows: MemoryTransaction) => void,
-  ): Promise<DeliveryFailure | null> {
+  ): Promise<Ending> {
     try {
       return await this.#once(delivery, (rows) => {
+        const until = delivery.awaitedUntil ?? 0;
+        if (until > this.#host.clock.wallMs())
+          return { enqueued: this.#awaited.track(until, () => run(rows))[1] };
         run(rows);
-        return null;
+        return {};
       });
     } catch (thrown) {
       if (isOfTheStorage(thrown)) throw thrown;
@@ -180,7 +192,7 @@ export class JobTargets {
   }
 
   /** Runs `work` and records its outcome, unless the receipt already decides this attempt. */
-  #once(delivery: Delivery, work: Work): Promise<DeliveryFailure | null> {
+  #once(delivery: Delivery, work: Work): Promise<Ending> {
     return this.#host.storage().write((rows) => {
       const receipt = this.#admit(rows, delivery);
       return 'outcome' in receipt ? receipt.outcome : this.#record(rows, delivery, work(rows));
@@ -191,11 +203,11 @@ export class JobTargets {
   #admit(
     rows: MemoryTransaction,
     { id, bucketId, attempt, deadline }: Delivery,
-  ): JobReceipt | { readonly outcome: DeliveryFailure | null } {
+  ): JobReceipt | { readonly outcome: Ending } {
     const { receipts } = this.#functions;
     const slot = jobReceiptSlot(bucketId, id, NEVER);
     const earlier = receipts.find(rows, slot);
-    if (typeof earlier === 'object' && earlier[0]) return { outcome: null };
+    if (typeof earlier === 'object' && earlier[0]) return { outcome: { enqueued: earlier[2] } };
     const receipt = typeof earlier === 'object' ? decodeReceipt(earlier[1]) : NO_RECEIPT;
     if (attempt <= receipt.failed) return { outcome: receipt.failure };
     if (isTooLate(deadline, this.#host.clock.wallMs())) throw new ClusterError('REQUEST_EXPIRED');
@@ -203,18 +215,17 @@ export class JobTargets {
     return receipt;
   }
 
-  #record(
-    rows: MemoryTransaction,
-    delivery: Delivery,
-    failure: DeliveryFailure | null,
-  ): DeliveryFailure | null {
+  #record(rows: MemoryTransaction, delivery: Delivery, ending: Ending): Ending {
     const { id, bucketId, attempt, cause } = delivery;
     recordCause(this.#host, rows, bucketId, cause);
-    if (failure !== null)
-      this.#store(rows, delivery, { failed: attempt, failure, isRunning: false });
-    else
-      this.#functions.receipts.record(rows, jobReceiptSlot(bucketId, id, NEVER), [true, NOTHING]);
-    return failure;
+    if ('error' in ending) {
+      this.#store(rows, delivery, { failed: attempt, failure: ending, isRunning: false });
+      return ending;
+    }
+    const { enqueued } = ending;
+    const outcome: Outcome = enqueued === undefined ? [true, NOTHING] : [true, NOTHING, enqueued];
+    this.#functions.receipts.record(rows, jobReceiptSlot(bucketId, id, NEVER), outcome);
+    return ending;
   }
 
   #store(rows: MemoryTransaction, { id, bucketId, deadline }: Delivery, receipt: JobReceipt): void {

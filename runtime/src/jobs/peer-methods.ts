@@ -1,7 +1,9 @@
-/** The calls with which a router finds jobs for a worker. They name no bucket, and so do not delay bucket transfers. */
+/** The calls with which a router finds jobs for a worker, or waits for jobs. They hold no bucket, and so delay no transfer. */
 import { z } from 'zod';
 import { NO_RESULT, type PeerMethods, unchecked } from '../net/peer-method.ts';
+import type { JobProgress } from './core/job-progress.ts';
 import type { Job } from './core/job-row.ts';
+import { progressRequestSchema } from './core/messages.ts';
 
 export const waitRequestSchema = z.object({
   name: z.string(),
@@ -30,4 +32,10 @@ export const jobMethods = {
   },
   /** Responds with true as soon as a job could be claimed. */
   wait: { name: 'jobs.wait', input: waitRequestSchema.extend({ queues }), output: z.boolean() },
+  /** Responds as soon as all of these awaited jobs are done, or one has failed. */
+  progress: {
+    name: 'jobs.progress',
+    input: progressRequestSchema,
+    output: unchecked<readonly JobProgress[]>(),
+  },
 } as const satisfies PeerMethods;

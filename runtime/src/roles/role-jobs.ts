@@ -38,6 +38,7 @@ const common = {
   ordered: z.union([z.boolean(), workNameSchema]).optional(),
   attempts: z.int().min(1).optional(),
   backoff: z.strictObject({ firstMs: delay, maxMs: delay }).optional(),
+  onDead: z.object({ kind: z.string(), name: z.string() }, 'must be a mutation job').optional(),
   cron: z.string().optional(),
   timeZone: z.string().optional(),
 };
@@ -64,6 +65,13 @@ const streamShape: z.ZodRawShape = {
 export function checkJobsAndStreams(roles: readonly Declaring[]): void {
   checkAll(roles, 'job', ({ jobs }) => jobs, faultOfJob);
   checkQueues(roles);
+  const all = roles.flatMap(({ jobs = [] }) => jobs);
+  checkAll(
+    roles,
+    'job',
+    ({ jobs }) => jobs,
+    (job) => faultOfCompensation(job, all),
+  );
   checkAll(roles, 'stream', ({ streams }) => streams, faultOfStream);
 }
 
@@ -111,6 +119,16 @@ function faultOfJob(job: AnyJob): string | undefined {
     return 'it must come from job(), mutationJob() or externalJob()';
   const fault = faultOfShape(jobShapes[job.kind], job);
   return fault ?? faultOfNames(job) ?? faultOfCallbacks(job) ?? faultOfSchedule(job);
+}
+
+function faultOfCompensation({ onDead, cron }: AnyJob, all: readonly AnyJob[]): string | undefined {
+  if (onDead === undefined) return undefined;
+  if (cron !== undefined) return 'a job with "cron" takes no "onDead"';
+  const listed = all.find(({ name }) => name === onDead.name);
+  const its = `its compensation "${onDead.name}"`;
+  if (listed === undefined) return `${its} must be listed in the "jobs" of a role`;
+  if (listed.kind !== 'mutation') return `${its} must come from mutationJob()`;
+  return listed.onDead === undefined ? undefined : `${its} cannot have "onDead" itself`;
 }
 
 function faultOfNames(job: AnyJob): string | undefined {

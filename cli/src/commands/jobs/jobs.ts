@@ -74,7 +74,10 @@ export async function retryJobs(
   const paused =
     found?.pausedBy == null ? [] : ['They are paused, and start when you resume them.'];
   print(totals, [`Retried ${jobs(totals.changed)}.`, ...paused], options, console);
-  if (totals.skipped > 0) notify(`${jobs(totals.skipped)} had changed meanwhile.`);
+  if (totals.skipped > 0)
+    notify(
+      `${jobs(totals.skipped)} had changed meanwhile, or had been compensated and cannot run again.`,
+    );
 }
 
 export async function cancelJobs(

@@ -174,6 +174,10 @@ export class JobAdmin {
         message: `There is no job "${id}". It may have ended.`,
       });
     if (outcome !== 'refused') return { changed: 1, skipped: 0, next: null };
+    if (job.compensationId != null) {
+      const message = `Job "${id}" cannot be retried, because job "${job.compensationId}" compensates it. Cancel it, and make a new call instead.`;
+      throw new ClusterError('STATE_FORBIDS', { message });
+    }
     const message =
       action.kind === 'cancel'
         ? `An attempt of job "${id}" has started, and may yet take effect. Wait for its outcome, or set force.`

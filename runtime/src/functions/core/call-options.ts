@@ -8,7 +8,7 @@ export interface CheckedOptions {
   readonly group: string | undefined;
 }
 
-const OPTIONS = ['timeoutMs', 'group', 'idempotencyKey'];
+const OPTIONS = ['timeoutMs', 'group', 'idempotencyKey', 'waitFor'];
 const KEY_LENGTH_MAX = 255;
 
 /**
@@ -20,9 +20,10 @@ export function readCallOptions(given: object | null | undefined, kind?: string)
   const other = Object.keys(given).find((name) => !OPTIONS.includes(name));
   if (other !== undefined)
     throw invalid(other, `is not an option of a call${didYouMean(other, OPTIONS)}`);
-  const { timeoutMs, group, idempotencyKey } = given as Readonly<Record<string, unknown>>;
+  const { timeoutMs, group, idempotencyKey, waitFor } = given as Readonly<Record<string, unknown>>;
   if (group != null && typeof group !== 'string') throw invalid('group', 'must be a string.');
   if (idempotencyKey != null) checkIdempotencyKey(idempotencyKey, kind);
+  if (waitFor != null) checkWaitFor(waitFor, kind);
   return { timeoutMs: readTimeout(timeoutMs ?? TIMEOUT_MS_DEFAULT), group: group ?? undefined };
 }
 
@@ -36,6 +37,11 @@ function checkIdempotencyKey(key: unknown, kind = 'mutation'): void {
   if (typeof key === 'string' && key !== '' && key.length <= KEY_LENGTH_MAX && key.isWellFormed())
     return;
   throw invalid('idempotencyKey', `must be a string of 1 to ${KEY_LENGTH_MAX} characters.`);
+}
+
+function checkWaitFor(waitFor: unknown, kind = 'mutation'): void {
+  if (kind !== 'mutation') throw invalid('waitFor', 'is only for mutations.');
+  if (waitFor !== 'mutationJobs') throw invalid('waitFor', 'must be "mutationJobs".');
 }
 
 function invalid(field: string, problem: string): ClusterError {

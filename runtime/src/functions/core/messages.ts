@@ -73,6 +73,8 @@ export const mutationRequestSchema = z.compile(
     deadline: z.number(),
     /** How long the router waits for this attempt. */
     waitMs: z.number(),
+    /** True if the outcome must list the mutation's jobs. Version 0.3.0 neither sends nor reads it. */
+    awaitsJobs: z.boolean().optional(),
   }),
 );
 
@@ -85,8 +87,9 @@ export type MutationRequest = z.infer<typeof mutationRequestSchema>;
 
 /**
  * A mutation's encoded result or error. Once the storage has recorded it, no other attempt of the call can change it.
+ * `jobs` has the IDs of the jobs to wait for, if the attempt that ran was asked for them.
  */
-export type Outcome = readonly [isSuccess: boolean, bytes: Uint8Array];
+export type Outcome = readonly [isSuccess: boolean, bytes: Uint8Array, jobs?: readonly string[]];
 
 type SentError = Extract<Parameters<typeof openAnswer>[0], { readonly ok: false }>['error'];
 

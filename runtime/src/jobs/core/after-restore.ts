@@ -25,6 +25,7 @@ export function buriedBySetRestore(
   setRestores.set(sections, records);
   const restore = records.find(({ uuid }) => uuid === replicaSetUuid);
   if (restore === undefined || job.dueAt >= Date.parse(restore.restoredAt)) return undefined;
-  const error = `This job may already have taken effect: its replica set "${restore.name}" was restored to ${restore.time}, and has lost what happened later. Check the rows of its key. Then cancel the job if it has, or retry it if it has not.`;
+  const what = job.onDead === null ? 'This job' : 'This job, or its compensation,';
+  const error = `${what} may already have taken effect: its replica set "${restore.name}" was restored to ${restore.time}, and has lost what happened later. Check the rows of its key. Then cancel the job if it has, or retry it if it has not.`;
   return { ...job, state: 'dead', isInDoubt: false, error };
 }

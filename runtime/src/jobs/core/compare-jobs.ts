@@ -15,6 +15,7 @@ interface Definition extends JobNames {
   readonly upgrade?: unknown;
   readonly ordered?: boolean | string;
   readonly cron?: string;
+  readonly onDead?: JobNames;
 }
 
 export interface JobDescription {
@@ -28,6 +29,8 @@ export interface JobDescription {
   /** The name of the order that its jobs join, or null if they are not ordered. */
   readonly order: string | null;
   readonly cron: string | null;
+  /** The stored name of its compensation, if it has one. */
+  readonly onDead?: string;
 }
 
 /** A stored job does not say whether it is for a handler or for a worker, and either can run it. */
@@ -58,7 +61,8 @@ export function describeJob(job: Definition): JobDescription {
   const order = ordered === true ? `job ${storedAs}` : ordered || null;
   const input = describeInput(job.input);
   const hasUpgrade = job.upgrade !== undefined;
-  return { name, formerNames, storedAs, kind, version, hasUpgrade, input, order, cron };
+  const onDead = job.onDead && { onDead: storedNameOf(job.onDead) };
+  return { name, formerNames, storedAs, kind, version, hasUpgrade, input, order, cron, ...onDead };
 }
 
 /** Returns an item for each job of `next`, and for each other name that is running or stored. `stored` may repeat a name. */
@@ -86,6 +90,7 @@ export function compareJobs(
     summary(name, [
       ...undefinedJobs(unknown.filter((some) => nameOf(some.name) === name)),
       ...removed.flatMap((old) => (old.name === name ? probableRename(old, fresh) : [])),
+      ...removed.flatMap((old) => (old.name === name ? lostCompensation(old, running) : [])),
     ]),
   );
   return [...kept, ...gone];
@@ -104,6 +109,16 @@ function probableRename(old: JobDescription, fresh: readonly JobDescription[]): 
   const names = [...old.formerNames, old.name].map((name) => `'${name}'`).join(', ');
   const reason = `The new code defines "${twin.name}" instead, so jobs that the running code enqueues during the rollout would never start. If it is renamed, give it formerNames: [${names}]. Otherwise, remove "${old.name}" in a later rollout.`;
   return [['unsafe', reason]];
+}
+
+/** A job keeps the compensation that it was enqueued with, so that must outlive the `onDead` that names it. */
+function lostCompensation(old: JobDescription, running: readonly JobDescription[]): Finding[] {
+  return running
+    .filter(({ onDead }) => onDead === old.storedAs)
+    .map(({ name }) => [
+      'unsafe',
+      `It is the compensation of "${name}", whose jobs would die without it. Remove that "onDead" first, and "${old.name}" in a later rollout, once those jobs have ended.`,
+    ]);
 }
 
 function isSameJob(old: JobDescription, job: JobDescription): boolean {
@@ -167,6 +182,8 @@ function changesOf(old: JobDescription, job: JobDescription): Finding[] {
     return [['unsafe', reason]];
   }
   const findings = [...nameChanges(old, job), ...inputChanges(old, job)];
+  if (old.onDead !== job.onDead)
+    findings.push(['online', 'Its "onDead" changes only for the jobs that the new code enqueues.']);
   if (old.order !== job.order && old.order !== null && job.order !== null) {
     const reason = `New jobs would not wait for the stored ones of their key. Keep the order with ${old.order === `job ${old.storedAs}` ? `ordered: true and storedAs: '${old.storedAs}'` : `ordered: '${old.order}'`}.`;
     findings.push(['unsafe', reason]);

@@ -31,6 +31,15 @@ export type Exhaustion =
 /** The fingerprint of the schema that accepted an input, and its `keptFields` in MessagePack unless it kept exactly what was given. */
 export type InputMark = readonly [schema: number, kept: Uint8Array | null];
 
+/** The job that is enqueued when another one dies (see `compensation.ts`). */
+export type Compensation = readonly [
+  name: string,
+  target: JobTarget,
+  mark: InputMark | null,
+  failuresMax: number | null,
+  order: string | null,
+];
+
 export interface Job {
   readonly bucketId: number;
   /** Orders the jobs of a bucket. It can be used again once the bucket's later jobs are gone. */
@@ -74,6 +83,11 @@ export interface Job {
   readonly claimId: string | null;
   /** It is null for a task of a tube, and for a job that version 0.3.0 has stored or changed. */
   readonly mark: InputMark | null;
+  /** Until this time, a caller may wait for this mutation job and for those that it enqueues. */
+  readonly awaitedUntil: number | null;
+  readonly onDead: Compensation | null;
+  /** The ID of the compensation that this job's death has enqueued. */
+  readonly compensationId: string | null;
 }
 
 const format: readonly FieldOptions[] = [
@@ -127,7 +141,10 @@ export function wakeAtOf({ state, dueAt, expiresAt, leaseUntil }: Job): number |
  * Buckets move only between spaces of the same format, so these fields follow the declared ones. Version 0.3.0 ignores
  * them, and drops them when it changes the job.
  */
-function laterFields({ lost, failedAttempt, stack, claimId, mark }: Job): Tuple {
+function laterFields(job: Job): Tuple {
+  const { lost, failedAttempt, stack, claimId, mark, awaitedUntil, onDead, compensationId } = job;
+  if (awaitedUntil !== null || onDead !== null || compensationId !== null)
+    return [lost, failedAttempt, stack, claimId, mark, awaitedUntil, onDead, compensationId];
   if (mark !== null) return [lost, failedAttempt, stack, claimId, mark];
   const isUnused = lost === 0 && failedAttempt === 0 && stack === null && claimId === null;
   return isUnused ? [] : [lost, failedAttempt, stack, claimId];
@@ -193,6 +210,9 @@ export function jobOf(tuple: Tuple): Job {
     stack: tuple[26] ?? null,
     claimId: tuple[27] ?? null,
     mark: tuple[28] ?? null,
+    awaitedUntil: tuple[29] ?? null,
+    onDead: tuple[30] ?? null,
+    compensationId: tuple[31] ?? null,
   } as unknown as Job;
 }
 

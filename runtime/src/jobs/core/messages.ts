@@ -16,6 +16,7 @@ export const ACT = 'jobs.act';
 export const FORGET = 'jobs.forget';
 export const COUNT = 'jobs.count';
 export const LIST = 'jobs.list';
+export const PROGRESS = 'jobs.progress';
 /** The job's own role serves this one. */
 export const DELIVER = 'jobs.deliver';
 
@@ -23,9 +24,24 @@ const bytes = z.custom<Uint8Array>((value) => value instanceof Uint8Array);
 const key = callKeySchema.readonly();
 const duration = z.int().min(0).max(DURATION_MS_MAX);
 const bucketId = z.int().min(1);
+const inputMark = z.tuple([z.int(), bytes.nullable()]).readonly();
 /** Version 0.3.0 neither sends nor reads it. */
-const mark = z.tuple([z.int(), bytes.nullable()]).readonly().nullish();
+const mark = inputMark.nullish();
 const movedTerms = z.object({ priority: z.int(), ttlMs: duration.nullable(), leaseMs: duration });
+
+const target = z.tuple([z.string(), bucketId, key]).readonly();
+/** The IDs of the awaited jobs that a mutation job has enqueued. Version 0.3.0 neither sends nor reads them. */
+const enqueued = z.array(z.string()).readonly().nullish();
+
+const compensationSchema = z
+  .tuple([
+    workNameSchema,
+    target,
+    inputMark.nullable(),
+    z.int().min(1).nullable(),
+    z.string().nullable(),
+  ])
+  .readonly();
 
 /** It has no absolute times unless the caller gave one, so a repeat with an idempotency key is the same request. */
 export const newJobSchema = z.object({
@@ -46,8 +62,9 @@ export const newJobSchema = z.object({
     z.object({ moveTo: workNameSchema, terms: movedTerms.optional() }),
   ]),
   leaseMs: duration,
-  target: z.tuple([z.string(), bucketId, key]).readonly().nullable(),
+  target: target.nullable(),
   mark,
+  onDead: compensationSchema.optional(),
 });
 export type NewJob = z.infer<typeof newJobSchema>;
 
@@ -59,7 +76,7 @@ const harm = z.enum(['lost', 'stopped']).nullish();
 
 const actionSchema = z.discriminatedUnion('kind', [
   /** `cause` is that of a mutation job's effect. */
-  z.object({ kind: z.literal('finish'), ...fenced, cause: causeSchema.nullish() }),
+  z.object({ kind: z.literal('finish'), ...fenced, cause: causeSchema.nullish(), enqueued }),
   /** Counts a failure. Without `delayMs`, the backoff of the job's definition applies. */
   z.object({
     kind: z.literal('fail'),
@@ -120,6 +137,8 @@ export const deliverySchema = z.object({
   cause: causeSchema,
   /** It is set if an earlier attempt may have hung or ended its target. */
   suspect: z.object({ failedAttempt: z.int() }).nullish(),
+  /** It is set if a caller may wait for the job. Version 0.3.0 neither sends nor reads it. */
+  awaitedUntil: z.number().nullish(),
 });
 export type Delivery = z.infer<typeof deliverySchema>;
 
@@ -131,7 +150,19 @@ export interface DeliveryFailure {
   readonly harm?: z.infer<typeof harm>;
 }
 
-export type DeliveryOutcome = DeliveryFailure | { readonly cause: Cause };
+export interface DeliverySuccess {
+  readonly enqueued?: readonly string[] | undefined;
+}
+
+export type DeliveryOutcome = DeliveryFailure | (DeliverySuccess & { readonly cause: Cause });
+
+export const progressRequestSchema = z.object({
+  bucketId,
+  /** Jobs of that bucket. */
+  ids: z.array(z.string()).readonly(),
+  waitMs: z.number().min(0).max(60_000).default(0),
+});
+export type ProgressRequest = z.infer<typeof progressRequestSchema>;
 
 export const forgetRequestSchema = deliverySchema.pick({
   id: true,

@@ -18,6 +18,7 @@ export interface JobTerms extends JobNames {
   readonly ordered?: boolean | string;
   readonly attempts?: number;
   readonly leaseMs?: number;
+  readonly onDead?: unknown;
 }
 
 /** A runner renews this lease while its handler runs. It is also how long a job waits after its leader has died. */
@@ -62,7 +63,7 @@ export function checkInput(job: JobTerms, given: unknown): CheckedInput {
 
 export function newJob(
   job: JobTerms,
-  place: Pick<NewJob, 'input' | 'mark' | 'key' | 'target'>,
+  place: Pick<NewJob, 'input' | 'mark' | 'key' | 'target' | 'onDead'>,
   options: object | undefined,
 ): NewJob {
   const name = storedNameOf(job);
@@ -79,8 +80,18 @@ export function newJob(
   };
 }
 
+/** Separates the option that only `tx.enqueue` has from the others. */
+export function readAwaited(
+  given: object | undefined,
+): readonly [isAwaited: boolean, others: object | undefined] {
+  if (given == null || !('awaited' in given)) return [true, given];
+  const { awaited = true, ...others } = given;
+  if (typeof awaited !== 'boolean') throw invalid('awaited', 'awaited must be true or false.');
+  return [awaited, others];
+}
+
 function readOptions(
-  { kind }: JobTerms,
+  job: JobTerms,
   given: object,
 ): Pick<NewJob, 'delayMs' | 'at' | 'priority' | 'ttlMs'> {
   const other = Object.keys(given).find((name) => !OPTIONS.includes(name));
@@ -90,9 +101,18 @@ function readOptions(
   if (delayMs !== undefined && at !== null) throw invalid('at', 'Give at or delayMs, not both.');
   if (at !== null && isInSeconds(at))
     throw invalid('at', `at must be in milliseconds since 1970, but ${at} is a time in seconds.`);
-  if (ttlMs !== null && kind === 'mutation')
-    throw invalid('ttlMs', 'A mutation job cannot have ttlMs, because it must take effect once.');
+  if (ttlMs !== null) requireMayExpire(job);
   return { delayMs: delayMs ?? 0, at, priority, ttlMs };
+}
+
+function requireMayExpire({ kind, onDead }: JobTerms): void {
+  if (kind === 'mutation')
+    throw invalid('ttlMs', 'A mutation job cannot have ttlMs, because it must take effect once.');
+  if (onDead !== undefined)
+    throw invalid(
+      'ttlMs',
+      'A job with onDead cannot have ttlMs, because it would expire without its compensation.',
+    );
 }
 
 function invalid(field: string, message: string): ClusterError {

@@ -182,6 +182,7 @@ function restarted({ priority, ttlMs, leaseMs }: MovedTerms, now: number): Parti
 }
 
 function retried(job: Job, now: number): Job | undefined {
+  if (job.compensationId !== null) return undefined;
   // A job whose code is still broken then costs only one more process.
   const lost = Math.min(job.lost, LOST_MAX - 1);
   if (job.state === 'dead') return scheduled({ ...job, failures: 0, lost, stack: null }, now, now);

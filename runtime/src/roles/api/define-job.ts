@@ -2,7 +2,7 @@
 import type { z } from 'zod';
 import type { Budget } from '../../foundation/budget.ts';
 import type { FunctionContext, ShardingKey, Synchronous } from './define-function.ts';
-import type { AnyJob, Backoff, DefinedJob, ExternalJob } from './defined-job.ts';
+import type { AnyJob, Backoff, CompensationFor, DefinedJob, ExternalJob } from './defined-job.ts';
 import type { RoleContext } from './role-context.ts';
 import type { Transaction } from './transaction.ts';
 
@@ -42,6 +42,8 @@ interface CommonOptions<Schema> {
   /** The number of failed attempts after which the job is dead. Default: 10. */
   readonly attempts?: number;
   readonly backoff?: Backoff;
+  /** A mutation job that is enqueued with the same input when this job dies. The dead job then cannot be retried. */
+  readonly onDead?: CompensationFor<NoInfer<z.input<Schema>>>;
   /** Enqueues the job, without an input, at the times of this cron expression. */
   readonly cron?: string;
   /** The IANA time zone of `cron`. Default: UTC. */

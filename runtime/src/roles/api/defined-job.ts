@@ -28,11 +28,19 @@ export interface AnyJob {
   readonly leaseMs?: number;
   readonly cron?: string;
   readonly timeZone?: string;
+  readonly onDead?: AnyJob;
 }
 
 export interface DefinedJob<Input> extends AnyJob {
   /** This property only carries a type, and is never set at run time. */
   readonly '~types'?: { readonly input: Input };
+  /** Like `~types`, for `CompensationFor`. As a method, it does not change which jobs are assignable to each other. */
+  '~accepts'?(input: Input): void;
+}
+
+/** A job that accepts every input of this type. */
+export interface CompensationFor<Input> extends AnyJob {
+  readonly '~accepts'?: (input: Input) => void;
 }
 
 /** A job for workers outside the cluster. `Parsed` is the input after its schema has applied defaults and transforms. */
@@ -50,6 +58,11 @@ export interface EnqueueOptions {
   readonly priority?: number | undefined;
   /** Deletes the job if it has not succeeded this long after it was due. A mutation job cannot have it. */
   readonly ttlMs?: number | undefined;
+}
+
+export interface InsideEnqueueOptions extends EnqueueOptions {
+  /** With false, a call with `waitFor` does not wait for this mutation job, nor for its jobs. Use it for timers. Default: true. */
+  readonly awaited?: boolean | undefined;
 }
 
 export type EnqueueArguments<Input, Options> = undefined extends Input

@@ -15,6 +15,11 @@ export interface MutationCallOptions extends QueryCallOptions {
    * running the mutation again.
    */
   readonly idempotencyKey?: string | undefined;
+  /**
+   * Makes the call wait, within its timeout, until the mutation jobs that the mutation has enqueued, and theirs, are done.
+   * The errors `JOB_DEAD`, `JOB_STILL_RUNNING` and `JOB_OUTCOME_UNKNOWN` mean that the mutation itself was applied.
+   */
+  readonly waitFor?: 'mutationJobs' | undefined;
 }
 
 export interface WatchOptions {

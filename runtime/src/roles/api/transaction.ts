@@ -1,6 +1,6 @@
 /** The types of `tx`, which gives a mutation or query typed, synchronous access to the rows on this storage. */
 import type { DefinedSpace } from './define-space.ts';
-import type { DefinedJob, EnqueueArguments, EnqueueOptions } from './defined-job.ts';
+import type { DefinedJob, EnqueueArguments, InsideEnqueueOptions } from './defined-job.ts';
 import type { Page, PageOptions } from './pages.ts';
 import type {
   ConditionOf,
@@ -74,7 +74,7 @@ export interface Transaction {
   /** Enqueues a job, which exists if and only if this transaction commits. Returns its ID. */
   enqueue<Input>(
     job: DefinedJob<Input>,
-    ...rest: EnqueueArguments<NoInfer<Input>, EnqueueOptions>
+    ...rest: EnqueueArguments<NoInfer<Input>, InsideEnqueueOptions>
   ): string;
   /** Removes a job that this sharding key has enqueued. Returns false if the job is running or has ended. */
   cancel(id: string): boolean;

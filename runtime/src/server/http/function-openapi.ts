@@ -37,6 +37,13 @@ const idempotencyKey = {
   schema: { type: 'string', minLength: 1, maxLength: 255 },
 };
 
+const waitFor = {
+  name: 'waitFor',
+  in: 'query',
+  description: 'Respond only when the mutation jobs that the call has caused are done.',
+  schema: { type: 'string', enum: ['mutationJobs'] },
+};
+
 const errorSchema = {
   type: 'object',
   required: ['code', 'message'],
@@ -82,12 +89,13 @@ function operationOf({ role, name, definition }: ServedFunction): object {
     operationId,
     tags: [role],
     summary: description ?? `The ${kind === 'mutation' ? 'mutation' : 'query'} ${name}.`,
-    parameters: kind === 'mutation' ? [idempotencyKey, ...callParameters] : callParameters,
+    parameters: kind === 'mutation' ? [idempotencyKey, ...callParameters, waitFor] : callParameters,
     ...(input && { requestBody }),
     responses: {
       200: { description: 'The result of the function.', content: jsonOf(result ?? {}) },
       default: {
-        description: 'The call failed. Nothing was written unless the code is OUTCOME_UNKNOWN.',
+        description:
+          'The call failed. Nothing was written unless the code is OUTCOME_UNKNOWN, or details.applied is true.',
         content: jsonOf({ $ref: '#/components/schemas/Error' }),
       },
     },

@@ -15,6 +15,7 @@ import { EXACT_NUMBERS } from './json-bodies.ts';
 const querySchema = z.strictObject({
   timeout: z.coerce.number().positive().optional(),
   group: z.string().optional(),
+  waitFor: z.literal('mutationJobs').optional(),
 });
 
 /** Returns a plugin that serves the roles' mutations and queries, or undefined if the application has none. */
@@ -52,12 +53,13 @@ function call(
   // Only database users have grants. Other callers have already been checked against the route's required right.
   if (grants?.mayExecute(fn) === false)
     throw new ClusterError('FORBIDDEN', { message: executeDenied(fn, user).message });
-  const { timeout, group } = parseBody(querySchema, request.query);
+  const { timeout, group, waitFor } = parseBody(querySchema, request.query);
   // A query ignores `Idempotency-Key` instead of rejecting it, because some HTTP clients send it with every POST.
   const header = definition.kind === 'mutation' ? request.headers['idempotency-key'] : undefined;
   const options = {
     timeoutMs: timeout === undefined ? undefined : 1000 * timeout,
     group,
+    waitFor,
     // Quotes around the key are optional. The IETF draft requires them, but most clients omit them.
     idempotencyKey: header?.toString().replace(/^"(.*)"$/, '$1'),
   };

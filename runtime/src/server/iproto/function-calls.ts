@@ -30,6 +30,7 @@ const connectorOptionsSchema = z.strictObject({
   timeout: z.number().positive().nullish(),
   vshard_router: z.string().nullish(),
   idempotency_key: z.string().nullish(),
+  wait_for: z.literal('mutationJobs').nullish(),
 });
 
 const clientArgumentsSchema = z.compile(z.tuple([z.string(), z.unknown(), attemptSchema]));
@@ -65,11 +66,15 @@ function connectorOptions(procedure: string, args: readonly unknown[]): Function
   const given = args[1];
   // An empty array counts as no options, because Lua encodes an empty table as an array.
   if (given == null || (Array.isArray(given) && given.length === 0)) return undefined;
-  const { timeout, vshard_router, idempotency_key } = parse(connectorOptionsSchema, given);
+  const { timeout, vshard_router, idempotency_key, wait_for } = parse(
+    connectorOptionsSchema,
+    given,
+  );
   return {
     timeoutMs: timeout == null ? undefined : 1000 * timeout,
     group: vshard_router ?? undefined,
     idempotencyKey: idempotency_key ?? undefined,
+    waitFor: wait_for ?? undefined,
   };
 }
 

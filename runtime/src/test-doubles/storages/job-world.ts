@@ -5,7 +5,12 @@ import { ClusterError } from '../../foundation/errors.ts';
 import { silentLogger } from '../../foundation/logger.ts';
 import { bucketOfCallKey, callKeyOf } from '../../functions/core/call-key.ts';
 import { encodeValue } from '../../functions/core/function-values.ts';
-import { type Outcome, openOutcome, storageName } from '../../functions/core/messages.ts';
+import {
+  type MutationRequest,
+  type Outcome,
+  openOutcome,
+  storageName,
+} from '../../functions/core/messages.ts';
 import { FunctionStorage } from '../../functions/function-storage.ts';
 import { nextCronTime } from '../../jobs/adapters/cron.ts';
 import { STORAGE_ROLE } from '../../jobs/core/messages.ts';
@@ -92,6 +97,7 @@ class Leader {
         groupOf: host.group,
         groupsOf: () => [host.group()],
         bucketCount: () => BUCKETS,
+        dropsCompensations: () => world.hasOlderRuntime,
       }),
       calls: new JobCalls({ clock, call, callHere: () => undefined }),
     });
@@ -119,6 +125,7 @@ class Leader {
   }
 
   wake(): void {
+    this.jobs.awaited.recheck();
     this.jobs.storage.changes.notify();
     this.streams.storage.changes.notify();
   }
@@ -253,6 +260,11 @@ export class JobWorld implements Disposable {
   }
 
   async mutate(name: string, input: unknown): Promise<unknown> {
+    return decode(openOutcome(await this.outcomeOf(name, input)));
+  }
+
+  /** `more` replaces fields of the router's request. */
+  async outcomeOf(name: string, input: unknown, more?: Partial<MutationRequest>): Promise<Outcome> {
     const { role } = this.sets[0];
     const key = callKeyOf(role.functions?.[name]?.by?.(input), name);
     const bucketId = bucketOfCallKey(key, BUCKETS);
@@ -265,10 +277,10 @@ export class JobWorld implements Disposable {
         id: this.random.uuid(),
       },
       ...{ isIdempotencyKey: false, isRepeat: false, deadline: this.clock.wallMs(), waitMs: 1000 },
+      ...more,
     };
     const fn = storageName('mutation', name);
-    const outcome = await this.receive({ bucketId, role: role.name, fn, args: [request] });
-    return decode(openOutcome(outcome as Outcome));
+    return (await this.receive({ bucketId, role: role.name, fn, args: [request] })) as Outcome;
   }
 
   /** Runs a call on the current leader of its bucket. */

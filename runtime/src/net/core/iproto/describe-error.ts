@@ -16,8 +16,8 @@ export interface ProtocolError {
   readonly code: ErrorCode | undefined;
   /** The field of the request that is invalid. */
   readonly field?: string | undefined;
-  /** The extra fields of an `AppError`, whose own code is then in `code`. */
-  readonly application?: { readonly status: number; readonly details?: object };
+  /** The extra fields of an `AppError`, whose own code is then in `code`, or of an error that follows an applied mutation. */
+  readonly application?: { readonly status?: number; readonly details?: object };
 }
 
 /** Codes that are not listed here are reported as PROC_LUA, the generic failure of a stored procedure. */
@@ -61,7 +61,14 @@ export function describeError(error: unknown): ProtocolError {
     return { number: errorNumber.PROC_LUA, message, code, field, application };
   }
   const number = error.protocolNumber ?? numbers[error.code] ?? errorNumber.PROC_LUA;
-  return { number, message: error.message, code: error.code, field: error.field };
+  const { message, code, field, details } = error;
+  return {
+    number,
+    message,
+    code,
+    field,
+    ...(details?.['applied'] === true && { application: { details } }),
+  };
 }
 
 /**

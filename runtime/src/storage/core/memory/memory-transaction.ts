@@ -138,6 +138,11 @@ export class MemoryTransaction implements OpenTransaction {
     return this.#engine.memory.budget.withReserve(work);
   }
 
+  /** Whether writes may still take this much memory, including the reserve while `withReserve` runs. */
+  hasRoomFor(bytes: number): boolean {
+    return this.#engine.memory.budget.hasRoomFor(bytes);
+  }
+
   /** Whether rows and indexes take more than the limit, which only `withReserve` and replication can cause. */
   get isBeyondMemoryLimit(): boolean {
     const { usedBytes, limitBytes } = this.#engine.memory.budget;

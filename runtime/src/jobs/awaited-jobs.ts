@@ -1,0 +1,129 @@
+/**
+ * The storage's side of `waitFor: 'mutationJobs'`.
+ *
+ * A transaction that is awaited marks the mutation jobs that it enqueues, and its receipt lists them. The target of a marked
+ * job awaits that job's transaction in the same way, and reports the list. The job's own replica set stores it in a receipt
+ * of the job's end, which lasts as long as the mutation's receipt. A waiter follows these lists (see `job-waiter.ts`).
+ *
+ * Only that receipt proves a success. So if a record is lost, as when version 0.3.0 handles a step, the wait fails.
+ */
+import { ClusterError } from '../foundation/errors.ts';
+import { WakeUp } from '../foundation/wake-up.ts';
+import type { Receipts } from '../functions/receipts.ts';
+import type { MemoryTransaction } from '../storage/core/memory/memory-transaction.ts';
+import { AWAITED_MAX, isConclusive, type JobProgress, progressOf } from './core/job-progress.ts';
+import { JOB_SPACE, type Job, jobId, readJobId } from './core/job-row.ts';
+import type { ProgressRequest } from './core/messages.ts';
+import { pausedBy } from './core/paused.ts';
+import type { JobCatalog } from './job-catalog.ts';
+import { JobTable } from './job-table.ts';
+import type { WorkHost } from './work-host.ts';
+
+const HELD_MAX = 50_000;
+
+export class AwaitedJobs {
+  readonly #host: WorkHost;
+  readonly #catalog: JobCatalog;
+  readonly #receipts: Receipts;
+  /** The requests that are held, by the bucket of their jobs. */
+  readonly #held = new Map<number, Map<WakeUp, ReadonlySet<string>>>();
+  #heldCount = 0;
+  /** It is set while an awaited transaction runs. */
+  #tracked: { readonly until: number; readonly ids: Set<string> } | undefined;
+
+  constructor(host: WorkHost, catalog: JobCatalog, receipts: Receipts) {
+    this.#host = host;
+    this.#catalog = catalog;
+    this.#receipts = receipts;
+  }
+
+  /** Runs the synchronous `work`, and also returns the IDs of the awaited jobs that it has enqueued. */
+  track<T>(until: number, work: () => T): readonly [result: T, jobs: readonly string[]] {
+    const ids = new Set<string>();
+    this.#tracked = { until, ids };
+    try {
+      const result = work();
+      // One more than the limit is enough for the waiter to give up.
+      return [result, [...ids].slice(0, AWAITED_MAX + 1)];
+    } finally {
+      this.#tracked = undefined;
+    }
+  }
+
+  /** The `awaitedUntil` of a mutation job that the running transaction enqueues. */
+  get until(): number | null {
+    return this.#tracked?.until ?? null;
+  }
+
+  enqueued(job: Job): void {
+    if (job.awaitedUntil !== null) this.#tracked?.ids.add(jobId(job));
+  }
+
+  /** Must be called in the transaction in which an awaited job succeeds, dies or is deleted. */
+  readonly ended = (job: Job): void => {
+    const id = jobId(job);
+    // A job that is cancelled by the transaction that enqueued it has never existed.
+    this.#tracked?.ids.delete(id);
+    for (const [wakeUp, ids] of this.#held.get(job.bucketId) ?? []) if (ids.has(id)) wakeUp.wake();
+  };
+
+  recordSuccess(rows: MemoryTransaction, job: Job, enqueued: readonly string[]): void {
+    if (job.awaitedUntil === null || job.awaitedUntil < this.#host.clock.wallMs()) return;
+    const end = { bucketId: job.bucketId, jobId: jobId(job), expires: job.awaitedUntil };
+    this.#receipts.recordJobEnd(rows, end, enqueued);
+  }
+
+  /** Ends the held requests that another instance must serve now. */
+  recheck(): void {
+    for (const [bucketId, held] of this.#held) {
+      const { isWritable, buckets } = this.#host.storage();
+      if (!isWritable || !buckets.isReadable(bucketId))
+        for (const wakeUp of held.keys()) wakeUp.wake();
+    }
+  }
+
+  /** Reports on the jobs as soon as all are done or one has failed, and at the latest after `waitMs`. It holds no bucket. */
+  async wait({ bucketId, ids, waitMs }: ProgressRequest): Promise<readonly JobProgress[]> {
+    if (this.#heldCount >= HELD_MAX) throw new ClusterError('OVERLOADED');
+    const { clock, signal } = this.#host;
+    const deadlineMs = clock.monotonicMs() + waitMs;
+    const wakeUp = new WakeUp(clock);
+    const held = this.#held.get(bucketId) ?? new Map<WakeUp, ReadonlySet<string>>();
+    this.#held.set(bucketId, held.set(wakeUp, new Set(ids)));
+    this.#heldCount += 1;
+    try {
+      for (;;) {
+        const jobs = await this.read({ bucketId, ids });
+        const leftMs = deadlineMs - clock.monotonicMs();
+        if (isConclusive(jobs) || leftMs <= 0) return jobs;
+        if (signal().aborted) throw new ClusterError('NO_LEADER');
+        await wakeUp.sleep(leftMs, signal());
+      }
+    } finally {
+      this.#heldCount -= 1;
+      held.delete(wakeUp);
+      if (held.size === 0) this.#held.delete(bucketId);
+    }
+  }
+
+  read({ bucketId, ids }: Omit<ProgressRequest, 'waitMs'>): Promise<readonly JobProgress[]> {
+    const storage = this.#host.storage();
+    const read = (rows: MemoryTransaction): JobProgress[] => {
+      if (!storage.buckets.isReadable(bucketId)) throw new ClusterError('WRONG_BUCKET');
+      const hasJobs = rows.space(JOB_SPACE) !== undefined;
+      return ids.map((id) => (hasJobs ? this.#progressOf(rows, id) : { kind: 'missing', id }));
+    };
+    return storage.read(read, { consistency: 'acknowledged' });
+  }
+
+  #progressOf(rows: MemoryTransaction, id: string): JobProgress {
+    const { storage, sections, clock } = this.#host;
+    const ref = readJobId(id);
+    const enqueued = this.#receipts.findJobEnd(rows, ref.bucketId, id);
+    if (enqueued !== undefined) return { kind: 'done', id, enqueued };
+    const job = new JobTable(rows, storage().buckets, clock.wallMs()).get(ref);
+    if (job === undefined) return { kind: 'missing', id };
+    const isPaused = pausedBy(sections(), 'jobs', this.#catalog.namesOf(job.name)) !== null;
+    return progressOf(id, { ...job, name: this.#catalog.currentName(job.name) }, isPaused);
+  }
+}
