@@ -123,6 +123,44 @@ it('functions: the bank adds up', async () => {
   await assertSpread('wallet');
 });
 
+it('unique values: an address has one owner, also while users race for it', async () => {
+  const users = KEYS.map((key) => `user-${key}`);
+  const emailOf = (user: string): Promise<unknown> =>
+    client.call('app.roles.members.emailOf', [user]);
+  const set = async (user_id: string, email: string): Promise<boolean> => {
+    const { status } = await cluster.request('PUT', `/members/${user_id}/email`, { email });
+    assert.ok(status === 200 || status === 409, `status ${status}`);
+    return status === 200;
+  };
+  const addresses = KEYS.slice(0, 10).map((key) => `${key}@example.com`);
+  const held = new Map<string, string>();
+  // In the first round, two users sign up with each address. Later, they change to ones that are taken or being released.
+  for (let round = 0; round < 6; round++) {
+    const pool = round === 0 ? addresses : [...addresses, 'x@example.com', 'y@example.com'];
+    const changes = users.map(async (user, at) => {
+      const email = pool[(at * (round + 1) + round) % pool.length] ?? '';
+      if (await set(user, email.toUpperCase())) held.set(user, email);
+    });
+    await Promise.all(changes);
+    if (round === 0) assert.equal(held.size, addresses.length);
+    assert.equal(new Set(held.values()).size, held.size);
+    for (const user of users) assert.equal(await emailOf(user), held.get(user) ?? null);
+    for (const email of pool) {
+      const [owner = null] = [...held].find(([, own]) => own === email) ?? [];
+      assert.equal(await client.call('app.roles.members.ownerOf', [email]), owner);
+    }
+  }
+  assert.ok(await set('returning', 'old@example.com'));
+  assert.ok(await set('returning', 'new@example.com'));
+  assert.ok(await set('returning', 'old@example.com'));
+  assert.deepEqual(
+    [await set('other', 'old@example.com'), await set('other', 'new@example.com')],
+    [false, true],
+  );
+  await assertSpread('member');
+  await assertSpread('email_claim');
+});
+
 it('schema: stores orders on both replica sets', async () => {
   for (const customer_id of KEYS)
     await insert('order', { customer_id, order_id: '1', status: 'new', lines: [] });

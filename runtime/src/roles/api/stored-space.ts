@@ -263,7 +263,7 @@ function storedIndex(
     const reason = `Uniqueness cannot be enforced across replica sets, because the parts lack "${lacking}" of the sharding key.`;
     throw mistake(
       place,
-      `${reason} Add it, or keep the value in a space that is sharded by it. ${OPT_IN}`,
+      `${reason} Add it, or keep the value in a space that is sharded by it, as docs/guides/unique-values.md shows. ${OPT_IN}`,
     );
   }
   const resolved = parts.map((part, at) => (part.path === undefined ? index.parts[at] : part));
