@@ -105,6 +105,39 @@ export class Workload {
     return (await Promise.all(writes)).flatMap((error) => error ?? []);
   }
 
+  /**
+   * Opens an account and waits for the mutation's jobs, after which its tally must be right at once. With `isDoomed`, the
+   * tally comes from the compensation of a job that dies. Resolves with the error if a fault has prevented that.
+   */
+  async openAwaited(isDoomed: boolean): Promise<Error | undefined> {
+    const { ledger } = this;
+    const id = this.nextValue();
+    const key = `${ACCOUNTS}/${id}`;
+    const write = ledger.send(key, id, Date.now());
+    const options = { waitFor: 'mutationJobs', timeoutMs: CLIENT_TIMEOUT_MS } as const;
+    try {
+      const functions = await this.#functions();
+      await functions[isDoomed ? 'openDoomed' : 'add']({ id, amount: id }, options);
+      assert.ok(!isDoomed, `The dead job of account ${id} was reported as done.`);
+    } catch (error) {
+      const { code, details = {} } = error as ClusterError;
+      if (code !== 'JOB_STILL_RUNNING' && !(isDoomed && code === 'JOB_DEAD'))
+        this.#requireExpected(error);
+      if (details['isCompensated'] !== true) {
+        if (details['applied'] === true) ledger.acknowledge(write, Date.now());
+        else if (code !== 'OUTCOME_UNKNOWN') ledger.reject(key);
+        return error as Error;
+      }
+    }
+    ledger.acknowledge(write, Date.now());
+    await this.tallies().then(
+      (tallies) =>
+        assert.equal(tallies.get(id), id, `The jobs of account ${id} were reported too early.`),
+      (error: unknown) => this.#requireExpected(error),
+    );
+    return undefined;
+  }
+
   /** Checks that every replica set accepts writes. */
   async requireWrites(): Promise<void> {
     const [error] = await this.writeMany(PROBES, CLIENT_TIMEOUT_MS);

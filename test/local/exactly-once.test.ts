@@ -1,11 +1,11 @@
 /**
  * Tests that each mutation runs exactly once despite leader kills, dropped replies and a rebalance. A CI run kills two
- * leaders, and a run with `--soak` kills twenty.
+ * leaders, and a run with `--soak` kills twenty. Meanwhile, other clients wait for the jobs of their mutations.
  */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { connect } from '@tonearm/runtime/client';
+import { ClusterError, connect } from '@tonearm/runtime/client';
 import type { RebalancerOverview } from '@tonearm/runtime/contract';
 import { startCluster, type TestCluster } from '@tonearm/runtime/testing';
 import { bodyOf } from '../../runtime/src/testing/admin-request.ts';
@@ -15,12 +15,19 @@ import { isSoak } from '../support/soak.ts';
 import { CONFIG_BUSY } from '../support/until-accepted.ts';
 import { despite, UNANSWERED, waitUntil } from '../support/wait-until.ts';
 import type { counting } from './fixtures/counters-role.ts';
+import type { relaying } from './fixtures/relays-role.ts';
 
 const CLIENTS = 16;
+const WAITING_CLIENTS = 4;
 const COUNTERS = 200;
 const PAUSE_MS = 100;
 /** The timeout is far longer than a failover, because test machines are busy. */
 const TIMEOUT_MS = 90_000;
+
+function isCompensatedDeath(error: unknown): boolean {
+  if (!(error instanceof ClusterError) || error.code !== 'JOB_DEAD') throw error;
+  return error.details?.['isCompensated'] === true;
+}
 
 class Load {
   sent = 0;
@@ -31,6 +38,8 @@ class Load {
    * set must have one entry per acknowledged increment.
    */
   readonly results = new Set<string>();
+  /** The awaited calls that have ended as they should. */
+  readonly relays = { arrived: 0, returned: 0 };
   isOver = false;
 
   async increment(addresses: string, password: string, random: SeededRandom): Promise<void> {
@@ -42,6 +51,28 @@ class Load {
       try {
         this.results.add(`${id}: ${await role.increment(id)}`);
         this.acknowledged += 1;
+      } catch (error) {
+        this.errors.push(error);
+      }
+      await sleep(PAUSE_MS);
+    }
+  }
+
+  /** Sends coins through two jobs, and checks where each is as soon as its call has ended. Every third one is rejected. */
+  async relay(addresses: string, password: string, name: string): Promise<void> {
+    await using client = await connect({ addresses, password, timeoutMs: TIMEOUT_MS });
+    const role = client.role<typeof relaying>('app.relaying');
+    for (let number = 0; !this.isOver; number++) {
+      const coin = { id: `${name}-${number}`, isRejected: number % 3 === 0 };
+      try {
+        const sent = role.send(coin, { waitFor: 'mutationJobs' });
+        if (coin.isRejected) await assert.rejects(sent, isCompensatedDeath);
+        else await sent;
+        const counts = await Promise.all(
+          ['from', 'to'].map((end) => role.count(`${end}:${coin.id}`)),
+        );
+        assert.deepEqual(counts, coin.isRejected ? [0, 0] : [-1, 1]);
+        this.relays[coin.isRejected ? 'returned' : 'arrived'] += 1;
       } catch (error) {
         this.errors.push(error);
       }
@@ -62,8 +93,8 @@ describe('sixteen clients that increment counters', () => {
       main: new URL('fixtures/counters-application.ts', import.meta.url),
       replicaSets: [
         { name: 'router', roles: ['failover-coordinator'] },
-        { name: 'a', roles: ['app.counting'], instances: 2 },
-        { name: 'b', roles: ['app.counting'], instances: 2 },
+        { name: 'a', roles: ['app.counting', 'app.relaying'], instances: 2 },
+        { name: 'b', roles: ['app.counting', 'app.relaying'], instances: 2 },
       ],
       timeoutMs: 180_000,
     });
@@ -113,7 +144,11 @@ describe('sixteen clients that increment counters', () => {
   }
 
   /** Runs increments under faults. Resolves with the load's results, and with how much the counters have grown. */
-  async function run(kills: number, weight: number): Promise<{ load: Load; growth: number }> {
+  async function run(
+    kills: number,
+    weight: number,
+    waitingClients = 0,
+  ): Promise<{ load: Load; growth: number }> {
     const { addresses, password } = cluster;
     await using client = await connect({ addresses, password, timeoutMs: TIMEOUT_MS });
     const role = client.role<typeof counting>('app.counting');
@@ -124,6 +159,8 @@ describe('sixteen clients that increment counters', () => {
     const clients = Array.from({ length: CLIENTS }, (_, at) =>
       load.increment(wire.address, password, new SeededRandom(at)),
     );
+    for (let at = 0; at < waitingClients; at++)
+      clients.push(load.relay(wire.address, password, `client-${at}`));
     try {
       await faults(load, kills, weight);
     } finally {
@@ -136,11 +173,17 @@ describe('sixteen clients that increment counters', () => {
   }
 
   it('see no error, and the sum is exact', async (context) => {
-    const { load, growth } = await run(isSoak ? 20 : 2, 3);
+    const { load, growth } = await run(isSoak ? 20 : 2, 3, WAITING_CLIENTS);
     context.diagnostic(`${load.acknowledged} increments, and the sum grew by ${growth}`);
     assert.deepEqual(load.errors, []);
     assert.equal(growth, load.sent);
     assert.equal(load.results.size, load.sent);
+    const { arrived, returned } = load.relays;
+    context.diagnostic(`${arrived} awaited coins arrived, and ${returned} were returned`);
+    assert.ok(arrived > 0 && returned > 0);
+    await using client = await connect(cluster);
+    const totals = await client.role<typeof relaying>('app.relaying').totals();
+    assert.deepEqual(totals, { from: -arrived, to: arrived });
   });
 
   it('count too much when the storages ignore receipts', async (context) => {

@@ -12,7 +12,10 @@ export async function checkJobs({ cluster, workload, shape }: World): Promise<vo
   if (shape.isStalled) return;
   await untilPasses('the tallies to match the accounts', async () => {
     const { jobs } = jobsOverviewSchema.parse(await cluster.admin('GET', '/admin/jobs'));
-    const left = jobs.filter(({ counts }) => Object.values(counts).some((count) => count > 0));
+    // A doomed job stays dead after its compensation.
+    const left = jobs.filter(({ name, counts }) =>
+      Object.values(name === 'doomed' ? { ...counts, dead: 0 } : counts).some((count) => count > 0),
+    );
     assert.deepEqual(left, []);
     const differences = new Map<number, number>();
     for (const { id, value } of await workload.accounts('primary')) differences.set(id, value);
