@@ -12,6 +12,7 @@ import { crds } from '../operator/src/api/crds.ts';
 import { errorCatalog } from '../runtime/src/foundation/errors.ts';
 import { optionDefinitions } from '../runtime/src/instance/options/core/instance-options.ts';
 import { builtInMetrics } from '../runtime/src/metrics/built-in/built-in-metrics.ts';
+import { describeProgram } from './cli-reference.ts';
 
 const root = path.resolve(import.meta.dirname, '..');
 const HEADER =
@@ -155,36 +156,26 @@ function resourcesPage(): string {
   return ['# Custom resources', intro, ...sections].join('\n\n');
 }
 
-/** Returns the help of a command as it is printed to a pipe, followed by that of its subcommands. */
-function helpSections(command: Command, title = command.name()): readonly string[] {
-  let help = '';
-  command.configureOutput({
-    writeOut: (text) => {
-      help += text;
-    },
-    getOutHelpWidth: () => 80,
-    getOutHasColors: () => false,
-  });
-  command.outputHelp();
-  const listed = command.createHelp().visibleCommands(command);
+function programSections(program: Command): readonly string[] {
+  const { common, sections } = describeProgram(program);
+  const rows = common.map(([flags, description]) => [code(flags), description]);
   return [
-    `## ${title}`,
-    `\`\`\`text\n${help.trim()}\n\`\`\``,
-    ...listed
-      .filter((one) => one.name() !== 'help')
-      .flatMap((one) => helpSections(one, `${title} ${one.name()}`)),
+    `## Common options of ${program.name()}`,
+    table(['Option', 'Meaning'], rows),
+    ...sections,
   ];
 }
 
 function cliPage(): string {
   const console = openConsole();
   const intro = `In this repository, run \`tonearm\` as \`npm run tonearm --\`. It exits with 0 on success, 1 on failure and 2 on a
-usage error. [\`cli/README.md\`](../../cli/README.md) describes local clusters.`;
+usage error. [\`cli/README.md\`](../../cli/README.md) describes local clusters. Every command has \`--help\`, and names
+the other common options that it takes.`;
   return [
     '# Command line',
     intro,
-    ...helpSections(buildProgram(console)),
-    ...helpSections(buildPlugin(console)),
+    ...programSections(buildProgram(console)),
+    ...programSections(buildPlugin(console)),
   ].join('\n\n');
 }
 
