@@ -12,6 +12,7 @@ import {
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, describe, it } from 'node:test';
+import { parse } from 'yaml';
 import type { Console } from '../console.ts';
 import { buildProject } from './build.ts';
 import { type CreateOptions, createProject } from './create.ts';
@@ -57,6 +58,25 @@ describe('tonearm create', () => {
     assert.equal(statSync(at('own/own.sh')).mode & 0o100, 0o100);
     assert.equal(readFileSync(at('own/latin.template'), 'latin1'), 'é own\r\n');
     assert.ok(!readdirSync(at('own/.git')).includes('marker'));
+  });
+
+  it("points pnpm at the vendored packages, unless the template has pnpm's settings", async () => {
+    const runtime = { '@tonearm/runtime': 'file:vendor/tonearm-runtime-1.0.0.tgz' };
+    const cli = { '@tonearm/cli': 'file:vendor/tonearm-cli-1.0.0.tgz' };
+    const content = { dependencies: { ...runtime, zod: '^4' }, devDependencies: cli };
+    mkdirSync(at('vendored'));
+    writeFileSync(at('vendored/package.json'), JSON.stringify(content));
+    await create('pnpm/given', { from: at('vendored') });
+    assert.partialDeepStrictEqual(parse(read('pnpm/given/pnpm-workspace.yaml')), {
+      overrides: { ...runtime, ...cli },
+      allowBuilds: { lmdb: false },
+    });
+
+    writeFileSync(at('vendored/pnpm-workspace.yaml'), 'packages: []\n');
+    await create('pnpm/own', { from: at('vendored') });
+    assert.equal(read('pnpm/own/pnpm-workspace.yaml'), 'packages: []\n');
+    await create('pnpm/registry');
+    assert.ok(!readdirSync(at('pnpm/registry')).includes('pnpm-workspace.yaml'));
   });
 
   it('changes nothing when it fails', async () => {

@@ -14,7 +14,7 @@ import { type Console, relative } from '../console.ts';
 import { type OutputOptions, printResult, progress } from './report.ts';
 import { runProgram } from './run-program.ts';
 import { BUILT_IN_TEMPLATE, copyTemplate, requireValidName, variablesOf } from './template.ts';
-import { pinTonearm } from './vendor.ts';
+import { configurePnpm, pinTonearm } from './vendor.ts';
 
 export interface CreateOptions extends OutputOptions {
   readonly name?: string;
@@ -45,6 +45,7 @@ export async function createProject(
     const draft = path.join(scratch, name);
     copyTemplate(template, draft, variablesOf(name, folder));
     await pinTonearm(draft, options.vendor);
+    configurePnpm(draft);
     await commitAll(draft);
     // The generated files are moved into the target folder one by one. The folder itself is not replaced, because it
     // may be the shell's working directory.

@@ -1,13 +1,16 @@
 /** Makes a new project depend on the same Tonearm packages as the CLI that created it, even if no registry has them. */
-import { existsSync, mkdirSync } from 'node:fs';
+import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { findPackageJSON } from 'node:module';
 import path from 'node:path';
+import { stringify } from 'yaml';
 import { readPackageFile, writePackageFile } from './package-file.ts';
 import { progress } from './report.ts';
 import { runProgram } from './run-program.ts';
 
 const CLI = path.resolve(import.meta.dirname, '../..');
 const PACKAGES = ['@tonearm/runtime', '@tonearm/operator', '@tonearm/cli'];
+/** These dependencies of the runtime have install scripts, but are published ready to run. */
+const NEED_NO_SCRIPT = ['lmdb', 'msgpackr-extract', 'protobufjs'];
 /** Whether the CLI runs from a source checkout. The packages' `prepack` scripts then compile them before packing. */
 const IS_SOURCE = import.meta.filename.endsWith('.ts');
 
@@ -29,6 +32,27 @@ export async function pinTonearm(folder: string, isVendored: boolean): Promise<v
     else if (group[name] === '*') group[name] = `^${version}`;
   }
   if (wanted.length > 0) writePackageFile(folder, content);
+}
+
+/**
+ * Writes the settings that pnpm needs to install the project, unless the template has its own. Unlike npm, pnpm looks
+ * for the dependencies of a tarball in the registry even if the project has them as tarballs too. It also fails on an
+ * install script that is neither allowed nor denied. npm ignores the file.
+ */
+export function configurePnpm(folder: string): void {
+  const file = path.join(folder, 'pnpm-workspace.yaml');
+  if (existsSync(file) || !existsSync(path.join(folder, 'package.json'))) return;
+  const { dependencies, devDependencies } = readPackageFile(folder);
+  const vendored = Object.entries({ ...dependencies, ...devDependencies }).filter(
+    ([name, spec]) => PACKAGES.includes(name) && spec.startsWith('file:vendor/'),
+  );
+  if (vendored.length === 0) return;
+  const settings = {
+    overrides: Object.fromEntries(vendored),
+    allowBuilds: Object.fromEntries(NEED_NO_SCRIPT.map((name) => [name, false])),
+  };
+  const comment = '# Only pnpm reads this file. Keep the overrides the same as in package.json.';
+  writeFileSync(file, `${comment}\n${stringify(settings)}`);
 }
 
 /**
