@@ -106,17 +106,31 @@ jobs:
     needs: [verify, charts]
     runs-on: ubuntu-24.04
     timeout-minutes: 15
+    permissions:
+      contents: read
+      # npm exchanges this job's OIDC token for the right to publish, so the repository stores no npm token.
+      id-token: write
     steps:
       - uses: actions/checkout@v5
       - uses: actions/setup-node@v5
         with:
           node-version: 24
       - run: npm install --no-save
+      # npm rejects the provenance of a package whose `repository` is not the one that publishes it.
+      - name: Name this repository in the packages
+        run: |
+          for name in runtime operator cli; do
+            npm pkg set --workspace "$name" repository.type=git "repository.directory=$name" \
+              "repository.url=git+$GITHUB_SERVER_URL/$GITHUB_REPOSITORY.git"
+          done
+      # A package that has this version already is skipped, so that the job can be repeated after a partial failure.
       - name: Publish
         env:
-          NODE_AUTH_TOKEN: ${{ secrets.NPM_TOKEN }}
+          VERSION: ${{ needs.verify.outputs.version }}
           DIST_TAG: ${{ contains(needs.verify.outputs.version, '-') && 'next' || 'latest' }}
         run: |
-          registry="$(npm config get registry)"
-          npm config set "${registry#https:}:_authToken" "$NODE_AUTH_TOKEN"
-          npm publish --access public --tag "$DIST_TAG" --workspace runtime --workspace operator --workspace cli
+          for name in runtime operator cli; do
+            if [ "$(npm view "@tonearm/$name@$VERSION" version 2>/dev/null)" != "$VERSION" ]; then
+              npm publish --access public --tag "$DIST_TAG" --workspace "$name"
+            fi
+          done
