@@ -2,27 +2,44 @@
 import type { Command, Option } from 'commander';
 
 /** An option is listed once if at least this many commands describe it in the same words. */
-const COMMON_FROM = 5;
+const COMMON_FROM = 4;
+/** A command that takes all options of a group names the group instead. */
+export const OPTION_GROUPS = {
+  CONNECTION: ['--url', '--cookie-file', '--ca-file', '--cluster', '--state'],
+  INSTANCES: ['--name', '--cfg', '--run-dir'],
+};
+/** A usage line without arguments says no more than the section's heading. */
+const BARE_USAGE = /^Usage: [a-z -]+( \[options\])?( \[command\])?\n/;
+const EXAMPLES = /\nExamples?:(\n+ {2}.*)+/;
 const TERMS = /\nTerms:(\n {2}.*)+/;
 
 export interface CliReference {
   /** The common options, each with its flags and its description. */
   readonly common: readonly (readonly [flags: string, description: string])[];
+  /** The names of the program's own commands. */
+  readonly commands: readonly string[];
   readonly sections: readonly string[];
 }
 
 export function describeProgram(program: Command): CliReference {
   const common = commonOptions(program);
+  const commands = subcommandsOf(program).map((one) => one.name());
   const sections = withSubcommands(program).flatMap((command) => [
     `## ${titleOf(command)}`,
     `\`\`\`text\n${helpOf(command, common)}\n\`\`\``,
   ]);
-  return { common: [...common], sections };
+  return { common: [...common], commands, sections };
+}
+
+function subcommandsOf(command: Command): readonly Command[] {
+  return command
+    .createHelp()
+    .visibleCommands(command)
+    .filter((one) => one.name() !== 'help');
 }
 
 function withSubcommands(command: Command): readonly Command[] {
-  const listed = command.createHelp().visibleCommands(command);
-  return [command, ...listed.filter((one) => one.name() !== 'help').flatMap(withSubcommands)];
+  return [command, ...subcommandsOf(command).flatMap(withSubcommands)];
 }
 
 function titleOf(command: Command): string {
@@ -47,17 +64,16 @@ function commonOptions(program: Command): ReadonlyMap<string, string> {
 }
 
 /**
- * Returns the help of a command as it is printed to a pipe, with its common options only named. Below the program
- * itself, the terms and the list of subcommands are left out, because other sections of the page have them.
+ * Returns the help of a command as it is printed to a pipe, with its common options only named, and without examples.
+ * Subcommands are not listed, because each has a section, and only the program itself defines the terms.
  */
 function helpOf(command: Command, common: ReadonlyMap<string, string>): string {
   const usual = command.createHelp();
-  const isProgram = command.parent === null;
   const isCommon = (option: Option): boolean =>
     common.get(option.flags) === usual.optionDescription(option);
   const options = usual.visibleOptions(command);
   const named = options.filter((one) => isCommon(one) && one.long !== '--help');
-  const line = `\nCommon options: ${named.map((one) => one.long).join(' ')}\n`;
+  const line = `\nCommon options: ${abbreviate(named).join(' ')}\n`;
   let text = '';
   command.configureOutput({
     writeOut: (part) => {
@@ -69,11 +85,25 @@ function helpOf(command: Command, common: ReadonlyMap<string, string>): string {
   command.configureHelp({
     ...command.configureHelp(),
     visibleOptions: () => options.filter((one) => !isCommon(one)),
-    visibleCommands: () => (isProgram ? usual.visibleCommands(command) : []),
+    visibleCommands: () => [],
     formatHelp(_, helper) {
       return usual.formatHelp(command, helper) + (named.length > 0 ? line : '');
     },
   });
   command.outputHelp();
-  return (isProgram ? text : text.replace(TERMS, '')).trim();
+  const brief = command.parent === null ? text : text.replace(TERMS, '');
+  return brief
+    .replace(BARE_USAGE, '')
+    .replace(EXAMPLES, '')
+    .replaceAll(/\n{3,}/g, '\n\n')
+    .trim();
+}
+
+function abbreviate(options: readonly Option[]): readonly string[] {
+  const flags = options.map((option) => option.long ?? option.flags);
+  const groups = Object.entries(OPTION_GROUPS).filter(([, members]) =>
+    members.every((flag) => flags.includes(flag)),
+  );
+  const grouped = groups.flatMap(([, members]) => members);
+  return [...groups.map(([name]) => name), ...flags.filter((flag) => !grouped.includes(flag))];
 }

@@ -12,7 +12,7 @@ import { crds } from '../operator/src/api/crds.ts';
 import { errorCatalog } from '../runtime/src/foundation/errors.ts';
 import { optionDefinitions } from '../runtime/src/instance/options/core/instance-options.ts';
 import { builtInMetrics } from '../runtime/src/metrics/built-in/built-in-metrics.ts';
-import { describeProgram } from './cli-reference.ts';
+import { describeProgram, OPTION_GROUPS } from './cli-reference.ts';
 
 const root = path.resolve(import.meta.dirname, '..');
 const HEADER =
@@ -120,24 +120,31 @@ function typeOf(property: Property): string {
   return property.type ?? ('x-kubernetes-int-or-string' in property ? 'integer or string' : 'any');
 }
 
-function fieldRows(parent: Property | undefined, prefix: string): readonly Row[] {
+/** `seen` maps each schema that has been listed to its path, so that a repeated one is only referred to. */
+function fieldRows(
+  parent: Property | undefined,
+  prefix: string,
+  seen: Map<string, string>,
+  place: string,
+): readonly Row[] {
   return Object.entries(parent?.properties ?? {}).flatMap(([name, field]) => {
     const given = JSON.stringify(field.default ?? {});
     const otherwise = parent?.required?.includes(name) === true ? 'required' : '';
+    const cells = [code(prefix + name), typeOf(field), given === '{}' ? otherwise : code(given)];
+    const description = field.description ?? '';
+    const object = field.items ?? field;
+    if (object.properties === undefined) return [[...cells, description]];
+    const key = JSON.stringify([object.properties, object.required]);
+    const first = seen.get(key);
+    if (first !== undefined) return [[...cells, `${description} Same fields as ${first}.`.trim()]];
+    seen.set(key, `${code(prefix + name)} in ${place}`);
     const inner = `${prefix}${name}${field.items === undefined ? '' : '[]'}.`;
-    return [
-      [
-        code(prefix + name),
-        typeOf(field),
-        given === '{}' ? otherwise : code(given),
-        field.description ?? '',
-      ],
-      ...fieldRows(field.items ?? field, inner),
-    ];
+    return [[...cells, description], ...fieldRows(object, inner, seen, place)];
   });
 }
 
 function resourcesPage(): string {
+  const seen = new Map<string, string>();
   const sections = crds().flatMap((crd) => {
     const { group, names, versions } = crd.spec as unknown as CrdSpec;
     return versions.flatMap(({ name, schema: { openAPIV3Schema: schema } }) => [
@@ -147,7 +154,7 @@ function resourcesPage(): string {
         `### ${names.kind} ${part}`,
         table(
           ['Field', 'Type', 'Default', 'Description'],
-          fieldRows(schema.properties?.[part], ''),
+          fieldRows(schema.properties?.[part], '', seen, `${names.kind} ${part}`),
         ),
       ]),
     ]);
@@ -157,10 +164,13 @@ function resourcesPage(): string {
 }
 
 function programSections(program: Command): readonly string[] {
-  const { common, sections } = describeProgram(program);
+  const { common, commands, sections } = describeProgram(program);
+  const name = program.name();
+  const links = commands.map((one) => `[${one}](#${name.replaceAll(' ', '-')}-${one})`);
   const rows = common.map(([flags, description]) => [code(flags), description]);
   return [
-    `## Common options of ${program.name()}`,
+    `## Commands and common options of ${name}`,
+    links.join(', '),
     table(['Option', 'Meaning'], rows),
     ...sections,
   ];
@@ -168,12 +178,16 @@ function programSections(program: Command): readonly string[] {
 
 function cliPage(): string {
   const console = openConsole();
+  const groups = Object.entries(OPTION_GROUPS).map(
+    ([name, flags]) => `${name} stands for the common options ${flags.map(code).join(', ')}.`,
+  );
   const intro = `In this repository, run \`tonearm\` as \`npm run tonearm --\`. It exits with 0 on success, 1 on failure and 2 on a
-usage error. [\`cli/README.md\`](../../cli/README.md) describes local clusters. Every command has \`--help\`, and names
-the other common options that it takes.`;
+usage error. [\`cli/README.md\`](../../cli/README.md) describes local clusters. A command's \`--help\` also has
+examples.`;
   return [
     '# Command line',
     intro,
+    groups.join(' '),
     ...programSections(buildProgram(console)),
     ...programSections(buildPlugin(console)),
   ].join('\n\n');
