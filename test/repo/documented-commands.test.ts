@@ -6,6 +6,8 @@ import assert from 'node:assert/strict';
 import { existsSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { describe, it } from 'node:test';
+import { parse } from 'yaml';
+import { readTutorial } from '../support/tutorial-blocks.ts';
 
 const root = path.resolve(import.meta.dirname, '../..');
 const pages = [
@@ -21,7 +23,6 @@ const pages = [
     'docs/guides/rebalancing.md',
     'docs/reference/crud.md',
   ],
-  'docs/guides/first-application.md',
   'docs/guides/scaling.md',
   'docs/guides/troubleshooting.md',
   'docs/guides/failover.md',
@@ -111,6 +112,22 @@ const tested: readonly TestedCommand[] = [
     test: KUBECTL,
     by: KUBECTL_STEPS,
     words: ["'apply', '-f', manifest", 'examples/employees/cluster.yaml'],
+  },
+  ...['operator', 'examples/employees'].map((folder) => ({
+    command: `docker build -f ${folder}/Dockerfile -t localhost/tonearm/${path.basename(folder)}:dev .`,
+    test: 'test/containers/dockerfiles.test.ts',
+    words: [`build('${folder}/Dockerfile')`],
+  })),
+  {
+    command: 'kubectl wait tcl/employees --for=condition=Ready --timeout=10m',
+    test: 'test/kubernetes/charts-install.test.ts',
+    words: ["'wait', `tcl/", "'--for=condition=Ready'"],
+  },
+  {
+    command: 'kubectl port-forward service/employees-router 8081',
+    test: BOOTSTRAP,
+    by: EMPLOYEES,
+    words: ["reach(this.#target('service/employees-router'))"],
   },
   { command: 'kubectl get tcl,trs', test: BOOTSTRAP, words: ["'get', 'tcl'", "'get', 'trs'"] },
   {
@@ -245,10 +262,8 @@ function read(file: string): string {
 }
 
 /** Returns the lines of a page's `sh` blocks, without comments. */
-function commandsOf(page: string): readonly string[] {
-  const blocks = [...read(page).matchAll(/^```sh\n([\s\S]*?)^```/gm)].map(
-    (match) => match[1] ?? '',
-  );
+function commandsOf(markdown: string): readonly string[] {
+  const blocks = [...markdown.matchAll(/^```sh\n([\s\S]*?)^```/gm)].map((match) => match[1] ?? '');
   return blocks
     .flatMap((block) => block.split('\n'))
     .map((line) => line.replace(/\s+# .*$/, '').trim())
@@ -272,8 +287,10 @@ function importsOf(file: string, seen = new Set<string>()): ReadonlySet<string> 
 }
 
 describe('the commands on the introductory pages', () => {
-  // `npm test` is exempt, because it is the command that runs this file.
-  const lines = pages.flatMap(commandsOf).filter((line) => line !== 'npm test');
+  // `npm test` is the command that runs this file. No test runs kind, and the README says so.
+  const lines = [...pages.map(read), readTutorial().plain]
+    .flatMap(commandsOf)
+    .filter((line) => line !== 'npm test' && !line.startsWith('kind load '));
 
   it('are all run by a test', () => {
     const untested = lines.filter((line) => !tested.some((one) => isCommand(one, line)));
@@ -295,6 +312,17 @@ describe('the commands on the introductory pages', () => {
       );
     });
   }
+
+  it('build the images that the chart and the example use by default', () => {
+    const { image } = parse(read('charts/tonearm-operator/values.yaml')) as {
+      image: { repository: string; tag: string };
+    };
+    const { spec } = parse(read('examples/employees/cluster.yaml')) as { spec: { image: string } };
+    const built = new Set(
+      lines.flatMap((line) => /^docker build .* -t (\S+)/.exec(line)?.[1] ?? []),
+    );
+    assert.deepEqual([...built], [`${image.repository}:${image.tag}`, spec.image]);
+  });
 
   it('begin with "npm start", which runs the same command as its test', () => {
     const { scripts } = JSON.parse(read('package.json')) as { scripts: Record<string, string> };

@@ -9,7 +9,7 @@ import { cpSync, globSync, readFileSync, symlinkSync, writeFileSync } from 'node
 import path from 'node:path';
 import * as roleApi from '@tonearm/runtime/role';
 import ts from 'typescript';
-import { blocksOf, edited } from './tutorial-blocks.ts';
+import { blocksOf, edited, readTutorial } from './tutorial-blocks.ts';
 
 const ROOT = path.resolve(import.meta.dirname, '../..');
 
@@ -64,7 +64,7 @@ export function typeErrors(files: readonly string[]): readonly string[] {
 function tutorialModules(folder: string): ReadonlyMap<string, string> {
   cpSync(path.join(ROOT, 'cli/template'), folder, { recursive: true });
   const read = (file: string): string => readFileSync(path.join(folder, file), 'utf8');
-  const page = readFileSync(path.join(ROOT, 'docs/guides/tutorial.md'), 'utf8');
+  const page = readTutorial().created;
   for (const block of blocksOf(page).filter(({ kind }) => kind === 'ts' || kind === 'diff'))
     writeFileSync(
       path.join(folder, block.file),

@@ -1,5 +1,17 @@
 /** Parses the tutorial's code blocks, and applies the edits that they describe. */
 import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import path from 'node:path';
+
+const PAGE = path.resolve(import.meta.dirname, '../../docs/guides/tutorial.md');
+
+/** Returns the tutorial's two applications: the steps in a created project, and the section without a template. */
+export function readTutorial(): { readonly created: string; readonly plain: string } {
+  const page = readFileSync(PAGE, 'utf8');
+  const [, created, plain] = page.split(/^(?=## (?:Create the project|Without the template)$)/m);
+  assert.ok(created !== undefined && plain !== undefined, 'The tutorial lacks a section.');
+  return { created, plain };
+}
 
 export interface TutorialBlock {
   /** The language of the block. */

@@ -6,12 +6,10 @@ import path from 'node:path';
 import { promisify } from 'node:util';
 import { freePorts } from '../../../runtime/src/testing/free-ports.ts';
 import { TonearmUp } from '../../support/tonearm-up.ts';
-import { blocksOf, edited } from '../../support/tutorial-blocks.ts';
-
-const PAGE = path.resolve(import.meta.dirname, '../../../docs/guides/tutorial.md');
+import { blocksOf, edited, readTutorial } from '../../support/tutorial-blocks.ts';
 
 export class Tutorial {
-  readonly #sections = readFileSync(PAGE, 'utf8').split(/^## /m).slice(1);
+  readonly #sections = readTutorial().created.split(/^## /m).slice(1);
   readonly #bin: string;
   /** The `tonearm up` process of the project. `up.folder` is the empty folder in which the tutorial begins. */
   readonly up: TonearmUp;

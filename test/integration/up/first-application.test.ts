@@ -1,4 +1,4 @@
-/** Follows `docs/guides/first-application.md`, and then makes a beginner's typical mistakes. */
+/** Follows the tutorial's section "Without the template", and then makes a beginner's typical mistakes. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -7,6 +7,7 @@ import { after, before, describe, it } from 'node:test';
 import { promisify } from 'node:util';
 import { LONG_LEASE } from '../../support/operated-cluster.ts';
 import { needsKubectl, TonearmUp } from '../../support/tonearm-up.ts';
+import { readTutorial } from '../../support/tutorial-blocks.ts';
 import { despite, eventually, UNREACHABLE } from '../../support/wait-until.ts';
 
 const root = path.resolve(import.meta.dirname, '../../..');
@@ -32,7 +33,7 @@ describe("a user's first application", needsKubectl, () => {
   }
 
   before(() => {
-    const page = readFileSync(path.join(root, 'docs/guides/first-application.md'), 'utf8');
+    const page = readTutorial().plain;
     const files = [...page.matchAll(/^`([\w.]+)`.*:\n\n```\w+\n([\s\S]*?)^```/gm)];
     assert.equal(files.length, 3);
     for (const [, name = '', text = ''] of files)
