@@ -22,7 +22,13 @@ const isInCheckout = `${INIT_CWD}${path.sep}`.startsWith(`${root}${path.sep}`);
 if (!isInCheckout || command === 'pack' || global === 'true') {
   // Vite needs Node 20.19. With an older Node, an installation omits the Web UI, but packing fails.
   const webUi = ['ui/build.mjs', ...(command === 'pack' ? [] : ['--optional'])];
-  for (const build of [[compiler, '-b', 'cli', '--noCheck'], ['scripts/bundle.mjs'], webUi]) {
+  const compile = [compiler, '-b', 'cli', '--noCheck'];
+  for (const build of [
+    compile,
+    ['scripts/bundle.mjs'],
+    webUi,
+    ['scripts/ignore-unpublished.mjs'],
+  ]) {
     const { status } = spawnSync(process.execPath, build, { cwd: root, stdio: 'inherit' });
     if (status !== 0) process.exit(status ?? 1);
   }
