@@ -3,6 +3,8 @@ import type { Command, Option } from 'commander';
 
 /** An option is listed once if at least this many commands describe it in the same words. */
 const COMMON_FROM = 4;
+/** A shorter list is repeated, because a reference to it would save nothing. */
+const REFERRED_FROM_WORDS = 25;
 /** A command that takes all options of a group names the group instead. */
 export const OPTION_GROUPS = {
   CONNECTION: ['--url', '--cookie-file', '--ca-file', '--cluster', '--state'],
@@ -24,9 +26,10 @@ export interface CliReference {
 export function describeProgram(program: Command): CliReference {
   const common = commonOptions(program);
   const commands = subcommandsOf(program).map((one) => one.name());
+  const seen = new Map<string, string>();
   const sections = withSubcommands(program).flatMap((command) => [
     `## ${titleOf(command)}`,
-    `\`\`\`text\n${helpOf(command, common)}\n\`\`\``,
+    `\`\`\`text\n${referToRepeats(helpOf(command, common), titleOf(command), seen)}\n\`\`\``,
   ]);
   return { common: [...common], commands, sections };
 }
@@ -106,4 +109,15 @@ function abbreviate(options: readonly Option[]): readonly string[] {
   );
   const grouped = groups.flatMap(([, members]) => members);
   return [...groups.map(([name]) => name), ...flags.filter((flag) => !grouped.includes(flag))];
+}
+
+/** Replaces each list that an earlier command has with a reference. `seen` maps the earlier lists to their commands. */
+function referToRepeats(help: string, title: string, seen: Map<string, string>): string {
+  return help.replaceAll(/^(\S.*:)(?:\n {2}.*)+/gm, (list, heading: string) => {
+    const words = list.split(/\s+/);
+    const first = seen.get(words.join(' '));
+    if (first !== undefined) return `${heading} as for \`${first}\``;
+    if (words.length >= REFERRED_FROM_WORDS) seen.set(words.join(' '), title);
+    return list;
+  });
 }
