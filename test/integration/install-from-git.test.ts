@@ -12,7 +12,7 @@ async function commitWorkingTree(folder: string): Promise<readonly string[]> {
   await run(folder, 'git', 'init');
   await run(root, 'git', ...git, 'add', '--all');
   await run(root, 'git', ...git, ...author, 'commit', '--quiet', '--no-gpg-sign', '-m', 'test');
-  return [`git+${pathToFileURL(folder).href}`];
+  return ['--allow-git=root', `git+${pathToFileURL(folder).href}`];
 }
 
 describeInstallation('a git URL', commitWorkingTree, (folder) => {
