@@ -46,7 +46,8 @@ export class HttpListener {
       if (this.#dualPort?.rejectsPlaintext(request, response) !== true)
         this.#dispatch(request, response);
     });
-    this.#server.keepAliveTimeout = 65_000;
+    // Google's load balancers reuse a connection for 600 s, and respond with 502 if the server closes it just then.
+    this.#server.keepAliveTimeout = 620_000;
     this.#server.on('connection', (socket) => this.#clients.accepted(socket));
     this.#dualPort = tls && new DualPort(this.#server, tls);
   }
