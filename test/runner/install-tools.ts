@@ -28,7 +28,7 @@ export async function installServersAndConnectors(files: readonly string[]): Pro
   }
   if (files.some((file) => /shop-mirror|jobs-and-streams/.test(file)))
     (await import('../support/postgres.ts')).hasPostgres();
-  if (files.some((file) => file.includes('web-ui'))) {
+  if (files.some((file) => /web-ui|shop-page/.test(file))) {
     const { prepareBrowser } = await import('../support/browser.ts');
     prepareBrowser();
   }
