@@ -22,6 +22,11 @@ export interface CallOptions {
 export interface MutationOptions extends CallOptions {
   /** Makes the call safe to repeat, also after the page has been loaded again. The key belongs to the user. */
   readonly idempotencyKey?: string | undefined;
+  /**
+   * Makes the call wait until the mutation's jobs are done. After `JOB_DEAD`, `JOB_STILL_RUNNING` or
+   * `JOB_OUTCOME_UNKNOWN`, the mutation itself has been applied.
+   */
+  readonly waitFor?: 'mutationJobs' | undefined;
 }
 
 export interface WatchOptions {

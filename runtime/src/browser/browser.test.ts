@@ -11,6 +11,7 @@ import {
   defineRole,
   defineSpace,
   mutation,
+  mutationJob,
   query,
   queryAll,
 } from '../roles/api/index.ts';
@@ -33,7 +34,21 @@ const add = mutation({
   }),
 });
 const read = query({ ...byId, run: (tx, { id }) => tx(counters).get(id)?.value ?? 0 });
+const addLater = mutationJob({
+  name: 'add-later',
+  attempts: 1,
+  ...byId,
+  run(tx, { id }) {
+    if (id === 'doomed') throw new Error('a secret');
+    tx(counters).upsert({ id, value: 1 }, [['+', 'value', 1]]);
+  },
+});
 const functions = {
+  give: mutation({
+    input: z.object({ id: z.string(), to: z.string() }),
+    by: ({ id }) => id,
+    run: (tx, { to }) => tx.enqueue(addLater, { id: to }),
+  }),
   add,
   read,
   addShared: add,
@@ -59,7 +74,7 @@ const functions = {
     },
   }),
 };
-const store = defineRole({ name: 'store', spaces: [counters], functions });
+const store = defineRole({ name: 'store', spaces: [counters], functions, jobs: [addLater] });
 
 /** A token is a user's ID, optionally followed by a space and its expiry. */
 function authenticate({ headers }: { headers: { authorization?: string | undefined } }) {
@@ -84,6 +99,7 @@ const api = defineBrowserApi({
     read: own,
     values: own,
     fail: own,
+    give: own,
     readOwn: {},
     addShared: { allow: (user, { id }) => id.startsWith('shared') && user.sub !== 'banned' },
     addPublic: 'public',
@@ -211,6 +227,20 @@ describe('functions for browsers', () => {
       await assert.rejects(clientOf('eve', portal).add({}, { timeoutMs: 200 }), {
         code: 'OUTCOME_UNKNOWN',
       });
+    });
+
+    it('waits for the jobs of a mutation, also in a retry', async () => {
+      const options = { waitFor: 'mutationJobs' } as const;
+      await clientOf('ada', losingFirstReply()).give({ to: 'lea' }, options);
+      assert.equal(await clientOf('lea').read(), 1);
+      await assert.rejects(
+        clientOf('ada', losingFirstReply()).give({ to: 'doomed' }, options),
+        (error: ApiError) => {
+          assert.deepEqual([error.code, error.details?.['applied']], ['JOB_DEAD', true]);
+          assert.doesNotMatch(JSON.stringify([error.message, error.details]), /secret/);
+          return true;
+        },
+      );
     });
 
     it('works with a wrong clock', async () => {

@@ -14,7 +14,7 @@ import { ClusterError } from '../../../foundation/errors.ts';
 import { isFresh } from '../../../functions/core/attempt-times.ts';
 import { readCallOptions } from '../../../functions/core/call-options.ts';
 import type { FunctionCall, FunctionRouter } from '../../../functions/function-router.ts';
-import { maySucceedSoon } from '../../../net/core/execution-proof.ts';
+import { isOverloaded, maySucceedSoon } from '../../../net/core/execution-proof.ts';
 import { asClusterError } from '../../../net/internal-calls.ts';
 import type { BrowserApi } from '../../../roles/api/define-browser-api.ts';
 import type { Admit, Admitted } from './admission.ts';
@@ -31,6 +31,7 @@ const callSchema = z.strictObject({
     .strictObject({
       timeoutMs: z.number().positive().max(TIMEOUT_MS_MAX).optional(),
       idempotencyKey: z.string().optional(),
+      waitFor: z.literal('mutationJobs').optional(),
     })
     .optional(),
   attempt: z
@@ -111,5 +112,6 @@ function hashOf(...parts: readonly string[]): string {
 function verdictOf(error: ClusterError, isMutation: boolean): Verdict {
   if (isOwnError(error, 'OUTCOME_UNKNOWN') || maySucceedSoon(error))
     return isMutation ? 'unknown' : 'again';
-  return 'final';
+  // A call that was shed has not looked for a receipt, so it says nothing about earlier attempts.
+  return isOverloaded(error) ? 'refused' : 'final';
 }
