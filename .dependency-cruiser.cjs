@@ -20,6 +20,7 @@ const subsystems = [
   'sharding',
   'crud',
   'schema',
+  'reference',
   'functions',
   'live',
   'jobs',

@@ -77,6 +77,11 @@ export class ReleaseCluster extends BaseCluster {
     return this.#sets.length - 1;
   }
 
+  async weigh(set: number, weight: number): Promise<void> {
+    this.#weights[set] = weight;
+    await this.#configure();
+  }
+
   restart(set: number, at: number, release: Release): Promise<void> {
     return this.instance(set, at).runRelease(this.#observed(release));
   }

@@ -36,6 +36,8 @@ export interface BuiltInRolesOptions {
    */
   readonly functions?: Pick<FunctionStorage, 'prepare' | 'sweep' | 'sweepIntervalMs'>;
   readonly work?: StorageWork;
+  /** Fetches the reference rows that a new or restored replica set lacks. */
+  readonly prepareReferences?: () => Promise<void>;
 }
 
 export const VSHARD_STORAGE = 'vshard-storage';
@@ -54,6 +56,7 @@ export function builtInRoles(options: BuiltInRolesOptions): readonly AnyRole[] {
         ]);
         if (!isLeader) return;
         await options.buckets()?.createAssigned(assigned);
+        await options.prepareReferences?.();
         await options.work?.prepare(signal);
         await options.functions?.prepare(options.work?.hasJobs);
       },

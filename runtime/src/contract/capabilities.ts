@@ -63,6 +63,8 @@ export const capabilities = [
   'wal-merge',
   /** Records the jobs that a caller waits for, and enqueues a job's compensation when it dies. */
   'awaited-jobs',
+  /** Copies reference spaces, and rejects other writes to them. */
+  'reference-spaces',
 ] as const;
 export type Capability = (typeof capabilities)[number];
 

@@ -77,6 +77,18 @@ describe('checkApplication', () => {
     assert.match(mixed.reasons, /0\.3\.0/);
   });
 
+  it('adds a reference space online, unless an instance runs 0.3.0, and converts no space to one', async () => {
+    const everywhere = { ...key, fields, shardingKey: 'everywhere' } as const;
+    const rates = defineSpace({ ...everywhere, name: 'rate' });
+    const role = defineRole({ name: 'bank', spaces: [wallets, rates] });
+    assert.equal((await check([deployment(70)], role)).verdict, 'online');
+    const mixed = await check([deployment(70, { hasOlderRuntime: true })], role);
+    assert.equal(mixed.verdict, 'unsafe');
+    assert.match(mixed.reasons, /"rate" is a reference space, but .* 0\.3\.0/);
+    const converted = await check([deployment(70)], bank(defineSpace(everywhere)));
+    assert.match(converted.reasons, /everywhere in the code.*copy the rows to it with mutations/);
+  });
+
   it('reports an index that does not fit', async () => {
     const role = bank(defineSpace({ ...key, fields, indexes: { credit: ['credit'] } }));
     assert.equal((await check([deployment(500)], role)).verdict, 'online');

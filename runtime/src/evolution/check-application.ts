@@ -74,6 +74,7 @@ async function checkSpaces(
     instance: { uuid: NO_UUID, name, replicaSetUuid: NO_UUID },
     lacksPaths: () => hasOlderRuntime,
     lacksMissingValues: () => hasOlderRuntime,
+    lacksReferenceSpaces: () => hasOlderRuntime,
   });
   const known = migrations.map((each) => each.name);
   const pending = pendingMigrations(state, known);

@@ -11,6 +11,7 @@ export interface Leaders {
   readonly leaderOf: (replicaSetUuid: string) => { readonly uuid: string } | undefined;
   /** The timeout of each call. Default: 5 s. */
   readonly timeoutMs?: number;
+  readonly signal?: AbortSignal | undefined;
 }
 
 const TIMEOUT_MS = 5000;
@@ -20,14 +21,15 @@ const TIMEOUT_MS = 5000;
  * instance knows no leader of the replica set.
  */
 export async function askLeader<M extends PeerMethod>(
-  { topology, peers, leaderOf, timeoutMs = TIMEOUT_MS }: Leaders,
+  { topology, peers, leaderOf, timeoutMs = TIMEOUT_MS, signal }: Leaders,
   replicaSetUuid: string,
   method: M,
   body: PeerInput<M>,
 ): Promise<PeerReply<M>> {
   const leader = leaderOf(replicaSetUuid)?.uuid;
   const address = leader === undefined ? undefined : addressOf(topology(), leader);
-  if (address !== undefined) return callPeer(peers, address, method, body, { timeoutMs });
+  if (address !== undefined)
+    return callPeer(peers, address, method, body, { timeoutMs, ...(signal && { signal }) });
   const name = topology().replicasets[replicaSetUuid]?.alias ?? replicaSetUuid;
   throw new ClusterError('NO_LEADER', { message: `Replica set ${name} has no leader now.` });
 }

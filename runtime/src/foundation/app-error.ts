@@ -41,11 +41,13 @@ const SHARED_CODES: ReadonlySet<ErrorCode> = new Set([
  */
 const NEWER_CODES: ReadonlySet<string> = new Set<ErrorCode>([
   'BUDGET_EXCEEDED',
+  'COPIES_LAGGING',
   'DISK_FULL',
   'JOB_DEAD',
   'JOB_OUTCOME_UNKNOWN',
   'JOB_STILL_RUNNING',
   'OVERLOADED',
+  'REFERENCE_FULL',
 ]);
 
 function isBuiltIn(code: string): code is ErrorCode {

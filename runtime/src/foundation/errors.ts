@@ -246,6 +246,17 @@ const catalog = {
     message: 'The mutation was applied, but it is not known whether its jobs have succeeded.',
     hint: 'Do not send it again as a new call. `details` has its result. A job was cancelled or not recorded, so read the rows that it should have changed.',
   },
+  COPIES_LAGGING: {
+    status: 504,
+    message:
+      'The mutation was applied, but a replica set has not confirmed its copy of the reference spaces.',
+    hint: 'Do not send it again as a new call. `details` has its result, and the copy catches up by itself. To wait longer, repeat a call that had an idempotency key, with the same key.',
+  },
+  REFERENCE_FULL: {
+    status: 409,
+    message: 'A reference space has reached its size limit.',
+    hint: 'The row was not written. Delete rows of that space, or keep them in a sharded space.',
+  },
   BUDGET_EXCEEDED: {
     status: 500,
     message: 'A function exceeded its budget of time, writes or memory.',

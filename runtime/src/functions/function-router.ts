@@ -17,6 +17,7 @@ import type { Random } from '../foundation/random.ts';
 import { didYouMean } from '../foundation/suggest.ts';
 import { isNotExecuted, isOverloaded, maySucceedSoon } from '../net/core/execution-proof.ts';
 import { decode } from '../net/core/msgpack/decode.ts';
+import type { CopyWaits } from '../reference/copy-waits.ts';
 import type { AnyFunction } from '../roles/api/define-function.ts';
 import type { MutationCallOptions } from '../roles/api/function-client.ts';
 import type { RoleHost } from '../roles/role-host.ts';
@@ -73,6 +74,7 @@ export interface FunctionRouterOptions {
   readonly versions?: Pick<StorageVersions, 'wouldAccept' | 'areChecked'>;
   /** Serves the option `waitFor`. Default: the option is rejected. */
   readonly jobWaits?: () => JobWaits;
+  readonly copyWaits?: Pick<CopyWaits, 'after'>;
 }
 
 export interface AppliedMutation {
@@ -370,6 +372,7 @@ export class FunctionRouter {
       deadlineMs: clock.monotonicMs() + route.timeoutMs,
       isRepeat: attempt?.isRepeat ?? false,
     };
+    if (options?.waitFor === 'copies') return this.#sendAndCopy(sending);
     if (options?.waitFor != null) return this.#sendAndWait(sending);
     return this.#send(sending, (outcome) => this.#finish(sending, outcome));
   }
@@ -384,6 +387,16 @@ export class FunctionRouter {
         result: this.#finish(sending, outcome),
         jobs: outcome[2],
       })),
+    );
+  }
+
+  #sendAndCopy(sending: Sending): Promise<Uint8Array> {
+    const { copyWaits, clock } = this.#options;
+    if (copyWaits === undefined) throw new ClusterError('NOT_SUPPORTED', { field: 'waitFor' });
+    const { full: fn } = this.#namesOf(sending.call, sending.definition);
+    const timeoutMs = sending.deadlineMs - clock.monotonicMs();
+    return copyWaits.after({ fn, group: sending.route.group, timeoutMs }, () =>
+      this.#send(sending, (outcome) => this.#finish(sending, outcome)),
     );
   }
 
@@ -612,7 +625,7 @@ function attemptOf(sending: Sending, timeoutMs: number): BucketCall {
   };
   if (terms !== undefined) sent.terms = terms;
   if (rows !== undefined) sent.rows = rows;
-  if (sending.call.options?.waitFor != null) sent.awaitsJobs = true;
+  if (sending.call.options?.waitFor === 'mutationJobs') sent.awaitsJobs = true;
   return { group, role, fn, bucketId, mode: 'write', args: [sent], timeoutMs, requestTimeoutMs };
 }
 

@@ -20,8 +20,9 @@ import { type Condition, parseConditions } from '../storage/core/conditions.ts';
 import type { UpdateOperation } from '../storage/core/engine.ts';
 import type { MemoryTransaction } from '../storage/core/memory/memory-transaction.ts';
 import { hasPaths } from '../storage/core/spaces/index-paths.ts';
+import { REFERENCE_KEY } from '../storage/core/spaces/reference-spaces.ts';
 import type { CallMeter } from './call-meter.ts';
-import { showKey } from './core/call-key.ts';
+import { isSameKey, showKey } from './core/call-key.ts';
 import { type KeyedCall, KeyScope } from './key-scope.ts';
 import { type LocalPlan, type LocalQuery, planScan } from './local-plan.ts';
 import { LocalScan } from './local-scan.ts';
@@ -39,6 +40,8 @@ export interface RunningCall {
   readonly meter: CallMeter;
   /** The buckets that one slice of a query over all keys may see, in ascending order. */
   readonly buckets?: readonly number[] | undefined;
+  /** Whether a query over all keys has asked for the whole copy of a reference space. */
+  readonly scansCopy?: true;
 }
 
 /** Stores what a mutation enqueues and cancels. */
@@ -101,6 +104,10 @@ class LocalSpace {
     const layout = this.#layout;
     if (buckets !== undefined && layout.bucketField !== undefined)
       this.#slice = new SliceScope({ engine, meter, layout, buckets }, layout.bucketField, fn);
+  }
+
+  wholeCopy(): LocalSpace {
+    return new LocalSpace(this.#engine, { ...this.#call, scansCopy: true }, this.#layout.declared);
   }
 
   get(key: unknown): Row | undefined {
@@ -277,7 +284,16 @@ class LocalSpace {
     return row;
   }
 
+  /** Every scan and count begins here. */
   #conditions(given: unknown): readonly Condition[] {
+    const { fn, keyed, scansCopy } = this.#call;
+    if (this.#layout.isReference && keyed === undefined && scansCopy !== true) {
+      throw new ClusterError('NOT_SUPPORTED', {
+        message:
+          `${fn} is a queryAll, so each of its parts would find the same rows in reference space "${this.#layout.name}". ` +
+          'Look rows up with get or getBy, scan the space in a query with "by: reference", or use tx(space).wholeCopy() if merge allows for the repeats.',
+      });
+    }
     return parseConditions(this.#layout.view.storedConditions(given));
   }
 
@@ -345,6 +361,7 @@ class LocalSpace {
     } catch (error) {
       throw this.#failing(error);
     }
+    if (scope === undefined) return tuple;
     scope.requireRow(tuple);
     tuple[bucketField] = scope.call.bucketId;
     return tuple;
@@ -359,12 +376,12 @@ class LocalSpace {
     const scope = this.#writeScope();
     const handle = this.#engine.find(this.#layout.name, key);
     const { arena } = this.#engine;
-    if (handle !== 0) scope.requireStored(arena.chunkOf(handle), arena.startOf(handle));
+    if (handle !== 0) scope?.requireStored(arena.chunkOf(handle), arena.startOf(handle));
     return handle;
   }
 
-  /** Returns the sharding key's scope for a write, or throws if the call may not write to this space. */
-  #writeScope(): KeyScope {
+  /** Returns the sharding key's scope for a write, or throws if the call may not write. A reference space has no scope. */
+  #writeScope(): KeyScope | undefined {
     const { fn, mayWrite } = this.#call;
     const { name } = this.#layout;
     if (!mayWrite) {
@@ -372,11 +389,29 @@ class LocalSpace {
       throw new ClusterError('WRITE_IN_READ_CALL', { message });
     }
     if (this.#scope !== undefined) return this.#scope;
+    if (this.#layout.isReference) {
+      this.#openReference();
+      return undefined;
+    }
     throw new ClusterError('WRONG_SHARDING_KEY', {
       message:
         `${fn} cannot write to space "${name}", which is not sharded: the change would reach only one replica set. ` +
-        'Give the space a sharding key, or write to it on every replica set with vshard.mapCallrw.',
+        "Give the space a sharding key, declare it with shardingKey: 'everywhere', or write to it on every replica set with vshard.mapCallrw.",
     });
+  }
+
+  #openReference(): void {
+    const { fn, keyed } = this.#call;
+    const { name } = this.#layout;
+    const key = keyed?.key ?? [];
+    if (!isSameKey(key, [REFERENCE_KEY])) {
+      throw new ClusterError('WRONG_SHARDING_KEY', {
+        message:
+          `${fn} was called for the sharding key ${showKey(key)}, so it can only read reference space "${name}". ` +
+          'Write to it in a mutation with "by: reference", or enqueue a mutation job with "by: reference".',
+      });
+    }
+    this.#engine.references.open(name);
   }
 
   #notFound(key: unknown): never {

@@ -40,6 +40,7 @@ export class SpaceLayout {
   readonly name: string;
   /** The position of the bucket id field, or undefined if the space is not sharded. */
   readonly bucketField: number | undefined;
+  readonly isReference: boolean;
   /** The positions of the sharding key's fields. */
   readonly keyFields: readonly number[];
   /** The positions of the fields that no update may change. */
@@ -86,6 +87,7 @@ export class SpaceLayout {
     this.stored = { definition, sharding };
     this.name = definition.name;
     this.bucketField = bucketFieldIn(definition);
+    this.isReference = definition.isReference === true;
     this.keyFields = sharding.key.map((name) => stored.indexOf(name));
     this.fixedFields = this.bucketField === undefined ? [] : [this.bucketField, ...this.keyFields];
     this.undeclaredFields = stored.flatMap((name, at) =>

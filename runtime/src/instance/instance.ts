@@ -624,6 +624,8 @@ export class Instance {
       hasMissingValues: () => this.#membership.capabilities.has('missing-values'),
       lacksMissingValues: () => this.#membership.capabilities.isKnownToLack('missing-values'),
       canMerge: () => !this.#membership.capabilities.isKnownToLack('wal-merge'),
+      hasReferenceSpaces: () => this.#membership.capabilities.has('reference-spaces'),
+      lacksReferenceSpaces: () => this.#membership.capabilities.isKnownToLack('reference-spaces'),
       hasWritableTransfers: () => this.#membership.capabilities.has('writable-transfers'),
       replicaSetUuid,
       clock: systemClock,

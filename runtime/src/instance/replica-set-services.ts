@@ -41,6 +41,7 @@ import type { TaskRegistry } from '../foundation/task-registry.ts';
 import type { Membership } from '../membership/membership.ts';
 import { serve } from '../net/peer-method.ts';
 import { type InternalHandlers, mergeHandlers, type Peers } from '../net/peers.ts';
+import type { ReferenceService } from '../reference/reference-service.ts';
 import { MergeService } from '../replication/merge/merge-service.ts';
 import { PeerAbsence } from '../replication/peer-absence.ts';
 import type { TakenSnapshot } from '../replication/peer-methods.ts';
@@ -67,6 +68,7 @@ import type { BackupServices } from './backup-services.ts';
 import { whyNotInSync } from './core/readiness.ts';
 import type { JoinedReplicaSet } from './instance-lifecycle.ts';
 import type { InstanceOptions } from './options/core/instance-options.ts';
+import { buildReferenceService } from './reference-services.ts';
 import { Replica } from './replica.ts';
 import { SchemaServices } from './schema-services.ts';
 
@@ -106,6 +108,8 @@ export interface ReplicaSetServicesOptions {
   readonly hasWritableTransfers: () => boolean;
   readonly hasMissingValues: () => boolean;
   readonly lacksMissingValues: () => boolean;
+  readonly hasReferenceSpaces: () => boolean;
+  readonly lacksReferenceSpaces: () => boolean;
   readonly canMerge: () => boolean;
   readonly backups: BackupServices;
   readonly snapshots: InstanceOptions['snapshots'];
@@ -141,6 +145,7 @@ export class ReplicaSetServices implements JoinedReplicaSet {
   readonly storage: StorageService;
   readonly failover: FailoverService;
   readonly buckets: BucketService;
+  readonly reference: ReferenceService;
   readonly schema: SchemaServices;
   readonly coordinator: CoordinatorService;
   readonly changes: AutomaticChanges;
@@ -195,6 +200,7 @@ export class ReplicaSetServices implements JoinedReplicaSet {
     this.#replication = this.#replica.replication;
     this.#merge = this.#buildMerge();
     this.#survey = this.#buildSurvey();
+    this.reference = this.#buildReference();
     this.buckets = this.#buildBuckets();
     this.#replicaReads = new ReplicaReads({
       nameOf: (uuid) => this.#nameOf(uuid),
@@ -239,6 +245,7 @@ export class ReplicaSetServices implements JoinedReplicaSet {
       ...this.schema.issues(),
       ...this.#absence.issues(),
       ...this.buckets.issues(),
+      ...this.reference.issues(),
       ...this.rebalancer.issues(),
       ...this.stranded.issues(),
       ...this.archiver.issues(),
@@ -294,6 +301,7 @@ export class ReplicaSetServices implements JoinedReplicaSet {
     );
     this.#options.tasks.run('merge lost rows', (signal) => this.#merge.run(signal));
     this.#options.tasks.run('move buckets', (signal) => this.buckets.run(signal));
+    this.#options.tasks.run('copy reference spaces', (signal) => this.reference.run(signal));
     this.#options.tasks.run('balance buckets', (signal) => this.rebalancer.run(signal));
     this.#options.tasks.run('archive the WAL', (signal) => this.archiver.run(signal));
     this.#options.tasks.run('follow the source', (signal) => this.standby.run(signal));
@@ -360,6 +368,15 @@ export class ReplicaSetServices implements JoinedReplicaSet {
     });
   }
 
+  #buildReference(): ReferenceService {
+    return buildReferenceService({
+      ...this.#options,
+      storage: this.storage,
+      storagesOf: (group) => this.#survey.storagesOf(group),
+      lossyTerm: () => this.failover.lossyTerm(),
+    });
+  }
+
   #buildBuckets(): BucketService {
     const { replicaSetUuid, clock, random, logger, config, configAge, roles } = this.#options;
     const own = (): ReplicaSetConfig | undefined =>
@@ -380,6 +397,7 @@ export class ReplicaSetServices implements JoinedReplicaSet {
       roles,
       storage: this.storage,
       hasWritableTransfers: this.#options.hasWritableTransfers,
+      referenceCopies: this.reference,
       isConfigNewest: () => configAge.isNewest(),
       timeoutScale: () => timeoutScaleOf(config()),
       awaitCopies: () => this.storage.copies.awaitAll(),
@@ -497,6 +515,7 @@ export class ReplicaSetServices implements JoinedReplicaSet {
       this.#absence.handlers(),
       this.#merge.handlers(),
       this.buckets.handlers(),
+      this.reference.handlers(),
       this.schema.handlers(),
       this.stranded.handlers(),
       this.rebalancer.handlers(),

@@ -36,6 +36,7 @@ import type { MetricsService } from '../metrics/metrics-service.ts';
 import type { Tracing } from '../metrics/tracing.ts';
 import type { PeerConnectionPool } from '../net/connections/peer-connection-pool.ts';
 import type { Peers } from '../net/peers.ts';
+import { CopyWaits } from '../reference/copy-waits.ts';
 import type { AnyRole, RoleDefinition } from '../roles/api/define-role.ts';
 import { appliedHere } from '../roles/applied-here.ts';
 import { FailureLog } from '../roles/failure-log.ts';
@@ -196,6 +197,16 @@ export class RoleServices {
       router: this.router,
       callHere: (call) => this.#callHere(call),
       jobWaits: () => this.work.waiter,
+      copyWaits: new CopyWaits({
+        clock: systemClock,
+        router: this.router,
+        storagesOf: (group) =>
+          Object.entries(common.topology().replicasets).flatMap(([of, set]) =>
+            set.vshard_group === group && this.host.enabled(set.roles).includes(VSHARD_STORAGE)
+              ? of
+              : [],
+          ),
+      }),
       versions: new StorageVersions({
         router: this.router,
         clock: systemClock,
@@ -274,6 +285,7 @@ export class RoleServices {
           checksBucket,
           functions,
           work,
+          prepareReferences: async () => replicaSet()?.reference.prepare(),
           clock: systemClock,
         }),
         crudRouter({ crud, routes: crudRoutes({ crud }) }),

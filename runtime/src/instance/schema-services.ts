@@ -46,6 +46,8 @@ export interface SchemaServicesOptions {
   readonly isFailoverPaused: () => boolean;
   readonly hasMissingValues: () => boolean;
   readonly lacksMissingValues: () => boolean;
+  readonly hasReferenceSpaces: () => boolean;
+  readonly lacksReferenceSpaces: () => boolean;
   /**
    * Called when a space that a role declares is rejected. The instance then applies its roles again, so that the role
    * which declared the space reports the error.

@@ -4,12 +4,11 @@
  *
  * A wait only reads, so it can be repeated anywhere. It has one request at a time, which a leader holds until it has news.
  */
-import { valueToJson } from '../crud/json/crud-json-values.ts';
+import { resultInJson } from '../crud/json/result-in-json.ts';
 import type { Clock } from '../foundation/clock.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import type { Logger } from '../foundation/logger.ts';
 import type { AppliedMutation, JobWaits } from '../functions/function-router.ts';
-import { decode } from '../net/core/msgpack/decode.ts';
 import type { RouterService } from '../sharding/router/router-service.ts';
 import {
   AWAITED_MAX,
@@ -41,8 +40,6 @@ const HOLD_MS_MIN = 100;
 const REPLY_MS = 2000;
 /** With less time left, no reply could arrive. */
 const LEFT_MS_MIN = 10;
-/** A larger result is left out of an error. */
-const RESULT_BYTES_MAX = 64 * 1024;
 const RETRY_DELAY_MS = 20;
 const RETRY_DELAY_MS_MAX = 1000;
 
@@ -166,12 +163,6 @@ export class JobWaiter implements JobWaits {
       return jobs;
     }
   }
-}
-
-/** The details of an error are plain JSON, so that every kind of caller gets the same. */
-function resultInJson(result: Uint8Array): unknown {
-  if (result.length > RESULT_BYTES_MAX) return undefined;
-  return JSON.parse(JSON.stringify(valueToJson(decode(result))));
 }
 
 function unseen(id: string): PendingJob {

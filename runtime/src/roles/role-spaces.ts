@@ -1,4 +1,5 @@
 /** The spaces that roles declare. Several roles may list the same declaration. */
+import { REFERENCE_SPACES_MAX } from '../storage/core/spaces/reference-spaces.ts';
 import type { RoleDefinition } from './api/define-role.ts';
 import { type DeclaredSpace, isDeclaredSpace } from './api/define-space.ts';
 
@@ -27,4 +28,9 @@ export function checkSpaces(roles: readonly Declaring[]): void {
       seen.set(space.name, { role, space });
     }
   }
+  const extra = [...seen.values()].filter(({ space }) => space.isReference)[REFERENCE_SPACES_MAX];
+  if (extra === undefined) return;
+  throw new TypeError(
+    `role "${extra.role}", space "${extra.space.name}": an application can have at most ${REFERENCE_SPACES_MAX} reference spaces. Combine some, or give them a sharding key.`,
+  );
 }

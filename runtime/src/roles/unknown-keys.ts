@@ -56,6 +56,7 @@ const SPACE_KEYS = keysOf<SpaceDefinition>({
   ack: 0,
   isSync: 0,
   shardingKey: 0,
+  isReference: 0,
 });
 const FIELD_KEYS = keysOf<FieldDeclaration>({
   name: 0,

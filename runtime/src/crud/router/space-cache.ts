@@ -84,7 +84,7 @@ export class SpaceCache {
     const found = this.#known.get(group)?.get(name);
     if (found !== undefined) return found;
     throw new ClusterError('SCHEMA_MISSING', {
-      message: `Space "${name}" doesn't exist on the storages, or is not sharded.`,
+      message: `Space "${name}" doesn't exist on the storages, or is not sharded. A reference space is read and written in functions.`,
       details: { space: name },
     });
   }

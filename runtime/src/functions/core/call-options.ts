@@ -41,7 +41,8 @@ function checkIdempotencyKey(key: unknown, kind = 'mutation'): void {
 
 function checkWaitFor(waitFor: unknown, kind = 'mutation'): void {
   if (kind !== 'mutation') throw invalid('waitFor', 'is only for mutations.');
-  if (waitFor !== 'mutationJobs') throw invalid('waitFor', 'must be "mutationJobs".');
+  if (waitFor !== 'mutationJobs' && waitFor !== 'copies')
+    throw invalid('waitFor', 'must be "mutationJobs" or "copies".');
 }
 
 function invalid(field: string, problem: string): ClusterError {

@@ -13,6 +13,7 @@ import {
 } from '../../storage/core/capture/stream-spaces.ts';
 import type { Transaction } from '../../storage/core/engine.ts';
 import { MemoryEngine } from '../../storage/core/memory/memory-engine.ts';
+import type { MemoryTransaction } from '../../storage/core/memory/memory-transaction.ts';
 import type { FieldOptions, IndexOptions } from '../../storage/core/spaces/space-definition.ts';
 import type { Batch } from '../../storage/wal/core/log-format.ts';
 import { SimulatedDisk } from '../../test-doubles/simulated/simulated-disk.ts';
@@ -30,7 +31,7 @@ const SET = '00000000-0000-4000-8000-0000000000f0';
 const OWN = '00000000-0000-4000-8000-000000000001';
 const NEVER = new AbortController().signal;
 
-type Work = (tx: Transaction) => unknown;
+type Work = (tx: MemoryTransaction) => unknown;
 
 const id = { name: 'id', type: 'unsigned' } as const;
 const text = { name: 'text', type: 'string' } as const;
@@ -200,6 +201,27 @@ class Fork {
 }
 
 describe('merging lost rows', () => {
+  it('skips the copying of a reference space, and lists a write to it', async () => {
+    const common: Work = (tx) => {
+      notes(tx);
+      tx.createSpace('rates', { format: [id], isReference: true });
+      tx.createIndex('rates', primary);
+    };
+    const copy: Work = (tx) => {
+      tx.references.overwrite('rates', Uint8Array.of(0x91, 1));
+      tx.references.adopt(5);
+    };
+    const write: Work = (tx) => {
+      tx.references.open('rates');
+      tx.insert('rates', [2]);
+    };
+    const fork = await Fork.of(common, [copy, put([2, 'lost']), write]);
+    assert.deepEqual(await fork.reasons(), ['rejected']);
+    assert.match((await fork.conflicts())[0]?.message ?? '', /Call its mutation again/);
+    assert.equal(await fork.resolve('lost'), 1);
+    assert.deepEqual([fork.rows('rates'), fork.rows()], [[], ['1,common', '2,lost']]);
+  });
+
   it('agrees with a model for random transactions, in a dry run too', async () => {
     for (let seed = 1; seed <= 25; seed++) {
       const random = new SeededRandom(seed);

@@ -4,12 +4,21 @@ import type { Budget } from '../../foundation/budget.ts';
 import type { Logger } from '../../foundation/logger.ts';
 import type { DateTime } from '../../net/core/values/datetime.ts';
 import type { Decimal } from '../../net/core/values/decimal.ts';
+import { REFERENCE_KEY } from '../../storage/core/spaces/reference-spaces.ts';
 import type { ReadTransaction, Transaction } from './transaction.ts';
 
 type ShardingKeyPart = string | number | bigint | boolean | Decimal | DateTime | Uint8Array;
 
 /** The value of a space's sharding key, or a list with a value for each of its fields. */
 export type ShardingKey = ShardingKeyPart | readonly ShardingKeyPart[];
+
+/**
+ * The `by` of a function that runs on the owner of the reference spaces. Only such a mutation or mutation job can write
+ * to them, and such a query reads their latest rows.
+ */
+export function reference(): string {
+  return REFERENCE_KEY;
+}
 
 /** The third parameter of `run`. */
 export interface FunctionContext {

@@ -77,7 +77,7 @@ export function defineSpace<
   const Format extends readonly FieldDeclaration[],
   const Indexes extends readonly IndexDeclaration<NameOf<Format>>[],
 >(
-  definition: Omit<SpaceDefinition, 'format' | 'indexes' | 'shardingKey'> & {
+  definition: Omit<SpaceDefinition, 'format' | 'indexes' | 'shardingKey' | 'isReference'> & {
     /** The fields, in tuple order. */
     readonly format: Format & NoInfer<WithoutOthers<Format, FieldDeclaration>>;
     /** The indexes. The first is the primary index and must be unique. */
@@ -101,7 +101,7 @@ export function defineSpace<
     Indexes & NoInfer<CheckedIndexes<Indexes, Sharding> & CheckedPaths<Indexes, Fields>>
   >,
 ): InferredSpace<FormatOf<Fields>, IndexListOf<Primary, Indexes>> &
-  (Sharding extends 'none' ? unknown : { readonly shardingKey: Sharding });
+  (Sharding extends string ? unknown : { readonly shardingKey: Sharding });
 export function defineSpace(given: SpaceDefinition | SpaceDeclaration): SpaceDefinition {
   if ('format' in given) return given;
   const stored = storedSpace(given);

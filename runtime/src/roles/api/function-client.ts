@@ -18,8 +18,10 @@ export interface MutationCallOptions extends QueryCallOptions {
   /**
    * Makes the call wait, within its timeout, until the mutation jobs that the mutation has enqueued, and theirs, are done.
    * The errors `JOB_DEAD`, `JOB_STILL_RUNNING` and `JOB_OUTCOME_UNKNOWN` mean that the mutation itself was applied.
+   *
+   * With `copies`, it waits until every storage has the writes to reference spaces, or fails with `COPIES_LAGGING`.
    */
-  readonly waitFor?: 'mutationJobs' | undefined;
+  readonly waitFor?: 'mutationJobs' | 'copies' | undefined;
 }
 
 export interface WatchOptions {

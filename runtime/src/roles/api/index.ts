@@ -27,6 +27,7 @@ export {
   mutation,
   query,
   queryAll,
+  reference,
   type ShardingKey,
 } from './define-function.ts';
 export { externalJob, type JobAttempt, type JobInfo, job, mutationJob } from './define-job.ts';

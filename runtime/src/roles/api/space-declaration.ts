@@ -72,7 +72,7 @@ export type PrimaryKeySpec<Name = string> = PartSpecs<Name> | PrimaryOptionsSpec
 export type IndexSpecs<Name = string> = Readonly<
   Record<string, IndexSpec<Name | PathFrom<Name & string>>>
 >;
-export type ShardingKeySpec<Name = string> = readonly [Name, ...Name[]] | 'none';
+export type ShardingKeySpec<Name = string> = readonly [Name, ...Name[]] | 'none' | 'everywhere';
 
 export interface SpaceDeclaration<
   Fields = FieldSpecs,
@@ -85,7 +85,8 @@ export interface SpaceDeclaration<
   readonly primaryKey: Primary;
   /**
    * The fields that determine where a row is stored. Rows with equal values in them are always on the same replica set.
-   * With `'none'`, the space is not sharded and each replica set has its own rows. This option cannot be changed later.
+   * With `'none'`, the space is not sharded and each replica set has its own rows. With `'everywhere'`, it is a
+   * reference space, which every storage has a copy of. This option cannot be changed later.
    */
   readonly shardingKey: Sharding;
   /** Secondary indexes by name. A part may be a path, such as `address.city`, or `tags[*]` for every item of an array. */

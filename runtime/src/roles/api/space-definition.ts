@@ -28,4 +28,6 @@ export interface SpaceDefinition {
    * space exists. Default: the fields of the primary index.
    */
   readonly shardingKey?: readonly string[];
+  /** Marks a reference space. `defineSpace` sets it for `shardingKey: 'everywhere'`. */
+  readonly isReference?: boolean;
 }

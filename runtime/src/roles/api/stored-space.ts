@@ -97,6 +97,12 @@ function derive(declaration: SpaceDeclaration): SpaceDefinition {
   ];
   const taken = all.find(({ name }, at) => name === BUCKET_ID || (at > 0 && name === all[0]?.name));
   if (taken !== undefined) throw mistake('indexes', `The index name "${taken.name}" is taken.`);
+  if (declaration.shardingKey === 'everywhere') {
+    // Copies are compared by a hash of their rows in the order of the primary key.
+    if (all[0]?.type === 'hash')
+      throw mistake('primaryKey', 'That of a reference space must be a tree. Remove "type".');
+    return { ...options, format, indexes: all, isReference: true };
+  }
   if (shardingKey === undefined) return { ...options, format, indexes: all };
   return {
     ...options,
@@ -205,11 +211,11 @@ function checkedShardingKey(
   { shardingKey }: SpaceDeclaration,
   format: readonly FieldOptions[],
 ): readonly string[] | undefined {
-  if (shardingKey === 'none') return undefined;
+  if (shardingKey === 'none' || shardingKey === 'everywhere') return undefined;
   if (!Array.isArray(shardingKey) || shardingKey.length === 0)
     throw mistake(
       'shardingKey',
-      `List the fields that decide where a row is stored, or use 'none'.`,
+      `List the fields that decide where a row is stored, or use 'none'. For a small space that every storage has a copy of, use 'everywhere'.`,
     );
   for (const [at, name] of shardingKey.entries()) {
     const { type, isNullable } = requireField('shardingKey', name, format);

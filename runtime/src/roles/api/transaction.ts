@@ -52,6 +52,11 @@ export interface SpaceReader<S extends DefinedSpace> {
     options: PageOptions & OrderOptions<IndexNameOf<S>>,
   ): Page<RowOf<S>>;
   count(conditions?: readonly ConditionOf<S>[]): number;
+  /**
+   * Lets a `queryAll` scan or count a reference space. Every part of the query sees all its rows, so `merge` must not
+   * add up what the parts have found in it.
+   */
+  wholeCopy(): SpaceReader<S>;
 }
 
 /** Reads and writes the rows of one space. Each write except `delete` returns the row as it is stored afterwards. */

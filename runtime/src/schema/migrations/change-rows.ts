@@ -19,6 +19,7 @@ import type { SpaceRow } from '../../roles/api/role-context.ts';
 import type { StepRecord } from '../../sharding/core/migration-record.ts';
 import { type TransactionRows, toRow, toTuple } from '../../sharding/spaces/atomic-rows.ts';
 import type { Transaction } from '../../storage/core/engine.ts';
+import type { MemoryTransaction } from '../../storage/core/memory/memory-transaction.ts';
 import { showValue } from '../../storage/core/spaces/show-value.ts';
 import type { SpaceDefinition } from '../../storage/core/spaces/space-definition.ts';
 import { keepBuckets } from './keep-buckets.ts';
@@ -40,7 +41,7 @@ type ChangeStoredRow = (
   row: SpaceRow,
   others: TransactionRows,
   /** The batch's transaction, and in `surplus` any trailing tuple fields that the space's format does not name. */
-  stored: { readonly transaction: Transaction; readonly surplus: readonly unknown[] },
+  stored: { readonly transaction: MemoryTransaction; readonly surplus: readonly unknown[] },
 ) => ReturnType<ChangeRow>;
 
 export interface RowsToChange {
@@ -88,6 +89,7 @@ export async function changeRows(steps: MigrationSteps, work: RowsToChange): Pro
       const { rows, after } = { ...BEGINNING, ...placeIn(record.steps[key]) };
       const whole = steps.find(transaction, name);
       const space = whole ?? seededSpace(transaction, name);
+      if (space?.isReference) transaction.references.openForMigration(name);
       const batch = {
         change,
         size,
@@ -110,7 +112,11 @@ function placeIn(step: StepRecord | undefined): Partial<Pick<Batch, 'rows' | 'af
   return typeof step === 'object' && 'rows' in step ? step : {};
 }
 
-function changeBatch(transaction: Transaction, space: SpaceDefinition, batch: Batch): StepRecord {
+function changeBatch(
+  transaction: MemoryTransaction,
+  space: SpaceDefinition,
+  batch: Batch,
+): StepRecord {
   const { change, rows, after } = batch;
   const [primary] = space.indexes;
   if (primary === undefined) return 'passed';

@@ -30,8 +30,8 @@ export function keepBuckets(
 ): (row: SpaceRow, remade: SpaceRow) => void {
   const [before, after] = [requireSpace(reader, name), requireSpace(reader, copy)];
   const sharding = readSharding(reader, before);
-  const [key, wanted] = [sharding, readSharding(reader, after)].map(
-    (each) => each?.key.join(', ') ?? 'none',
+  const [key, wanted] = [before, after].map((each) =>
+    each.isReference ? 'everywhere' : (readSharding(reader, each)?.key.join(', ') ?? 'none'),
   );
   if (key !== wanted) {
     throw new ClusterError('SCHEMA_CONFLICT', {

@@ -68,6 +68,7 @@ export async function copySpace(
         if (remade === null) return undefined;
         requireBucket(row, remade);
         const tuple = toTuple(requireSpace(transaction, copy), keepUnchanged(row, remade));
+        if (definition.isReference === true) transaction.references.openForMigration(copy);
         transaction.insert(copy, [...tuple, ...surplus]);
         return undefined;
       },

@@ -145,13 +145,14 @@ function schemaSteps(shapes: Map<string, SpaceShape>): SchemaSteps {
     const {
       shardingKey: _key,
       shardingFunction: _function,
+      isReference: _isReference,
       ...changed
     } = wantedShape({ ...shape, ...to(shape) });
-    const { shardingKey, shardingFunction } = shape;
+    const { shardingKey, shardingFunction, isReference } = shape;
     const sharding = shardingKey &&
       shardingFunction !== undefined && { shardingKey, shardingFunction };
     shapes.delete(name);
-    shapes.set(changed.name, { ...changed, ...sharding });
+    shapes.set(changed.name, { ...changed, ...sharding, ...(isReference && { isReference }) });
   };
   const createIndex: SchemaSteps['createIndex'] = (name, index) =>
     change(name, ({ indexes }) => ({

@@ -3,6 +3,7 @@
  * storage, so instances and `tonearm check` both use it, and cannot disagree.
  */
 import type { Migration } from '../../roles/api/define-migration.ts';
+import { named } from './core/compare-shapes.ts';
 import {
   defaultedAdditions,
   explainRefusal,
@@ -23,6 +24,8 @@ export interface ReleaseJudgeOptions extends RehearsalOptions {
   readonly failure?: () => { readonly name: string; readonly error: string } | undefined;
   /** Whether an instance is known to lack the capability `missing-values`. Default: false. */
   readonly lacksMissingValues?: () => boolean;
+  /** Whether an instance is known to lack the capability `reference-spaces`. Default: false. */
+  readonly lacksReferenceSpaces?: () => boolean;
 }
 
 type Rehearsed = ReturnType<typeof rehearseMigrations>;
@@ -49,6 +52,9 @@ export class ReleaseJudge {
     const tooEarly =
       this.#options.lacksPaths?.() === true && whyPathsMustWait(state.spaces, shapes);
     if (typeof tooEarly === 'string') return tooEarly;
+    const added = shapes.find(({ name, isReference }) => isReference && !named(state.spaces, name));
+    if (added !== undefined && this.#options.lacksReferenceSpaces?.() === true)
+      return `Space "${added.name}" is a reference space, but an instance still runs Tonearm 0.3.0 or earlier. Upgrade all instances first, and declare the space in the next release.`;
     const known = this.#known;
     const hasOlderRuntime = this.#options.lacksMissingValues?.() === true;
     const refusal = refusalOf(state, await this.addable(state, shapes), {

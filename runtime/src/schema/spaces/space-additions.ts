@@ -34,6 +34,8 @@ export interface SpaceAdditionsOptions {
   readonly isFrozen?: () => boolean;
   /** Whether every instance has the capability `missing-values`. Default: true. */
   readonly hasMissingValues?: () => boolean;
+  /** Whether every instance has the capability `reference-spaces`. Default: true. */
+  readonly hasReferenceSpaces?: () => boolean;
   /** A mutex that is shared with `SchemaPeers`, so that the same index is never built twice at the same time. */
   readonly builds: Exclusive;
   /**
@@ -85,6 +87,9 @@ export class SpaceAdditions {
     const { storage, leaders, replicaSetUuid } = this.#options;
     if (this.#options.isFrozen?.() === true) return { kind: 'unsupported' };
     if (storage.isWritable) return this.#serve(request);
+    // A leader of 0.3.0 would ignore `isReference`, and create an ordinary space.
+    if (request.wanted.isReference && this.#options.hasReferenceSpaces?.() === false)
+      return { kind: 'unsupported' };
     try {
       return await askLeader(leaders, replicaSetUuid, schemaMethods.add, request);
     } catch (error) {

@@ -40,8 +40,9 @@ const idempotencyKey = {
 const waitFor = {
   name: 'waitFor',
   in: 'query',
-  description: 'Respond only when the mutation jobs that the call has caused are done.',
-  schema: { type: 'string', enum: ['mutationJobs'] },
+  description:
+    'Respond only when the mutation jobs that the call has caused are done, or when all copies of the reference spaces have its writes.',
+  schema: { type: 'string', enum: ['mutationJobs', 'copies'] },
 };
 
 const errorSchema = {

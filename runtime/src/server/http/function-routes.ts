@@ -15,7 +15,7 @@ import { EXACT_NUMBERS } from './json-bodies.ts';
 const querySchema = z.strictObject({
   timeout: z.coerce.number().positive().optional(),
   group: z.string().optional(),
-  waitFor: z.literal('mutationJobs').optional(),
+  waitFor: z.enum(['mutationJobs', 'copies']).optional(),
 });
 
 /** Returns a plugin that serves the roles' mutations and queries, or undefined if the application has none. */

@@ -30,7 +30,7 @@ const connectorOptionsSchema = z.strictObject({
   timeout: z.number().positive().nullish(),
   vshard_router: z.string().nullish(),
   idempotency_key: z.string().nullish(),
-  wait_for: z.literal('mutationJobs').nullish(),
+  wait_for: z.enum(['mutationJobs', 'copies']).nullish(),
 });
 
 const clientArgumentsSchema = z.compile(z.tuple([z.string(), z.unknown(), attemptSchema]));

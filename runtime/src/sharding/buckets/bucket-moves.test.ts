@@ -82,6 +82,36 @@ describe('bucket transfers', () => {
     }
   }
 
+  for (const isOutcomeLost of [false, true]) {
+    const how = isOutcomeLost ? 'by recovery' : 'by the source';
+    it(`are activated ${how} only after the reference rows have been fetched again`, async () => {
+      const world = await new MovingBuckets().start();
+      const { buckets } = world.b.storage;
+      const statuses: string[] = [];
+      let failing = 'receiving';
+      world.catchUp = (isNeeded) => {
+        const status = buckets.countOf('receiving') > 0 ? 'receiving' : 'received';
+        assert.equal(isNeeded, status === 'receiving');
+        if (status === failing) throw new Error('the reference rows do not fit');
+        statuses.push(status);
+      };
+      await world.a.ask('bucket.send', { to: B, count: 1 });
+      await world.clock.advance(3000);
+      assert.match(world.a.leader.buckets.view().moves[0]?.error ?? '', /do not fit/);
+      assert.equal(world.a.storage.buckets.countOf('sent'), 0);
+      failing = 'received';
+      world.onMessage = ({ method }) => {
+        if (isOutcomeLost && method === 'bucket.outcome') throw new Error('it was lost');
+      };
+      await world.clock.advance(20_000);
+      assert.deepEqual(world.b.leader.buckets.view().counts, { received: 1 });
+      failing = '';
+      await world.clock.advance(10_000);
+      assert.deepEqual([world.b.leader.buckets.count, statuses], [1, ['receiving', 'received']]);
+      world.end();
+    });
+  }
+
   it('are rejected by a replica set with weight 0', async () => {
     const world = await new MovingBuckets().start();
     world.b.weight = 0;

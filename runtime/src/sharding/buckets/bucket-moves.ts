@@ -33,7 +33,7 @@ import {
 
 export interface BucketMovesOptions
   extends Naming,
-    Pick<BucketSenderOptions, 'hasWritableTransfers' | 'copyLimits'> {
+    Pick<BucketSenderOptions, 'hasWritableTransfers' | 'copyLimits' | 'referenceCopies'> {
   readonly storage: BucketStorage;
   readonly clock: Clock;
   readonly random: Random;

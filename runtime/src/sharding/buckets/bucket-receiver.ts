@@ -26,6 +26,7 @@ import {
   acknowledgedRows,
   type BucketStorage,
   changeBuckets,
+  type ReferenceCopies,
 } from './bucket-storage.ts';
 
 export interface BucketReceiverOptions extends Naming {
@@ -33,6 +34,7 @@ export interface BucketReceiverOptions extends Naming {
   readonly clock: Clock;
   readonly pace: Pace;
   readonly awaitCopies?: AwaitCopies;
+  readonly referenceCopies?: ReferenceCopies;
   /** Throws unless this instance leads the given replica set and accepts calls. */
   readonly requireLeader: (replicaSetUuid: string) => void;
   /**
@@ -238,6 +240,8 @@ export class BucketReceiver {
         message: `The received rows differ from those that were sent: ${found} of ${wanted}, in ${numbers.size} of ${end.chunks} parts.`,
       });
     }
+    // If the reference rows cannot be stored here, the transfer fails while the source can still keep the buckets.
+    await this.#options.referenceCopies?.catchUp(end.from, end.hasReferenceSpaces === true);
     await this.#become(end.transfer, incoming.ids, ['receiving'], 'received');
     await this.#options.awaitCopies?.();
     // A follower may have left the in-sync set during the copy. The source keeps the buckets if this request fails.
@@ -253,6 +257,9 @@ export class BucketReceiver {
     const { storage, requireLeader, onEnd } = this.#options;
     requireLeader(transfer.to);
     this.#incoming.delete(transfer.transfer);
+    // The source's keys may have read newer reference rows since `end`.
+    if (outcome === 'sent' && ids.some((id) => storage.buckets.row(id)?.status === 'received'))
+      await this.#options.referenceCopies?.catchUp(transfer.from, false);
     if (outcome === 'sent') await this.#become(transfer.transfer, ids, ['received'], 'active');
     else await this.#become(transfer.transfer, ids, ['receiving', 'received'], 'garbage');
     onEnd();

@@ -13,6 +13,7 @@ import {
   type BucketStorage,
   type CallLeader,
   changeBuckets,
+  type ReferenceCopies,
 } from './bucket-storage.ts';
 
 export interface BucketRecoveryOptions {
@@ -20,6 +21,7 @@ export interface BucketRecoveryOptions {
   readonly logger: Logger;
   readonly callLeader: CallLeader;
   readonly awaitCopies?: AwaitCopies;
+  readonly referenceCopies?: ReferenceCopies;
   readonly replicaSetUuid: string;
   readonly term: () => number;
   /** Returns whether the sender or the receiver is still working on the transfer. */
@@ -85,6 +87,7 @@ export class BucketRecovery {
       const lost = rows.filter(({ id }) => recoveries.get(id)?.next === 'search');
       const knowsAll = lost.length === 0 || (await this.#options.isConfigNewest());
       for (const row of lost) recoveries.set(row.id, knowsAll ? await this.#search(row) : unsure);
+      await this.#catchUp(rows, recoveries);
       await this.#apply(rows, recoveries);
       const waiting = [...recoveries.values()].find(({ next }) => next === 'wait');
       return waiting?.reason ?? null;
@@ -121,6 +124,18 @@ export class BucketRecovery {
             outcome: status === 'sent' ? 'sent' : 'kept',
           });
     return answer.map((row) => row ?? undefined);
+  }
+
+  /** Fetches the source's reference rows before received buckets become active. */
+  async #catchUp(
+    [first]: readonly BucketRow[],
+    recoveries: ReadonlyMap<number, Recovery>,
+  ): Promise<void> {
+    const { referenceCopies, otherReplicaSets } = this.#options;
+    const source = first?.status === 'received' ? first.peer : null;
+    if (source === null || !otherReplicaSets().includes(source)) return;
+    if ([...recoveries.values()].some(({ next }) => next === 'active'))
+      await referenceCopies?.catchUp(source, false);
   }
 
   async #search(own: BucketRow): Promise<Recovery> {

@@ -13,7 +13,7 @@ import type { BucketRow } from '../../storage/core/buckets/bucket-row.ts';
 import { chooseBuckets, type TransferPace, transferSize } from '../rebalancer/core/pace-moves.ts';
 import type { Pace } from '../rebalancer/pace.ts';
 import type { BucketReferences } from './bucket-references.ts';
-import type { AwaitCopies, BucketStorage, CallLeader } from './bucket-storage.ts';
+import type { AwaitCopies, BucketStorage, CallLeader, ReferenceCopies } from './bucket-storage.ts';
 import { awaitWriters, BucketTransfer } from './bucket-transfer.ts';
 import { COPY_LIMITS, type CopyLimits, SpoiledCopy } from './writable-copy.ts';
 
@@ -26,6 +26,7 @@ export interface BucketSenderOptions {
   readonly references: BucketReferences;
   readonly callLeader: CallLeader;
   readonly awaitCopies?: AwaitCopies;
+  readonly referenceCopies?: ReferenceCopies;
   readonly replicaSetUuid: string;
   readonly term: () => number;
   /** Returns whether buckets may be sent now. */

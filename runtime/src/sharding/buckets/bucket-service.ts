@@ -70,7 +70,12 @@ export interface BucketServiceOptions
   extends Naming,
     Pick<
       BucketMovesOptions,
-      'isFrozen' | 'isUnchangeable' | 'intake' | 'hasWritableTransfers' | 'copyLimits'
+      | 'isFrozen'
+      | 'isUnchangeable'
+      | 'intake'
+      | 'hasWritableTransfers'
+      | 'copyLimits'
+      | 'referenceCopies'
     > {
   readonly storage: BucketStorage;
   readonly roles: () => RoleHost;

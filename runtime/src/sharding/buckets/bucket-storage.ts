@@ -35,6 +35,14 @@ export interface BucketStorage extends Pick<SpaceStorage, 'makeReady'> {
  */
 export type AwaitCopies = (() => Promise<void>) | undefined;
 
+/** Keeps the keys of a moving bucket from finding older reference rows at its destination than at its source. */
+export interface ReferenceCopies {
+  /** Returns whether this replica set has reference spaces, and throws if a destination might ignore them. */
+  areNeeded(): boolean;
+  /** Resolves when this replica set has the reference rows of `source`. `isNeeded` is the source's `areNeeded`. */
+  catchUp(source: string, isNeeded: boolean): Promise<void>;
+}
+
 /** Calls another replica set's leader. Rejects with the error of the peer call, or NO_LEADER if no leader is known. */
 export type CallLeader = <M extends PeerMethod>(
   replicaSetUuid: string,

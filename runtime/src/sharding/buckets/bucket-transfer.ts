@@ -27,6 +27,7 @@ import {
   type BucketStorage,
   type CallLeader,
   changeBuckets,
+  type ReferenceCopies,
 } from './bucket-storage.ts';
 import { ChunkStream } from './chunk-stream.ts';
 import { type CopyLimits, WritableCopy } from './writable-copy.ts';
@@ -38,6 +39,7 @@ export interface BucketTransferOptions {
   readonly references: BucketReferences;
   readonly callLeader: CallLeader;
   readonly awaitCopies?: AwaitCopies;
+  readonly referenceCopies?: ReferenceCopies;
 }
 
 /** The size limits of one chunk of rows. The destination applies such a chunk in about half a millisecond. */
@@ -84,6 +86,8 @@ export class BucketTransfer {
    * write, the buckets stay with this replica set. Without `writable`, no write function may be running on them.
    */
   async run(writable?: CopyLimits): Promise<readonly BucketRow[]> {
+    // This throws before any bucket is closed to writes, if the transfer could not end.
+    this.#options.referenceCopies?.areNeeded();
     try {
       if (writable === undefined) await this.#sendFrozen();
       else await this.#sendWritable(writable);
@@ -121,7 +125,7 @@ export class BucketTransfer {
       if (rowCount > 0) await this.chunks.send({ migrations, parts }, rowCount);
     } while (from !== undefined);
     await this.chunks.applied();
-    await this.#call(bucketMethods.end, { ...this.#transfer, ...this.chunks.sent });
+    await this.#call(bucketMethods.end, this.#end());
   }
 
   async #sendWritable(limits: CopyLimits): Promise<void> {
@@ -142,10 +146,15 @@ export class BucketTransfer {
       const buckets = await this.#nextGeneration('sending', begun);
       await this.#call(bucketMethods.tail, { ...this.#transfer, buckets });
       const counts = await copy.finish();
-      await this.#call(bucketMethods.end, { ...this.#transfer, ...this.chunks.sent, counts });
+      await this.#call(bucketMethods.end, { ...this.#end(), counts });
     } finally {
       copy.stop();
     }
+  }
+
+  #end(): PeerInput<typeof bucketMethods.end> {
+    const end = { ...this.#transfer, ...this.chunks.sent };
+    return this.#options.referenceCopies?.areNeeded() ? { ...end, hasReferenceSpaces: true } : end;
   }
 
   /** Catches up, and closes the buckets to write functions. Writes resume for a while if a running function is slow. */

@@ -63,6 +63,8 @@ export const endSchema = transferSchema.extend({
   checksum: z.int().min(0),
   /** The row counts of the source's memory spaces. They replace `rows` if rows may have been sent more than once. */
   counts: z.array(z.object({ space: z.string(), rows: z.int().min(0) })).optional(),
+  /** Set if the source has reference spaces. It needs the capability `reference-spaces`. */
+  hasReferenceSpaces: z.boolean().optional(),
 });
 
 /** Tells the destination whether the source has committed the transfer (`sent`) or aborted it (`kept`). */

@@ -88,8 +88,9 @@ export async function createSpace(
 
 export function createSpaceIn(transaction: Transaction, definition: SpaceDefinition): void {
   const { name, format, indexes, engine = 'memory', ack, isSync, shardingKey } = definition;
+  const { isReference } = definition;
   const isNew = transaction.space(name) === undefined;
-  transaction.createSpace(name, { format, engine, ack, isSync, ifNotExists: true });
+  transaction.createSpace(name, { format, engine, ack, isSync, isReference, ifNotExists: true });
   for (const index of indexes) transaction.createIndex(name, { ...index, ifNotExists: true });
   // A space with `bucket_id` must have an index on it, or its rows would be left behind when their buckets move.
   if (format.some((field) => field.name === BUCKET_ID)) {

@@ -137,6 +137,6 @@ export class StrandedSpaces {
 function unshardedSpaces(reader: Reader): readonly string[] {
   return reader
     .spaces()
-    .filter((space) => !isSharded(space) && !isOwnSpace(space.name))
+    .filter((space) => !isSharded(space) && space.isReference !== true && !isOwnSpace(space.name))
     .map(({ name }) => name);
 }

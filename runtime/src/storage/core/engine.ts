@@ -106,6 +106,8 @@ export interface SpaceOptions extends CreateOptions, AcknowledgementOptions {
   readonly format: readonly FieldOptions[];
   /** Default: `memory`. Use `disk` for a space that is larger than memory. */
   readonly engine?: SpaceEngine;
+  /** See `spaces/reference-spaces.ts`. Default: false. */
+  readonly isReference?: boolean | undefined;
 }
 
 /** Decodes a stored tuple, whose bytes are valid only during the call. The default decoder returns plain values. */

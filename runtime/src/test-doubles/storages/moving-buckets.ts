@@ -80,6 +80,10 @@ class Leader {
       isLocked: () => set.isLocked,
       hasWeight: () => set.weight > 0,
       intake: () => set.intake,
+      referenceCopies: {
+        areNeeded: () => world.catchUp !== undefined,
+        catchUp: async (_source, isNeeded) => world.catchUp?.(isNeeded),
+      },
       leaderOf: (other) => ({ uuid: other, term: world.setOf(other).term }),
       callLeader: typedCalls((to, method, body) => world.call(uuid, to, method, body)),
       otherReplicaSets: () => [A, B].filter((other) => other !== uuid && set.knowsOthers),
@@ -159,6 +163,8 @@ export class MovingBuckets {
   onMessage: (message: { readonly method: string; readonly when: 'asked' | 'answered' }) => void =
     () => undefined;
   hasWritableTransfers = true;
+  /** If set, there are reference spaces, and this stands for fetching them from a bucket's source. */
+  catchUp: ((isNeeded: boolean) => void) | undefined;
   readonly a = new ReplicaSet(A, this);
   readonly b = new ReplicaSet(B, this);
 

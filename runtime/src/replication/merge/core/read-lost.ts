@@ -4,6 +4,7 @@ import type { Tuple } from '../../../net/core/values/values.ts';
 import { BUCKET_SPACE } from '../../../storage/core/buckets/bucket-row.ts';
 import { isStreamSpace } from '../../../storage/core/capture/stream-spaces.ts';
 import { isOwnSpace } from '../../../storage/core/spaces/own-spaces.ts';
+import { VERSION_SPACE } from '../../../storage/core/spaces/reference-spaces.ts';
 import type { Integer } from '../../../storage/core/spaces/sequences.ts';
 import {
   type BranchState,
@@ -72,6 +73,13 @@ const BLOCKS: Readonly<Record<NonNullable<BranchState['blocked']>, Objection>> =
   },
 };
 
+const OF_REFERENCE: Objection = {
+  reason: 'rejected',
+  message:
+    'A write to a reference space is not merged. Call its mutation again, unless the space has the write already.',
+  mayApply: false,
+};
+
 const NO_BYTES = new Uint8Array();
 
 export function readLost(
@@ -85,11 +93,14 @@ export function readLost(
     else reader.other(row);
   }
   const { changes, sequences, copyOf, state } = reader;
+  const { first, rows } = transaction;
+  const place = { first, next: first + rows.length, sequences, copyOf, state };
+  // The surviving side fetches its own copy of the reference spaces.
+  if (reader.isReferenceCopy) return { ...place, changes: [], objection: undefined };
   const found = [state.blocked === null ? undefined : BLOCKS[state.blocked], ...reader.objections];
   const objections = found.filter((one) => one !== undefined);
   const objection = objections.find(({ mayApply }) => !mayApply) ?? objections[0];
-  const { first, rows } = transaction;
-  return { first, next: first + rows.length, changes, sequences, objection, copyOf, state };
+  return { ...place, changes, objection };
 }
 
 class LostReader {
@@ -98,6 +109,7 @@ class LostReader {
   readonly objections: Objection[] = [];
   copyOf: Progress | undefined;
   state: BranchState;
+  isReferenceCopy = false;
   readonly #nameOf: (spaceId: number) => string | undefined;
 
   constructor(state: BranchState, nameOf: (spaceId: number) => string | undefined) {
@@ -110,6 +122,11 @@ class LostReader {
     const use = useOf(space);
     if (space === PROGRESS_SPACE && kind === 'replace')
       this.copyOf = progressOf(decode(bytes) as Tuple);
+    if (space === VERSION_SPACE) {
+      this.isReferenceCopy = (decode(bytes) as Tuple)[2] === true;
+      this.objections.push(OF_REFERENCE);
+      return;
+    }
     // A receipt expires on the surviving side by itself, and until then it keeps a retry from running again.
     if (use === 'derived' || (use === 'receipt' && kind === 'delete')) return;
     // A cause tells a restore where to cut the WALs at the time of the lost write, which has passed.

@@ -75,9 +75,10 @@ export function hasAdditions({
 function optionConflicts(stored: SpaceShape, wanted: SpaceShape): ShapeDifference[] {
   const compare = (what: string, show: (shape: SpaceShape) => string): ShapeDifference[] =>
     show(stored) === show(wanted) ? [] : [{ what, stored: show(stored), wanted: show(wanted) }];
-  const sharding = compare('the sharding key', ({ shardingKey }) =>
-    shardingKey ? `(${shardingKey.join(', ')})` : 'none',
-  );
+  const sharding = compare('the sharding key', ({ shardingKey, isReference }) => {
+    if (shardingKey) return `(${shardingKey.join(', ')})`;
+    return isReference ? 'everywhere' : 'none';
+  });
   const func = compare(
     'the sharding function',
     ({ shardingFunction = 'none' }) => shardingFunction,

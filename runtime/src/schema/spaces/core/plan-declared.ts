@@ -126,6 +126,11 @@ export function explainRefusal(
 ): string {
   const space = wanted.name;
   const problem = `Space "${space}" cannot be changed as it is declared: ${showDifferences(differences)}.`;
+  const isOfReference = differences.some(
+    ({ isFinal, stored, wanted: declared }) => isFinal && [stored, declared].includes('everywhere'),
+  );
+  if (isOfReference)
+    return `${problem} Restore the declaration, or declare a space with a new name and copy the rows to it with mutations.`;
   if (differences.some(({ isFinal }) => isFinal === true))
     return `${problem}${keyAdvice(wanted, differences)} Stored rows cannot change their buckets. Restore the declaration, or declare a space with a new name and copy the rows to it through crud.`;
   const { known, rehearsed } = migrations;

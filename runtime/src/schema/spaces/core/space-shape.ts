@@ -38,6 +38,7 @@ export interface SpaceShape {
   readonly engine: SpaceEngine;
   readonly ack?: 'local';
   readonly isSync: boolean;
+  readonly isReference?: true;
   readonly format: readonly FieldFormat[];
   readonly indexes: readonly IndexShape[];
   readonly shardingKey?: readonly string[];
@@ -60,6 +61,7 @@ export const spaceShapeSchema: z.ZodType<SpaceShape, SpaceShape> = z.object({
   engine: z.enum(['memory', 'disk']),
   ack: z.literal('local').exactOptional(),
   isSync: z.boolean(),
+  isReference: z.literal(true).exactOptional(),
   format: z.array(
     z.object({
       name: z.string(),
@@ -131,6 +133,7 @@ function shapeOf(space: SpaceDefinition, sharding: Sharding | undefined): SpaceS
     engine,
     ...(ack && { ack }),
     isSync,
+    ...(space.isReference && { isReference: true }),
     format,
     indexes,
     ...(sharding && { shardingKey: sharding.key, shardingFunction: sharding.func }),
@@ -143,7 +146,7 @@ function shapeOf(space: SpaceDefinition, sharding: Sharding | undefined): SpaceS
  */
 export function createShape(transaction: Transaction, shape: SpaceShape): void {
   const { name, format, engine, ack, isSync, shardingKey: key, shardingFunction = '' } = shape;
-  transaction.createSpace(name, { format, engine, ack, isSync });
+  transaction.createSpace(name, { format, engine, ack, isSync, isReference: shape.isReference });
   for (const index of shape.indexes) transaction.createIndex(name, index);
   const func = shardingFunctionName(shardingFunction) ?? DEFAULT_SHARDING_FUNCTION;
   if (key !== undefined) storeSharding(transaction, name, { key, func });

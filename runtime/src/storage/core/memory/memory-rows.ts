@@ -30,6 +30,7 @@ import { DiscardedTuples } from './discarded-tuples.ts';
 import { MemoryBudget } from './memory-budget.ts';
 import { MemorySpace, type SpaceMemory } from './memory-space.ts';
 import { locateField, MISSING } from './raw-values.ts';
+import { ReferenceGuard } from './reference-guard.ts';
 
 interface DataChange {
   readonly space: MemorySpace;
@@ -114,6 +115,7 @@ export class MemoryRows {
       separatesUuids: options.separatesUuids ?? (() => true),
       supportsPaths: options.supportsPaths ?? (() => true),
       isClusterReadOnly: options.isClusterReadOnly ?? (() => false),
+      references: new ReferenceGuard(options.wallMs ?? (() => 0)),
     };
     this.#discarded = new DiscardedTuples(arena);
     budget.isFreeing = () => this.hasGarbage;

@@ -29,6 +29,7 @@ import {
   spaceAcknowledgement,
   spaceEngine,
   spaceFormat,
+  spaceReference,
 } from '../spaces/space-definition.ts';
 import type { Sequence } from './catalog.ts';
 import { FormatCheck } from './format-check.ts';
@@ -48,16 +49,18 @@ export class MemorySchema {
     const format = spaceFormat(name, options.format);
     const acknowledgement = spaceAcknowledgement(name, options);
     const engine = spaceEngine(name, options.engine);
+    const reference = spaceReference(name, options);
     const existing = catalog.find(name)?.definition;
     if (existing !== undefined) {
       const same =
         options.ifNotExists === true &&
         admitsFormat(existing.format, format) &&
         existing.engine === engine.engine &&
+        existing.isReference === reference.isReference &&
         sameAcknowledgement(existing, acknowledgement);
       return same ? existing : refuseExisting(`Space "${name}"`);
     }
-    const basics = { id: catalog.nextId, name, format, indexes: [] };
+    const basics = { id: catalog.nextId, name, format, indexes: [], ...reference };
     const space = this.#engine.newSpace({ ...basics, ...acknowledgement, ...engine });
     catalog.add(space);
     this.#engine.changedSchema(

@@ -28,6 +28,7 @@ import type { IndexMemory, MemoryIndex } from './indexes/memory-index.ts';
 import { MisfitRows } from './paths/misfit-rows.ts';
 import { newIndex, PathIndex } from './paths/path-index.ts';
 import { type LocatedRow, misfitError } from './paths/row-entries.ts';
+import type { ReferenceGuard } from './reference-guard.ts';
 import { ShardedRows } from './sharded-rows.ts';
 import { KeyCheck, TupleCheck } from './tuple-check.ts';
 import { findOtherSpelling } from './uuid-spellings.ts';
@@ -43,6 +44,7 @@ export interface SpaceMemory extends IndexMemory {
   readonly supportsPaths: () => boolean;
   /** Whether the whole cluster is in read-only mode. */
   readonly isClusterReadOnly: () => boolean;
+  readonly references: ReferenceGuard;
 }
 
 export interface PutOptions {
@@ -81,6 +83,7 @@ export class MemorySpace {
   /** The total size of the tuples in memory. */
   tupleBytes = 0;
   readonly #memory: SpaceMemory;
+  readonly #isReference: boolean;
   /** Set only for the `_bucket` space, which reports each of its changes to the bucket table. */
   readonly #buckets: BucketTable | undefined;
   #definition: SpaceDefinition;
@@ -99,6 +102,7 @@ export class MemorySpace {
     this.#memory = memory;
     this.#buckets = definition.name === BUCKET_SPACE ? memory.buckets : undefined;
     this.id = definition.id;
+    this.#isReference = definition.isReference === true;
     this.isLocal = definition.ack === 'local';
     this.saysSharding = saysSharding(definition.name);
     this.#definition = { ...definition, indexes: [] };
@@ -343,6 +347,7 @@ export class MemorySpace {
   /** `isMoving` marks a row of a bucket that is being transferred, which a read-only cluster still accepts. */
   requireWritable(isMoving = false): void {
     if (!isMoving && this.#memory.isClusterReadOnly()) refuseInReadOnly(this.name);
+    if (this.#isReference && !isMoving) this.#memory.references.requirePermit(this.name);
     if (!this.isReadOnly) return;
     throw new ClusterError('SCHEMA_STALE', {
       message: `A migration is changing the schema of space "${this.name}". Nothing was written. Retry later.`,
@@ -442,6 +447,12 @@ export class MemorySpace {
       this.sharding?.requireFree(found);
       this.#refuseDuplicate(index);
     }
+    this.#requireRoom(size, previous, isMoving);
+  }
+
+  #requireRoom(size: number, previous: number, isMoving: boolean): void {
+    if (this.#isReference && !isMoving)
+      this.#memory.references.requireRoom(this, size, this.#sizeOf(previous));
     // A full instance must still change the state of its buckets, or it could not send any away. Each has one small row.
     if (!this.#memory.arena.hasRoomFor(size) && this.name !== BUCKET_SPACE)
       this.#memory.budget.refuse(this.name);

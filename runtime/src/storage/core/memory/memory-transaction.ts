@@ -45,6 +45,7 @@ import { MovingRows } from './moving-rows.ts';
 import { PathIndex } from './paths/path-index.ts';
 import { PathScan } from './paths/path-scan.ts';
 import { fieldCount } from './raw-values.ts';
+import { ReferenceRows } from './reference-rows.ts';
 import { iterators, noOrder, Selection } from './selection.ts';
 import { type SimpleUpdate, writeSimpleUpdate } from './simple-update.ts';
 import { type StableRange, StableScan } from './stable-scan.ts';
@@ -71,11 +72,13 @@ export class MemoryTransaction implements OpenTransaction {
 
   commit(): number {
     this.#ended = true;
+    this.#engine.memory.references.endTransaction();
     return this.#engine.commitChanges();
   }
 
   rollback(): void {
     this.#ended = true;
+    this.#engine.memory.references.endTransaction();
     this.#engine.rollbackChanges();
   }
 
@@ -83,6 +86,12 @@ export class MemoryTransaction implements OpenTransaction {
   get moving(): MovingRows {
     assert(!this.#ended, 'a transaction must not be used after it ends');
     return new MovingRows(this.#engine, this.touched);
+  }
+
+  /** The operations on reference spaces. */
+  get references(): ReferenceRows {
+    assert(!this.#ended, 'a transaction must not be used after it ends');
+    return new ReferenceRows(this.#engine, this);
   }
 
   /** The operations on a system space whose rows the runtime encodes itself. */

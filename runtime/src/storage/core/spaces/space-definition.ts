@@ -78,6 +78,8 @@ export interface SpaceDefinition extends SpaceAcknowledgement {
   readonly indexes: readonly IndexDefinition[];
   /** The storage engine. It is absent for a space that is kept in memory. */
   readonly engine?: 'disk';
+  /** Set for a space that every storage has a copy of. See `reference-spaces.ts`. */
+  readonly isReference?: true;
 }
 
 export interface AcknowledgementOptions {
@@ -189,6 +191,25 @@ export function spaceEngine(
   throw invalid(`${space}.engine`, `The engine must be memory or disk, not "${given}".`);
 }
 
+/** Validates `isReference`, and returns it as a stored definition has it. */
+export function spaceReference(
+  space: string,
+  options: AcknowledgementOptions & {
+    readonly format: readonly FieldOptions[];
+    readonly engine?: SpaceEngine;
+    readonly isReference?: boolean | undefined;
+  },
+): { readonly isReference?: true } {
+  if (options.isReference !== true) return {};
+  if (options.engine === 'disk')
+    throw invalid(`${space}.engine`, 'A reference space is kept in memory. Remove "engine".');
+  if (options.ack !== undefined)
+    throw invalid(`${space}.ack`, 'A failover must not undo reference rows. Remove "ack".');
+  if (options.format.some(({ name }) => name === 'bucket_id'))
+    throw invalid(`${space}.format`, 'A reference space is not sharded. Remove "bucket_id".');
+  return { isReference: true };
+}
+
 /** Returns the collation as a stored definition has it. The default, `binary`, is omitted. */
 function stored(collation: Collation | undefined): { readonly collation?: Collation } {
   return collation === undefined || collation === 'binary' ? {} : { collation };
@@ -248,6 +269,7 @@ export function completeDefinition(
     readonly format: readonly FieldOptions[];
     readonly indexes: readonly IndexOptions[];
     readonly engine?: SpaceEngine;
+    readonly isReference?: boolean | undefined;
   },
 ): SpaceDefinition {
   const { name } = options;
@@ -259,6 +281,7 @@ export function completeDefinition(
     indexes,
     ...spaceAcknowledgement(name, options),
     ...spaceEngine(name, options.engine),
+    ...spaceReference(name, options),
   };
   for (const index of options.indexes) indexes.push(indexDefinition(space, index));
   return space;

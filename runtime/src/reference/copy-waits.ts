@@ -1,0 +1,71 @@
+/** Serves the call option `waitFor: 'copies'` on the caller's instance. */
+import { resultInJson } from '../crud/json/result-in-json.ts';
+import type { Clock } from '../foundation/clock.ts';
+import { ClusterError } from '../foundation/errors.ts';
+import type { RouterService } from '../sharding/router/router-service.ts';
+import { referenceMethods } from './peer-methods.ts';
+
+export interface CopyWaitsOptions {
+  readonly clock: Clock;
+  readonly router: Pick<RouterService, 'ask' | 'nameOf'>;
+  readonly storagesOf: (group: string) => readonly string[];
+}
+
+const RETRY_MS = 20;
+const RETRY_MS_MAX = 500;
+const ATTEMPT_MS = 8000;
+/** The wait ends this long before the call's deadline, so that a client gets its error and not a timeout. */
+const REPLY_MS = 250;
+
+export class CopyWaits {
+  readonly #options: CopyWaitsOptions;
+
+  constructor(options: CopyWaitsOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * Calls `mutate`, and resolves with its result once every storage of the group has what the owner had then. A storage
+   * without buckets counts too, because it may receive some.
+   */
+  async after(
+    {
+      fn,
+      group,
+      timeoutMs,
+    }: { readonly fn: string; readonly group: string; readonly timeoutMs: number },
+    mutate: () => Promise<Uint8Array>,
+  ): Promise<Uint8Array> {
+    const { clock, storagesOf } = this.#options;
+    const deadlineMs = clock.monotonicMs() + timeoutMs - Math.min(REPLY_MS, timeoutMs / 10);
+    const result = await mutate();
+    const reasons = await Promise.all(
+      storagesOf(group).map((uuid) => this.#sync(uuid, group, deadlineMs)),
+    );
+    const reason = reasons.find((each) => each !== undefined);
+    if (reason === undefined) return result;
+    const shown = resultInJson(result);
+    throw new ClusterError('COPIES_LAGGING', {
+      message: `${fn} was applied, but ${reason}`,
+      details: { applied: true, ...(shown !== undefined && { result: shown }) },
+    });
+  }
+
+  /** Resolves with undefined once the replica set has confirmed its copy, or at the deadline with why it has not. */
+  async #sync(uuid: string, group: string, deadlineMs: number): Promise<string | undefined> {
+    const { clock, router, storagesOf } = this.#options;
+    const leftMs = (): number => Math.floor(deadlineMs - clock.monotonicMs());
+    let reason = 'The call had no time left to ask it.';
+    for (let delayMs = RETRY_MS; leftMs() > 0; delayMs = Math.min(2 * delayMs, RETRY_MS_MAX)) {
+      if (!storagesOf(group).includes(uuid)) return undefined;
+      try {
+        await router.ask(uuid, referenceMethods.sync, {}, Math.min(leftMs(), ATTEMPT_MS));
+        return undefined;
+      } catch (error) {
+        reason = error instanceof Error ? error.message : String(error);
+      }
+      await clock.sleep(Math.max(0, Math.min(delayMs, leftMs())));
+    }
+    return `replica set ${router.nameOf(uuid)} has not confirmed its copy of the reference spaces. ${reason}`;
+  }
+}

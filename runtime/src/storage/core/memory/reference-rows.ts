@@ -1,0 +1,117 @@
+/** The operations of a transaction on reference spaces. Copies are read and written without decoding their rows. */
+import { MsgpackWriter } from '../../../net/core/msgpack/encode.ts';
+import { skip } from '../../../net/core/msgpack/skip.ts';
+import type { Transaction } from '../engine.ts';
+import { readVersion, writeVersion } from '../spaces/reference-spaces.ts';
+import { findExactly } from './changed-keys.ts';
+import type { MemoryRows } from './memory-rows.ts';
+import type { MemorySpace } from './memory-space.ts';
+import { locateField } from './raw-values.ts';
+
+export class ReferenceRows {
+  readonly #engine: MemoryRows;
+  readonly #transaction: Transaction & { readonly touched: Set<number> };
+
+  constructor(engine: MemoryRows, transaction: Transaction & { readonly touched: Set<number> }) {
+    this.#engine = engine;
+    this.#transaction = transaction;
+  }
+
+  /** Lets a mutation on the owner write to a space, and raises the version once per transaction. */
+  open(name: string): void {
+    const { references } = this.#engine.memory;
+    if (!references.isRaised) this.#set(this.#after(readVersion(this.#transaction)), false);
+    references.isRaised = true;
+    references.permit(name);
+  }
+
+  /** Lets a migration change a space. Every replica set runs the migration, so the version stays. */
+  openForMigration(name: string): void {
+    this.#engine.memory.references.permit(name);
+  }
+
+  /** Gives the rows a version above that of another replica set, which then replaces its own with them. */
+  outrank(version: number): void {
+    this.#set(this.#after(version), true);
+  }
+
+  /** Records the version of the rows that were copied in this transaction. */
+  adopt(version: number): void {
+    this.#set(version, true);
+  }
+
+  /** Returns the concatenated tuples of a space in the order of its primary key. */
+  read(name: string): Uint8Array {
+    const space = this.#space(name);
+    const writer = new MsgpackWriter(space.tupleBytes + 1);
+    const range = { index: space.primary().definition.name, key: Uint8Array.of(0x90) };
+    this.#transaction.visit(name, { ...range, iterator: 'ALL', limit: space.size }, (...tuple) =>
+      writer.raw(tuple[0], tuple[1], tuple[2]),
+    );
+    return writer.take();
+  }
+
+  /**
+   * Makes a space hold exactly these tuples, and leaves those that it has already untouched. All deletes come first, so
+   * that rows can swap the values of a unique index. Like a bucket transfer, it works in a read-only cluster.
+   */
+  overwrite(name: string, rows: Uint8Array): void {
+    const space = this.#space(name);
+    const key = new MsgpackWriter();
+    const kept = new Set<number>();
+    const added: (readonly [start: number, end: number])[] = [];
+    for (let at = 0, end = 0; at < rows.length; at = end) {
+      end = skip(rows, at);
+      writePrimaryKey(space, rows, at, key);
+      const handle = findExactly(space, key.bytes, 0);
+      if (handle !== 0 && this.#equals(handle, rows.subarray(at, end))) kept.add(handle);
+      else added.push([at, end]);
+    }
+    for (const handle of space.handles())
+      if (!kept.has(handle)) this.#engine.collect(space, handle);
+    for (const [start, end] of added) {
+      space.check.check(rows, start, end);
+      this.#engine.receive(space, rows, start, end);
+    }
+  }
+
+  #equals(handle: number, tuple: Uint8Array): boolean {
+    const { arena } = this.#engine.memory;
+    const [chunk, start] = [arena.chunkOf(handle), arena.startOf(handle)];
+    if (arena.sizeOf(handle) !== tuple.length) return false;
+    for (let at = 0; at < tuple.length; at++) if (chunk[start + at] !== tuple[at]) return false;
+    return true;
+  }
+
+  #after(version: number): number {
+    return Math.max(version + 1, Math.floor(this.#engine.memory.references.wallMs()));
+  }
+
+  /** The version may use the memory reserve, so that deletes still work when the memory is full. */
+  #set(version: number, isDerived: boolean): void {
+    const { budget, references } = this.#engine.memory;
+    budget.withReserve(() => writeVersion(this.#transaction, version, isDerived));
+    references.versionWrites += 1;
+  }
+
+  #space(name: string): MemorySpace {
+    const space = this.#engine.catalog.byName(name);
+    this.#transaction.touched.add(space.id);
+    return space;
+  }
+}
+
+function writePrimaryKey(
+  space: MemorySpace,
+  rows: Uint8Array,
+  at: number,
+  key: MsgpackWriter,
+): void {
+  const { parts } = space.primary().definition;
+  key.length = 0;
+  key.arrayHeader(parts.length);
+  for (const { field } of parts) {
+    const start = locateField(rows, at, field);
+    key.raw(rows, start, skip(rows, start));
+  }
+}
