@@ -7,9 +7,6 @@ spec:
   image: localhost/tonearm/shop:dev
   failover:
     mode: Stateful
-  config:
-    app.roles.shop:
-      prices: { tea: 450, mug: 1200, kettle: 3900 }
   replicaSets:
     - name: router
       count: 1

@@ -31,7 +31,6 @@ export async function runReport(session: Session): Promise<SuiteResult> {
       storages: [2, 2],
       bucketCount: 30_000,
       application: path.join(import.meta.dirname, 'targets/report-application.ts'),
-      config: { 'app.roles.shop': { prices: { tea: 450 } } },
     }),
   );
   await Promise.all([cluster.settled(0), cluster.settled(1)]);

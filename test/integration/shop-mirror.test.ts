@@ -20,12 +20,12 @@ it('the mirror has the rows of the shop, also after a kill and a new copy', { sk
   await using one = await startInstance({
     roles: [shop, mirrorRole],
     enabled: [mirrorRole.name, 'crud-storage', 'crud-router'],
-    sections: { [shop.name]: { prices: { tea: 450 } } },
   });
   await using client = await connect({ ...one, timeoutMs: 30_000 });
   await using mirror = new ShopMirror(postgres);
   assert.equal((await one.request('POST', '/admin/database-users', MIRROR_USER)).status, 201);
   const store = client.role<typeof shop>(shop.name);
+  await store.addFirstPrices();
   const buy = async (customer_id: string, name: string): Promise<void> => {
     await store.register({ customer_id, name });
     await store.deposit({ customer_id, amount: 1000 });

@@ -50,7 +50,6 @@ describe("the shop's page", { skip: !prepareBrowser() && 'needs chromium' }, () 
         { name: 'a', roles: ['app.roles.logins'] },
         { name: 'b', roles: ['app.roles.logins'] },
       ],
-      config: { 'app.roles.shop': { prices: { tea: 450 } } },
       env: { SHOP_JWT_SECRET: SECRET },
     });
     ada = await Tab.open(browser, `${cluster.url}/`);

@@ -1,15 +1,29 @@
 /** The shop's logic. Each function runs on the storage that has the customer's rows. */
-import { AppError, defineRole, mutation, query, queryAll } from '@tonearm/runtime/role';
+import { AppError, defineRole, mutation, query, queryAll, reference } from '@tonearm/runtime/role';
 import { z } from 'zod';
-import { customers, orders, wallets } from './spaces.ts';
+import { customers, orders, prices, wallets } from './spaces.ts';
 import { credit, refund, transfer } from './transfers.ts';
 
-const shopConfig = z.object({ prices: z.record(z.string(), z.int().positive()) });
+const FIRST_PRICES = { tea: 450, mug: 1200, kettle: 3900 };
 
 const customer = z.strictObject({ customer_id: z.string().min(1) });
 
 export const basket = z.strictObject({
   items: z.array(z.strictObject({ sku: z.string(), quantity: z.int().min(1).max(1000) })).min(1),
+});
+
+const setPrice = mutation({
+  input: prices.validator.extend({ price: z.int().positive() }),
+  by: reference,
+  run: (tx, input) => tx(prices).replace(input),
+});
+
+const addFirstPrices = mutation({
+  by: reference,
+  run(tx) {
+    if (tx(prices).count() > 0) return;
+    for (const [sku, price] of Object.entries(FIRST_PRICES)) tx(prices).insert({ sku, price });
+  },
 });
 
 const register = mutation({
@@ -30,10 +44,9 @@ const deposit = mutation({
 const checkout = mutation({
   input: customer.extend(basket.shape),
   by: (input) => input.customer_id,
-  run(tx, { customer_id, items }, { config, now }) {
-    const prices = new Map(Object.entries(config(shopConfig).prices));
+  run(tx, { customer_id, items }, { now }) {
     const lines = items.map(({ sku, quantity }) => {
-      const price = prices.get(sku);
+      const price = tx(prices).get(sku)?.price;
       if (price === undefined) throw new AppError('NO_SUCH_PRODUCT', { details: { sku } });
       return { sku, quantity, price };
     });
@@ -90,8 +103,32 @@ const report = queryAll({
 
 export const shop = defineRole({
   name: 'app.roles.shop',
-  config: shopConfig,
-  spaces: [customers, wallets, orders],
-  functions: { register, deposit, checkout, transfer, account, listOrders, report },
+  spaces: [customers, wallets, orders, prices],
+  functions: {
+    setPrice,
+    addFirstPrices,
+    register,
+    deposit,
+    checkout,
+    transfer,
+    account,
+    listOrders,
+    report,
+  },
   jobs: [credit, refund],
+  tasks: {
+    'give a new shop its prices': {
+      async run(context, { sleep }): Promise<void> {
+        // The call fails until a new cluster has started.
+        while ((await context.space(prices.name).count()) === 0) {
+          try {
+            await context.call(shop).addFirstPrices();
+          } catch (error) {
+            context.logger.debug({ error }, 'the prices could not be added yet');
+          }
+          await sleep(500);
+        }
+      },
+    },
+  },
 });

@@ -1,4 +1,4 @@
-/** All three spaces are sharded by the customer, so one transaction can change a wallet and an order together. */
+/** All spaces but the prices are sharded by the customer, so one transaction can change a wallet and an order together. */
 import { defineSpace } from '@tonearm/runtime/role';
 import { z } from 'zod';
 
@@ -15,6 +15,14 @@ export const wallets = defineSpace({
   fields: { customer_id: 'string', balance: 'unsigned' },
   primaryKey: ['customer_id'],
   shardingKey: ['customer_id'],
+});
+
+/** Every storage has a copy of this reference space, so a checkout reads it in its own transaction. */
+export const prices = defineSpace({
+  name: 'price',
+  fields: { sku: 'string', price: 'unsigned' },
+  primaryKey: ['sku'],
+  shardingKey: 'everywhere',
 });
 
 export const orders = defineSpace({

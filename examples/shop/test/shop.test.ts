@@ -4,13 +4,14 @@ import { startRole } from '@tonearm/runtime/testing';
 import { api } from '../roles/api.ts';
 import { shop } from '../roles/shop.ts';
 
-const start = () => startRole(shop, { config: { prices: { tea: 450, mug: 1200 } }, with: [api] });
+const start = () => startRole(shop, { with: [api] });
 const tea = [{ sku: 'tea', quantity: 1 }];
 
 describe('the shop', () => {
   let role: Awaited<ReturnType<typeof start>>;
   before(async () => {
     role = await start();
+    await role.functions.addFirstPrices();
   });
   after(() => role.stop());
 
@@ -31,6 +32,23 @@ describe('the shop', () => {
       balance: 2150,
       orders: 1,
     });
+  });
+
+  it('charges the current price, and keeps it in the order', async () => {
+    const customer_id = await customerWith('ida', 5000);
+    const items = [{ sku: 'spoon', quantity: 1 }];
+    await assert.rejects(role.functions.checkout({ customer_id, items }), {
+      code: 'NO_SUCH_PRODUCT',
+    });
+    for (const price of [100, 150]) {
+      await role.functions.setPrice({ sku: 'spoon', price }, { waitFor: 'copies' });
+      await role.functions.checkout({ customer_id, items });
+    }
+    const { rows } = await role.functions.listOrders({ customer_id });
+    assert.deepEqual(
+      rows.map(({ total }) => total),
+      [150, 100],
+    );
   });
 
   it('rejects an order that the wallet cannot pay for', async () => {

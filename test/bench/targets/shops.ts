@@ -48,7 +48,6 @@ export async function startShopCluster({ resources, options }: Session): Promise
       storages: [2],
       bucketCount: 3000,
       application: path.join(import.meta.dirname, 'shop-application.ts'),
-      config: { 'app.roles.shop': { prices: { tea: 450 } } },
       environment: { TONEARM_LOG_LEVEL: 'info', TONEARM_WAL_MODE: 'write' },
     }),
   );
@@ -56,6 +55,7 @@ export async function startShopCluster({ resources, options }: Session): Promise
   const addresses = `127.0.0.1:${cluster.router.port}`;
   const client = resources.use(await connect({ addresses, password: COOKIE, timeoutMs: 60_000 }));
   const store = client.role<typeof shop>('app.roles.shop');
+  await store.addFirstPrices(undefined, { waitFor: 'copies' });
   let registered = 0;
   const register = async (): Promise<void> => {
     while (registered < options.rows) {

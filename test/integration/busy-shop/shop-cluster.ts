@@ -165,7 +165,7 @@ export class ShopCluster extends RunningCluster {
           failoverTimeoutSeconds: LEASE_SECONDS,
           fencing: { mode: 'Lease', ttlSeconds: LEASE_SECONDS },
         },
-        config: { 'app.roles.shop': { prices: { tea: 450 } }, tubes: { mail: { ttr: 5 } } },
+        config: { tubes: { mail: { ttr: 5 } } },
         backup: { destination: { directory: this.#backups }, archiveIntervalSeconds: 1 },
         replicaSets: [{ name: 'router', ...router }, storage],
       },
