@@ -43,7 +43,7 @@ describe('a lifecycle plan', () => {
   it('names a step that cannot be played', () => {
     assert.throws(
       () => parsePlan('write,fly'),
-      /Step 2, "fly": the steps are write, mutate, import/,
+      /Step 2, "fly": the steps are write, mutate, reference/,
     );
     assert.throws(() => parsePlan('destination-up'), /not possible after the steps before it/);
     assert.throws(() => parsePlan('sets:2'), /write sets:3/);

@@ -85,6 +85,7 @@ async function begin(world: World): Promise<void> {
   assert.deepEqual((await space.insertMany(rows, { timeoutMs: CLIENT_TIMEOUT_MS })).errors, []);
   await insertParcels(await cluster.client(), CLIENT_TIMEOUT_MS);
   if (world.shape.data === 'full') await world.workload.ballast.add(FULL_CHUNKS);
+  await world.workload.rates.raise();
   await write.run(world, '');
   await backup.run(world, '');
   await settleAndCheck(world);

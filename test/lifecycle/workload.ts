@@ -15,6 +15,7 @@ import { ledgerSpaces, rowSpace } from './fixtures/spaces.ts';
 import { type Contents, Ledger } from './ledger.ts';
 import { Mirror } from './mirror.ts';
 import { CLIENT_TIMEOUT_MS, messageOf } from './patience.ts';
+import { Rates } from './rates.ts';
 import { type RunningCluster, SHORT_TIMEOUT_MS } from './running-cluster.ts';
 import { Watcher } from './watcher.ts';
 
@@ -67,6 +68,7 @@ export class Workload {
   tolerated: readonly RegExp[] = [];
   readonly ballast: Ballast;
   readonly watcher: Watcher;
+  readonly rates = new Rates(() => this.#functions());
   readonly counts = { acknowledged: 0, rejected: 0, unknown: 0 };
   readonly #cluster: RunningCluster;
   readonly #random: SeededRandom;
@@ -170,6 +172,7 @@ export class Workload {
         await sleep(LOAD.pauseMs);
       }
     });
+    writers.push(this.#readRates(stop.signal));
     this.#load = { stop, ended: Promise.all([...writers, this.#consume(stop.signal)]) };
     // This only prevents an unhandled rejection. `stopLoad` awaits the same promise, and reports the failure.
     this.#load.ended.catch(() => undefined);
@@ -274,6 +277,13 @@ export class Workload {
     while (!signal.aborted) {
       await pull().catch((error: unknown) => this.#requireExpected(error));
       await sleep(LOAD.consumerPauseMs);
+    }
+  }
+
+  async #readRates(signal: AbortSignal): Promise<void> {
+    while (!signal.aborted) {
+      await this.rates.readNext().catch((error: unknown) => this.#requireExpected(error));
+      await sleep(LOAD.pauseMs);
     }
   }
 

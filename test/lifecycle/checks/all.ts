@@ -3,7 +3,7 @@ import { checkArchive, checkListedTimes } from './archive.ts';
 import { checkConditions } from './conditions.ts';
 import { checkJobs, checkStream } from './jobs-and-streams.ts';
 import { checkReady } from './ready.ts';
-import { checkDeclared, checkMigrations, checkRows } from './rows.ts';
+import { checkDeclared, checkMigrations, checkReference, checkRows } from './rows.ts';
 import { checkWatcher } from './watcher.ts';
 
 /**
@@ -16,6 +16,7 @@ export const checks: readonly ((world: World) => Promise<void>)[] = [
   checkDeclared,
   checkRows,
   checkWatcher,
+  checkReference,
   checkConditions,
   checkJobs,
   checkStream,

@@ -23,6 +23,10 @@ export async function checkRows({ workload, shape }: World): Promise<void> {
   workload.ledger.observe(found, Date.now());
 }
 
+export async function checkReference({ workload, shape }: World): Promise<void> {
+  if (!shape.isStalled) await workload.rates.readAll();
+}
+
 export function requireMatch(subject: string, ledger: Ledger, found: Contents, cut: Cut): void {
   const differences = ledger.differences(found, cut);
   const summary = `${subject} differs from the ledger in ${differences.length} keys, and has ${found.size}:`;

@@ -16,6 +16,7 @@ import { merge } from './merge.ts';
 import { hibernate, readOnly } from './modes.ts';
 import { mutate } from './mutate.ts';
 import { destinationDown, destinationUp, etcdDown, etcdUp } from './outages.ts';
+import { writeReference } from './reference.ts';
 import { restore } from './restore.ts';
 import { switchSite } from './site.ts';
 import { declare, migrate, moveDestination, replicas, rollout, sets, setting } from './spec.ts';
@@ -27,6 +28,7 @@ import { write } from './write.ts';
 export const steps: readonly Step[] = [
   write,
   mutate,
+  writeReference,
   importRows,
   sets,
   replicas,

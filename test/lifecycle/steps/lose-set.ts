@@ -19,7 +19,8 @@ export const loseSet: Step = {
   isQuiet: true,
   choices: ({ sets, isDestinationDown, isEtcdDown, isBusy }) =>
     onlyIf(!isDestinationDown && !isEtcdDown && !isBusy, ['1', '2', '3'].slice(0, sets)),
-  async run({ cluster, workload, shape }, set) {
+  async run(world, set) {
+    const { cluster, workload, shape } = world;
     const name = storageName(Number(set));
     const resource = `replicasets/${name}`;
     const { status } = await cluster.get<ReplicaSet>(resource);
@@ -42,6 +43,7 @@ export const loseSet: Step = {
       (await workload.probe()) !== undefined,
       `${name} has no data, but all writes succeed.`,
     );
+    if (await workload.rates.raiseDuringOutage()) world.count('reference writes in an outage');
     const annotations = { [ANNOTATIONS.restoreFromBackup]: status?.uuid };
     await cluster.api.patch(resource, { metadata: { annotations } });
     await untilPasses(`the restore of ${name}`, async () => {

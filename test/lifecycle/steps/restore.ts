@@ -157,6 +157,8 @@ async function requireExact(world: World, source: Source, cut: Cut): Promise<voi
   const problems = await source.destination.verify();
   const subject = `The restored cluster (verify reports ${problems.length} problems)`;
   requireMatch(subject, source.workload.ledger, found, cut);
+  world.workload.rates.continueFrom(source.workload.rates, cut);
+  await world.workload.rates.readAll();
   // `verify` correctly reports a problem until the restored cluster has taken its first backup, so it is retried.
   await untilPasses('verify to pass', async () => {
     const left = await source.destination.verify();

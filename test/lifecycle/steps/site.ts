@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { ClusterError } from '@tonearm/runtime/client';
 import { requireMatch } from '../checks/rows.ts';
-import { Ledger } from '../ledger.ts';
+import { Ledger, PRESENT } from '../ledger.ts';
 import { CLIENT_TIMEOUT_MS } from '../patience.ts';
 import { onlyIf, type Step } from '../step.ts';
 import { PROBES } from '../workload.ts';
@@ -34,6 +34,7 @@ async function requireTakenOver(from: Incarnation, to: Incarnation): Promise<voi
   requireMatch('The cluster that took over', from.workload.ledger, found, cut);
   to.workload.ledger = new Ledger(found);
   to.workload.continueFrom(from.workload);
+  to.workload.rates.continueFrom(from.workload.rates, cut);
   await requireReadOnly(from);
 }
 
@@ -53,6 +54,8 @@ export const switchSite: Step = {
     if (!world.wasBusy) {
       await requireRejected(world);
       await world.cluster.awaitConditions({ Following: 'True', Ready: 'True Standby' });
+      world.workload.rates.continueFrom(workload.rates, PRESENT);
+      await world.workload.rates.readAll();
     }
     await world.cluster.api.apply(withSpec(manifest, { standby: { promote: { seal } } }));
     await cluster.api.apply(withSpec(manifest, { seal }));
