@@ -40,8 +40,8 @@ export class Watcher {
       const client = await this.#connect();
       const watch = client?.role<typeof storage>('storage').balance.watch;
       const follow = async (id: number): Promise<void> => {
-        const onError = (): void => void this.latest.delete(id);
-        for await (const value of watch?.(id, { onError }) ?? []) this.#saw(id, value);
+        const onStale = (): void => void this.latest.delete(id);
+        for await (const value of watch?.(id, { onStale }) ?? []) this.#saw(id, value);
       };
       await Promise.all(
         this.ids.map((id) =>

@@ -229,7 +229,7 @@ describe('live queries', { timeout: 120_000 }, () => {
       await rejects('set', [{ id: 'j', value: 1 }], /app\.set is a mutation/);
       await rejects('value', [7], /^input: /);
       await rejects('value', ['x'.repeat(20_000)], /the limit is 16384/);
-      await rejects('value', ['j', { onerror: 1 }], /onerror is not an option.*onError/);
+      await rejects('value', ['j', { onstale: 1 }], /onstale is not an option.*onStale/);
     }
     const misspelt = client.role('app') as Record<string, typeof role.functions.value>;
     await assert.rejects(
@@ -280,7 +280,7 @@ describe('live queries', { timeout: 120_000 }, () => {
     await large.next();
     const errors: ClusterError[] = [];
     await using second = open(
-      role.functions.text.watch('n', { onError: (error) => errors.push(error) }),
+      role.functions.text.watch('n', { onStale: (error) => errors.push(error) }),
     );
     const result = second.next();
     await until(() => errors.length > 0);

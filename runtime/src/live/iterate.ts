@@ -18,7 +18,7 @@ export async function* iterateWatch(
   options: WatchOptions = {},
 ): AsyncGenerator<unknown, void> {
   checkWatchOptions(options);
-  const { onError = owner.warn } = options;
+  const { onStale = owner.warn } = options;
   const signals = options.signal === undefined ? [owner.signal] : [owner.signal, options.signal];
   const isOver = (): boolean => signals.some(({ aborted }) => aborted);
   if (isOver()) return;
@@ -38,7 +38,7 @@ export async function* iterateWatch(
           wake = resolve;
         });
       else if (update.kind === 'result') yield decode(update.result);
-      else if (update.kind === 'stale') onError(update.error);
+      else if (update.kind === 'stale') onStale(update.error);
       else throw update.error;
     }
   } finally {

@@ -191,7 +191,7 @@ it('runs each mutation once through leader kills, beside instances of 0.3.0', {
   // The watcher may reach the old router first, which cannot serve it. Old leaders report no changes.
   const addresses = cluster.routers.map((router) => router.addresses);
   const watcher = running.use(await connect({ addresses, password: cluster.router.password }));
-  const watch = countersOf(watcher).value.watch(0, { onError: () => undefined });
+  const watch = countersOf(watcher).value.watch(0, { onStale: () => undefined });
   const values = watch[Symbol.asyncIterator]();
   let watched = 0;
   const advance = async (): Promise<void> => {

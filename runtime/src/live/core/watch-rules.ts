@@ -12,7 +12,7 @@ export interface WatchLimits {
 
 const INPUT_BYTES_MAX = 16 * 1024;
 const RESULT_BYTES_MAX = 1024 * 1024;
-const OPTIONS = ['signal', 'onError', 'group'];
+const OPTIONS = ['signal', 'onStale', 'group'];
 
 /** These errors describe an instance or the way to it, and not the query. */
 const OF_THE_CLUSTER: ReadonlySet<ErrorCode> = new Set([

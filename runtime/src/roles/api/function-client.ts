@@ -31,7 +31,7 @@ export interface WatchOptions {
    * Called when the last result may be out of date, for example because its replica set is down. The watch goes on, and
    * yields a result as soon as it is current again. Default: a warning.
    */
-  readonly onError?: ((error: ClusterError) => void) | undefined;
+  readonly onStale?: ((error: ClusterError) => void) | undefined;
   /** The vshard group. It is needed only if replica sets of several groups run the role. */
   readonly group?: string | undefined;
 }

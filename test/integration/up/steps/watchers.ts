@@ -62,7 +62,7 @@ export class Watchers {
   }
 
   async #watch(at: number): Promise<void> {
-    const options = { onError: () => void this.#stale.add(at) };
+    const options = { onStale: () => void this.#stale.add(at) };
     for await (const { level, run } of this.#api.read.watch(at % KEYS, options)) {
       if (level < this.#levels[at]!)
         this.#faults.push(`Watcher ${at} went from ${this.#levels[at]} to ${level}.`);
