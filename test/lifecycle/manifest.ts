@@ -38,7 +38,11 @@ export function manifestOf(shape: Shape, directory: string, initialReplicas = 1)
       config: { setting: { value: shape.setting } },
       backup: { destination: { directory }, archiveIntervalSeconds: 1 },
       replicaSets: [
-        { name: 'router', initialReplicas: 1, roles: ['failover-coordinator', 'crud-router'] },
+        {
+          name: 'router',
+          initialReplicas: 1,
+          roles: ['failover-coordinator', 'crud-router', 'web'],
+        },
         {
           name: 'storage',
           count: shape.sets,

@@ -53,6 +53,10 @@ export class RunningCluster extends TonearmUp {
     return `127.0.0.1:${this.#port('iproto')}`;
   }
 
+  /** A `fetch` for the browser client, which sends a path to the router wherever that listens now. */
+  readonly fetchFromRouter = async (url: unknown, request?: RequestInit): Promise<Response> =>
+    fetch(`http://127.0.0.1:${this.#port('http')}${String(url)}`, request);
+
   get uuid(): string {
     return this.#uuid;
   }

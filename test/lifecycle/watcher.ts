@@ -1,13 +1,17 @@
 /** Watches some accounts through all steps, and records what a watcher must never see. */
 import { setTimeout as sleep } from 'node:timers/promises';
+import { connect } from '@tonearm/runtime/browser';
 import { isOneOf } from '../support/wait-until.ts';
 import { DISRUPTIONS, POD_DOWN } from './expected-errors.ts';
 import type { storage } from './fixtures/accounts.ts';
+import type { accountApi } from './fixtures/web.ts';
 import { messageOf } from './patience.ts';
 import type { RunningCluster } from './running-cluster.ts';
 
 /** This many keys reach nearly every bucket. */
 const WATCHED = 100;
+/** Every tenth account is watched by its own browser client, and the others by the TypeScript client. */
+const BROWSER_EVERY = 10;
 const PAUSE_MS = 300;
 
 export class Watcher {
@@ -36,6 +40,8 @@ export class Watcher {
 
   /** The test closes its client when the router gets another port, which ends the watches. */
   async #run(): Promise<void> {
+    const stops = this.ids.filter((id) => id % BROWSER_EVERY === 0).map((id) => this.#browse(id));
+    const ids = this.ids.filter((id) => id % BROWSER_EVERY !== 0);
     while (this.#cluster.isRunning) {
       const client = await this.#connect();
       const watch = client?.role<typeof storage>('storage').balance.watch;
@@ -44,13 +50,25 @@ export class Watcher {
         for await (const value of watch?.(id, { onStale }) ?? []) this.#saw(id, value);
       };
       await Promise.all(
-        this.ids.map((id) =>
-          follow(id).catch((error: unknown) => this.faults.push(messageOf(error))),
-        ),
+        ids.map((id) => follow(id).catch((error: unknown) => this.faults.push(messageOf(error)))),
       );
-      this.latest.clear();
+      for (const id of ids) this.latest.delete(id);
       await sleep(PAUSE_MS);
     }
+    for (const stop of stops) stop();
+    this.latest.clear();
+  }
+
+  #browse(id: number): () => void {
+    const options = { token: String(id), fetch: this.#cluster.fetchFromRouter };
+    return connect<typeof accountApi>('', options).balance.watch(
+      id,
+      (value) => this.#saw(id, value),
+      {
+        onStale: () => void this.latest.delete(id),
+        onError: (error) => void this.faults.push(messageOf(error)),
+      },
+    );
   }
 
   async #connect() {

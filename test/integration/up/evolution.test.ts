@@ -24,7 +24,6 @@ import {
   oldWallets,
   type Visit,
 } from '../fixtures/evolving/bank.ts';
-import type { gauges } from '../fixtures/evolving/gauges.ts';
 import { Watchers } from './steps/watchers.ts';
 
 const application = path.join(import.meta.dirname, '../fixtures/evolving');
@@ -52,7 +51,7 @@ function manifest(release: string, rollout: object = {}, count = 2): object {
         {
           name: 'router',
           initialReplicas: 1,
-          roles: ['failover-coordinator', 'crud-router', 'teller'],
+          roles: ['failover-coordinator', 'crud-router', 'teller', 'dashboard'],
         },
         {
           name: 'storage',
@@ -157,12 +156,13 @@ describe('a rollout that renames a field and a job, and adds and retires a field
     }
     // These timers are still pending at the checks, and are cancelled by neither rollout.
     for (let id = 0; id < 20; id++) await depositOnce(id, 30_000);
-    watchers = new Watchers((await cluster.client()).role<typeof gauges>('gauges'));
+    watchers = new Watchers(await cluster.client(), cluster.fetchFromRouter);
   });
   after(async () => {
     isLoading = false;
     await load;
     await cluster[Symbol.asyncDispose]();
+    watchers.stop();
   });
 
   it('is online according to "tonearm check", unless the former names are left out', () => {

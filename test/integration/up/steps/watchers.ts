@@ -1,20 +1,34 @@
 /** A thousand watchers of rows that keep changing, and the record of what they have seen. */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { ClientRole } from '@tonearm/runtime/client';
+import { type BrowserClient, connect } from '@tonearm/runtime/browser';
+import type { Client, ClientRole } from '@tonearm/runtime/client';
 import { SeededRandom } from '@tonearm/runtime/testing';
 import { untilPasses } from '../../../lifecycle/patience.ts';
-import type { gauges } from '../../fixtures/evolving/gauges.ts';
+import type { gaugeApi, gauges } from '../../fixtures/evolving/gauges.ts';
 
 const WATCHERS = 1000;
+/** The first watchers use the browser client, as do the writes to every other key. */
+const IN_BROWSER = 100;
 /** Each key has four equal watches. */
 const KEYS = 250;
 const WRITERS = 4;
 const PAUSE_MS = 80;
 
+interface Gauge {
+  readonly level: number;
+  readonly run: string;
+}
+
+async function forEach<T>(results: AsyncIterable<T>, visit: (result: T) => void): Promise<void> {
+  for await (const result of results) visit(result);
+}
+
 export class Watchers {
   results = 0;
   readonly #api: ClientRole<typeof gauges>;
+  readonly #browser: BrowserClient<typeof gaugeApi>;
+  readonly #stops: (() => void)[] = [];
   readonly #faults: string[] = [];
   readonly #levels = Array<number>(WATCHERS).fill(-1);
   readonly #stale = new Set<number>();
@@ -24,10 +38,22 @@ export class Watchers {
   #isWriting = false;
   #writing: Promise<unknown> = Promise.resolve();
 
-  constructor(api: ClientRole<typeof gauges>) {
-    this.#api = api;
-    for (let at = 0; at < WATCHERS; at++)
-      this.#watch(at).catch((error: unknown) => this.#faults.push(`watch: ${String(error)}`));
+  constructor(client: Client, fetch: typeof globalThis.fetch) {
+    this.#api = client.role<typeof gauges>('gauges');
+    this.#browser = connect<typeof gaugeApi>('', { fetch });
+    const onError = (error: unknown): void => void this.#faults.push(`watch: ${String(error)}`);
+    for (let at = 0; at < WATCHERS; at++) {
+      const onStale = (): void => void this.#stale.add(at);
+      const onResult = (row: Gauge): void => this.#saw(at, row);
+      if (at < IN_BROWSER)
+        this.#stops.push(this.#browser.read.watch(at % KEYS, onResult, { onStale, onError }));
+      else forEach(this.#api.read.watch(at % KEYS, { onStale }), onResult).catch(onError);
+    }
+  }
+
+  /** Stops the browser's watches. The others end with their client. */
+  stop(): void {
+    for (const stop of this.#stops) stop();
   }
 
   /** Runs `work` while the rows change. Afterwards every watcher must reach the stored value with no further write. */
@@ -61,16 +87,13 @@ export class Watchers {
     assert.deepEqual(unacknowledged, []);
   }
 
-  async #watch(at: number): Promise<void> {
-    const options = { onStale: () => void this.#stale.add(at) };
-    for await (const { level, run } of this.#api.read.watch(at % KEYS, options)) {
-      if (level < this.#levels[at]!)
-        this.#faults.push(`Watcher ${at} went from ${this.#levels[at]} to ${level}.`);
-      this.#levels[at] = level;
-      this.#seenRuns.add(run);
-      this.#stale.delete(at);
-      this.results += 1;
-    }
+  #saw(at: number, { level, run }: Gauge): void {
+    if (level < this.#levels[at]!)
+      this.#faults.push(`Watcher ${at} went from ${this.#levels[at]} to ${level}.`);
+    this.#levels[at] = level;
+    this.#seenRuns.add(run);
+    this.#stale.delete(at);
+    this.results += 1;
   }
 
   async #write(seed: number): Promise<void> {
@@ -83,11 +106,15 @@ export class Watchers {
 
   async #raise(id: number, fails: boolean): Promise<void> {
     try {
-      const { level, run } = await this.#api.raise({ id, fails });
+      const { level, run } = await (id % 2 === 0 ? this.#api : this.#browser).raise(
+        { id, fails },
+        { timeoutMs: 60_000 },
+      );
       this.#acknowledgedRuns.add(run);
       this.#stored[id] = Math.max(this.#stored[id]!, level);
     } catch (error) {
-      if (!String(error).includes('ROLLED_BACK')) this.#faults.push(`write: ${String(error)}`);
+      if ((error as { code?: string }).code !== 'ROLLED_BACK')
+        this.#faults.push(`write: ${String(error)}`);
     }
   }
 }
