@@ -164,7 +164,11 @@ function askToChangeAll(action: 'retry' | 'cancel', selection: Selection): void 
       const { changed, skipped } = await changeAll(action, selection);
       const done = `${isRetry ? 'Retried' : 'Deleted'} ${plural(changed, 'job')}`;
       if (skipped === 0) notify(done);
-      else notify(`${done}, and left ${count(skipped)} that had started or ended`, 'bad');
+      else
+        notify(
+          `${done}, and left ${count(skipped)} that had started, ended or been compensated`,
+          'bad',
+        );
     },
     children: (
       <p>
