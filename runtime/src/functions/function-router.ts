@@ -374,7 +374,10 @@ export class FunctionRouter {
     };
     if (options?.waitFor === 'copies') return this.#sendAndCopy(sending);
     if (options?.waitFor != null) return this.#sendAndWait(sending);
-    return this.#send(sending, (outcome) => this.#finish(sending, outcome));
+    // This is `#send` with one promise fewer, because most calls come this way.
+    const finish = (outcome: Outcome): Uint8Array => this.#finish(sending, outcome);
+    const retry = (error: unknown): Promise<Uint8Array> => this.#retry(sending, error).then(finish);
+    return this.#sendFirst(sending).then(finish, retry);
   }
 
   /** The wait begins after the retries have ended, so none of its errors can send the mutation again. */
@@ -383,7 +386,7 @@ export class FunctionRouter {
     if (waits === undefined) throw new ClusterError('NOT_SUPPORTED', { field: 'waitFor' });
     const { full } = this.#namesOf(sending.call, sending.definition);
     return waits.after(full, sending.deadlineMs, () =>
-      this.#send(sending, (outcome) => ({
+      this.#send(sending).then((outcome) => ({
         result: this.#finish(sending, outcome),
         jobs: outcome[2],
       })),
@@ -396,17 +399,20 @@ export class FunctionRouter {
     const { full: fn } = this.#namesOf(sending.call, sending.definition);
     const timeoutMs = sending.deadlineMs - clock.monotonicMs();
     return copyWaits.after({ fn, group: sending.route.group, timeoutMs }, () =>
-      this.#send(sending, (outcome) => this.#finish(sending, outcome)),
+      this.#send(sending).then((outcome) => this.#finish(sending, outcome)),
     );
   }
 
-  #send<T>(sending: Sending, finish: (outcome: Outcome) => T): Promise<T> {
+  #send(sending: Sending): Promise<Outcome> {
+    return this.#sendFirst(sending).catch((error: unknown) => this.#retry(sending, error));
+  }
+
+  #sendFirst(sending: Sending): Promise<Outcome> {
     const { router, callHere } = this.#options;
     const first = attemptOf(sending, sending.route.timeoutMs);
     // Only the first attempt may run locally. Retries go through the router, which can wait for a leader and follow a
     // bucket that has moved.
-    const sent = (callHere(first) ?? router.call(first)) as Promise<Outcome>;
-    return sent.then(finish, (error: unknown) => this.#retry(sending, error).then(finish));
+    return (callHere(first) ?? router.call(first)) as Promise<Outcome>;
   }
 
   /** Opens a mutation's outcome, and releases its receipt if it can. A client does that once the outcome has reached it. */

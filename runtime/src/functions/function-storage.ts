@@ -246,7 +246,8 @@ export class FunctionStorage {
   #serve(called: Target, callers: CallerVersions, given: unknown): Promise<unknown> {
     const { kind } = called.definition;
     if (kind === 'mutation') {
-      const mutation = mutationRequestSchema.parse(given);
+      const mutation: MutationRequest = mutationRequestSchema.parse(given);
+      if ((given as MutationRequest).awaitsJobs === true) mutation.awaitsJobs = true;
       const target = forCaller(called, callers, mutation, mutation.isIdempotencyKey);
       return this.commitOnce(target, mutation, (engine) => this.runIn(target, mutation, engine));
     }

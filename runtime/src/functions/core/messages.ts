@@ -73,8 +73,6 @@ export const mutationRequestSchema = z.compile(
     deadline: z.number(),
     /** How long the router waits for this attempt. */
     waitMs: z.number(),
-    /** True if the outcome must list the mutation's jobs. Version 0.3.0 neither sends nor reads it. */
-    awaitsJobs: z.boolean().optional(),
   }),
 );
 
@@ -83,7 +81,13 @@ export type Part = z.infer<typeof partSchema>;
 export type SliceRequest = z.infer<typeof sliceRequestSchema>;
 export type SliceReply = z.infer<typeof sliceReplySchema>;
 export type QueryRequest = z.infer<typeof queryRequestSchema>;
-export type MutationRequest = z.infer<typeof mutationRequestSchema>;
+export type MutationRequest = z.infer<typeof mutationRequestSchema> & {
+  /**
+   * True if the outcome must list the mutation's jobs. Version 0.3.0 neither sends nor reads it. It is not in the schema,
+   * because one more field there makes every parsed request larger.
+   */
+  awaitsJobs?: boolean;
+};
 
 /**
  * A mutation's encoded result or error. Once the storage has recorded it, no other attempt of the call can change it.
