@@ -45,7 +45,8 @@ const pass = mutationJob({
   ordered: true,
   onDead: refund,
   run(tx, { from, path: [own = '', ...path] }): void {
-    if (own.startsWith('closed')) throw new AppError('CLOSED');
+    // A stack would put this file's path into the stored rows.
+    if (own.startsWith('closed')) throw Object.assign(new AppError('CLOSED'), { stack: 'stack' });
     if (path.length === 0) add(tx, own, 1);
     else tx.enqueue(pass, { from, path });
   },
