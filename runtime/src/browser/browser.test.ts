@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, it, type TestContext } from 'node:test';
 import cors from '@fastify/cors';
+import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import {
   AppError,
@@ -14,6 +15,7 @@ import {
   mutationJob,
   query,
   queryAll,
+  reference,
 } from '../roles/api/index.ts';
 import { eventually } from '../test-doubles/wait-until.ts';
 import { type StartedRole, startRole } from '../testing/index.ts';
@@ -56,6 +58,7 @@ const functions = {
   readPublic: read,
   readOwn: read,
   hidden: read,
+  ofEverybody: query({ by: reference, run: () => 1 }),
   count: queryAll({ run: (tx) => tx(counters).count(), merge: (parts) => parts.length }),
   values: query({
     ...byId,
@@ -112,6 +115,12 @@ const staff = defineBrowserApi({
   authenticate,
   functions: { add: own },
 });
+const teams = defineBrowserApi({
+  name: 'teams',
+  role: store,
+  authenticate: (request: FastifyRequest) => ({ sub: 'ada', teams: [request.method] }),
+  functions: { read: { allow: (user, { id }) => user.teams.includes(id) } },
+});
 const web = defineRole({
   name: 'web',
   init: ({ http }) =>
@@ -119,6 +128,7 @@ const web = defineRole({
       await app.register(cors, { origin: 'https://shop.example' });
       await app.register(http.expose(api), { prefix: '/api' });
       await app.register(http.expose(staff), { prefix: '/staff' });
+      await app.register(http.expose(teams), { prefix: '/teams' });
     }),
 });
 
@@ -171,6 +181,7 @@ describe('functions for browsers', () => {
     it('needs a login that has not expired, and an exposed function', async () => {
       await assert.rejects(clientOf(undefined).read(), { code: 'UNAUTHORIZED', status: 401 });
       await assert.rejects(clientOf('ada 1').read(), { code: 'UNAUTHORIZED' });
+      await assert.rejects(clientOf(reference()).read(), { message: /ID is reserved/ });
       for (const name of ['hidden', 'constructor'])
         assert.equal(
           (await post(`/api/call/${name}`, 'ada', { input: { id: 'ada' } })).status,
@@ -187,6 +198,12 @@ describe('functions for browsers', () => {
       await assert.rejects(bob.addShared({ id: 'ada' }), { code: 'FORBIDDEN' });
       await assert.rejects(clientOf('banned').addShared({ id: 'shared' }), { code: 'FORBIDDEN' });
       assert.equal((await bob.addShared({ id: 'shared' })).endUser, 'bob');
+    });
+
+    it("passes the user's own claims to allow", async () => {
+      const { read } = connect<typeof teams>(`${instance.url}/teams`);
+      assert.equal(await read({ id: 'POST' }), 0);
+      await assert.rejects(read({ id: 'other' }), { code: 'FORBIDDEN' });
     });
 
     it('shares neither attempt IDs nor idempotency keys between users or APIs', async () => {
@@ -394,6 +411,7 @@ describe('functions for browsers', () => {
     assert.throws(define({ functions: { read: { userField: 'Id' } } }), /userField "Id"/);
     assert.throws(define({ functions: { read: { alow: () => false } } }), /has "alow"/);
     assert.throws(define({ functions: { count: {} } }), /needs allow/);
+    assert.throws(define({ functions: { ofEverybody: {} } }), /needs allow/);
     assert.throws(
       define({ functions: { read: own }, authenticate: undefined }),
       /needs authenticate/,

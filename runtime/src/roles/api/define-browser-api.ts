@@ -1,7 +1,12 @@
 /** Declares which functions of a role browsers may call, and for whom (`docs/guides/browsers.md`). */
 import type { FastifyRequest } from 'fastify';
 import { didYouMean } from '../../foundation/suggest.ts';
-import type { AnyFunction, AnyFunctions, DefinedFunction } from './define-function.ts';
+import {
+  type AnyFunction,
+  type AnyFunctions,
+  type DefinedFunction,
+  reference,
+} from './define-function.ts';
 import type { RoleWithFunctions } from './function-client.ts';
 
 /** An authenticated person. The names are those of a JSON Web Token, so its verified claims can be returned unchanged. */
@@ -122,7 +127,7 @@ export function defineBrowserApi<
 
 function problemOfRule(
   rule: unknown,
-  { kind, input }: AnyFunction,
+  { kind, input, by }: AnyFunction,
   authenticates: boolean,
 ): string | undefined {
   if (rule === 'public') return undefined;
@@ -136,6 +141,8 @@ function problemOfRule(
     return 'has an allow that is no function.';
   if (allow === undefined && kind === 'queryAll')
     return 'reads the rows of all users, so it needs allow.';
+  if (allow === undefined && by === reference)
+    return 'runs on the reference spaces, which belong to no user, so it needs allow.';
   return userField === undefined ? undefined : problemOfUserField(userField, input);
 }
 

@@ -5,7 +5,7 @@ import { ClusterError } from '../../../foundation/errors.ts';
 import { userOfEndUser } from '../../../functions/core/end-user.ts';
 import { encodeValue, isPlainObject, readInput } from '../../../functions/core/function-values.ts';
 import type { BrowserApi, EndUser } from '../../../roles/api/define-browser-api.ts';
-import type { AnyFunction } from '../../../roles/api/define-function.ts';
+import { type AnyFunction, reference } from '../../../roles/api/define-function.ts';
 
 /** The `user` of a public function. No name of a database user has a colon. */
 const ANONYMOUS = 'browser:anonymous';
@@ -61,6 +61,8 @@ async function authenticate(api: BrowserApi, request: FastifyRequest): Promise<E
   }
   if (user == null) throw unauthorized('Log in to call this function.');
   requireCurrent(api, user);
+  // The key of this user's calls would be the one that may write to reference spaces.
+  if (user.sub === reference()) throw unauthorized('This user ID is reserved.');
   return user;
 }
 
