@@ -18,13 +18,13 @@ import { didYouMean } from '../foundation/suggest.ts';
 import { isNotExecuted, isOverloaded, maySucceedSoon } from '../net/core/execution-proof.ts';
 import { decode } from '../net/core/msgpack/decode.ts';
 import type { CopyWaits } from '../reference/copy-waits.ts';
-import type { AnyFunction } from '../roles/api/define-function.ts';
+import { type AnyFunction, reference } from '../roles/api/define-function.ts';
 import type { MutationCallOptions } from '../roles/api/function-client.ts';
 import type { RoleHost } from '../roles/role-host.ts';
 import { type BucketCall, requireBuckets } from '../sharding/buckets/bucket-call.ts';
 import { isWorthRepeating } from '../sharding/router/core/call-timeout.ts';
 import type { RouterService } from '../sharding/router/router-service.ts';
-import { bucketOfCallKey, type CallKey, callKeyOf } from './core/call-key.ts';
+import { bucketOfCallKey, type CallKey, callKeyOf, isSameKey } from './core/call-key.ts';
 import { mutationUnknown, readCallOptions } from './core/call-options.ts';
 import type { SpentReceipt } from './core/client-protocol.ts';
 import { encodeResult, encodeValue, readInput } from './core/function-values.ts';
@@ -397,6 +397,11 @@ export class FunctionRouter {
     const { copyWaits, clock } = this.#options;
     if (copyWaits === undefined) throw new ClusterError('NOT_SUPPORTED', { field: 'waitFor' });
     const { full: fn } = this.#namesOf(sending.call, sending.definition);
+    if (!isSameKey(sending.request.key, [reference()]))
+      throw new ClusterError('REQUEST_INVALID', {
+        field: 'waitFor',
+        message: `waitFor: "copies" needs a mutation with "by: reference", so ${fn} was not run. It cannot wait for the copies of what a job writes.`,
+      });
     const timeoutMs = sending.deadlineMs - clock.monotonicMs();
     return copyWaits.after({ fn, group: sending.route.group, timeoutMs }, () =>
       this.#send(sending).then((outcome) => this.#finish(sending, outcome)),

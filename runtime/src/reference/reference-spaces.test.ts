@@ -98,6 +98,7 @@ describe('a reference space on one instance', () => {
       code: 'WRONG_SHARDING_KEY',
       message: /"ada".*enqueue a mutation job with "by: reference"/,
     });
+    await assert.rejects(role.functions.ask(row, { waitFor: 'copies' }), { field: 'waitFor' });
     await role.functions.ask(row);
     await role.runDueJobs();
     assert.deepEqual(await role.functions.from(985), ['PLN']);
