@@ -1,13 +1,15 @@
-/** Watches from a role and from the client, on one instance. `test/integration/up/watchers.test.ts` has the faults. */
+/** Watches from a role and from the client, on one instance. `test/integration/up/evolution.test.ts` has the faults. */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { z } from 'zod';
+import { type ApiError, connect as connectBrowser } from '../browser/index.ts';
 import { connect } from '../client/connect.ts';
 import { AppError } from '../foundation/app-error.ts';
 import type { ClusterError } from '../foundation/errors.ts';
 import { updatesSchema, WATCH_CALLS } from '../live/core/client-protocol.ts';
 import { decode } from '../net/core/msgpack/decode.ts';
+import { defineBrowserApi } from '../roles/api/define-browser-api.ts';
 import { mutation, query, queryAll } from '../roles/api/define-function.ts';
 import { mutationJob } from '../roles/api/define-job.ts';
 import { defineRole } from '../roles/api/define-role.ts';
@@ -70,6 +72,9 @@ const app = defineRole({
   functions,
 });
 
+const api = defineBrowserApi({ name: 'api', role: app, functions: { text: 'public' } });
+const web = defineRole({ name: 'web', init: ({ http }) => http.register(http.expose(api)) });
+
 /** Reads a watch step by step. */
 function open<T>(watch: AsyncIterable<T>) {
   const results = watch[Symbol.asyncIterator]();
@@ -94,7 +99,10 @@ describe('live queries', { timeout: 120_000 }, () => {
     JSON.stringify((await role.request('GET', '/admin/status?extended=true')).body);
 
   before(async () => {
-    role = await startRole(app, { options: { watch_limit: 1000, watch_memory: 500_000 } });
+    role = await startRole(app, {
+      with: [web],
+      options: { watch_limit: 1000, watch_memory: 500_000 },
+    });
   });
   after(() => role.stop());
 
@@ -221,12 +229,13 @@ describe('live queries', { timeout: 120_000 }, () => {
         { watch: (...args: unknown[]) => AsyncIterable<unknown> }
       >;
       const rejects = (name: string, args: unknown[], message: RegExp) =>
-        assert.rejects(open(api[name]!.watch(...args)).next(), {
+        assert.rejects(async () => open(api[name]!.watch(...args)).next(), {
           code: 'REQUEST_INVALID',
           message,
         });
       await rejects('total', [], /app\.total is a queryAll.*periodically/);
       await rejects('set', [{ id: 'j', value: 1 }], /app\.set is a mutation/);
+      await rejects('value', ['j', () => undefined], /for await/);
       await rejects('value', [7], /^input: /);
       await rejects('value', ['x'.repeat(20_000)], /the limit is 16384/);
       await rejects('value', ['j', { onstale: 1 }], /onstale is not an option.*onStale/);
@@ -272,6 +281,18 @@ describe('live queries', { timeout: 120_000 }, () => {
     await until(async () => !(await issues()).includes('table of watches'));
     await using next = open(role.functions.value.watch('l'));
     assert.equal(await next.next(), 0);
+  });
+
+  it('leaves half of the memory to users who have logged in', async (test) => {
+    await role.functions.set({ id: 'o', value: 300_000 });
+    const errors: ApiError[] = [];
+    const onStale = (error: ApiError): number => errors.push(error);
+    const { text } = connectBrowser<typeof api>(role.url);
+    test.after(text.watch('o', () => assert.fail('The result is too large.'), { onStale }));
+    await until(() => errors.length > 0);
+    assert.match(errors[0]!.message, /public functions may use half/);
+    await using own = open(role.functions.text.watch('o'));
+    assert.equal((await own.next()).length, 300_000);
   });
 
   it('reports a result that does not fit in memory as out of date, and delivers it once it fits', async () => {

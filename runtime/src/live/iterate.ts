@@ -13,11 +13,16 @@ export interface WatchOwner {
 }
 
 /** The watch opens when the loop starts, and closes when the loop ends or a signal aborts. */
-export async function* iterateWatch(
+export function iterateWatch(
   owner: WatchOwner,
   options: WatchOptions = {},
-): AsyncGenerator<unknown, void> {
+): AsyncIterable<unknown> {
+  // A caller who passes a callback never starts a loop, and would not see an error from it.
   checkWatchOptions(options);
+  return resultsOf(owner, options);
+}
+
+async function* resultsOf(owner: WatchOwner, options: WatchOptions): AsyncGenerator<unknown, void> {
   const { onStale = owner.warn } = options;
   const signals = options.signal === undefined ? [owner.signal] : [owner.signal, options.signal];
   const isOver = (): boolean => signals.some(({ aborted }) => aborted);

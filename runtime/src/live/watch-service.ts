@@ -48,6 +48,7 @@ export class WatchService implements Watches {
   readonly #groups = new Map<string, ByBucket>();
   #watches = 0;
   #bytes = 0;
+  #anonymousBytes = 0;
   #code: object | undefined;
 
   constructor(options: WatchServiceOptions) {
@@ -96,22 +97,25 @@ export class WatchService implements Watches {
     const used = this.#watches;
     return [
       { resource: 'watches', used, limit: watches, isRejecting: used >= watches },
-      { resource: 'watch_memory', used: this.#bytes, limit: bytes, isRejecting: false },
+      {
+        resource: 'watch_memory',
+        used: Math.max(this.#bytes, 2 * this.#anonymousBytes),
+        limit: bytes,
+        isRejecting: false,
+      },
     ];
   }
 
-  #queryOf({ role, name, user, group: asked, input: given }: WatchCall): SharedQuery {
-    const { limits } = this.#options;
+  #queryOf({ role, name, user, group: asked, input: given, isAnonymous }: WatchCall): SharedQuery {
     const bytes = encodeValue(given, 'input', true);
     requireSmallInput(`${role}.${name}`, bytes.length);
-    const call = { role, name, user, input: decode(bytes), group: asked };
+    const call = { role, name, user, input: decode(bytes), group: asked, isAnonymous };
     const { group, bucketId } = this.#locate(call);
     const key = JSON.stringify([group, role, name, user]) + textOfBytes(bytes);
     const known = this.#queries.get(key);
     if (known !== undefined) return known;
     const query = new SharedQuery(key, { ...call, group });
-    if (this.#bytes + query.bytes > limits.bytes) throw watchMemoryFull(limits);
-    this.#bytes += query.bytes;
+    this.#charge(query, query.bytes);
     this.#queries.set(key, query);
     this.#file(query, bucketId);
     return query;
@@ -128,7 +132,7 @@ export class WatchService implements Watches {
     if (!query.watches.delete(watch)) return;
     this.#watches -= 1;
     if (query.watches.size > 0) return;
-    this.#bytes -= query.bytes;
+    this.#charge(query, -query.bytes);
     query.result = undefined;
     this.#queries.delete(query.key);
     this.#queue.forget(query);
@@ -187,12 +191,19 @@ export class WatchService implements Watches {
   }
 
   #store(query: SharedQuery, result: Uint8Array): void {
-    const { limits } = this.#options;
     if (query.watches.size === 0) return;
     requireSmallResult(`${query.call.role}.${query.call.name}`, result.length);
-    const growth = result.length - (query.result?.result.length ?? 0);
-    if (growth > 0 && this.#bytes + growth > limits.bytes) throw watchMemoryFull(limits);
-    this.#bytes += growth;
+    this.#charge(query, result.length - (query.result?.result.length ?? 0));
     query.succeeded(result);
+  }
+
+  /** Accounts for a change in a query's memory, or throws if that does not fit. */
+  #charge({ call }: SharedQuery, growth: number): void {
+    const { limits } = this.#options;
+    const bytes = this.#bytes + growth;
+    const anonymousBytes = this.#anonymousBytes + (call.isAnonymous === true ? growth : 0);
+    if (Math.max(bytes, 2 * anonymousBytes) > limits.bytes) throw watchMemoryFull(limits);
+    this.#bytes = bytes;
+    this.#anonymousBytes = anonymousBytes;
   }
 }

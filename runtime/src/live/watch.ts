@@ -7,6 +7,8 @@ export interface WatchCall {
   readonly input: unknown;
   readonly user: string;
   readonly group?: string | undefined;
+  /** Such watches may use half of `watch_memory`, so that they cannot keep out users who have logged in. */
+  readonly isAnonymous?: boolean | undefined;
 }
 
 export type WatchUpdate =

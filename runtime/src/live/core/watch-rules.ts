@@ -30,6 +30,10 @@ export function isSurvivable(error: ClusterError): boolean {
 }
 
 export function checkWatchOptions(options: object): void {
+  if (typeof options === 'function') {
+    const message = 'Only the browser client takes a callback. Read this watch with "for await".';
+    throw new ClusterError('REQUEST_INVALID', { field: 'options', message });
+  }
   const field = Object.keys(options).find((name) => !OPTIONS.includes(name));
   if (field === undefined) return;
   const message = `${field} is not an option of a watch${didYouMean(field, OPTIONS)}`;
@@ -67,6 +71,6 @@ export function tooManyWatches({ watches }: WatchLimits): ClusterError {
 
 export function watchMemoryFull({ bytes }: WatchLimits): ClusterError {
   return new ClusterError('OVERLOADED', {
-    message: `The watches of this instance have reached their limit of ${bytes} bytes. Raise watch_memory, add routers, or return fewer rows.`,
+    message: `The watches of this instance have reached their limit of ${bytes} bytes, of which those of public functions may use half. Raise watch_memory, add routers, or return fewer rows.`,
   });
 }

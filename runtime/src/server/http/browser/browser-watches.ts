@@ -83,7 +83,8 @@ export class BrowserWatches {
       throw new ClusterError('TOO_MANY_ATTEMPTS', {
         message: `The limit of ${limits[limit]} watches on this router has been reached. Stop some, or raise limits.${limit}.`,
       });
-    const watch = this.#watches.open({ role, name, input, user, group }, onUpdate);
+    const isAnonymous = endUser === undefined;
+    const watch = this.#watches.open({ role, name, input, user, group, isAnonymous }, onUpdate);
     this.#count(user, 1);
     return {
       take: () => watch.take(),
