@@ -378,7 +378,12 @@ describe('a compensation', () => {
     using world = await start();
     await configure(world, { 'tonearm.paused': { jobs: { names: ['refund'] } } });
     const wait = new Caller(world).pay({ from: FROM, path: [CLOSED_FAR] });
-    const { details } = await assertFails(world, wait, 'JOB_DEAD', /is dead: CLOSED/);
+    const { details } = await assertFails(
+      world,
+      wait,
+      'JOB_DEAD',
+      /has not succeeded so far: CLOSED/,
+    );
     assert.partialDeepStrictEqual(details, { isCompensated: false });
     assert.deepEqual(await balances(world), { [FROM]: -1 });
   });

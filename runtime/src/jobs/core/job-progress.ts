@@ -50,7 +50,7 @@ export function isConclusive(jobs: readonly JobProgress[]): boolean {
 
 const STATE_NOTES: Readonly<Record<NonNullable<PendingJob['state']>, string>> = {
   delayed:
-    'is delayed. It waits for a retry or for other code, or it is a timer, which should be enqueued with "awaited: false"',
+    'is delayed. It waits for a retry or for other code, or it is a timer, which should be enqueued with "awaited: false". "tonearm job list" with its name and "--status delayed" shows any error',
   ready: 'has not started yet',
   blocked: 'waits for an earlier job in its order',
   running: 'is still running',
@@ -68,7 +68,8 @@ export function unfinishedError(fn: string, result: unknown, why: Unfinished): C
   switch (why.kind) {
     case 'dead': {
       const { id: jobId, name: jobName, error: jobError, isCompensated } = why;
-      const end = isCompensated ? ', and its compensation is done' : '';
+      const compensation = isCompensated ? 'is done' : 'has not succeeded so far';
+      const end = why.compensationId === null ? '' : `, and its compensation ${compensation}`;
       const more = { jobId, jobName, jobError, isCompensated };
       return error('JOB_DEAD', `its job "${jobName}" (${jobId}) is dead${end}: ${jobError}`, more);
     }
