@@ -56,7 +56,8 @@ export class WatchService implements Watches {
     const { router, clock } = options;
     this.#queue = new RunQueue({
       clock,
-      laneOf: ({ call, bucketId }) => router.routes.of(call.group)?.ownerOf(bucketId) ?? '',
+      laneOf: ({ call, bucketId }) =>
+        `${router.routes.of(call.group)?.ownerOf(bucketId)} ${call.role}.${call.name}`,
       run: (query) => this.#run(query),
     });
     this.feeds = new ChangeFeeds({
