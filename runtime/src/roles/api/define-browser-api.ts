@@ -127,7 +127,7 @@ export function defineBrowserApi<
 
 function problemOfRule(
   rule: unknown,
-  { kind, input, by }: AnyFunction,
+  definition: AnyFunction,
   authenticates: boolean,
 ): string | undefined {
   if (rule === 'public') return undefined;
@@ -139,11 +139,16 @@ function problemOfRule(
   if (!authenticates) return 'is not public, so the API needs authenticate.';
   if (allow !== undefined && typeof allow !== 'function')
     return 'has an allow that is no function.';
-  if (allow === undefined && kind === 'queryAll')
-    return 'reads the rows of all users, so it needs allow.';
-  if (allow === undefined && by === reference)
+  const problem = allow === undefined ? whyAllowIsNeeded(definition) : undefined;
+  if (problem !== undefined || userField === undefined) return problem;
+  return problemOfUserField(userField, definition.input);
+}
+
+function whyAllowIsNeeded({ kind, by }: AnyFunction): string | undefined {
+  if (kind === 'queryAll') return 'reads the rows of all users, so it needs allow.';
+  if (by === reference)
     return 'runs on the reference spaces, which belong to no user, so it needs allow.';
-  return userField === undefined ? undefined : problemOfUserField(userField, input);
+  return undefined;
 }
 
 function problemOfUserField(userField: unknown, input: AnyFunction['input']): string | undefined {
