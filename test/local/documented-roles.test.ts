@@ -24,7 +24,14 @@ before(async () => {
     name,
     roles: roles.filter((role) => role !== 'stamp'),
   }));
-  cluster = await startCluster({ main, replicaSets, failover: 'disabled', timeoutMs: 180_000 });
+  const env = { JWT_SECRET: 'the secret of the documented roles' };
+  cluster = await startCluster({
+    main,
+    replicaSets,
+    env,
+    failover: 'disabled',
+    timeoutMs: 180_000,
+  });
   client = await connect(cluster);
 });
 

@@ -23,6 +23,9 @@ export interface DocumentedApplication {
 export function writeDocumentedApplication(folder: string): DocumentedApplication {
   symlinkSync(path.join(ROOT, 'node_modules'), path.join(folder, 'node_modules'));
   writeFileSync(path.join(folder, 'package.json'), '{ "type": "module" }');
+  // The guide on browsers imports the role of the shop.
+  const shop = JSON.stringify(path.join(ROOT, 'examples/shop/roles/shop.ts'));
+  writeFileSync(path.join(folder, 'shop.ts'), `export { shop } from ${shop};\n`);
   const pages = ['README.md', ...globSync('docs/**/*.md', { cwd: ROOT }).sort()];
   const modules = new Map([...tutorialModules(folder), ...pages.flatMap(pageModules)]);
   const names = new Names();
