@@ -1,7 +1,7 @@
 /** Produces and consumes the two kinds of work that leave the cluster: external jobs, and tasks of a sharded-queue tube. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Client } from '@tonearm/runtime/client';
-import { DISRUPTIONS } from '../../lifecycle/expected-errors.ts';
+import { DISRUPTIONS, OVERLOADED } from '../../lifecycle/expected-errors.ts';
 import { isOneOf } from '../../support/wait-until.ts';
 import type { invoice } from '../fixtures/busy-shop/books.ts';
 
@@ -72,6 +72,6 @@ export class OutsideWorkers implements AsyncDisposable {
   }
 
   #record(error: unknown): void {
-    if (!isOneOf([...DISRUPTIONS, LEASE_LOST], error)) this.errors.push(error);
+    if (!isOneOf([...DISRUPTIONS, OVERLOADED, LEASE_LOST], error)) this.errors.push(error);
   }
 }

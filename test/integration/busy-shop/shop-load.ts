@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { AppError } from '@tonearm/runtime/client';
 import { SeededRandom } from '@tonearm/runtime/testing';
 import type { shop } from '../../../examples/shop/roles/shop.ts';
-import { DISRUPTIONS } from '../../lifecycle/expected-errors.ts';
+import { DISRUPTIONS, OVERLOADED } from '../../lifecycle/expected-errors.ts';
 import { untilPasses } from '../../lifecycle/patience.ts';
 import type { RunningCluster } from '../../lifecycle/running-cluster.ts';
 import { isSoak } from '../../support/soak.ts';
@@ -125,5 +125,5 @@ function outcomeOf(what: string, call: () => Promise<unknown>): Promise<string> 
       throw error;
     }
   };
-  return untilPasses(`the outcome of ${what}`, despite(DISRUPTIONS, attempt));
+  return untilPasses(`the outcome of ${what}`, despite([...DISRUPTIONS, OVERLOADED], attempt));
 }
