@@ -2,7 +2,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Client } from '@tonearm/runtime/client';
 import { DISRUPTIONS, OVERLOADED } from '../../lifecycle/expected-errors.ts';
-import { isOneOf } from '../../support/wait-until.ts';
+import { untilPasses } from '../../lifecycle/patience.ts';
+import { despite, isOneOf } from '../../support/wait-until.ts';
 import type { invoice } from '../fixtures/busy-shop/books.ts';
 
 type Task = readonly [id: number, status: string, data: number];
@@ -42,8 +43,9 @@ export class OutsideWorkers implements AsyncDisposable {
 
   /** Adds one job and one task. */
   async produce(number: number): Promise<void> {
+    const enqueue = () => this.#client.job<typeof invoice>('invoice').enqueue(number, PATIENT);
     await Promise.all([
-      this.#client.job<typeof invoice>('invoice').enqueue(number, PATIENT),
+      untilPasses(`invoice ${number}`, despite([OVERLOADED], enqueue)),
       // A put gives up after 10 seconds, which a failover may exceed. Only a confirmed one must arrive.
       this.#client.call('queue.tube.mail:put', [number], PATIENT).then(
         () => this.stored.add(number),

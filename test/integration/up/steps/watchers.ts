@@ -4,7 +4,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { type BrowserClient, connect } from '@tonearm/runtime/browser';
 import type { Client, ClientRole } from '@tonearm/runtime/client';
 import { SeededRandom } from '@tonearm/runtime/testing';
-import { untilPasses } from '../../../lifecycle/patience.ts';
+import { OVERLOADED } from '../../../lifecycle/expected-errors.ts';
+import { messageOf, untilPasses } from '../../../lifecycle/patience.ts';
+import { despite, isOneOf } from '../../../support/wait-until.ts';
 import type { gaugeApi, gauges } from '../../fixtures/evolving/gauges.ts';
 
 const WATCHERS = 1000;
@@ -106,15 +108,13 @@ export class Watchers {
 
   async #raise(id: number, fails: boolean): Promise<void> {
     try {
-      const { level, run } = await (id % 2 === 0 ? this.#api : this.#browser).raise(
-        { id, fails },
-        { timeoutMs: 60_000 },
-      );
+      const api = id % 2 === 0 ? this.#api : this.#browser;
+      const raise = () => api.raise({ id, fails }, { timeoutMs: 60_000 });
+      const { level, run } = await untilPasses(`gauge ${id}`, despite([OVERLOADED], raise));
       this.#acknowledgedRuns.add(run);
       this.#stored[id] = Math.max(this.#stored[id]!, level);
     } catch (error) {
-      if ((error as { code?: string }).code !== 'ROLLED_BACK')
-        this.#faults.push(`write: ${String(error)}`);
+      if (!isOneOf([/\bROLLED_BACK\b/], error)) this.#faults.push(`write: ${messageOf(error)}`);
     }
   }
 }
