@@ -7,6 +7,7 @@ import { addCompletionCommands } from './commands/declarations/completion-comman
 import { addConfigCommands } from './commands/declarations/config-commands.ts';
 import { addConsoleCommands } from './commands/declarations/console-commands.ts';
 import { addDatabaseUserCommands } from './commands/declarations/database-user-commands.ts';
+import { addDeployCommand } from './commands/declarations/deploy-command.ts';
 import { addFailoverCommands } from './commands/declarations/failover-commands.ts';
 import { addHostCommands } from './commands/declarations/host-commands.ts';
 import { addJobCommands } from './commands/declarations/job-commands.ts';
@@ -52,6 +53,7 @@ export function buildProgram(console: Console): Command {
     .addHelpText('after', EXAMPLES)
     .addHelpText('after', explainTerms(...ALL_TERMS));
   addProjectCommands(program, console, stateOption);
+  addDeployCommand(program, console);
   addLocalClusterCommands(program, console, stateOption);
   addHostCommands(program, console);
   addReplicaSetCommands(program, console, stateOption);

@@ -4,7 +4,7 @@ kind: Cluster
 metadata:
   name: "{{ .ClusterName }}"
 spec:
-  # For Kubernetes, name the image that you pushed. `tonearm up` runs this folder instead.
+  # `tonearm deploy` replaces this with the image that it builds. `tonearm up` runs this folder instead.
   image: localhost/{{ .ClusterName }}:0.1.0
   replicaSets:
     - name: router

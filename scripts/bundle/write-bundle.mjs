@@ -12,7 +12,7 @@ export function writeBundle(files, dist) {
 }
 
 /** Writes a file if its content has changed. The write is atomic, because another process may be reading the file. */
-function write(file, content) {
+export function write(file, content) {
   if (fs.existsSync(file) && content.equals(fs.readFileSync(file))) return;
   fs.mkdirSync(path.dirname(file), { recursive: true });
   const temporary = `${file}.${process.pid}.tmp`;

@@ -3,12 +3,13 @@
  * from this machine's Node and npm. Packages come from the npm registry or from npm's cache.
  */
 import assert from 'node:assert/strict';
-import { existsSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, rmSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { run } from '../kubernetes/box/processes.ts';
 import { buildNodeBaseImage } from '../kubernetes/images/build-images.ts';
+import { npmSettings } from '../kubernetes/images/npm-settings.ts';
 import { PRINT_IF_BUNDLED } from '../support/bundled.ts';
 
 const repository = path.resolve(import.meta.dirname, '..', '..');
@@ -109,20 +110,4 @@ async function assertLean(image: Built): Promise<void> {
     packages.filter((name) => ['typescript', 'oxlint', 'node', 'testcontainers'].includes(name)),
     [],
   );
-}
-
-/** Mounts this machine's npm cache, registry settings and extra certificates into the build, but not into the image. */
-async function npmSettings(): Promise<readonly string[]> {
-  const setting = async (name: string): Promise<string> =>
-    (await run('npm', ['config', 'get', name])).trim();
-  const cache = await setting('cache');
-  mkdirSync(cache, { recursive: true });
-  const lent = {
-    '/npm/cache': cache,
-    '/npm/npmrc': await setting('userconfig'),
-    '/npm/ca.pem': process.env['NODE_EXTRA_CA_CERTS'] ?? '',
-  };
-  return Object.entries(lent)
-    .filter(([, source]) => existsSync(source))
-    .map(([target, source]) => `--volume=${source}:${target}`);
 }

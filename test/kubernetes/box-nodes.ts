@@ -34,8 +34,6 @@ export interface BoxNodes {
   reachServicesThrough(name: string): Promise<void>;
   /** Runs a host command in the network namespace of a pod, and returns its output. */
   runInPodNetwork(pod: PodReference, command: readonly string[]): Promise<string>;
-  /** Loads an image archive into the node's containerd. */
-  importImage(name: string, archive: string): Promise<void>;
   /** Kills the API server and starts it again. */
   restartApiServer(): Promise<void>;
   /** Lists the processes of a container, starting with its PID 1. */
@@ -70,9 +68,6 @@ export function boxNodes(layout: Layout, get: Get): BoxNodes {
     restartDaemons: async (name) => {
       await killDaemons(layout, nodeOf(name));
       await startDaemons(layout, nodeOf(name));
-    },
-    importImage: async (name, archive) => {
-      await ctr(layout, nodeOf(name), ['images', 'import', archive]);
     },
     restartApiServer: async () => restartApiServer(layout),
     reachServicesThrough: async (name) => reachServicesThrough(nodeOf(name)),

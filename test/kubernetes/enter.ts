@@ -24,13 +24,14 @@ import { missingNeeds } from './box/needs.ts';
 import { unpackImages } from './box/node-disk.ts';
 import { endProcess, identify, type ProcessIdentity } from './box/processes.ts';
 import { claimRun } from './box/sweep-run.ts';
+import { ensureRegistry, prepareDeploy } from './fixtures/deploy-tools.ts';
 import { buildImages } from './images/build-images.ts';
-import { buildPackedImage } from './images/packed-image.ts';
 import { planLanes } from './lanes.ts';
 
 interface Job {
   readonly name: string;
   readonly nodes: number;
+  readonly files: readonly string[];
   readonly command: readonly string[];
 }
 
@@ -93,12 +94,17 @@ if (failed.length > 0) {
 
 function planJobs(): readonly Job[] {
   if (positionals.length > 0)
-    return [{ name: 'shell', nodes: Number(values.nodes), command: positionals }];
+    return [{ name: 'shell', nodes: Number(values.nodes), files: [], command: positionals }];
   const runner = [...node, 'test/run.ts', '--tier=kubernetes', ...(values.soak ? ['--soak'] : [])];
   const lanes = planLanes(values.only.split(',').filter(Boolean), values.soak);
   return lanes.map(({ name, nodes, files }) => {
     const paths = files.map((file) => `test/kubernetes/${file}`);
-    return { name, nodes, command: [...runner, `--label=${name}`, `--only=${paths.join()}`] };
+    return {
+      name,
+      nodes,
+      files,
+      command: [...runner, `--label=${name}`, `--only=${paths.join()}`],
+    };
   });
 }
 
@@ -110,6 +116,7 @@ function skip(missing: string): void {
 
 async function prepare(binaries: string): Promise<void> {
   await ensureBinaries(binaries, report);
+  await ensureRegistry();
   await unpackImages(await buildImages(binaries, values.soak));
   report('images ready');
 }
@@ -119,7 +126,6 @@ async function runInBoxes(binaries: string): Promise<void> {
   // `hasS3` installs the S3 server if it is missing. That must happen now, because the clusters have no network access.
   // `--prepare` leaves it out, because the integration tier may be installing it at the same time.
   hasS3();
-  if (jobs.some(({ name }) => name === 'packed')) await buildPackedImage();
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {
     process.once(signal, () => {
       report(`${signal}: removing the clusters …`);
@@ -146,7 +152,8 @@ async function runInBox(job: Job, binaries: string): Promise<boolean> {
   running.add(layout);
   let code: number;
   try {
-    code = await exitOf(await spawnInNamespaces(layout, job));
+    await prepareDeploy(layout, job.files);
+    code = isInterrupted ? 1 : await exitOf(await spawnInNamespaces(layout, job));
   } finally {
     running.delete(layout);
     sweeper.stdin?.end();

@@ -16,14 +16,14 @@ export interface Lane {
  * two lanes, which should take about equally long.
  */
 const lanes = [
-  { name: 'employees', nodes: 1, pattern: /^(charts|employees|images|manifests)[-.]/ },
+  { name: 'employees', nodes: 1, pattern: /^(app|charts|employees|images|manifests)[-.]/ },
   { name: 'production', nodes: 3, pattern: /^(?!soak\/)/ },
   { name: 'operator', nodes: 1, pattern: /^soak\/operator-killed/ },
   { name: 'upgrade', nodes: 1, pattern: /^soak\/upgrade/ },
   { name: 'sites', nodes: 1, pattern: /^soak\/second-site/ },
   { name: 'tls', nodes: 1, pattern: /^soak\/tls/ },
   { name: 'lifecycle', nodes: 1, pattern: /^soak\/(idle|recreated)/ },
-  { name: 'packed', nodes: 1, pattern: /^soak\/packed/ },
+  { name: 'example', nodes: 1, pattern: /^soak\/example-deploy/ },
   { name: 'harness', nodes: 1, pattern: /^soak\/harness/ },
   { name: 'recovery', nodes: 3, pattern: /^soak\/recovery/ },
   { name: 'capacity', nodes: 3, pattern: /^soak\/capacity/ },

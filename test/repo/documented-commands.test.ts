@@ -102,11 +102,25 @@ const tested: readonly TestedCommand[] = [
     words: ["'GET', '/employees?salary=15000'"],
   },
   {
-    command: 'helm install tonearm charts/tonearm-operator',
-    test: BOOTSTRAP,
-    by: 'test/kubernetes/fixtures/operator.ts',
-    words: ["'--install', release", "'charts', 'tonearm-operator'", "release = 'tonearm'"],
+    command: 'npx tonearm deploy…',
+    test: 'test/kubernetes/app-deploy.test.ts',
+    words: ["spawn('npx', args", "['tonearm', 'deploy', ", "'--registry'"],
   },
+  {
+    command: 'npm run tonearm -- deploy',
+    test: 'test/kubernetes/soak/example-deploy.test.ts',
+    words: ['npm run tonearm -- deploy '],
+  },
+  ...[
+    'helm install tonearm charts/tonearm-operator …',
+    'kubectl wait tcl/employees …',
+    'kubectl port-forward service/employees-router 8081',
+    'kubectl patch tcl/employees --type=json …/spec/replicaSets/1/count…',
+  ].map((command) => ({
+    command,
+    test: 'test/kubernetes/guide.test.ts',
+    words: ['docs/guides/deploying-on-kubernetes.md', 'await runPrinted('],
+  })),
   {
     command: 'kubectl apply -f examples/employees/cluster.yaml',
     test: KUBECTL,
@@ -118,17 +132,6 @@ const tested: readonly TestedCommand[] = [
     test: 'test/containers/dockerfiles.test.ts',
     words: [`build('${folder}/Dockerfile')`],
   })),
-  {
-    command: 'kubectl wait tcl/employees --for=condition=Ready --timeout=10m',
-    test: 'test/kubernetes/charts-install.test.ts',
-    words: ["'wait', `tcl/", "'--for=condition=Ready'"],
-  },
-  {
-    command: 'kubectl port-forward service/employees-router 8081',
-    test: BOOTSTRAP,
-    by: EMPLOYEES,
-    words: ["reach(this.#target('service/employees-router'))"],
-  },
   { command: 'kubectl get tcl,trs', test: BOOTSTRAP, words: ["'get', 'tcl'", "'get', 'trs'"] },
   {
     command: 'kubectl describe tcl employees',
@@ -287,10 +290,10 @@ function importsOf(file: string, seen = new Set<string>()): ReadonlySet<string> 
 }
 
 describe('the commands on the introductory pages', () => {
-  // `npm test` is the command that runs this file. No test runs kind, and the README says so.
+  // `npm test` is the command that runs this file.
   const lines = [...pages.map(read), readTutorial().plain]
     .flatMap(commandsOf)
-    .filter((line) => line !== 'npm test' && !line.startsWith('kind load '));
+    .filter((line) => line !== 'npm test');
 
   it('are all run by a test', () => {
     const untested = lines.filter((line) => !tested.some((one) => isCommand(one, line)));

@@ -18,6 +18,8 @@ export interface TargetOptions extends ProjectOptions {
   readonly cluster?: string;
   /** A cluster on Kubernetes, as `NAMESPACE/CLUSTER`. */
   readonly kubernetes?: string;
+  /** The kubeconfig context of `kubernetes`. Default: the current one. */
+  readonly context?: string;
   readonly state: string;
   /** The names of instances in `instances.yml` that must not receive the request, such as those being expelled. */
   readonly avoid?: readonly string[];
@@ -53,8 +55,9 @@ export async function findTarget(
 ): Promise<AdminTarget> {
   if (options.kubernetes !== undefined) {
     const { findKubernetesTarget } = await import('../kubectl/kubernetes-target.ts');
-    return findKubernetesTarget(options.kubernetes);
+    return findKubernetesTarget(options.kubernetes, options.context);
   }
+  if (options.context !== undefined) throw new CommandError('--context needs --kubernetes', USAGE);
   if (options.url !== undefined) {
     trustCaFile(options.caFile ?? environment['TONEARM_CA_FILE'] ?? '');
     return { url: checkedUrl(options.url), authorization: authorizationOf(options, environment) };

@@ -7,12 +7,15 @@ import { reachScope } from './reach-pod.ts';
 
 const USAGE = 2;
 
-export async function findKubernetesTarget(reference: string): Promise<AdminTarget> {
+export async function findKubernetesTarget(
+  reference: string,
+  context?: string,
+): Promise<AdminTarget> {
   const [, namespace, cluster] = /^([a-z0-9][a-z0-9-]*)\/([a-z][a-z0-9-]*)$/.exec(reference) ?? [];
   if (cluster === undefined) {
     throw new CommandError('--kubernetes must be NAMESPACE/CLUSTER, such as default/shop', USAGE);
   }
-  const kubectl = new Kubectl({ namespace });
+  const kubectl = new Kubectl({ namespace, context });
   const { target } = await reachScope(kubectl, await findScope(kubectl, cluster));
   return target;
 }

@@ -9,7 +9,7 @@ import type { PackOptions } from './pack-options.ts';
 
 const ENGINES = ['docker', 'podman', 'buildah'];
 
-export function findEngine({ engine }: PackOptions): string {
+export function findEngine({ engine }: Pick<PackOptions, 'engine'>): string {
   const wanted = engine === undefined ? ENGINES : [engine];
   const found = wanted.find(isInstalled);
   if (found !== undefined) return found;

@@ -22,7 +22,10 @@ export function systemVersion(version: string): string {
   return version.replace('-', '~');
 }
 
-export async function findVersion(cwd: string, { version, suffix }: PackOptions): Promise<string> {
+export async function findVersion(
+  cwd: string,
+  { version, suffix }: Pick<PackOptions, 'version' | 'suffix'>,
+): Promise<string> {
   if (suffix !== undefined && !/^[A-Za-z\d][A-Za-z\d.]*$/.test(suffix))
     throw new CommandError('--suffix may only contain letters, digits and "."', 2);
   const given = version ?? (await describe(cwd));

@@ -43,6 +43,8 @@ export const bridge = 'box0';
 export const hostAddress = '172.30.0.1';
 export const apiServer = `https://${hostAddress}:6443`;
 export const etcdAddress = 'http://127.0.0.1:2379';
+/** The address of the image registry that the tests of `tonearm deploy` start. */
+export const registryAddress = `${hostAddress}:5000`;
 export const serviceRange = '10.97.0.0/16';
 export const apiServiceAddress = '10.97.0.1';
 export const podRange = '10.88.0.0/16';

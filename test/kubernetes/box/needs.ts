@@ -19,6 +19,8 @@ const needs: readonly Need[] = [
   { package: 'iproute2', isMet: () => onPath('ip') },
   { package: 'openssl', isMet: () => onPath('openssl') },
   { package: 'tcpdump', isMet: () => onPath('tcpdump') },
+  { package: 'buildah', isMet: () => onPath('buildah') },
+  { package: 'curl', isMet: () => onPath('curl') },
   { package: 'util-linux', isMet: () => ['unshare', 'nsenter', 'setpriv', 'flock'].every(onPath) },
 ];
 

@@ -6,6 +6,7 @@ import {
   type NodeAddresses,
   pkiFile,
   podRange,
+  registryAddress,
 } from './layout.ts';
 
 export const pauseImage = 'localhost/pause:1';
@@ -23,6 +24,8 @@ state = "/run/containerd"
   [plugins."io.containerd.grpc.v1.cri".cni]
     bin_dir = "/usr/lib/cni"
     conf_dir = "${folder}/cni"
+  [plugins."io.containerd.grpc.v1.cri".registry.mirrors."${registryAddress}"]
+    endpoint = ["http://${registryAddress}"]
 `;
 }
 

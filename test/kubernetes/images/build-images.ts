@@ -10,12 +10,14 @@ import {
   existsSync,
   globSync,
   mkdirSync,
+  readFileSync,
   realpathSync,
   statSync,
   symlinkSync,
   writeFileSync,
 } from 'node:fs';
 import path from 'node:path';
+import { parse } from 'yaml';
 import { NO_METADATA } from '../../support/s3.ts';
 import { cacheFolder } from '../box/layout.ts';
 import { pauseImage } from '../box/node-config.ts';
@@ -98,7 +100,10 @@ export async function buildImages(binaries: string, withReleased: boolean): Prom
     store.image(pauseImage, [base], config({ Entrypoint: ['/bin/busybox', 'sh', '-c', pause] })),
     store.image(names.busybox, [base], config({ Cmd: ['/bin/sh'] })),
     store.image(names.node, [base, node], config({ Cmd: ['/bin/node'] })),
-    store.image(names.etcd, [base, etcd], config({ Entrypoint: ['/bin/etcd'] })),
+    // The second name lets tests install the operator's chart with its default values.
+    ...[names.etcd, defaultEtcdImage()].map((name) =>
+      store.image(name, [base, etcd], config({ Entrypoint: ['/bin/etcd'] })),
+    ),
     await build(names.operator, operator),
     await build(names.employees, employees),
     await build(otherVersions.next, employees, { changes: { Labels: { version: 'next' } } }),
@@ -113,6 +118,11 @@ export async function buildImages(binaries: string, withReleased: boolean): Prom
   }
   store.prune(images);
   return { store, images };
+}
+
+function defaultEtcdImage(): string {
+  const values = readFileSync(path.join(repository, 'charts/tonearm-operator/values.yaml'), 'utf8');
+  return (parse(values) as { readonly etcd: { readonly image: string } }).etcd.image;
 }
 
 /** Builds the images for the container tier: the employees example, plain Node, and this machine's etcd. */
@@ -133,7 +143,7 @@ export async function buildContainerImages(etcd: string): Promise<BuiltImages> {
 }
 
 /** Builds a stand-in for the official Node base image, with a shell, Node and npm, that runs as root. */
-export async function buildNodeBaseImage(name: string): Promise<BuiltImages> {
+export async function buildNodeBaseImage(name: string, isOffline = false): Promise<BuiltImages> {
   const store = new ImageStore(storeFolder);
   const layers = [baseLayer(), await nodeLayer(), await npmLayer()];
   const blobs = await Promise.all(layers.map((layer) => store.layer(layer)));
@@ -144,6 +154,7 @@ export async function buildNodeBaseImage(name: string): Promise<BuiltImages> {
     'npm_config_cache=/npm/cache',
     'npm_config_userconfig=/npm/npmrc',
     'npm_config_prefer_offline=true',
+    `npm_config_offline=${isOffline}`,
   ];
   return { store, images: [store.image(name, blobs, { Env })] };
 }

@@ -67,6 +67,7 @@ function addCheckCommand(program: Command, console: Console, stateOption: () => 
       "compare a project's code with a running cluster, and show what a rollout would do to each space, function, job and stream",
     )
     .argument('[path]', "the project's directory", '.')
+    .option('--context <name>', 'the kubeconfig context for --kubernetes; default: the current one')
     .option('--script <file>', "the application's entry file; default: main.ts")
     .option('--online', 'also exit with code 1 if writes would pause, or calls or jobs would wait')
     .addHelpText('after', CHECK_EXAMPLES)

@@ -1,0 +1,133 @@
+/** Reads the state of Kubernetes for `tonearm deploy`, and waits for the operator and the cluster. It changes nothing. */
+import { setTimeout as delay } from 'node:timers/promises';
+import { CommandError } from '../command-error.ts';
+import { CLUSTER_LABEL, CLUSTERS } from '../kubectl/find-scope.ts';
+import type { Kubectl } from '../kubectl/kubectl.ts';
+import { lastWords } from '../progress/last-words.ts';
+import { progress } from '../project/report.ts';
+import { crashedPod, judgeCluster, judgeOperator, type Verdict } from './judge.ts';
+import { OPERATOR_NAMESPACE, OPERATOR_SELECTOR } from './operator.ts';
+
+const POLL_MS = 1500;
+/** A stall must last this long, so that one failed image pull or a status in transition fails no deployment. */
+const STALL_MS = 5000;
+const REQUEST_LIMIT = '--request-timeout=30s';
+
+/** Returns the part of the kubeconfig that belongs to the chosen context. */
+export async function readContext(kubectl: Kubectl): Promise<unknown> {
+  const config = await kubectl
+    .run(['config', 'view', '--minify', '--output=json'])
+    .catch(orElse(/current-context must exist/, undefined));
+  if (config !== undefined) return JSON.parse(config);
+  throw new CommandError(
+    'kubectl has no current context: create a Kubernetes cluster, such as with "kind create cluster", or pass --context',
+    2,
+  );
+}
+
+/** Returns undefined if there is no such Cluster, or not even its CRD. */
+export async function readCluster(kubectl: Kubectl, name: string): Promise<unknown> {
+  const flags = ['--ignore-not-found', '--output=json', REQUEST_LIMIT];
+  const output = await kubectl
+    .run(['get', CLUSTERS, name, ...flags])
+    .catch(orElse(/doesn't have a resource type|could not find the requested resource/, ''));
+  return output.trim() === '' ? undefined : JSON.parse(output);
+}
+
+/** Returns the Deployments of all operators, or undefined if the user may not list them. */
+export function listOperators(kubectl: Kubectl): Promise<readonly unknown[] | undefined> {
+  return kubectl
+    .list('deployments', '--all-namespaces', `--selector=${OPERATOR_SELECTOR}`, REQUEST_LIMIT)
+    .catch(orElse(/\bforbidden\b/i, undefined));
+}
+
+/** A user who may not read namespaces may not create one either, so the namespace is then taken to exist. */
+export async function hasNamespace(kubectl: Kubectl, name: string): Promise<boolean> {
+  const found = await kubectl
+    .run(['get', 'namespace', name, '--ignore-not-found', '--output=name', REQUEST_LIMIT])
+    .catch(orElse(/\bforbidden\b/i, name));
+  return found !== '';
+}
+
+export function awaitOperator(kubectl: Kubectl, tag: string, timeoutMs: number): Promise<void> {
+  const there = kubectl.inNamespace(OPERATOR_NAMESPACE);
+  return poll(there, tag, timeoutMs, async () => {
+    const pods = await there.list('pods', `--selector=${OPERATOR_SELECTOR}`, REQUEST_LIMIT);
+    return { pods, verdict: judgeOperator(pods, tag) };
+  });
+}
+
+export function awaitCluster(
+  kubectl: Kubectl,
+  name: string,
+  tag: string,
+  timeoutMs: number,
+): Promise<void> {
+  const selector = `--selector=${CLUSTER_LABEL}=${name},tonearm.dev/replica-set`;
+  return poll(kubectl, tag, timeoutMs, async () => {
+    const cluster = await readCluster(kubectl, name);
+    const pods = await kubectl.list('pods', selector, REQUEST_LIMIT);
+    return { pods, verdict: judgeCluster(cluster, pods, tag) };
+  });
+}
+
+interface Observation {
+  readonly pods: readonly unknown[];
+  readonly verdict: Verdict;
+}
+
+async function poll(
+  kubectl: Kubectl,
+  tag: string,
+  timeoutMs: number,
+  observe: () => Promise<Observation>,
+): Promise<void> {
+  const endMs = performance.now() + (timeoutMs || Infinity);
+  let [shown, stalledAtMs] = ['', Infinity];
+  for (;;) {
+    // A rollout outlasts a lost connection to the API server, so the wait does too.
+    const { pods, verdict } = await observe().catch(
+      (error: unknown): Observation => ({
+        pods: [],
+        verdict: { kind: 'waiting', text: (error as Error).message },
+      }),
+    );
+    const [{ kind, text }, nowMs] = [verdict, performance.now()];
+    stalledAtMs = kind === 'stalled' ? Math.min(stalledAtMs, nowMs) : Infinity;
+    if (kind === 'failed' || nowMs - stalledAtMs >= STALL_MS)
+      throw new CommandError(
+        `the deployment failed. ${text}${await quoteCrash(kubectl, pods, tag)}`,
+      );
+    if (text !== shown) progress(`  ${text}`);
+    shown = text;
+    if (kind === 'done') return;
+    if (nowMs > endMs) {
+      const crash = await quoteCrash(kubectl, pods, tag);
+      throw new CommandError(`--timeout has passed, and Kubernetes keeps trying. ${text}${crash}`);
+    }
+    await delay(POLL_MS);
+  }
+}
+
+/** The operator reports that a pod crashes, but only the pod's log has the cause. */
+async function quoteCrash(
+  kubectl: Kubectl,
+  pods: readonly unknown[],
+  tag: string,
+): Promise<string> {
+  const pod = crashedPod(pods, tag);
+  if (pod === undefined) return '';
+  const logs = ['logs', pod, '--tail=200', REQUEST_LIMIT];
+  for (const command of [[...logs, '--previous'], logs]) {
+    const cause = lastWords(await kubectl.run(command).catch(() => ''));
+    if (cause !== undefined) return `\n${pod} exited with: ${cause}`;
+  }
+  return '';
+}
+
+function orElse<T>(expected: RegExp, fallback: T): (error: unknown) => T {
+  return (error) => {
+    if (expected.test((error as Error).message)) return fallback;
+    throw error;
+  };
+}
