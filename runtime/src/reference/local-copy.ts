@@ -2,6 +2,7 @@
 import { sha256 } from '@noble/hashes/sha2.js';
 import { bytesToHex } from '@noble/hashes/utils.js';
 import { ClusterError } from '../foundation/errors.ts';
+import { isSameBytes } from '../foundation/native-bytes.ts';
 import { createShape, storedShape } from '../schema/spaces/core/space-shape.ts';
 import { readRecords } from '../sharding/core/migration-record.ts';
 import type { MemoryTransaction } from '../storage/core/memory/memory-transaction.ts';
@@ -73,18 +74,12 @@ export class LocalCopy {
     this.#spaces = spaces.map(({ name }) => {
       const rows = reader.references.read(name);
       const before = this.#spaces.find((each) => each.name === name);
-      if (before !== undefined && areEqual(before.rows, rows)) return before;
+      if (before !== undefined && isSameBytes(before.rows, rows)) return before;
       return { name, rows, digest: bytesToHex(sha256(rows)) };
     });
     this.#key = key;
     return this.#spaces;
   }
-}
-
-function areEqual(a: Uint8Array, b: Uint8Array): boolean {
-  if (a.length !== b.length) return false;
-  for (let at = 0; at < a.length; at++) if (a[at] !== b[at]) return false;
-  return true;
 }
 
 function conflict(condition: string): ClusterError {
