@@ -9,6 +9,7 @@
 import type { ClusterConfig } from '../contract/cluster-config.ts';
 import { READ_ONLY_SECTION } from '../contract/cluster-config.ts';
 import { sealOf } from '../contract/read-only.ts';
+import { siteOf } from '../contract/site.ts';
 import { pausedBy } from '../jobs/core/paused.ts';
 import type { Archive } from './archive.ts';
 import { type ArchivedConfigHeader, configsOf, keys } from './core/layout.ts';
@@ -58,6 +59,7 @@ export async function archiveConfigs(
       ...saveConfig(config, storesBuckets),
       ...lineageOf(config.sections),
       ...archivedSeal(config),
+      hasStandby: siteOf(config.sections).has_standby === true,
       cluster,
       previous,
       ...(previous === null && { missingSinceMs: archived.untilMs }),

@@ -51,6 +51,8 @@ export const standbySectionSchema = z.object({
     config_version: z.int(),
     /** The seal in that version, if any. */
     seal: archivedSealSchema.optional(),
+    /** Whether the source knew of a standby in that version. It is absent if the source runs release 0.3.0. */
+    has_standby: z.boolean().optional(),
   }),
   sets: z.array(followedSetSchema),
   /** The standby's replica sets that have neither buckets nor a volume. They follow nothing. */

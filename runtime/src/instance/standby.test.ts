@@ -1,7 +1,14 @@
 /** Two sites of real instances in this process, which share a directory as their backup destination. */
 
 import assert from 'node:assert/strict';
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { it, type TestContext } from 'node:test';
@@ -351,4 +358,22 @@ it('a standby takes over only once a replica set without a WAL has recorded that
   rmSync(obstacle);
   await b.promoted();
   await b.requireRows(ids);
+});
+
+it('a standby warns while its source cannot see what it writes, as with a replicated bucket', async (t) => {
+  const a = await Site.start(t);
+  const b = await Site.start(t, a);
+  await b.catchUp();
+  const replica = mkdtempSync(path.join(tmpdir(), 'tonearm-replica-'));
+  t.after(() => rmSync(replica, { recursive: true }));
+  for (const name of readdirSync(a.folder).filter((one) => one !== 'sites'))
+    symlinkSync(path.join(a.folder, name), path.join(replica, name));
+  const issues = async (): Promise<string> => JSON.stringify((await b.status()).issues);
+
+  await b.useDestination(replica);
+  await b.catchUp();
+  rmSync(path.join(a.folder, 'sites'), { recursive: true });
+  await until(async () => assert.match(await issues(), /has not noticed this standby/));
+  await b.useDestination(a.folder);
+  await until(async () => assert.doesNotMatch(await issues(), /standby/));
 });

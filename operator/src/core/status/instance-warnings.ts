@@ -7,7 +7,15 @@ import type { Fact } from './conditions.ts';
  * These topics report work that waits, such as stranded jobs, with the most urgent first. An ordinary rollout or
  * failover can raise them, so they keep the reason.
  */
-const APPLICATION_TOPICS = ['merge', 'jobs', 'streams', 'schema', 'migrations', 'lost-rows'];
+const APPLICATION_TOPICS = [
+  'merge',
+  'standby',
+  'jobs',
+  'streams',
+  'schema',
+  'migrations',
+  'lost-rows',
+];
 
 export function withWarnings(degraded: Fact, snapshot: ClusterSnapshot): Fact {
   if (degraded.reason !== 'Healthy') return degraded;

@@ -180,6 +180,8 @@ export const archivedConfigSchema = savedConfigSchema.extend({
   cluster: z.string().optional(),
   restoredFrom: restoreOriginSchema.optional(),
   seal: archivedSealSchema.optional(),
+  /** Whether the cluster had seen the note of a standby. Release 0.3.0 does not write this field. */
+  hasStandby: z.boolean().optional(),
   /**
    * The key of the preceding config version, or null if the instance that wrote this one no longer had that version.
    */

@@ -3,7 +3,14 @@ import { it } from 'node:test';
 import { SeededRandom } from '../../testing/seeded-random.ts';
 import { chunkKey, keys, type Manifest } from './layout.ts';
 import { planRetention } from './retention.ts';
-import { type Claim, claimKey, describeStale, findRival, isAbandoned } from './sites.ts';
+import {
+  type Claim,
+  claimKey,
+  describeStale,
+  describeUnnoticed,
+  findRival,
+  isAbandoned,
+} from './sites.ts';
 
 const CLAIMS: readonly Claim[] = [
   { kind: 'break', cluster: 'source', seal: 7 },
@@ -65,4 +72,12 @@ it('retention keeps what a standby has not applied, until the standby is given u
     planRetention({ count: 1 }, { ...facts, standbys, nowMs: day * dayMs }).others;
   assert.deepEqual(deletedOn(6), [wal[0], configs[0]]);
   assert.deepEqual(deletedOn(10), [...wal, ...configs]);
+});
+
+it('blames a source for not noticing a standby only if it says so after the due time', () => {
+  const source = { name: 'shop', has_standby: false };
+  assert.match(describeUnnoticed(source, 11, 10) ?? '', /source shop has not noticed/);
+  assert.equal(describeUnnoticed(source, 10, 10), undefined);
+  assert.equal(describeUnnoticed({ ...source, has_standby: true }, 11, 10), undefined);
+  assert.equal(describeUnnoticed({ name: 'shop' }, 11, 10), undefined);
 });

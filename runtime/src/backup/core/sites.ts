@@ -8,7 +8,7 @@
 
 import { z } from 'zod';
 import type { BucketStatus } from '../../contract/sharding.ts';
-import type { Takeover } from '../../contract/site.ts';
+import type { StandbySection, Takeover } from '../../contract/site.ts';
 import { isoTime, type Manifest } from './layout.ts';
 
 export const siteKeys = {
@@ -78,6 +78,19 @@ export function describeStale(
     ? 'Retention no longer keeps the WAL for it.'
     : `Retention keeps the WAL for it, for at most ${KEPT_DAYS} days.`;
   return `The standby ${note.cluster} has not advanced since ${isoTime(note.untilMs)}. ${retention} If it no longer exists, delete ${object}.`;
+}
+
+/**
+ * Returns a warning if the source did not know of any standby at `untilMs`, although it should have by `dueMs`. The
+ * time that the standby has reached is used instead of the present, so that a lagging standby raises no false alarm.
+ */
+export function describeUnnoticed(
+  source: Pick<StandbySection['source'], 'name' | 'has_standby'>,
+  untilMs: number,
+  dueMs: number,
+): string | undefined {
+  if (source.has_standby !== false || untilMs <= dueMs) return undefined;
+  return `The source ${source.name} has not noticed this standby, so it may miss a takeover and go on accepting writes. Check that both sites use the same bucket, and not replicas of it, and that all instances of the source are up.`;
 }
 
 /** Returns the takeover that last concerned a cluster, whether it made the cluster writable or replaced it. */

@@ -20,7 +20,7 @@ import { Archive } from '../archive.ts';
 import { backupDamaged, backupFailed, isDamage, messageOf } from '../core/failure.ts';
 import { isoTime } from '../core/layout.ts';
 import { backupSettingsOf, setsOf } from '../core/saved-config.ts';
-import { type StandbyNote, siteKeys } from '../core/sites.ts';
+import { describeUnnoticed, type StandbyNote, siteKeys } from '../core/sites.ts';
 import { findTakeover } from '../site-records.ts';
 import { followConfig } from './core/follow-config.ts';
 import { promotedConfig, whyLossIsGreater, whyNotSealed } from './core/promotion.ts';
@@ -56,6 +56,8 @@ interface Lead {
   promotion: string | undefined;
   /** When the source was last told how far the standby has come, on the monotonic clock. */
   notedMs: number;
+  /** The wall-clock time by which the source should have seen the first note. */
+  noticeDueMs: number;
 }
 
 /** What one turn of the loop works with. `config` is the version on which its config change is based. */
@@ -68,6 +70,8 @@ interface Turn {
 
 const POLL_MS = { promoting: 200, most: 5000 };
 const NOTE_MS_MAX = 60_000;
+/** A source looks for standbys as often as they write notes. It may miss this many before the standby warns. */
+const MISSED_NOTES_MAX = 5;
 const NEVER = Number.POSITIVE_INFINITY;
 
 export class StandbyService {
@@ -107,9 +111,13 @@ export class StandbyService {
 
   issues(): readonly Issue[] {
     const view = this.view();
-    if (view?.state !== 'failed') return [];
-    const message = `The standby cannot follow its source. ${view.message}`;
-    return [{ level: 'warning', topic: 'standby', message }];
+    const [lead, standby] = [this.#lead, standbyOf(this.#options.config().sections)];
+    if (view === undefined || lead === undefined || standby === undefined) return [];
+    const message =
+      view.state === 'failed'
+        ? `The standby cannot follow its source. ${view.message}`
+        : describeUnnoticed(standby.source, lead.rounds.untilMs ?? 0, lead.noticeDueMs);
+    return message === undefined ? [] : [{ level: 'warning', topic: 'standby', message }];
   }
 
   figures(): StandbyFigures {
@@ -160,7 +168,7 @@ export class StandbyService {
       this.#lead = {
         ...{ id: standby.id, sets, rounds: new FollowRounds(sets, this.#options) },
         status: { state: 'waiting', message: 'The archive has not been read yet.' },
-        ...{ promotion: undefined, notedMs: -NEVER },
+        ...{ promotion: undefined, notedMs: -NEVER, noticeDueMs: NEVER },
       };
     }
     return this.#lead;
@@ -199,7 +207,8 @@ export class StandbyService {
     const { clock, clusterName: cluster, clusterUuid } = this.#options;
     const { lead, standby, archive } = turn;
     const { uuid, takeovers, config_version: configVersion } = standby.source;
-    if (clock.monotonicMs() - lead.notedMs < Math.min(noteMs, NOTE_MS_MAX)) return false;
+    const intervalMs = Math.min(noteMs, NOTE_MS_MAX);
+    if (clock.monotonicMs() - lead.notedMs < intervalMs) return false;
     const takeover = await findTakeover(archive, uuid, takeovers + 1);
     if (takeover?.cluster_uuid === clusterUuid) {
       await this.#finish(turn, takeover, true);
@@ -211,6 +220,7 @@ export class StandbyService {
     if (untilMs !== undefined) {
       const note: StandbyNote = { cluster, untilMs, configVersion };
       await archive.write(siteKeys.standby(uuid, clusterUuid), note);
+      lead.noticeDueMs = Math.min(lead.noticeDueMs, clock.wallMs() + MISSED_NOTES_MAX * intervalMs);
     }
     lead.notedMs = clock.monotonicMs();
     return false;

@@ -91,7 +91,7 @@ function followGroups(own: VshardGroups, source: VshardGroups): unknown {
 
 function followSets(
   standby: StandbySection,
-  { sets, version, seal, restoredFrom, atMs }: SourceConfig,
+  { sets, version, seal, hasStandby, restoredFrom, atMs }: SourceConfig,
   ownName: string,
 ): StandbySection {
   const { source } = standby;
@@ -106,7 +106,7 @@ function followSets(
   const takeovers = Math.max(source.takeovers, restoredFrom?.takeovers ?? 0);
   return {
     ...standby,
-    source: { ...source, takeovers, config_version: version, seal },
+    source: { ...source, takeovers, config_version: version, seal, has_standby: hasStandby },
     sets: followed,
   };
 }
