@@ -74,7 +74,7 @@ module.exports = {
           core,
           internal,
           '^runtime/src/contract/',
-          '^runtime/src/foundation/(app-error|assert|errors|error-numbers|index|native-bytes|suggest)\\.ts$',
+          '^runtime/src/foundation/(app-error|assert|errors|error-numbers|index|node/native-bytes|suggest)\\.ts$',
           '^operator/src/api/',
           'node_modules/(zod|@noble/hashes|msgpackr|yaml|croner)/',
         ],
@@ -136,7 +136,7 @@ module.exports = {
       from: { path: '^ui/src/' },
       to: {
         path: '^(runtime|operator|cli)/',
-        pathNot: '^runtime/src/contract/yaml\\.ts$',
+        pathNot: '^runtime/src/contract/parsing/yaml\\.ts$',
         dependencyTypesNot: ['type-only'],
       },
     },

@@ -16,7 +16,12 @@ function sourceHash() {
     .readdirSync(path.join(root, 'src'), { recursive: true })
     .map((file) => path.join('src', file))
     .sort();
-  const others = ['build.mjs', 'index.html', 'package.json', '../runtime/src/contract/yaml.ts'];
+  const others = [
+    'build.mjs',
+    'index.html',
+    'package.json',
+    '../runtime/src/contract/parsing/yaml.ts',
+  ];
   const hash = createHash('sha256');
   for (const name of [...sources, ...others]) {
     const file = path.join(root, name);

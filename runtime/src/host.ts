@@ -1,9 +1,9 @@
 /** The exports that tools need to run instances on a host: their options, sockets and stored config. */
 export { ConfigStore } from './config/config-store.ts';
-export { WrittenScalar } from './contract/yaml.ts';
-export { expandHome } from './foundation/expand-home.ts';
-export { readBootId } from './foundation/machine.ts';
-export { shortPathTo } from './foundation/socket-path.ts';
+export { WrittenScalar } from './contract/parsing/yaml.ts';
+export { expandHome } from './foundation/node/expand-home.ts';
+export { readBootId } from './foundation/node/machine.ts';
+export { shortPathTo } from './foundation/node/socket-path.ts';
 export { didYouMean, suggest } from './foundation/suggest.ts';
 export { readCookieFile } from './instance/options/cookie-file.ts';
 export { OptionError } from './instance/options/core/cast-option.ts';

@@ -5,17 +5,21 @@
  * The operator's core imports this entry point, so it exports only code without I/O.
  */
 export { describeUnsealedTakeover } from './backup/core/takeover-message.ts';
-export { BUCKETS_DO_NOT_FIT, COPIES_TO_RECEIVE, REPLICAS_LABEL } from './contract/bucket-intake.ts';
-export { CAPACITY_TOPIC } from './contract/capacity.ts';
-export type { ClusterFunctions, JobRuns } from './contract/function-stats.ts';
-export { MEMORY_SHARE_MAX, type MemoryUse, usedShareOf } from './contract/memory-use.ts';
+export type { ClusterFunctions, JobRuns } from './contract/admin/function-stats.ts';
 export type {
   ListedConflict,
   MergeSide,
   MergeStatus,
   ResolvedConflicts,
-} from './contract/merge.ts';
-export { hasNeverSynced } from './contract/never-synced.ts';
+} from './contract/admin/merge.ts';
+export {
+  BUCKETS_DO_NOT_FIT,
+  COPIES_TO_RECEIVE,
+  REPLICAS_LABEL,
+} from './contract/capacity/bucket-intake.ts';
+export { CAPACITY_TOPIC } from './contract/capacity/capacity.ts';
+export { MEMORY_SHARE_MAX, type MemoryUse, usedShareOf } from './contract/capacity/memory-use.ts';
+export { hasNeverSynced } from './contract/recovery/never-synced.ts';
 export { readMetadata } from './crud/core/fields.ts';
 export {
   CHECK_FILES,

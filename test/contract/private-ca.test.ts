@@ -13,7 +13,7 @@ import { sendOverTls } from '../../cli/src/connection/send-over.ts';
 import { TlsAgents } from '../../operator/src/adapters/tls-agents.ts';
 import { createCaChain } from '../../operator/src/testing/intermediate-ca.ts';
 import { systemClock } from '../../runtime/src/foundation/clock.ts';
-import { request } from '../../runtime/src/foundation/http-client.ts';
+import { request } from '../../runtime/src/foundation/node/http-client.ts';
 import { InstanceTls } from '../../runtime/src/net/adapters/instance-tls.ts';
 import { readUsage } from '../../runtime/src/state-provider/adapters/etcd/etcd-usage.ts';
 import { createCa, issue, writeTlsDir } from '../support/certificates.ts';

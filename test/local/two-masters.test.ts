@@ -8,7 +8,7 @@ import {
   conflictPageSchema,
   type ListedConflict,
   mergeStatusSchema,
-} from '../../runtime/src/contract/merge.ts';
+} from '../../runtime/src/contract/admin/merge.ts';
 import { key, requestType } from '../../runtime/src/net/core/iproto/protocol.ts';
 import { spaceIdOf } from '../soak/row-checker.ts';
 import { setUuid } from '../support/first-config.ts';

@@ -1,7 +1,7 @@
 /** One gossiping process of an instance. It can be killed, paused, and restarted at another address. */
 
+import { TaskRegistry } from '../../runtime/src/foundation/async/task-registry.ts';
 import { silentLogger } from '../../runtime/src/foundation/logger.ts';
-import { TaskRegistry } from '../../runtime/src/foundation/task-registry.ts';
 import type { GossipEntry } from '../../runtime/src/membership/core/entry.ts';
 import { MembershipService } from '../../runtime/src/membership/membership-service.ts';
 import type { Datagrams } from '../../runtime/src/net/datagrams.ts';

@@ -4,8 +4,9 @@
  *
  * At the end, all members must have the same rows, and `lost/` must be empty. `merge-checker.ts` checks the rows.
  */
+
+import type { MergeSide } from '../../runtime/src/contract/admin/merge.ts';
 import type { Topology } from '../../runtime/src/contract/cluster-config.ts';
-import type { MergeSide } from '../../runtime/src/contract/merge.ts';
 import { ClusterError } from '../../runtime/src/foundation/errors.ts';
 import { silentLogger } from '../../runtime/src/foundation/logger.ts';
 import { MergeService } from '../../runtime/src/replication/merge/merge-service.ts';

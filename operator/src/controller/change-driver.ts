@@ -23,8 +23,8 @@ import type {
 } from '@tonearm/runtime/contract';
 import type { Clock, Logger } from '@tonearm/runtime/foundation';
 import { toJson } from '../core/config-draft.ts';
-import { storesBuckets } from '../core/roles.ts';
 import type { KnownRole, LastChange, RejectedChange } from '../core/snapshot.ts';
+import { storesBuckets } from '../core/spec/roles.ts';
 import type { ChangeAction } from '../core/verdict.ts';
 import { type AdminApi, AdminApiError, type AdminTarget } from '../ports/admin-api.ts';
 import { Slots } from './bounded.ts';

@@ -2,7 +2,7 @@
 import type { ClusterConfig } from '@tonearm/runtime/contract';
 import type { Pod } from '../api/kube-object.ts';
 import { ANNOTATIONS, LABELS } from '../api/names.ts';
-import { podHost, podIp } from '../core/pod-address.ts';
+import { podHost, podIp } from '../core/pods/pod-address.ts';
 import { ordinalOf, PORTS } from '../core/resources/names.ts';
 import { type InstanceFacts, type KnownRole, statusOf } from '../core/snapshot.ts';
 import { isPodReady } from '../core/status/replica-set-facts.ts';

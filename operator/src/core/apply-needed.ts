@@ -7,8 +7,8 @@ import type { KubeObject } from '../api/kube-object.ts';
 import { identifyRewritten, needsApply } from './diff/needs-apply.ts';
 import { findNamed } from './lookup.ts';
 import type { ClusterSnapshot } from './snapshot.ts';
+import { controllerOf, ownershipOf } from './spec/wanted-sets.ts';
 import type { Action, AppliedKind, Intent } from './verdict.ts';
-import { controllerOf, ownershipOf } from './wanted-sets.ts';
 
 export function applyNeeded(
   snapshot: ClusterSnapshot,

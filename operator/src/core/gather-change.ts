@@ -11,13 +11,13 @@
 import { hashJson } from '@tonearm/runtime/config';
 import type { Sections, Topology } from '@tonearm/runtime/contract';
 import { closeDraft, editInOrder, openDraft, toJson } from './config-draft.ts';
-import { isGone, podSlotsOf } from './pod-slots.ts';
+import { isGone, podSlotsOf } from './pods/pod-slots.ts';
 import type { ClusterSnapshot } from './snapshot.ts';
 import { statusOf } from './snapshot.ts';
+import { memberSets } from './spec/wanted-sets.ts';
 import { readTopology, serversOf } from './topology.ts';
 import type { Action, ChangeTarget, Reason, Verdict } from './verdict.ts';
 import { act, wait } from './verdict.ts';
-import { memberSets } from './wanted-sets.ts';
 
 export function gatherChange(
   snapshot: ClusterSnapshot,

@@ -5,16 +5,16 @@
  */
 
 import type { ReplicaSet } from '../api/v1alpha1/replica-set.ts';
-import { acceptsLoss, drain } from './drain.ts';
+import { acceptsLoss, drain } from './buckets/drain.ts';
+import { keepUnshardedRows } from './buckets/unsharded-rows.ts';
+import { keepConflicts } from './failover/unmerged-writes.ts';
 import { replicaSetUuidOf } from './identity.ts';
-import { isPresent, podSlotsOf } from './pod-slots.ts';
-import { resolveRoles } from './roles.ts';
+import { isPresent, podSlotsOf } from './pods/pod-slots.ts';
 import type { ClusterSnapshot } from './snapshot.ts';
+import { resolveRoles } from './spec/roles.ts';
+import { comingTemplated, isLeaving, memberSets } from './spec/wanted-sets.ts';
 import { readTopology } from './topology.ts';
-import { keepConflicts } from './unmerged-writes.ts';
-import { keepUnshardedRows } from './unsharded-rows.ts';
 import { type Verdict, wait } from './verdict.ts';
-import { comingTemplated, isLeaving, memberSets } from './wanted-sets.ts';
 
 /**
  * Returns the next step or wait before all instances of the replica set may be expelled, or undefined if there is none.

@@ -16,7 +16,7 @@ import type { ReplicaSetStatus } from '../api/v1alpha1/replica-set.ts';
 import { restoreData } from './backup/restore-data.ts';
 import { restoreLostSets } from './backup/restore-lost-sets.ts';
 import { gatherChange } from './gather-change.ts';
-import { separateRemovalsFromCommits } from './pod-removals.ts';
+import { separateRemovalsFromCommits } from './pods/pod-removals.ts';
 import { addReplicaSets } from './rules/add-replica-sets.ts';
 import { assignBuckets } from './rules/assign-buckets.ts';
 import { awaitBalance } from './rules/await-balance.ts';
@@ -65,6 +65,7 @@ import { hibernate, withoutHibernationNoise } from './site/hibernate.ts';
 import { keepReadOnly } from './site/read-only.ts';
 import { keepStandby } from './site/standby.ts';
 import type { ClusterSnapshot } from './snapshot.ts';
+import { memberSets } from './spec/wanted-sets.ts';
 import { buildClusterStatus } from './status/build-cluster-status.ts';
 import { buildReplicaSetStatuses } from './status/build-replica-set-status.ts';
 import { withFirstStartAwaited } from './status/first-start.ts';
@@ -72,7 +73,6 @@ import { explainReplicaSet, isReplicaSetMoving } from './status/replica-set-fact
 import { withWakingAwaited } from './status/waking.ts';
 import { awaitTls, keepTls } from './tls/keep-tls.ts';
 import type { Action, Rule, Verdict } from './verdict.ts';
-import { memberSets } from './wanted-sets.ts';
 import { withholdRefused } from './withhold-refused.ts';
 
 const rules: readonly Rule[] = [

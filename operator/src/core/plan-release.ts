@@ -8,7 +8,7 @@
 import { FINALIZER } from '../api/names.ts';
 import type { Cluster } from '../api/v1alpha1/cluster.ts';
 import type { ReplicaSet } from '../api/v1alpha1/replica-set.ts';
-import { controllerOf } from './wanted-sets.ts';
+import { controllerOf } from './spec/wanted-sets.ts';
 
 /**
  * Returns the sorted names of the ReplicaSets whose finalizer can be removed. `cluster` must have just been read from

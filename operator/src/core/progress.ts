@@ -7,11 +7,11 @@
 import { LABELS } from '../api/names.ts';
 import { clusterUuidOf } from './identity.ts';
 import { once } from './lookup.ts';
-import { isBlank, podSlotsOf } from './pod-slots.ts';
+import { isBlank, podSlotsOf } from './pods/pod-slots.ts';
 import { PVC_LABELS } from './resources/names.ts';
 import type { ClusterSnapshot } from './snapshot.ts';
+import { memberSets } from './spec/wanted-sets.ts';
 import type { Reason, Verdict } from './verdict.ts';
-import { memberSets } from './wanted-sets.ts';
 
 /**
  * Whether the cluster has ever had a config, as recorded in the `Bootstrapped` condition. After that, instances that

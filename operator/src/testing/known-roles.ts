@@ -1,6 +1,7 @@
 /** The roles of the application that test instances run. */
-import { storesBuckets } from '../core/roles.ts';
+
 import type { KnownRole } from '../core/snapshot.ts';
+import { storesBuckets } from '../core/spec/roles.ts';
 
 export const ROLES: readonly KnownRole[] = [
   { name: 'app.roles.api', dependencies: ['vshard-router'] },

@@ -1,5 +1,5 @@
 /** Lists and runs the admin functions of the roles that run on this instance. */
-import type { AdminFunctionInfo } from '../contract/admin-functions.ts';
+import type { AdminFunctionInfo } from '../contract/admin/admin-functions.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import { didYouMean } from '../foundation/suggest.ts';
 import { PeerError } from '../net/peers.ts';

@@ -9,15 +9,15 @@ import { withoutSecrets, withStoredSecrets } from '../config/core/secrets.ts';
 import { editFailover, type FailoverPatch } from '../config/core/topology/edit-topology.ts';
 import { configMethods } from '../config/peer-methods.ts';
 import { planReplacement, renderUserSections } from '../config/user-sections.ts';
+import type { FailoverOverview } from '../contract/admin/failover-overview.ts';
+import type { RepairedInstances } from '../contract/admin/repair.ts';
 import type {
   ClusterConfig,
   ConfigVersion,
   FailoverConfig,
   Topology,
 } from '../contract/cluster-config.ts';
-import type { FailoverOverview } from '../contract/failover-overview.ts';
 import type { InstanceStatus } from '../contract/instance-status.ts';
-import type { RepairedInstances } from '../contract/repair.ts';
 import type {
   ChangeState,
   ConfigPatch,

@@ -1,5 +1,5 @@
 /** Passes requests about lost rows to the leader of their replica set, and converts the rows in its replies to JSON. */
-import type { Topology } from '../contract/cluster-config.ts';
+
 import type {
   ConflictPage,
   ListConflicts,
@@ -7,7 +7,8 @@ import type {
   MergeStatus,
   ResolveConflicts,
   ResolvedConflicts,
-} from '../contract/merge.ts';
+} from '../contract/admin/merge.ts';
+import type { Topology } from '../contract/cluster-config.ts';
 import { valueToJson } from '../crud/json/crud-json-values.ts';
 import { askLeader, type Leaders } from '../failover/ask-leader.ts';
 import { ClusterError } from '../foundation/errors.ts';

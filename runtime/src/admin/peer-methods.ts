@@ -2,9 +2,12 @@
  * The internal calls that an instance makes to its peers in order to answer an admin request about the whole cluster.
  */
 import { z } from 'zod';
-import type { ActivityPoint } from '../contract/activity.ts';
+import type { ActivityPoint } from '../contract/admin/activity.ts';
+import {
+  instanceFunctionsSchema,
+  instanceJobRunsSchema,
+} from '../contract/admin/function-stats.ts';
 import { clusterConfigSchema } from '../contract/cluster-config.ts';
-import { instanceFunctionsSchema, instanceJobRunsSchema } from '../contract/function-stats.ts';
 import type { PlanExplanation } from '../crud/core/explain-plan.ts';
 import type { PeerMethods } from '../net/peer-method.ts';
 import { EMPTY, NO_RESULT, unchecked } from '../net/peer-method.ts';

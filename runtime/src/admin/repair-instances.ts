@@ -8,8 +8,8 @@
 import type { ConfigService } from '../config/config-service.ts';
 import { topologyOf, toSection } from '../config/core/read-sections.ts';
 import { REPAIR_AUTHOR } from '../config/core/two-phase/decide-participants.ts';
+import type { RepairedInstances } from '../contract/admin/repair.ts';
 import type { ConfigVersion, Server, Topology } from '../contract/cluster-config.ts';
-import type { RepairedInstances } from '../contract/repair.ts';
 import { askStatus } from '../failover/failover-overview.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import type { Peers } from '../net/peers.ts';

@@ -11,7 +11,7 @@ import type {
   Token,
   User,
   UserChanges,
-} from '../contract/users.ts';
+} from '../contract/security/users.ts';
 import type { Identity } from './core/identity.ts';
 
 /** Which operations the auth backend has. The others reject with NOT_SUPPORTED. */

@@ -1,4 +1,4 @@
-import { type UserRole, userRoleSchema } from '../contract/users.ts';
+import { type UserRole, userRoleSchema } from '../contract/security/users.ts';
 import type { Identity } from './core/identity.ts';
 
 export interface BackendUser {

@@ -1,5 +1,5 @@
 import type { z } from 'zod';
-import { brokenRule } from '../contract/broken-rule.ts';
+import { brokenRule } from '../contract/parsing/broken-rule.ts';
 import {
   type AuthSettings,
   type AuthSettingsChanges,
@@ -14,7 +14,7 @@ import {
   type User,
   type UserChanges,
   userChangesSchema,
-} from '../contract/users.ts';
+} from '../contract/security/users.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import type { AuthApi, BackendFeatures } from './auth-api.ts';
 import { type AuthParts, BUILT_IN_ADMIN, TOKEN_PREFIX, toUser } from './authenticator.ts';

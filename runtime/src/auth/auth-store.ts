@@ -2,8 +2,8 @@
 import type { ConfigService } from '../config/config-service.ts';
 import { versionOf } from '../config/core/apply-patch.ts';
 import type { Sections } from '../contract/cluster-config.ts';
+import type { AuthSettings } from '../contract/security/users.ts';
 import { configPatchSchema } from '../contract/two-phase.ts';
-import type { AuthSettings } from '../contract/users.ts';
 import type { Clock } from '../foundation/clock.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import { type Acl, aclOf, aclToEdit, settingsOf } from './core/auth-sections.ts';

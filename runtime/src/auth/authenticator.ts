@@ -1,7 +1,7 @@
 /** Turns passwords, session tickets (the signed values of session cookies) and API tokens into identities. */
 
 import { z } from 'zod';
-import { type User, userRoleSchema } from '../contract/users.ts';
+import { type User, userRoleSchema } from '../contract/security/users.ts';
 import type { Clock } from '../foundation/clock.ts';
 import { type Keyring, keyringOf } from '../foundation/keyring.ts';
 import type { AuthBackend, BackendUser } from './auth-backend.ts';

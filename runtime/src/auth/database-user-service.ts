@@ -12,7 +12,7 @@ import {
   databaseUserChangesSchema,
   type NewDatabaseUser,
   newDatabaseUserSchema,
-} from '../contract/database-users.ts';
+} from '../contract/security/database-users.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import { parse } from './auth-service.ts';
 import type { AuthParts } from './authenticator.ts';

@@ -6,9 +6,9 @@
  * because other instances and applications may share an IP address with a client that keeps failing.
  */
 import type { Events } from '../events/events.ts';
+import { WakeUp } from '../foundation/async/wake-up.ts';
 import type { Clock } from '../foundation/clock.ts';
 import type { Logger } from '../foundation/logger.ts';
-import { WakeUp } from '../foundation/wake-up.ts';
 import {
   FAILURES_PER_ADDRESS,
   type FailedLogin,

@@ -2,7 +2,7 @@
  * Single-use codes that log the built-in user `admin` in to the Web UI. A code is kept only in the memory of the
  * instance that issued it.
  */
-import type { LoginCode } from '../contract/web-ui.ts';
+import type { LoginCode } from '../contract/admin/web-ui.ts';
 import type { Clock } from '../foundation/clock.ts';
 import type { AuthCrypto } from './auth-crypto.ts';
 

@@ -1,6 +1,6 @@
 /** Deletes the objects of one cluster that its retention policy no longer keeps. */
 
-import type { BackupRetention } from '../contract/backup.ts';
+import type { BackupRetention } from '../contract/recovery/backup.ts';
 import type { Archive } from './archive.ts';
 import { Catalog } from './catalog.ts';
 import { messageOf } from './core/failure.ts';

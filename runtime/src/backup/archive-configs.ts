@@ -8,8 +8,8 @@
 
 import type { ClusterConfig } from '../contract/cluster-config.ts';
 import { READ_ONLY_SECTION } from '../contract/cluster-config.ts';
-import { sealOf } from '../contract/read-only.ts';
-import { siteOf } from '../contract/site.ts';
+import { sealOf } from '../contract/recovery/read-only.ts';
+import { siteOf } from '../contract/recovery/site.ts';
 import { pausedBy } from '../jobs/core/paused.ts';
 import type { Archive } from './archive.ts';
 import { type ArchivedConfigHeader, configsOf, keys } from './core/layout.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { BACKUP_SECTION, type BackupJob } from '../contract/backup.ts';
 import type { ClusterConfig } from '../contract/cluster-config.ts';
+import { BACKUP_SECTION, type BackupJob } from '../contract/recovery/backup.ts';
 import type { Clock } from '../foundation/clock.ts';
 import { silentLogger } from '../foundation/logger.ts';
 import { CODEC, setUuidOf, WrittenArchive } from '../test-doubles/storages/written-archive.ts';

@@ -9,13 +9,13 @@
 
 import { hashJson } from '../config/core/canonical-json.ts';
 import { vshardGroupsOf } from '../config/core/read-sections.ts';
-import { ARCHIVE_GAP, ARCHIVE_NO_BACKUP, type BackupJob } from '../contract/backup.ts';
 import type { ClusterConfig } from '../contract/cluster-config.ts';
 import type { ArchiveView, Issue } from '../contract/instance-status.ts';
 import type { Json } from '../contract/json.ts';
+import { ARCHIVE_GAP, ARCHIVE_NO_BACKUP, type BackupJob } from '../contract/recovery/backup.ts';
+import { WakeUp } from '../foundation/async/wake-up.ts';
 import type { Clock } from '../foundation/clock.ts';
 import type { Logger } from '../foundation/logger.ts';
-import { WakeUp } from '../foundation/wake-up.ts';
 import { Archive } from './archive.ts';
 import { Catalog, timeOf } from './catalog.ts';
 import { damagedBackup, type Health, healthOf, NO_BACKUP } from './core/archive-health.ts';

@@ -1,6 +1,6 @@
 /** Reads and writes the objects in one backup destination. Each is compressed, checksummed, and verified when read. */
 import { z } from 'zod';
-import type { BackupLocation } from '../contract/backup.ts';
+import type { BackupLocation } from '../contract/recovery/backup.ts';
 import type { Batch } from '../storage/wal/core/log-format.ts';
 import { backupDamaged, type Inspected, isDamage } from './core/failure.ts';
 import {

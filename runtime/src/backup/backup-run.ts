@@ -13,10 +13,10 @@
  */
 import { sameJson } from '../config/core/canonical-json.ts';
 import { enabledServers, topologyOf } from '../config/core/read-sections.ts';
-import type { BackupJob, BackupLocation } from '../contract/backup.ts';
 import type { ClusterConfig, Server } from '../contract/cluster-config.ts';
 import type { Position } from '../contract/instance-status.ts';
 import type { Json } from '../contract/json.ts';
+import type { BackupJob, BackupLocation } from '../contract/recovery/backup.ts';
 import type { Clock } from '../foundation/clock.ts';
 import type { Logger } from '../foundation/logger.ts';
 import type { Random } from '../foundation/random.ts';

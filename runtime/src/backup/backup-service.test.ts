@@ -4,7 +4,11 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
-import { BACKUP_SECTION, backupJobSchema, backupOverviewSchema } from '../contract/backup.ts';
+import {
+  BACKUP_SECTION,
+  backupJobSchema,
+  backupOverviewSchema,
+} from '../contract/recovery/backup.ts';
 import { defineRole } from '../roles/api/index.ts';
 import { type StartedInstance, startInstance } from '../testing/start-instance.ts';
 

@@ -9,10 +9,10 @@ import {
   type BackupRetention,
   backupIdOf,
   destinationSchema,
-} from '../contract/backup.ts';
-import { standbyOf } from '../contract/site.ts';
+} from '../contract/recovery/backup.ts';
+import { standbyOf } from '../contract/recovery/site.ts';
+import type { TaskRegistry } from '../foundation/async/task-registry.ts';
 import { ClusterError } from '../foundation/errors.ts';
-import type { TaskRegistry } from '../foundation/task-registry.ts';
 import type { PeerInput, PeerMethod, PeerReply } from '../net/peer-method.ts';
 import { callPeer, serve } from '../net/peer-method.ts';
 import type { InternalHandlers } from '../net/peers.ts';

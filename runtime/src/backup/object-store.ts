@@ -1,4 +1,4 @@
-import type { BackupLocation } from '../contract/backup.ts';
+import type { BackupLocation } from '../contract/recovery/backup.ts';
 
 /** Ways to make a listing cheaper. A store may ignore them and return every key. */
 export interface ListHints {

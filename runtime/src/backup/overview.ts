@@ -1,5 +1,5 @@
 /** What `tonearm backup list` and the Web UI show: the backups of a destination, the restorable times and the gaps. */
-import type { BackupOverview, ListedBackup } from '../contract/backup.ts';
+import type { BackupOverview, ListedBackup } from '../contract/recovery/backup.ts';
 import type { Archive } from './archive.ts';
 import { Catalog, type FoundBackup, isFinished, timeOf } from './catalog.ts';
 import { describeGap, type Gap, joined, type Span } from './core/gap.ts';

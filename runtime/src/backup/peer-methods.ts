@@ -1,13 +1,13 @@
 /** Declares the calls that instances make to each other during backups and restores. */
 import { z } from 'zod';
+import { positionSchema } from '../contract/instance-status.ts';
 import {
   backupIdSchema,
   backupJobSchema,
   backupLocationSchema,
   destinationSchema,
   restoreProgressSchema,
-} from '../contract/backup.ts';
-import { positionSchema } from '../contract/instance-status.ts';
+} from '../contract/recovery/backup.ts';
 import type { PeerMethods } from '../net/peer-method.ts';
 import { EMPTY } from '../net/peer-method.ts';
 import { bucketRunsSchema, partSchema } from './core/layout.ts';

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import type { RestoreTarget } from '../contract/backup.ts';
+import type { RestoreTarget } from '../contract/recovery/backup.ts';
 import { setUuidOf, WrittenArchive } from '../test-doubles/storages/written-archive.ts';
 import { applyRetention } from './apply-retention.ts';
 import { healthOf } from './core/archive-health.ts';

@@ -1,6 +1,6 @@
 /** Reports a failed retention run as an issue. One leader does this for the whole cluster. */
 import type { Issue } from '../contract/instance-status.ts';
-import { WakeUp } from '../foundation/wake-up.ts';
+import { WakeUp } from '../foundation/async/wake-up.ts';
 import type { ArchiveMonitorOptions } from './archive-monitor.ts';
 import { retentionIssues } from './core/retention-outcomes.ts';
 import { checkingSetOf, configuredBackup } from './core/saved-config.ts';

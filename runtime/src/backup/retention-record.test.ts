@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { BACKUP_SECTION } from '../contract/backup.ts';
+import { BACKUP_SECTION } from '../contract/recovery/backup.ts';
 import { silentLogger } from '../foundation/logger.ts';
 import { configuredHash, type Outcome, retentionIssues } from './core/retention-outcomes.ts';
 import { configuredBackup } from './core/saved-config.ts';

@@ -4,9 +4,9 @@
  */
 
 import { type Position } from '../contract/instance-status.ts';
+import type { TaskRegistry } from '../foundation/async/task-registry.ts';
 import type { Clock } from '../foundation/clock.ts';
 import { ClusterError } from '../foundation/errors.ts';
-import type { TaskRegistry } from '../foundation/task-registry.ts';
 import { serve } from '../net/peer-method.ts';
 import type { InternalHandlers } from '../net/peers.ts';
 import type { StorageService } from '../replication/storage-service.ts';

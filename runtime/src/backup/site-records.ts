@@ -1,5 +1,5 @@
 /** Reads and writes the objects that `core/sites.ts` describes. */
-import { type Takeover, takeoverSchema } from '../contract/site.ts';
+import { type Takeover, takeoverSchema } from '../contract/recovery/site.ts';
 import type { Archive } from './archive.ts';
 import {
   type Claim,

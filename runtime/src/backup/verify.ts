@@ -4,7 +4,7 @@
  */
 
 import { z } from 'zod';
-import type { RestorePlan } from '../contract/backup.ts';
+import type { RestorePlan } from '../contract/recovery/backup.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import type { Archive } from './archive.ts';
 import { Catalog, describeIncomplete, isFinished } from './catalog.ts';

@@ -8,14 +8,14 @@
  * backup.
  */
 
-import { ARCHIVE_FAILING } from '../contract/backup.ts';
 import type { Issue } from '../contract/instance-status.ts';
-import { sealOf } from '../contract/read-only.ts';
+import { ARCHIVE_FAILING } from '../contract/recovery/backup.ts';
+import { sealOf } from '../contract/recovery/read-only.ts';
+import { Exclusive } from '../foundation/async/exclusive.ts';
+import { WakeUp } from '../foundation/async/wake-up.ts';
+import { within } from '../foundation/async/within.ts';
 import type { Clock } from '../foundation/clock.ts';
-import { Exclusive } from '../foundation/exclusive.ts';
 import type { Logger } from '../foundation/logger.ts';
-import { WakeUp } from '../foundation/wake-up.ts';
-import { within } from '../foundation/within.ts';
 import type { StorageService } from '../replication/storage-service.ts';
 import { BEFORE_ALL } from '../storage/wal/core/term-history.ts';
 import { Archive } from './archive.ts';

@@ -3,9 +3,9 @@
  * the client leaves that connection, which ends its watches on the router, and opens them again on another.
  */
 import { isOwnError } from '../foundation/app-error.ts';
+import { WakeUp } from '../foundation/async/wake-up.ts';
 import type { Clock } from '../foundation/clock.ts';
 import { ClusterError } from '../foundation/errors.ts';
-import { WakeUp } from '../foundation/wake-up.ts';
 import { encodeValue } from '../functions/core/function-values.ts';
 import { errorOfOutcome } from '../functions/core/messages.ts';
 import {

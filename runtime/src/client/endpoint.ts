@@ -8,7 +8,7 @@
  * reads are abandoned and retried elsewhere. Its writes keep waiting for their responses.
  */
 
-import { Alarm } from '../foundation/alarm.ts';
+import { Alarm } from '../foundation/async/alarm.ts';
 import type { Clock } from '../foundation/clock.ts';
 import type { Random } from '../foundation/random.ts';
 import { defaultPeerConnectionLimits, PeerConnection } from '../net/connections/peer-connection.ts';

@@ -1,6 +1,6 @@
 /** Consumes a change stream from outside the cluster (`docs/reference/streams.md`). */
 
-import { parseBody } from '../contract/parse-body.ts';
+import { parseBody } from '../contract/parsing/parse-body.ts';
 import type { Clock } from '../foundation/clock.ts';
 import { ClusterError, type ErrorCode } from '../foundation/errors.ts';
 import {

@@ -16,7 +16,7 @@ import type {
   StateProviderConfig,
 } from '../contract/cluster-config.ts';
 import type { Issue } from '../contract/instance-status.ts';
-import { parseBody } from '../contract/parse-body.ts';
+import { parseBody } from '../contract/parsing/parse-body.ts';
 import type { ChangeState, PrepareAnswer } from '../contract/two-phase.ts';
 import {
   type ConfigPatch,
@@ -24,12 +24,12 @@ import {
   type PrepareRequest,
   type Refusal,
 } from '../contract/two-phase.ts';
+import { Condition } from '../foundation/async/condition.ts';
+import type { TaskRegistry } from '../foundation/async/task-registry.ts';
 import type { Clock } from '../foundation/clock.ts';
-import { Condition } from '../foundation/condition.ts';
 import { ClusterError, isErrorCode } from '../foundation/errors.ts';
 import type { Logger } from '../foundation/logger.ts';
 import type { Random } from '../foundation/random.ts';
-import type { TaskRegistry } from '../foundation/task-registry.ts';
 import type { PeerRequest } from '../net/peer-method.ts';
 import { callOwn, callPeer, serve } from '../net/peer-method.ts';
 import type { InternalHandlers, Peers } from '../net/peers.ts';

@@ -4,9 +4,13 @@
  */
 import { type Sections, SYSTEM_SECTIONS } from '../contract/cluster-config.ts';
 import { jsonSchema } from '../contract/json.ts';
-import { hasMoreLevels, SECTION_LEVELS_MAX, tooManyLevels } from '../contract/section-levels.ts';
+import {
+  hasMoreLevels,
+  SECTION_LEVELS_MAX,
+  tooManyLevels,
+} from '../contract/parsing/section-levels.ts';
+import { loadYaml, YamlError } from '../contract/parsing/yaml.ts';
 import type { ConfigPatch } from '../contract/two-phase.ts';
-import { loadYaml, YamlError } from '../contract/yaml.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import { renderYaml } from './core/config-files.ts';
 import { keptWhenOmitted } from './core/secret-sections.ts';

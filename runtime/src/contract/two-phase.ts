@@ -11,7 +11,7 @@ import {
   uuidSchema,
 } from './cluster-config.ts';
 import { jsonSchema } from './json.ts';
-import { hasMoreLevels, SECTION_LEVELS_MAX, tooManyLevels } from './section-levels.ts';
+import { hasMoreLevels, SECTION_LEVELS_MAX, tooManyLevels } from './parsing/section-levels.ts';
 
 /** The new content of a section. Its nesting depth is checked first, because `jsonSchema` recurses once per level. */
 const wantedSectionSchema = z

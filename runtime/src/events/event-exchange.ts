@@ -2,10 +2,10 @@
  * Copies events between instances. Each instance pushes a new event once to all its peers. It also pulls from one peer
  * after another, to get the events whose push was lost and, on a new instance, the earlier events.
  */
-import { type ClusterEvent } from '../contract/events.ts';
+import { type ClusterEvent } from '../contract/admin/events.ts';
+import { WakeUp } from '../foundation/async/wake-up.ts';
 import type { Clock } from '../foundation/clock.ts';
 import type { Random } from '../foundation/random.ts';
-import { WakeUp } from '../foundation/wake-up.ts';
 import type { PeerRequest } from '../net/peer-method.ts';
 import { callPeer, serve } from '../net/peer-method.ts';
 import type { InternalHandlers, Peers } from '../net/peers.ts';

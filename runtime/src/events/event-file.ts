@@ -2,8 +2,8 @@
  * Stores events in `events.jsonl`, one per line. New events are appended, and the file is rewritten once many of its
  * lines hold events that the timeline has evicted.
  */
-import { type ClusterEvent, clusterEventSchema } from '../contract/events.ts';
-import { Exclusive } from '../foundation/exclusive.ts';
+import { type ClusterEvent, clusterEventSchema } from '../contract/admin/events.ts';
+import { Exclusive } from '../foundation/async/exclusive.ts';
 import type { Logger } from '../foundation/logger.ts';
 import type { Disk } from '../storage/disk.ts';
 import { EVENTS_MAX } from './core/timeline.ts';

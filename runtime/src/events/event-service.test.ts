@@ -3,10 +3,10 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { it } from 'node:test';
+import { TaskRegistry } from '../foundation/async/task-registry.ts';
 import { systemClock } from '../foundation/clock.ts';
 import { silentLogger } from '../foundation/logger.ts';
 import { systemRandom } from '../foundation/random.ts';
-import { TaskRegistry } from '../foundation/task-registry.ts';
 import { NodeDisk } from '../storage/adapters/node-disk.ts';
 import { EventService } from './event-service.ts';
 

@@ -1,10 +1,11 @@
 /** This instance's copy of the cluster's event timeline. It records, stores, exchanges and serves the events. */
+
+import type { ClusterEvent, EventPage } from '../contract/admin/events.ts';
 import type { ClusterConfig } from '../contract/cluster-config.ts';
-import type { ClusterEvent, EventPage } from '../contract/events.ts';
+import type { TaskRegistry } from '../foundation/async/task-registry.ts';
+import { within } from '../foundation/async/within.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import type { Logger } from '../foundation/logger.ts';
-import type { TaskRegistry } from '../foundation/task-registry.ts';
-import { within } from '../foundation/within.ts';
 import type { InternalHandlers } from '../net/peers.ts';
 import type { Disk } from '../storage/disk.ts';
 import { configEvents } from './core/config-events.ts';

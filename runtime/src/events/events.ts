@@ -1,5 +1,5 @@
 /** The interface through which other subsystems record and read events. */
-import type { ClusterEvent, EventPage } from '../contract/events.ts';
+import type { ClusterEvent, EventPage } from '../contract/admin/events.ts';
 import type { NewEvent } from './core/new-event.ts';
 
 export type { NewEvent } from './core/new-event.ts';

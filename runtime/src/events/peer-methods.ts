@@ -1,6 +1,6 @@
 /** The peer methods that spread events through the cluster. */
 import { z } from 'zod';
-import { clusterEventSchema } from '../contract/events.ts';
+import { clusterEventSchema } from '../contract/admin/events.ts';
 import type { PeerMethods } from '../net/peer-method.ts';
 import { NO_RESULT } from '../net/peer-method.ts';
 

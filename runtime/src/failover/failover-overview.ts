@@ -1,8 +1,8 @@
 /** Builds the overview of every replica set's leader and members, from the statuses of all enabled instances. */
 
 import { enabledServers } from '../config/core/read-sections.ts';
+import type { FailoverOverview } from '../contract/admin/failover-overview.ts';
 import type { Topology } from '../contract/cluster-config.ts';
-import type { FailoverOverview } from '../contract/failover-overview.ts';
 import { type InstanceStatus, instanceStatusSchema } from '../contract/instance-status.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import { instanceMethods } from '../membership/peer-methods.ts';

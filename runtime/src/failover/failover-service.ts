@@ -30,12 +30,12 @@ import {
 import type { InstanceIdentity } from '../contract/identity.ts';
 import { type Issue } from '../contract/instance-status.ts';
 import type { Seat } from '../contract/provider-records.ts';
+import { Exclusive } from '../foundation/async/exclusive.ts';
+import { TaskRegistry } from '../foundation/async/task-registry.ts';
 import type { Clock } from '../foundation/clock.ts';
 import { ClusterError } from '../foundation/errors.ts';
-import { Exclusive } from '../foundation/exclusive.ts';
 import type { Logger } from '../foundation/logger.ts';
 import type { Random } from '../foundation/random.ts';
-import { TaskRegistry } from '../foundation/task-registry.ts';
 import type { Membership } from '../membership/membership.ts';
 import type { PeerRequest } from '../net/peer-method.ts';
 import { serve } from '../net/peer-method.ts';

@@ -1,4 +1,5 @@
 export { AssertionError, assert, unreachable } from './assert.ts';
+export { TaskRegistry } from './async/task-registry.ts';
 export { type Clock, systemClock } from './clock.ts';
 export {
   createLogger,
@@ -7,6 +8,5 @@ export {
   type LoggerOptions,
   silentLogger,
 } from './logger.ts';
-export { nodeHttp } from './node-http.ts';
+export { nodeHttp } from './node/node-http.ts';
 export { type Random, systemRandom } from './random.ts';
-export { TaskRegistry } from './task-registry.ts';

@@ -1,5 +1,5 @@
 import pino from 'pino';
-import { markCritical } from './watch-words.ts';
+import { markCritical } from './guards/watch-words.ts';
 
 export type LogFields = Readonly<Record<string, unknown>>;
 

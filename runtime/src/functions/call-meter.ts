@@ -2,6 +2,9 @@
  * Counts the work of one run of a function, and enforces its budget. `tx` reports to it before each operation and each
  * batch of a scan. Once a limit is exceeded, every report throws and so does `finish`, so catching the error is useless.
  */
+
+import type { Clock } from '../foundation/clock.ts';
+import type { ClusterError } from '../foundation/errors.ts';
 import {
   BLAMELESS_BYTES,
   type Budget,
@@ -9,9 +12,7 @@ import {
   CEILING_SHARE,
   type Limit,
   MIB,
-} from '../foundation/budget.ts';
-import type { Clock } from '../foundation/clock.ts';
-import type { ClusterError } from '../foundation/errors.ts';
+} from '../foundation/guards/budget.ts';
 
 /** What a meter reads from its process. */
 export interface Gauges {

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { topologySchema } from '../contract/cluster-config.ts';
-import { type Budget, MIB } from '../foundation/budget.ts';
+import { type Budget, MIB } from '../foundation/guards/budget.ts';
 import { silentLogger } from '../foundation/logger.ts';
 import { decode } from '../net/core/msgpack/decode.ts';
 import { mutation } from '../roles/api/define-function.ts';

@@ -2,12 +2,16 @@
 
 import type { Issue } from '../contract/instance-status.ts';
 import { isOwnError } from '../foundation/app-error.ts';
-import { type Budget, MIB, showBytes } from '../foundation/budget.ts';
 import type { Clock } from '../foundation/clock.ts';
 import { ClusterError } from '../foundation/errors.ts';
+import { type Budget, MIB, showBytes } from '../foundation/guards/budget.ts';
+import { type RunLimits, runGuarded } from '../foundation/guards/running-code.ts';
 import type { Logger } from '../foundation/logger.ts';
-import { type ProcessUsage, RUN_MEMORY_BYTES, systemUsage } from '../foundation/process-usage.ts';
-import { type RunLimits, runGuarded } from '../foundation/running-code.ts';
+import {
+  type ProcessUsage,
+  RUN_MEMORY_BYTES,
+  systemUsage,
+} from '../foundation/node/process-usage.ts';
 import type { AnyFunction } from '../roles/api/define-function.ts';
 import { CallMeter, type Gauges, type MeteredRun } from './call-meter.ts';
 import { defaultTimeMs, RESULT_BYTES_MAX } from './core/default-limits.ts';

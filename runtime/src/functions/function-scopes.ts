@@ -1,6 +1,7 @@
 /** Logs the stray errors of each function under its name. Its transaction has ended by then, so they fail nothing. */
+
+import { ownedScope, runOwnedBy, type Scope } from '../foundation/guards/stray-errors.ts';
 import type { Logger } from '../foundation/logger.ts';
-import { ownedScope, runOwnedBy, type Scope } from '../foundation/stray-errors.ts';
 
 export class FunctionScopes {
   readonly #scopes = new Map<string, Scope>();

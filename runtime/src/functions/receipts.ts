@@ -9,7 +9,7 @@
  * receipts reach their memory limit, new mutations are rejected instead.
  */
 import { sha256 } from '@noble/hashes/sha2.js';
-import type { Usage } from '../contract/capacity.ts';
+import type { Usage } from '../contract/capacity/capacity.ts';
 import type { Clock } from '../foundation/clock.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import { decode } from '../net/core/msgpack/decode.ts';

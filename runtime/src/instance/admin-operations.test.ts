@@ -5,7 +5,7 @@ import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { assertObjectType, getNamedType, isObjectType, isRequiredArgument } from 'graphql';
 import { ANONYMOUS, COOKIE_HOLDER, type Identity, type Right } from '../auth/core/identity.ts';
-import type { ConsoleResult } from '../contract/console.ts';
+import type { ConsoleResult } from '../contract/admin/console.ts';
 import { routeOf, YAML } from '../contract/operations/declaration.ts';
 import { adminRequest } from '../contract/operations/request.ts';
 import {

@@ -7,13 +7,7 @@ import { z } from 'zod';
 import { aclSchema, storedSettingsSchema } from '../auth/core/auth-sections.ts';
 import { sameJson } from '../config/core/canonical-json.ts';
 import { type SectionRule, schemaRule } from '../config/core/validate-sections.ts';
-import {
-  BACKUP_CREDENTIALS_SECTION,
-  BACKUP_SECTION,
-  backupCredentialsSchema,
-  backupSettingsSchema,
-  RESTORED_SECTION,
-} from '../contract/backup.ts';
+import { PAUSED_SECTION, pausedSectionSchema } from '../contract/admin/jobs.ts';
 import {
   ORIGINS_SECTION,
   READ_ONLY_SECTION,
@@ -22,11 +16,17 @@ import {
   SOURCES_SECTION,
   STANDBY_SECTION,
 } from '../contract/cluster-config.ts';
-import { PAUSED_SECTION, pausedSectionSchema } from '../contract/jobs.ts';
 import { jsonSchema } from '../contract/json.ts';
-import { readOnlySectionSchema } from '../contract/read-only.ts';
-import { setRestoreRecordsOf } from '../contract/replica-set-restore.ts';
-import { siteSectionSchema, standbySectionSchema } from '../contract/site.ts';
+import {
+  BACKUP_CREDENTIALS_SECTION,
+  BACKUP_SECTION,
+  backupCredentialsSchema,
+  backupSettingsSchema,
+  RESTORED_SECTION,
+} from '../contract/recovery/backup.ts';
+import { readOnlySectionSchema } from '../contract/recovery/read-only.ts';
+import { setRestoreRecordsOf } from '../contract/recovery/replica-set-restore.ts';
+import { siteSectionSchema, standbySectionSchema } from '../contract/recovery/site.ts';
 import { checkSectionChange, METRICS_SECTION } from '../metrics/core/metrics-section.ts';
 import { frozenSection } from '../roles/validate-role.ts';
 

@@ -9,8 +9,8 @@ import {
   configFilesSchema,
   configHistorySchema,
   configOutcomeSchema,
-} from '../contract/config-files.ts';
-import { eventPageSchema } from '../contract/events.ts';
+} from '../contract/admin/config-files.ts';
+import { eventPageSchema } from '../contract/admin/events.ts';
 import { defineRole } from '../roles/api/define-role.ts';
 import { type Answer, COOKIE, OneInstance } from '../testing/one-instance.ts';
 

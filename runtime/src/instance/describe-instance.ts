@@ -5,7 +5,7 @@ import type { ConfigService } from '../config/config-service.ts';
 import { versionOf } from '../config/core/apply-patch.ts';
 import { topologyOf } from '../config/core/read-sections.ts';
 import { capabilities } from '../contract/capabilities.ts';
-import type { Capacity } from '../contract/capacity.ts';
+import type { Capacity } from '../contract/capacity/capacity.ts';
 import type { InstanceIdentity } from '../contract/identity.ts';
 import type {
   ArchiveView,

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { z } from 'zod';
 import { connect } from '../client/index.ts';
-import { functionStatsSchema } from '../contract/function-stats.ts';
+import { functionStatsSchema } from '../contract/admin/function-stats.ts';
 import { type LogFields, type Logger, silentLogger } from '../foundation/logger.ts';
 import {
   AppError,

@@ -10,14 +10,14 @@ import { rolesAskedOf, timeoutScaleOf, topologyOf } from '../config/core/read-se
 import type { ClusterConfig } from '../contract/cluster-config.ts';
 import type { InstanceStateName } from '../contract/instance-status.ts';
 import type { Refusal } from '../contract/two-phase.ts';
-import { Alarm } from '../foundation/alarm.ts';
 import { assert } from '../foundation/assert.ts';
+import { Alarm } from '../foundation/async/alarm.ts';
+import { Exclusive } from '../foundation/async/exclusive.ts';
+import type { TaskRegistry } from '../foundation/async/task-registry.ts';
+import { within } from '../foundation/async/within.ts';
 import type { Clock } from '../foundation/clock.ts';
 import { ClusterError } from '../foundation/errors.ts';
-import { Exclusive } from '../foundation/exclusive.ts';
 import type { Logger } from '../foundation/logger.ts';
-import type { TaskRegistry } from '../foundation/task-registry.ts';
-import { within } from '../foundation/within.ts';
 import type { DeclaredSpace } from '../roles/api/define-space.ts';
 import type { RoleGoal, RoleHost } from '../roles/role-host.ts';
 import {

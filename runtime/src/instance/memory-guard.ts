@@ -1,6 +1,6 @@
 /** Keeps dead buffers, such as those of WAL batches and snapshot blocks, from taking the process over its memory limit. */
 import { getHeapStatistics } from 'node:v8';
-import { collectSoon } from '../foundation/collect-soon.ts';
+import { collectSoon } from '../foundation/node/collect-soon.ts';
 import { planCollection } from './core/plan-collection.ts';
 
 /** Watches the process for as long as it runs. */

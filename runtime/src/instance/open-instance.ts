@@ -7,7 +7,7 @@ import type { InstanceIdentity } from '../contract/identity.ts';
 import { systemClock } from '../foundation/clock.ts';
 import { ClusterKeyring } from '../foundation/keyring.ts';
 import type { Logger } from '../foundation/logger.ts';
-import { readBootId } from '../foundation/machine.ts';
+import { readBootId } from '../foundation/node/machine.ts';
 import { systemRandom } from '../foundation/random.ts';
 import { InstanceTls } from '../net/adapters/instance-tls.ts';
 import { PodAddresses } from '../net/adapters/pod-addresses.ts';

@@ -8,7 +8,7 @@ import { configMethods } from '../config/peer-methods.ts';
 import { crudMethods } from '../crud/peer-methods.ts';
 import { eventMethods } from '../events/peer-methods.ts';
 import { coordinatorMethods, leadershipMethods, raftMethods } from '../failover/peer-methods.ts';
-import { Agent, request } from '../foundation/http-client.ts';
+import { Agent, request } from '../foundation/node/http-client.ts';
 import { jobMethods } from '../jobs/peer-methods.ts';
 import { instanceMethods } from '../membership/peer-methods.ts';
 import {

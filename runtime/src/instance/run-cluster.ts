@@ -3,13 +3,13 @@
 import { flushCompileCache } from 'node:module';
 import { networkInterfaces } from 'node:os';
 import type { AuthBackend } from '../auth/auth-backend.ts';
-import { TIGHT_LIMIT_BYTES } from '../contract/memory-limit.ts';
+import { TIGHT_LIMIT_BYTES } from '../contract/capacity/memory-limit.ts';
 import { CHECK_FOLDER_VARIABLE } from '../evolution/core/check-report.ts';
 import { systemClock } from '../foundation/clock.ts';
 import { ClusterError } from '../foundation/errors.ts';
+import { containStrayError } from '../foundation/guards/stray-errors.ts';
 import { createLogger, type Logger } from '../foundation/logger.ts';
-import { shrinkHeap } from '../foundation/shrink-heap.ts';
-import { containStrayError } from '../foundation/stray-errors.ts';
+import { shrinkHeap } from '../foundation/node/shrink-heap.ts';
 import type { Migration } from '../roles/api/define-migration.ts';
 import type { AnyRole } from '../roles/api/define-role.ts';
 import { keysOf, keyWarner, unknownKeys, unknownMigrationKeys } from '../roles/unknown-keys.ts';

@@ -17,7 +17,6 @@ import { NodeStores } from '../backup/adapters/node-stores.ts';
 import { Archive } from '../backup/archive.ts';
 import { readHead } from '../backup/read-evidence.ts';
 import { planRestore } from '../backup/restore/plan-restore.ts';
-import { BACKUP_SECTION, RESTORED_SECTION, restorePlanSchema } from '../contract/backup.ts';
 import {
   READ_ONLY_SECTION,
   type Sections,
@@ -25,7 +24,12 @@ import {
   STANDBY_SECTION,
 } from '../contract/cluster-config.ts';
 import { type InstanceStatus, instanceStatusSchema } from '../contract/instance-status.ts';
-import { siteOf, standbyOf, standbyOfSuccessor } from '../contract/site.ts';
+import {
+  BACKUP_SECTION,
+  RESTORED_SECTION,
+  restorePlanSchema,
+} from '../contract/recovery/backup.ts';
+import { siteOf, standbyOf, standbyOfSuccessor } from '../contract/recovery/site.ts';
 import { pausedBy } from '../jobs/core/paused.ts';
 import { mutation, query } from '../roles/api/define-function.ts';
 import { defineRole } from '../roles/api/define-role.ts';

@@ -7,8 +7,9 @@
  *
  * Only that receipt proves a success. So if a record is lost, as when version 0.3.0 handles a step, the wait fails.
  */
+
+import { WakeUp } from '../foundation/async/wake-up.ts';
 import { ClusterError } from '../foundation/errors.ts';
-import { WakeUp } from '../foundation/wake-up.ts';
 import type { Receipts } from '../functions/receipts.ts';
 import type { MemoryTransaction } from '../storage/core/memory/memory-transaction.ts';
 import { AWAITED_MAX, isConclusive, type JobProgress, progressOf } from './core/job-progress.ts';

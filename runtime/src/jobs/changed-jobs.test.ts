@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { z } from 'zod';
-import { PAUSED_SECTION } from '../contract/jobs.ts';
+import { PAUSED_SECTION } from '../contract/admin/jobs.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import { mutation } from '../roles/api/define-function.ts';
 import { job, mutationJob } from '../roles/api/define-job.ts';

@@ -2,7 +2,7 @@
 import { scrubSecrets } from '../config/core/secret-sections.ts';
 import { isOwnError } from '../foundation/app-error.ts';
 import { ClusterError } from '../foundation/errors.ts';
-import { runGuarded } from '../foundation/running-code.ts';
+import { runGuarded } from '../foundation/guards/running-code.ts';
 import { bucketOfCallKey, type CallKey } from '../functions/core/call-key.ts';
 import type { AnyJob } from '../roles/api/defined-job.ts';
 import { namesOf, queuesOf, readQueueName } from '../roles/core/job-names.ts';

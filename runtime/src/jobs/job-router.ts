@@ -1,8 +1,8 @@
 /** Reaches the jobs of the whole cluster from any instance: for roles, for workers outside the cluster, and for the admin API. */
 import type { Clock } from '../foundation/clock.ts';
 import { ClusterError } from '../foundation/errors.ts';
+import { runGuarded } from '../foundation/guards/running-code.ts';
 import type { Random } from '../foundation/random.ts';
-import { runGuarded } from '../foundation/running-code.ts';
 import type { FunctionCall, FunctionRouter } from '../functions/function-router.ts';
 import { isNotExecuted } from '../net/core/execution-proof.ts';
 import { decode } from '../net/core/msgpack/decode.ts';

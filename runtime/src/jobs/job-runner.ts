@@ -4,7 +4,7 @@
  * One transaction makes the jobs ready whose time has come, enqueues recurring ones, and claims as many as the concurrency
  * limits allow. The runner then sleeps until the next stored time, or until a job, a bucket or the config changes.
  */
-import { within } from '../foundation/within.ts';
+import { within } from '../foundation/async/within.ts';
 import type { AnyJob } from '../roles/api/defined-job.ts';
 import { storedNameOf } from '../roles/core/job-names.ts';
 import type { MemoryTransaction } from '../storage/core/memory/memory-transaction.ts';

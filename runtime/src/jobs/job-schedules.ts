@@ -5,7 +5,7 @@
  * stored in the transaction that enqueues the job. Times that pass while the cluster is down, or while the previous job is
  * still pending, are merged into one.
  */
-import type { JobRun } from '../contract/function-stats.ts';
+import type { JobRun } from '../contract/admin/function-stats.ts';
 import type { RoleDefinition } from '../roles/api/define-role.ts';
 import type { AnyJob } from '../roles/api/defined-job.ts';
 import type { SpaceDefinition } from '../roles/api/space-definition.ts';

@@ -4,8 +4,8 @@
  * A job exists if and only if the transaction that enqueued it has committed. A handler runs at least once, and a mutation
  * job takes effect exactly once. `docs/internals/decisions/0023-jobs-and-streams.md` has the reasons.
  */
-import type { JobRun } from '../contract/function-stats.ts';
-import { jobStates } from '../contract/jobs.ts';
+import type { JobRun } from '../contract/admin/function-stats.ts';
+import { jobStates } from '../contract/admin/jobs.ts';
 import { encodeValue, readInput } from '../functions/core/function-values.ts';
 import { mutationRequestSchema, storageName } from '../functions/core/messages.ts';
 import type { FunctionStorage } from '../functions/function-storage.ts';

@@ -1,5 +1,5 @@
 /** The rows of `_job` within one transaction. Every change passes through here, which keeps the order of each key intact. */
-import { type JobState, jobStates } from '../contract/jobs.ts';
+import { type JobState, jobStates } from '../contract/admin/jobs.ts';
 import { encode } from '../net/core/msgpack/encode.ts';
 import type { Tuple } from '../net/core/values/values.ts';
 import { readQueueName } from '../roles/core/job-names.ts';

@@ -11,8 +11,9 @@
  * A suspect, which is a job with an attempt that got no reply, is marked as running in a transaction of its own before it
  * runs. Suspects run one at a time. So a mark that a later attempt finds proves that a leader was lost while it ran this job.
  */
+
+import { Exclusive } from '../foundation/async/exclusive.ts';
 import { ClusterError } from '../foundation/errors.ts';
-import { Exclusive } from '../foundation/exclusive.ts';
 import { isTooLate, receiptExpiry } from '../functions/core/attempt-times.ts';
 import type { Outcome } from '../functions/core/messages.ts';
 import { type FunctionStorage, isOfTheStorage } from '../functions/function-storage.ts';

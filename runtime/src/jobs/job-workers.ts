@@ -1,5 +1,5 @@
 /** Serves the requests of programs outside the cluster for jobs that the code defines. The caller checks the grants. */
-import { parseBody } from '../contract/parse-body.ts';
+import { parseBody } from '../contract/parsing/parse-body.ts';
 import type { Clock } from '../foundation/clock.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import { didYouMean } from '../foundation/suggest.ts';

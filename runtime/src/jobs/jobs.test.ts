@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, before, beforeEach, describe, it } from 'node:test';
 import { z } from 'zod';
-import type { JobPage, JobState } from '../contract/jobs.ts';
+import type { JobPage, JobState } from '../contract/admin/jobs.ts';
 import { AppError } from '../foundation/app-error.ts';
 import { JobServices } from '../instance/job-services.ts';
 import { mutation } from '../roles/api/define-function.ts';

@@ -7,9 +7,10 @@
  * The waiting consumers of a name form a line, and only the first reacts to a held request. The next one looks for work when
  * the first has left. One new job therefore costs two searches, however many consumers wait.
  */
+
+import { WakeUp } from '../foundation/async/wake-up.ts';
 import type { Clock } from '../foundation/clock.ts';
 import { ClusterError } from '../foundation/errors.ts';
-import { WakeUp } from '../foundation/wake-up.ts';
 
 export interface LeaderSearchOptions {
   readonly clock: Clock;

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { z } from 'zod';
-import { budgetExceeded } from '../foundation/budget.ts';
 import { ClusterError } from '../foundation/errors.ts';
+import { budgetExceeded } from '../foundation/guards/budget.ts';
 import { mutation } from '../roles/api/define-function.ts';
 import { externalJob, job, mutationJob } from '../roles/api/define-job.ts';
 import { defineRole } from '../roles/api/define-role.ts';

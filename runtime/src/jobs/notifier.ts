@@ -1,5 +1,5 @@
+import { WakeUp } from '../foundation/async/wake-up.ts';
 import type { Clock } from '../foundation/clock.ts';
-import { WakeUp } from '../foundation/wake-up.ts';
 
 /** Timers overflow after 24 days, and the wall clock may be stepped, so a long wait is made in parts. */
 const SLEEP_MS_MAX = 60_000;

@@ -1,7 +1,7 @@
 /** Runs the handler of a job or a stream. */
 import type { Clock } from '../foundation/clock.ts';
-import { type RunLimits, runGuarded } from '../foundation/running-code.ts';
-import { runOwnedBy, type StrayErrorOwner } from '../foundation/stray-errors.ts';
+import { type RunLimits, runGuarded } from '../foundation/guards/running-code.ts';
+import { runOwnedBy, type StrayErrorOwner } from '../foundation/guards/stray-errors.ts';
 
 export interface HandlerRun {
   readonly clock: Clock;

@@ -16,7 +16,7 @@
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { constants } from 'node:os';
-import { effectiveMemoryLimit, TIGHT_LIMIT_BYTES } from '../contract/memory-limit.ts';
+import { effectiveMemoryLimit, TIGHT_LIMIT_BYTES } from '../contract/capacity/memory-limit.ts';
 import { providerKeys } from '../contract/provider-keys.ts';
 import { systemClock } from '../foundation/clock.ts';
 import { compiledArguments } from './compiled-application.ts';

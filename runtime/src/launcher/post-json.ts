@@ -2,7 +2,7 @@
 
 import type { IncomingMessage } from 'node:http';
 import { text } from 'node:stream/consumers';
-import { nodeHttp } from '../foundation/node-http.ts';
+import { nodeHttp } from '../foundation/node/node-http.ts';
 import { readProviderTls } from '../state-provider/adapters/provider-tls.ts';
 
 export interface PostOptions {

@@ -4,8 +4,9 @@
  * The feeds do not depend on the router's routes, which can be out of date. Wherever a bucket ends up, that leader
  * reports it: as a change when the bucket arrives, or among all its buckets when a feed starts or cannot continue.
  */
+
+import { WakeUp } from '../foundation/async/wake-up.ts';
 import type { Clock } from '../foundation/clock.ts';
-import { WakeUp } from '../foundation/wake-up.ts';
 import type { RouterService } from '../sharding/router/router-service.ts';
 import { type Changes, liveMethods } from './peer-methods.ts';
 

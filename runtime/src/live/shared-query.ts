@@ -5,7 +5,7 @@
  * with the first run that begins after it has joined, because its watcher may have seen newer rows through another router.
  */
 import type { ClusterError } from '../foundation/errors.ts';
-import { isSameBytes } from '../foundation/native-bytes.ts';
+import { isSameBytes } from '../foundation/node/native-bytes.ts';
 import type { Watch, WatchCall, WatchUpdate } from './watch.ts';
 
 export class SharedWatch implements Watch {

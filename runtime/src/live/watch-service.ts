@@ -5,10 +5,10 @@
  * is an ordinary call, with the queue, the budget and the routing of any other. `docs/reference/live-queries.md` has the
  * guarantees.
  */
-import type { Capacity } from '../contract/capacity.ts';
+import type { Capacity } from '../contract/capacity/capacity.ts';
 import type { Clock } from '../foundation/clock.ts';
 import type { ClusterError } from '../foundation/errors.ts';
-import { textOfBytes } from '../foundation/native-bytes.ts';
+import { textOfBytes } from '../foundation/node/native-bytes.ts';
 import { encodeValue } from '../functions/core/function-values.ts';
 import type { FunctionRouter } from '../functions/function-router.ts';
 import { decode } from '../net/core/msgpack/decode.ts';

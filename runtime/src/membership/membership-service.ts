@@ -6,11 +6,11 @@
  */
 
 import { hostPortSchema } from '../contract/cluster-config.ts';
+import { WakeUp } from '../foundation/async/wake-up.ts';
+import { within } from '../foundation/async/within.ts';
 import type { Clock } from '../foundation/clock.ts';
 import type { Logger } from '../foundation/logger.ts';
 import type { Random } from '../foundation/random.ts';
-import { WakeUp } from '../foundation/wake-up.ts';
-import { within } from '../foundation/within.ts';
 import type { Datagrams } from '../net/datagrams.ts';
 import { firstIncarnation, type GossipEntry } from './core/entry.ts';
 import { type GossipInput, type GossipStep, stepGossip } from './core/gossip.ts';

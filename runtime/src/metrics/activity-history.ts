@@ -1,5 +1,9 @@
 /** Keeps the last hour of this instance's load in memory, so that the Web UI's charts are not empty when opened. */
-import { ACTIVITY_POINTS_MAX, ACTIVITY_STEP_MS, type ActivityPoint } from '../contract/activity.ts';
+import {
+  ACTIVITY_POINTS_MAX,
+  ACTIVITY_STEP_MS,
+  type ActivityPoint,
+} from '../contract/admin/activity.ts';
 import type { Clock } from '../foundation/clock.ts';
 import type { StorageService } from '../replication/storage-service.ts';
 import { processStats } from './adapters/process-stats.ts';

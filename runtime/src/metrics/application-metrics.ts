@@ -1,8 +1,8 @@
 /** The metrics that roles create through `context.metrics`. */
 import type { Metric } from 'prom-client';
+import { within } from '../foundation/async/within.ts';
 import type { Clock } from '../foundation/clock.ts';
 import type { Logger } from '../foundation/logger.ts';
-import { within } from '../foundation/within.ts';
 import type { Metrics } from '../roles/api/metrics.ts';
 import type { RoleScope } from '../roles/role-host.ts';
 import { promClient } from './adapters/libraries.ts';

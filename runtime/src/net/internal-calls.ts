@@ -1,9 +1,9 @@
 /** Executes calls from peers on any transport. Every outcome, including a failure, becomes an encoded response. */
 
 import { ZodError } from 'zod';
+import { rejected } from '../foundation/async/rejected.ts';
 import { ClusterError, renderError } from '../foundation/errors.ts';
 import type { Logger } from '../foundation/logger.ts';
-import { rejected } from '../foundation/rejected.ts';
 import type { CompactForm } from './core/compact-form.ts';
 import {
   decodeLent,

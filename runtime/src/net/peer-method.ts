@@ -6,7 +6,7 @@
  * versions share during a rollout.
  */
 import { z } from 'zod';
-import { brokenRule } from '../contract/broken-rule.ts';
+import { brokenRule } from '../contract/parsing/broken-rule.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import type { InternalHandler, InternalHandlers, PeerCallOptions, Peers } from './peers.ts';
 

@@ -2,7 +2,7 @@
 import { sha256 } from '@noble/hashes/sha2.js';
 import { bytesToHex } from '@noble/hashes/utils.js';
 import { ClusterError } from '../foundation/errors.ts';
-import { isSameBytes } from '../foundation/native-bytes.ts';
+import { isSameBytes } from '../foundation/node/native-bytes.ts';
 import { createShape, storedShape } from '../schema/spaces/core/space-shape.ts';
 import { readRecords } from '../sharding/core/migration-record.ts';
 import type { MemoryTransaction } from '../storage/core/memory/memory-transaction.ts';

@@ -9,9 +9,9 @@
  * - A leader that may have lost writes takes the newest copy that it can reach before it serves.
  */
 import type { Issue } from '../contract/instance-status.ts';
+import { WakeUp } from '../foundation/async/wake-up.ts';
+import { within } from '../foundation/async/within.ts';
 import { ClusterError } from '../foundation/errors.ts';
-import { WakeUp } from '../foundation/wake-up.ts';
-import { within } from '../foundation/within.ts';
 import { type PeerRequest, serve } from '../net/peer-method.ts';
 import type { InternalHandlers } from '../net/peers.ts';
 import type { ReferenceCopies } from '../sharding/buckets/bucket-storage.ts';

@@ -1,6 +1,6 @@
 /** The size limits and intervals of an instance's storage. */
 
-import { TIGHT_LIMIT_BYTES } from '../contract/memory-limit.ts';
+import { TIGHT_LIMIT_BYTES } from '../contract/capacity/memory-limit.ts';
 import { defaultIndexBuildLimits, type IndexBuildLimits } from '../storage/index-builds.ts';
 import { defaultProgressLimits, type ProgressLimits } from './core/leader-progress.ts';
 import type { MoveRowsLimits } from './store/move-disk-rows.ts';

@@ -10,10 +10,10 @@
  */
 import { z } from 'zod';
 import { type Seat, seatSchema } from '../contract/provider-records.ts';
-import { Alarm } from '../foundation/alarm.ts';
+import { Alarm } from '../foundation/async/alarm.ts';
+import { Exclusive } from '../foundation/async/exclusive.ts';
 import type { Clock } from '../foundation/clock.ts';
 import { ClusterError } from '../foundation/errors.ts';
-import { Exclusive } from '../foundation/exclusive.ts';
 import type { Disk } from '../storage/disk.ts';
 import { sameInSyncSet } from './core/in-sync-entries.ts';
 

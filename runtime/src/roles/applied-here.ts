@@ -1,6 +1,6 @@
+import { within } from '../foundation/async/within.ts';
 import type { Clock } from '../foundation/clock.ts';
 import { ClusterError } from '../foundation/errors.ts';
-import { within } from '../foundation/within.ts';
 
 /**
  * How long a request waits for this instance to apply a committed config. After that, the request responds that the

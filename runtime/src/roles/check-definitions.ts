@@ -1,5 +1,5 @@
 /** Validates the admin functions and tasks that roles declare, because Node runs TypeScript without checking types. */
-import type { AdminFunctionInfo } from '../contract/admin-functions.ts';
+import type { AdminFunctionInfo } from '../contract/admin/admin-functions.ts';
 import type { AdminFunction } from './api/admin-function.ts';
 import type { RoleDefinition } from './api/define-role.ts';
 import { faultOfDeclaration } from './core/admin-arguments.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { BACKUP_CREDENTIALS_SECTION } from '../contract/backup.ts';
+import { BACKUP_CREDENTIALS_SECTION } from '../contract/recovery/backup.ts';
 import { AppError } from '../foundation/app-error.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import { type LogFields, silentLogger } from '../foundation/logger.ts';

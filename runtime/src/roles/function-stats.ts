@@ -6,7 +6,7 @@ import {
   type InstanceFunctions,
   type NotableRun,
   SLOW_RUN_MS,
-} from '../contract/function-stats.ts';
+} from '../contract/admin/function-stats.ts';
 import type { Clock } from '../foundation/clock.ts';
 import { asClusterError } from '../net/internal-calls.ts';
 import { codeOf, isServerError } from './core/describe-failure.ts';

@@ -6,9 +6,9 @@
  * run has ended.
  */
 import type { Issue } from '../contract/instance-status.ts';
+import { WakeUp } from '../foundation/async/wake-up.ts';
 import type { Clock } from '../foundation/clock.ts';
 import type { Logger } from '../foundation/logger.ts';
-import { WakeUp } from '../foundation/wake-up.ts';
 import type { RoleContext, Space } from './api/role-context.ts';
 import type { RoleTask } from './api/role-task.ts';
 

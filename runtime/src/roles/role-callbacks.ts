@@ -5,9 +5,9 @@
  * ignores its abort signal is abandoned.
  */
 import type { Issue } from '../contract/instance-status.ts';
+import { within } from '../foundation/async/within.ts';
 import type { Clock } from '../foundation/clock.ts';
 import type { Logger } from '../foundation/logger.ts';
-import { within } from '../foundation/within.ts';
 
 /** A callback that runs longer than this is reported. Such work belongs in the background. */
 export const LATE_MS = 10_000;

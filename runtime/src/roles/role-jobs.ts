@@ -1,7 +1,7 @@
 /** Validates the `jobs` and `streams` that roles declare, because Node runs TypeScript without checking types. */
 import { z } from 'zod';
-import { brokenRule } from '../contract/broken-rule.ts';
-import { type JobKind, workNameSchema } from '../contract/jobs.ts';
+import { type JobKind, workNameSchema } from '../contract/admin/jobs.ts';
+import { brokenRule } from '../contract/parsing/broken-rule.ts';
 import { didYouMean } from '../foundation/suggest.ts';
 import { BUCKET_ID } from '../storage/core/buckets/sharding-metadata.ts';
 import type { RoleDefinition } from './api/define-role.ts';

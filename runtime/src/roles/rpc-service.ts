@@ -1,9 +1,9 @@
 /** Routes calls of role functions (RPC) to any instance that runs the role. */
 import type { Topology } from '../contract/cluster-config.ts';
+import { within } from '../foundation/async/within.ts';
 import type { Clock } from '../foundation/clock.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import type { Random } from '../foundation/random.ts';
-import { within } from '../foundation/within.ts';
 import { isNotExecuted, thrownBefore, thrownWithin } from '../net/core/execution-proof.ts';
 import { addressOf } from '../net/core/instance-address.ts';
 import { callPeer } from '../net/peer-method.ts';

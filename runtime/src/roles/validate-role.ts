@@ -7,9 +7,9 @@ import { withIncludes } from '../config/core/file-includes.ts';
 import type { Sections } from '../contract/cluster-config.ts';
 import type { Json } from '../contract/json.ts';
 import type { Refusal } from '../contract/two-phase.ts';
+import { within } from '../foundation/async/within.ts';
 import type { Clock } from '../foundation/clock.ts';
 import { ClusterError } from '../foundation/errors.ts';
-import { within } from '../foundation/within.ts';
 import type { RoleDefinition } from './api/define-role.ts';
 
 export interface Patience {

@@ -1,6 +1,6 @@
 /** The peer methods that read or extend the schema on a replica set's leader. */
 import { z } from 'zod';
-import { migrationViewSchema } from '../contract/migrations.ts';
+import { migrationViewSchema } from '../contract/admin/migrations.ts';
 import type { PeerMethods } from '../net/peer-method.ts';
 import { EMPTY } from '../net/peer-method.ts';
 import { schemaStateSchema } from './spaces/core/schema-state.ts';

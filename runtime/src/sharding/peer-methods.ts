@@ -1,7 +1,7 @@
 /** The peer methods that routers, storages and the rebalancer call on a storage. */
 import { z } from 'zod';
+import { bucketVersionSchema } from '../contract/admin/repair.ts';
 import { uuidSchema } from '../contract/cluster-config.ts';
-import { bucketVersionSchema } from '../contract/repair.ts';
 import { bucketsViewSchema, rebalancerViewSchema } from '../contract/sharding.ts';
 import type { PeerMethods, PeerRequest, PeerResult } from '../net/peer-method.ts';
 import { EMPTY, NO_RESULT, unchecked } from '../net/peer-method.ts';

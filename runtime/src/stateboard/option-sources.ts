@@ -2,8 +2,8 @@
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import path from 'node:path';
 import { parseArgs } from 'node:util';
-import { loadYaml, YamlError } from '../contract/yaml.ts';
-import { expandHome } from '../foundation/expand-home.ts';
+import { loadYaml, YamlError } from '../contract/parsing/yaml.ts';
+import { expandHome } from '../foundation/node/expand-home.ts';
 import { didYouMean } from '../foundation/suggest.ts';
 
 export type Environment = Readonly<Record<string, string | undefined>>;

@@ -3,8 +3,8 @@
  * command-line flags, `TONEARM_STATEBOARD_*` variables, the `--config` file, `TARANTOOL_*` variables, the stateboard's
  * section of the `--cfg` file, and the section `default`. The last three exist for compatibility with Cartridge.
  */
-import { decodeText, WrittenScalar } from '../contract/yaml.ts';
-import { expandHome } from '../foundation/expand-home.ts';
+import { decodeText, WrittenScalar } from '../contract/parsing/yaml.ts';
+import { expandHome } from '../foundation/node/expand-home.ts';
 import {
   type Environment,
   type GivenOption,

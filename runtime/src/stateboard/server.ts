@@ -8,7 +8,7 @@ import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import type { z } from 'zod';
 import type { Logger } from '../foundation/logger.ts';
-import { nodeHttp } from '../foundation/node-http.ts';
+import { nodeHttp } from '../foundation/node/node-http.ts';
 import {
   readRequestSchema,
   transactRequestSchema,

@@ -1,7 +1,7 @@
 /** The stateboard's certificate, key and CA. With a CA, clients need a certificate that it has signed. */
 import { existsSync, readFileSync } from 'node:fs';
 import path from 'node:path';
-import { TLS_FILES, type TlsBundle } from '../contract/tls-files.ts';
+import { TLS_FILES, type TlsBundle } from '../contract/security/tls-files.ts';
 
 export type StateboardTls = Omit<TlsBundle, 'ca'> & { readonly ca?: string };
 

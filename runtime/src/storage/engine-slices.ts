@@ -1,7 +1,7 @@
 /** Runs the engine's background work in short time slices, so that requests are served in between. */
 
+import { inSlices } from '../foundation/async/slices.ts';
 import type { Clock } from '../foundation/clock.ts';
-import { inSlices } from '../foundation/slices.ts';
 import type { MemoryEngine } from './core/memory/memory-engine.ts';
 import { INDEX_STEP_ROWS, type IndexBuildLimits } from './index-builds.ts';
 import type { Batch } from './wal/core/log-format.ts';

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { constants, PerformanceObserver } from 'node:perf_hooks';
 import { describe, it } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
-import { Condition } from '../foundation/condition.ts';
+import { Condition } from '../foundation/async/condition.ts';
 import { defaultStorageLimits } from '../replication/storage-limits.ts';
 import { SimulatedClock } from '../testing/simulated-clock.ts';
 import { NodePool } from './core/memory/indexes/node-pool.ts';

@@ -1,7 +1,8 @@
 /** Returns the memory of deleted rows, dropped spaces and dropped indexes, first to the engine and then to the system. */
-import { collectSoon } from '../foundation/collect-soon.ts';
-import type { Condition } from '../foundation/condition.ts';
-import { inSlices } from '../foundation/slices.ts';
+
+import type { Condition } from '../foundation/async/condition.ts';
+import { inSlices } from '../foundation/async/slices.ts';
+import { collectSoon } from '../foundation/node/collect-soon.ts';
 import type { MemoryBudget } from './core/memory/memory-budget.ts';
 import type { MemoryEngine } from './core/memory/memory-engine.ts';
 import type { EngineSliceOptions } from './engine-slices.ts';

@@ -7,9 +7,9 @@
  * does not fit the new format, is reported by that transaction and not by the build.
  */
 
+import { inSlices } from '../foundation/async/slices.ts';
 import type { Clock } from '../foundation/clock.ts';
 import { ClusterError } from '../foundation/errors.ts';
-import { inSlices } from '../foundation/slices.ts';
 import type { MemoryEngine } from './core/memory/memory-engine.ts';
 import type { FieldOptions, IndexOptions } from './core/spaces/space-definition.ts';
 

@@ -1,6 +1,6 @@
 /** Serves the consumers outside the cluster. The binary protocol and the HTTP routes check grants before they call it. */
 import { z } from 'zod';
-import { parseBody } from '../contract/parse-body.ts';
+import { parseBody } from '../contract/parsing/parse-body.ts';
 import type { Clock } from '../foundation/clock.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import type { Waiter } from '../jobs/leader-search.ts';

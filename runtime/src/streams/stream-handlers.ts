@@ -1,6 +1,6 @@
 /** Delivers events to the handlers of streams while this instance leads: one batch at a time for each stream. */
 import { isOwnError } from '../foundation/app-error.ts';
-import { endingWith } from '../foundation/ending-with.ts';
+import { endingWith } from '../foundation/async/ending-with.ts';
 import { wasStopped } from '../jobs/core/failure.ts';
 import { backoffOf } from '../jobs/core/transitions.ts';
 import { ASK_AGAIN_MS } from '../jobs/isolation.ts';

@@ -1,5 +1,5 @@
 /** Sends HTTP requests to an instance under test. */
-import { errorBodySchema } from '../contract/error-body.ts';
+import { errorBodySchema } from '../contract/admin/error-body.ts';
 
 /** The cluster cookie (shared secret) of test instances. It is also the password of `admin` in the binary protocol. */
 export const COOKIE = 'test-cookie';

@@ -7,8 +7,8 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { runCluster } from '@tonearm/runtime';
 import { defineRole } from '@tonearm/runtime/role';
 import { z } from 'zod';
+import { inSlices } from '../../../runtime/src/foundation/async/slices.ts';
 import { systemClock } from '../../../runtime/src/foundation/clock.ts';
-import { inSlices } from '../../../runtime/src/foundation/slices.ts';
 import { MemoryEngine } from '../../../runtime/src/storage/core/memory/memory-engine.ts';
 import { employee } from './employee-space.ts';
 

@@ -10,7 +10,7 @@ import path from 'node:path';
 import { it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Client, connect } from '@tonearm/runtime/client';
-import { functionStatsSchema } from '../../../runtime/src/contract/function-stats.ts';
+import { functionStatsSchema } from '../../../runtime/src/contract/admin/function-stats.ts';
 import { RUNTIME_VERSION } from '../../../runtime/src/instance/runtime-version.ts';
 import type { InstanceCommand } from '../../support/instance-command.ts';
 import { LocalCluster } from '../../support/local-cluster.ts';

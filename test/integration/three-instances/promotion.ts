@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { before, describe, it } from 'node:test';
-import { mergeStatusSchema } from '../../../runtime/src/contract/merge.ts';
+import { mergeStatusSchema } from '../../../runtime/src/contract/admin/merge.ts';
 import { SeededRandom } from '../../../runtime/src/testing/seeded-random.ts';
 import { RowWriters } from '../../soak/row-writers.ts';
 import { setUuid } from '../../support/first-config.ts';

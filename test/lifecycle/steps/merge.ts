@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { rmSync } from 'node:fs';
 import path from 'node:path';
-import { mergeStatusSchema } from '../../../runtime/src/contract/merge.ts';
+import { mergeStatusSchema } from '../../../runtime/src/contract/admin/merge.ts';
 import { childrenOf } from '../../support/processes.ts';
 import { awaitSettled } from '../checks/settled.ts';
 import { drafts } from '../fixtures/drafts.ts';

@@ -1,7 +1,7 @@
 /** Tests a drain that the other storage cannot take, in a cluster that has no operator. */
 import assert from 'node:assert/strict';
 import { before, describe, it } from 'node:test';
-import { REPLICAS_LABEL } from '../../../runtime/src/contract/bucket-intake.ts';
+import { REPLICAS_LABEL } from '../../../runtime/src/contract/capacity/bucket-intake.ts';
 import { bodyOf } from '../../../runtime/src/testing/admin-request.ts';
 import type { LocalCluster } from '../../support/local-cluster.ts';
 import { outputOf, runTonearm } from '../../support/tonearm-command.ts';

@@ -3,7 +3,7 @@
  * each bug is in one of their dependencies or in the restore plan.
  */
 import type { Stores } from '../../../runtime/src/backup/object-store.ts';
-import type { RestorePlan } from '../../../runtime/src/contract/backup.ts';
+import type { RestorePlan } from '../../../runtime/src/contract/recovery/backup.ts';
 
 export interface BackupBug {
   readonly name: string;

@@ -3,7 +3,7 @@ import type { BackupService } from '../../../runtime/src/backup/backup-service.t
 import type { BucketRange, Topology } from '../../../runtime/src/contract/cluster-config.ts';
 import type { KnownLeader } from '../../../runtime/src/failover/leadership-engine.ts';
 import { assert } from '../../../runtime/src/foundation/assert.ts';
-import { Exclusive } from '../../../runtime/src/foundation/exclusive.ts';
+import { Exclusive } from '../../../runtime/src/foundation/async/exclusive.ts';
 import { SimulatedNetwork } from '../../../runtime/src/test-doubles/simulated/simulated-peers.ts';
 import { SimulatedStore } from '../../../runtime/src/test-doubles/simulated/simulated-store.ts';
 import type { BankRouter } from '../../bank/bank-clients.ts';

@@ -4,10 +4,10 @@
  */
 import type { BackupService } from '../../../runtime/src/backup/backup-service.ts';
 import type { Stores } from '../../../runtime/src/backup/object-store.ts';
+import { TaskRegistry } from '../../../runtime/src/foundation/async/task-registry.ts';
 import type { Clock } from '../../../runtime/src/foundation/clock.ts';
 import { silentLogger } from '../../../runtime/src/foundation/logger.ts';
 import type { Random } from '../../../runtime/src/foundation/random.ts';
-import { TaskRegistry } from '../../../runtime/src/foundation/task-registry.ts';
 import { BackupServices } from '../../../runtime/src/instance/backup-services.ts';
 import { whyNotInSync } from '../../../runtime/src/instance/core/readiness.ts';
 import { type InternalHandlers, mergeHandlers } from '../../../runtime/src/net/peers.ts';

@@ -7,7 +7,7 @@ import { Archive } from '../../../runtime/src/backup/archive.ts';
 import { overviewOf } from '../../../runtime/src/backup/overview.ts';
 import { planRestore } from '../../../runtime/src/backup/restore/plan-restore.ts';
 import { verifyArchive } from '../../../runtime/src/backup/verify.ts';
-import type { RestorePlan, RestoreTarget } from '../../../runtime/src/contract/backup.ts';
+import type { RestorePlan, RestoreTarget } from '../../../runtime/src/contract/recovery/backup.ts';
 import { ClusterError } from '../../../runtime/src/foundation/errors.ts';
 import type { SeededRandom } from '../../../runtime/src/testing/seeded-random.ts';
 import { faultOf, type Ledger, type Window } from './ledger.ts';

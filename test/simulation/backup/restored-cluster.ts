@@ -1,7 +1,7 @@
 /** Executes a restore plan as new instances do: each downloads its replica set's files and recovers from them. */
 import type { Archive } from '../../../runtime/src/backup/archive.ts';
 import { downloadSet } from '../../../runtime/src/backup/restore/download-set.ts';
-import type { RestoredSet } from '../../../runtime/src/contract/backup.ts';
+import type { RestoredSet } from '../../../runtime/src/contract/recovery/backup.ts';
 import { silentLogger } from '../../../runtime/src/foundation/logger.ts';
 import type { Leadership } from '../../../runtime/src/replication/leadership.ts';
 import { StorageService } from '../../../runtime/src/replication/storage-service.ts';

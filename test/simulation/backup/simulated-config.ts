@@ -2,13 +2,14 @@
  * Provides the cluster config to the simulated backup services. It does not run the two-phase commit, which has its own
  * scenario. A config change simply waits until every instance is running, and then reaches the instances one by one.
  */
-import { BACKUP_SECTION } from '../../../runtime/src/contract/backup.ts';
+
 import type {
   BucketRange,
   ClusterConfig,
   Topology,
 } from '../../../runtime/src/contract/cluster-config.ts';
 import type { Json } from '../../../runtime/src/contract/json.ts';
+import { BACKUP_SECTION } from '../../../runtime/src/contract/recovery/backup.ts';
 import type { Clock } from '../../../runtime/src/foundation/clock.ts';
 import type { SeededRandom } from '../../../runtime/src/testing/seeded-random.ts';
 import type { Machine } from '../cluster-machine.ts';

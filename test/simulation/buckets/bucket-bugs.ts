@@ -4,7 +4,7 @@
  */
 import type { z } from 'zod';
 import type { Clock } from '../../../runtime/src/foundation/clock.ts';
-import { crc32 } from '../../../runtime/src/foundation/native-bytes.ts';
+import { crc32 } from '../../../runtime/src/foundation/node/native-bytes.ts';
 import type { InternalHandlers } from '../../../runtime/src/net/peers.ts';
 import { BucketReferences } from '../../../runtime/src/sharding/buckets/bucket-references.ts';
 import type { BucketServiceOptions } from '../../../runtime/src/sharding/buckets/bucket-service.ts';

@@ -6,8 +6,8 @@
 import { CONFIG_TIMINGS, ConfigService } from '../../../runtime/src/config/config-service.ts';
 import type { ParticipantRules } from '../../../runtime/src/config/core/two-phase/participant-state.ts';
 import type { StateProviderConfig } from '../../../runtime/src/contract/cluster-config.ts';
+import { TaskRegistry } from '../../../runtime/src/foundation/async/task-registry.ts';
 import { silentLogger } from '../../../runtime/src/foundation/logger.ts';
-import { TaskRegistry } from '../../../runtime/src/foundation/task-registry.ts';
 import { SimulatedDisk } from '../../../runtime/src/test-doubles/simulated/simulated-disk.ts';
 import { SimulatedNetwork } from '../../../runtime/src/test-doubles/simulated/simulated-peers.ts';
 import {

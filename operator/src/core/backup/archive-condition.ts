@@ -17,9 +17,9 @@ import {
 } from '@tonearm/runtime/contract';
 import { toJson } from '../config-draft.ts';
 import { isBootstrapped } from '../progress.ts';
-import { storesBuckets } from '../roles.ts';
 import { isStandby } from '../site/following.ts';
 import { type ClusterSnapshot, statusOf } from '../snapshot.ts';
+import { storesBuckets } from '../spec/roles.ts';
 import type { Fact } from '../status/conditions.ts';
 
 const type = 'WalArchived';

@@ -4,7 +4,7 @@ import { buildCluster } from '../../testing/cluster-objects.ts';
 import { RolloutWorld } from '../../testing/rollout-world.ts';
 import { editStatus, settledWorld } from '../../testing/snapshots.ts';
 import { keepSections } from '../rules/keep-sections.ts';
-import { wantedSections } from '../wanted-sections.ts';
+import { wantedSections } from '../spec/wanted-sections.ts';
 import { backupSources, caOf, credentialsOf, locationOf } from './places.ts';
 
 describe('spec.backup', () => {

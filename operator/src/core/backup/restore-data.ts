@@ -15,13 +15,13 @@ import {
 } from '@tonearm/runtime/contract';
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
 import type { Edit } from '../config-draft.ts';
-import { podSlotsOf } from '../pod-slots.ts';
-import { storesBuckets } from '../roles.ts';
+import { podSlotsOf } from '../pods/pod-slots.ts';
 import { withoutVolume } from '../site/standby.ts';
 import type { ClusterSnapshot, RestoreFacts } from '../snapshot.ts';
+import { storesBuckets } from '../spec/roles.ts';
+import { wantedGroups } from '../spec/wanted-groups.ts';
+import { comingTemplated, isLeaving, memberSets } from '../spec/wanted-sets.ts';
 import { type Action, act, type Reason, type Verdict, wait } from '../verdict.ts';
-import { wantedGroups } from '../wanted-groups.ts';
-import { comingTemplated, isLeaving, memberSets } from '../wanted-sets.ts';
 
 interface Download {
   readonly name: string;

@@ -18,11 +18,11 @@ import { ANNOTATIONS } from '../../api/names.ts';
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
 import { isBeingExpelled } from '../heirs.ts';
 import { replicaSetUuidOf } from '../identity.ts';
-import { isBlank, isEmptyMember, isPresent, type PodSlot, podSlotsOf } from '../pod-slots.ts';
+import { isBlank, isEmptyMember, isPresent, type PodSlot, podSlotsOf } from '../pods/pod-slots.ts';
 import { namespaceOf } from '../resources/names.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
+import { memberSets } from '../spec/wanted-sets.ts';
 import { type Action, act, type Verdict, wait } from '../verdict.ts';
-import { memberSets } from '../wanted-sets.ts';
 
 const RESTORING = 'RestoringReplicaSet';
 const FAILED = 'ReplicaSetRestoreFailed';

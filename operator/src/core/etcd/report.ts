@@ -2,11 +2,12 @@
  * Describes problems of the state provider (the etcd or stateboard that records the leaders), for the status conditions
  * of a Cluster.
  */
+
+import { isManagedEtcd } from '../failover/state-provider.ts';
 import { isBootstrapped } from '../progress.ts';
 import { etcdFlag } from '../resources/build-etcd.ts';
 import { etcdName } from '../resources/names.ts';
 import { type ClusterSnapshot, statusOf } from '../snapshot.ts';
-import { isManagedEtcd } from '../state-provider.ts';
 import { isPodReady } from '../status/replica-set-facts.ts';
 import { readTopology } from '../topology.ts';
 import type { Reason } from '../verdict.ts';

@@ -17,7 +17,7 @@ import {
   pvcName,
 } from '../resources/names.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
-import { ownershipOf } from '../wanted-sets.ts';
+import { ownershipOf } from '../spec/wanted-sets.ts';
 import type { EtcdMember, EtcdStatus } from './facts.ts';
 
 type MemberRecord = NonNullable<ClusterStatus['etcdMembers']>[number];

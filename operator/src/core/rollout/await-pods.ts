@@ -1,6 +1,6 @@
 /** Waits for the pods of the replica sets that a rolling update has touched, and stops the update when one fails. */
 import type { RolloutStatus } from '../../api/v1alpha1/rollout.ts';
-import { oomKilledContainer } from '../pod-faults.ts';
+import { oomKilledContainer } from '../pods/pod-faults.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import { timeOf } from '../status/conditions.ts';
 import { type Verdict, wait } from '../verdict.ts';

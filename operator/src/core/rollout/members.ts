@@ -5,17 +5,22 @@
 
 import type { Pod, StatefulSet } from '../../api/kube-object.ts';
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
-import { mayHaveBuckets } from '../buckets.ts';
+import { mayHaveBuckets } from '../buckets/buckets.ts';
+import { isInSync, leaderAmong } from '../failover/in-sync.ts';
 import { replicaSetUuidOf } from '../identity.ts';
-import { isInSync, leaderAmong } from '../in-sync.ts';
 import { ofReplicaSet } from '../lookup.ts';
-import { describeOomKill, oomKilledContainer, quote, schedulingFailure } from '../pod-faults.ts';
-import { BROKEN_STATES, isPresent, type PodSlot, podSlotsOf } from '../pod-slots.ts';
+import {
+  describeOomKill,
+  oomKilledContainer,
+  quote,
+  schedulingFailure,
+} from '../pods/pod-faults.ts';
+import { BROKEN_STATES, isPresent, type PodSlot, podSlotsOf } from '../pods/pod-slots.ts';
 import { REFERENCE_GRACE_MS } from '../references/grace.ts';
 import { awaitedByPod } from '../references/pod-references.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
+import { memberSets, statefulSetOf } from '../spec/wanted-sets.ts';
 import { mountsTls } from '../tls/state.ts';
-import { memberSets, statefulSetOf } from '../wanted-sets.ts';
 import { type Revisions, readRevisions, revisionOfPod } from './revisions.ts';
 
 /** A container that waits for one of these reasons will not recover without a change. */

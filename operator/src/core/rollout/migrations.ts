@@ -3,8 +3,8 @@
  * returns leadership to it if they fail. Runtimes before 0.4.0 report no migration, and are not waited for.
  */
 import type { InstanceStatus } from '@tonearm/runtime/contract';
+import { successorsOf, switchOver } from '../failover/switchover.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
-import { successorsOf, switchOver } from '../switchover.ts';
 import type { Verdict } from '../verdict.ts';
 import type { Member, RolloutSet } from './members.ts';
 import { isUntested, type Target } from './steps.ts';

@@ -3,8 +3,8 @@
  * would reject the config.
  */
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
-import { appointsLeaders, resolveRoles } from '../roles.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
+import { appointsLeaders, resolveRoles } from '../spec/roles.ts';
 import { readTopology } from '../topology.ts';
 import type { Verdict } from '../verdict.ts';
 import { planRollout } from './plan-rollout.ts';

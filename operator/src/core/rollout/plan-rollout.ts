@@ -14,10 +14,10 @@
 
 import { ANNOTATIONS } from '../../api/names.ts';
 import type { RolloutStatus } from '../../api/v1alpha1/rollout.ts';
+import { successorsOf, switchOver } from '../failover/switchover.ts';
+import { guardLostRows } from '../failover/unmerged-writes.ts';
 import { once } from '../lookup.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
-import { successorsOf, switchOver } from '../switchover.ts';
-import { guardLostRows } from '../unmerged-writes.ts';
 import { act, type Verdict, wait } from '../verdict.ts';
 import { awaitUpdatedPods, reportFailure } from './await-pods.ts';
 import { chooseSets, combineSteps, phaseOf, updatingSets } from './concurrency.ts';

@@ -1,5 +1,5 @@
 /** Replaces the outdated pods that are down or have failed, which a rolling update would otherwise wait for forever. */
-import { hasStoppedPolling } from '../in-sync.ts';
+import { hasStoppedPolling } from '../failover/in-sync.ts';
 import { act } from '../verdict.ts';
 import type { Member } from './members.ts';
 import {

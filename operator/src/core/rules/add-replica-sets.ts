@@ -11,16 +11,16 @@ import { usedShareOf } from '@tonearm/runtime/internal';
 import type { ReplicaSetTemplate } from '../../api/v1alpha1/cluster.ts';
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
 import { applyNeeded } from '../apply-needed.ts';
-import { countBuckets, rebalancerOf } from '../buckets.ts';
+import { countBuckets, rebalancerOf } from '../buckets/buckets.ts';
 import { replicaSetUuidOf } from '../identity.ts';
 import { buildReplicaSet } from '../resources/build-replica-set.ts';
 import { templatedReplicaSetName } from '../resources/names.ts';
-import { storesBuckets } from '../roles.ts';
 import { type ClusterSnapshot, statusOf } from '../snapshot.ts';
+import { storesBuckets } from '../spec/roles.ts';
+import { countOf, isLeaving, memberSets, wantedTemplated } from '../spec/wanted-sets.ts';
 import { isSettled, readTopology, writableLeader } from '../topology.ts';
 import type { Action, Verdict } from '../verdict.ts';
 import { act } from '../verdict.ts';
-import { countOf, isLeaving, memberSets, wantedTemplated } from '../wanted-sets.ts';
 import { explainUnfittingBuckets } from './refuse-unfitting-buckets.ts';
 
 export function addReplicaSets(snapshot: ClusterSnapshot): readonly Verdict[] {

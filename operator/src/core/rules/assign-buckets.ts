@@ -5,13 +5,13 @@
  */
 import { bootstrapGroup } from '@tonearm/runtime/config';
 import type { ConfigDraft, Edited } from '../config-draft.ts';
-import { storesBuckets } from '../roles.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
-import { refuseStorageWithoutVolume } from '../storage-volumes.ts';
+import { storesBuckets } from '../spec/roles.ts';
+import { refuseStorageWithoutVolume } from '../spec/storage-volumes.ts';
+import { type WantedGroup, wantedGroups } from '../spec/wanted-groups.ts';
+import { isLeaving, memberSets } from '../spec/wanted-sets.ts';
 import { readGroups } from '../topology.ts';
 import type { Verdict } from '../verdict.ts';
-import { type WantedGroup, wantedGroups } from '../wanted-groups.ts';
-import { isLeaving, memberSets } from '../wanted-sets.ts';
 
 export function assignBuckets(snapshot: ClusterSnapshot): readonly Verdict[] {
   return wantedGroups(snapshot.cluster).flatMap((group) => assignGroup(snapshot, group));

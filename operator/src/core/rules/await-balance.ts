@@ -4,8 +4,8 @@
  */
 import { type ClusterConfig, isFrozen, type RebalancerView } from '@tonearm/runtime/contract';
 import type { BucketProgress } from '../../api/v1alpha1/bucket-progress.ts';
-import { measureProgress, pollWhileMoving, tellProgress } from '../bucket-progress.ts';
-import { explainBlockedMoves, rebalancerOf } from '../buckets.ts';
+import { measureProgress, pollWhileMoving, tellProgress } from '../buckets/bucket-progress.ts';
+import { explainBlockedMoves, rebalancerOf } from '../buckets/buckets.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import { readGroups } from '../topology.ts';
 import type { Verdict } from '../verdict.ts';

@@ -8,14 +8,14 @@
  */
 
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
+import { explainManagedEtcd } from '../failover/state-provider.ts';
 import { inheritedSets } from '../identity.ts';
-import { isBlank, type PodSlot, podSlotsOf } from '../pod-slots.ts';
+import { isBlank, type PodSlot, podSlotsOf } from '../pods/pod-slots.ts';
 import { isBootstrapped } from '../progress.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
-import { explainManagedEtcd } from '../state-provider.ts';
+import { isLeaving, memberSets } from '../spec/wanted-sets.ts';
 import type { Reason, Verdict } from '../verdict.ts';
 import { POLL_MS, wait } from '../verdict.ts';
-import { isLeaving, memberSets } from '../wanted-sets.ts';
 
 /**
  * The poll interval before the bootstrap. It is short because a user is probably waiting, and no watch event announces

@@ -1,9 +1,9 @@
 /** The cluster is not up to date until the pods of expelled instances are gone. */
-import { podSlotsOf } from '../pod-slots.ts';
+import { podSlotsOf } from '../pods/pod-slots.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
+import { memberSets } from '../spec/wanted-sets.ts';
 import type { Verdict } from '../verdict.ts';
 import { wait } from '../verdict.ts';
-import { memberSets } from '../wanted-sets.ts';
 
 export function awaitLeavingPods(snapshot: ClusterSnapshot): readonly Verdict[] {
   return memberSets(snapshot)

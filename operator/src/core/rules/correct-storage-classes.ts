@@ -10,9 +10,9 @@ import type { KubeObject, PersistentVolumeClaim } from '../../api/kube-object.ts
 import { findNamed, indexBy } from '../lookup.ts';
 import { etcdName, ordinalOf, PVC_LABELS, podName, pvcName } from '../resources/names.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
+import { memberSets, ownershipOf } from '../spec/wanted-sets.ts';
 import type { Action, Verdict } from '../verdict.ts';
 import { act, wait } from '../verdict.ts';
-import { memberSets, ownershipOf } from '../wanted-sets.ts';
 
 interface DesiredStorageClass {
   readonly statefulSet: string;

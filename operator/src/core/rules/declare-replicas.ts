@@ -10,12 +10,12 @@ import { COPIES_TO_RECEIVE, REPLICAS_LABEL } from '@tonearm/runtime/internal';
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
 import { editTopology } from '../config-draft.ts';
 import { replicaSetUuidOf } from '../identity.ts';
-import { isPresent, podSlotsOf } from '../pod-slots.ts';
-import { storesBuckets } from '../roles.ts';
+import { isPresent, podSlotsOf } from '../pods/pod-slots.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
+import { storesBuckets } from '../spec/roles.ts';
+import { isLeaving, memberSets } from '../spec/wanted-sets.ts';
 import { readTopology, serversIn } from '../topology.ts';
 import type { Verdict } from '../verdict.ts';
-import { isLeaving, memberSets } from '../wanted-sets.ts';
 
 export function declareReplicas(snapshot: ClusterSnapshot): readonly Verdict[] {
   if (snapshot.config === undefined || snapshot.roles === undefined) return [];

@@ -18,15 +18,15 @@ import {
 } from '@tonearm/runtime/config';
 import type { Topology } from '@tonearm/runtime/contract';
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
-import { isStateless } from '../buckets.ts';
+import { isStateless } from '../buckets/buckets.ts';
 import { editTopology } from '../config-draft.ts';
-import { isDown, isPresent, type PodSlot, podSlotsOf } from '../pod-slots.ts';
+import { guardLostRows } from '../failover/unmerged-writes.ts';
+import { isDown, isPresent, type PodSlot, podSlotsOf } from '../pods/pod-slots.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
+import { isLeaving, memberSets } from '../spec/wanted-sets.ts';
 import { type KnownServer, readTopology, writableLeader } from '../topology.ts';
-import { guardLostRows } from '../unmerged-writes.ts';
 import type { Verdict } from '../verdict.ts';
 import { act, wait } from '../verdict.ts';
-import { isLeaving, memberSets } from '../wanted-sets.ts';
 
 export function expelLastInstances(snapshot: ClusterSnapshot): readonly Verdict[] {
   if (snapshot.config === undefined) return [];

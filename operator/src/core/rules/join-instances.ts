@@ -22,22 +22,22 @@ import {
   isRestoreWanted,
   restoreCommand,
 } from '../backup/restore-lost-sets.ts';
-import { isStateless, mayHaveBuckets } from '../buckets.ts';
+import { isStateless, mayHaveBuckets } from '../buckets/buckets.ts';
+import { acceptsLoss } from '../buckets/drain.ts';
 import { editTopology } from '../config-draft.ts';
-import { acceptsLoss } from '../drain.ts';
 import { isBeingExpelled } from '../heirs.ts';
 import { replicaSetUuidOf } from '../identity.ts';
-import { placeOf } from '../place.ts';
-import { isBlank, isEmptyMember, isPresent, type PodSlot, podSlotsOf } from '../pod-slots.ts';
-import { resolveRoles, storesBuckets, unknownRoles } from '../roles.ts';
+import { placeOf } from '../pods/place.ts';
+import { isBlank, isEmptyMember, isPresent, type PodSlot, podSlotsOf } from '../pods/pod-slots.ts';
 import { awaitImageForRoles } from '../rollout/new-roles.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
-import { refuseStorageWithoutVolume } from '../storage-volumes.ts';
+import { resolveRoles, storesBuckets, unknownRoles } from '../spec/roles.ts';
+import { refuseStorageWithoutVolume } from '../spec/storage-volumes.ts';
+import { wantedGroups } from '../spec/wanted-groups.ts';
+import { isLeaving, memberSets } from '../spec/wanted-sets.ts';
 import { readTopology, writableLeader } from '../topology.ts';
 import type { Verdict } from '../verdict.ts';
 import { wait } from '../verdict.ts';
-import { wantedGroups } from '../wanted-groups.ts';
-import { isLeaving, memberSets } from '../wanted-sets.ts';
 import { labelReplicas } from './declare-replicas.ts';
 
 /**

@@ -3,8 +3,8 @@ import { editReplicaSet } from '@tonearm/runtime/config';
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
 import { editTopology } from '../config-draft.ts';
 import { replicaSetUuidOf } from '../identity.ts';
-import { storesBuckets } from '../roles.ts';
 import { type ClusterSnapshot, statusOf } from '../snapshot.ts';
+import { storesBuckets } from '../spec/roles.ts';
 import { readTopology } from '../topology.ts';
 import type { Verdict } from '../verdict.ts';
 

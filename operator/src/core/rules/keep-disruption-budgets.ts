@@ -1,14 +1,14 @@
 /** Maintains a PodDisruptionBudget for each replica set, and one for an etcd that can survive the loss of a member. */
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
 import { applyNeeded } from '../apply-needed.ts';
-import { outOfSync } from '../in-sync.ts';
-import { podSlotsOf } from '../pod-slots.ts';
+import { outOfSync } from '../failover/in-sync.ts';
+import { podSlotsOf } from '../pods/pod-slots.ts';
 import { buildEtcdBudget, buildInstanceBudget } from '../resources/build-disruption-budget.ts';
 import { etcdName } from '../resources/names.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
+import { memberSets } from '../spec/wanted-sets.ts';
 import type { Verdict } from '../verdict.ts';
 import { act } from '../verdict.ts';
-import { memberSets } from '../wanted-sets.ts';
 
 /**
  * The fewest members for which etcd gets a PodDisruptionBudget. A smaller etcd cannot lose a member and keep its

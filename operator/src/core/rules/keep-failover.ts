@@ -1,9 +1,9 @@
 import { sameJson } from '@tonearm/runtime/config';
 import type { FailoverConfig } from '@tonearm/runtime/contract';
 import { toJson } from '../config-draft.ts';
-import { blockFailoverChange, hasOldInstances } from '../failover-change.ts';
+import { blockFailoverChange, hasOldInstances } from '../failover/failover-change.ts';
+import { modeOf, wantedProvider } from '../failover/state-provider.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
-import { modeOf, wantedProvider } from '../state-provider.ts';
 import { readTopology } from '../topology.ts';
 import type { Verdict } from '../verdict.ts';
 import { refuseFailover } from './refuse-unsupported.ts';

@@ -6,15 +6,15 @@ import { editInstance, editReplicaSet, effectiveMode } from '@tonearm/runtime/co
 import type { Server } from '@tonearm/runtime/contract';
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
 import { editTopology } from '../config-draft.ts';
+import { isInSync, leaderAmong } from '../failover/in-sync.ts';
+import { isCordoned, successorsOf, switchOver } from '../failover/switchover.ts';
 import { replicaSetUuidOf } from '../identity.ts';
-import { isInSync, leaderAmong } from '../in-sync.ts';
-import { isPresent, type PodSlot, podSlotsOf } from '../pod-slots.ts';
+import { isPresent, type PodSlot, podSlotsOf } from '../pods/pod-slots.ts';
 import { planRollout } from '../rollout/plan-rollout.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
-import { isCordoned, successorsOf, switchOver } from '../switchover.ts';
+import { isLeaving, memberSets } from '../spec/wanted-sets.ts';
 import { type KnownServer, readTopology } from '../topology.ts';
 import { type Verdict, wait } from '../verdict.ts';
-import { isLeaving, memberSets } from '../wanted-sets.ts';
 
 /**
  * The label, on an instance in the cluster config, that lists which of `FLAGS` the ReplicaSet sets. It lets the

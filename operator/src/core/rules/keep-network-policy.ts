@@ -1,8 +1,8 @@
 import { applyNeeded } from '../apply-needed.ts';
 import { buildNetworkPolicy } from '../resources/build-network-policy.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
+import { ownershipOf } from '../spec/wanted-sets.ts';
 import { type Action, act, type Intent, type Verdict } from '../verdict.ts';
-import { ownershipOf } from '../wanted-sets.ts';
 
 export function keepNetworkPolicy(snapshot: ClusterSnapshot): readonly Verdict[] {
   const { cluster, operator } = snapshot;

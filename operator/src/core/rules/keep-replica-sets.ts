@@ -13,8 +13,6 @@ import { findNamed } from '../lookup.ts';
 import { buildReplicaSet } from '../resources/build-replica-set.ts';
 import { MEMORY } from '../resources/names.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
-import type { Action, Verdict } from '../verdict.ts';
-import { act } from '../verdict.ts';
 import {
   isTemplated,
   lostSets,
@@ -22,7 +20,9 @@ import {
   ownershipOf,
   type WantedTemplated,
   wantedTemplated,
-} from '../wanted-sets.ts';
+} from '../spec/wanted-sets.ts';
+import type { Action, Verdict } from '../verdict.ts';
+import { act } from '../verdict.ts';
 
 export function keepReplicaSets(snapshot: ClusterSnapshot): readonly Verdict[] {
   const actions = [

@@ -16,8 +16,8 @@ import {
 import { whyS3OptionsWait } from '../backup/s3-options.ts';
 import { whyDestinationStays } from '../site/read-only.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
+import { sectionOrigins, type WantedSections, wantedSections } from '../spec/wanted-sections.ts';
 import type { Verdict } from '../verdict.ts';
-import { sectionOrigins, type WantedSections, wantedSections } from '../wanted-sections.ts';
 
 export function keepSections(snapshot: ClusterSnapshot): readonly Verdict[] {
   const wanted = wantedSections(snapshot);

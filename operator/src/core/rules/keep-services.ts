@@ -6,10 +6,10 @@ import { hasIstioSidecar } from '../resources/mesh.ts';
 import { templateServiceName } from '../resources/names.ts';
 import { isOurs } from '../resources/owner.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
+import { controllerOf } from '../spec/wanted-sets.ts';
 import { tlsModeOf } from '../tls/state.ts';
 import type { Verdict } from '../verdict.ts';
 import { act } from '../verdict.ts';
-import { controllerOf } from '../wanted-sets.ts';
 
 export function keepServices(snapshot: ClusterSnapshot): readonly Verdict[] {
   const intents = buildServices(snapshot.cluster, {

@@ -5,18 +5,18 @@
 import { editInstance, editReplicaSet, sameJson } from '@tonearm/runtime/config';
 import type { Json, ReplicaSetConfig } from '@tonearm/runtime/contract';
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
+import { drain } from '../buckets/drain.ts';
 import { editInOrder, editTopology, releaseBuckets, toJson } from '../config-draft.ts';
-import { drain } from '../drain.ts';
 import { replicaSetUuidOf } from '../identity.ts';
-import { placeOf } from '../place.ts';
-import { isPresent, type PodSlot, podSlotsOf } from '../pod-slots.ts';
-import { resolveRoles, storesBuckets, unknownRoles } from '../roles.ts';
+import { placeOf } from '../pods/place.ts';
+import { isPresent, type PodSlot, podSlotsOf } from '../pods/pod-slots.ts';
 import { awaitImageForRoles } from '../rollout/new-roles.ts';
 import { type ClusterSnapshot, statusOf } from '../snapshot.ts';
-import { refuseStorageWithoutVolume } from '../storage-volumes.ts';
+import { resolveRoles, storesBuckets, unknownRoles } from '../spec/roles.ts';
+import { refuseStorageWithoutVolume } from '../spec/storage-volumes.ts';
+import { isLeaving, memberSets } from '../spec/wanted-sets.ts';
 import { readTopology } from '../topology.ts';
 import type { Verdict } from '../verdict.ts';
-import { isLeaving, memberSets } from '../wanted-sets.ts';
 import { keepAutoMerge } from './keep-auto-merge.ts';
 
 type SetConfig = Pick<ReplicaSetConfig, 'roles' | 'weight' | 'locked'>;

@@ -9,6 +9,7 @@ import { isNearQuota, planMaintenance } from '../etcd/plan-maintenance.ts';
 import { etcdStep, hasLostQuorumForGood, planMembers, toDelete } from '../etcd/plan-members.ts';
 import { maintainedMembers } from '../etcd/report.ts';
 import { type EtcdView, retainedSize, viewEtcd } from '../etcd/view.ts';
+import { configuredEtcdSize, wantedProvider } from '../failover/state-provider.ts';
 import { clusterUuidOf, inheritedSets } from '../identity.ts';
 import { isBootstrapped } from '../progress.ts';
 import {
@@ -22,7 +23,6 @@ import { buildEtcdNetworkPolicy } from '../resources/build-etcd-network-policy.t
 import { etcdName } from '../resources/names.ts';
 import { planRollout } from '../rollout/plan-rollout.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
-import { configuredEtcdSize, wantedProvider } from '../state-provider.ts';
 import { etcdTlsOf } from '../tls/etcd-tls.ts';
 import { tlsModeOf } from '../tls/state.ts';
 import { type Action, act, type Verdict, wait } from '../verdict.ts';

@@ -9,18 +9,18 @@ import type { StatefulSet } from '../../api/kube-object.ts';
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
 import { applyNeeded } from '../apply-needed.ts';
 import { clusterUuidOf, isIdentified, replicaSetUuidOf } from '../identity.ts';
-import { type PodSlot, podSlotsOf } from '../pod-slots.ts';
+import { type PodSlot, podSlotsOf } from '../pods/pod-slots.ts';
 import { isBootstrapped, mayHideConfig } from '../progress.ts';
 import { buildStatefulSet, checkInstancePods } from '../resources/build-stateful-set.ts';
 import { planRollout } from '../rollout/plan-rollout.ts';
 import { withSettings } from '../rollout/pod-settings.ts';
 import { awaitsAdoption, recordRevisions } from '../rollout/revisions.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
+import { isLeaving, memberSets, statefulSetOf } from '../spec/wanted-sets.ts';
 import { mountsTls } from '../tls/state.ts';
 import { isSettled, readTopology } from '../topology.ts';
 import type { Verdict } from '../verdict.ts';
 import { act, wait } from '../verdict.ts';
-import { isLeaving, memberSets, statefulSetOf } from '../wanted-sets.ts';
 
 export function keepStatefulSets(snapshot: ClusterSnapshot): readonly Verdict[] {
   return memberSets(snapshot)

@@ -3,15 +3,15 @@
  * leader would have to switch over when its pod is evicted, within the pod's termination grace period.
  */
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
-import { leaderAmong } from '../in-sync.ts';
-import { type PodSlot, podSlotsOf } from '../pod-slots.ts';
+import { leaderAmong } from '../failover/in-sync.ts';
+import { isCordoned, successorsOf, switchOver } from '../failover/switchover.ts';
+import { type PodSlot, podSlotsOf } from '../pods/pod-slots.ts';
 import { updatingSets } from '../rollout/concurrency.ts';
 import { planRollout } from '../rollout/plan-rollout.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
-import { isCordoned, successorsOf, switchOver } from '../switchover.ts';
+import { isLeaving, memberSets } from '../spec/wanted-sets.ts';
 import { readTopology } from '../topology.ts';
 import type { Verdict } from '../verdict.ts';
-import { isLeaving, memberSets } from '../wanted-sets.ts';
 
 export function leaveCordonedNodes(snapshot: ClusterSnapshot): readonly Verdict[] {
   if (snapshot.cordonedNodes.size === 0) return [];

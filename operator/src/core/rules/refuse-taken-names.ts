@@ -4,14 +4,14 @@
  * object. If the object belongs to a deleted Cluster with the same name, the operator waits for it to disappear.
  */
 import type { KubeObject } from '../../api/kube-object.ts';
+import { wantedProvider } from '../failover/state-provider.ts';
 import { refuse } from '../progress.ts';
 import { buildServices } from '../resources/build-services.ts';
 import { etcdName } from '../resources/names.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
-import { wantedProvider } from '../state-provider.ts';
+import { memberSets, type Ownership, ownershipOf, wantedTemplated } from '../spec/wanted-sets.ts';
 import type { Verdict } from '../verdict.ts';
 import { wait } from '../verdict.ts';
-import { memberSets, type Ownership, ownershipOf, wantedTemplated } from '../wanted-sets.ts';
 
 interface Candidate {
   readonly kind: string;

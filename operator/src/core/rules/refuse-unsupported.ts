@@ -3,12 +3,12 @@
  * running one still gets its other changes. Each message names the field and what to use instead.
  */
 import type { Cluster } from '../../api/v1alpha1/cluster.ts';
+import { modeOf, wantedProvider } from '../failover/state-provider.ts';
 import { refuse } from '../progress.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
-import { modeOf, wantedProvider } from '../state-provider.ts';
+import { wantedGroups } from '../spec/wanted-groups.ts';
 import { readGroups } from '../topology.ts';
 import type { Reason, Verdict } from '../verdict.ts';
-import { wantedGroups } from '../wanted-groups.ts';
 
 export function refuseUnsupported(snapshot: ClusterSnapshot): readonly Verdict[] {
   const refusal = refuseFailover(snapshot) ?? refuseBucketCount(snapshot);

@@ -6,11 +6,11 @@
  * instance and the old instance is expelled. So the operator completes the deletion that Kubernetes has started.
  */
 import type { Pod } from '../../api/kube-object.ts';
-import { isStateless } from '../buckets.ts';
-import { isDown, podSlotsOf } from '../pod-slots.ts';
+import { isStateless } from '../buckets/buckets.ts';
+import { isDown, podSlotsOf } from '../pods/pod-slots.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
+import { memberSets } from '../spec/wanted-sets.ts';
 import { act, type Verdict } from '../verdict.ts';
-import { memberSets } from '../wanted-sets.ts';
 
 /** A kubelet that has stopped a pod removes it within this time, unless its node is lost just then. */
 const CLEANUP_MS = 60_000;

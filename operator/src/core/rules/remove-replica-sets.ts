@@ -11,6 +11,7 @@
 import { expelInstance } from '@tonearm/runtime/config';
 import { FINALIZER } from '../../api/names.ts';
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
+import { acceptsLoss, isGroupGivenUp } from '../buckets/drain.ts';
 import {
   type Edit,
   editInOrder,
@@ -18,18 +19,17 @@ import {
   releaseBuckets,
   removeGroup,
 } from '../config-draft.ts';
-import { acceptsLoss, isGroupGivenUp } from '../drain.ts';
+import { warnOfLostRows } from '../failover/unmerged-writes.ts';
 import { prepareRemoval } from '../heirs.ts';
 import { replicaSetUuidOf } from '../identity.ts';
-import { podSlotsOf } from '../pod-slots.ts';
+import { podSlotsOf } from '../pods/pod-slots.ts';
 import { isBootstrapped } from '../progress.ts';
 import { holdRemoval } from '../site/followed-sets.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
+import { isLeaving, memberSets } from '../spec/wanted-sets.ts';
 import { isSettled, type KnownServer, readTopology, serversIn } from '../topology.ts';
-import { warnOfLostRows } from '../unmerged-writes.ts';
 import type { Verdict } from '../verdict.ts';
 import { act, wait } from '../verdict.ts';
-import { isLeaving, memberSets } from '../wanted-sets.ts';
 
 export function removeReplicaSets(snapshot: ClusterSnapshot): readonly Verdict[] {
   return memberSets(snapshot).flatMap((replicaSet) => {

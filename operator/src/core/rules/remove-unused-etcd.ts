@@ -1,11 +1,11 @@
 /** Deletes the managed etcd once the cluster no longer uses it as its state provider. The etcd PVCs are kept. */
 import type { KubeObject } from '../../api/kube-object.ts';
+import { wantedProvider } from '../failover/state-provider.ts';
 import { etcdName } from '../resources/names.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
-import { wantedProvider } from '../state-provider.ts';
+import { ownershipOf } from '../spec/wanted-sets.ts';
 import { isSettled, readTopology } from '../topology.ts';
 import { type Action, act, type Verdict } from '../verdict.ts';
-import { ownershipOf } from '../wanted-sets.ts';
 
 /**
  * The etcd objects besides the StatefulSet, in deletion order. The Service is last, because the operator looks for

@@ -1,13 +1,13 @@
 /** Reports the problems of instances. This rule repairs nothing, because the instances handle failover themselves. */
-import { findShortages } from '../bucket-owners.ts';
-import { outOfSync } from '../in-sync.ts';
-import { BROKEN_STATES, isPresent, type PodSlot, podSlotsOf } from '../pod-slots.ts';
+import { findShortages } from '../buckets/bucket-owners.ts';
+import { outOfSync } from '../failover/in-sync.ts';
+import { BROKEN_STATES, isPresent, type PodSlot, podSlotsOf } from '../pods/pod-slots.ts';
 import { planRollout } from '../rollout/plan-rollout.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
+import { reportStorageWithoutVolume } from '../spec/storage-volumes.ts';
+import { lostSets, memberSets, tellLostSet } from '../spec/wanted-sets.ts';
 import { explainLateStart } from '../status/replica-set-facts.ts';
-import { reportStorageWithoutVolume } from '../storage-volumes.ts';
 import type { Verdict } from '../verdict.ts';
-import { lostSets, memberSets, tellLostSet } from '../wanted-sets.ts';
 
 /** A follower is not reported as out of sync until its pod is this old, which gives a new pod time to catch up. */
 const CATCH_UP_MS = 15_000;

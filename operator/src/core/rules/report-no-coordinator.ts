@@ -1,9 +1,10 @@
 /** Reports a cluster in mode Stateful without a failover coordinator, in which no leader is appointed or replaced. */
-import { appointsLeaders } from '../roles.ts';
+
+import { modeOf } from '../failover/state-provider.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
-import { modeOf } from '../state-provider.ts';
+import { appointsLeaders } from '../spec/roles.ts';
+import { isLeaving, memberSets } from '../spec/wanted-sets.ts';
 import type { Verdict } from '../verdict.ts';
-import { isLeaving, memberSets } from '../wanted-sets.ts';
 
 export function reportNoCoordinator(snapshot: ClusterSnapshot): readonly Verdict[] {
   const { cluster, roles } = snapshot;

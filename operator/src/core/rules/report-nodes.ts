@@ -1,5 +1,5 @@
 /** Names the nodes that are not ready, if pods of the cluster have stopped responding on them. */
-import { quote } from '../pod-faults.ts';
+import { quote } from '../pods/pod-faults.ts';
 import { type ClusterSnapshot, statusOf } from '../snapshot.ts';
 import type { Verdict } from '../verdict.ts';
 

@@ -1,6 +1,11 @@
 /** Quotes Kubernetes on the pods that it has rejected, cannot schedule, or has killed for lack of memory. */
 import type { Pod } from '../../api/kube-object.ts';
-import { describeOomKill, oomKilledContainer, quote, schedulingFailure } from '../pod-faults.ts';
+import {
+  describeOomKill,
+  oomKilledContainer,
+  quote,
+  schedulingFailure,
+} from '../pods/pod-faults.ts';
 import { planRollout } from '../rollout/plan-rollout.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import type { Reason, Verdict } from '../verdict.ts';

@@ -11,9 +11,9 @@ import { parseBytes } from '../../api/quantity.ts';
 import { findNamed, instancesOf } from '../lookup.ts';
 import { etcdName, pvcName } from '../resources/names.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
+import { memberSets } from '../spec/wanted-sets.ts';
 import type { Action, Verdict } from '../verdict.ts';
 import { act, wait } from '../verdict.ts';
-import { memberSets } from '../wanted-sets.ts';
 
 /** Polling can be slow, because a watch event arrives when a PVC changes. */
 const RESIZE_POLL_MS = 10_000;

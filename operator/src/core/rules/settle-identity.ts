@@ -5,8 +5,8 @@
 import { identifyCluster, inheritedSets } from '../identity.ts';
 import { isBootstrapped } from '../progress.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
+import { comingTemplated, memberSets } from '../spec/wanted-sets.ts';
 import type { Verdict } from '../verdict.ts';
-import { comingTemplated, memberSets } from '../wanted-sets.ts';
 
 export function settleIdentity(snapshot: ClusterSnapshot): readonly Verdict[] {
   const { cluster } = snapshot;

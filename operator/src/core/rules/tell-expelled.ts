@@ -5,10 +5,10 @@
  */
 import type { ClusterSnapshot, InstanceFacts } from '../snapshot.ts';
 import { statusOf } from '../snapshot.ts';
+import { memberSets } from '../spec/wanted-sets.ts';
 import { isExpelled, readTopology } from '../topology.ts';
 import type { Verdict } from '../verdict.ts';
 import { act, wait } from '../verdict.ts';
-import { memberSets } from '../wanted-sets.ts';
 
 export function tellExpelled(snapshot: ClusterSnapshot): readonly Verdict[] {
   const { config, instances } = snapshot;

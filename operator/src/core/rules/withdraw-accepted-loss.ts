@@ -4,12 +4,12 @@
  * no leader during a drain.
  */
 import { ANNOTATIONS } from '../../api/names.ts';
-import { isLossRefuted } from '../drain.ts';
-import { isPresent, podSlotsOf } from '../pod-slots.ts';
+import { isLossRefuted } from '../buckets/drain.ts';
+import { isPresent, podSlotsOf } from '../pods/pod-slots.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
+import { memberSets } from '../spec/wanted-sets.ts';
 import { readTopology } from '../topology.ts';
 import { act, type Verdict } from '../verdict.ts';
-import { memberSets } from '../wanted-sets.ts';
 
 export function withdrawAcceptedLoss(snapshot: ClusterSnapshot): readonly Verdict[] {
   return [...ofReplicaSets(snapshot), ...ofInstances(snapshot)];

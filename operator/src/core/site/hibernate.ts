@@ -8,12 +8,12 @@
 import type { KubeObject } from '../../api/kube-object.ts';
 import { isEtcdPod, viewEtcd } from '../etcd/view.ts';
 import { isBootstrapped } from '../progress.ts';
-import { storesBuckets } from '../roles.ts';
 import { planRollout } from '../rollout/plan-rollout.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
+import { storesBuckets } from '../spec/roles.ts';
+import { memberSets, statefulSetOf } from '../spec/wanted-sets.ts';
 import type { Fact } from '../status/conditions.ts';
 import { type Action, act, type Reason, type Verdict, wait } from '../verdict.ts';
-import { memberSets, statefulSetOf } from '../wanted-sets.ts';
 import { accessConditions } from './conditions.ts';
 import { wantsReadOnly, whyReadOnlyWaits } from './read-only.ts';
 

@@ -17,10 +17,10 @@ import {
 } from '@tonearm/runtime/contract';
 import { toJson } from '../config-draft.ts';
 import { refuse } from '../progress.ts';
-import { storesBuckets } from '../roles.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
+import { storesBuckets } from '../spec/roles.ts';
+import { memberSets } from '../spec/wanted-sets.ts';
 import { type Verdict, wait } from '../verdict.ts';
-import { memberSets } from '../wanted-sets.ts';
 import { standbyViewOf } from './following.ts';
 
 /** Writes pause while a planned promotion waits, so the operator looks often. */

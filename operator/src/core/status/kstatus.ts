@@ -10,14 +10,14 @@ import { LABELS } from '../../api/names.ts';
 import type { ClusterStatus } from '../../api/v1alpha1/cluster.ts';
 import type { Condition } from '../../api/v1alpha1/conditions.ts';
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
-import { describeOomKill, oomKilledContainer } from '../pod-faults.ts';
-import { podSlotsOf } from '../pod-slots.ts';
+import { describeOomKill, oomKilledContainer } from '../pods/pod-faults.ts';
+import { podSlotsOf } from '../pods/pod-slots.ts';
 import type { MissingReferences } from '../references/missing-references.ts';
 import { awaitedByPod } from '../references/pod-references.ts';
 import { DATA_EXCEEDS_LIMIT } from '../rollout/memory-fit.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
+import { memberSets } from '../spec/wanted-sets.ts';
 import type { Reason, Verdict } from '../verdict.ts';
-import { memberSets } from '../wanted-sets.ts';
 import type { Fact } from './conditions.ts';
 
 /** These problems last until a person acts, whichever pods are replaced. */

@@ -5,17 +5,23 @@
 
 import { isReadOnly } from '@tonearm/runtime/contract';
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
-import { findShortages } from '../bucket-owners.ts';
-import { mayHaveBuckets } from '../buckets.ts';
+import { findShortages } from '../buckets/bucket-owners.ts';
+import { mayHaveBuckets } from '../buckets/buckets.ts';
 import { replicaSetUuidOf } from '../identity.ts';
 import { isBootstrapped } from '../progress.ts';
-import { resolveRoles } from '../roles.ts';
 import { whyWritable } from '../site/conditions.ts';
 import { isStandby, whySuperseded } from '../site/following.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
+import { resolveRoles } from '../spec/roles.ts';
+import {
+  comingTemplated,
+  isLeaving,
+  lostSets,
+  memberSets,
+  tellLostSet,
+} from '../spec/wanted-sets.ts';
 import { readTopology } from '../topology.ts';
 import type { Reason, Verdict } from '../verdict.ts';
-import { comingTemplated, isLeaving, lostSets, memberSets, tellLostSet } from '../wanted-sets.ts';
 import type { Fact } from './conditions.ts';
 import { explainReplicaSet, explainReplicaSets, hasJoined, STARTING } from './replica-set-facts.ts';
 

@@ -3,10 +3,10 @@
 import type { InstanceStateName } from '@tonearm/runtime/contract';
 import type { Pod } from '../../api/kube-object.ts';
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
-import { mayHaveBuckets } from '../buckets.ts';
+import { mayHaveBuckets } from '../buckets/buckets.ts';
 import { replicaSetUuidOf } from '../identity.ts';
 import { ofReplicaSet } from '../lookup.ts';
-import { BROKEN_STATES } from '../pod-slots.ts';
+import { BROKEN_STATES } from '../pods/pod-slots.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import { statusOf } from '../snapshot.ts';
 import { readTopology, writableLeader } from '../topology.ts';

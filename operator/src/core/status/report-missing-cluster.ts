@@ -5,7 +5,7 @@ import { sameJson } from '@tonearm/runtime/config';
 import { ANNOTATIONS } from '../../api/names.ts';
 import type { ReplicaSet, ReplicaSetStatus } from '../../api/v1alpha1/replica-set.ts';
 import { toJson } from '../config-draft.ts';
-import { controllerOf } from '../wanted-sets.ts';
+import { controllerOf } from '../spec/wanted-sets.ts';
 import { buildConditions, type Fact } from './conditions.ts';
 
 /**

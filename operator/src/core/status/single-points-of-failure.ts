@@ -6,14 +6,14 @@
 import type { Pod } from '../../api/kube-object.ts';
 import { LABELS } from '../../api/names.ts';
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
-import { isInSync, leaderAmong } from '../in-sync.ts';
+import { isInSync, leaderAmong } from '../failover/in-sync.ts';
+import { modeOf, wantedProvider } from '../failover/state-provider.ts';
 import { ofReplicaSet } from '../lookup.ts';
-import { isPresent, podSlotsOf } from '../pod-slots.ts';
-import { appointsLeaders, routesRequests, storesBuckets } from '../roles.ts';
+import { isPresent, podSlotsOf } from '../pods/pod-slots.ts';
 import type { ClusterSnapshot, KnownRole } from '../snapshot.ts';
-import { modeOf, wantedProvider } from '../state-provider.ts';
+import { appointsLeaders, routesRequests, storesBuckets } from '../spec/roles.ts';
+import { isLeaving, memberSets } from '../spec/wanted-sets.ts';
 import type { Reason } from '../verdict.ts';
-import { isLeaving, memberSets } from '../wanted-sets.ts';
 import type { Fact } from './conditions.ts';
 import { isPodReady } from './replica-set-facts.ts';
 

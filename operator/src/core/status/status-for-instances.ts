@@ -2,10 +2,10 @@
 import type { OperatorStatus } from '@tonearm/runtime/contract';
 import { LABELS } from '../../api/names.ts';
 import type { ClusterStatus } from '../../api/v1alpha1/cluster.ts';
-import { podHost, podIp } from '../pod-address.ts';
+import { podHost, podIp } from '../pods/pod-address.ts';
 import { namespaceOf } from '../resources/names.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
-import { isTemplated } from '../wanted-sets.ts';
+import { isTemplated } from '../spec/wanted-sets.ts';
 
 /** Builds the status to send to instances. It omits fields that change often or that instances already know. */
 export function statusForInstances(

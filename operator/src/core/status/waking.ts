@@ -2,10 +2,10 @@
  * Keeps a cluster that wakes from hibernation from being `Degraded` merely because its pods are still starting. The
  * wake lasts until every pod is back, some other problem is found, or `STARTING_MS_MAX` has passed.
  */
-import { isPresent, podSlotsOf } from '../pod-slots.ts';
+import { isPresent, podSlotsOf } from '../pods/pod-slots.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
+import { memberSets } from '../spec/wanted-sets.ts';
 import { type Reason, type Verdict, wait } from '../verdict.ts';
-import { memberSets } from '../wanted-sets.ts';
 import { STARTING_MS_MAX } from './replica-set-facts.ts';
 
 /** The condition `Degraded` has this reason during the wake, which is how the next reconcile knows of it. */

@@ -2,13 +2,13 @@
 import { isSameStore } from '@tonearm/runtime/config';
 import { TLS_FILES } from '@tonearm/runtime/contract';
 import { needsApply } from '../diff/needs-apply.ts';
+import { wantedProvider } from '../failover/state-provider.ts';
 import { clusterUuidOf } from '../identity.ts';
 import { clusterLabels } from '../resources/labels.ts';
 import { caSecretName, certificateName, namespaceOf, tlsSecretName } from '../resources/names.ts';
 import { ownerReference } from '../resources/owner.ts';
 import { planRollout } from '../rollout/plan-rollout.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
-import { wantedProvider } from '../state-provider.ts';
 import { readTopology } from '../topology.ts';
 import { act, type Intent, type Verdict, wait } from '../verdict.ts';
 import { instanceNames, requestedCommonName } from './certificate-names.ts';

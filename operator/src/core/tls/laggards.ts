@@ -2,10 +2,10 @@
 import { sameJson } from '@tonearm/runtime/config';
 import { dialsTls } from '@tonearm/runtime/contract';
 import { viewEtcd } from '../etcd/view.ts';
+import { isManagedEtcd, wantedProvider } from '../failover/state-provider.ts';
 import { etcdPeerUrl } from '../resources/build-etcd.ts';
 import { MEMORY } from '../resources/names.ts';
 import { type ClusterSnapshot, statusOf } from '../snapshot.ts';
-import { isManagedEtcd, wantedProvider } from '../state-provider.ts';
 import { isSettled, readTopology } from '../topology.ts';
 import { etcdTlsOf } from './etcd-tls.ts';
 import { revisionOfFiles } from './files.ts';

@@ -10,7 +10,7 @@ import {
   ACTIVITY_POINTS_MAX,
   ACTIVITY_STEP_MS,
   type ActivityPoint,
-} from '../../contract/activity.ts';
+} from '../../contract/admin/activity.ts';
 import type { Clock } from '../../foundation/clock.ts';
 
 export interface Member {

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
-import { ACTIVITY_STEP_MS, type ActivityPoint } from '../../contract/activity.ts';
+import { ACTIVITY_STEP_MS, type ActivityPoint } from '../../contract/admin/activity.ts';
 import { topologySchema } from '../../contract/cluster-config.ts';
 import { PeerError, type Peers } from '../../net/peers.ts';
 import { SimulatedClock } from '../../testing/simulated-clock.ts';

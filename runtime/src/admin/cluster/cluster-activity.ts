@@ -1,6 +1,10 @@
 /** Collects the recent load measurements (request rates, latency, CPU and memory) of the cluster's instances. */
 import { z } from 'zod';
-import { type Activity, type ActivityPoint, activityPointSchema } from '../../contract/activity.ts';
+import {
+  type Activity,
+  type ActivityPoint,
+  activityPointSchema,
+} from '../../contract/admin/activity.ts';
 import type { Topology } from '../../contract/cluster-config.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import { ClusterError } from '../../foundation/errors.ts';

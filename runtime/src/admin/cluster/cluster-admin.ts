@@ -9,9 +9,9 @@ import type {
 } from '../../contract/cluster-config.ts';
 import { providerKeys } from '../../contract/provider-records.ts';
 import type { ConfigPatch } from '../../contract/two-phase.ts';
+import { within } from '../../foundation/async/within.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import type { Random } from '../../foundation/random.ts';
-import { within } from '../../foundation/within.ts';
 import { callPeer } from '../../net/peer-method.ts';
 import { replicationMethods } from '../../replication/peer-methods.ts';
 import type { StateProvider } from '../../state-provider/state-provider.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import type { InstanceFunctions } from '../../contract/admin/function-stats.ts';
 import type { Topology } from '../../contract/cluster-config.ts';
-import type { InstanceFunctions } from '../../contract/function-stats.ts';
 import { unknownMethod } from '../../net/peer-method.ts';
 import { PeerError, type Peers } from '../../net/peers.ts';
 import { ClusterRuns } from './cluster-runs.ts';

@@ -1,12 +1,12 @@
 /** Collects the statistics of functions and jobs from every instance of the cluster. */
 import { ZodError } from 'zod';
-import type { Topology } from '../../contract/cluster-config.ts';
 import type {
   ClusterFunctions,
   InstanceFunctions,
   JobRun,
   JobRuns,
-} from '../../contract/function-stats.ts';
+} from '../../contract/admin/function-stats.ts';
+import type { Topology } from '../../contract/cluster-config.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import { callPeer, serve } from '../../net/peer-method.ts';
 import { type InternalHandlers, PeerError, type Peers } from '../../net/peers.ts';

@@ -3,13 +3,13 @@ import { patchTo, versionOf } from '../../config/core/apply-patch.ts';
 import { editFiles, restoreFiles } from '../../config/core/edit-files.ts';
 import { changedPaths, contentOf, isSystemFile, treeOf } from '../../config/core/file-tree.ts';
 import { maskSections, originsOf, secretNames } from '../../config/core/secret-sections.ts';
-import type { ClusterConfig, Sections } from '../../contract/cluster-config.ts';
 import type {
   ConfigDiff,
   ConfigFileSet,
   ConfigOutcome,
   ConfigRevision,
-} from '../../contract/config-files.ts';
+} from '../../contract/admin/config-files.ts';
+import type { ClusterConfig, Sections } from '../../contract/cluster-config.ts';
 import type { Json } from '../../contract/json.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import { type InternalHandlers, mergeHandlers } from '../../net/peers.ts';

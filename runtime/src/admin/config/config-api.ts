@@ -3,13 +3,13 @@
  * a file is invalid, the operation rejects with a `ClusterError` whose `field` names that file.
  */
 import type { PatchOptions } from '../../config/config-service.ts';
-import type { ConfigVersion } from '../../contract/cluster-config.ts';
 import type {
   ConfigDiff,
   ConfigFileSet,
   ConfigOutcome,
   ConfigRevision,
-} from '../../contract/config-files.ts';
+} from '../../contract/admin/config-files.ts';
+import type { ConfigVersion } from '../../contract/cluster-config.ts';
 import type { Json } from '../../contract/json.ts';
 
 export interface ChangeOptions

@@ -3,8 +3,8 @@ import type { StructuredPatchHunk } from 'diff';
 import { changedPaths, contentOf, type FileTree, treeOf } from '../../config/core/file-tree.ts';
 import { maskSections } from '../../config/core/secret-sections.ts';
 import { withoutSecrets } from '../../config/core/secrets.ts';
+import type { FileDiff } from '../../contract/admin/config-files.ts';
 import type { ClusterConfig } from '../../contract/cluster-config.ts';
-import type { FileDiff } from '../../contract/config-files.ts';
 
 const ALWAYS_MASKED = ['auth', 'users_acl'];
 /**

@@ -3,7 +3,7 @@
  * audit log.
  */
 import type { Identity } from '../../auth/core/identity.ts';
-import type { ConsoleResult, ConsoleStatement } from '../../contract/console.ts';
+import type { ConsoleResult, ConsoleStatement } from '../../contract/admin/console.ts';
 import type { InstanceStatus } from '../../contract/instance-status.ts';
 import type { Events } from '../../events/events.ts';
 import type { RoleHost } from '../../roles/role-host.ts';

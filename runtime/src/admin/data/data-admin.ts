@@ -1,6 +1,6 @@
 /** Lists the spaces of the cluster and reads pages of their rows, from any instance. */
 
-import type { SpaceOverview, SpacesOverview } from '../../contract/spaces.ts';
+import type { SpaceOverview, SpacesOverview } from '../../contract/admin/spaces.ts';
 import type { CrudRouter } from '../../crud/router/crud-router.ts';
 import { askLeader, type Leaders } from '../../failover/ask-leader.ts';
 import { ClusterError } from '../../foundation/errors.ts';

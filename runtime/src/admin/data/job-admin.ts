@@ -1,5 +1,5 @@
 /** What the admin API shows of jobs and streams, and how it changes them. */
-import type { Sections } from '../../contract/cluster-config.ts';
+
 import {
   type ChangedJobs,
   type JobPage,
@@ -8,9 +8,10 @@ import {
   jobStates,
   PAUSED_SECTION,
   type StreamsOverview,
-} from '../../contract/jobs.ts';
+} from '../../contract/admin/jobs.ts';
+import type { Sections } from '../../contract/cluster-config.ts';
 import type { Json } from '../../contract/json.ts';
-import { isReadOnly } from '../../contract/read-only.ts';
+import { isReadOnly } from '../../contract/recovery/read-only.ts';
 import { valueToJson } from '../../crud/json/crud-json-values.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import { didYouMean } from '../../foundation/suggest.ts';

@@ -1,7 +1,7 @@
 import { z } from 'zod';
-import { backupIdSchema } from '../../contract/backup.ts';
 import type { backupOperations } from '../../contract/operations/backup.ts';
-import { parseBody } from '../../contract/parse-body.ts';
+import { parseBody } from '../../contract/parsing/parse-body.ts';
+import { backupIdSchema } from '../../contract/recovery/backup.ts';
 import type { Implementations } from './implementation.ts';
 
 const idSchema = z.object({ id: backupIdSchema });

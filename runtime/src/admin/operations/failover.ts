@@ -4,7 +4,7 @@ import {
   promoteOneSchema,
 } from '../../contract/operations/failover.ts';
 import { changesSchema } from '../../contract/operations/fields.ts';
-import { parseBody } from '../../contract/parse-body.ts';
+import { parseBody } from '../../contract/parsing/parse-body.ts';
 import type { ForceRequest } from '../../failover/core/forced-appointment.ts';
 import { assert } from '../../foundation/assert.ts';
 import { ClusterError } from '../../foundation/errors.ts';

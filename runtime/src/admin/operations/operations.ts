@@ -14,7 +14,7 @@ import {
   type OperationName,
   operationNames,
 } from '../../contract/operations/table.ts';
-import { parseBody } from '../../contract/parse-body.ts';
+import { parseBody } from '../../contract/parsing/parse-body.ts';
 import type { Events } from '../../events/events.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import { asClusterError } from '../../net/internal-calls.ts';

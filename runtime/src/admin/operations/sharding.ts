@@ -1,6 +1,6 @@
 import { changesSchema } from '../../contract/operations/fields.ts';
 import type { shardingOperations } from '../../contract/operations/sharding.ts';
-import { parseBody } from '../../contract/parse-body.ts';
+import { parseBody } from '../../contract/parsing/parse-body.ts';
 import { valueToJson } from '../../crud/json/crud-json-values.ts';
 import { findGroup } from '../../sharding/vshard-groups.ts';
 import type { Implementations } from './implementation.ts';

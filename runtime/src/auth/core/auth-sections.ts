@@ -13,7 +13,7 @@ import {
   authSettingsSchema,
   tokenSchema,
   userRoleSchema,
-} from '../../contract/users.ts';
+} from '../../contract/security/users.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 
 const storedUserSchema = z.looseObject({

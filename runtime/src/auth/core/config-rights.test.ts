@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { BACKUP_CREDENTIALS_SECTION } from '../../contract/backup.ts';
 import { ORIGINS_SECTION, type Sections } from '../../contract/cluster-config.ts';
+import { BACKUP_CREDENTIALS_SECTION } from '../../contract/recovery/backup.ts';
 import { requireRightToChange } from './config-rights.ts';
 import type { Identity } from './identity.ts';
 

@@ -12,11 +12,6 @@ import { includesOf } from '../../config/core/file-includes.ts';
 import { treeOf } from '../../config/core/file-tree.ts';
 import { membersOf, originsOf, secretNames } from '../../config/core/secret-sections.ts';
 import {
-  BACKUP_CREDENTIALS_SECTION,
-  BACKUP_SECTION,
-  RESTORED_SECTION,
-} from '../../contract/backup.ts';
-import {
   ORIGINS_SECTION,
   READ_ONLY_SECTION,
   RESTORED_SETS_SECTION,
@@ -27,6 +22,11 @@ import {
   type Topology,
   topologySchema,
 } from '../../contract/cluster-config.ts';
+import {
+  BACKUP_CREDENTIALS_SECTION,
+  BACKUP_SECTION,
+  RESTORED_SECTION,
+} from '../../contract/recovery/backup.ts';
 import { hasRight, type Identity, requireRight } from './identity.ts';
 
 const ADMIN_SECTIONS: readonly string[] = [

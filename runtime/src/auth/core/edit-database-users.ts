@@ -1,6 +1,6 @@
 /** Edits of the list of database users. Each returns a new value or throws. */
 import type { StoredDatabaseUser } from '../../config/core/database-users.ts';
-import { GRANTS_MAX, type GrantLists } from '../../contract/database-users.ts';
+import { GRANTS_MAX, type GrantLists } from '../../contract/security/database-users.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import type { Acl } from './auth-sections.ts';
 import { append, duplicate } from './edit-acl.ts';

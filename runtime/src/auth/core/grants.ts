@@ -1,6 +1,6 @@
 /** What a database user may do. Grants are checked on every request, so the results for wildcards are precomputed. */
 
-import type { GrantLists } from '../../contract/database-users.ts';
+import type { GrantLists } from '../../contract/security/database-users.ts';
 import { errorNumber } from '../../foundation/error-numbers.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import { requestType } from '../../net/core/iproto/protocol.ts';

@@ -1,7 +1,7 @@
 /** Who makes a request, and what they may do. */
 
 import type { Right } from '../../contract/operations/declaration.ts';
-import type { UserRole } from '../../contract/users.ts';
+import type { UserRole } from '../../contract/security/users.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import type { Grants } from './grants.ts';
 

@@ -2,7 +2,7 @@
 import { webcrypto } from 'node:crypto';
 import { promisify } from 'node:util';
 import { constants, zstdCompress, zstdDecompress } from 'node:zlib';
-import { BACKUP_VOLUME_VARIABLES, type BackupLocation } from '../../contract/backup.ts';
+import { BACKUP_VOLUME_VARIABLES, type BackupLocation } from '../../contract/recovery/backup.ts';
 import { backupFailed } from '../core/failure.ts';
 import type { Codec, ObjectStore, Stores } from '../object-store.ts';
 import { DirectoryStore } from './directory-store.ts';

@@ -8,7 +8,7 @@
 import { Agent as HttpAgent } from 'node:http';
 import { Agent as HttpsAgent } from 'node:https';
 import { createSecureContext, getCACertificates, type SecureContext } from 'node:tls';
-import type { BackupCredentials, S3Destination } from '../../contract/backup.ts';
+import type { BackupCredentials, S3Destination } from '../../contract/recovery/backup.ts';
 import { backupFailed } from '../core/failure.ts';
 import {
   noProxyOf,

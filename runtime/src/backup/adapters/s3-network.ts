@@ -7,7 +7,7 @@ import { X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { BlockList, isIP } from 'node:net';
 import { rootCertificates } from 'node:tls';
-import { certificatesIn, type S3Destination } from '../../contract/backup.ts';
+import { certificatesIn, type S3Destination } from '../../contract/recovery/backup.ts';
 import { backupFailed, messageOf } from '../core/failure.ts';
 
 type Environment = Readonly<Record<string, string | undefined>>;

@@ -3,7 +3,7 @@
  * its `endpoint` is in a network that the proxy cannot reach. Such a server is then called directly, for as long as
  * that works. A proxy that the destination names is never bypassed, and neither is one that rejects the request.
  */
-import type { S3Destination } from '../../contract/backup.ts';
+import type { S3Destination } from '../../contract/recovery/backup.ts';
 import { messageOf } from '../core/failure.ts';
 import { proxyFromEnvironment } from './s3-network.ts';
 

@@ -13,7 +13,7 @@ import {
   S3Client,
   S3ServiceException,
 } from '@aws-sdk/client-s3';
-import type { BackupCredentials, S3Destination } from '../../contract/backup.ts';
+import type { BackupCredentials, S3Destination } from '../../contract/recovery/backup.ts';
 import { backupFailed, messageOf } from '../core/failure.ts';
 import type { ListHints, ObjectStore } from '../object-store.ts';
 import { adviceFor } from './s3-advice.ts';

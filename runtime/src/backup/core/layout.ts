@@ -4,11 +4,11 @@
  */
 
 import { z } from 'zod';
-import { restoreOriginSchema } from '../../contract/backup.ts';
 import { sectionsSchema, uuidSchema, vshardGroupsSchema } from '../../contract/cluster-config.ts';
 import { type Position, positionSchema } from '../../contract/instance-status.ts';
+import { restoreOriginSchema } from '../../contract/recovery/backup.ts';
+import { archivedSealSchema } from '../../contract/recovery/site.ts';
 import { bucketStatuses } from '../../contract/sharding.ts';
-import { archivedSealSchema } from '../../contract/site.ts';
 
 const pad = (value: number): string => String(value).padStart(16, '0');
 

@@ -1,9 +1,9 @@
 /** The result of the last retention run in each destination, and the issues that follow from it. */
 import { z } from 'zod';
 import { hashJson } from '../../config/core/canonical-json.ts';
-import type { BackupLocation } from '../../contract/backup.ts';
 import type { Issue } from '../../contract/instance-status.ts';
 import type { Json } from '../../contract/json.ts';
+import type { BackupLocation } from '../../contract/recovery/backup.ts';
 import { isoTime } from './layout.ts';
 import type { Configured } from './saved-config.ts';
 

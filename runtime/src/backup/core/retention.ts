@@ -1,6 +1,6 @@
 /** Decides which backup objects of one cluster a retention policy deletes. */
 
-import type { BackupRetention } from '../../contract/backup.ts';
+import type { BackupRetention } from '../../contract/recovery/backup.ts';
 import { backupOfKey, chunksOf, configsOf, keys, type Manifest, startOfBackup } from './layout.ts';
 import { isAbandoned, type StandbyNote } from './sites.ts';
 

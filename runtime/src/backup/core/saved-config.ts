@@ -4,16 +4,6 @@ import { z } from 'zod';
 import { topologyOf, vshardGroupsOf } from '../../config/core/read-sections.ts';
 import { mapMembers, membersOf, secretNames } from '../../config/core/secret-sections.ts';
 import {
-  BACKUP_CREDENTIALS_SECTION,
-  BACKUP_SECTION,
-  type BackupLocation,
-  type BackupSettings,
-  backupCredentialsSchema,
-  backupSettingsSchema,
-  RESTORED_SECTION,
-  type RestoreOrigin,
-} from '../../contract/backup.ts';
-import {
   type ClusterConfig,
   ORIGINS_SECTION,
   READ_ONLY_SECTION,
@@ -24,7 +14,17 @@ import {
   type VshardGroup,
 } from '../../contract/cluster-config.ts';
 import { type Position, positionSchema } from '../../contract/instance-status.ts';
-import { type Takeover, takeoverSchema } from '../../contract/site.ts';
+import {
+  BACKUP_CREDENTIALS_SECTION,
+  BACKUP_SECTION,
+  type BackupLocation,
+  type BackupSettings,
+  backupCredentialsSchema,
+  backupSettingsSchema,
+  RESTORED_SECTION,
+  type RestoreOrigin,
+} from '../../contract/recovery/backup.ts';
+import { type Takeover, takeoverSchema } from '../../contract/recovery/site.ts';
 import type { SavedConfig, SavedSet } from './layout.ts';
 
 /**

@@ -11,7 +11,7 @@
  * The row at which a replica set's restore stops is called its *cut*. Every bucket had an owner when the earliest WAL
  * ended, so no cut moves back beyond that moment.
  */
-import type { BucketFix } from '../../contract/backup.ts';
+import type { BucketFix } from '../../contract/recovery/backup.ts';
 import type { BucketStatus } from '../../contract/sharding.ts';
 import { type BucketState, fromRuns } from './bucket-changes.ts';
 import type { BucketChange, BucketRuns } from './layout.ts';

@@ -7,8 +7,8 @@
  */
 
 import { z } from 'zod';
+import type { StandbySection, Takeover } from '../../contract/recovery/site.ts';
 import type { BucketStatus } from '../../contract/sharding.ts';
-import type { StandbySection, Takeover } from '../../contract/site.ts';
 import { isoTime, type Manifest } from './layout.ts';
 
 export const siteKeys = {

@@ -1,4 +1,4 @@
-import type { Takeover } from '../../contract/site.ts';
+import type { Takeover } from '../../contract/recovery/site.ts';
 
 /** Explains which writes a takeover has left behind. Returns undefined if it used a seal, which leaves none behind. */
 export function describeUnsealedTakeover(successor: Takeover): string | undefined {

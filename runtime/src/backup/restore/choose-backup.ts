@@ -6,8 +6,8 @@
  * production, the newest backup could belong to either, so the user must name a cluster by its UUID.
  */
 
-import type { RestoreOrigin, RestoreTarget } from '../../contract/backup.ts';
-import type { Takeover } from '../../contract/site.ts';
+import type { RestoreOrigin, RestoreTarget } from '../../contract/recovery/backup.ts';
+import type { Takeover } from '../../contract/recovery/site.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import type { Archive } from '../archive.ts';
 import {

@@ -1,5 +1,5 @@
 /** Selects the backup objects and WAL rows that restore one replica set to a given time. */
-import type { RestoredSet } from '../../contract/backup.ts';
+import type { RestoredSet } from '../../contract/recovery/backup.ts';
 import { BEFORE_ALL } from '../../storage/wal/core/term-history.ts';
 import type { Archive } from '../archive.ts';
 import { bucketChangesIn, type SetEvidence } from '../core/evidence.ts';

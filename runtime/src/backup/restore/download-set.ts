@@ -6,7 +6,7 @@
  * cluster, the rows keep their terms, so that WAL archiving can continue from the last restored row.
  */
 import type { z } from 'zod';
-import type { RestoredSet } from '../../contract/backup.ts';
+import type { RestoredSet } from '../../contract/recovery/backup.ts';
 import { PAYLOAD_HEADROOM } from '../../storage/core/row-writer.ts';
 import { type Row, RowCodec } from '../../storage/core/rows.ts';
 import type { Disk } from '../../storage/disk.ts';

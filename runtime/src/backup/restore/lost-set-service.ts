@@ -13,19 +13,19 @@ import type { ConfigService } from '../../config/config-service.ts';
 import { versionOf } from '../../config/core/apply-patch.ts';
 import { topologyOf, toSection } from '../../config/core/read-sections.ts';
 import { REPAIR_AUTHOR } from '../../config/core/two-phase/decide-participants.ts';
-import { type BackupLocation, type RestoreProgress } from '../../contract/backup.ts';
 import { type ClusterConfig, RESTORED_SETS_SECTION } from '../../contract/cluster-config.ts';
+import { type BackupLocation, type RestoreProgress } from '../../contract/recovery/backup.ts';
 import {
   type SetRestore,
   type SetRestoreRecord,
   type SetRestoreRequest,
   setRestoreRecordsOf,
-} from '../../contract/replica-set-restore.ts';
-import { standbyOf } from '../../contract/site.ts';
+} from '../../contract/recovery/replica-set-restore.ts';
+import { standbyOf } from '../../contract/recovery/site.ts';
+import { Exclusive } from '../../foundation/async/exclusive.ts';
+import type { TaskRegistry } from '../../foundation/async/task-registry.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import { ClusterError } from '../../foundation/errors.ts';
-import { Exclusive } from '../../foundation/exclusive.ts';
-import type { TaskRegistry } from '../../foundation/task-registry.ts';
 import type { PeerInput, PeerMethod, PeerReply } from '../../net/peer-method.ts';
 import { callPeer } from '../../net/peer-method.ts';
 import { Archive } from '../archive.ts';

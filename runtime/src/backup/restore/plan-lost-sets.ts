@@ -4,9 +4,12 @@
  */
 import { hashJson } from '../../config/core/canonical-json.ts';
 import { topologyOf, vshardGroupsOf } from '../../config/core/read-sections.ts';
-import type { RestoredSet } from '../../contract/backup.ts';
 import type { ClusterConfig } from '../../contract/cluster-config.ts';
-import { type SetOutcome, setRestoreRecordsOf } from '../../contract/replica-set-restore.ts';
+import type { RestoredSet } from '../../contract/recovery/backup.ts';
+import {
+  type SetOutcome,
+  setRestoreRecordsOf,
+} from '../../contract/recovery/replica-set-restore.ts';
 import { claimBuckets, type SetClaim } from './core/claim-buckets.ts';
 import type { LostSet, SurveyedSet } from './core/lost-sets.ts';
 import {

@@ -1,6 +1,7 @@
 /** Plans the restore of one replica set of a running cluster: its newest backup and all of its archived WAL. */
-import type { RestoredSet } from '../../contract/backup.ts';
+
 import type { Position } from '../../contract/instance-status.ts';
+import type { RestoredSet } from '../../contract/recovery/backup.ts';
 import type { Archive } from '../archive.ts';
 import { Catalog } from '../catalog.ts';
 import { type BucketState, fromRuns } from '../core/bucket-changes.ts';

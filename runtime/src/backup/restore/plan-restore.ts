@@ -4,7 +4,7 @@
  */
 
 import { hashJson } from '../../config/core/canonical-json.ts';
-import type { RestoredSet, RestorePlan, RestoreTarget } from '../../contract/backup.ts';
+import type { RestoredSet, RestorePlan, RestoreTarget } from '../../contract/recovery/backup.ts';
 import { assert } from '../../foundation/assert.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import type { Archive } from '../archive.ts';

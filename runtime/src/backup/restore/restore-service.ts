@@ -5,19 +5,19 @@
  */
 
 import { z } from 'zod';
+import type { Sections } from '../../contract/cluster-config.ts';
 import {
   RESTORED_SECTION,
   type RestorePlan,
   type RestorePlanRequest,
   type RestoreProgress,
-} from '../../contract/backup.ts';
-import type { Sections } from '../../contract/cluster-config.ts';
-import { setRestoreRecordsOf } from '../../contract/replica-set-restore.ts';
+} from '../../contract/recovery/backup.ts';
+import { setRestoreRecordsOf } from '../../contract/recovery/replica-set-restore.ts';
 import type { Refusal } from '../../contract/two-phase.ts';
+import { Exclusive } from '../../foundation/async/exclusive.ts';
+import type { TaskRegistry } from '../../foundation/async/task-registry.ts';
 import { ClusterError } from '../../foundation/errors.ts';
-import { Exclusive } from '../../foundation/exclusive.ts';
 import type { Logger } from '../../foundation/logger.ts';
-import type { TaskRegistry } from '../../foundation/task-registry.ts';
 import { serve } from '../../net/peer-method.ts';
 import type { InternalHandlers } from '../../net/peers.ts';
 import { PROMISE_FILE } from '../../replication/term-promise.ts';

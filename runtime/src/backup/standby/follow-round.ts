@@ -2,7 +2,7 @@
 
 import { vshardGroupsOf } from '../../config/core/read-sections.ts';
 import type { ClusterConfig } from '../../contract/cluster-config.ts';
-import type { FollowedSet, StandbySection } from '../../contract/site.ts';
+import type { FollowedSet, StandbySection } from '../../contract/recovery/site.ts';
 import type { Archive } from '../archive.ts';
 import { bucketChangesIn } from '../core/evidence.ts';
 import type { ChunkHeader, Head } from '../core/layout.ts';

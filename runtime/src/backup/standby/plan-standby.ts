@@ -1,7 +1,11 @@
 /** Plans the first copy of a standby. It is a restore of the latest point that leaves the bucket tables as they were. */
 import { hashJson } from '../../config/core/canonical-json.ts';
-import { type RestorePlan, type RestoreTarget, restoredSetName } from '../../contract/backup.ts';
-import type { FollowedSet, StandbySection } from '../../contract/site.ts';
+import {
+  type RestorePlan,
+  type RestoreTarget,
+  restoredSetName,
+} from '../../contract/recovery/backup.ts';
+import type { FollowedSet, StandbySection } from '../../contract/recovery/site.ts';
 import { BEFORE_ALL } from '../../storage/wal/core/term-history.ts';
 import type { Archive } from '../archive.ts';
 import { chunksOf } from '../core/layout.ts';

@@ -6,11 +6,11 @@
  */
 import { topologyOf } from '../../config/core/read-sections.ts';
 import type { ClusterConfig } from '../../contract/cluster-config.ts';
-import { type FollowedSet, standbyOf } from '../../contract/site.ts';
+import { type FollowedSet, standbyOf } from '../../contract/recovery/site.ts';
+import { Exclusive } from '../../foundation/async/exclusive.ts';
+import type { TaskRegistry } from '../../foundation/async/task-registry.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import { ClusterError } from '../../foundation/errors.ts';
-import { Exclusive } from '../../foundation/exclusive.ts';
-import type { TaskRegistry } from '../../foundation/task-registry.ts';
 import { type PeerRequest, type PeerResult, serve } from '../../net/peer-method.ts';
 import type { InternalHandlers } from '../../net/peers.ts';
 import type { StorageService } from '../../replication/storage-service.ts';

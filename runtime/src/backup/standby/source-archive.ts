@@ -1,7 +1,7 @@
 /** Reads the part of the source's archive that a standby has not applied. An idle source costs one request per set. */
 
 import type { Position } from '../../contract/instance-status.ts';
-import type { FollowedSet, StandbySection } from '../../contract/site.ts';
+import type { FollowedSet, StandbySection } from '../../contract/recovery/site.ts';
 import type { Archive } from '../archive.ts';
 import { backupDamaged } from '../core/failure.ts';
 import {

@@ -2,7 +2,7 @@
 import { topologyOf } from '../../config/core/read-sections.ts';
 import type { ClusterConfig } from '../../contract/cluster-config.ts';
 import type { Position } from '../../contract/instance-status.ts';
-import type { FollowedSet, StandbySection, Takeover } from '../../contract/site.ts';
+import type { FollowedSet, StandbySection, Takeover } from '../../contract/recovery/site.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import {
   callPeer,

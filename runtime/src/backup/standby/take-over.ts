@@ -1,5 +1,5 @@
 /** Decides in the archive that a standby takes over from its source, and records that there. */
-import type { StandbySection, Takeover } from '../../contract/site.ts';
+import type { StandbySection, Takeover } from '../../contract/recovery/site.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import type { Archive } from '../archive.ts';
 import { type StandbyNote, siteKeys } from '../core/sites.ts';

@@ -12,9 +12,13 @@
 import type { ClusterConfig, ConfigVersion, Sections } from '../../contract/cluster-config.ts';
 import { NO_CONFIG, SYSTEM_SECTIONS, sectionNameSchema } from '../../contract/cluster-config.ts';
 import type { Json } from '../../contract/json.ts';
-import { hasMoreLevels, SECTION_LEVELS_MAX, tooManyLevels } from '../../contract/section-levels.ts';
+import {
+  hasMoreLevels,
+  SECTION_LEVELS_MAX,
+  tooManyLevels,
+} from '../../contract/parsing/section-levels.ts';
+import { loadYaml, YamlError } from '../../contract/parsing/yaml.ts';
 import type { Change, ConfigPatch, Refusal } from '../../contract/two-phase.ts';
-import { loadYaml, YamlError } from '../../contract/yaml.ts';
 import { hashJson, sameJson } from './canonical-json.ts';
 
 export type PatchedSections =

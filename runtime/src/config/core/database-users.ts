@@ -5,7 +5,7 @@
 import { sha1 } from '@noble/hashes/legacy.js';
 import { bytesToHex, utf8ToBytes } from '@noble/hashes/utils.js';
 import { z } from 'zod';
-import { databaseUserSchema } from '../../contract/database-users.ts';
+import { databaseUserSchema } from '../../contract/security/database-users.ts';
 
 export const storedDatabaseUserSchema = z.looseObject({
   name: z.string(),

@@ -2,10 +2,11 @@
  * Masks the cluster config's secret sections: those that the operator copies from Kubernetes Secrets, and the backup
  * credentials. The keys in such a section stay visible, but every value is replaced with `******`.
  */
-import { BACKUP_CREDENTIALS_SECTION, RESTORED_SECTION } from '../../contract/backup.ts';
+
+import { PAUSED_SECTION } from '../../contract/admin/jobs.ts';
 import { ORIGINS_SECTION, type Sections, SOURCES_SECTION } from '../../contract/cluster-config.ts';
-import { PAUSED_SECTION } from '../../contract/jobs.ts';
 import type { Json } from '../../contract/json.ts';
+import { BACKUP_CREDENTIALS_SECTION, RESTORED_SECTION } from '../../contract/recovery/backup.ts';
 import type { ConfigPatch } from '../../contract/two-phase.ts';
 
 export const MASK = '******';

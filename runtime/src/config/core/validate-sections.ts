@@ -4,10 +4,10 @@
  * other changes.
  */
 import type { z } from 'zod';
-import { RESTORED_SECTION } from '../../contract/backup.ts';
-import { brokenRule } from '../../contract/broken-rule.ts';
 import type { ClusterConfig, Sections } from '../../contract/cluster-config.ts';
 import type { Json } from '../../contract/json.ts';
+import { brokenRule } from '../../contract/parsing/broken-rule.ts';
+import { RESTORED_SECTION } from '../../contract/recovery/backup.ts';
 import type { Refusal } from '../../contract/two-phase.ts';
 import { sameJson } from './canonical-json.ts';
 import { baseOf } from './two-phase/plan-prepare.ts';

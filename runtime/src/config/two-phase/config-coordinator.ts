@@ -5,9 +5,9 @@
 
 import { type Change, type Participant, type PrepareRequest } from '../../contract/two-phase.ts';
 import { assert } from '../../foundation/assert.ts';
+import type { TaskRegistry } from '../../foundation/async/task-registry.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import { ClusterError } from '../../foundation/errors.ts';
-import type { TaskRegistry } from '../../foundation/task-registry.ts';
 import { extraTimeMs } from '../core/two-phase/extra-time.ts';
 import {
   type FinishedTwoPhase,

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { Condition } from '../../foundation/condition.ts';
+import { Condition } from '../../foundation/async/condition.ts';
 import { silentLogger } from '../../foundation/logger.ts';
 import { SeededRandom } from '../../testing/seeded-random.ts';
 import { SimulatedClock } from '../../testing/simulated-clock.ts';

@@ -10,8 +10,8 @@
 
 import type { Issue } from '../../contract/instance-status.ts';
 import { type Participant } from '../../contract/two-phase.ts';
+import type { Condition } from '../../foundation/async/condition.ts';
 import type { Clock } from '../../foundation/clock.ts';
-import type { Condition } from '../../foundation/condition.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import type { Logger } from '../../foundation/logger.ts';
 import type { Random } from '../../foundation/random.ts';

@@ -1,6 +1,6 @@
 /** Declares the routes that serve GraphQL, describe the admin API, and give the Web UI its settings and extra pages. */
 import { z } from 'zod';
-import { webUiSettingsSchema } from '../web-ui.ts';
+import { webUiSettingsSchema } from '../admin/web-ui.ts';
 import { type Declarations, rights } from './declaration.ts';
 
 const QUERY_LENGTH_MAX = 100_000;

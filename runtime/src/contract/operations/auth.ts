@@ -1,10 +1,11 @@
 /** Operations on sessions, users, API tokens and database users. */
 import { z } from 'zod';
+import { loginCodeSchema } from '../admin/web-ui.ts';
 import {
   databaseUserChangesSchema,
   databaseUserSchema,
   newDatabaseUserSchema,
-} from '../database-users.ts';
+} from '../security/database-users.ts';
 import {
   authSettingsChangesSchema,
   authSettingsSchema,
@@ -16,8 +17,7 @@ import {
   userChangesSchema,
   userRoleSchema,
   userSchema,
-} from '../users.ts';
-import { loginCodeSchema } from '../web-ui.ts';
+} from '../security/users.ts';
 import { type Declarations, nothing } from './declaration.ts';
 
 const LOGIN_BYTES_MAX = 16 * 1024;

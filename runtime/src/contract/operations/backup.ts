@@ -7,8 +7,8 @@ import {
   restorePlanSchema,
   restoreProgressSchema,
   restoreRequestSchema,
-} from '../backup.ts';
-import { setRestoreRequestSchema, setRestoreSchema } from '../replica-set-restore.ts';
+} from '../recovery/backup.ts';
+import { setRestoreRequestSchema, setRestoreSchema } from '../recovery/replica-set-restore.ts';
 import { type Declarations, LARGE_BODY_BYTES } from './declaration.ts';
 
 export const backupOperations = {

@@ -1,12 +1,12 @@
 /** Operations on the cluster config: its sections, its files and history, and the two-phase commit that changes it. */
 import { z } from 'zod';
-import { clusterConfigSchema, configVersionSchema } from '../cluster-config.ts';
 import {
   configDiffSchema,
   configFilesSchema,
   configHistorySchema,
   configOutcomeSchema,
-} from '../config-files.ts';
+} from '../admin/config-files.ts';
+import { clusterConfigSchema, configVersionSchema } from '../cluster-config.ts';
 import { jsonSchema } from '../json.ts';
 import {
   changeStateSchema,

@@ -1,7 +1,7 @@
 /** Operations on the schema, spaces and rows. */
 import { z } from 'zod';
-import { migrationsOverviewSchema } from '../migrations.ts';
-import { rowsPageSchema, rowsRequestSchema, spacesOverviewSchema } from '../spaces.ts';
+import { migrationsOverviewSchema } from '../admin/migrations.ts';
+import { rowsPageSchema, rowsRequestSchema, spacesOverviewSchema } from '../admin/spaces.ts';
 import { type Declarations, LARGE_BODY_BYTES, MSGPACK, nothing, YAML } from './declaration.ts';
 
 /**

@@ -1,7 +1,7 @@
 /** Operations on failover and leaders. */
 import { z } from 'zod';
+import { failoverOverviewSchema } from '../admin/failover-overview.ts';
 import { failoverSchema, uuidSchema } from '../cluster-config.ts';
-import { failoverOverviewSchema } from '../failover-overview.ts';
 import type { Declarations } from './declaration.ts';
 import { changesOf } from './fields.ts';
 

@@ -5,15 +5,15 @@ import {
   adminCallResultSchema,
   adminFunctionSchema,
   adminFunctionsSchema,
-} from '../admin-functions.ts';
+} from '../admin/admin-functions.ts';
 import {
   consoleCompletionsSchema,
   consoleResultSchema,
   consoleSessionSchema,
   consoleStatementSchema,
-} from '../console.ts';
+} from '../admin/console.ts';
+import { preparedReloadSchema, reloadResultSchema, reloadStepSchema } from '../admin/reload.ts';
 import { instanceStatusSchema } from '../instance-status.ts';
-import { preparedReloadSchema, reloadResultSchema, reloadStepSchema } from '../reload.ts';
 import { type Declarations, nothing } from './declaration.ts';
 import { queryFlag } from './fields.ts';
 

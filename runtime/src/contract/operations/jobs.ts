@@ -7,7 +7,7 @@ import {
   jobsOverviewSchema,
   streamsOverviewSchema,
   workNameSchema,
-} from '../jobs.ts';
+} from '../admin/jobs.ts';
 import { type Declarations, nothing } from './declaration.ts';
 
 const selection = {

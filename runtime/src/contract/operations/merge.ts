@@ -7,7 +7,7 @@ import {
   resolveConflictsSchema,
   resolvedConflictsSchema,
   startMergeSchema,
-} from '../merge.ts';
+} from '../admin/merge.ts';
 import type { Declarations } from './declaration.ts';
 
 export const mergeOperations = {

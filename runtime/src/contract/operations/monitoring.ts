@@ -1,9 +1,9 @@
 /** Operations on events, recent load and the operator's status. */
 import { z } from 'zod';
-import { activitySchema } from '../activity.ts';
-import { eventPageSchema } from '../events.ts';
-import { functionStatsSchema, jobRunsSchema } from '../function-stats.ts';
-import { operatorStatusSchema } from '../operator-status.ts';
+import { activitySchema } from '../admin/activity.ts';
+import { eventPageSchema } from '../admin/events.ts';
+import { functionStatsSchema, jobRunsSchema } from '../admin/function-stats.ts';
+import { operatorStatusSchema } from '../admin/operator-status.ts';
 import { type Declarations, nothing } from './declaration.ts';
 
 export const EVENTS_PER_PAGE_MAX = 1000;

@@ -1,18 +1,18 @@
 /** Operations on vshard groups and their buckets. */
 import { z } from 'zod';
-import { vshardGroupSchema, vshardGroupsSchema } from '../cluster-config.ts';
 import {
   bucketMapSchema,
   previewRequestSchema,
   rebalancePreviewSchema,
   rebalancerOverviewSchema,
-} from '../rebalancer-overview.ts';
+} from '../admin/rebalancer-overview.ts';
 import {
   bucketCopyRequestSchema,
   bucketVersionSchema,
   doubledBucketsSchema,
   dropBucketRequestSchema,
-} from '../repair.ts';
+} from '../admin/repair.ts';
+import { vshardGroupSchema, vshardGroupsSchema } from '../cluster-config.ts';
 import { optionsWithoutEffect, rebalancerOptions } from '../vshard-options.ts';
 import { type Declarations, nothing } from './declaration.ts';
 import { changesOf, groupSchema } from './fields.ts';

@@ -1,6 +1,6 @@
 /** Operations on instances and replica sets. Fields have the names that they have in the cluster config. */
 import { z } from 'zod';
-import { repairedInstancesSchema, repairInstancesRequestSchema } from '../repair.ts';
+import { repairedInstancesSchema, repairInstancesRequestSchema } from '../admin/repair.ts';
 import { type Declarations, nothing } from './declaration.ts';
 
 const placement = {

@@ -7,7 +7,7 @@
 
 import { assert } from '../../foundation/assert.ts';
 import { ClusterError } from '../../foundation/errors.ts';
-import { crc32 } from '../../foundation/native-bytes.ts';
+import { crc32 } from '../../foundation/node/native-bytes.ts';
 import type { Sharding } from '../../sharding/core/space-sharding.ts';
 import { BUCKET_ID } from '../../storage/core/buckets/sharding-metadata.ts';
 import type {

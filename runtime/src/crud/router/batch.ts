@@ -1,5 +1,5 @@
 /** The rows of a `*_many` call. They are produced one slice at a time, so a large batch is never decoded as a whole. */
-import type { Turns } from '../../foundation/turns.ts';
+import type { Turns } from '../../foundation/async/turns.ts';
 import { SLICE_ROWS, SMALL_BATCH_ROWS } from '../core/batch-limits.ts';
 
 /** A function that yields the batch's rows lazily, in slices. Each call starts again from the first row. */

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { Turns } from '../../foundation/async/turns.ts';
 import { systemClock } from '../../foundation/clock.ts';
-import { Turns } from '../../foundation/turns.ts';
 import { encode } from '../../net/core/msgpack/encode.ts';
 import { returnedBy } from './crud-answers.ts';
 

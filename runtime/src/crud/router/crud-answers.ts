@@ -1,7 +1,7 @@
 /** Converts results to the shapes of Tarantool's crud: `{ rows, metadata }`, and errors as maps. */
 
+import type { Turns } from '../../foundation/async/turns.ts';
 import { ClusterError } from '../../foundation/errors.ts';
-import type { Turns } from '../../foundation/turns.ts';
 import { MsgpackWriter } from '../../net/core/msgpack/encode.ts';
 import { skip } from '../../net/core/msgpack/skip.ts';
 import { EncodedValue } from '../../net/core/values/encoded-value.ts';

@@ -6,12 +6,12 @@
  */
 
 import type { z } from 'zod';
-import { brokenRule } from '../../contract/broken-rule.ts';
-import { parseBounded } from '../../contract/parse-bounded.ts';
+import { brokenRule } from '../../contract/parsing/broken-rule.ts';
+import { parseBounded } from '../../contract/parsing/parse-bounded.ts';
 import { assert } from '../../foundation/assert.ts';
+import type { Turns } from '../../foundation/async/turns.ts';
 import { errorNumber } from '../../foundation/error-numbers.ts';
 import { ClusterError } from '../../foundation/errors.ts';
-import type { Turns } from '../../foundation/turns.ts';
 import { ReturnedValues } from '../../net/core/iproto/call-result.ts';
 import type { RoleFunction } from '../../roles/api/define-role.ts';
 import type { CrudFunction } from '../functions/crud-function.ts';

@@ -8,8 +8,9 @@
  * Requests carry a hash of the schema that they were built for, so a storage never acts on a router's stale schema. A
  * write is retried only if the failure proves that nothing was written.
  */
+
+import { Turns } from '../../foundation/async/turns.ts';
 import type { Clock } from '../../foundation/clock.ts';
-import { Turns } from '../../foundation/turns.ts';
 import type { RouterService } from '../../sharding/router/router-service.ts';
 import { type NotNullFields, noNotNullFields } from '../core/fields.ts';
 import type { FastPathTargets } from '../fast-path/fast-path-targets.ts';

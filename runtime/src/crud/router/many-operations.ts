@@ -7,8 +7,8 @@
  */
 
 import { assert } from '../../foundation/assert.ts';
+import type { Turns } from '../../foundation/async/turns.ts';
 import { ClusterError, type ErrorCode } from '../../foundation/errors.ts';
-import type { Turns } from '../../foundation/turns.ts';
 import { encode, MsgpackWriter } from '../../net/core/msgpack/encode.ts';
 import type { Tuple } from '../../net/core/values/values.ts';
 import { FAILED_ROWS_MAX, requireRollbackSize } from '../core/batch-limits.ts';

@@ -9,9 +9,9 @@
  * The object for a space is replaced only when the space changes, because other caches use that object as their key.
  */
 
+import { within } from '../../foundation/async/within.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import { ClusterError } from '../../foundation/errors.ts';
-import { within } from '../../foundation/within.ts';
 import { isAlteredFrom, widestOf } from '../core/common-space.ts';
 import { type CrudSpace, isSameSpace } from '../core/crud-space.ts';
 import type { SpaceRequest } from '../core/storage-messages.ts';

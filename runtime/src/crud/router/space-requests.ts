@@ -6,9 +6,9 @@
  * before rejecting it, because the request may use a new index or field.
  */
 
+import { within } from '../../foundation/async/within.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import { ClusterError } from '../../foundation/errors.ts';
-import { within } from '../../foundation/within.ts';
 import type { SchemaGuard } from '../../roles/core/schema-guard.ts';
 import { isWorthRepeating } from '../../sharding/router/core/call-timeout.ts';
 import type { CrudOptions } from '../core/call-options.ts';

@@ -2,9 +2,10 @@
  * Limits how many scans continue past their first slice at the same time. The others wait in order. Without a limit,
  * all scans would advance together, none would end in time, and their slices would add up to one long turn.
  */
+
+import { within } from '../../foundation/async/within.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import { ClusterError } from '../../foundation/errors.ts';
-import { within } from '../../foundation/within.ts';
 
 export const LONG_SCANS_MAX = 16;
 const WAITING_MAX = 10_000;

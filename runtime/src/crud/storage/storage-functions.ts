@@ -1,8 +1,8 @@
 /** The functions of the `crud-storage` role, which routers call. */
 
+import { Turns } from '../../foundation/async/turns.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import { ClusterError, type ErrorCode } from '../../foundation/errors.ts';
-import { Turns } from '../../foundation/turns.ts';
 import type { RoleFunction } from '../../roles/api/define-role.ts';
 import type { SpaceStorage } from '../../sharding/spaces/space-access.ts';
 import {

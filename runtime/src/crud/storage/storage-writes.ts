@@ -6,8 +6,8 @@
  * nothing is returned to the router as a result, and not thrown.
  */
 
+import type { Turns } from '../../foundation/async/turns.ts';
 import { ClusterError } from '../../foundation/errors.ts';
-import type { Turns } from '../../foundation/turns.ts';
 import {
   copyTuple,
   decodeAs,

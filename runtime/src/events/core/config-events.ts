@@ -1,12 +1,12 @@
 /** Derives events from a config commit. Every instance derives the same events, so they are not pushed to peers. */
 import { changedPaths, treeOf } from '../../config/core/file-tree.ts';
 import { topologyOf, vshardGroupsOf } from '../../config/core/read-sections.ts';
+import type { ClusterEvent } from '../../contract/admin/events.ts';
 import {
   type ClusterConfig,
   ORIGINS_SECTION,
   type Topology,
 } from '../../contract/cluster-config.ts';
-import type { ClusterEvent } from '../../contract/events.ts';
 
 type Fact = Pick<ClusterEvent, 'kind' | 'message' | 'details'> & { readonly instance?: string };
 

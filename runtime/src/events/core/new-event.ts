@@ -1,4 +1,4 @@
-import type { ClusterEvent } from '../../contract/events.ts';
+import type { ClusterEvent } from '../../contract/admin/events.ts';
 
 export interface NewEvent extends Pick<ClusterEvent, 'kind' | 'message'> {
   /** Default `system`. */

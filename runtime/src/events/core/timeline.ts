@@ -1,5 +1,5 @@
 /** A bounded set of events, ordered by time. Two timelines that got the same events in any order are equal. */
-import type { ClusterEvent } from '../../contract/events.ts';
+import type { ClusterEvent } from '../../contract/admin/events.ts';
 
 /**
  * The number of events kept per pool. Events are pooled by kind, so that a flood of logins cannot evict other events.

@@ -13,11 +13,11 @@ import type { StateProviderConfig, Topology } from '../../contract/cluster-confi
 import type { InstanceIdentity } from '../../contract/identity.ts';
 import type { Issue } from '../../contract/instance-status.ts';
 import { type Lease, leaseSchema, providerKeys } from '../../contract/provider-records.ts';
+import type { TaskRegistry } from '../../foundation/async/task-registry.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import type { Logger } from '../../foundation/logger.ts';
 import type { Random } from '../../foundation/random.ts';
-import type { TaskRegistry } from '../../foundation/task-registry.ts';
 import type { Peers } from '../../net/peers.ts';
 import type { ProviderChange, StateProvider } from '../../state-provider/state-provider.ts';
 import { parseRecord } from '../../state-provider/stored-records.ts';

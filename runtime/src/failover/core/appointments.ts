@@ -15,7 +15,7 @@
 import type { Candidate, LastInSync, PromiseReport } from '../../config/core/topology/candidate.ts';
 import type { Position } from '../../contract/instance-status.ts';
 import type { Appointment, Lease, Seat } from '../../contract/provider-records.ts';
-import { RESTORE_TERM_STEP } from '../../contract/restore-term.ts';
+import { RESTORE_TERM_STEP } from '../../contract/recovery/restore-term.ts';
 import {
   comparePositions,
   sameInSyncEntry,

@@ -4,8 +4,9 @@
  * The leader is the writable instance with the highest term. If none is writable, it is the leader of the highest term
  * that any member knows. An instance that did not respond is shown as such, and its state is not guessed.
  */
+
+import type { FailoverOverview, LedReplicaSet } from '../../contract/admin/failover-overview.ts';
 import type { Server, Topology } from '../../contract/cluster-config.ts';
-import type { FailoverOverview, LedReplicaSet } from '../../contract/failover-overview.ts';
 import type { InstanceStatus, ReplicaSetView } from '../../contract/instance-status.ts';
 
 /** The statuses by instance UUID. Instances that did not respond are absent. */

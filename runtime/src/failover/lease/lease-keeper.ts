@@ -12,8 +12,8 @@
  */
 import type { InstanceIdentity } from '../../contract/identity.ts';
 import type { Lease } from '../../contract/provider-records.ts';
+import { Exclusive } from '../../foundation/async/exclusive.ts';
 import type { Clock } from '../../foundation/clock.ts';
-import { Exclusive } from '../../foundation/exclusive.ts';
 import type { Logger } from '../../foundation/logger.ts';
 import type { Random } from '../../foundation/random.ts';
 import type { StateProvider } from '../../state-provider/state-provider.ts';

@@ -11,11 +11,11 @@
 import { z } from 'zod';
 import type { Naming } from '../../config/core/topology/names.ts';
 import { uuidSchema } from '../../contract/cluster-config.ts';
+import { Exclusive } from '../../foundation/async/exclusive.ts';
+import { WakeUp } from '../../foundation/async/wake-up.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import { ClusterError } from '../../foundation/errors.ts';
-import { Exclusive } from '../../foundation/exclusive.ts';
 import type { Logger } from '../../foundation/logger.ts';
-import { WakeUp } from '../../foundation/wake-up.ts';
 import type { Disk } from '../../storage/disk.ts';
 import {
   endsGrant,

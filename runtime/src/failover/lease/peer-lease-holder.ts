@@ -10,9 +10,9 @@ import { addressOf, leaderOrder } from '../../config/core/topology/leader-order.
 import type { Topology } from '../../contract/cluster-config.ts';
 import type { InstanceIdentity } from '../../contract/identity.ts';
 import { type Seat } from '../../contract/provider-records.ts';
+import { WakeUp } from '../../foundation/async/wake-up.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import type { Logger } from '../../foundation/logger.ts';
-import { WakeUp } from '../../foundation/wake-up.ts';
 import type { PeerInput } from '../../net/peer-method.ts';
 import { callPeer } from '../../net/peer-method.ts';
 import type { Peers } from '../../net/peers.ts';

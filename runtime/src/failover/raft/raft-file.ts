@@ -7,8 +7,8 @@
  */
 import { z } from 'zod';
 import { uuidSchema } from '../../contract/cluster-config.ts';
+import { Exclusive } from '../../foundation/async/exclusive.ts';
 import { ClusterError } from '../../foundation/errors.ts';
-import { Exclusive } from '../../foundation/exclusive.ts';
 import type { Disk } from '../../storage/disk.ts';
 
 const raftSchema = z.strictObject({

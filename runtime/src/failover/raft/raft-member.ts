@@ -10,8 +10,8 @@
 import type { InstanceIdentity } from '../../contract/identity.ts';
 import type { Position } from '../../contract/instance-status.ts';
 import type { Seat } from '../../contract/provider-records.ts';
+import { Exclusive } from '../../foundation/async/exclusive.ts';
 import type { Clock } from '../../foundation/clock.ts';
-import { Exclusive } from '../../foundation/exclusive.ts';
 import type { Random } from '../../foundation/random.ts';
 import { comparePositions, sameInSyncEntry } from '../../replication/core/in-sync-entries.ts';
 import type { Moment } from '../core/lease/local-lease.ts';

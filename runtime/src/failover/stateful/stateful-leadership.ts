@@ -18,11 +18,11 @@ import {
   type Seat,
   type StoredAppointment,
 } from '../../contract/provider-records.ts';
+import { WakeUp } from '../../foundation/async/wake-up.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import type { Logger } from '../../foundation/logger.ts';
 import type { Random } from '../../foundation/random.ts';
-import { WakeUp } from '../../foundation/wake-up.ts';
 import type { Peers } from '../../net/peers.ts';
 import type { InSyncFile } from '../../replication/acknowledgement/in-sync-file.ts';
 import { InSyncKeeper } from '../../replication/acknowledgement/in-sync-keeper.ts';

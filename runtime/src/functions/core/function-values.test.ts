@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { z } from 'zod';
-import { compiledIfPlain } from '../../contract/plain-schemas.ts';
+import { compiledIfPlain } from '../../contract/parsing/plain-schemas.ts';
 import { encode } from '../../net/core/msgpack/encode.ts';
 import { encodeValue } from './function-values.ts';
 import { routeInput, takeInput } from './routed-input.ts';

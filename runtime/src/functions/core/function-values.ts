@@ -3,9 +3,9 @@
  * behaves the same for every caller. Undefined properties are omitted, as a schema's optional fields expect.
  */
 import type { z } from 'zod';
-import { brokenRule } from '../../contract/broken-rule.ts';
-import { parseBounded } from '../../contract/parse-bounded.ts';
-import { compiledIfPlain } from '../../contract/plain-schemas.ts';
+import { brokenRule } from '../../contract/parsing/broken-rule.ts';
+import { parseBounded } from '../../contract/parsing/parse-bounded.ts';
+import { compiledIfPlain } from '../../contract/parsing/plain-schemas.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import { decode } from '../../net/core/msgpack/decode.ts';
 import { encodeWith, type MsgpackWriter } from '../../net/core/msgpack/encode.ts';

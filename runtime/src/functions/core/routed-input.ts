@@ -6,7 +6,7 @@
  * must fail on a single instance as it does in a cluster.
  */
 import type { z } from 'zod';
-import { compiledIfPlain } from '../../contract/plain-schemas.ts';
+import { compiledIfPlain } from '../../contract/parsing/plain-schemas.ts';
 import { readInput } from './function-values.ts';
 
 let lastBytes: Uint8Array | undefined;

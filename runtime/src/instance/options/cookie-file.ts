@@ -2,8 +2,8 @@
  * Reads the cookie file. Its first line is the cookie to use, and any further lines are cookies that are also accepted.
  */
 import { readFileSync } from 'node:fs';
-import { decodeText } from '../../contract/yaml.ts';
-import { expandHome } from '../../foundation/expand-home.ts';
+import { decodeText } from '../../contract/parsing/yaml.ts';
+import { expandHome } from '../../foundation/node/expand-home.ts';
 import { OptionError } from './core/cast-option.ts';
 import { validateCookie } from './core/instance-options.ts';
 

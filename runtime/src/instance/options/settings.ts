@@ -4,9 +4,9 @@
  */
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import path from 'node:path';
-import { MEMORY_LIMIT_MIN_BYTES, rowMemoryFor } from '../../contract/memory-limit.ts';
-import { loadYaml, YamlError } from '../../contract/yaml.ts';
-import { expandHome } from '../../foundation/expand-home.ts';
+import { MEMORY_LIMIT_MIN_BYTES, rowMemoryFor } from '../../contract/capacity/memory-limit.ts';
+import { loadYaml, YamlError } from '../../contract/parsing/yaml.ts';
+import { expandHome } from '../../foundation/node/expand-home.ts';
 import { readCookieFile } from './cookie-file.ts';
 import { OptionError } from './core/cast-option.ts';
 import {

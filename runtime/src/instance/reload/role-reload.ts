@@ -5,9 +5,9 @@
  * then `commit`, and `abort` if any commit fails. No lock is held between the steps, so a caller that crashes does not
  * block later reloads.
  */
-import type { PreparedReload, ReloadResult } from '../../contract/reload.ts';
+import type { PreparedReload, ReloadResult } from '../../contract/admin/reload.ts';
+import { Exclusive } from '../../foundation/async/exclusive.ts';
 import { ClusterError } from '../../foundation/errors.ts';
-import { Exclusive } from '../../foundation/exclusive.ts';
 import type { Logger } from '../../foundation/logger.ts';
 import type { Migration } from '../../roles/api/define-migration.ts';
 import type { AnyRole } from '../../roles/api/define-role.ts';

@@ -2,7 +2,7 @@
  * Lists the code that guarded application code can call, and that a stop in the middle would damage. The methods are
  * wrapped here, once a watchdog runs, so that the pure code of the engine needs to know nothing of it.
  */
-import { markCritical } from '../../foundation/watch-words.ts';
+import { markCritical } from '../../foundation/guards/watch-words.ts';
 import { FunctionRouter } from '../../functions/function-router.ts';
 import { PeerConnection } from '../../net/connections/peer-connection.ts';
 import { StorageService } from '../../replication/storage-service.ts';

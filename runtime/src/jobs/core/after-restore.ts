@@ -6,7 +6,10 @@
  * expire soon after their job has ended. The restore of a whole cluster cannot do this; see `causes.ts`.
  */
 import type { Sections } from '../../contract/cluster-config.ts';
-import { type SetRestoreRecord, setRestoreRecordsOf } from '../../contract/replica-set-restore.ts';
+import {
+  type SetRestoreRecord,
+  setRestoreRecordsOf,
+} from '../../contract/recovery/replica-set-restore.ts';
 import type { Job } from './job-row.ts';
 
 const setRestores = new WeakMap<Sections, readonly SetRestoreRecord[]>();

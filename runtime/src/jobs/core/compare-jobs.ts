@@ -1,6 +1,6 @@
 /** Predicts what a rollout does to jobs, by the rules of `stored-input.ts` and `roles/core/job-names.ts`. */
 import type { z } from 'zod';
-import type { JobKind } from '../../contract/jobs.ts';
+import type { JobKind } from '../../contract/admin/jobs.ts';
 import { compareInputs } from '../../roles/core/compare-inputs.ts';
 import {
   describeInput,

@@ -1,5 +1,5 @@
 /** A job as the system space `_job` stores it, and its ID. */
-import type { JobState } from '../../contract/jobs.ts';
+import type { JobState } from '../../contract/admin/jobs.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import type { CallKey } from '../../functions/core/call-key.ts';
 import type { Tuple } from '../../net/core/values/values.ts';

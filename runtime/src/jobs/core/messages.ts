@@ -1,6 +1,6 @@
 /** What routers and runners send to the storage that has a job. */
 import { z } from 'zod';
-import { jobStates, workNameSchema } from '../../contract/jobs.ts';
+import { jobStates, workNameSchema } from '../../contract/admin/jobs.ts';
 import { callKeySchema } from '../../functions/core/call-key.ts';
 import { type Cause, causeSchema } from './causes.ts';
 import type { Job } from './job-row.ts';

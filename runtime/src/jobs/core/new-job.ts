@@ -1,6 +1,6 @@
 /** Validates what an application enqueues, and fills in the defaults of a job's definition. */
 import { z } from 'zod';
-import { parseBody } from '../../contract/parse-body.ts';
+import { parseBody } from '../../contract/parsing/parse-body.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import { didYouMean } from '../../foundation/suggest.ts';
 import { type CallKey, callKeyOf } from '../../functions/core/call-key.ts';

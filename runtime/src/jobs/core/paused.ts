@@ -1,15 +1,15 @@
 /** Decides whether jobs or streams are paused. A restored cluster is, because a clone would otherwise repeat their effects. */
 
 import { z } from 'zod';
-import { RESTORED_SECTION } from '../../contract/backup.ts';
-import type { Sections } from '../../contract/cluster-config.ts';
 import {
   PAUSED_SECTION,
   type PausedBy,
   type PausedSection,
   pausedSectionSchema,
-} from '../../contract/jobs.ts';
-import { isReadOnly } from '../../contract/read-only.ts';
+} from '../../contract/admin/jobs.ts';
+import type { Sections } from '../../contract/cluster-config.ts';
+import { RESTORED_SECTION } from '../../contract/recovery/backup.ts';
+import { isReadOnly } from '../../contract/recovery/read-only.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 
 export type Work = keyof PausedSection;

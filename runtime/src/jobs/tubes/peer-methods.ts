@@ -1,6 +1,6 @@
 /** What a router sends to the storages for a whole tube. Each `name` is that of the tube's jobs. */
 import { z } from 'zod';
-import type { JobState } from '../../contract/jobs.ts';
+import type { JobState } from '../../contract/admin/jobs.ts';
 import type { PeerMethods } from '../../net/peer-method.ts';
 import type { TubeCalls } from './core/tube-counters.ts';
 

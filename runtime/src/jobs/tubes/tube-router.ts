@@ -1,5 +1,5 @@
 /** The operations of `sharded-queue` on a router. A task is a job named `tube:<name>` in a random bucket. */
-import type { JobState } from '../../contract/jobs.ts';
+import type { JobState } from '../../contract/admin/jobs.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import type { Random } from '../../foundation/random.ts';
 import { requireBuckets } from '../../sharding/buckets/bucket-call.ts';

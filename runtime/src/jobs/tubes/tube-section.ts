@@ -1,7 +1,7 @@
 /** Reads and changes the list of tubes, which is a section of the cluster config. */
 import type { Sections } from '../../contract/cluster-config.ts';
 import { type Json, jsonSchema } from '../../contract/json.ts';
-import { isReadOnly } from '../../contract/read-only.ts';
+import { isReadOnly } from '../../contract/recovery/read-only.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import type { Random } from '../../foundation/random.ts';

@@ -1,5 +1,5 @@
 /** Metrics of memory, spaces, the WAL and replication. */
-import { shareOf } from '../../contract/capacity.ts';
+import { shareOf } from '../../contract/capacity/capacity.ts';
 import type { FollowerProgress } from '../../replication/core/leader-progress.ts';
 import type { SpaceStats } from '../../storage/core/memory/engine-stats.ts';
 import { type BuiltInMetric, gauge, group } from './definition.ts';

@@ -1,5 +1,5 @@
 /** Turns two readings of an instance's counters into a point of the activity charts. */
-import type { ActivityPoint } from '../../contract/activity.ts';
+import type { ActivityPoint } from '../../contract/admin/activity.ts';
 
 interface HttpTotals {
   readonly count: number;

@@ -1,6 +1,6 @@
 /** The `metrics` section of the cluster config, in the format of Cartridge's metrics role. */
 import { z } from 'zod';
-import { brokenRule } from '../../contract/broken-rule.ts';
+import { brokenRule } from '../../contract/parsing/broken-rule.ts';
 import type { Refusal } from '../../contract/two-phase.ts';
 
 export const METRICS_SECTION = 'metrics';

@@ -1,7 +1,7 @@
 /** Calls other instances over HTTP: `POST /internal/<method>`, with MessagePack in both directions. */
 import type { ConnectionOptions } from 'node:tls';
 import { ClusterError } from '../../foundation/errors.ts';
-import { Agent, request } from '../../foundation/http-client.ts';
+import { Agent, request } from '../../foundation/node/http-client.ts';
 import {
   decodeInternal,
   encodeInternal,

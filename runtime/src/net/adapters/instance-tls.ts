@@ -9,9 +9,14 @@ import type { Socket } from 'node:net';
 import path from 'node:path';
 import type { ConnectionOptions, SecureContext, Server, TLSSocket } from 'node:tls';
 import type { InstanceStatus, Issue } from '../../contract/instance-status.ts';
-import { dialsTls, type TlsMode, type TlsPolicy, tlsPolicySchema } from '../../contract/tls.ts';
-import { TLS_FILES, TLS_POLICY_FILE, type TlsBundle } from '../../contract/tls-files.ts';
-import { decodeText } from '../../contract/yaml.ts';
+import { decodeText } from '../../contract/parsing/yaml.ts';
+import {
+  dialsTls,
+  type TlsMode,
+  type TlsPolicy,
+  tlsPolicySchema,
+} from '../../contract/security/tls.ts';
+import { TLS_FILES, TLS_POLICY_FILE, type TlsBundle } from '../../contract/security/tls-files.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import type { Logger } from '../../foundation/logger.ts';
 import { nodeTls } from './node-tls.ts';

@@ -3,7 +3,7 @@ import type { LookupAddress } from 'node:dns';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { describe, it } from 'node:test';
-import { Agent, request } from '../../foundation/http-client.ts';
+import { Agent, request } from '../../foundation/node/http-client.ts';
 import { NameCache } from './name-cache.ts';
 
 const address = (last: number): LookupAddress => ({ address: `127.0.0.${last}`, family: 4 });

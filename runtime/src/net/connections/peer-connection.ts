@@ -13,7 +13,7 @@
  * the peer has completed the handshake. If the peer stays frozen, they fail as `not-sent`, and are safe to retry.
  */
 
-import { Alarm } from '../../foundation/alarm.ts';
+import { Alarm } from '../../foundation/async/alarm.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import type { ByteConnection, ByteDialer, ByteSession } from '../core/iproto/connection.ts';
 import { GREETING_SIZE, saltOfGreeting } from '../core/iproto/greeting.ts';

@@ -4,8 +4,8 @@
  * lead.
  */
 import { type Appointment, appointmentSchema } from '../../contract/provider-records.ts';
+import { Exclusive } from '../../foundation/async/exclusive.ts';
 import { ClusterError } from '../../foundation/errors.ts';
-import { Exclusive } from '../../foundation/exclusive.ts';
 import type { Disk } from '../../storage/disk.ts';
 
 const FILE = 'in-sync.json';

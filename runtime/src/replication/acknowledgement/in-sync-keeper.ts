@@ -16,8 +16,8 @@ import {
   type Seat,
 } from '../../contract/provider-records.ts';
 import { assert } from '../../foundation/assert.ts';
+import { Exclusive } from '../../foundation/async/exclusive.ts';
 import type { Clock } from '../../foundation/clock.ts';
-import { Exclusive } from '../../foundation/exclusive.ts';
 import type { StateProvider } from '../../state-provider/state-provider.ts';
 import { isProviderTrouble, parseRecord } from '../../state-provider/stored-records.ts';
 import { sameInSyncSet, unionOfInSyncSets } from '../core/in-sync-entries.ts';

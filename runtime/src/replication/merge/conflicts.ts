@@ -4,7 +4,7 @@ import type {
   ListConflicts,
   ResolveConflicts,
   ResolvedConflicts,
-} from '../../contract/merge.ts';
+} from '../../contract/admin/merge.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import type { Reader } from '../../storage/core/engine.ts';

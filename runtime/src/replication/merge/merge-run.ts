@@ -4,10 +4,10 @@
  *
  * Nothing but that progress is needed to continue, so a run may end at any `await`, and any later leader can resume.
  */
-import type { MergeStatus } from '../../contract/merge.ts';
+import type { MergeStatus } from '../../contract/admin/merge.ts';
+import { rejected } from '../../foundation/async/rejected.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import { ClusterError } from '../../foundation/errors.ts';
-import { rejected } from '../../foundation/rejected.ts';
 import type { MemoryEngine } from '../../storage/core/memory/memory-engine.ts';
 import type { MemoryTransaction } from '../../storage/core/memory/memory-transaction.ts';
 import type { Batch } from '../../storage/wal/core/log-format.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import type { ListedConflict, MergeSide, MergeStatus } from '../../contract/admin/merge.ts';
 import { topologySchema } from '../../contract/cluster-config.ts';
-import type { ListedConflict, MergeSide, MergeStatus } from '../../contract/merge.ts';
 import { silentLogger } from '../../foundation/logger.ts';
 import { callOwn, type PeerMethod, type PeerReply } from '../../net/peer-method.ts';
 import { bucketFormat } from '../../storage/core/buckets/bucket-row.ts';

@@ -7,14 +7,14 @@
 import type { Candidate } from '../../config/core/topology/candidate.ts';
 import { addressOf, leaderOrder } from '../../config/core/topology/leader-order.ts';
 import { nameIn } from '../../config/core/topology/names.ts';
+import type { MergeStatus } from '../../contract/admin/merge.ts';
 import type { Topology } from '../../contract/cluster-config.ts';
 import type { Issue } from '../../contract/instance-status.ts';
-import type { MergeStatus } from '../../contract/merge.ts';
+import { Exclusive } from '../../foundation/async/exclusive.ts';
+import { WakeUp } from '../../foundation/async/wake-up.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import { ClusterError } from '../../foundation/errors.ts';
-import { Exclusive } from '../../foundation/exclusive.ts';
 import type { Logger } from '../../foundation/logger.ts';
-import { WakeUp } from '../../foundation/wake-up.ts';
 import {
   callOwn,
   callPeer,

@@ -1,6 +1,5 @@
 /** The peer methods of merging. The leader calls the first four on its members, and the admin API calls the others. */
 import { z } from 'zod';
-import { positionSchema } from '../../contract/instance-status.ts';
 import {
   conflictPageSchema,
   listConflictsSchema,
@@ -8,7 +7,8 @@ import {
   resolveConflictsSchema,
   resolvedConflictsSchema,
   startMergeSchema,
-} from '../../contract/merge.ts';
+} from '../../contract/admin/merge.ts';
+import { positionSchema } from '../../contract/instance-status.ts';
 import { EMPTY, type PeerMethods } from '../../net/peer-method.ts';
 import { lostFileSchema } from '../../storage/wal/core/lost-file.ts';
 

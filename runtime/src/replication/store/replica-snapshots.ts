@@ -7,9 +7,9 @@
  * snapshot.
  */
 import type { Issue } from '../../contract/instance-status.ts';
+import { WakeUp } from '../../foundation/async/wake-up.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import type { Logger } from '../../foundation/logger.ts';
-import { WakeUp } from '../../foundation/wake-up.ts';
 import { liveMemoryBytes } from '../../storage/core/memory/live-memory.ts';
 import type { Disk } from '../../storage/disk.ts';
 import type { SnapshotInfo } from '../../storage/snapshot/snapshot-files.ts';

@@ -10,10 +10,10 @@
 
 import type { Position } from '../../contract/instance-status.ts';
 import type { Seat } from '../../contract/provider-records.ts';
+import { Condition } from '../../foundation/async/condition.ts';
+import { Exclusive } from '../../foundation/async/exclusive.ts';
 import type { Clock } from '../../foundation/clock.ts';
-import { Condition } from '../../foundation/condition.ts';
 import { ClusterError } from '../../foundation/errors.ts';
-import { Exclusive } from '../../foundation/exclusive.ts';
 import type { OpenTransaction, Reader } from '../../storage/core/engine.ts';
 import type { MemoryEngine } from '../../storage/core/memory/memory-engine.ts';
 import { RowCodec } from '../../storage/core/rows.ts';

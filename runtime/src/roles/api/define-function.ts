@@ -1,6 +1,6 @@
 /** Defines the `functions` of a role, which run on the storage that holds the data (`docs/reference/functions.md`). */
 import type { z } from 'zod';
-import type { Budget } from '../../foundation/budget.ts';
+import type { Budget } from '../../foundation/guards/budget.ts';
 import type { Logger } from '../../foundation/logger.ts';
 import type { DateTime } from '../../net/core/values/datetime.ts';
 import type { Decimal } from '../../net/core/values/decimal.ts';

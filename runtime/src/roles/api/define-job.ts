@@ -1,6 +1,6 @@
 /** Defines the `jobs` of a role (`docs/reference/jobs.md`). */
 import type { z } from 'zod';
-import type { Budget } from '../../foundation/budget.ts';
+import type { Budget } from '../../foundation/guards/budget.ts';
 import type { FunctionContext, ShardingKey, Synchronous } from './define-function.ts';
 import type { AnyJob, Backoff, CompensationFor, DefinedJob, ExternalJob } from './defined-job.ts';
 import type { RoleContext } from './role-context.ts';

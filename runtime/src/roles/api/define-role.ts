@@ -10,8 +10,8 @@
  * `validateConfig` also runs before the database is open, so it must not use the database.
  */
 import type { z } from 'zod';
+import type { MergeConflict, MergeResolution } from '../../contract/admin/merge.ts';
 import type { Sections } from '../../contract/cluster-config.ts';
-import type { MergeConflict, MergeResolution } from '../../contract/merge.ts';
 import type { AdminFunction } from './admin-function.ts';
 import type { AnyFunctions } from './define-function.ts';
 import type { DeclaredSpace } from './define-space.ts';

@@ -1,6 +1,6 @@
 /** A defined job, and the types with which it is enqueued. */
 import type { z } from 'zod';
-import type { JobKind } from '../../contract/jobs.ts';
+import type { JobKind } from '../../contract/admin/jobs.ts';
 
 export interface Backoff {
   /** The delay after the first failure. It doubles with each further one. Default: 1000. */

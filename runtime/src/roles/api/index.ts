@@ -1,9 +1,9 @@
 export { hasRight, type Identity, type Right } from '../../auth/core/identity.ts';
 export { callerOf, needs } from '../../auth/route-rights.ts';
-export type { MergeConflict, MergeResolution } from '../../contract/merge.ts';
+export type { MergeConflict, MergeResolution } from '../../contract/admin/merge.ts';
 export { AppError, type AppErrorOptions } from '../../foundation/app-error.ts';
-export type { Budget } from '../../foundation/budget.ts';
 export { ClusterError, type ErrorCode } from '../../foundation/errors.ts';
+export type { Budget } from '../../foundation/guards/budget.ts';
 export { DateTime } from '../../net/core/values/datetime.ts';
 export { Decimal, decimal, type Rounding } from '../../net/core/values/decimal.ts';
 export type { AdminClient } from './admin-client.ts';

@@ -6,7 +6,7 @@
  * its values.
  */
 import { ClusterError } from '../../foundation/errors.ts';
-import { crc32 } from '../../foundation/native-bytes.ts';
+import { crc32 } from '../../foundation/node/native-bytes.ts';
 import { base64, fromBase64 } from '../../net/core/iproto/greeting.ts';
 import { decodeAs, exactKeys } from '../../net/core/msgpack/decode-exact.ts';
 import { encode } from '../../net/core/msgpack/encode.ts';

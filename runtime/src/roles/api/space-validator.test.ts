@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { z } from 'zod';
-import { compiledIfPlain } from '../../contract/plain-schemas.ts';
+import { compiledIfPlain } from '../../contract/parsing/plain-schemas.ts';
 import { readInput } from '../../functions/core/function-values.ts';
 import { encode } from '../../net/core/msgpack/encode.ts';
 import { DateTime } from '../../net/core/values/datetime.ts';

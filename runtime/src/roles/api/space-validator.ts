@@ -3,7 +3,7 @@
  * schemas and defaults are handled here.
  */
 import { z } from 'zod';
-import { compiledIfPlain } from '../../contract/plain-schemas.ts';
+import { compiledIfPlain } from '../../contract/parsing/plain-schemas.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import { DateTime } from '../../net/core/values/datetime.ts';
 import { Decimal } from '../../net/core/values/decimal.ts';

@@ -3,7 +3,7 @@
  * returns the value.
  */
 import { z } from 'zod';
-import { asPlain } from '../../contract/plain-schemas.ts';
+import { asPlain } from '../../contract/parsing/plain-schemas.ts';
 import { fromBase64 } from '../../net/core/iproto/greeting.ts';
 import { DateTime } from '../../net/core/values/datetime.ts';
 import { Decimal } from '../../net/core/values/decimal.ts';

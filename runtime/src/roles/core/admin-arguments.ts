@@ -1,5 +1,5 @@
 /** Checks the declaration of an admin function, and the arguments of a call against it. */
-import type { AdminFunctionInfo } from '../../contract/admin-functions.ts';
+import type { AdminFunctionInfo } from '../../contract/admin/admin-functions.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import { didYouMean } from '../../foundation/suggest.ts';
 

@@ -8,8 +8,8 @@
  * Both run the schema's callbacks, so they are application code.
  */
 import type { z } from 'zod';
-import { brokenRule } from '../../contract/broken-rule.ts';
-import { parseBounded } from '../../contract/parse-bounded.ts';
+import { brokenRule } from '../../contract/parsing/broken-rule.ts';
+import { parseBounded } from '../../contract/parsing/parse-bounded.ts';
 
 /** The outline of an input: its objects and arrays, with `true` for each value that is kept, and null for a dropped one. */
 export type KeptFields =

@@ -7,12 +7,12 @@
  * - Every instance reports its first unfinished migration, so that the operator keeps a member with the old code.
  */
 import { effectiveMode } from '../../config/core/topology/effective-mode.ts';
+import type { MigrationView } from '../../contract/admin/migrations.ts';
 import type { InstanceStatus } from '../../contract/instance-status.ts';
-import type { MigrationView } from '../../contract/migrations.ts';
 import type { Leaders } from '../../failover/ask-leader.ts';
 import { leadershipMethods } from '../../failover/peer-methods.ts';
+import { WakeUp } from '../../foundation/async/wake-up.ts';
 import type { Logger } from '../../foundation/logger.ts';
-import { WakeUp } from '../../foundation/wake-up.ts';
 import { addressOf } from '../../net/core/instance-address.ts';
 import { callPeer } from '../../net/peer-method.ts';
 import type { Migration } from '../../roles/api/define-migration.ts';

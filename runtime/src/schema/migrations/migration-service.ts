@@ -5,13 +5,14 @@
  * requests. A failed migration blocks the later ones until it is retried. One that was only interrupted by a transient
  * error resumes automatically.
  */
+
+import type { MigrationView } from '../../contract/admin/migrations.ts';
 import type { Issue } from '../../contract/instance-status.ts';
-import type { MigrationView } from '../../contract/migrations.ts';
 import { AppError } from '../../foundation/app-error.ts';
+import { within } from '../../foundation/async/within.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import { ClusterError, mayPassOnRetry } from '../../foundation/errors.ts';
 import type { Logger } from '../../foundation/logger.ts';
-import { within } from '../../foundation/within.ts';
 import { serve } from '../../net/peer-method.ts';
 import type { InternalHandlers } from '../../net/peers.ts';
 import type { Migration, MigrationContext } from '../../roles/api/define-migration.ts';

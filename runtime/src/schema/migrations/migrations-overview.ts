@@ -1,7 +1,10 @@
 /** Collects the progress of the migrations from the leader of every replica set, and from members that have failed. */
 import { leaderOrder } from '../../config/core/topology/leader-order.ts';
+import {
+  type MigratedReplicaSet,
+  type MigrationsOverview,
+} from '../../contract/admin/migrations.ts';
 import { type InstanceStatus, instanceStatusSchema } from '../../contract/instance-status.ts';
-import { type MigratedReplicaSet, type MigrationsOverview } from '../../contract/migrations.ts';
 import { askLeader, type Leaders } from '../../failover/ask-leader.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import { instanceMethods } from '../../membership/peer-methods.ts';

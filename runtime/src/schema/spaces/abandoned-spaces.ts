@@ -7,9 +7,9 @@
  */
 import type { Issue } from '../../contract/instance-status.ts';
 import type { Leaders } from '../../failover/ask-leader.ts';
+import { WakeUp } from '../../foundation/async/wake-up.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import type { Logger } from '../../foundation/logger.ts';
-import { WakeUp } from '../../foundation/wake-up.ts';
 import type { MigrationContext } from '../../roles/api/define-migration.ts';
 import type { BucketStorage } from '../../sharding/buckets/bucket-storage.ts';
 import type { Reader } from '../../storage/core/engine.ts';

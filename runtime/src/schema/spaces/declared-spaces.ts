@@ -5,10 +5,10 @@
  * ready until the leader has added the fields and indexes that the follower's code declares.
  */
 import type { Issue } from '../../contract/instance-status.ts';
+import { Exclusive } from '../../foundation/async/exclusive.ts';
+import { WakeUp } from '../../foundation/async/wake-up.ts';
 import { ClusterError } from '../../foundation/errors.ts';
-import { Exclusive } from '../../foundation/exclusive.ts';
 import type { Logger } from '../../foundation/logger.ts';
-import { WakeUp } from '../../foundation/wake-up.ts';
 import type { DeclaredSpace } from '../../roles/api/define-space.ts';
 import type { BucketStorage } from '../../sharding/buckets/bucket-storage.ts';
 import type { Reader } from '../../storage/core/engine.ts';

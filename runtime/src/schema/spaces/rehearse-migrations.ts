@@ -6,9 +6,9 @@
  * release would be noticed only when the follower becomes leader.
  */
 
+import { within } from '../../foundation/async/within.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import { silentLogger } from '../../foundation/logger.ts';
-import { within } from '../../foundation/within.ts';
 import type { Migration, MigrationContext, RemakeRow } from '../../roles/api/define-migration.ts';
 import type { Space, SpaceDefinition } from '../../roles/api/role-context.ts';
 import { withFields } from '../../storage/core/spaces/altered-format.ts';

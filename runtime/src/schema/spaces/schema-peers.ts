@@ -11,11 +11,11 @@
 
 import type { Issue } from '../../contract/instance-status.ts';
 import { askLeader, type Leaders } from '../../failover/ask-leader.ts';
+import type { Exclusive } from '../../foundation/async/exclusive.ts';
+import { within } from '../../foundation/async/within.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import { ClusterError, mayPassOnRetry } from '../../foundation/errors.ts';
-import type { Exclusive } from '../../foundation/exclusive.ts';
 import type { Logger } from '../../foundation/logger.ts';
-import { within } from '../../foundation/within.ts';
 import type { PeerReply, PeerResult } from '../../net/peer-method.ts';
 import { serve } from '../../net/peer-method.ts';
 import { type InternalHandlers, PeerError } from '../../net/peers.ts';

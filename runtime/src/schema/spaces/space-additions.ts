@@ -6,11 +6,11 @@
  * built stops the rollout early.
  */
 import { askLeader, type Leaders } from '../../failover/ask-leader.ts';
+import type { Exclusive } from '../../foundation/async/exclusive.ts';
+import { within } from '../../foundation/async/within.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import { ClusterError } from '../../foundation/errors.ts';
-import type { Exclusive } from '../../foundation/exclusive.ts';
 import type { Logger } from '../../foundation/logger.ts';
-import { within } from '../../foundation/within.ts';
 import type { PeerReply, PeerRequest } from '../../net/peer-method.ts';
 import { serve } from '../../net/peer-method.ts';
 import type { InternalHandlers } from '../../net/peers.ts';

@@ -8,7 +8,7 @@ import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { Duplex } from 'node:stream';
 import type { FastifyInstance } from 'fastify';
 import type { Logger } from '../../foundation/logger.ts';
-import { nodeHttp } from '../../foundation/node-http.ts';
+import { nodeHttp } from '../../foundation/node/node-http.ts';
 import type { InstanceTls } from '../../net/adapters/instance-tls.ts';
 import { retirementOf } from '../http/app-retirement.ts';
 import { ClientConnections } from './client-connections.ts';

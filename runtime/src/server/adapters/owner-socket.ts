@@ -2,8 +2,8 @@
 import { chmodSync, lstatSync, mkdirSync, mkdtempSync, renameSync, rmSync } from 'node:fs';
 import type { IncomingMessage, RequestListener } from 'node:http';
 import path from 'node:path';
-import { nodeHttp } from '../../foundation/node-http.ts';
-import { shortPathTo } from '../../foundation/socket-path.ts';
+import { nodeHttp } from '../../foundation/node/node-http.ts';
+import { shortPathTo } from '../../foundation/node/socket-path.ts';
 
 export interface OwnerSocket {
   close(): void;

@@ -3,7 +3,7 @@ import type { FastifyPluginAsync, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { executeDenied } from '../../auth/core/grants.ts';
 import { CHECKS_GRANTS, callerOf, needs } from '../../auth/route-rights.ts';
-import { parseBody } from '../../contract/parse-body.ts';
+import { parseBody } from '../../contract/parsing/parse-body.ts';
 import { valueFromJson, valueToJson } from '../../crud/json/crud-json-values.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import type { FunctionRouter } from '../../functions/function-router.ts';

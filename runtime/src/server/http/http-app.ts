@@ -9,8 +9,8 @@ import fastify, {
 } from 'fastify';
 import type { Identify } from '../../auth/route-rights.ts';
 import { ClusterError, renderError } from '../../foundation/errors.ts';
+import { runNamed } from '../../foundation/guards/running-code.ts';
 import type { Logger } from '../../foundation/logger.ts';
-import { runNamed } from '../../foundation/running-code.ts';
 import { asClusterError } from '../../net/internal-calls.ts';
 import { FailureLog } from '../../roles/failure-log.ts';
 import { enforceRights, requireDeclaredRights } from './enforce-rights.ts';

@@ -1,5 +1,5 @@
 import type { FastifyInstance } from 'fastify';
-import { decodeText, YamlError } from '../../contract/yaml.ts';
+import { decodeText, YamlError } from '../../contract/parsing/yaml.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 
 /** Gives the routes of `app` their body as a string, whatever its content type. */

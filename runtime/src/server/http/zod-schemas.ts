@@ -4,9 +4,9 @@
  */
 import type { FastifyInstance, FastifySchemaCompiler, FastifySerializerCompiler } from 'fastify';
 import type { z } from 'zod';
-import { brokenRule } from '../../contract/broken-rule.ts';
-import { parseBounded } from '../../contract/parse-bounded.ts';
-import { compiledIfPlain } from '../../contract/plain-schemas.ts';
+import { brokenRule } from '../../contract/parsing/broken-rule.ts';
+import { parseBounded } from '../../contract/parsing/parse-bounded.ts';
+import { compiledIfPlain } from '../../contract/parsing/plain-schemas.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import { responseJson } from './response-json.ts';
 

@@ -4,7 +4,7 @@
  * set, and are not routed to other shards.
  */
 import { z } from 'zod';
-import { brokenRule } from '../../contract/broken-rule.ts';
+import { brokenRule } from '../../contract/parsing/broken-rule.ts';
 import { errorNumber } from '../../foundation/error-numbers.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import { encodeWith, MsgpackWriter } from '../../net/core/msgpack/encode.ts';

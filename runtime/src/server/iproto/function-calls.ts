@@ -1,8 +1,8 @@
 /** Calls of mutations and queries over the binary protocol, by connectors and by the TypeScript client. */
 import { z } from 'zod';
+import { rejected } from '../../foundation/async/rejected.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import { ClusterError } from '../../foundation/errors.ts';
-import { rejected } from '../../foundation/rejected.ts';
 import { isFresh } from '../../functions/core/attempt-times.ts';
 import {
   attemptSchema,

@@ -1,5 +1,5 @@
 /** The functions with which the TypeScript client and connectors consume a change stream. `call-access.ts` checks the grant. */
-import { parseBody } from '../../contract/parse-body.ts';
+import { parseBody } from '../../contract/parsing/parse-body.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import { asClusterError } from '../../net/internal-calls.ts';
 import { PeerError } from '../../net/peers.ts';

@@ -1,8 +1,8 @@
 /** The calls with which the TypeScript client watches queries. `live/core/client-protocol.ts` describes them. */
-import { parseBody } from '../../contract/parse-body.ts';
+import { parseBody } from '../../contract/parsing/parse-body.ts';
+import { WakeUp } from '../../foundation/async/wake-up.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import { ClusterError } from '../../foundation/errors.ts';
-import { WakeUp } from '../../foundation/wake-up.ts';
 import { failure } from '../../functions/core/messages.ts';
 import {
   closeSchema,

@@ -5,8 +5,9 @@
  * it still sees the bucket's rows, but only through the `RoleContext` that was passed to it. If it may have missed
  * rows, its result is discarded and the router calls the bucket's new owner.
  */
+
+import { rejected } from '../../foundation/async/rejected.ts';
 import { ClusterError } from '../../foundation/errors.ts';
-import { rejected } from '../../foundation/rejected.ts';
 import { outcomeUnknown, thrownWithin } from '../../net/core/execution-proof.ts';
 import { PeerError } from '../../net/peers.ts';
 import type { RoleContext } from '../../roles/api/role-context.ts';

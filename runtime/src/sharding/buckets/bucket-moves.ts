@@ -6,11 +6,11 @@
 import type { Naming } from '../../config/core/topology/names.ts';
 import type { Issue } from '../../contract/instance-status.ts';
 import type { BucketsView } from '../../contract/sharding.ts';
+import { WakeUp } from '../../foundation/async/wake-up.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import type { Logger } from '../../foundation/logger.ts';
 import type { Random } from '../../foundation/random.ts';
-import { WakeUp } from '../../foundation/wake-up.ts';
 import { serve } from '../../net/peer-method.ts';
 import { type InternalHandlers, mergeHandlers } from '../../net/peers.ts';
 import type { Intake } from '../core/intake.ts';

@@ -6,9 +6,9 @@
  * other. Keeping a copy changes it, by raising its generation (a counter in its `_bucket` row). If two concurrent
  * repairs choose opposite copies, at least one drop therefore fails, and the bucket survives.
  */
-import { type BucketVersion } from '../../contract/repair.ts';
+import { type BucketVersion } from '../../contract/admin/repair.ts';
 import { ClusterError } from '../../foundation/errors.ts';
-import { crc32 } from '../../foundation/native-bytes.ts';
+import { crc32 } from '../../foundation/node/native-bytes.ts';
 import { serve } from '../../net/peer-method.ts';
 import type { InternalHandlers } from '../../net/peers.ts';
 import type { BucketRow } from '../../storage/core/buckets/bucket-row.ts';

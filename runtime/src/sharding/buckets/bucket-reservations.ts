@@ -3,7 +3,7 @@
  * The function starts only after every one of those replica sets has made its reservation. A reservation is released
  * when the function ends, or expires if the call never arrives.
  */
-import { Alarm } from '../../foundation/alarm.ts';
+import { Alarm } from '../../foundation/async/alarm.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import type { Random } from '../../foundation/random.ts';

@@ -5,10 +5,10 @@
  * so the rebalancer repeats them to a new leader.
  */
 import type { BucketMove } from '../../contract/sharding.ts';
+import { WakeUp } from '../../foundation/async/wake-up.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import type { Logger } from '../../foundation/logger.ts';
 import type { Random } from '../../foundation/random.ts';
-import { WakeUp } from '../../foundation/wake-up.ts';
 import type { BucketRow } from '../../storage/core/buckets/bucket-row.ts';
 import { chooseBuckets, type TransferPace, transferSize } from '../rebalancer/core/pace-moves.ts';
 import type { Pace } from '../rebalancer/pace.ts';

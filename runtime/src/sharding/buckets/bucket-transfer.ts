@@ -10,8 +10,8 @@
  *     destination:       └──▶ receiving g+1 (copy)      └──▶ receiving g+2 (tail) ──▶ received ──┘
  */
 
+import { within } from '../../foundation/async/within.ts';
 import type { Clock } from '../../foundation/clock.ts';
-import { within } from '../../foundation/within.ts';
 import type { PeerInput, PeerMethod, PeerReply } from '../../net/peer-method.ts';
 import type { BucketRow } from '../../storage/core/buckets/bucket-row.ts';
 import type { ChunkLimits, MovingCursor } from '../../storage/core/memory/moving-rows.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { REPLICAS_LABEL } from '../../contract/bucket-intake.ts';
+import { REPLICAS_LABEL } from '../../contract/capacity/bucket-intake.ts';
 import { type Server, topologySchema } from '../../contract/cluster-config.ts';
 import type { GossipEntry } from '../../membership/membership.ts';
 import type { Intake } from '../core/intake.ts';

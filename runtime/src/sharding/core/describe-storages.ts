@@ -1,4 +1,4 @@
-import type { BalancedGroup } from '../../contract/rebalancer-overview.ts';
+import type { BalancedGroup } from '../../contract/admin/rebalancer-overview.ts';
 import { loadsOf, type ObservedReplicaSet, ownedBy } from '../rebalancer/core/decide-rebalance.ts';
 import { idealBuckets } from '../rebalancer/core/ideal-buckets.ts';
 

@@ -3,7 +3,7 @@
  * moves to a less safe place, and it must keep memory free for the application's writes.
  */
 import { z } from 'zod';
-import { COPIES_TO_RECEIVE, REPLICAS_LABEL } from '../../contract/bucket-intake.ts';
+import { COPIES_TO_RECEIVE, REPLICAS_LABEL } from '../../contract/capacity/bucket-intake.ts';
 import type { Server } from '../../contract/cluster-config.ts';
 
 /** A leader's report of its replica set's capacity to receive buckets. */

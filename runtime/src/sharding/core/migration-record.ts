@@ -2,7 +2,7 @@
  * Reads and writes a replica set's record of each schema migration. A record is a row of the `_migrations` space. It is
  * updated in the same transaction as each step of the migration, so an interrupted migration resumes where it stopped.
  */
-import type { MigrationView } from '../../contract/migrations.ts';
+import type { MigrationView } from '../../contract/admin/migrations.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import type { Tuple, Value } from '../../net/core/values/values.ts';
 import type { Reader, Transaction } from '../../storage/core/engine.ts';

@@ -10,9 +10,9 @@
  * that the storage is back to normal soon after the load ends.
  */
 import type { Issue } from '../../contract/instance-status.ts';
-import { afterPromises } from '../../foundation/after-tick.ts';
+import { afterPromises } from '../../foundation/async/after-tick.ts';
+import { keepContext } from '../../foundation/async/keep-context.ts';
 import type { Clock } from '../../foundation/clock.ts';
-import { keepContext } from '../../foundation/keep-context.ts';
 import { estimateBytes } from '../router/core/estimate-bytes.ts';
 import { Backlog, type BacklogLimits, type Waiting } from './backlog.ts';
 import { LeastMean } from './core/least-mean.ts';

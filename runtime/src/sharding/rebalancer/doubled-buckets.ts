@@ -7,7 +7,7 @@ import {
   type BucketVersion,
   type DoubledBuckets,
   type DropBucketRequest,
-} from '../../contract/repair.ts';
+} from '../../contract/admin/repair.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import { copyTuple } from '../../net/core/msgpack/decode-exact.ts';
 import { skip } from '../../net/core/msgpack/skip.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { rebalancerOverviewSchema } from '../../contract/admin/rebalancer-overview.ts';
 import type { VshardGroups } from '../../contract/cluster-config.ts';
-import { rebalancerOverviewSchema } from '../../contract/rebalancer-overview.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import { typedCalls } from '../../test-doubles/protocol/typed-calls.ts';
 import type { ObservedReplicaSet } from './core/decide-rebalance.ts';

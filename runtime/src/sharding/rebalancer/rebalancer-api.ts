@@ -1,5 +1,5 @@
 /** The admin API's operations for inspecting and controlling rebalancing. Any instance can serve them. */
-import type { VshardGroup } from '../../contract/cluster-config.ts';
+
 import {
   type BalancedGroup,
   type BucketMap,
@@ -7,12 +7,13 @@ import {
   type PreviewRequest,
   type RebalancePreview,
   type RebalancerOverview,
-} from '../../contract/rebalancer-overview.ts';
+} from '../../contract/admin/rebalancer-overview.ts';
 import type {
   BucketCopyRequest,
   DoubledBuckets,
   DropBucketRequest,
-} from '../../contract/repair.ts';
+} from '../../contract/admin/repair.ts';
+import type { VshardGroup } from '../../contract/cluster-config.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import type { PeerInput, PeerMethod, PeerReply } from '../../net/peer-method.ts';
 import { PeerError } from '../../net/peers.ts';

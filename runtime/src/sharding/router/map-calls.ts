@@ -4,9 +4,9 @@
  * function saw. If these do not add up to all buckets of the group, the call is repeated on all replica sets.
  */
 
+import { within } from '../../foundation/async/within.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import { ClusterError } from '../../foundation/errors.ts';
-import { within } from '../../foundation/within.ts';
 import {
   type BucketCover,
   coversAll,

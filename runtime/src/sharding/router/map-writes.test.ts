@@ -1,8 +1,8 @@
 /** Tests map writes, and the reservations that keep their buckets from moving. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { within } from '../../foundation/async/within.ts';
 import { ClusterError } from '../../foundation/errors.ts';
-import { within } from '../../foundation/within.ts';
 import { PeerError } from '../../net/peers.ts';
 import type { BucketTable } from '../../storage/core/memory/bucket-table.ts';
 import { typedCalls } from '../../test-doubles/protocol/typed-calls.ts';

@@ -5,9 +5,9 @@
  */
 
 import type { Naming } from '../../config/core/topology/names.ts';
+import { within } from '../../foundation/async/within.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import { ClusterError, mayPassOnRetry } from '../../foundation/errors.ts';
-import { within } from '../../foundation/within.ts';
 import { isNotExecuted, outcomeUnknown } from '../../net/core/execution-proof.ts';
 import type { PeerInput, PeerMethod, PeerReply } from '../../net/peer-method.ts';
 import { PeerError } from '../../net/peers.ts';

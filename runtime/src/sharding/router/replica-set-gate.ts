@@ -11,10 +11,10 @@
 import type { NameOf, Naming } from '../../config/core/topology/names.ts';
 import type { KnownLeader } from '../../failover/leadership-engine.ts';
 import { leadershipMethods } from '../../failover/peer-methods.ts';
+import { WakeUp } from '../../foundation/async/wake-up.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import { LinkedList } from '../../foundation/linked-list.ts';
-import { WakeUp } from '../../foundation/wake-up.ts';
 import { callPeer } from '../../net/peer-method.ts';
 import { PeerError, type Peers } from '../../net/peers.ts';
 import { QueueProbe } from './queue-probe.ts';

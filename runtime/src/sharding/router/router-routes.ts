@@ -7,8 +7,8 @@
  */
 import { z } from 'zod';
 import type { Topology, VshardGroups } from '../../contract/cluster-config.ts';
+import { WakeUp } from '../../foundation/async/wake-up.ts';
 import type { Clock } from '../../foundation/clock.ts';
-import { WakeUp } from '../../foundation/wake-up.ts';
 import type { CallLeader } from '../buckets/bucket-storage.ts';
 import { bucketMethods } from '../peer-methods.ts';
 import { BucketRoutes, type OwnedRange } from './core/bucket-routes.ts';

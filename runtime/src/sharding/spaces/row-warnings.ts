@@ -5,7 +5,7 @@
  * uses a row of another is logged once per function and space. In a correct call, the checks cost one comparison per
  * row, and one hash per key that is not found.
  */
-import { applicationCallSite } from '../../foundation/call-site.ts';
+import { applicationCallSite } from '../../foundation/guards/call-site.ts';
 import type { Logger } from '../../foundation/logger.ts';
 import { bucketFieldIn } from '../../storage/core/buckets/sharding-metadata.ts';
 import type { Reader } from '../../storage/core/engine.ts';

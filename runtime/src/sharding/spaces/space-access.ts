@@ -1,7 +1,7 @@
 /** The space API for roles, which converts between the storage's tuples and objects keyed by field name. */
 
 import { ClusterError } from '../../foundation/errors.ts';
-import { keepGuard } from '../../foundation/running-code.ts';
+import { keepGuard } from '../../foundation/guards/running-code.ts';
 import type {
   AtomicRows,
   Space,

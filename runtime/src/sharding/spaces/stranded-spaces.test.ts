@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { Condition } from '../../foundation/condition.ts';
+import { Condition } from '../../foundation/async/condition.ts';
 import { silentLogger } from '../../foundation/logger.ts';
 import { MemoryEngine } from '../../storage/core/memory/memory-engine.ts';
 import { typedCalls } from '../../test-doubles/protocol/typed-calls.ts';

@@ -8,8 +8,8 @@
  */
 
 import type { Issue } from '../../contract/instance-status.ts';
+import type { Condition } from '../../foundation/async/condition.ts';
 import type { Clock } from '../../foundation/clock.ts';
-import type { Condition } from '../../foundation/condition.ts';
 import type { Logger } from '../../foundation/logger.ts';
 import { serve } from '../../net/peer-method.ts';
 import type { InternalHandlers } from '../../net/peers.ts';

@@ -6,8 +6,8 @@
  * section of the cluster config created the index.
  */
 
+import type { Condition } from '../../foundation/async/condition.ts';
 import type { Clock } from '../../foundation/clock.ts';
-import type { Condition } from '../../foundation/condition.ts';
 import type { Logger } from '../../foundation/logger.ts';
 import type { Reader } from '../../storage/core/engine.ts';
 import { isOwnSpace } from '../../storage/core/spaces/own-spaces.ts';

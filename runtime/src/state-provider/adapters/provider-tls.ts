@@ -5,7 +5,7 @@
 import { X509Certificate } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
 import path from 'node:path';
-import { TLS_FILES, type TlsBundle } from '../../contract/tls-files.ts';
+import { TLS_FILES, type TlsBundle } from '../../contract/security/tls-files.ts';
 
 /** Without `ca`, the system's CAs are trusted. Without `cert` and `key`, no client certificate is presented. */
 export type ProviderTls = Partial<Record<keyof TlsBundle, Buffer>>;

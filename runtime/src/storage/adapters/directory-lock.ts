@@ -12,8 +12,8 @@ import { randomUUID } from 'node:crypto';
 import { readdirSync, realpathSync, rmSync } from 'node:fs';
 import { connect, createServer, type Server } from 'node:net';
 import path from 'node:path';
-import { requireUnix } from '../../foundation/platform.ts';
-import { shortPathTo } from '../../foundation/socket-path.ts';
+import { requireUnix } from '../../foundation/node/platform.ts';
+import { shortPathTo } from '../../foundation/node/socket-path.ts';
 
 const FLAG = /^\.lock-[0-9a-f]{8}$/;
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { shareOf } from '../../contract/capacity.ts';
+import { shareOf } from '../../contract/capacity/capacity.ts';
 import { diskUsage, isDiskFull, nextCheckMs, wantedReserveBytes } from './disk-room.ts';
 
 const MIB = 1024 ** 2;

@@ -3,7 +3,7 @@
  * taking snapshots (`snapshot/require-room.ts`), and then stops accepting rows. The space that is left at that point is
  * for the writes in flight, the config and the instance's own state.
  */
-import type { Usage } from '../../contract/capacity.ts';
+import type { Usage } from '../../contract/capacity/capacity.ts';
 
 interface Space {
   readonly freeBytes: number;

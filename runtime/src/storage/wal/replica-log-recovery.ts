@@ -6,8 +6,9 @@
  * release also stops the start and is left untouched, because it may be entirely valid. If the snapshot already has all
  * rows of a segment, only the segment's header is read.
  */
+
+import { inSlices, type SliceOptions } from '../../foundation/async/slices.ts';
 import { ClusterError } from '../../foundation/errors.ts';
-import { inSlices, type SliceOptions } from '../../foundation/slices.ts';
 import type { Disk } from '../disk.ts';
 import {
   type Batch,

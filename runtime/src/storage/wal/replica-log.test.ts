@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { ClusterError } from '../../foundation/errors.ts';
-import { crc32 } from '../../foundation/native-bytes.ts';
+import { crc32 } from '../../foundation/node/native-bytes.ts';
 import { SimulatedDisk } from '../../test-doubles/simulated/simulated-disk.ts';
 import { SeededRandom } from '../../testing/seeded-random.ts';
 import { SimulatedClock } from '../../testing/simulated-clock.ts';

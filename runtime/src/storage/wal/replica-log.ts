@@ -11,8 +11,8 @@
 
 import type { Position } from '../../contract/instance-status.ts';
 import { assert } from '../../foundation/assert.ts';
-import { Exclusive } from '../../foundation/exclusive.ts';
-import type { SliceOptions } from '../../foundation/slices.ts';
+import { Exclusive } from '../../foundation/async/exclusive.ts';
+import type { SliceOptions } from '../../foundation/async/slices.ts';
 import type { AppendFile, Disk } from '../disk.ts';
 import {
   type Batch,

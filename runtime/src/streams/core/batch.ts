@@ -1,8 +1,8 @@
 /** A batch of events as a storage hands it out, with rows still in MessagePack. */
 import { z } from 'zod';
 import type { Sections } from '../../contract/cluster-config.ts';
-import { setRestoreRecordsOf } from '../../contract/replica-set-restore.ts';
-import { crc32 } from '../../foundation/native-bytes.ts';
+import { setRestoreRecordsOf } from '../../contract/recovery/replica-set-restore.ts';
+import { crc32 } from '../../foundation/node/native-bytes.ts';
 import { restoreOf } from '../../jobs/core/paused.ts';
 import type { EventTuple, Layout } from '../../storage/core/capture/stream-spaces.ts';
 

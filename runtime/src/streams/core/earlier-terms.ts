@@ -1,6 +1,6 @@
 /** Decides from a replica set's terms whether a stream can go on where an earlier leader left it. */
 import type { Sections } from '../../contract/cluster-config.ts';
-import { setRestoreRecordsOf } from '../../contract/replica-set-restore.ts';
+import { setRestoreRecordsOf } from '../../contract/recovery/replica-set-restore.ts';
 import type { TermRun } from '../../storage/wal/core/term-history.ts';
 
 /**

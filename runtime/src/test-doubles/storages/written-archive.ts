@@ -10,9 +10,9 @@ import {
   type SavedConfig,
 } from '../../backup/core/layout.ts';
 import type { Codec, ListHints, ObjectStore } from '../../backup/object-store.ts';
-import { backupIdOf } from '../../contract/backup.ts';
 import { vshardGroupSchema } from '../../contract/cluster-config.ts';
 import type { Position } from '../../contract/instance-status.ts';
+import { backupIdOf } from '../../contract/recovery/backup.ts';
 import type { Batch } from '../../storage/wal/core/log-format.ts';
 
 const KEYS_PER_PAGE = 1000;

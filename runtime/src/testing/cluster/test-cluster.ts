@@ -1,6 +1,6 @@
 /** A cluster of real processes on loopback, for the integration tests of an application. */
 import type { InstanceStatus } from '../../contract/instance-status.ts';
-import { loadYaml } from '../../contract/yaml.ts';
+import { loadYaml } from '../../contract/parsing/yaml.ts';
 import { type Answer, bodyOf, COOKIE, type RequestOptions, sendAsAdmin } from '../admin-request.ts';
 import type { ClusterPlan } from './cluster-options.ts';
 import { waitFor } from './form-cluster.ts';

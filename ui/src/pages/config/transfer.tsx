@@ -1,6 +1,6 @@
 /** Uploads and downloads of config files. */
 import type { ReactNode } from 'react';
-import { decodeText } from '../../../../runtime/src/contract/yaml.ts';
+import { decodeText } from '../../../../runtime/src/contract/parsing/yaml.ts';
 import { send } from '../../api/client.ts';
 import { ask } from '../../components/ask.tsx';
 import { messageOf } from '../../format.ts';

@@ -4,7 +4,7 @@
  */
 import { type OutputUnit, type Schema, Validator } from '@cfworker/json-schema';
 import { isMap, isNode, isScalar, isSeq, parseDocument } from 'yaml';
-import { loadYaml } from '../../../../runtime/src/contract/yaml.ts';
+import { loadYaml } from '../../../../runtime/src/contract/parsing/yaml.ts';
 import { messageOf } from '../../format.ts';
 
 export interface Problem {

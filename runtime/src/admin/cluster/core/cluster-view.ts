@@ -1,7 +1,7 @@
 /** Combines the config, gossip and the instances' reports into one view of the cluster. */
 import { leaderOrder } from '../../../config/core/topology/leader-order.ts';
+import type { LedReplicaSet } from '../../../contract/admin/failover-overview.ts';
 import type { ReplicaSetConfig, Server, Topology } from '../../../contract/cluster-config.ts';
-import type { LedReplicaSet } from '../../../contract/failover-overview.ts';
 import type { GossipView } from '../../../contract/instance-status.ts';
 import { describeFailover } from '../../../failover/core/describe-failover.ts';
 import type { GossipEntry } from '../../../membership/core/entry.ts';

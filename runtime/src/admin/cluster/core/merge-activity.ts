@@ -2,7 +2,7 @@
  * Combines the load measurements of several instances. Rates and sizes are summed; for latency, CPU usage and
  * replication lag, the highest value is used.
  */
-import type { ActivityPoint } from '../../../contract/activity.ts';
+import type { ActivityPoint } from '../../../contract/admin/activity.ts';
 
 export function mergeActivity(histories: readonly (readonly ActivityPoint[])[]): ActivityPoint[] {
   const byTime = new Map<number, ActivityPoint>();

@@ -6,7 +6,7 @@ import {
   type JobRun,
   type JobRuns,
   SLOW_RUN_MS,
-} from '../../../contract/function-stats.ts';
+} from '../../../contract/admin/function-stats.ts';
 
 export interface Reply<Figures> {
   readonly instance: string;

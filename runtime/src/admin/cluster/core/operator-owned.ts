@@ -2,8 +2,7 @@
 import { aclOf } from '../../../auth/core/auth-sections.ts';
 import { sameJson } from '../../../config/core/canonical-json.ts';
 import { membersOf, originsOf } from '../../../config/core/secret-sections.ts';
-import { BACKUP_CREDENTIALS_SECTION, BACKUP_SECTION } from '../../../contract/backup.ts';
-import { REPLICAS_LABEL } from '../../../contract/bucket-intake.ts';
+import { REPLICAS_LABEL } from '../../../contract/capacity/bucket-intake.ts';
 import {
   type FailoverConfig,
   ORIGINS_SECTION,
@@ -17,6 +16,7 @@ import {
   vshardGroupsSchema,
 } from '../../../contract/cluster-config.ts';
 import type { Json } from '../../../contract/json.ts';
+import { BACKUP_CREDENTIALS_SECTION, BACKUP_SECTION } from '../../../contract/recovery/backup.ts';
 import { ClusterError } from '../../../foundation/errors.ts';
 
 /**

@@ -1,7 +1,7 @@
 /** Runs console statements in the instance's own JavaScript context, with variables that belong to one session. */
 import { format, inspect } from 'node:util';
 import { constants, runInThisContext } from 'node:vm';
-import type { ConsoleResult } from '../../../contract/console.ts';
+import type { ConsoleResult } from '../../../contract/admin/console.ts';
 import { GUARD, HANDLE, type Statement } from '../compile-statement.ts';
 import type { ConsoleSession } from '../console-service.ts';
 

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { topologySchema } from '../../../contract/cluster-config.ts';
 import type { InstanceStatus } from '../../../contract/instance-status.ts';
-import type { SetRestoreRecord } from '../../../contract/replica-set-restore.ts';
+import type { SetRestoreRecord } from '../../../contract/recovery/replica-set-restore.ts';
 import { findRestore, replaceMembers, requireLost, type SurveyedSet } from './lost-sets.ts';
 
 const uuidOf = (last: number): string => `00000000-0000-4000-8000-00000000000${last}`;

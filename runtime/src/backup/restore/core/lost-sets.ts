@@ -7,8 +7,8 @@
  */
 import type { ReplicaSetConfig, Server, Topology } from '../../../contract/cluster-config.ts';
 import type { InstanceStatus } from '../../../contract/instance-status.ts';
-import { hasNeverSynced } from '../../../contract/never-synced.ts';
-import type { SetRestoreRecord } from '../../../contract/replica-set-restore.ts';
+import { hasNeverSynced } from '../../../contract/recovery/never-synced.ts';
+import type { SetRestoreRecord } from '../../../contract/recovery/replica-set-restore.ts';
 import { ClusterError } from '../../../foundation/errors.ts';
 
 export interface Member {

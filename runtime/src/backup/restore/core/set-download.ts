@@ -1,8 +1,8 @@
 /** Describes what an empty instance must download when its replica set is restored into the running cluster. */
 import { z } from 'zod';
-import { restoreRequestSchema } from '../../../contract/backup.ts';
 import { uuidSchema } from '../../../contract/cluster-config.ts';
-import { RESTORE_TERM_STEP } from '../../../contract/restore-term.ts';
+import { restoreRequestSchema } from '../../../contract/recovery/backup.ts';
+import { RESTORE_TERM_STEP } from '../../../contract/recovery/restore-term.ts';
 import { bucketStatuses } from '../../../contract/sharding.ts';
 import type { BucketRow } from '../../../storage/core/buckets/bucket-row.ts';
 

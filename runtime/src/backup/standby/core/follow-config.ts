@@ -4,7 +4,6 @@ import { aclOf } from '../../../auth/core/auth-sections.ts';
 import { sameJson } from '../../../config/core/canonical-json.ts';
 import { vshardGroupsOf } from '../../../config/core/read-sections.ts';
 import { membersOf, originsOf } from '../../../config/core/secret-sections.ts';
-import { restoredSetName } from '../../../contract/backup.ts';
 import {
   type Sections,
   SOURCES_SECTION,
@@ -12,7 +11,12 @@ import {
   type VshardGroups,
 } from '../../../contract/cluster-config.ts';
 import type { Json } from '../../../contract/json.ts';
-import { type FollowedSet, type StandbySection, whyFrozen } from '../../../contract/site.ts';
+import { restoredSetName } from '../../../contract/recovery/backup.ts';
+import {
+  type FollowedSet,
+  type StandbySection,
+  whyFrozen,
+} from '../../../contract/recovery/site.ts';
 import { ClusterError } from '../../../foundation/errors.ts';
 import { BEFORE_ALL } from '../../../storage/wal/core/term-history.ts';
 import type { ArchivedConfigHeader } from '../../core/layout.ts';

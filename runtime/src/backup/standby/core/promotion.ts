@@ -1,9 +1,10 @@
 /** Decides whether a standby may be promoted, and builds the config with which it then accepts writes. */
-import { RESTORED_SECTION } from '../../../contract/backup.ts';
+
+import { PAUSED_SECTION } from '../../../contract/admin/jobs.ts';
 import { type Sections, STANDBY_SECTION } from '../../../contract/cluster-config.ts';
 import type { Position } from '../../../contract/instance-status.ts';
-import { PAUSED_SECTION } from '../../../contract/jobs.ts';
-import type { StandbySection, Takeover } from '../../../contract/site.ts';
+import { RESTORED_SECTION } from '../../../contract/recovery/backup.ts';
+import type { StandbySection, Takeover } from '../../../contract/recovery/site.ts';
 import { withPause } from '../../../jobs/core/paused.ts';
 import { isoTime, type SetSeal } from '../../core/layout.ts';
 import { hasReached } from './choose-cut.ts';

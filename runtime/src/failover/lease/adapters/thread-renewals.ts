@@ -14,7 +14,7 @@ import {
   type Worker,
 } from 'node:worker_threads';
 import type { StateProviderConfig } from '../../../contract/cluster-config.ts';
-import { startSmallThread } from '../../../foundation/small-thread.ts';
+import { startSmallThread } from '../../../foundation/node/small-thread.ts';
 import type {
   LeaseRenewals,
   RenewalTarget,

@@ -1,8 +1,8 @@
 /** The entry point of the thread that renews one lease. The main thread starts it for that lease, and terminates it. */
 import { workerData } from 'node:worker_threads';
 import { type Clock, systemClock } from '../../../foundation/clock.ts';
+import { shrinkHeap } from '../../../foundation/node/shrink-heap.ts';
 import { systemRandom } from '../../../foundation/random.ts';
-import { shrinkHeap } from '../../../foundation/shrink-heap.ts';
 import { createStateProvider } from '../../../state-provider/adapters/create-state-provider.ts';
 import type { RenewalTask } from '../lease-renewals.ts';
 import { runRenewals } from '../renewal-loop.ts';

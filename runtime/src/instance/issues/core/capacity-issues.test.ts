@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import type { Capacity } from '../../../contract/capacity.ts';
+import type { Capacity } from '../../../contract/capacity/capacity.ts';
 import { capacityIssues } from './capacity-issues.ts';
 
 const stream = (used: number, isRejecting = false): Capacity[] => [

@@ -1,5 +1,5 @@
 /** Raises a warning for each bounded resource that is nearly full, and a critical issue once requests fail for it. */
-import { CAPACITY_TOPIC, type Capacity, shareOf } from '../../../contract/capacity.ts';
+import { CAPACITY_TOPIC, type Capacity, shareOf } from '../../../contract/capacity/capacity.ts';
 import type { Issue } from '../../../contract/instance-status.ts';
 
 /** The alert TonearmCapacityLow has the same threshold. */

@@ -5,9 +5,9 @@ import {
   COORDINATOR_ROLE,
   hasCoordinatorRole,
 } from '../../../config/core/topology/coordinator-role.ts';
+import { MEMORY_SHARE_MAX } from '../../../contract/capacity/memory-use.ts';
 import type { Topology } from '../../../contract/cluster-config.ts';
 import type { GossipView, Issue } from '../../../contract/instance-status.ts';
-import { MEMORY_SHARE_MAX } from '../../../contract/memory-use.ts';
 
 export interface ClusterView {
   readonly topology: Topology;

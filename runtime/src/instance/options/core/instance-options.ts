@@ -4,14 +4,14 @@
  * An option that is not in the table belongs to the application.
  */
 
-import { hostPortSchema, uuidSchema } from '../../../contract/cluster-config.ts';
-import type { GuestAccess } from '../../../contract/identity.ts';
 import {
   effectiveMemoryLimit,
   ROW_MEMORY_MIN_BYTES,
   rowMemoryFor,
-} from '../../../contract/memory-limit.ts';
-import { type TlsMode, tlsClientModes, tlsModes } from '../../../contract/tls.ts';
+} from '../../../contract/capacity/memory-limit.ts';
+import { hostPortSchema, uuidSchema } from '../../../contract/cluster-config.ts';
+import type { GuestAccess } from '../../../contract/identity.ts';
+import { type TlsMode, tlsClientModes, tlsModes } from '../../../contract/security/tls.ts';
 import { castOption, OptionError, type OptionType } from './cast-option.ts';
 import { normalizeOptionName, type OptionValue } from './parse-options.ts';
 

@@ -5,7 +5,7 @@
  * this order, highest first: the command line, `TONEARM_*`, `TARANTOOL_*`, the file, and the application's code.
  */
 
-import { WrittenScalar } from '../../../contract/yaml.ts';
+import { WrittenScalar } from '../../../contract/parsing/yaml.ts';
 
 export interface ParsedArguments {
   readonly options: ReadonlyMap<string, string>;

@@ -9,8 +9,8 @@ import { readFileSync, realpathSync } from 'node:fs';
 import { createRequire, registerHooks, stripTypeScriptTypes } from 'node:module';
 import path from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
+import { within } from '../../../foundation/async/within.ts';
 import { systemClock } from '../../../foundation/clock.ts';
-import { within } from '../../../foundation/within.ts';
 import { type ErrorPlace, excerptOf, placeInStack } from '../core/error-place.ts';
 
 const RUNTIME_URL = new URL('../../../', import.meta.url).href;

@@ -8,7 +8,7 @@
  */
 import type { Socket } from 'node:dgram';
 import type { MessagePort } from 'node:worker_threads';
-import type { WORD } from '../../../foundation/watch-words.ts';
+import type { WORD } from '../../../foundation/guards/watch-words.ts';
 import type { Audience, StallNotice } from '../../../membership/stall-notices.ts';
 
 export interface WatchdogData {

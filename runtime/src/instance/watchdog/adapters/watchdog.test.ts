@@ -20,10 +20,10 @@ function start(t: TestContext, program: string) {
     import { writeSync } from 'node:fs';
     import { setTimeout as sleep } from 'node:timers/promises';
     import { createLogger } from ${source('../../../foundation/logger.ts')};
-    import { keepGuard, runGuarded, runNamed } from ${source('../../../foundation/running-code.ts')};
+    import { keepGuard, runGuarded, runNamed } from ${source('../../../foundation/guards/running-code.ts')};
     import { runHandler } from ${source('../../../jobs/run-handler.ts')};
     import { systemClock } from ${source('../../../foundation/clock.ts')};
-    import { markCritical, WORD, watchWords } from ${source('../../../foundation/watch-words.ts')};
+    import { markCritical, WORD, watchWords } from ${source('../../../foundation/guards/watch-words.ts')};
     import { MemoryEngine } from ${source('../../../storage/core/memory/memory-engine.ts')};
     import { startWatchdog } from ${source('./watchdog.ts')};
     const say = (line) => writeSync(1, JSON.stringify(line) + '\\n');

@@ -6,19 +6,19 @@ import { readFileSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { setFlagsFromString } from 'node:v8';
 import { MessageChannel } from 'node:worker_threads';
-import { BLAMELESS_BYTES, CEILING_SHARE } from '../../../foundation/budget.ts';
-import { collectSoon } from '../../../foundation/collect-soon.ts';
-import type { LogFields, Logger } from '../../../foundation/logger.ts';
+import { BLAMELESS_BYTES, CEILING_SHARE } from '../../../foundation/guards/budget.ts';
 import {
   blameHandler,
   installGuard,
   type RunLimits,
   runNames,
-} from '../../../foundation/running-code.ts';
-import { collectNow } from '../../../foundation/shrink-heap.ts';
-import { startSmallThread } from '../../../foundation/small-thread.ts';
-import { currentHandler } from '../../../foundation/stray-errors.ts';
-import { WORD, watchWords as words } from '../../../foundation/watch-words.ts';
+} from '../../../foundation/guards/running-code.ts';
+import { currentHandler } from '../../../foundation/guards/stray-errors.ts';
+import { WORD, watchWords as words } from '../../../foundation/guards/watch-words.ts';
+import type { LogFields, Logger } from '../../../foundation/logger.ts';
+import { collectSoon } from '../../../foundation/node/collect-soon.ts';
+import { collectNow } from '../../../foundation/node/shrink-heap.ts';
+import { startSmallThread } from '../../../foundation/node/small-thread.ts';
 import { type Audience, type Stall, stallSchema } from '../../../membership/stall-notices.ts';
 import { markCriticalSections } from '../critical-sections.ts';
 import { type WatchdogData, watch } from './watchdog-thread.ts';

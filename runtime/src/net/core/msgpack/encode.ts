@@ -6,7 +6,7 @@
  */
 
 import { assert } from '../../../foundation/assert.ts';
-import { copyBytes } from '../../../foundation/native-bytes.ts';
+import { copyBytes } from '../../../foundation/node/native-bytes.ts';
 import { DateTime, dateTimeBytes } from '../values/datetime.ts';
 import { Decimal, decimalBytes } from '../values/decimal.ts';
 import { EncodedValue, MapEntries } from '../values/encoded-value.ts';

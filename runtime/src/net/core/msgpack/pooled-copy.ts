@@ -6,7 +6,7 @@
  * bytes is a view of a shared pool, as Node's buffers are. The drawback is that one live copy prevents its whole pool
  * from being freed.
  */
-import { copyBytes } from '../../../foundation/native-bytes.ts';
+import { copyBytes } from '../../../foundation/node/native-bytes.ts';
 
 export const IN_HEAP_BYTES = 64;
 /**

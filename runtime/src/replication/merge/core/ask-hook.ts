@@ -1,5 +1,5 @@
 /** Asks the roles to resolve the conflict of one row, and checks their answer. */
-import type { MergeConflict, MergeResolution } from '../../../contract/merge.ts';
+import type { MergeConflict, MergeResolution } from '../../../contract/admin/merge.ts';
 import { decode } from '../../../net/core/msgpack/decode.ts';
 import { MsgpackWriter } from '../../../net/core/msgpack/encode.ts';
 import type { MemoryEngine } from '../../../storage/core/memory/memory-engine.ts';

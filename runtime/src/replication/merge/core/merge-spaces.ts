@@ -4,7 +4,7 @@
  * `_merge` has one row for each lost term, which says how far the term has been merged. `_merge_conflict` has one row for
  * each transaction that was not applied, and `_merge_changes` has its changes, in parts because a tuple's size is limited.
  */
-import type { ConflictReason } from '../../../contract/merge.ts';
+import type { ConflictReason } from '../../../contract/admin/merge.ts';
 import { decode } from '../../../net/core/msgpack/decode.ts';
 import { encode } from '../../../net/core/msgpack/encode.ts';
 import type { Tuple } from '../../../net/core/values/values.ts';

@@ -1,5 +1,5 @@
 /** Describes a conflict for its user: each lost row as it was written, beside the current row with its key. */
-import type { ListedConflict } from '../../../contract/merge.ts';
+import type { ListedConflict } from '../../../contract/admin/merge.ts';
 import { decode } from '../../../net/core/msgpack/decode.ts';
 import type { Reader } from '../../../storage/core/engine.ts';
 import type { MemoryEngine } from '../../../storage/core/memory/memory-engine.ts';

@@ -4,8 +4,8 @@
  * Every check that needs no data happens here, so that an instance without data also rejects an invalid schema.
  */
 
-import { brokenRule } from '../../../contract/broken-rule.ts';
-import { loadYaml, YamlError } from '../../../contract/yaml.ts';
+import { brokenRule } from '../../../contract/parsing/broken-rule.ts';
+import { loadYaml, YamlError } from '../../../contract/parsing/yaml.ts';
 import { didYouMean } from '../../../foundation/suggest.ts';
 import type { Collation } from '../../../net/core/values/collations.ts';
 import { type Sharding, shardingOf } from '../../../sharding/core/space-sharding.ts';

@@ -2,8 +2,9 @@
  * Adds to a leader's list the migrations that have stopped a rollout. A leader with the old code has no record of a
  * migration that was withdrawn or that does not fit, so its list alone would show that all is done.
  */
+
+import type { MigrationView } from '../../../contract/admin/migrations.ts';
 import type { InstanceStatus } from '../../../contract/instance-status.ts';
-import type { MigrationView } from '../../../contract/migrations.ts';
 
 export function withBlocked(
   ofLeader: readonly MigrationView[],

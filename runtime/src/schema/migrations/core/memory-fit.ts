@@ -6,7 +6,7 @@
  * and one that it accepts narrowly may still run out of memory.
  */
 import { z } from 'zod';
-import { rowMemoryFor } from '../../../contract/memory-limit.ts';
+import { rowMemoryFor } from '../../../contract/capacity/memory-limit.ts';
 import { blockBytes } from '../../../storage/core/memory/arena.ts';
 import { isHashable } from '../../../storage/core/memory/indexes/raw-hash.ts';
 import { writableBytes } from '../../../storage/core/memory/memory-budget.ts';

@@ -16,7 +16,7 @@ import type { DatabaseLogins } from '../../../auth/database-logins.ts';
 import type { FailedLogins } from '../../../auth/failed-logins.ts';
 import type { LoginCodes } from '../../../auth/login-codes.ts';
 import { callerOf, checksGrants, type Identify } from '../../../auth/route-rights.ts';
-import type { LoginCode } from '../../../contract/web-ui.ts';
+import type { LoginCode } from '../../../contract/admin/web-ui.ts';
 import type { Events } from '../../../events/events.ts';
 import { ClusterError } from '../../../foundation/errors.ts';
 import type { AuthPlugins } from './auth-plugins.ts';

@@ -7,7 +7,7 @@
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
 import type { BrowserCall, Verdict } from '../../../contract/browser-protocol.ts';
-import { parseBody } from '../../../contract/parse-body.ts';
+import { parseBody } from '../../../contract/parsing/parse-body.ts';
 import { isOwnError } from '../../../foundation/app-error.ts';
 import { systemClock } from '../../../foundation/clock.ts';
 import { ClusterError } from '../../../foundation/errors.ts';

@@ -4,7 +4,7 @@
  */
 import { z } from 'zod';
 import type { BrowserFailure, BrowserWatch } from '../../../contract/browser-protocol.ts';
-import { parseBody } from '../../../contract/parse-body.ts';
+import { parseBody } from '../../../contract/parsing/parse-body.ts';
 import { systemClock } from '../../../foundation/clock.ts';
 import { ClusterError } from '../../../foundation/errors.ts';
 import { systemRandom } from '../../../foundation/random.ts';

@@ -1,8 +1,8 @@
 /** Queries and mutations of config files, the DDL schema and events. */
 import { hasRight } from '../../../auth/core/identity.ts';
+import type { ConfigOutcome } from '../../../contract/admin/config-files.ts';
+import type { EventPage } from '../../../contract/admin/events.ts';
 import type { ConfigVersion } from '../../../contract/cluster-config.ts';
-import type { ConfigOutcome } from '../../../contract/config-files.ts';
-import type { EventPage } from '../../../contract/events.ts';
 import { EVENTS_PER_PAGE_MAX } from '../../../contract/operations/monitoring.ts';
 import { ClusterError } from '../../../foundation/errors.ts';
 import { type Bindings, field, type Request } from './operation.ts';

@@ -8,7 +8,7 @@ import type {
   Token,
   User,
   UserChanges,
-} from '../../../contract/users.ts';
+} from '../../../contract/security/users.ts';
 import { type Bindings, field, type Request } from './operation.ts';
 
 interface Named {

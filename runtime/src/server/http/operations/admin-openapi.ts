@@ -3,7 +3,7 @@
  * is not loaded until the OpenAPI document is first requested.
  */
 import { z } from 'zod';
-import { errorBodySchema } from '../../../contract/error-body.ts';
+import { errorBodySchema } from '../../../contract/admin/error-body.ts';
 import type { Declaration } from '../../../contract/operations/declaration.ts';
 import { declarationOf, operationNames } from '../../../contract/operations/table.ts';
 import type { DeclaredRoute } from '../enforce-rights.ts';

@@ -1,7 +1,7 @@
 /** Serves `GET /admin/events/stream`, which sends the cluster's events as server-sent events. */
 import { PassThrough } from 'node:stream';
 import { eventQueryOf } from '../../../admin/operations/monitoring.ts';
-import type { ClusterEvent } from '../../../contract/events.ts';
+import type { ClusterEvent } from '../../../contract/admin/events.ts';
 import type { EventFilter, Events } from '../../../events/events.ts';
 import { systemClock } from '../../../foundation/clock.ts';
 import type { HttpHandler } from './http-handler.ts';

@@ -5,7 +5,7 @@
 import type { FastifyError, FastifyInstance } from 'fastify';
 import type { Operations } from '../../../admin/operations/operations.ts';
 import { graphqlRequestSchema } from '../../../contract/operations/api.ts';
-import { parseBody } from '../../../contract/parse-body.ts';
+import { parseBody } from '../../../contract/parsing/parse-body.ts';
 import { ClusterError } from '../../../foundation/errors.ts';
 import type { Logger } from '../../../foundation/logger.ts';
 import { asClusterError } from '../../../net/internal-calls.ts';

@@ -5,8 +5,8 @@
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { ConsoleApi } from '../../../admin/console/console-service.ts';
-import { consoleSessionSchema } from '../../../contract/console.ts';
-import { parseBody } from '../../../contract/parse-body.ts';
+import { consoleSessionSchema } from '../../../contract/admin/console.ts';
+import { parseBody } from '../../../contract/parsing/parse-body.ts';
 import type { CrudRouter } from '../../../crud/router/crud-router.ts';
 import { type Auth, sessionHandlers } from '../auth/session-handlers.ts';
 import { declaredRoutes } from '../enforce-rights.ts';

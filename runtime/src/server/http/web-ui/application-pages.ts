@@ -1,6 +1,6 @@
 /** Pages that an application adds to the Web UI. */
 import { existsSync } from 'node:fs';
-import { builtInPages } from '../../../contract/web-ui.ts';
+import { builtInPages } from '../../../contract/admin/web-ui.ts';
 
 export interface WebUiPage {
   /** The page's address is `/admin#/<name>`. Lowercase letters, digits and `-`. */

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { EventEmitter, once } from 'node:events';
 import { after, before, describe, it } from 'node:test';
-import type { BucketMap } from '../../../contract/rebalancer-overview.ts';
-import type { RowsPage, SpacesOverview } from '../../../contract/spaces.ts';
+import type { BucketMap } from '../../../contract/admin/rebalancer-overview.ts';
+import type { RowsPage, SpacesOverview } from '../../../contract/admin/spaces.ts';
 import { defineRole } from '../../../roles/api/define-role.ts';
 import { OneInstance } from '../../../testing/one-instance.ts';
 import { checkPages } from './application-pages.ts';

@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import path from 'node:path';
 import type { FastifyPluginAsync, FastifyReply, FastifyRequest } from 'fastify';
-import type { WebUiSettings } from '../../../contract/web-ui.ts';
+import type { WebUiSettings } from '../../../contract/admin/web-ui.ts';
 import { ClusterError } from '../../../foundation/errors.ts';
 import { routeOptionsOf } from '../operations/operation-routes.ts';
 import type { WebUiPage } from './application-pages.ts';

@@ -1,5 +1,5 @@
 /** Builds the status of a vshard group's rebalancer, and the issues (warnings for administrators) that it reports. */
-import { BUCKETS_DO_NOT_FIT } from '../../../contract/bucket-intake.ts';
+import { BUCKETS_DO_NOT_FIT } from '../../../contract/capacity/bucket-intake.ts';
 import type { VshardGroup } from '../../../contract/cluster-config.ts';
 import type { Issue } from '../../../contract/instance-status.ts';
 import type { RebalancerView } from '../../../contract/sharding.ts';

@@ -9,7 +9,7 @@
  * harm, because the destination rejects buckets before it is full. A leader that reports no figures, as those before
  * version 0.4.0, blocks nothing.
  */
-import { MEMORY_SHARE_MAX, usedShareOf } from '../../../contract/memory-use.ts';
+import { MEMORY_SHARE_MAX, usedShareOf } from '../../../contract/capacity/memory-use.ts';
 import type { BucketsView, PlannedMove } from '../../../contract/sharding.ts';
 import {
   type Intake,

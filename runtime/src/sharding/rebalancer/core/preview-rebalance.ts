@@ -1,6 +1,7 @@
 /** Previews what the rebalancer would move with the given weights, as one plan without concurrency limits. */
+
+import type { RebalancePreview } from '../../../contract/admin/rebalancer-overview.ts';
 import type { VshardGroup } from '../../../contract/cluster-config.ts';
-import type { RebalancePreview } from '../../../contract/rebalancer-overview.ts';
 import { describePlan, loadsOf, type ObservedReplicaSet } from './decide-rebalance.ts';
 import { findBlockers } from './find-blockers.ts';
 import { planRebalance, UNLIMITED } from './plan-rebalance.ts';

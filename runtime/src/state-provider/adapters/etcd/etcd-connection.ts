@@ -13,7 +13,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Etcd3, type IOptions } from 'etcd3';
-import { endingWith } from '../../../foundation/ending-with.ts';
+import { endingWith } from '../../../foundation/async/ending-with.ts';
 import type { EtcdAnswer } from '../../core/etcd-members.ts';
 import { readProviderTls } from '../provider-tls.ts';
 import { bypassProxy } from './bypass-proxy.ts';

@@ -10,7 +10,7 @@ import { randomUUID } from 'node:crypto';
 import type { Etcd3 } from 'etcd3';
 import type { ICompare, IKeyValue, IResponseHeader } from 'etcd3/lib/rpc.js';
 import type { StateProviderConfig } from '../../../contract/cluster-config.ts';
-import { endingWith } from '../../../foundation/ending-with.ts';
+import { endingWith } from '../../../foundation/async/ending-with.ts';
 import { judgeEtcdMembers, prevailingCluster } from '../../core/etcd-members.ts';
 import type {
   ProviderStore,

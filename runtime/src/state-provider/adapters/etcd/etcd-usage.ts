@@ -2,7 +2,7 @@
  * Reads an etcd member's database size and quota from its metrics endpoint. The metrics are used because every etcd
  * version serves them without special permissions.
  */
-import { Agent, connectWith, request } from '../../../foundation/http-client.ts';
+import { Agent, connectWith, request } from '../../../foundation/node/http-client.ts';
 import type { EtcdUsage } from '../../core/etcd-members.ts';
 import { readProviderTls } from '../provider-tls.ts';
 

@@ -6,7 +6,12 @@
 
 import { randomUUID } from 'node:crypto';
 import type { z } from 'zod';
-import { Agent, connectWith, type Dispatcher, request } from '../../../foundation/http-client.ts';
+import {
+  Agent,
+  connectWith,
+  type Dispatcher,
+  request,
+} from '../../../foundation/node/http-client.ts';
 import {
   readAnswerSchema,
   transactAnswerSchema,

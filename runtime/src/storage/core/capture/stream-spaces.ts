@@ -6,7 +6,7 @@
  * capture the stream, because the spaces are missing there.
  */
 
-import { crc32 } from '../../../foundation/native-bytes.ts';
+import { crc32 } from '../../../foundation/node/native-bytes.ts';
 import type { Tuple, Value } from '../../../net/core/values/values.ts';
 import { BUCKET_ID } from '../buckets/sharding-metadata.ts';
 import type { FieldType } from '../spaces/field-types.ts';

@@ -9,7 +9,7 @@
  * they get no new blocks, and moves their tuples into the holes of the others.
  */
 import { assert } from '../../../foundation/assert.ts';
-import { copyBytes } from '../../../foundation/native-bytes.ts';
+import { copyBytes } from '../../../foundation/node/native-bytes.ts';
 import type { MemoryBudget } from './memory-budget.ts';
 import { PageBuffers } from './page-buffers.ts';
 import * as sizes from './size-classes.ts';

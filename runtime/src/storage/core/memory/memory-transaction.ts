@@ -1,6 +1,6 @@
 /** A transaction of the memory engine. It takes and returns rows as JavaScript values. */
 
-import type { MemoryUse } from '../../../contract/memory-use.ts';
+import type { MemoryUse } from '../../../contract/capacity/memory-use.ts';
 import { assert } from '../../../foundation/assert.ts';
 import { ClusterError } from '../../../foundation/errors.ts';
 import { plainValue } from '../../../net/core/msgpack/decode-exact.ts';

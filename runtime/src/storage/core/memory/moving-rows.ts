@@ -6,7 +6,7 @@
  * and the receiver.
  */
 import { ClusterError } from '../../../foundation/errors.ts';
-import { crc32 } from '../../../foundation/native-bytes.ts';
+import { crc32 } from '../../../foundation/node/native-bytes.ts';
 import { decode } from '../../../net/core/msgpack/decode.ts';
 import { MsgpackWriter } from '../../../net/core/msgpack/encode.ts';
 import { skip } from '../../../net/core/msgpack/skip.ts';

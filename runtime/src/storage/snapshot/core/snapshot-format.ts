@@ -18,7 +18,7 @@
  */
 import type { Position } from '../../../contract/instance-status.ts';
 import { assert } from '../../../foundation/assert.ts';
-import { crc32 } from '../../../foundation/native-bytes.ts';
+import { crc32 } from '../../../foundation/node/native-bytes.ts';
 import { PAYLOAD_HEADROOM } from '../../core/row-writer.ts';
 import type { TermRun } from '../../wal/core/term-history.ts';
 

@@ -4,7 +4,7 @@ import path from 'node:path';
 import { describe, it } from 'node:test';
 import { crc32 as zlibCrc32 } from 'node:zlib';
 import fc from 'fast-check';
-import { crc32 } from '../../../foundation/native-bytes.ts';
+import { crc32 } from '../../../foundation/node/native-bytes.ts';
 import { RowCodec } from '../../core/rows.ts';
 import {
   type Batch,

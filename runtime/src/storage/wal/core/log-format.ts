@@ -14,7 +14,7 @@
  *         term 8, first sequence 8, row count 4, synced sequence 8, zero 4, payload.
  */
 import { assert } from '../../../foundation/assert.ts';
-import { crc32 } from '../../../foundation/native-bytes.ts';
+import { crc32 } from '../../../foundation/node/native-bytes.ts';
 import { PAYLOAD_HEADROOM } from '../../core/row-writer.ts';
 
 /** The rows of one WAL write: complete transactions of a single term. */

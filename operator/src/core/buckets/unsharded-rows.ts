@@ -1,0 +1,38 @@
+/**
+ * Blocks the removal of a storage replica set that has rows of its own in unsharded spaces, until a user accepts their
+ * loss. A drain moves only buckets, so it does not save such rows.
+ */
+import { ANNOTATIONS } from '../../api/names.ts';
+import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
+import { replicaSetUuidOf } from '../identity.ts';
+import { type ClusterSnapshot, statusOf } from '../snapshot.ts';
+import { writableLeader } from '../topology.ts';
+import { type Verdict, wait } from '../verdict.ts';
+import { acceptsLoss } from './drain.ts';
+
+/**
+ * Returns a verdict that blocks the removal of the drained replica set. Returns undefined if the removal loses no rows,
+ * or a user has accepted their loss.
+ */
+export function keepUnshardedRows(
+  snapshot: ClusterSnapshot,
+  replicaSet: ReplicaSet,
+): Verdict | undefined {
+  const { name } = replicaSet.metadata;
+  const uuid = replicaSetUuidOf(snapshot, replicaSet);
+  const leader = writableLeader(snapshot, uuid);
+  const spaces = leader === undefined ? undefined : statusOf(leader)?.strandedSpaces;
+  if (spaces === undefined || spaces?.length === 0 || acceptsLoss(snapshot, replicaSet))
+    return undefined;
+  if (spaces === null) {
+    const message =
+      `ReplicaSet ${name} has no buckets left, and will be removed once it has compared its ` +
+      'unsharded spaces with the other storages, which must run 0.3.0 or later.';
+    return wait('Draining', message);
+  }
+  const message =
+    `ReplicaSet ${name} has no buckets left, but stays because its unsharded spaces ${spaces.map((space) => `"${space}"`).join(', ')} ` +
+    'have rows that no other storage has. Copy the rows to another storage, truncate the spaces, or discard them with ' +
+    `kubectl annotate --overwrite trs/${name} ${ANNOTATIONS.acceptDataLoss}=${uuid}.`;
+  return { kind: 'refuse', reason: 'UnshardedRows', message };
+}

@@ -1,0 +1,149 @@
+/**
+ * Collects the sections of the cluster config that a Cluster's spec declares, such as the application's own settings.
+ * If several sources define a section, the last one wins, in this order: the entries of `spec.configFrom` as listed,
+ * then `spec.backup`, then `spec.config`.
+ */
+import { sameJson } from '@tonearm/runtime/config';
+import {
+  type Json,
+  ORIGINS_SECTION,
+  READ_ONLY_SECTION,
+  RESTORED_SETS_SECTION,
+  SITE_SECTION,
+  SOURCES_SECTION,
+  STANDBY_SECTION,
+} from '@tonearm/runtime/contract';
+import { SECTION_NAME, SECTION_NAME_RULE, SYSTEM_SECTIONS } from '../../api/names.ts';
+import { toJson } from '../config-draft.ts';
+import type { ClusterSnapshot, ConfigSource } from '../snapshot.ts';
+import type { Reason } from '../verdict.ts';
+
+export interface WantedSections {
+  readonly kind: 'sections';
+  readonly sections: Readonly<Record<string, Json>>;
+  /**
+   * Set if a config source has values that version 0.1.0 accepted and stored, but that are invalid now. The sections
+   * with those values stay as they are stored, and all other sections can still change.
+   */
+  readonly rejection?: Reason;
+}
+
+type Wanted = WantedSections | ({ readonly kind: 'unusable' } & Reason);
+
+export function wantedSections(
+  snapshot: Pick<ClusterSnapshot, 'cluster' | 'configSources'> &
+    Partial<Pick<ClusterSnapshot, 'config'>>,
+): Wanted {
+  const { cluster, configSources, config } = snapshot;
+  const strict = mergeSources(cluster, configSources);
+  if (strict.kind === 'sections' || config === undefined) return strict;
+  // Version 0.1.0 accepted YAML values that parsing alters, such as 00123, which it stored as 123. Such values are now
+  // rejected, and that would block changes to every section. So the sources are read again as 0.1.0 read them. If the
+  // rejected sections then equal the stored ones, the rejection is only reported, and blocks nothing.
+  const lenient = mergeSources(cluster, configSources.map(readAsBefore));
+  if (lenient.kind === 'unusable') return lenient;
+  const isStored = configSources
+    .flatMap((source) => (source.kind === 'unusable' ? (source.legacy?.rejected ?? []) : []))
+    .every((name) => sameJson(config.sections[name], lenient.sections[name]));
+  const { reason, message } = strict;
+  return isStored ? { ...lenient, rejection: { reason, message } } : strict;
+}
+
+function readAsBefore(source: ConfigSource): ConfigSource {
+  if (source.kind === 'read' || source.legacy === undefined) return source;
+  return { kind: 'read', name: source.name, sections: source.legacy.sections };
+}
+
+function mergeSources(
+  cluster: ClusterSnapshot['cluster'],
+  configSources: readonly ConfigSource[],
+): Wanted {
+  const own = { kind: 'read', name: 'spec.config', sections: cluster.spec.config ?? {} } as const;
+  const sections = new Map<string, Json>();
+  // Missing sources go last, so that the wait for them does not hide a mistake in another one.
+  const sources = [...configSources, own].toSorted(
+    (a, b) => Number('isMissing' in a) - Number('isMissing' in b),
+  );
+  for (const source of sources) {
+    if (source.kind === 'unusable') {
+      const message = `${source.field ?? 'spec.configFrom'}: ${source.name} ${source.reason}`;
+      return {
+        kind: 'unusable',
+        reason: 'ConfigSourceUnusable',
+        message,
+        ...(source.isMissing && { missing: source.name }),
+      };
+    }
+    for (const [key, value] of Object.entries(source.sections)) {
+      const name = sectionOf(key);
+      const refusal = refuseName(name);
+      if (refusal !== undefined) {
+        const { reason, message } = refusal;
+        return { kind: 'unusable', reason, message: `${source.name}: ${message}` };
+      }
+      sections.set(name, toJson(value));
+    }
+  }
+  // A null value means that the section does not exist.
+  const present = [...sections].filter(([, value]) => value !== null);
+  return { kind: 'sections', sections: Object.fromEntries(present) };
+}
+
+/**
+ * Returns the name of the source of each declared config section. Instances use it to mask sections that come from a
+ * Secret, and to tell a user who edits a section where it is declared.
+ */
+export function sectionOrigins(
+  { cluster, configSources }: Pick<ClusterSnapshot, 'cluster' | 'configSources'>,
+  wanted: WantedSections,
+): Readonly<Record<string, string>> {
+  const own = { name: 'spec.config', sections: cluster.spec.config ?? {} };
+  const origins = [...configSources.filter((source) => source.kind === 'read'), own].flatMap(
+    (source) => Object.keys(source.sections).map((key) => [sectionOf(key), source.name] as const),
+  );
+  return Object.fromEntries(origins.filter(([name]) => Object.hasOwn(wanted.sections, name)));
+}
+
+function sectionOf(key: string): string {
+  return key.endsWith('.yml') ? key.slice(0, -'.yml'.length) : key;
+}
+
+/**
+ * Returns the names of the config sections that the operator manages, for the Cluster's status. These are the sections
+ * that the spec declares now, and those that it declared earlier and that are still in the config.
+ */
+export function managedSections(snapshot: ClusterSnapshot): readonly string[] {
+  const wanted = wantedSections(snapshot);
+  const recorded = snapshot.cluster.status?.managedSections ?? [];
+  if (wanted.kind === 'unusable') return recorded;
+  const { config } = snapshot;
+  // If no instance has reported the config, all recorded names are kept, because those sections may still exist.
+  const left = recorded.filter((name) => !config || config.sections[name] !== undefined);
+  return [...new Set([...Object.keys(wanted.sections), ...left])].toSorted();
+}
+
+/**
+ * Rejects a reserved or invalid section name. The CRD cannot do that, because it sees neither all the names in
+ * `spec.config` nor the contents of `spec.configFrom`.
+ */
+function refuseName(name: string): Reason | undefined {
+  if (
+    [
+      ...SYSTEM_SECTIONS,
+      ORIGINS_SECTION,
+      SOURCES_SECTION,
+      RESTORED_SETS_SECTION,
+      READ_ONLY_SECTION,
+      STANDBY_SECTION,
+      SITE_SECTION,
+    ].includes(name)
+  ) {
+    const message = `the section ${name} is reserved for the system: use the fields of the Cluster instead.`;
+    return { reason: 'SectionReserved', message };
+  }
+  if (SECTION_NAME.test(name)) return undefined;
+  return {
+    reason: 'SectionNameInvalid',
+    message: `${SECTION_NAME_RULE}, so ${JSON.stringify(name)} is invalid.`,
+  };
+}

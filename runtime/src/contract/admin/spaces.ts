@@ -1,0 +1,77 @@
+/** `GET /admin/spaces` and `POST /admin/spaces/rows`: the application's spaces, and pages of their rows. */
+import { z } from 'zod';
+import { uuidSchema } from '../cluster-config.ts';
+
+export const spaceOverviewSchema = z.object({
+  name: z.string(),
+  engine: z.enum(['memory', 'disk']),
+  /** `group` and `shardingKey` are null unless the space is sharded. */
+  group: z.string().nullable(),
+  shardingKey: z.array(z.string()).nullable(),
+  /** Whether the crud API serves this space. If so, one query can read its rows from all replica sets that have it. */
+  isRouted: z.boolean(),
+  fields: z.array(z.object({ name: z.string(), type: z.string(), isNullable: z.boolean() })),
+  indexes: z.array(
+    z.object({
+      name: z.string(),
+      type: z.enum(['tree', 'hash']),
+      unique: z.boolean(),
+      parts: z.array(z.string()),
+      bytes: z.number().nullable(),
+    }),
+  ),
+  /** The row count and size that each leader reports. Sizes include indexes, and are null for a disk space. */
+  replicaSets: z.array(
+    z.object({
+      uuid: uuidSchema,
+      name: z.string(),
+      rows: z.number().nullable(),
+      bytes: z.number().nullable(),
+    }),
+  ),
+});
+export type SpaceOverview = z.infer<typeof spaceOverviewSchema>;
+
+export const spacesOverviewSchema = z.object({
+  spaces: z.array(spaceOverviewSchema),
+  /** Replica sets whose leader did not respond. */
+  missing: z.array(z.object({ name: z.string(), error: z.string() })),
+});
+export type SpacesOverview = z.infer<typeof spacesOverviewSchema>;
+
+export const rowsRequestSchema = z.strictObject({
+  space: z.string().min(1),
+  /** The replica set to read from. By default, the rows of all replica sets in the vshard group `group` are read. */
+  replicaSet: uuidSchema.optional(),
+  group: z.string().default('default'),
+  /** Each condition is `[operator, field or index name, value]`. The value is text, parsed by the field's type. */
+  conditions: z
+    .array(z.tuple([z.string(), z.string(), z.union([z.string(), z.array(z.string()), z.null()])]))
+    .max(20)
+    .default([]),
+  /** The pagination cursor, which is the `next` value of the previous page's response. */
+  after: z.base64().optional(),
+  limit: z.int().min(1).max(200).default(25),
+  fullscan: z.boolean().default(false),
+});
+export type RowsRequest = z.input<typeof rowsRequestSchema>;
+
+export const rowsPageSchema = z.object({
+  fields: z.array(z.string()),
+  /**
+   * The rows, with every value other than null converted to a string, so that no digit is lost. A stored string is
+   * JSON-quoted if its field can also hold other types, to distinguish `"1"` from `1`.
+   */
+  rows: z.array(z.array(z.string().nullable())),
+  next: z.string().nullable(),
+  plan: z.object({
+    index: z.string(),
+    iterator: z.string(),
+    key: z.array(z.string()),
+    filters: z.array(z.string()),
+    order: z.array(z.string()),
+    bucketId: z.int().nullable(),
+    reasons: z.array(z.string()),
+  }),
+});
+export type RowsPage = z.infer<typeof rowsPageSchema>;

@@ -1,0 +1,16 @@
+import type { z } from 'zod';
+import { ClusterError } from '../../foundation/errors.ts';
+import { brokenRule } from './broken-rule.ts';
+import { parseBounded } from './parse-bounded.ts';
+
+/** Parses a request body. Throws REQUEST_INVALID with the path of the invalid field and the rule that it breaks. */
+export function parseBody<T>(schema: z.ZodType<T>, input: unknown): T {
+  const parsed = parseBounded(schema, input);
+  if (parsed.success) return parsed.data;
+  const issue = parsed.error.issues[0];
+  const field = issue?.path.join('.') || 'body';
+  throw new ClusterError('REQUEST_INVALID', {
+    field,
+    message: `${field}: ${brokenRule(issue)}`,
+  });
+}
