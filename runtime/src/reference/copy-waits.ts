@@ -55,17 +55,20 @@ export class CopyWaits {
   async #sync(uuid: string, group: string, deadlineMs: number): Promise<string | undefined> {
     const { clock, router, storagesOf } = this.#options;
     const leftMs = (): number => Math.floor(deadlineMs - clock.monotonicMs());
-    let reason = 'The call had no time left to ask it.';
+    let reason: string | undefined;
     for (let delayMs = RETRY_MS; leftMs() > 0; delayMs = Math.min(2 * delayMs, RETRY_MS_MAX)) {
       if (!storagesOf(group).includes(uuid)) return undefined;
       try {
         await router.ask(uuid, referenceMethods.sync, {}, Math.min(leftMs(), ATTEMPT_MS));
         return undefined;
       } catch (error) {
-        reason = error instanceof Error ? error.message : String(error);
+        // An attempt that the deadline has cut short says less than the one before it.
+        if (reason === undefined || leftMs() > RETRY_MS)
+          reason = error instanceof Error ? error.message : String(error);
       }
       await clock.sleep(Math.max(0, Math.min(delayMs, leftMs())));
     }
+    reason ??= 'The call had no time left to ask it.';
     return `replica set ${router.nameOf(uuid)} has not confirmed its copy of the reference spaces. ${reason}`;
   }
 }
