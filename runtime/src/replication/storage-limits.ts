@@ -34,7 +34,7 @@ export const defaultStorageLimits: StorageLimits = {
   segmentBytes: 16 * 1024 * 1024,
   recentBytes: 16 * 1024 * 1024,
   pullBytes: 1024 * 1024,
-  joinLogBytes: 64 * 1024 * 1024,
+  joinLogBytes: 16 * 1024 * 1024,
   writeTimeoutMs: 10_000,
   tickMs: 50,
   quietTickMs: 200,
