@@ -9,7 +9,8 @@ spec:
   replicaSets:
     - name: router
       count: 1
-      initialReplicas: 1
+      # One router serves while a rolling update restarts the other.
+      initialReplicas: 2
       roles: [failover-coordinator, app.roles.api]
     - name: storage
       count: 2

@@ -59,7 +59,7 @@ export async function runDevelop({ rounds }: BenchOptions): Promise<readonly Wai
       'an empty Node program': empty,
       'tonearm --help': starts.map(({ help }) => help),
       'startCluster, three instances': clusters.slice(1),
-      'save to new response, five instances': await measureSaves(up, rounds),
+      'save to new response, six instances': await measureSaves(up, rounds),
     }).map(([name, samplesMs]) => {
       const medianMs = median(samplesMs);
       return { name, medianMs, ratio: medianMs / median(empty), samplesMs };

@@ -33,7 +33,7 @@ export function describeJourney(bin: string): void {
       // The link is printed a moment after the cluster is ready, and could come between the lines of the reload.
       await up.said(/Web UI of /);
       await tutorial.follow('Change it while it runs');
-      assert.match(up.output, /roles\/api.ts changed.\n +Reloaded 5 instances/);
+      assert.match(up.output, /roles\/api.ts changed.\n +Reloaded 6 instances/);
     });
 
     it('shows the file and line of a syntax error, while the old code serves', async () => {
@@ -41,7 +41,7 @@ export function describeJourney(bin: string): void {
       const said = await tutorial.save('roles/api.ts', `\nconst = ;\n${good}`);
       assert.match(said, /Not reloaded:\n +roles\/api.ts:2: /);
       assert.equal(await hello(), 'Welcome to the shop, world!');
-      assert.match(await tutorial.save('roles/api.ts', good), /Reloaded 5/);
+      assert.match(await tutorial.save('roles/api.ts', good), /Reloaded 6/);
       assert.equal(
         await tutorial.shell('tonearm reload shop-router-1-0'),
         'Reloaded 1 instance.\n',
