@@ -10,6 +10,7 @@ import path from 'node:path';
 import { text } from 'node:stream/consumers';
 import { after, before, describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { isSoak } from '../support/soak.ts';
 import { registryAddress } from './box/layout.ts';
 import { withKubernetes } from './cluster.ts';
 import { type DeployTools, startDeployTools } from './fixtures/deploy-tools.ts';
@@ -19,6 +20,10 @@ import { runPrinted, startPrinted, suggestedCommands } from './fixtures/printed-
 const kubernetes = withKubernetes();
 const NAMESPACE = 'shop';
 const ROUTER = `http://shop-router.${NAMESPACE}.svc.cluster.local:8081`;
+/** Each file of an image is copied five times on its way to a node, and most of them are never loaded. */
+const THIN_OUT = `#!/bin/sh
+find node_modules -type f -regex '.*\\.\\(d\\.[cm]?ts\\|map\\|md\\)' -delete
+`;
 const skip = kubernetes.nodes === undefined && 'needs our own nodes';
 
 interface Outcome {
@@ -31,11 +36,14 @@ describe('tonearm deploy in a created project', { skip }, () => {
   let tools: DeployTools;
   before(async () => {
     tools = await startDeployTools();
-    // A busy test machine would miss the default lease, and one replica set halves the time of a rollout.
+    // A busy test machine would miss the default lease.
     edit('cluster.yaml', 'spec:\n', 'spec:\n  failover: { fencing: { ttlSeconds: 8 } }\n');
+    if (isSoak) return;
+    // The other changes only save time.
     edit('cluster.yaml', 'count: 2', 'count: 1');
     // The build script only checks types. Without it, `pack` need not install the development dependencies.
     edit('package.json', '"build": "tsc",', '');
+    writeFileSync(path.join(tools.project, 'tonearm.post-build'), THIN_OUT, { mode: 0o755 });
   });
   after(async () => {
     await kubernetes.discardNamespace(NAMESPACE);
@@ -118,19 +126,22 @@ describe('tonearm deploy in a created project', { skip }, () => {
     assert.equal((await kubernetes.list('pod', operatorNamespace)).length, 1);
   });
 
-  it('rolls out an edit with no failed write, and keeps the operator and a scaled count', async () => {
-    const patch = [{ op: 'replace', path: '/spec/replicaSets/0/count', value: 2 }];
+  it('rolls out an edit with no failed write, and keeps the operator and a changed weight', async () => {
+    const patch = [{ op: 'replace', path: '/spec/replicaSets/1/weight', value: 2 }];
     await kubectl('patch', 'tcl/shop', '--type=json', '-p', JSON.stringify(patch));
     await kubectl('wait', 'tcl/shop', '--for=condition=UpToDate', '--timeout=120s');
     const installed = await releases();
     edit('roles/api.ts', 'Hello', 'Welcome');
     const { code, output, errors } = await underWrites('edit', () => deploy('--yes', '-o', 'json'));
     assert.equal(code, 0, errors);
-    assert.match(errors, /No declaration changes[^]*Keeping count 2 for router/);
+    assert.match(errors, /No declaration changes[^]*Keeping weight 2 for storage/);
     assert.equal(await greeting(), 'Welcome world!');
     const { image } = JSON.parse(output) as { readonly image: string };
     const images = ['-l', 'tonearm.dev/replica-set', '-o=jsonpath={..spec.containers[0].image}'];
-    assert.deepEqual((await kubectl('get', 'pods', ...images)).split(' '), Array(4).fill(image));
+    assert.deepEqual(
+      (await kubectl('get', 'pods', ...images)).split(' '),
+      Array(isSoak ? 6 : 4).fill(image),
+    );
     assert.equal(await releases(), installed);
   });
 

@@ -13,11 +13,12 @@ export interface Lane {
 
 /**
  * A file belongs to the first lane that matches it, and a lane runs its files in alphabetical order. CI runs the first
- * two lanes, which should take about equally long.
+ * three lanes. The first should take about as long as the other two together, because two cores run two at a time.
  */
 const lanes = [
-  { name: 'employees', nodes: 1, pattern: /^(app|charts|employees|images|manifests)[-.]/ },
-  { name: 'production', nodes: 3, pattern: /^(?!soak\/)/ },
+  { name: 'deploy', nodes: 1, pattern: /^(app|charts)-/ },
+  { name: 'production', nodes: 3, pattern: /^(production|restore)\./ },
+  { name: 'employees', nodes: 1, pattern: /^(?!soak\/)/ },
   { name: 'operator', nodes: 1, pattern: /^soak\/operator-killed/ },
   { name: 'upgrade', nodes: 1, pattern: /^soak\/upgrade/ },
   { name: 'sites', nodes: 1, pattern: /^soak\/second-site/ },

@@ -118,7 +118,7 @@ const tested: readonly TestedCommand[] = [
     'kubectl patch tcl/employees --type=json …/spec/replicaSets/1/count…',
   ].map((command) => ({
     command,
-    test: 'test/kubernetes/guide.test.ts',
+    test: 'test/kubernetes/deploy-by-hand.test.ts',
     words: ['docs/guides/deploying-on-kubernetes.md', 'await runPrinted('],
   })),
   {

@@ -35,7 +35,7 @@ export function layoutOf(lane: string, binaries: string): Layout {
     cgroup: `tonearm-kubernetes-${lane}`,
     // This lane tests `helm upgrade --wait`. Our etcd is too old for streamed lists, so Helm reads from the cache
     // instead, and may take the status from before its own upgrade for the result.
-    hasWatchCache: lane !== 'employees',
+    hasWatchCache: lane !== 'deploy',
   };
 }
 
