@@ -203,7 +203,7 @@ export const failoverSchema = withRules(
       .boolean()
       .default(true)
       .describe(
-        'Whether to reject a state provider that a cluster with a different cookie already uses.',
+        'Whether to raise an issue if a cluster with a different cookie uses the state provider.',
       ),
     suppressing: suppressingSchema,
     immunityTimeoutSeconds: z

@@ -432,7 +432,7 @@ spec:
                     checkCookieHash:
                       type: boolean
                       default: true
-                      description: Whether to reject a state provider that a cluster with a different cookie already uses.
+                      description: Whether to raise an issue if a cluster with a different cookie uses the state provider.
                     suppressing:
                       type: object
                       description: Suspends automatic failover of a replica set for a while if its leader changes too often.
