@@ -426,7 +426,9 @@ static void check_iproto(struct connection *connection, struct reader reader, do
       return;
     }
     if (is_crud()) {
-      if (!is_result_of(&value, slot)) count_fault("a result with another row than asked for, or an error");
+      /* A failed call returns nil and an error, whose MessagePack is readable enough to name the cause. */
+      if (value.at < value.end && *value.at == 0xc0) return count_error((const char *)value.at, value.end - value.at);
+      if (!is_result_of(&value, slot)) count_fault("a result with another row than asked for");
       return;
     }
     int is_range = slot->operation == SELECT;
