@@ -145,6 +145,17 @@ describe('tonearm deploy in a created project', { skip }, () => {
     assert.equal(await releases(), installed);
   });
 
+  it('points out a wrong namespace and a misspelled field before it builds', async () => {
+    const elsewhere = await deploy('--dry-run', '--namespace=default');
+    assert.equal(elsewhere.code, 0, elsewhere.errors);
+    assert.match(elsewhere.errors, /creates a new cluster\..*--namespace=shop\./);
+    edit('cluster.yaml', 'ttlSeconds', 'ttlSecnods');
+    const { code, errors } = await deploy('--dry-run');
+    edit('cluster.yaml', 'ttlSecnods', 'ttlSeconds');
+    assert.equal(code, 1);
+    assert.match(errors, /is invalid: unknown field "spec\.failover\.fencing\.ttlSecnods"/);
+  });
+
   it('applies nothing if the check fails', async () => {
     edit('schema.ts', 'export const notes', 'throw new Error("a typo");\nexport const notes');
     const image = (): Promise<string> => kubectl('get', 'tcl/shop', '-o=jsonpath={.spec.image}');

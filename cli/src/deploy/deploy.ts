@@ -9,6 +9,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { CommandError } from '../command-error.ts';
 import type { Console } from '../console.ts';
+import { textAt } from '../embedded/api/json.ts';
 import { conditions } from '../embedded/node/pods/images.ts';
 import { Kubectl } from '../kubectl/kubectl.ts';
 import { findEngine } from '../pack/image.ts';
@@ -21,14 +22,16 @@ import type { DeployOptions } from './deploy-options.ts';
 import { type Destination, destinationOf } from './destination.ts';
 import { isTrue } from './judge.ts';
 import { mergeCluster } from './merge-cluster.ts';
-import { nextSteps, warnOfOneRouter } from './next-steps.ts';
+import { nextSteps, warnOfNamesakes, warnOfOneRouter } from './next-steps.ts';
 import {
   awaitCluster,
   awaitOperator,
   hasNamespace,
+  listNamesakes,
   listOperators,
   readCluster,
   readContext,
+  validateCluster,
 } from './observe.ts';
 import { type OperatorPlan, planOperator } from './operator.ts';
 import {
@@ -109,9 +112,16 @@ async function prepare(
       : planOperator(operators, destination.namespace, ownVersion);
   const isUnused = action === 'keep' && options.operatorValues !== undefined;
   const ignored = isUnused ? ['--operator-values is not applied to an installed operator.'] : [];
-  // A conflict is reported now, instead of after the builds.
-  mergeCluster(object, live, '');
-  const notes = [note ?? [], ignored, warnOfOneRouter(live, destination)];
+  // A conflict or a mistake in an edit is reported now, instead of after the builds.
+  const merged = mergeCluster(object, live, textAt(live, 'spec', 'image'));
+  if (live !== undefined) await validateCluster(kubectl, merged.object);
+  const namesakes = live === undefined ? await listNamesakes(kubectl, name) : [];
+  const notes = [
+    note ?? [],
+    ignored,
+    warnOfNamesakes(namesakes),
+    warnOfOneRouter(live, destination),
+  ];
   for (const line of notes.flat()) progress(line);
   const version = await findVersion(source.root, {}).catch(() => '0.0.0');
   const time = new Date().toISOString().replaceAll(/\D/g, '').slice(0, 14);

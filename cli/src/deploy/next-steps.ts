@@ -39,6 +39,15 @@ export function warnOfOneRouter(live: unknown, destination: Destination): readon
   return [`Warning: requests fail while the only router restarts. To avoid that, ${advice}`];
 }
 
+/** Warns of Clusters with the same name in other namespaces, because the user may have forgotten `--namespace`. */
+export function warnOfNamesakes(others: readonly unknown[]): readonly string[] {
+  const flags = others.map((one) => `--namespace=${textAt(one, 'metadata', 'namespace')}`);
+  if (flags.length === 0) return [];
+  return [
+    `Warning: this creates a new cluster. To update the existing one of this name, pass ${flags.join(' or ')}.`,
+  ];
+}
+
 function flagsOf({ context, namespace }: Destination): readonly string[] {
   return [`--context=${context}`, `--namespace=${namespace}`];
 }

@@ -12,6 +12,7 @@ const POLL_MS = 1500;
 /** A stall must last this long, so that one failed image pull or a status in transition fails no deployment. */
 const STALL_MS = 5000;
 const REQUEST_LIMIT = '--request-timeout=30s';
+const NO_CRD = /doesn't have a resource type|could not find the requested resource/;
 
 /** Returns the part of the kubeconfig that belongs to the chosen context. */
 export async function readContext(kubectl: Kubectl): Promise<unknown> {
@@ -28,10 +29,28 @@ export async function readContext(kubectl: Kubectl): Promise<unknown> {
 /** Returns undefined if there is no such Cluster, or not even its CRD. */
 export async function readCluster(kubectl: Kubectl, name: string): Promise<unknown> {
   const flags = ['--ignore-not-found', '--output=json', REQUEST_LIMIT];
-  const output = await kubectl
-    .run(['get', CLUSTERS, name, ...flags])
-    .catch(orElse(/doesn't have a resource type|could not find the requested resource/, ''));
+  const output = await kubectl.run(['get', CLUSTERS, name, ...flags]).catch(orElse(NO_CRD, ''));
   return output.trim() === '' ? undefined : JSON.parse(output);
+}
+
+/** Returns the Clusters of this name in all namespaces, or none if the user may not list them. */
+export function listNamesakes(kubectl: Kubectl, name: string): Promise<readonly unknown[]> {
+  return kubectl
+    .list(CLUSTERS, '--all-namespaces', `--field-selector=metadata.name=${name}`, REQUEST_LIMIT)
+    .catch(orElse(NO_CRD, []))
+    .catch(orElse(/\bforbidden\b/i, []));
+}
+
+/** Throws if the API server would reject the Cluster. A user who may only read can still print the commands. */
+export async function validateCluster(kubectl: Kubectl, cluster: unknown): Promise<void> {
+  await kubectl
+    .run(['apply', '--dry-run=server', '--filename=-', REQUEST_LIMIT], JSON.stringify(cluster))
+    .catch(orElse(/is forbidden: User/, ''))
+    .catch((error: unknown) => {
+      // The API server quotes the whole object before it names the unknown fields.
+      const fields = /strict decoding error: (.*)/.exec((error as Error).message)?.[1];
+      throw fields === undefined ? error : new CommandError(`the Cluster is invalid: ${fields}`);
+    });
 }
 
 /** Returns the Deployments of all operators, or undefined if the user may not list them. */

@@ -32,7 +32,7 @@ export function addDeployCommand(program: Command, console: Console): void {
       '--platform <platform>',
       "the nodes' platform, such as linux/amd64; default: that of the build engine",
     )
-    .option('--operator-values <file>', "Helm values for the operator's chart, if it is installed")
+    .option('--operator-values <file>', 'Helm values for installing the operator, if there is none')
     .option('--no-check', 'do not run `tonearm check` before a rollout')
     .option('--dry-run', 'print the commands, and change nothing')
     .option('--yes', 'do not ask before changing a cluster that is not local')
