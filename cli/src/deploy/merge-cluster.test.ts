@@ -76,3 +76,24 @@ describe('the Cluster that a deployment applies', () => {
     assert.throws(() => deploy(live, storage(2)), /Helm release r/);
   });
 });
+
+describe('a restore in the manifest', () => {
+  const bootstrap = { mode: 'Restore', restore: { time: '2026-01-01T00:00:00Z' } };
+  const onto = (running: unknown, status = 'True') =>
+    mergeCluster(
+      { spec: { bootstrap } },
+      { spec: { bootstrap: running }, status: { conditions: [{ type: 'Bootstrapped', status }] } },
+      'shop:2',
+    ).object;
+
+  it('is rejected if the cluster was bootstrapped in another way', () => {
+    for (const running of [undefined, { mode: 'New' }, { mode: 'Restore', restore: {} }])
+      assert.throws(() => onto(running), /spec\.bootstrap asks for a restore/);
+  });
+
+  it('is applied to the cluster that it created, and to one that is not bootstrapped', () => {
+    const defaulted = { ...bootstrap, restore: { ...bootstrap.restore, more: true } };
+    for (const applied of [onto(defaulted), onto(undefined, 'False')])
+      assert.partialDeepStrictEqual(applied, { spec: { bootstrap } });
+  });
+});

@@ -15,6 +15,7 @@ import {
   valueAt,
   withValueAt,
 } from '../embedded/api/json.ts';
+import { isTrue } from './judge.ts';
 
 /** This annotation has the sizes that the manifest had at the last deployment. */
 const MANIFEST_SIZES = 'tonearm.dev/manifest-sizes';
@@ -35,6 +36,7 @@ export function mergeCluster(manifest: JsonObject, live: unknown, image: string)
   const release = textAt(live, 'metadata', 'annotations', 'meta.helm.sh/release-name');
   if (release !== '')
     throw new CommandError(`the Cluster belongs to the Helm release ${release}: upgrade that`);
+  rejectLateBootstrap(manifest, live);
   const [wanted, running] = [templatesOf(manifest), templatesOf(live)];
   // Nothing is known about earlier manifests of a Cluster that was created in another way, so its sizes are all kept.
   const before = earlierTemplates(live) ?? wanted;
@@ -54,6 +56,23 @@ export function mergeCluster(manifest: JsonObject, live: unknown, image: string)
       ),
     ],
   };
+}
+
+/** The operator restores only into a new cluster, so this deployment would succeed without restoring anything. */
+function rejectLateBootstrap(manifest: JsonObject, live: unknown): void {
+  const [wanted, running] = [manifest, live].map((one) => valueAt(one, 'spec', 'bootstrap'));
+  const isRestore = textAt(wanted, 'mode') === 'Restore';
+  if (!isRestore || !isTrue(live, 'Bootstrapped') || isPartOf(wanted, running)) return;
+  throw new CommandError(
+    'spec.bootstrap asks for a restore, but this cluster is already bootstrapped: restore into a new one with another --namespace, or remove spec.bootstrap to keep the data',
+  );
+}
+
+/** `whole` may have more fields, because the API server adds defaults. */
+function isPartOf(part: unknown, whole: unknown): boolean {
+  return isObject(part)
+    ? Object.entries(part).every(([field, value]) => isPartOf(value, valueAt(whole, field)))
+    : equalJson(part ?? undefined, whole);
 }
 
 function mergeTemplate(wanted: JsonObject, before: unknown, running: unknown): Merged {
