@@ -91,6 +91,11 @@ describe('a restore in the manifest', () => {
       assert.throws(() => onto(running), /spec\.bootstrap asks for a restore/);
   });
 
+  it('is rejected if it drops a field that chose the restored point', () => {
+    const running = { ...bootstrap, restore: { ...bootstrap.restore, backup: 'earlier' } };
+    assert.throws(() => onto(running), /spec\.bootstrap asks for a restore/);
+  });
+
   it('is applied to the cluster that it created, and to one that is not bootstrapped', () => {
     const defaulted = { ...bootstrap, restore: { ...bootstrap.restore, more: true } };
     for (const applied of [onto(defaulted), onto(undefined, 'False')])

@@ -62,7 +62,12 @@ export function mergeCluster(manifest: JsonObject, live: unknown, image: string)
 function rejectLateBootstrap(manifest: JsonObject, live: unknown): void {
   const [wanted, running] = [manifest, live].map((one) => valueAt(one, 'spec', 'bootstrap'));
   const isRestore = textAt(wanted, 'mode') === 'Restore';
-  if (!isRestore || !isTrue(live, 'Bootstrapped') || isPartOf(wanted, running)) return;
+  if (!isRestore || !isTrue(live, 'Bootstrapped')) return;
+  // Removing one of these fields asks for another point, such as the latest.
+  const [next, last] = [wanted, running].map((one) =>
+    pick(valueAt(one, 'restore'), ['cluster', 'backup', 'time']),
+  );
+  if (isPartOf(wanted, running) && isPartOf(next, last)) return;
   throw new CommandError(
     'spec.bootstrap asks for a restore, but this cluster is already bootstrapped: restore into a new one with another --namespace, or remove spec.bootstrap to keep the data',
   );
