@@ -1,5 +1,5 @@
 /**
- * Loads only the part of undici that instances and the operator use: requests over a connection pool. Importing the
+ * Loads only the part of undici that the operator uses: requests over a connection pool. Importing the
  * whole package loads four times as much code (fetch, WebSocket, caches and mocks), which would slow every start.
  */
 import { createRequire } from 'node:module';

@@ -1,7 +1,11 @@
 /** Calls other instances over HTTP: `POST /internal/<method>`, with MessagePack in both directions. */
 import type { ConnectionOptions } from 'node:tls';
 import { ClusterError } from '../../foundation/errors.ts';
-import { Agent, request } from '../../foundation/node/http-client.ts';
+import {
+  bodyOf,
+  CONNECT_TIMEOUT,
+  HttpConnections,
+} from '../../foundation/node/http-connections.ts';
 import {
   decodeInternal,
   encodeInternal,
@@ -21,8 +25,10 @@ const NOT_SENT_CODES: ReadonlySet<string> = new Set([
   'EAI_AGAIN',
   'EHOSTUNREACH',
   'ENETUNREACH',
-  'UND_ERR_CONNECT_TIMEOUT',
+  CONNECT_TIMEOUT,
 ]);
+
+const CONNECT_TIMEOUT_MS = 1500;
 
 export interface HttpPeersOptions {
   readonly authorization: string | (() => string);
@@ -44,7 +50,7 @@ interface Call<Body> {
 
 export class HttpPeers implements Peers {
   readonly #options: HttpPeersOptions;
-  #agent: Agent;
+  #connections: HttpConnections;
   #tls: ConnectionOptions | undefined;
   readonly #authorization: () => string;
   readonly #names: NameCache;
@@ -54,7 +60,7 @@ export class HttpPeers implements Peers {
     this.#authorization = typeof authorization === 'string' ? () => authorization : authorization;
     this.#options = options;
     this.#names = new NameCache({ pods: options.pods });
-    this.#agent = this.#openAgent();
+    this.#connections = this.#openConnections();
   }
 
   call(address: string, method: string, body: unknown, options: PeerCallOptions): Promise<unknown> {
@@ -78,29 +84,21 @@ export class HttpPeers implements Peers {
   }
 
   async close(): Promise<void> {
-    await this.#agent.destroy();
+    this.#connections.close();
   }
 
-  #openAgent(): Agent {
-    this.#tls = this.#options.tls?.();
-    const timeout = this.#options.connectTimeoutMs ?? 1000;
-    return new Agent({
-      connect: { ...(this.#tls as object | undefined), timeout, lookup: this.#names.lookup },
-      keepAliveTimeout: 30_000,
-      // Idle connections are closed after 30 s even if the peer offers to keep them longer. They are unlikely to be
-      // reused, because most calls switch to the binary protocol once those connections to the peer are open.
-      keepAliveMaxTimeout: 30_000,
-      // These timeouts are disabled because every call has its own deadline.
-      headersTimeout: 0,
-      bodyTimeout: 0,
-    });
+  #openConnections(): HttpConnections {
+    const tls = this.#options.tls?.();
+    this.#tls = tls;
+    const { connectTimeoutMs = CONNECT_TIMEOUT_MS } = this.#options;
+    return new HttpConnections({ connectTimeoutMs, lookup: this.#names.lookup, tls: () => tls });
   }
 
   #origin(address: string): string {
     if (this.#options.tls?.() !== this.#tls) {
       // Calls in flight finish on their existing connections.
-      this.#agent.close().catch(() => undefined);
-      this.#agent = this.#openAgent();
+      this.#connections.closeWhenIdle();
+      this.#connections = this.#openConnections();
     }
     return `${this.#tls === undefined ? 'http' : 'https'}://${address}`;
   }
@@ -110,19 +108,24 @@ export class HttpPeers implements Peers {
     signal: AbortSignal,
   ): Promise<{ readonly status: number; readonly bytes: Uint8Array }> {
     try {
-      const response = await request(`${this.#origin(call.address)}/internal/${call.method}`, {
+      const url = `${this.#origin(call.address)}/internal/${call.method}`;
+      const response = await this.#connections.request(url, {
         method: 'POST',
-        dispatcher: this.#agent,
         headers: { authorization: call.authorization, 'content-type': INTERNAL_CONTENT_TYPE },
         body: call.body,
         signal,
       });
-      return { status: response.statusCode, bytes: await response.body.bytes() };
+      return { status: response.statusCode ?? 0, bytes: plainBytes(await bodyOf(response)) };
     } catch (error) {
       this.#names.forget(call.address.slice(0, call.address.lastIndexOf(':')));
       throw asPeerError(error, `${call.method} at ${call.address}`);
     }
   }
+}
+
+/** Binary values that are decoded from a `Buffer` would be `Buffer`s too, unlike those from a peer connection. */
+function plainBytes({ buffer, byteOffset, length }: Buffer): Uint8Array {
+  return new Uint8Array(buffer, byteOffset, length);
 }
 
 function asPeerError(error: unknown, what: string): PeerError {

@@ -149,8 +149,8 @@ class EtcdStore implements ProviderStore {
     const withUsage = answers.map(async (answer) => {
       if (answer.kind === 'silent') return answer;
       const { endpoint } = answer.kind === 'status' ? answer.status : answer;
-      // `etcd-usage.ts` is imported only when needed, because it loads an HTTP client. The lease renewal thread also
-      // uses this file, and should not pay for loading that client.
+      // `etcd-usage.ts` is imported only when needed, because it loads `node:http`. The lease renewal thread also
+      // uses this file, and should not pay for that.
       const { readUsage } = await import('./etcd-usage.ts');
       return { ...answer, usage: await readUsage(endpoint, timeoutMs, this.#tlsDir) };
     });

@@ -2,7 +2,7 @@
  * Reads an etcd member's database size and quota from its metrics endpoint. The metrics are used because every etcd
  * version serves them without special permissions.
  */
-import { Agent, connectWith, request } from '../../../foundation/node/http-client.ts';
+import { bodyOf, HttpConnections } from '../../../foundation/node/http-connections.ts';
 import type { EtcdUsage } from '../../core/etcd-members.ts';
 import { readProviderTls } from '../provider-tls.ts';
 
@@ -15,11 +15,14 @@ export async function readUsage(
   timeoutMs: number,
   tlsDir: string | undefined,
 ): Promise<EtcdUsage | undefined> {
-  const dispatcher = new Agent({ connect: connectWith(() => readProviderTls(tlsDir, endpoint)) });
+  const connections = new HttpConnections({
+    connectTimeoutMs: timeoutMs,
+    tls: () => readProviderTls(tlsDir, endpoint),
+  });
   try {
     const signal = AbortSignal.timeout(Math.ceil(timeoutMs));
     const url = new URL('/metrics', endpoint).href;
-    const text = await (await request(url, { dispatcher, method: 'GET', signal })).body.text();
+    const text = String(await bodyOf(await connections.request(url, { method: 'GET', signal })));
     const sizeBytes = gauge(text, 'etcd_mvcc_db_total_size_in_bytes');
     const quotaBytes = gauge(text, 'etcd_server_quota_backend_bytes');
     return sizeBytes >= 0 && quotaBytes > 0 ? { sizeBytes, quotaBytes } : undefined;
@@ -27,7 +30,7 @@ export async function readUsage(
     // The error can be ignored, because the status request already reports an unreachable member.
     return undefined;
   } finally {
-    await dispatcher.destroy();
+    connections.close();
   }
 }
 

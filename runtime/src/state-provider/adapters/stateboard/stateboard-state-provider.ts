@@ -5,13 +5,13 @@
  */
 
 import { randomUUID } from 'node:crypto';
+import type { IncomingMessage } from 'node:http';
 import type { z } from 'zod';
 import {
-  Agent,
-  connectWith,
-  type Dispatcher,
-  request,
-} from '../../../foundation/node/http-client.ts';
+  bodyOf,
+  CONNECT_TIMEOUT,
+  HttpConnections,
+} from '../../../foundation/node/http-connections.ts';
 import {
   readAnswerSchema,
   transactAnswerSchema,
@@ -53,7 +53,7 @@ export class StateboardStateProvider extends EpochGuard {
 }
 
 class StateboardClient implements ProviderStore {
-  readonly #agent: Agent;
+  readonly #connections: HttpConnections;
   readonly #origin: string;
   readonly #closing = new AbortController();
   readonly #uri: string;
@@ -63,11 +63,10 @@ class StateboardClient implements ProviderStore {
   constructor(options: StateboardStateProviderOptions) {
     this.#uri = options.uri;
     this.#origin = `${options.tls === true ? 'https' : 'http'}://${options.uri}`;
-    const connect = connectWith(() => ({
-      timeout: 5000,
-      ...readProviderTls(options.tlsDir, this.#origin),
-    }));
-    this.#agent = new Agent({ connect, pipelining: 1, bodyTimeout: 0 });
+    this.#connections = new HttpConnections({
+      connectTimeoutMs: 5000,
+      tls: () => readProviderTls(options.tlsDir, this.#origin),
+    });
     this.#prefix = options.prefix;
     const credentials = Buffer.from(`client:${options.password}`).toString('base64');
     this.#authorization = `Basic ${credentials}`;
@@ -122,7 +121,7 @@ class StateboardClient implements ProviderStore {
 
   async close(): Promise<void> {
     this.#closing.abort();
-    await this.#agent.destroy();
+    this.#connections.close();
   }
 
   async #watch(body: unknown, signal: AbortSignal, listener: WatchListener): Promise<void> {
@@ -136,10 +135,10 @@ class StateboardClient implements ProviderStore {
     try {
       const end = AbortSignal.any([signal, silent.signal, this.#closing.signal]);
       const answer = await this.#send('watch', body, end);
-      if (answer.statusCode !== 200) throw new Error(await answer.body.text());
+      if (answer.statusCode !== 200) throw new Error(String(await bodyOf(answer)));
       listener.onOpen();
       let rest = '';
-      for await (const chunk of answer.body.setEncoding('utf8') as AsyncIterable<string>) {
+      for await (const chunk of answer.setEncoding('utf8') as AsyncIterable<string>) {
         clearTimeout(watchdog);
         watchdog = hurry();
         const lines = (rest + chunk).split('\n');
@@ -167,8 +166,8 @@ class StateboardClient implements ProviderStore {
     let status = 0;
     try {
       const answer = await this.#send(call, body, AbortSignal.any(given));
-      status = answer.statusCode;
-      const value: unknown = await answer.body.json();
+      status = answer.statusCode ?? 0;
+      const value: unknown = JSON.parse(String(await bodyOf(answer)));
       if (status !== 200) throw new Error(`it answered ${status}: ${JSON.stringify(value)}`);
       return schema.parse(value);
     } catch (cause) {
@@ -179,12 +178,11 @@ class StateboardClient implements ProviderStore {
     }
   }
 
-  #send(call: string, body: unknown, signal: AbortSignal): Promise<Dispatcher.ResponseData> {
-    return request(`${this.#origin}/v1/${call}`, {
+  #send(call: string, body: unknown, signal: AbortSignal): Promise<IncomingMessage> {
+    return this.#connections.request(`${this.#origin}/v1/${call}`, {
       method: 'POST',
       headers: { authorization: this.#authorization, 'content-type': 'application/json' },
       body: JSON.stringify(body),
-      dispatcher: this.#agent,
       signal,
     });
   }
@@ -196,7 +194,7 @@ class StateboardClient implements ProviderStore {
 
 function notSent(cause: unknown): boolean {
   const code = (cause as { readonly code?: unknown }).code;
-  return code === 'ECONNREFUSED' || code === 'ENOTFOUND' || code === 'UND_ERR_CONNECT_TIMEOUT';
+  return code === 'ECONNREFUSED' || code === 'ENOTFOUND' || code === CONNECT_TIMEOUT;
 }
 
 function messageOf(cause: unknown): string {
