@@ -8,14 +8,24 @@
 export const collations = ['binary', 'unicode', 'unicode_ci'] as const;
 export type Collation = (typeof collations)[number];
 
-// The root collation cannot be requested by name, but English uses it without changes.
-const unicode = new Intl.Collator('en', { sensitivity: 'variant' });
-const unicodeCi = new Intl.Collator('en', { sensitivity: 'base' });
+let unicode: Intl.Collator | undefined;
+let unicodeCi: Intl.Collator | undefined;
 
 export function compareTexts(a: string, b: string, collation?: Collation): number {
   if (a === b) return 0;
-  if (collation === 'unicode') return unicode.compare(a, b);
-  return collation === 'unicode_ci' ? unicodeCi.compare(a, b) : compareUtf8(a, b);
+  if (collation === 'unicode') {
+    unicode ??= rootCollator('variant');
+    return unicode.compare(a, b);
+  }
+  if (collation !== 'unicode_ci') return compareUtf8(a, b);
+  unicodeCi ??= rootCollator('base');
+  return unicodeCi.compare(a, b);
+}
+
+/** A collator is built on first use, because loading its tables takes 15 ms, and most applications need none. */
+function rootCollator(sensitivity: 'variant' | 'base'): Intl.Collator {
+  // The root collation cannot be requested by name, but English uses it without changes.
+  return new Intl.Collator('en', { sensitivity });
 }
 
 /**
