@@ -849,6 +849,7 @@ export class Instance {
       logger: this.#logger,
       failures,
       version: RUNTIME_VERSION,
+      currentApp: () => this.#listener.app,
     });
     const guarded: FastifyPluginAsync[] = [
       operationRoutes({
@@ -865,6 +866,7 @@ export class Instance {
         failures,
         identify: this.#console.identifyOwner(this.#auth.http.identify),
         guarded,
+        lender: this.#listener.lender,
         open: [
           healthRoutes(() => this.#readiness(), failures),
           metricsRoutes(this.#metrics, this.#tracing),
@@ -877,6 +879,7 @@ export class Instance {
         isRunning: (role) => this.#roles.isRunning(role),
         missing: () => this.#health().reason || (isCurrent() ? '' : 'the roles are changing'),
       }),
+      { lends: routes.length === 0 },
     );
     this.#routes = routes;
     this.#functionRoutes = functionRoutes;

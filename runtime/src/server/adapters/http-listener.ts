@@ -2,6 +2,7 @@
  * The HTTP server on the instance's HTTP port. Fastify accepts no new routes once it is serving, so when the routes
  * change, a new Fastify application is swapped in. The new application takes all further requests, and the old one is
  * closed after its last response. Its WebSockets and the streams of browsers end at once, and their clients reconnect.
+ * An application that lends its admin routes to later ones stays open until the listener closes.
  */
 
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
@@ -11,6 +12,7 @@ import type { Logger } from '../../foundation/logger.ts';
 import { nodeHttp } from '../../foundation/node/node-http.ts';
 import type { InstanceTls } from '../../net/adapters/instance-tls.ts';
 import { retirementOf } from '../http/app-retirement.ts';
+import { isForLender } from '../http/lent-routes.ts';
 import { ClientConnections } from './client-connections.ts';
 import { DualPort } from './dual-port.ts';
 import { WebSockets } from './web-sockets.ts';
@@ -34,6 +36,7 @@ export class HttpListener {
   readonly #clients = new ClientConnections();
   readonly #dualPort: DualPort | undefined;
   #served: Served | undefined;
+  #lender: Served | undefined;
   #arrived: Arrived[] = [];
   #isStopping = false;
 
@@ -69,17 +72,28 @@ export class HttpListener {
   readonly handler = (request: IncomingMessage, response: ServerResponse): void =>
     this.#dispatch(request, response);
 
-  swap(app: FastifyInstance): void {
+  /** The application that gets the requests, or that passes them on to the lender. */
+  get app(): FastifyInstance | undefined {
+    return this.#served?.app;
+  }
+
+  /** The application that was swapped in with `lends`. */
+  get lender(): FastifyInstance | undefined {
+    return this.#lender?.app;
+  }
+
+  swap(app: FastifyInstance, { lends = false } = {}): void {
     const old = this.#served;
     const webSockets = new WebSockets(app);
     this.#served = { app, webSockets, requestCount: 0, isRetired: false };
+    if (lends) this.#lender ??= this.#served;
     // Node before 24.9 ignores `shouldUpgradeCallback`, and upgrades whenever there is a listener.
     this.#server.off('upgrade', this.#upgrade);
     if (webSockets.areServed) this.#server.on('upgrade', this.#upgrade);
     if (this.#isStopping) endStreams(this.#served);
     if (old === undefined) return;
     endStreams(old);
-    old.isRetired = true;
+    old.isRetired = old !== this.#lender;
     this.#closeWhenIdle(old);
   }
 
@@ -101,7 +115,8 @@ export class HttpListener {
     const timer = setTimeout(() => this.#server.closeAllConnections(), graceMs);
     await closed;
     clearTimeout(timer);
-    if (this.#served !== undefined) await this.#closeApp(this.#served.app, graceMs);
+    const apps = [...new Set([this.app, this.lender])].filter((app) => app !== undefined);
+    await Promise.all(apps.map((app) => this.#closeApp(app, graceMs)));
   }
 
   #beginStop(): void {
@@ -128,7 +143,8 @@ export class HttpListener {
   };
 
   #dispatch(request: IncomingMessage, response: ServerResponse): void {
-    const served = this.#served;
+    const { app } = this;
+    const served = app !== undefined && isForLender(app, request) ? this.#lender : this.#served;
     if (served === undefined) {
       response.writeHead(503, { 'content-type': 'application/json' });
       response.end('{"code":"STATE_FORBIDS","message":"The instance is starting."}');

@@ -18,8 +18,11 @@ export function declaredRoutes(app: FastifyInstance): readonly DeclaredRoute[] {
   return app.getDecorator<readonly DeclaredRoute[]>(ROUTES);
 }
 
-/** Makes `app` check the declared right of every route that is registered after this call. */
-export function enforceRights(app: FastifyInstance, identify: Identify): void {
+/**
+ * Makes `app` check the declared right of every route that is registered after this call. Returns the list to which it
+ * adds those routes.
+ */
+export function enforceRights(app: FastifyInstance, identify: Identify): DeclaredRoute[] {
   const routes: DeclaredRoute[] = [];
   app.decorate(ROUTES, routes);
   app.addHook('onRoute', (route) => {
@@ -28,6 +31,7 @@ export function enforceRights(app: FastifyInstance, identify: Identify): void {
     route.onRequest = [checkRight(identify, right), ...[route.onRequest ?? []].flat()];
     for (const method of [route.method].flat()) routes.push({ method, url: route.url, right });
   });
+  return routes;
 }
 
 export function requireDeclaredRights(scope: FastifyInstance): void {

@@ -13,9 +13,10 @@ import { runNamed } from '../../foundation/guards/running-code.ts';
 import type { Logger } from '../../foundation/logger.ts';
 import { asClusterError } from '../../net/internal-calls.ts';
 import { FailureLog } from '../../roles/failure-log.ts';
-import { enforceRights, requireDeclaredRights } from './enforce-rights.ts';
+import { type DeclaredRoute, enforceRights, requireDeclaredRights } from './enforce-rights.ts';
 import { readJsonBodies } from './json-bodies.ts';
 import { lazyCompilers } from './lazy-compilers.ts';
+import { borrowRoutes, isGlobalPlugin, overlapsLentRoutes } from './lent-routes.ts';
 import { publicErrorOf } from './public-error.ts';
 import { writeValuesAsJson } from './response-json.ts';
 import { useZodSchemas } from './zod-schemas.ts';
@@ -27,6 +28,8 @@ export interface HttpAppOptions {
   readonly identify: Identify;
   /** The admin API and internal calls. Each of these routes must declare its right with `needs`. */
   readonly guarded: readonly FastifyPluginAsync[];
+  /** An earlier application with the same `guarded` routes, which this one borrows if it can. See `lent-routes.ts`. */
+  readonly lender?: FastifyInstance | undefined;
   /** Health checks and metrics, which are public and ignore credentials. */
   readonly open: readonly FastifyPluginAsync[];
   /** The roles' routes, in role order. They are public unless they declare a right. */
@@ -55,6 +58,8 @@ const UNSUPPORTED_MEDIA =
  * one character into nine.
  */
 const PARAMETER_LENGTH_MAX = 4096;
+
+const guardedRoutes = new WeakMap<FastifyInstance, readonly DeclaredRoute[]>();
 
 /** Rejects with ROLE_FAILED if a role's routes are invalid or conflict with others. */
 export async function buildHttpApp(options: HttpAppOptions): Promise<FastifyInstance> {
@@ -96,23 +101,41 @@ async function assemble(
 }
 
 function withPrefix(prefix: string): FastifyServerOptions {
-  if (prefix === '') return {};
-  return {
-    rewriteUrl: ({ url = '/' }) => {
-      const rest = url.slice(prefix.length);
-      return url.startsWith(prefix) && /^\/admin([/?]|$)/.test(rest) ? rest : url;
-    },
-  };
+  return prefix === '' ? {} : { rewriteUrl: ({ url = '/' }) => withoutPrefix(url, prefix) };
+}
+
+function withoutPrefix(url: string, prefix: string): string {
+  if (prefix === '' || !url.startsWith(prefix)) return url;
+  const rest = url.slice(prefix.length);
+  return /^\/admin([/?]|$)/.test(rest) ? rest : url;
 }
 
 async function register(app: FastifyInstance, options: HttpAppOptions): Promise<void> {
-  enforceRights(app, options.identify);
+  const { application, adminPrefix = '' } = options;
+  const routes = enforceRights(app, options.identify);
   for (const plugin of options.open) await app.register(plugin);
-  await app.register(async (scope) => {
-    requireDeclaredRights(scope);
-    for (const plugin of options.guarded) await scope.register(plugin);
-  });
-  await registerRoles(app, options);
+  const openCount = routes.length;
+  const registerGuarded = async (): Promise<void> => {
+    const from = routes.length;
+    await app.register(async (scope) => {
+      requireDeclaredRights(scope);
+      for (const plugin of options.guarded) await scope.register(plugin);
+    });
+    guardedRoutes.set(app, routes.slice(from));
+  };
+  const lender = application.some(({ plugin }) => isGlobalPlugin(plugin))
+    ? undefined
+    : options.lender;
+  if (lender === undefined) await registerGuarded();
+  const overlapping = await registerRoles(app, options);
+  if (lender !== undefined && overlapping.length > 0) {
+    await registerGuarded().catch((error: unknown) => {
+      throw routesFailed(overlapping, error);
+    });
+  } else if (lender !== undefined) {
+    borrowRoutes(app, lender, (url) => withoutPrefix(url, adminPrefix));
+    routes.splice(openCount, 0, ...(guardedRoutes.get(lender) ?? []));
+  }
   for (const plugin of options.fallbacks ?? []) await app.register(plugin);
   try {
     await app.ready();
@@ -121,11 +144,17 @@ async function register(app: FastifyInstance, options: HttpAppOptions): Promise<
   }
 }
 
-async function registerRoles(app: FastifyInstance, options: HttpAppOptions): Promise<void> {
+/** Resolves with the roles that have a route among the admin or internal ones. */
+async function registerRoles(
+  app: FastifyInstance,
+  options: HttpAppOptions,
+): Promise<readonly string[]> {
+  const overlapping = new Set<string>();
   let registering: string | undefined;
   app.addHook('onRoute', (route) => {
     route.config = Object.assign({}, route.config, { role: registering });
     if (registering === undefined) return;
+    if (overlapsLentRoutes(route.url)) overlapping.add(registering);
     route.preSerialization = [route.preSerialization ?? [], writeValuesAsJson].flat();
     const { handler } = route;
     const name = `route ${String(route.method)} ${route.url}`;
@@ -151,6 +180,7 @@ async function registerRoles(app: FastifyInstance, options: HttpAppOptions): Pro
     }
   }
   registering = undefined;
+  return [...overlapping];
 }
 
 function routesFailed(roles: readonly string[], error: unknown): ClusterError {
