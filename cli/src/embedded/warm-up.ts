@@ -4,7 +4,7 @@
  */
 import { spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
-import { conditions } from './node/pods/images.ts';
+import { conditions, runtimeFile } from './node/pods/images.ts';
 
 /**
  * Loads the runtime once in a child process, which fills the cache. The promise resolves even if that fails, because
@@ -12,8 +12,10 @@ import { conditions } from './node/pods/images.ts';
  */
 export function warmUpInstances(): Promise<void> {
   const entry = fileURLToPath(import.meta.resolve('@tonearm/runtime'));
-  // Loading the runtime does not start an instance, so the child exits once it is compiled.
-  const child = spawn(process.execPath, [...conditions(), entry], { stdio: 'ignore' });
+  // Loading the runtime does not start an instance, so the child exits once it is compiled. The launcher adds the V8
+  // flags of an instance, without which the code would go to another cache.
+  const args = [...conditions(), runtimeFile('launcher/main'), entry];
+  const child = spawn(process.execPath, args, { stdio: 'ignore' });
   return new Promise((resolve) => {
     child.once('error', () => resolve());
     child.once('exit', () => resolve());

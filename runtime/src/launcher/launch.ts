@@ -19,6 +19,7 @@ import { constants } from 'node:os';
 import { effectiveMemoryLimit, TIGHT_LIMIT_BYTES } from '../contract/capacity/memory-limit.ts';
 import { providerKeys } from '../contract/provider-keys.ts';
 import { systemClock } from '../foundation/clock.ts';
+import { compileCacheVariables } from './compile-cache.ts';
 import { compiledArguments } from './compiled-application.ts';
 import { type Held, readHeld } from './held.ts';
 import { openRecords } from './open-records.ts';
@@ -65,6 +66,7 @@ export async function launch(command: readonly string[]): Promise<number> {
       UV_THREADPOOL_SIZE: THREADS,
       ...(isTight ? FRUGAL_MALLOC : {}),
       ...env,
+      ...compileCacheVariables(env),
       TONEARM_LAUNCHER: '1',
     },
   });
