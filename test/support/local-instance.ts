@@ -67,6 +67,7 @@ export class LocalInstance extends InstanceProcess {
       ...environment,
       ...this.identity,
       PATH: process.env['PATH'],
+      KEEP_STARTUP_GARBAGE: process.env['KEEP_STARTUP_GARBAGE'],
       TONEARM_WORKDIR: path.join(this.workdir, 'data'),
       TONEARM_ADVERTISE_HOST: '127.0.0.1',
       TONEARM_PORT: String(this.port),

@@ -29,6 +29,6 @@ export const STATEBOARD = commandFor(
 
 /** The environment for a command that must not inherit the user's settings. */
 export function bareEnvironment(): NodeJS.ProcessEnv {
-  const { PATH, NODE_COMPILE_CACHE } = process.env;
-  return { PATH, NODE_COMPILE_CACHE };
+  const { PATH, NODE_COMPILE_CACHE, KEEP_STARTUP_GARBAGE } = process.env;
+  return { PATH, NODE_COMPILE_CACHE, KEEP_STARTUP_GARBAGE };
 }

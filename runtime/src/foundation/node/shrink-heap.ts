@@ -11,9 +11,12 @@ let collect: NodeJS.GCFunction | undefined;
 
 /**
  * Releases the memory that module loading left behind, which an idle thread would otherwise keep forever. It blocks for
- * about 100 ms, so call it before the thread does work that is urgent.
+ * about 100 ms, so call it before the thread does work that is urgent. Our test runner sets `KEEP_STARTUP_GARBAGE` to
+ * save that time, for the instances that have no memory limit.
  */
 export function shrinkHeap(): void {
+  const { KEEP_STARTUP_GARBAGE: keeps, TONEARM_MEMORY_LIMIT: limit = '' } = process.env;
+  if (keeps === 'true' && limit === '') return;
   if (getHeapStatistics().used_heap_size <= HEAP_BYTES_MAX) collectNow();
 }
 

@@ -58,6 +58,7 @@ const INHERITED = [
   'UV_THREADPOOL_SIZE',
   'NODE_COMPILE_CACHE',
   'NODE_V8_COVERAGE',
+  'KEEP_STARTUP_GARBAGE',
 ];
 
 export class ProcessHost {
