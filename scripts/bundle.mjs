@@ -1,8 +1,19 @@
-/** Bundles the runtime: `node scripts/bundle.mjs [FOLDER]`. The default folder is `runtime/dist`. */
+/**
+ * Bundles the runtime for shipping: `node scripts/bundle.mjs [FOLDER]`. The default folder is `runtime/dist`, where a
+ * bundle that is current is kept.
+ */
 import path from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { bundleRuntime } from './bundle/bundle-runtime.mjs';
-import { writeBundle } from './bundle/write-bundle.mjs';
+import { isCurrent, RUNTIME, readStamp, sourceHash } from './bundle/stamp.mjs';
+import { removeOldCode, writeBundle } from './bundle/write-bundle.mjs';
 
-const [dist = fileURLToPath(new URL('../runtime/dist', import.meta.url))] = process.argv.slice(2);
-writeBundle(await bundleRuntime(), path.resolve(dist));
+const [folder] = process.argv.slice(2);
+if (folder === undefined) {
+  const sources = sourceHash(RUNTIME);
+  if (!isCurrent(RUNTIME)) writeBundle(await bundleRuntime(), RUNTIME.folder, sources);
+  removeOldCode(readStamp(RUNTIME.folder).files, RUNTIME.folder);
+} else {
+  const files = await bundleRuntime();
+  writeBundle(files, path.resolve(folder));
+  removeOldCode([...files.keys()], path.resolve(folder));
+}

@@ -1,14 +1,16 @@
 /**
  * Runs a TypeScript entry point of this repository: `node scripts/run.mjs FILE [arguments]`.
  *
- * It works on a fresh clone with Node 20 or newer. It installs the locked packages if they are missing or stale, and
- * then runs the file with the project's own Node 24, which strips types natively.
+ * It works on a fresh clone with Node 20 or newer. It installs the locked packages that the file needs if they are
+ * missing or stale, and then runs the file with Node 24, which strips types natively. The CLI, and with it the instances
+ * that it starts, runs from bundles, which are rebuilt when a source has changed.
  */
-import { spawn, spawnSync } from 'node:child_process';
-import { createHash } from 'node:crypto';
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { spawn } from 'node:child_process';
+import { existsSync } from 'node:fs';
 import path from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { CLI, isCurrent, RUNTIME } from './bundle/stamp.mjs';
+import { install } from './checkout/install.mjs';
+import { exitOnStepError, root, runStep } from './checkout/run-step.mjs';
 
 if (process.platform === 'win32') {
   process.stderr.write(
@@ -17,9 +19,7 @@ if (process.platform === 'win32') {
   process.exit(1);
 }
 
-const root = path.resolve(fileURLToPath(import.meta.url), '../..');
 const flags = [
-  '--conditions=source',
   '--no-warnings=ExperimentalWarning',
   // Loading modules creates much garbage. A larger young generation cuts garbage collection at startup by a tenth.
   '--min-semi-space-size=8',
@@ -29,53 +29,50 @@ if (entry === undefined) {
   process.stderr.write('usage: node scripts/run.mjs FILE [arguments]\n');
   process.exit(2);
 }
-
-/** Reinstalls the packages unless they were installed for this lock file and this platform. */
-function installWhenStale() {
-  const stamp = path.join(root, 'node_modules', '.tonearm-installed');
-  const lock = createHash('sha256').update(readFileSync(path.join(root, 'package-lock.json')));
-  const wanted = lock.update(`${process.platform}-${process.arch}`).digest('hex');
-  if (existsSync(stamp) && readFileSync(stamp, 'utf8') === wanted && existsSync(projectNode()))
-    return;
-  process.stderr.write('Installing packages (once, about a minute) …\n');
-  // `npm ci` is not used, because it rejects a lock file that lacks the optional packages of other platforms.
-  const outcome = spawnSync(
-    'npm',
-    ['install', '--no-save', '--no-audit', '--no-fund', '--loglevel=error'],
-    {
-      cwd: root,
-      stdio: ['ignore', 'ignore', 'inherit'],
-    },
-  );
-  if (outcome.status !== 0) {
-    process.stderr.write(
-      'npm install failed; its message is above. Is a package registry reachable?\n',
-    );
-    process.exit(1);
-  }
-  // This fills Node's compile cache. A failure is ignored, because a start with an empty cache is only slower.
-  spawnSync(projectNode(), [...flags, path.join(root, 'scripts', 'compile-ahead.mjs')], {
-    stdio: 'ignore',
-  });
-  mkdirSync(path.dirname(stamp), { recursive: true });
-  writeFileSync(stamp, wanted);
-}
-
-function projectNode() {
-  return path.join(root, 'node_modules', 'node', 'bin', 'node');
-}
-
-installWhenStale();
-
-const bin = path.join(root, 'node_modules', '.bin');
 const own = path.resolve(root, entry);
 // A file that is not in this repository is resolved against the working directory.
 const file = existsSync(own) ? own : path.resolve(entry);
-const child = spawn(projectNode(), [...flags, file, ...rest], {
+const name = path.relative(root, file);
+
+/** Returns whether the command works without the linter, the type checker and the drivers of the longer tests. */
+function needsOnlyProduct() {
+  if (name === 'test/run.ts') return !rest.some((word) => /^--tier(?!=fast$)/.test(word));
+  return /^(cli|ui|examples\/employees)\//.test(name);
+}
+
+/** Resolves with the arguments for Node that run the file. */
+async function prepare(node) {
+  const sources = ['--conditions=source', ...flags, file];
+  if (name !== 'cli/src/main.ts') return sources;
+  const { TONEARM_TEST_BUNDLE: wish, NODE_V8_COVERAGE: coverage } = process.env;
+  const usesBundles = wish !== 'false' && coverage === undefined;
+  await Promise.all([
+    rest[0] === 'up' && buildWebUi(node),
+    usesBundles &&
+      ![RUNTIME, CLI].every(isCurrent) &&
+      runStep({
+        title: 'Bundling the runtime and the CLI',
+        command: [node, 'scripts/bundle-checkout.mjs'],
+        advice: 'Correct it, and run the command again.',
+      }),
+  ]);
+  return usesBundles ? [...flags, path.join(CLI.folder, 'main.js')] : sources;
+}
+
+/** The build prints its own progress, and does nothing if it is current. A cluster can run without it. */
+function buildWebUi(node) {
+  const build = spawn(node, ['ui/build.mjs', '--optional'], { cwd: root, stdio: 'inherit' });
+  return new Promise((resolve) => build.once('exit', resolve).once('error', resolve));
+}
+
+const node = await install(needsOnlyProduct() ? 'product' : 'all').catch(exitOnStepError);
+const command = await prepare(node).catch(exitOnStepError);
+const bin = path.join(root, 'node_modules', '.bin');
+const child = spawn(node, [...command, ...rest], {
   stdio: 'inherit',
   env: {
     ...process.env,
-    PATH: `${path.dirname(projectNode())}${path.delimiter}${bin}${path.delimiter}${process.env.PATH ?? ''}`,
+    PATH: [path.dirname(node), bin, process.env.PATH ?? ''].join(path.delimiter),
     UV_THREADPOOL_SIZE: process.env.UV_THREADPOOL_SIZE ?? '16',
   },
 });

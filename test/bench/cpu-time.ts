@@ -56,7 +56,7 @@ function kindOf(command: string): string {
     [/launcher\/main\.(ts|js) /, 'launchers'],
     [/stateboard\/main\.(ts|js) /, 'stateboard'],
     [/watchdog\.(ts|js)/, 'watchdog'],
-    [/cli\/src\/main\.ts /, 'npm, run.mjs, tonearm up'],
+    [/cli\/(src\/main\.ts|main\.js) /, 'npm, run.mjs, tonearm up'],
     [/employees\/main\.(ts|js)/, 'instances'],
   ] as const;
   return kinds.find(([pattern]) => pattern.test(command))?.[1] ?? 'npm, shells';

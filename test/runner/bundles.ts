@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import path from 'node:path';
 import { shareCompileCache } from '../../cli/src/compile-cache.ts';
 
-const SCRIPT = path.resolve(import.meta.dirname, '../../scripts/bundle-for-tests.mjs');
+const SCRIPT = path.resolve(import.meta.dirname, '../../scripts/bundle-checkout.mjs');
 
 /**
  * Builds the bundles, and makes the tests start instances and commands from them, with a compile cache. They run the
@@ -11,6 +11,7 @@ const SCRIPT = path.resolve(import.meta.dirname, '../../scripts/bundle-for-tests
 export function useBundles(): void {
   const { env } = process;
   shareCompileCache(env);
+  env['KEEP_STARTUP_GARBAGE'] ??= 'true';
   if (env['TONEARM_TEST_BUNDLE'] !== undefined || env['NODE_V8_COVERAGE'] !== undefined) return;
   execFileSync(process.execPath, [SCRIPT], { stdio: ['ignore', 'ignore', 'inherit'] });
   env['TONEARM_TEST_BUNDLE'] = 'true';

@@ -9,17 +9,13 @@ import {
   existsSync,
   globSync,
   mkdirSync,
-  mkdtempSync,
   readFileSync,
   renameSync,
-  rmSync,
   symlinkSync,
   writeFileSync,
 } from 'node:fs';
-import { tmpdir } from 'node:os';
 import path from 'node:path';
 import ts from 'typescript';
-import { readFolder } from '../../support/packed-folder.ts';
 import { type LayerSource, sha256 } from './image-store.ts';
 
 const compilerOptions: ts.CompilerOptions = {
@@ -81,10 +77,15 @@ const bundles = new Map<string, Bundle>();
 function bundleOf(tree: string): Bundle {
   const script = path.join(tree, 'scripts/bundle.mjs');
   if (!bundles.has(tree) && existsSync(script)) {
-    const folder = mkdtempSync(path.join(tmpdir(), 'tonearm-bundle-'));
-    execFileSync(process.execPath, [script, folder]);
-    bundles.set(tree, Object.entries(readFolder(folder)));
-    rmSync(folder, { recursive: true });
+    // The script builds nothing if the bundle that the other tests run is current.
+    execFileSync(process.execPath, [script]);
+    const dist = path.join(tree, 'runtime/dist');
+    const { files } = readJson(path.join(dist, '.bundle.json')) as { files: readonly string[] };
+    const read = (name: string): string => readFileSync(path.join(dist, name), 'base64');
+    bundles.set(
+      tree,
+      files.toSorted().map((name) => [name, read(name)]),
+    );
   }
   return bundles.get(tree) ?? [];
 }

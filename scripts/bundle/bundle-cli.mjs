@@ -1,14 +1,12 @@
 /**
- * Builds what the tests start: the runtime's real bundle, and a bundle of the CLI with the operator. The second is not
- * shipped. It only spares each of the tests' commands the loading of hundreds of files.
+ * Bundles the CLI with the operator, for a checkout. This bundle is not shipped. It spares each command the loading of
+ * hundreds of files.
  */
 import path from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { rolldown } from 'rolldown';
-import { bundleRuntime } from './bundle/bundle-runtime.mjs';
-import { writeBundle } from './bundle/write-bundle.mjs';
 
-const root = path.resolve(import.meta.dirname, '..');
+const root = path.resolve(import.meta.dirname, '../..');
 
 /** Lets each module find files from the location of its source. */
 const keepLocations = {
@@ -24,7 +22,8 @@ const keepLocations = {
   },
 };
 
-async function bundleCli() {
+/** Resolves with the content of each file, by its path in the bundle's folder. */
+export async function bundleCli() {
   const build = await rolldown({
     cwd: root,
     input: { main: 'cli/src/main.ts', 'kubectl/bin': 'cli/src/kubectl/bin.ts' },
@@ -41,6 +40,3 @@ async function bundleCli() {
     .finally(() => build.close());
   return new Map(output.map(({ fileName, code }) => [fileName, code]));
 }
-
-writeBundle(await bundleRuntime(), path.join(root, 'runtime/dist'));
-writeBundle(await bundleCli(), path.join(root, '.tools/cli'));
