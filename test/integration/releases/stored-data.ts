@@ -1,10 +1,11 @@
 /** Tests that the current code starts from a release's state folder, and restores its backups. */
 import assert from 'node:assert/strict';
 import path from 'node:path';
-import { it } from 'node:test';
+import { it, type TestContext } from 'node:test';
 import type { Client } from '@tonearm/runtime/client';
 import { configHistorySchema, eventPageSchema } from '@tonearm/runtime/contract';
 import { planRestore, verifyArchive, verifyPlan } from '@tonearm/runtime/data';
+import { HISTORY_KEPT } from '../../../runtime/src/config/config-store.ts';
 import { PASSWORD, rowsAfter, STAGES, type Stage } from '../../local/fixtures/releases/history.ts';
 import { spaces } from '../../local/fixtures/stored-formats/rows.ts';
 import { isSoak } from '../../support/soak.ts';
@@ -18,6 +19,7 @@ import {
   type Unpacked,
   unpackRelease,
 } from './release.ts';
+import { runPendingOrders, testStock } from './stock-checks.ts';
 import { testTrade } from './trade-checks.ts';
 
 const fields = ['id', 'key', 'group', 'value'] as const;
@@ -50,29 +52,56 @@ async function assertWhole({ shop, recorded }: Unpacked, stage: Stage): Promise<
   }
 }
 
-/** A soak restores every stage, and other runs only `restored`. */
-export function testStoredData(release: Release, restored: Stage): void {
-  const application = path.join(root, release.application);
+/** Checks the rows, users, config history and events of a cluster that runs on the release's state folder. */
+export async function assertState(unpacked: Unpacked): Promise<void> {
+  const { shop, recorded } = unpacked;
+  await assertWhole(unpacked, 'last');
+  const then = configHistorySchema.parse(recorded.configHistory).versions;
+  const now = configHistorySchema.parse(await shop.admin('config/history')).versions;
+  // A full history has dropped its first versions, and no longer knows which files the oldest one changed.
+  const dropped = now.length < HISTORY_KEPT ? 0 : now.at(-1)!.version;
+  const kept = then.filter(({ version }) => version > dropped);
+  assert.ok(kept.length > STAGES.length);
+  assert.partialDeepStrictEqual(now, kept);
+  assert.ok(recorded.events.length > STAGES.length);
+  await eventually('the router has the events of all instances', async () => {
+    const { events } = eventPageSchema.parse(await shop.admin('events?limit=1000'));
+    assert.partialDeepStrictEqual(events, recorded.events);
+  });
+}
 
+async function testCalls(
+  t: TestContext,
+  { shop, recorded: { trade, stock } }: Unpacked,
+  from: 'folder' | 'backup',
+): Promise<void> {
+  if (trade === undefined) return;
+  for (const work of from === 'backup' ? ['jobs', 'streams'] : []) {
+    assert.partialDeepStrictEqual(await shop.admin(work), { pausedBy: 'restore' });
+    await shop.configure(`${work}/resume`, {});
+  }
+  // The catalog goes first, because the shop's checks count all pending jobs.
+  if (stock !== undefined) {
+    await runPendingOrders(shop, await shop.connect());
+    await testStock(t, shop, stock);
+  }
+  await testTrade(t, shop, trade, from);
+}
+
+/** Only the latest release needs this test. In `testUpgrade`, the current code opens the same files pod by pod. */
+export function testStateFolder(release: Release): void {
   it('starts with its rows, users, config history and events, and continues its archive', async (t) => {
     const unpacked = unpackRelease(t, release);
-    const { shop, recorded } = unpacked;
-    await startRecorded(shop, '--app', application);
-    await assertWhole(unpacked, 'last');
-
-    const then = configHistorySchema.parse(recorded.configHistory).versions;
-    const now = configHistorySchema.parse(await shop.admin('config/history')).versions;
-    assert.ok(then.length > STAGES.length);
-    assert.partialDeepStrictEqual(now, then);
-    assert.ok(recorded.events.length > STAGES.length);
-    await eventually('the router has the events of all instances', async () => {
-      const { events } = eventPageSchema.parse(await shop.admin('events?limit=1000'));
-      assert.partialDeepStrictEqual(events, recorded.events);
-    });
-
-    if (recorded.trade !== undefined) await testTrade(t, shop, recorded.trade, 'folder');
+    await startRecorded(unpacked.shop, '--app', path.join(root, release.application));
+    await assertState(unpacked);
+    await testCalls(t, unpacked, 'folder');
     await assertArchiveContinues(unpacked);
   });
+}
+
+/** A soak restores every stage, and other runs only `restored`. */
+export function testBackups(release: Release, restored: Stage): void {
+  const application = path.join(root, release.application);
 
   it('passes verification, and has a restore plan for every stage', async (t) => {
     const { recorded, backups } = unpackRelease(t, release);
@@ -97,8 +126,7 @@ export function testStoredData(release: Release, restored: Stage): void {
       shop.writeManifest(release.layout);
       shop.start('--app', application, '--restore', backups, ...time);
       await assertWhole(unpacked, stage);
-      if (stage === 'last' && recorded.trade !== undefined)
-        await testTrade(t, shop, recorded.trade, 'backup');
+      if (stage === 'last') await testCalls(t, unpacked, 'backup');
     });
   }
 }

@@ -57,6 +57,8 @@ export async function assertReceipts(client: Client, { results }: Trade): Promis
   await assert.rejects(shopOf(client).deposit(other, { idempotencyKey: 'deposit-1' }), {
     code: 'IDEMPOTENCY_KEY_REUSED',
   });
+  const orders = ROUNDS.length * CUSTOMERS.length;
+  assert.deepEqual(await shopOf(client).report({ since: 0 }), { orders, revenue: orders * PRICE });
 }
 
 export async function assertTasks(client: Client, { tasks }: Trade): Promise<void> {
@@ -85,6 +87,13 @@ export function assertNoGap(events: readonly ShopEvent[]): void {
       own.map((_, at) => `${epoch}-${bucket}-${number + at}`),
     );
   }
+}
+
+/** Checks that the events begin, in each bucket, with the backlog that the release left. */
+export function assertBacklog(events: readonly ShopEvent[], { backlog }: Trade): void {
+  const delivered = byBucket(events);
+  for (const [bucket, own] of byBucket(backlog))
+    assert.deepEqual(delivered.get(bucket)?.slice(0, own.length), own);
 }
 
 /** After a restore, the backlog has a higher epoch, and a copy of all rows follows it. */
@@ -120,19 +129,10 @@ export async function testTrade(
 ): Promise<void> {
   const client = await shop.connect();
   const seen = from === 'folder' ? [...trade.delivered] : [];
-  for (const work of from === 'backup' ? ['jobs', 'streams'] : []) {
-    assert.partialDeepStrictEqual(await shop.admin(work), { pausedBy: 'restore' });
-    await shop.configure(`${work}/resume`, {});
-  }
 
   await t.test('returns the stored outcome for a repeated idempotency key', async () => {
     await assertReceipts(client, trade);
     assert.deepEqual(new Set(await balancesOf(client)), new Set([STORED_BALANCE]));
-    const orders = ROUNDS.length * CUSTOMERS.length;
-    assert.deepEqual(await shopOf(client).report({ since: 0 }), {
-      orders,
-      revenue: orders * PRICE,
-    });
   });
 
   await t.test('delivers the backlog of the stream without a gap', async () => {

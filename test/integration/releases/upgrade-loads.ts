@@ -2,8 +2,10 @@
 import assert from 'node:assert/strict';
 import type { Client } from '@tonearm/runtime/client';
 import { drain } from '../../local/fixtures/releases/backlog.ts';
+import { items } from '../../local/fixtures/releases/catalog/spaces.ts';
 import { rowsAfter } from '../../local/fixtures/releases/history.ts';
 import type { Shop } from '../../local/fixtures/releases/shop.ts';
+import { catalogOf, itemsOf } from '../../local/fixtures/releases/stock.ts';
 import {
   CUSTOMERS,
   type ShopEvent,
@@ -12,7 +14,9 @@ import {
 } from '../../local/fixtures/releases/trade.ts';
 import { spaces } from '../../local/fixtures/stored-formats/rows.ts';
 import { ignoring } from '../../support/wait-until.ts';
+import { runPendingOrders } from './stock-checks.ts';
 import {
+  assertBacklog,
   assertNoGap,
   assertReceipts,
   assertTasks,
@@ -47,6 +51,40 @@ export function rowLoad(client: Client): Load {
     },
     async check() {
       assert.equal(await space.len(), rowsAfter('last').length + written);
+      // Deleting the rows leaves those of the release, which `assertState` counts.
+      const ids = Array.from({ length: written }, (_, at) => 1000 + at);
+      const deleted = await Promise.all(ids.map((id) => space.delete(`new ${id}`)));
+      assert.deepEqual(
+        deleted.map((row) => row?.id),
+        ids,
+      );
+    },
+  };
+}
+
+/** Each step writes a reference row and awaits its copies, or makes an order and awaits its job. No call may fail. */
+export async function stockLoad(shop: Shop, client: Client): Promise<Load> {
+  const catalog = catalogOf(client);
+  const item = itemsOf(1)[0]!;
+  const { sku } = item;
+  const timeoutMs = 180_000;
+  let steps = 0;
+  await runPendingOrders(shop, client);
+  return {
+    async step() {
+      const rate = { currency: 'load', cents: ++steps };
+      if (steps % 2 === 0) {
+        await catalog.order({ sku, count: 1 }, { waitFor: 'mutationJobs', timeoutMs });
+      } else {
+        await catalog.setRate(rate, { waitFor: 'copies', timeoutMs });
+        assert.deepEqual((await catalog.ratesAt({ sku }, { timeoutMs })).at(-1), rate);
+      }
+      return true;
+    },
+    async check() {
+      const space = client.space(items);
+      assert.deepEqual(await space.get(sku), { ...item, stock: Math.floor(steps / 2) });
+      await space.replace(item);
     },
   };
 }
@@ -85,6 +123,7 @@ export async function tradeLoad(shop: Shop, client: Client, trade: Trade): Promi
       events.push(...(await drain(shop, client)));
       // A batch is delivered again if its acknowledgement is lost.
       const distinct = new Map(events.map((event) => [event.id, event]));
+      assertBacklog([...distinct.values()], trade);
       assertNoGap([...trade.delivered, ...distinct.values()]);
       assert.equal(distinct.size, stored + 2 * transfers);
       await assertTasks(client, trade);

@@ -8,11 +8,13 @@ import path from 'node:path';
 import { it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RUNTIME_VERSION } from '../../../runtime/src/instance/runtime-version.ts';
-import { LONG_LEASE, type Shop } from '../../local/fixtures/releases/shop.ts';
+import { LONG_LEASE, SHOP_APPLICATION, type Shop } from '../../local/fixtures/releases/shop.ts';
 import { extractRuntime, hasCommit } from '../../support/released-runtime.ts';
 import { startRecorded } from './recorded-ports.ts';
 import { assertArchiveContinues, type Release, root, unpackRelease } from './release.ts';
-import { type Load, rowLoad, tradeLoad } from './upgrade-loads.ts';
+import { testStock } from './stock-checks.ts';
+import { assertState } from './stored-data.ts';
+import { type Load, rowLoad, stockLoad, tradeLoad } from './upgrade-loads.ts';
 
 const NEW_IMAGE = 'localhost/next';
 const PAUSE_MS = 200;
@@ -22,7 +24,9 @@ async function startRelease(shop: Shop, { commit, application }: Release): Promi
   const paths = ['examples', 'test/local/fixtures/stored-formats'];
   const tree = extractRuntime(commit, path.join(shop.folder, 'extracted'), paths);
   const [released, current] = [path.join(tree, application), path.join(root, application)];
-  cpSync(current, released, { recursive: true });
+  // Later applications import the roles of the shop.
+  for (const folder of new Set([application, SHOP_APPLICATION]))
+    cpSync(path.join(root, folder), path.join(tree, folder), { recursive: true });
   const file = path.join(shop.state, 'memory.json');
   const memory = JSON.parse(readFileSync(file, 'utf8')) as object;
   writeFileSync(file, JSON.stringify({ ...memory, images: { [NEW_IMAGE]: current } }));
@@ -53,17 +57,22 @@ export function testUpgrade(release: Release, spec: object = {}): void {
   const { name, commit, reports } = release;
   const skip = !hasCommit(commit) && `this clone lacks ${commit}: run git fetch --unshallow`;
 
-  it(`upgrades ${name} without losing a write or the archive`, { skip }, async (t) => {
+  it(`upgrades ${name} without losing a write, its stored data or the archive`, {
+    skip,
+  }, async (t) => {
     const unpacked = unpackRelease(t, release);
     const { shop, recorded } = unpacked;
     await startRelease(shop, release);
     const client = await shop.connect();
     assert.partialDeepStrictEqual(await shop.admin('status'), { runtimeVersion: reports });
     const loads = [rowLoad(client)];
+    if (recorded.stock !== undefined) loads.push(await stockLoad(shop, client));
     if (recorded.trade !== undefined) loads.push(await tradeLoad(shop, client, recorded.trade));
     await rollOutUnder(shop, loads, spec);
     assert.partialDeepStrictEqual(await shop.admin('status'), { runtimeVersion: RUNTIME_VERSION });
     for (const load of loads) await load.check();
+    await assertState(unpacked);
+    if (recorded.stock !== undefined) await testStock(t, shop, recorded.stock);
     await assertArchiveContinues(unpacked);
   });
 }

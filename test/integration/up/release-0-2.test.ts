@@ -4,7 +4,7 @@ import { describe, it } from 'node:test';
 import { ROWS_APPLICATION } from '../../local/fixtures/releases/shop.ts';
 import { sweepDamage } from '../../support/damage-sweep.ts';
 import { type Release, unpackRelease } from '../releases/release.ts';
-import { testStoredData } from '../releases/stored-data.ts';
+import { testBackups } from '../releases/stored-data.ts';
 import { testUpgrade } from '../releases/upgrade.ts';
 
 const release: Release = {
@@ -16,7 +16,7 @@ const release: Release = {
 
 describe('the data that release 0.2.0 wrote', () => {
   // Restoring this stage covers the most, because it replays a scale-out from the WAL archive.
-  testStoredData(release, 'scaled-out');
+  testBackups(release, 'scaled-out');
 
   it('is restored exactly or rejected, whichever object is deleted or corrupt', async (t) => {
     const { refused } = await sweepDamage(unpackRelease(t, release).backups);
