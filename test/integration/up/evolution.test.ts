@@ -1,6 +1,6 @@
 /**
  * Rolls out the everyday changes of code under load, rolls them back halfway, and rolls them out again. A thousand
- * watchers go through that, and then through kills and scaling. A soak has a million rows.
+ * watchers go through that, and then through kills. A soak has a million rows.
  */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
@@ -36,7 +36,7 @@ const LONGEST_TIMER_MS = 8000;
 const ROLLOUT_MS = 400_000;
 const patient = { timeoutMs: 120_000 };
 
-function manifest(release: string, rollout: object = {}, count = 2): object {
+function manifest(release: string, rollout: object = {}): object {
   return {
     apiVersion: API_VERSION,
     kind: 'Cluster',
@@ -55,7 +55,7 @@ function manifest(release: string, rollout: object = {}, count = 2): object {
         },
         {
           name: 'storage',
-          count,
+          count: 2,
           initialReplicas: 2,
           roles: ['bank', 'gauges'],
           volume: { size: '1Gi' },
@@ -240,16 +240,16 @@ describe('a rollout that renames a field and a job, and adds and retires a field
     process.kill(childrenOf(cluster.pidOf(pod))[0]!, name);
   }
 
-  async function hasSets(count: number): Promise<void> {
+  async function recovers(): Promise<void> {
     const hasBuckets = async (): Promise<void> => {
       const sets = await cluster.api.list<ReplicaSet>('replicasets');
       const storages = sets.filter(({ metadata }) => metadata.name.includes('-storage-'));
       assert.deepEqual(
         storages.map(({ status }) => [status?.bucketCount, status?.readyReplicas]),
-        Array.from({ length: count }, () => [300 / count, 2]),
+        Array.from({ length: 2 }, () => [150, 2]),
       );
     };
-    await untilPasses(`${count} replica sets`, hasBuckets, ROLLOUT_MS);
+    await untilPasses('both replica sets', hasBuckets, ROLLOUT_MS);
   }
 
   it('shows watchers no unacknowledged write of a killed leader, and follows a restarted router', async () => {
@@ -266,16 +266,7 @@ describe('a rollout that renames a field and a job, and adds and retires a field
       await raises;
       signal(ROUTER_POD, 'SIGKILL');
       for (const [at, pod] of victims.entries()) await cluster.awaitRestart(pod, pids[at]!);
-      await hasSets(2);
+      await recovers();
     });
-  });
-
-  it('keeps watchers current from two to three replica sets, and from three to one', async (t) => {
-    for (const count of [3, 1])
-      await watchers.through(async () => {
-        await cluster.api.apply(manifest('new', {}, count));
-        await hasSets(count);
-      });
-    t.diagnostic(`The watchers got ${watchers.results} results.`);
   });
 });

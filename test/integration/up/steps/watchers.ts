@@ -27,7 +27,6 @@ async function forEach<T>(results: AsyncIterable<T>, visit: (result: T) => void)
 }
 
 export class Watchers {
-  results = 0;
   readonly #api: ClientRole<typeof gauges>;
   readonly #browser: BrowserClient<typeof gaugeApi>;
   readonly #stops: (() => void)[] = [];
@@ -37,6 +36,7 @@ export class Watchers {
   readonly #seenRuns = new Set<string>();
   readonly #acknowledgedRuns = new Set(['']);
   readonly #stored = Array<number>(KEYS).fill(0);
+  #results = 0;
   #isWriting = false;
   #writing: Promise<unknown> = Promise.resolve();
 
@@ -61,7 +61,7 @@ export class Watchers {
   /** Runs `work` while the rows change. Afterwards every watcher must reach the stored value with no further write. */
   async through(work: () => Promise<void>): Promise<void> {
     this.#isWriting = true;
-    const seed = this.results;
+    const seed = this.#results;
     this.#writing = Promise.all(Array.from({ length: WRITERS }, (_, at) => this.#write(seed + at)));
     try {
       await work();
@@ -95,7 +95,7 @@ export class Watchers {
     this.#levels[at] = level;
     this.#seenRuns.add(run);
     this.#stale.delete(at);
-    this.results += 1;
+    this.#results += 1;
   }
 
   async #write(seed: number): Promise<void> {
