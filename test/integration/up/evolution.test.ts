@@ -28,7 +28,7 @@ import { Watchers } from './steps/watchers.ts';
 
 const application = path.join(import.meta.dirname, '../fixtures/evolving');
 const ROWS = isSoak ? 1_000_000 : 10_000;
-const [WRITERS, PAUSE_MS] = isSoak ? [16, 5] : [4, 40];
+const [WRITERS, PAUSE_MS] = isSoak ? [16, 5] : [4, 100];
 const VISITED = 16;
 const BATCH = 5000;
 const OPENING = 100;
