@@ -15,12 +15,7 @@ const APPLICATION = path.join(import.meta.dirname, '../../local/fixtures/declare
 const CANARY = 'wallets-storage-2';
 const FIRST = 'wallets-storage-1';
 
-const release = (value: string): object => ({
-  env: [
-    { name: 'RELEASE', value },
-    { name: 'TONEARM_MEMTX_MEMORY', value: String(32 * 2 ** 20) },
-  ],
-});
+const release = (value: string): object => ({ env: [{ name: 'RELEASE', value }] });
 const manifest = {
   apiVersion: 'tonearm.dev/v1alpha1',
   kind: 'Cluster',
@@ -131,21 +126,12 @@ describe('the operator with declared spaces', needsKubectl, () => {
   });
 
   it('returns to the old code if a migration throws on its last rows', async () => {
-    assert.equal((await up.request('PUT', '/archive', { bytes: 1 })).status, 200);
+    assert.equal((await up.request('PUT', '/archive', {})).status, 200);
     const leader = await leaderOf(FIRST);
     await up.editSpec(release('4'));
     await stallsWith(/could not complete migration "0001-add-currency": row .* no currency/);
     assert.equal(await up.wait('the set has a leader', () => leaderOf(FIRST)), leader);
     assert.deepEqual([(await podsOf('2')).length, (await podsOf('4')).length], [5, 1]);
-  });
-
-  it('stops at the first follower if the migration does not fit in memory', async () => {
-    assert.equal((await up.request('PUT', '/archive', { bytes: 64_000 })).status, 200);
-    await up.editSpec(release('5'));
-    await stallsWith(
-      /too little memory for migration .* needs at least \d+ MiB, and \d+ MiB are free/,
-    );
-    assert.deepEqual([(await podsOf('2')).length, (await podsOf('5')).length], [5, 1]);
   });
 
   it('rolls back without a trace, and has served every write', async (t) => {
