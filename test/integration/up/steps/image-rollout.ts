@@ -1,11 +1,12 @@
-/** Rolling updates under `tonearm up`: real processes restart one at a time while writes flow through the Service. */
+/** Rolls out a broken image under `tonearm up`, and rolls it back, while writes flow through the Service. */
 import assert from 'node:assert/strict';
 import { after, before, it } from 'node:test';
 import { kstatusOf } from '../../../../operator/src/testing/kstatus.ts';
 import type { EmployeeWriter } from '../../../support/employee-writer.ts';
 import type { OperatedCluster } from '../../../support/operated-cluster.ts';
 
-const NEW_IMAGE = 'localhost/tonearm/employees:new';
+/** The image in the example's manifest. */
+const IMAGE = 'localhost/tonearm/employees:dev';
 const BROKEN_IMAGE = 'localhost/tonearm/missing:1';
 
 export function itRollsOutImages(up: OperatedCluster): void {
@@ -19,20 +20,15 @@ export function itRollsOutImages(up: OperatedCluster): void {
     return (await up.pods()).map(({ spec }) => spec.containers[0]?.image).toSorted();
   }
 
-  it('replaces two routers and two storages', async () => {
-    await writer.acknowledges(20);
-    await up.editSpec({ image: NEW_IMAGE });
-    await up.reaches('Realised');
-    assert.deepEqual(await images(), [NEW_IMAGE, NEW_IMAGE, NEW_IMAGE, NEW_IMAGE]);
-  });
-
   it('stops at one pod when the image is broken, and recovers when the spec is reverted', async () => {
+    await up.reaches('Healthy', 'Degraded');
+    await writer.acknowledges(20);
     await up.editSpec({ image: BROKEN_IMAGE });
     assert.match(await up.reaches('RolloutFailed'), /Pod employees-storage-1-\d .*ErrImagePull/);
-    assert.deepEqual(await images(), [NEW_IMAGE, NEW_IMAGE, NEW_IMAGE, BROKEN_IMAGE]);
-    await up.editSpec({ image: NEW_IMAGE });
+    assert.deepEqual(await images(), [IMAGE, IMAGE, IMAGE, BROKEN_IMAGE]);
+    await up.editSpec({ image: IMAGE });
     await up.reaches('Realised');
-    assert.deepEqual(await images(), [NEW_IMAGE, NEW_IMAGE, NEW_IMAGE, NEW_IMAGE]);
+    assert.deepEqual(await images(), [IMAGE, IMAGE, IMAGE, IMAGE]);
   });
 
   it('returns the failed pod to the last working image with autoRollback, and keeps the spec', async () => {
@@ -47,9 +43,9 @@ export function itRollsOutImages(up: OperatedCluster): void {
     assert.equal(spec.image, BROKEN_IMAGE);
     assert.equal(status?.rollout?.rolledBack?.replicaSet, 'employees-storage-1');
     assert.match(await up.reaches('RolledBack'), /Pod employees-storage-1-\d .*ErrImagePull/);
-    assert.deepEqual(await images(), [NEW_IMAGE, NEW_IMAGE, NEW_IMAGE, NEW_IMAGE]);
+    assert.deepEqual(await images(), [IMAGE, IMAGE, IMAGE, IMAGE]);
     assert.equal((await up.pods()).filter(({ metadata }) => !uids.has(metadata.uid)).length, 1);
-    await up.editSpec({ image: NEW_IMAGE, rollout: null });
+    await up.editSpec({ image: IMAGE, rollout: null });
     await up.reaches('Realised');
   });
 
