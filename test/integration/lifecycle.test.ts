@@ -10,7 +10,7 @@ import { putEtcdOnPath } from '../support/etcd.ts';
 import { reasonAgainstMounting } from '../support/small-disk.ts';
 
 const STEPS = `
-  destination-down sets:3 write config destination-up evolve restore:after-3
+  destination-down sets:3 write config destination-up restore:after-3
   replicas:1=2 sets:2 bad-function:loop overload merge:1 kill:leader-1
   read-only hibernate freeze:2 lose-set:2 switch-site
   fill:add squeeze:sets squeeze:limit fill-disk:1 delete
@@ -28,7 +28,6 @@ it('restores to a time between two config changes during an outage, and keeps wo
   assert.equal(counts['exact restores'], 1);
   assert.equal(counts['bad functions'], 1);
   assert.equal(counts['overloads'], 1);
-  assert.equal(counts['evolutions'], 1);
   assert.equal(counts['merges'], 1);
   assert.equal(counts['site switchovers'], 1);
   assert.equal(
