@@ -18,7 +18,6 @@ const TIMEOUT_MS = 2000;
 
 export class LedgerWriter {
   readonly entries: LedgerEntry[] = [];
-  readonly failures: { readonly bucket: number; readonly error: unknown }[] = [];
   readonly #client: Client;
   readonly #bucketCount: number;
   readonly #pending = new Set<Promise<void>>();
@@ -68,8 +67,8 @@ export class LedgerWriter {
     try {
       await this.#client.space(spaces[id % spaces.length]!).insert(row, { timeoutMs: TIMEOUT_MS });
       this.entries.push({ id, bucket, acknowledgedMs: Date.now() });
-    } catch (error) {
-      this.failures.push({ bucket, error });
+    } catch {
+      // Writes fail while their replica set is lost, and only acknowledged ones get an entry.
     }
   }
 }

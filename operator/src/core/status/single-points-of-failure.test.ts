@@ -60,6 +60,10 @@ describe('singlePointOfFailure', () => {
       removePod(layout(), 'employees-storage-1-1'),
       /^True SingleStorageMember employees-storage-1 has 1 of its 2 members in sync/,
     ],
+    [
+      removePod(removePod(layout(), 'employees-storage-1-0'), 'employees-storage-1-1'),
+      /^True SingleStorageMember employees-storage-1 has 0 of its 2 members in sync/,
+    ],
     [silence(layout(), 'employees-storage-2-1'), /^True SingleStorageMember employees-storage-2 /],
     [
       editStatus(layout(), 'employees-storage-1-0', (status) => ({
