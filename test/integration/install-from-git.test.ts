@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { readdirSync } from 'node:fs';
+import { cpSync, readdirSync } from 'node:fs';
 import path from 'node:path';
 import { it } from 'node:test';
 import { pathToFileURL } from 'node:url';
@@ -15,7 +15,25 @@ async function commitWorkingTree(folder: string): Promise<readonly string[]> {
   return ['--allow-git=root', `git+${pathToFileURL(folder).href}`];
 }
 
-describeInstallation('a git URL', commitWorkingTree, (folder) => {
+describeInstallation('a git URL', commitWorkingTree, (up) => {
+  const { folder } = up;
+
+  it('runs a cluster that accepts a write and serves a read', async () => {
+    const application = path.join(import.meta.dirname, 'fixtures/installed-application');
+    cpSync(application, folder, { recursive: true });
+    up.start();
+    const address = await up.address('notes-storage');
+    const written = await fetch(`${address}/notes`, {
+      method: 'POST',
+      headers: { 'content-type': 'application/json' },
+      body: JSON.stringify({ id: 'first', text: 'Hello' }),
+    });
+    assert.equal(written.status, 200);
+    const read = await fetch(`${address}/notes/first`);
+    assert.partialDeepStrictEqual(await read.json(), { id: 'first', text: 'Hello' });
+    assert.equal(await up.stop(), 0);
+  });
+
   it('creates a project, with copies of the installed packages', async () => {
     await run(folder, 'node_modules/.bin/tonearm', 'create', 'shop');
     const vendor = path.join(folder, 'shop/vendor');

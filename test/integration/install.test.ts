@@ -10,6 +10,6 @@ async function packTarballs(folder: string): Promise<readonly string[]> {
   return readdirSync(folder).map((name) => path.join(folder, name));
 }
 
-describeInstallation('packed tarballs', packTarballs, (folder) =>
+describeInstallation('packed tarballs', packTarballs, ({ folder }) =>
   describeJourney(path.join(folder, 'node_modules/.bin')),
 );

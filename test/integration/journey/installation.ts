@@ -1,7 +1,7 @@
-/** Installs Tonearm outside the checkout, as users do, and runs an application with the installed command. */
+/** Installs Tonearm outside the checkout, as users do, and checks the installed packages. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
-import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
@@ -24,11 +24,11 @@ export async function run(
   return (await promisify(execFile)(command, args, { cwd, env })).stdout;
 }
 
-/** `publish` returns the arguments of `npm install`. `more` declares further tests of the installation in a folder. */
+/** `publish` returns the arguments of `npm install`. `more` declares further tests of the installation in `up.folder`. */
 export function describeInstallation(
   source: string,
   publish: (folder: string) => Promise<readonly string[]>,
-  more: (folder: string) => void,
+  more: (up: TonearmUp) => void,
 ): void {
   describe(`an installation from ${source}`, () => {
     const published = mkdtempSync(path.join(tmpdir(), 'tonearm-published-'));
@@ -36,9 +36,6 @@ export function describeInstallation(
     const { folder } = up;
 
     before(async () => {
-      cpSync(path.join(import.meta.dirname, '../fixtures/installed-application'), folder, {
-        recursive: true,
-      });
       writeFileSync(path.join(folder, 'package.json'), '{ "type": "module" }');
       await run(folder, 'npm', 'install', ...(await publish(published)));
     });
@@ -76,20 +73,6 @@ export function describeInstallation(
       }
     });
 
-    it('runs a cluster that accepts a write and serves a read', async () => {
-      up.start();
-      const address = await up.address('notes-storage');
-      const written = await fetch(`${address}/notes`, {
-        method: 'POST',
-        headers: { 'content-type': 'application/json' },
-        body: JSON.stringify({ id: 'first', text: 'Hello' }),
-      });
-      assert.equal(written.status, 200);
-      const read = await fetch(`${address}/notes/first`);
-      assert.partialDeepStrictEqual(await read.json(), { id: 'first', text: 'Hello' });
-      assert.equal(await up.stop(), 0);
-    });
-
-    more(folder);
+    more(up);
   });
 }
