@@ -70,7 +70,7 @@ describe("a user's first application", needsKubectl, () => {
 
   it('runs changed code when its pods are deleted, and reports the location of a syntax error', async () => {
     edit('main.ts', 'store.find(params.id)', '({ changed: params.id })');
-    await up.kubectl('delete', 'pod', '--all');
+    await up.kubectl('delete', 'pod', '-l', 'tonearm.dev/replica-set=greetings-router-1');
     // kubectl has waited for the old pods to go, so the first response comes from the new code.
     assert.deepEqual(await up.wait('the router', despite([UNREACHABLE], find)), { changed: 'en' });
     edit('main.ts', 'const storage =', 'const storage = ;');
