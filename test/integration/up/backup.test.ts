@@ -86,7 +86,7 @@ describe('a cluster with a backup directory', () => {
   it('is cloned as it was before a truncate, and the clone leaves its objects alone', async () => {
     const before = readFolder(directory);
     await using clone = new Shop('clone');
-    clone.writeManifest({ storage: { initialReplicas: 2 }, spec: { backup } });
+    clone.writeManifest({ spec: { backup } });
     clone.start('--app', fixtures, '--restore', directory, '--restore-time', beforeTruncate);
     await assertRestored(clone);
     await clone.tonearm('backup', 'create', '--keep', '1');
