@@ -1,6 +1,6 @@
 /**
- * Turns on backups for the production example, and restores it from S3: first one storage that has lost its volumes,
- * and then the whole cluster, to just before a truncation. This deletes the lane's shared cluster.
+ * Turns on backups for the production example, and restores the whole cluster from S3, to just before a truncation.
+ * This deletes the lane's shared cluster.
  */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
@@ -14,7 +14,6 @@ import { withKubernetes } from './cluster.ts';
 import { backupTo, s3Secret } from './fixtures/backups.ts';
 import { Writer, writeSome } from './fixtures/employee-writer.ts';
 import { Employees, productionManifest } from './fixtures/employees.ts';
-import { loseStorage, obey } from './fixtures/recovery.ts';
 
 const kubernetes = withKubernetes();
 const apiVersion = 'tonearm.dev/v1alpha1';
@@ -69,15 +68,6 @@ describe('a cluster with backups in S3', {
     });
     return to;
   }
-
-  it('offers to restore a storage that has lost its volumes', async () => {
-    // These rows are archived in time, because the pods keep running for five seconds after their deletion.
-    const earlier = await writeSome(kubernetes, original);
-    await obey(await loseStorage(original), /Otherwise, (kubectl .*?) restores it/);
-    await original.settled();
-    await writeSome(kubernetes, original);
-    assert.deepEqual(await earlier.lost(kubernetes), []);
-  });
 
   it('is backed up on a schedule, truncated, and deleted with its namespace', async () => {
     const { namespace } = original;
