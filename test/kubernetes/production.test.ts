@@ -1,5 +1,5 @@
 /**
- * Tests rolling updates, a drain and node loss with the production example on three nodes, while writes flow through
+ * Tests a rolling update, a drain and node loss with the production example on three nodes, while writes flow through
  * its Service. How long writes are interrupted depends on the machine, so that time is printed but not asserted.
  */
 import assert from 'node:assert/strict';
@@ -23,7 +23,9 @@ const storages = ['employees-storage-1', 'employees-storage-2'];
 describe('the production example', { skip: nodes === undefined && 'needs our own nodes' }, () => {
   let employees: Employees;
   before(async () => {
-    employees = await Employees.open(kubernetes, { manifest: productionManifest });
+    // The rollout ends with the usual image, so that applying the manifest again restarts no pod.
+    const changes = { image: otherVersions.next };
+    employees = await Employees.open(kubernetes, { manifest: productionManifest, changes });
   });
   after(async () => employees.close());
 
@@ -51,19 +53,32 @@ describe('the production example', { skip: nodes === undefined && 'needs our own
     await employees.settled();
   });
 
-  it('rolls out a new image with storages before routers, leaders last, and no failed write', async () => {
-    const order: string[] = [];
-    for (const set of storages)
-      order.push(await employees.followerOf(set), await employees.leaderOf(set));
-    await withTraffic({ kubernetes, employees }, 'rolling update', async () => {
-      const { replaced, downTogether } = await watchPods(employees, async () => {
-        await employees.patch({ image: otherVersions.next });
+  it('updates both storages at once, leaders last and before routers, and fails no write in a drain', async () => {
+    const image = kubernetes.images.employees;
+    const followers = await Promise.all(storages.map((set) => employees.followerOf(set)));
+    const leaders = await Promise.all(storages.map((set) => employees.leaderOf(set)));
+    await withTraffic({ kubernetes, employees }, 'rolling update and drain', async (traffic) => {
+      const { downTogether } = await watchPods(employees, async (replaced) => {
+        await employees.patch({ image, rollout: { maxConcurrentReplicaSets: 2 } });
+        await kubernetes.waitUntil('the fourth pod to stop', () => replaced.size >= 4, 480_000);
+        const order = [...replaced];
+        assert.deepEqual(order.slice(0, 2).toSorted(), followers);
+        assert.deepEqual(order.slice(2, 4).toSorted(), leaders);
+        // The last former leader is down, so the drain must wait before it evicts the other member of that replica set.
+        const node = nodeOf(await employees.pod(followers[leaders.indexOf(order[3]!)]!));
+        try {
+          await drain(node);
+          await traffic.goesOn();
+        } finally {
+          // Volumes are tied to their node, so the evicted pods cannot start again until that node is uncordoned.
+          await kubernetes.kubectl(['uncordon', node]);
+        }
         await employees.settled();
       });
-      assert.deepEqual(replaced.slice(0, 4), order);
       assert.deepEqual(downTogether, []);
     });
-    assert.deepEqual(await images(), Array(6).fill(otherVersions.next));
+    assert.deepEqual(await images(), Array(6).fill(image));
+    await employees.patch({ rollout: null });
   });
 
   it(
@@ -87,51 +102,11 @@ describe('the production example', { skip: nodes === undefined && 'needs our own
     },
   );
 
-  it('updates both storages at once on request, with no failed write', async () => {
-    await withTraffic({ kubernetes, employees }, 'concurrent rolling update', async () => {
-      const { replaced, downTogether } = await watchPods(employees, async () => {
-        const env = [{ name: 'ROLLOUT', value: 'concurrent' }];
-        await employees.patch({ env, rollout: { maxConcurrentReplicaSets: 2 } });
-        await employees.settled();
-      });
-      assert.deepEqual(
-        replaced
-          .slice(0, 2)
-          .map((pod) => pod.replace(/-\d+$/, ''))
-          .toSorted(),
-        storages,
-      );
-      assert.deepEqual(downTogether, []);
-    });
-    await employees.patch({ rollout: null });
-  });
-
   it('fails no request when a router pod is deleted', onlyInSoak, async () => {
     const routers = (await employees.pods()).filter((pod) => pod.includes('-router-'));
     await withTraffic({ kubernetes, employees }, 'routers deleted', async () => {
       for (const router of routers) await employees.replacePod(router);
     });
-  });
-
-  it('never loses two members of a replica set to a drain during a rollout', async () => {
-    const leader = await employees.leaderOf(storages[0]!);
-    const node = nodeOf(await employees.pod(leader));
-    await withTraffic({ kubernetes, employees }, 'drain during a rollout', async (traffic) => {
-      const { downTogether } = await watchPods(employees, async () => {
-        await employees.patch({ image: kubernetes.images.employees });
-        await employees.condition('UpToDate', 'False');
-        try {
-          await drain(node);
-          await traffic.goesOn();
-        } finally {
-          // Volumes are tied to their node, so the evicted pods cannot start again until that node is uncordoned.
-          await kubernetes.kubectl(['uncordon', node]);
-        }
-        await employees.settled();
-      });
-      assert.deepEqual(downTogether, []);
-    });
-    assert.deepEqual(await images(), Array(6).fill(kubernetes.images.employees));
   });
 
   it(
