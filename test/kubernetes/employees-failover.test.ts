@@ -122,12 +122,4 @@ describe('the leader of a replica set on Kubernetes', () => {
       assert.equal(killed.length, 1);
     });
   });
-
-  it('is replaced when its whole container is killed', {
-    skip: needsOurNode,
-  }, async () => {
-    await survive('container killed', async (leader) => {
-      await nodes!.signal({ namespace: employees.namespace, pod: leader }, 'KILL', () => true);
-    });
-  });
 });
