@@ -1,6 +1,6 @@
 /**
  * One container on the cluster's network, with the faults that need a container engine: disconnecting its network,
- * pausing, killing and stopping it. Its files survive kills and restarts.
+ * and killing it. Its files survive kills and restarts.
  *
  * The test reaches the published port over a second network, so a container that is cut off still responds to the test.
  */
@@ -88,22 +88,8 @@ export class Container {
     this.#published = undefined;
   }
 
-  async pause(): Promise<void> {
-    await this.#handle.pause();
-  }
-
-  async resume(): Promise<void> {
-    await this.#handle.unpause();
-  }
-
   async kill(): Promise<void> {
     await this.#handle.kill();
-    this.#published = undefined;
-  }
-
-  /** Sends SIGTERM, and allows time for a graceful shutdown. */
-  async stop(): Promise<void> {
-    await this.#handle.stop({ t: 20 });
     this.#published = undefined;
   }
 

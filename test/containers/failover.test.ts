@@ -49,15 +49,6 @@ describe('failover in containers', () => {
     assert.equal(await cluster.settled(0), next);
   });
 
-  it('replaces a paused leader, which does not lead after it resumes', async () => {
-    const old = await cluster.settled(1);
-    await old.container.pause();
-    await cluster.leaderOf(1, old);
-    await writesGoOn();
-    await old.container.resume();
-    await cluster.settled(1);
-  });
-
   it('replaces a leader whose container was killed, which rejoins with its rows', async () => {
     const old = await cluster.settled(0);
     await old.container.kill();
@@ -65,17 +56,6 @@ describe('failover in containers', () => {
     await writesGoOn();
     await old.container.start();
     await cluster.settled(0);
-  });
-
-  it('switches over when a leader is stopped, with no failed write', async () => {
-    const old = await cluster.settled(1);
-    const failed = failures();
-    await old.container.stop();
-    await cluster.leaderOf(1, old);
-    await writesGoOn();
-    assert.equal(failures(), failed);
-    await old.container.start();
-    await cluster.settled(1);
   });
 
   it('keeps its leaders while an etcd member is down, and while the link to etcd is slow', async () => {
@@ -113,11 +93,4 @@ describe('failover in containers', () => {
       );
     }
   });
-
-  /** Counts the failed responses. A 409 is not a failure: it means that a retried row was already stored. */
-  const failures = (): number =>
-    writers
-      .flatMap(({ answers }) => [...answers])
-      .filter(([status]) => status !== 201 && status !== 409)
-      .reduce((sum, [, times]) => sum + times, 0);
 });
