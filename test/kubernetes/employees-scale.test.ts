@@ -7,6 +7,7 @@ import { withKubernetes } from './cluster.ts';
 import { Writer } from './fixtures/employee-writer.ts';
 import { Employees } from './fixtures/employees.ts';
 import { POD_DOWN } from './fixtures/expected-errors.ts';
+import { printedSteps, runSteps } from './fixtures/guide.ts';
 
 const kubernetes = withKubernetes();
 const set = 'employees-storage-1';
@@ -136,12 +137,17 @@ describe('the size of a cluster on Kubernetes', () => {
     await goneFromKubernetes('employees-storage-2-0');
   });
 
-  it('grows by replica sets that get their share of the buckets', async () => {
-    await setStorages({ count: 3 });
-    await kubernetes.waitUntil(
-      'the Cluster to tell how many are left',
-      async () => ((await employees.cluster())?.status?.rebalancing?.left ?? 0) > 0,
-    );
+  it("grows by the Kubernetes guide's steps, and the new replica set gets its share", async () => {
+    const steps = printedSteps();
+    const forward = steps.findIndex((line) => line.startsWith('kubectl port-forward '));
+    const [found] = await Promise.all([
+      runSteps(kubernetes, employees.namespace, steps.slice(forward)),
+      kubernetes.waitUntil(
+        'the Cluster to tell how many are left',
+        async () => ((await employees.cluster())?.status?.rebalancing?.left ?? 0) > 0,
+      ),
+    ]);
+    assert.partialDeepStrictEqual(found, [{ employee_id: 'jane' }]);
     await assertShares({ 1: 1000, 2: 1000, 3: 1000 });
     assert.equal((await employees.cluster())?.status?.rebalancing, undefined);
     await writer.goesOn(kubernetes);

@@ -45,6 +45,7 @@ const BOOTSTRAP = 'test/kubernetes/employees-bootstrap.test.ts';
 const FIRST = 'test/integration/up/first-application.test.ts';
 const SCALE = 'test/kubernetes/employees-scale.test.ts';
 const EMPLOYEES = 'test/kubernetes/fixtures/employees.ts';
+const GUIDE = 'test/kubernetes/fixtures/guide.ts';
 const LOG = 'cli/src/commands/log.test.ts';
 const SNAPSHOT = 'test/local/in-process/snapshot.ts';
 const FAILOVER = 'test/local/failover-command.test.ts';
@@ -115,12 +116,18 @@ const tested: readonly TestedCommand[] = [
     'helm install tonearm charts/tonearm-operator …',
     'kubectl wait tcl/employees …',
     'kubectl port-forward service/employees-router 8081',
-    'kubectl patch tcl/employees --type=json …/spec/replicaSets/1/count…',
   ].map((command) => ({
     command,
     test: 'test/kubernetes/deploy-by-hand.test.ts',
+    by: GUIDE,
     words: ['docs/guides/deploying-on-kubernetes.md', 'await runPrinted('],
   })),
+  {
+    command: 'kubectl patch tcl/employees --type=json …/spec/replicaSets/1/count…',
+    test: SCALE,
+    by: GUIDE,
+    words: ['docs/guides/deploying-on-kubernetes.md', 'await runPrinted('],
+  },
   {
     command: 'kubectl apply -f examples/employees/cluster.yaml',
     test: KUBECTL,
