@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { setTimeout as delay } from 'node:timers/promises';
 import { EtcdStateProvider } from '../../runtime/src/state-provider/adapters/etcd/etcd-state-provider.ts';
 import { ProviderError } from '../../runtime/src/state-provider/state-provider.ts';
 import { describeStateProvider } from '../contract/state-provider.ts';
@@ -34,6 +35,8 @@ describe('EtcdStateProvider with a failing server', { skip: absent }, () => {
       const watch = provider.watch('', revision + 1, () => undefined, new AbortController().signal);
       const lost = assert.rejects(watch, ProviderError);
       etcd.pause();
+      // SIGSTOP does not stop all threads of a process at once, so etcd could still respond for a moment.
+      await delay(200);
       await assert.rejects(
         provider.get('a', { timeoutMs: 200 }),
         (error) => error instanceof ProviderError && error.kind === 'refused',
