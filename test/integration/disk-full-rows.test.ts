@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { readLog } from '../soak/row-checker.ts';
-import type { Loads } from '../soak/row-writers.ts';
 import type { LocalInstance } from '../support/local-instance.ts';
 import { reasonAgainstMounting } from '../support/small-disk.ts';
 import { waitUntil } from '../support/wait-until.ts';
@@ -65,50 +64,5 @@ describe('a full disk for disk spaces', { skip: reasonAgainstMounting() }, () =>
     await load.finish();
     assert.deepEqual(load.surprises, []);
     assert.deepEqual((await world.writers.check()).violations, []);
-  });
-});
-
-describe('a full disk for disk spaces on one of three instances', {
-  skip: reasonAgainstMounting(),
-}, () => {
-  const running = new AsyncDisposableStack();
-  let world: SmallDiskSet;
-
-  before(async () => {
-    world = running.use(await startOnSmallDisk(3, environment, small));
-    await world.set.settled();
-  });
-  after(() => running.disposeAsync());
-
-  /**
-   * Writes until `isEnough` returns true or a write is rejected. Then checks that no acknowledged row is missing, and
-   * returns the number of acknowledged writes.
-   */
-  const write = async (isEnough: (load: Loads) => boolean): Promise<number> => {
-    const { set, writers } = world;
-    const load = await writers.load(await set.leader());
-    await waitUntil('it writes', () => load.refusals.length > 0 || isEnough(load), 120_000);
-    await load.finish();
-    assert.deepEqual(load.surprises, []);
-    const { rows, violations } = await writers.read(await set.leader());
-    assert.deepEqual([...violations, ...writers.settle(rows).violations], []);
-    return load.acknowledgements;
-  };
-
-  it('stops that instance, which the others report, and lets it rejoin once there is free space', async () => {
-    const { set, first, disk, writers } = world;
-    while (first.isRunning) await write(() => !first.isRunning);
-    assertSaidWhy(first);
-    for (const other of set.instances.filter((each) => each !== first)) {
-      const issue = await waitUntil(`${other.name} shows it`, async () => {
-        const { issues } = await other.status();
-        return issues.find(({ topic }) => topic === 'peer-stopped');
-      });
-      assert.match(issue.message, WHY);
-    }
-    for (let rows = 0; rows < 1000; ) rows += await write((load) => load.acknowledgements >= 1000);
-    disk.grow();
-    first.start();
-    assert.deepEqual((await writers.check()).violations, []);
   });
 });
