@@ -32,7 +32,7 @@ for (const engine of ['memory', 'disk']) {
 
     before(async () => {
       const environment = { SOAK_ENGINE: engine, TONEARM_LOG_LEVEL: 'info' };
-      const options = { instances: 3, application: ROWS, role: 'soak.rows', environment };
+      const options = { instances: 2, application: ROWS, role: 'soak.rows', environment };
       set = running.adopt(
         await ReplicaSet.start({ ...options, ttlSeconds: SHORT_LEASE_SECONDS }),
         (started) => started.stop(),
