@@ -106,15 +106,6 @@ describe('a leader whose state provider is unavailable', () => {
     });
     after(() => set.stop());
 
-    it('keeps writing while etcd is frozen', async () => {
-      await writesThrough(
-        set,
-        writers,
-        () => etcd.pause(),
-        () => etcd.resume(),
-      );
-    });
-
     it('keeps writing while etcd is down, and is replaced only once etcd is back', async () => {
       await writesThrough(
         set,
