@@ -33,28 +33,27 @@ async function writeAndKill(
   return { found, acknowledged };
 }
 
+// The soak suite `crash-write`, which CI samples, covers the mode `write`.
 describe('the WAL of a process that is killed', () => {
-  for (const mode of ['write', 'fsync']) {
-    it(`has every acknowledged row, without gaps, in mode ${mode}`, async () => {
-      const folder = await mkdtemp(path.join(tmpdir(), 'tonearm-log-'));
-      try {
-        const acknowledged: number[] = [];
-        for (let term = 1; term <= 4; term++) {
-          const round = await writeAndKill(folder, { term, mode, enough: 40 * term });
-          const all = new Set(round.found);
-          assert.deepEqual(
-            acknowledged.filter((id) => !all.has(id)),
-            [],
-          );
-          assert.deepEqual(
-            round.found,
-            round.found.map((_, index) => index + 1),
-          );
-          acknowledged.push(...round.acknowledged);
-        }
-      } finally {
-        await rm(folder, { recursive: true });
+  it('has every acknowledged row, without gaps, in mode fsync', async () => {
+    const folder = await mkdtemp(path.join(tmpdir(), 'tonearm-log-'));
+    try {
+      const acknowledged: number[] = [];
+      for (let term = 1; term <= 4; term++) {
+        const round = await writeAndKill(folder, { term, mode: 'fsync', enough: 40 * term });
+        const all = new Set(round.found);
+        assert.deepEqual(
+          acknowledged.filter((id) => !all.has(id)),
+          [],
+        );
+        assert.deepEqual(
+          round.found,
+          round.found.map((_, index) => index + 1),
+        );
+        acknowledged.push(...round.acknowledged);
       }
-    });
-  }
+    } finally {
+      await rm(folder, { recursive: true });
+    }
+  });
 });
