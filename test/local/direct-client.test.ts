@@ -1,6 +1,6 @@
 /**
  * Tests a client that sends requests directly to storages, bypassing the router. To prove that a request did not pass
- * through an instance, the test freezes that instance.
+ * through an instance, the test freezes that instance. The suites of readiness and serving use the cluster first.
  */
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
@@ -8,6 +8,8 @@ import { connect } from '@tonearm/runtime/client';
 import { employees } from '../../examples/employees/roles/employee-space.ts';
 import { COOKIE, type LocalInstance } from '../support/local-instance.ts';
 import { ignoring, waitUntil } from '../support/wait-until.ts';
+import { readiness } from './steps/readiness.ts';
+import { serving } from './steps/serving-and-stopping.ts';
 import { shareCluster } from './steps/shared-cluster.ts';
 
 /** The errors of a read whose deadline passes while it waits for a frozen instance, or follows a bucket. */
@@ -15,6 +17,8 @@ const TIMED_OUT =
   /\b(OUTCOME_UNKNOWN|NO_LEADER|PEER_UNREACHABLE|WRONG_BUCKET|BUCKET_MOVING|OVERLOADED)\b/;
 
 const shared = shareCluster({ storages: [3, 1], bucketCount: 20 });
+readiness(shared);
+serving(shared);
 
 async function whileFrozen<T>(
   instances: readonly LocalInstance[],

@@ -1,7 +1,8 @@
-/** Tests how the router of one cluster accepts clients and routes their calls. The last suite kills a replica set. */
+/** Tests how the router of one cluster accepts clients and routes their calls. The last two suites end instances. */
 import path from 'node:path';
 import { CONNECTIONS_LIMIT, connectionsLimit } from './steps/connections-limit.ts';
 import { crudFastPath } from './steps/crud-fast-path.ts';
+import { stopping } from './steps/serving-and-stopping.ts';
 import { shareCluster } from './steps/shared-cluster.ts';
 import { vshardCalls } from './steps/vshard-calls.ts';
 
@@ -13,3 +14,4 @@ const cluster = shareCluster({
 crudFastPath(cluster);
 connectionsLimit(cluster);
 vshardCalls(cluster);
+stopping(cluster);

@@ -12,7 +12,8 @@ const JANE = {
   salary: 20_000,
 };
 
-export function servingAndStopping(shared: SharedCluster): void {
+/** Needs a new cluster of the employees example, with two storages. */
+export function serving(shared: SharedCluster): void {
   describe('a cluster of real processes with a stateboard', () => {
     let cluster: LocalCluster;
 
@@ -42,6 +43,17 @@ export function servingAndStopping(shared: SharedCluster): void {
         status: 200,
         body: [],
       });
+    });
+  });
+}
+
+/** Needs two storages, the first with a follower. It stops the first one's leader, and kills the second. */
+export function stopping(shared: SharedCluster): void {
+  describe('a cluster that loses instances', () => {
+    let cluster: LocalCluster;
+
+    before(() => {
+      cluster = shared();
     });
 
     it('stops gracefully when the launcher and the instance get the same signal', async () => {
