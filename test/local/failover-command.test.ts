@@ -1,29 +1,30 @@
-/** Tests `tonearm failover` as a user runs it, against real instances and a stateboard. */
+/** Tests `tonearm failover` as a user runs it, against real instances and a stateboard. Then expels a leader. */
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { after, before, describe, it } from 'node:test';
+import { before, describe, it } from 'node:test';
 import { failoverOverviewSchema, type LedReplicaSet } from '@tonearm/runtime/contract';
 import { SHORT_LEASE_SECONDS, setUuid } from '../support/first-config.ts';
-import { LocalCluster } from '../support/local-cluster.ts';
+import type { LocalCluster } from '../support/local-cluster.ts';
 import { COOKIE } from '../support/local-instance.ts';
 import { type CommandAnswer, outputOf, runTonearm } from '../support/tonearm-command.ts';
 import { eventually } from '../support/wait-until.ts';
+import { expelInSync } from './steps/expel-in-sync.ts';
+import { shareCluster } from './steps/shared-cluster.ts';
+
+const shared = shareCluster({
+  storages: [2],
+  fencingTtlSeconds: SHORT_LEASE_SECONDS,
+  application: path.join(import.meta.dirname, 'fixtures/calls-application.ts'),
+});
 
 describe('tonearm failover', () => {
-  const running = new AsyncDisposableStack();
   let cluster: LocalCluster;
 
   before(async () => {
-    const starting = LocalCluster.start({
-      provider: 'stateboard',
-      storages: [2],
-      fencingTtlSeconds: SHORT_LEASE_SECONDS,
-    });
-    cluster = running.use(await starting);
+    cluster = shared();
     await cluster.settled(0);
   });
-  after(() => running.disposeAsync());
 
   const tonearm = (args: readonly string[], cookie?: string): Promise<CommandAnswer> =>
     runTonearm(cluster.router, ['failover', ...args], cookie);
@@ -115,3 +116,5 @@ describe('tonearm failover', () => {
     assert.match(refused.problems, /\(NOT_IN_SYNC\)\nRun "tonearm failover status"/);
   });
 });
+
+expelInSync(shared);
