@@ -2,6 +2,7 @@
 import { expelLostStorage } from './steps/expel-lost-storage.ts';
 import { fullStorages } from './steps/full-storages.ts';
 import { rebalanceCommand } from './steps/rebalance-command.ts';
+import { rebalanceUnderLoad } from './steps/rebalance-under-load.ts';
 import { shareCluster } from './steps/shared-cluster.ts';
 
 const cluster = shareCluster({
@@ -11,4 +12,5 @@ const cluster = shareCluster({
 });
 rebalanceCommand(cluster);
 fullStorages(cluster);
+rebalanceUnderLoad(cluster);
 expelLostStorage(cluster);

@@ -9,7 +9,7 @@ import { CONFIG_BUSY, UNROUTED, untilAccepted } from '../../support/until-accept
 import { waitUntil } from '../../support/wait-until.ts';
 import type { SharedCluster } from './shared-cluster.ts';
 
-/** Needs a cluster whose two storages have the weights 1 and 2. */
+/** Needs a cluster whose first two storages have the weights 1 and 2, and all buckets. */
 export function expelLostStorage(shared: SharedCluster): void {
   describe('a storage that is permanently lost', () => {
     let cluster: LocalCluster;

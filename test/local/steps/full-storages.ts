@@ -12,7 +12,7 @@ import type { SharedCluster } from './shared-cluster.ts';
 const ROWS = 500;
 const ROW = { name: 'n'.repeat(60_000), department: 'd', position: 'p', salary: 1 };
 
-/** Needs two storages with the weights 1 and 2, and 32 MiB of `memtx_memory` each. It leaves them so, without rows. */
+/** Needs two storages with the weights 1 and 2, and 32 MiB of `memtx_memory` each. It leaves the second drained. */
 export function fullStorages(shared: SharedCluster): void {
   describe('a storage that cannot take the buckets of another', () => {
     let cluster: LocalCluster;
@@ -69,8 +69,6 @@ export function fullStorages(shared: SharedCluster): void {
       await cluster.holds(300, 0);
       assert.equal(await send('POST', '/crud/count', { space: 'employee' }), `{"value":${kept}}`);
       for (let index = 0; index < kept; index++) await remove(index);
-      await cluster.weigh(1, 2);
-      await cluster.holds(100, 200);
     });
   });
 }
