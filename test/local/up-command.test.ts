@@ -1,3 +1,4 @@
+/** Tests how `tonearm up` treats its flags, manifests and state directory. It starts no instance. */
 import assert from 'node:assert/strict';
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -5,13 +6,14 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
+import { TONEARM } from '../support/programs.ts';
 
 interface Answer {
   readonly exitCode: unknown;
   readonly output: string;
 }
 
-const MAIN = path.join(import.meta.dirname, '../main.ts');
+const [PROGRAM, ...FLAGS] = TONEARM;
 
 const UP = 'the embedded Kubernetes is running';
 
@@ -54,7 +56,7 @@ class Folder {
    * cluster.yaml.
    */
   async upOnce(...args: readonly string[]): Promise<readonly string[]> {
-    const child = spawn(process.execPath, ['--conditions=source', MAIN, 'up', ...args], {
+    const child = spawn(PROGRAM, [...FLAGS, 'up', ...args], {
       cwd: this.path,
       stdio: ['ignore', 'pipe', 'inherit'],
     });
@@ -72,11 +74,10 @@ class Folder {
   /** Runs the command with an empty PATH, as on a machine where nothing is installed. */
   async run(...args: readonly string[]): Promise<Answer> {
     const environment = { ...process.env, PATH: '' };
-    const flags = ['--conditions=source', MAIN, ...args];
     return new Promise((resolve) => {
       execFile(
-        process.execPath,
-        flags,
+        PROGRAM,
+        [...FLAGS, ...args],
         { cwd: this.path, env: environment },
         (error, stdout, stderr) => resolve({ exitCode: error?.code ?? 0, output: stdout + stderr }),
       );
