@@ -39,8 +39,8 @@ export function expelInSync(shared: SharedCluster): void {
     });
 
     /**
-     * Expels the leader. If the follower is down, the same edit disables it, because a config change needs every enabled
-     * instance to take part.
+     * Expels the leader. If the follower is down, the same edit disables it, because a config change needs every
+     * enabled instance to take part.
      */
     const expelLeader = (isOtherDown: boolean, by?: string): Promise<void> =>
       cluster.editTopology(({ servers, replicasets }) => {
