@@ -3,17 +3,10 @@
  * bundle that is current is kept.
  */
 import path from 'node:path';
-import { bundleRuntime } from './bundle/bundle-runtime.mjs';
-import { isCurrent, RUNTIME, readStamp, sourceHash } from './bundle/stamp.mjs';
-import { removeOldCode, writeBundle } from './bundle/write-bundle.mjs';
+import { RUNTIME } from './bundle/stamp.mjs';
+import { updateBundle, writeBundle } from './bundle/write-bundle.mjs';
 
+const build = async () => (await import('./bundle/bundle-runtime.mjs')).bundleRuntime();
 const [folder] = process.argv.slice(2);
-if (folder === undefined) {
-  const sources = sourceHash(RUNTIME);
-  if (!isCurrent(RUNTIME)) writeBundle(await bundleRuntime(), RUNTIME.folder, sources);
-  removeOldCode(readStamp(RUNTIME.folder).files, RUNTIME.folder);
-} else {
-  const files = await bundleRuntime();
-  writeBundle(files, path.resolve(folder));
-  removeOldCode([...files.keys()], path.resolve(folder));
-}
+if (folder === undefined) await updateBundle(RUNTIME, build);
+else writeBundle(await build(), path.resolve(folder));

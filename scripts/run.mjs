@@ -8,9 +8,9 @@
 import { spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import path from 'node:path';
-import { CLI, isCurrent, RUNTIME } from './bundle/stamp.mjs';
+import { CLI, isCurrent, RUNTIME, readStamp } from './bundle/stamp.mjs';
 import { install } from './checkout/install.mjs';
-import { exitOnStepError, root, runStep } from './checkout/run-step.mjs';
+import { exitOnStepError, root, runStep, say } from './checkout/run-step.mjs';
 
 if (process.platform === 'win32') {
   process.stderr.write(
@@ -37,7 +37,9 @@ const name = path.relative(root, file);
 /** Returns whether the command works without the linter, the type checker and the drivers of the longer tests. */
 function needsOnlyProduct() {
   if (name === 'test/run.ts') return !rest.some((word) => /^--tier(?!=fast$)/.test(word));
-  return /^(cli|ui|examples\/employees)\//.test(name);
+  // A new project gets packages with type declarations, which takes the compiler.
+  if (name === 'cli/src/main.ts') return rest[0] !== 'create';
+  return /^(cli|ui|examples(?!\/shop\/mirror))\//.test(name);
 }
 
 /** Resolves with the arguments for Node that run the file. */
@@ -54,9 +56,16 @@ async function prepare(node) {
         title: 'Bundling the runtime and the CLI',
         command: [node, 'scripts/bundle-checkout.mjs'],
         advice: 'Correct it, and run the command again.',
-      }),
+      }).catch(usePreviousBundle),
   ]);
   return usesBundles ? [...flags, path.join(CLI.folder, 'main.js')] : sources;
+}
+
+/** A mistake in the sources must not keep anybody from stopping a cluster. */
+function usePreviousBundle(error) {
+  const canStop = ['down', 'stop'].includes(rest[0]) && readStamp(CLI.folder).files.length > 0;
+  if (!canStop) throw error;
+  say('The sources cannot be bundled, so this command runs from the previous bundle.');
 }
 
 /** The build prints its own progress, and does nothing if it is current. A cluster can run without it. */

@@ -1,9 +1,9 @@
 /** Installs the locked packages that a command needs, and Node 24, unless they are there. */
-import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
+import { lock, shareLock } from './lock.mjs';
 import { missingOf, neededBy } from './locked-packages.mjs';
-import { root, runStep, StepError, say } from './run-step.mjs';
+import { root, runStep, StepError } from './run-step.mjs';
 
 /**
  * These workspaces are enough to run a cluster and the quick tests. The linter, the type checker and the drivers of the
@@ -36,7 +36,7 @@ export async function install(scope) {
   try {
     // The full set includes the package `node`. Beside the smaller set, Node is installed on the core that npm leaves idle.
     const steps = await Promise.allSettled([
-      isComplete() || installPackages(needed, scope === 'all' ? [] : PRODUCT),
+      isComplete() || installPackages(locked, needed, scope === 'all' ? [] : PRODUCT),
       scope === 'all' || findNode(version) || installNode(version),
     ]);
     for (const step of steps) if (step.status === 'rejected') throw step.reason;
@@ -63,16 +63,27 @@ function isUnpacked(folder) {
   return existsSync(inRoot(folder, 'package.json'));
 }
 
-/** npm writes its own list of the installed packages last, so an interrupted installation does not count. */
-function findMissing(locked, needed) {
+/** npm writes its own list of the installed packages last, so those of an interrupted installation are not in it. */
+function readInstalled() {
   const list = 'node_modules/.package-lock.json';
   const listed = existsSync(inRoot(list)) ? Object.entries(readPackages(list)) : [];
-  const installed = Object.fromEntries(listed.filter(([folder]) => isUnpacked(folder)));
+  return Object.fromEntries(listed.filter(([folder]) => isUnpacked(folder)));
+}
+
+function findMissing(locked, needed) {
+  const installed = readInstalled();
   const platform = { os: process.platform, cpu: process.arch };
   return missingOf(needed, { locked, installed, platform });
 }
 
-function installPackages(needed, workspaces) {
+function installPackages(locked, needed, workspaces) {
+  // npm would take a package that was only partly unpacked for a whole one.
+  const installed = readInstalled();
+  for (const [folder, { version }] of Object.entries(locked)) {
+    const isWhole = folder in installed && installed[folder].version === version;
+    if (folder.includes('node_modules/') && !isWhole)
+      rmSync(inRoot(folder), { recursive: true, force: true });
+  }
   // `npm ci` is not used, because it rejects a lock file that lacks the optional packages of other platforms.
   const flags = ['--no-save', '--include=dev', ...workspaces.map((one) => `--workspace=${one}`)];
   return runStep({
@@ -81,6 +92,7 @@ function installPackages(needed, workspaces) {
     env: npmEnvironment(),
     progress: () => `${needed.filter(isUnpacked).length} of ${needed.length}`,
     advice: ADVICE,
+    onSpawn: shareLock,
   });
 }
 
@@ -97,9 +109,12 @@ function findNode(version) {
   const own = inRoot('node_modules/node/bin/node');
   if (existsSync(own)) return own;
   if (isUsable) return process.execPath;
-  const folder = nodeFolder(version);
-  const isInstalled = existsSync(path.join(folder, 'node_modules/.package-lock.json'));
-  return isInstalled ? path.join(folder, 'node_modules', nodePackage(), 'bin/node') : undefined;
+  const program = nodeIn(nodeFolder(version));
+  return existsSync(program) ? program : undefined;
+}
+
+function nodeIn(folder) {
+  return path.join(folder, 'node_modules', nodePackage(), 'bin/node');
 }
 
 /** Returns the package from which the package `node` takes the program for this platform. */
@@ -112,45 +127,21 @@ function nodeFolder(version) {
   return inRoot('.tools', `${nodePackage()}-${version}`);
 }
 
-function installNode(version) {
+/** The folder gets its name only when it is complete. */
+async function installNode(version) {
   const folder = nodeFolder(version);
-  mkdirSync(folder, { recursive: true });
-  writeFileSync(path.join(folder, 'package.json'), '{ "private": true }\n');
-  return runStep({
+  const partial = `${folder}.partial`;
+  for (const old of [folder, partial]) rmSync(old, { recursive: true, force: true });
+  mkdirSync(partial, { recursive: true });
+  writeFileSync(path.join(partial, 'package.json'), '{ "private": true }\n');
+  await runStep({
     title: `Installing Node ${version} for this project`,
-    command: [...NPM_INSTALL, `--prefix=${folder}`, `${nodePackage()}@${version}`],
+    command: [...NPM_INSTALL, `--prefix=${partial}`, `${nodePackage()}@${version}`],
     env: npmEnvironment(),
     advice: ADVICE,
+    onSpawn: shareLock,
   });
-}
-
-/** Keeps two commands in two terminals from installing at once. It resolves with the function that releases the lock. */
-async function lock() {
-  const file = inRoot('.tools', 'installing');
-  mkdirSync(path.dirname(file), { recursive: true });
-  for (let hasWaited = false; ; ) {
-    try {
-      writeFileSync(file, String(process.pid), { flag: 'wx' });
-      return () => rmSync(file, { force: true });
-    } catch (error) {
-      if (error.code !== 'EEXIST') throw error;
-    }
-    await sleep(250);
-    const holder = holderOf(file);
-    if (holder === undefined) rmSync(file, { force: true });
-    else if (!hasWaited) {
-      say(`Waiting for process ${holder} to finish installing. If it is not, delete ${file}.`);
-      hasWaited = true;
-    }
-  }
-}
-
-/** Returns the ID of the process that holds the lock, or undefined if that process has ended. */
-function holderOf(file) {
-  try {
-    const pid = Number(readFileSync(file, 'utf8'));
-    return pid > 0 && pid !== process.pid && process.kill(pid, 0) ? pid : undefined;
-  } catch {
-    return undefined;
-  }
+  if (!existsSync(nodeIn(partial)))
+    throw new StepError(`npm did not install ${nodePackage()}. Install Node 24 yourself instead.`);
+  renameSync(partial, folder);
 }

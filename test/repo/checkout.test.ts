@@ -1,6 +1,7 @@
 /** Tests what `npm start` and `npm test` install and build in a checkout. */
 import assert from 'node:assert/strict';
-import { spawnSync } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
 import fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
@@ -28,15 +29,23 @@ if (process.env.FAILS) process.exit(1);
 const { packages } = JSON.parse(fs.readFileSync('package-lock.json'));
 const names = ['native', 'here', ...(isPartial ? [] : ['linter', 'node'])].map((n) => 'node_modules/' + n);
 for (const name of names) fs.mkdirSync(name, { recursive: true }), fs.writeFileSync(name + '/package.json', '{}');
+if (process.env.HANGS) {
+  fs.writeFileSync('node_modules/native/half', '');
+  process.on('SIGINT', () => {});
+  console.error('hangs ' + process.pid);
+  return setTimeout(() => {}, 60_000);
+}
 const listed = Object.fromEntries(names.map((name) => [name, packages[name]]));
 fs.writeFileSync('node_modules/.package-lock.json', JSON.stringify({ packages: listed }));`;
 
 /** These stand-ins for the bundlers copy one source each, and name a chunk after the runtime's. */
 const BUNDLERS = {
-  'bundle-runtime.mjs': `import fs from 'node:fs';
+  'bundle-runtime.mjs': `import { once } from 'node:events';
+import fs from 'node:fs';
     const text = fs.readFileSync('runtime/src/a.ts', 'utf8');
     export const bundleRuntime = () => new Map([['chunks/' + text + '.js', text]]);`,
-  'bundle-cli.mjs': `import fs from 'node:fs';
+  'bundle-cli.mjs': `import { once } from 'node:events';
+import fs from 'node:fs';
     export const bundleCli = () => new Map([['main.js', fs.readFileSync('cli/src/main.ts')]]);`,
 };
 
@@ -100,6 +109,22 @@ describe('a checkout', () => {
     assert.deepEqual(steps('test/run.ts'), ['npm: product']);
   });
 
+  it('ends npm at Ctrl-C, and does not keep what it has partly unpacked', async (t) => {
+    const { at, steps } = checkout(t);
+    const env = { PATH: at('bin'), HANGS: 'yes' };
+    const child = spawn(process.execPath, [at('scripts/run.mjs'), 'test/run.ts'], { env });
+    let said = '';
+    child.stderr.on('data', (chunk) => {
+      said += String(chunk);
+      if (String(chunk).includes('hangs')) child.kill('SIGINT');
+    });
+    await once(child, 'close');
+    assert.match(said, /Installing packages was interrupted/);
+    assert.throws(() => process.kill(Number(/hangs (\d+)/.exec(said)![1]), 0), { code: 'ESRCH' });
+    assert.deepEqual(steps('test/run.ts'), ['npm: product']);
+    assert.deepEqual(fs.readdirSync(at('node_modules/native')), ['package.json']);
+  });
+
   it('runs the CLI from bundles, which it rebuilds when a source has changed', (t) => {
     const { at, save, run, steps } = checkout(t);
     assert.equal(run(['cli/src/main.ts']).stdout, `${at('.tools/cli/main.js')}\n`);
@@ -109,17 +134,24 @@ describe('a checkout', () => {
     assert.deepEqual(steps('cli/src/main.ts'), ['Bundling']);
     // A cluster that still runs may load a chunk of the earlier bundle. A package gets only the current ones.
     assert.deepEqual(fs.readdirSync(at('runtime/dist/chunks')), ['first.js', 'second.js']);
-    spawnSync(process.execPath, ['scripts/bundle.mjs'], { cwd: at('.') });
-    assert.deepEqual(fs.readdirSync(at('runtime/dist/chunks')), ['second.js']);
+    spawnSync(process.execPath, ['scripts/ignore-unpublished.mjs'], { cwd: at('.') });
+    const ignored = fs.readFileSync(at('runtime/dist/.npmignore'), 'utf8');
+    assert.deepEqual(ignored.match(/^\/.*/gm)?.join(), '/chunks/first.js');
     fs.rmSync(at('runtime/dist/chunks/second.js'));
     assert.deepEqual(steps('cli/src/main.ts'), ['Bundling']);
     const sources = run(['cli/src/main.ts'], { TONEARM_TEST_BUNDLE: 'false' });
     assert.equal(sources.stdout, `${at('cli/src/main.ts')}\n`);
+    fs.rmSync(at('runtime/src/a.ts'));
+    assert.deepEqual(
+      ['up', 'down'].map((command) => run(['cli/src/main.ts', command]).status),
+      [1, 0],
+    );
   });
 });
 
 it('the workspaces of `npm start` need no linter, type checker or driver', () => {
-  const script = `import fs from 'node:fs';
+  const script = `import { once } from 'node:events';
+import fs from 'node:fs';
     import { neededBy } from './scripts/checkout/locked-packages.mjs';
     const { packages } = JSON.parse(fs.readFileSync('package-lock.json'));
     console.log(neededBy(packages, ${JSON.stringify(PRODUCT)}).join('\\n'));`;
