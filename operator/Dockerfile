@@ -3,10 +3,10 @@
 FROM node:24-slim AS build
 WORKDIR /app
 COPY . .
-# No install script is needed: one would only download a second Node. Types are checked by `npm run check`.
-RUN npm install --no-save --no-audit --ignore-scripts && npx tsc -b operator --noCheck && node scripts/bundle.mjs
-# Production dependencies are reinstalled, because npm prune would keep the packages of the other workspaces.
-RUN rm -rf node_modules && npm install --no-save --no-audit --omit=dev --workspace=@tonearm/operator
+# No install script is needed, because the native modules come prebuilt. Types are checked by `npm run check`.
+RUN npm install --no-save --no-audit --ignore-scripts -w runtime -w operator && node scripts/strip-types.ts operator && node scripts/bundle.mjs
+# This removes the build tools. npm prune would install the packages of the other workspaces.
+RUN npm install --no-save --no-audit --ignore-scripts --omit=dev --workspace=@tonearm/operator
 
 FROM node:24-slim
 WORKDIR /app

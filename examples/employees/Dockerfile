@@ -3,10 +3,10 @@
 FROM node:24-slim AS build
 WORKDIR /app
 COPY . .
-# No install script is needed: one would only download a second Node. Types are checked by `npm run check`.
-RUN npm install --no-save --no-audit --ignore-scripts && npx tsc -b examples/employees --noCheck && node scripts/bundle.mjs && node ui/build.mjs
+# No install script is needed, because the native modules come prebuilt. Types are checked by `npm run check`.
+RUN npm install --no-save --no-audit --ignore-scripts -w runtime -w ui && node scripts/strip-types.ts examples/employees && node scripts/bundle.mjs && node ui/build.mjs
 # Production dependencies are reinstalled, because npm prune would keep the packages of the other workspaces.
-RUN rm -rf node_modules && npm install --no-save --no-audit --omit=dev --workspace=@tonearm/example-employees
+RUN rm -rf node_modules && npm install --no-save --no-audit --prefer-offline --omit=dev --workspace=@tonearm/example-employees
 
 FROM node:24-slim
 WORKDIR /app

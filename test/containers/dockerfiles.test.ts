@@ -17,6 +17,7 @@ const repository = path.resolve(import.meta.dirname, '..', '..');
 const UNSHARE = ['--pdeathsig', 'KILL', 'unshare'];
 const NAMESPACES = ['--mount', '--pid', '--fork', '--kill-child', '--mount-proc'];
 const OFFLINE = ['--net', 'sh', '-c', 'ip link set lo up && exec "$@"', 'sh'];
+const BUILD_TOOLS = 'typescript oxlint node testcontainers rolldown vite fast-check'.split(' ');
 const BASE = 'docker.io/library/node:24-slim';
 
 /**
@@ -107,7 +108,7 @@ async function assertLean(image: Built): Promise<void> {
   assert.equal(await image.run('node', ...PRINT_IF_BUNDLED), 'bundled\n');
   const packages = (await image.run('ls', '/app/node_modules')).split('\n');
   assert.deepEqual(
-    packages.filter((name) => ['typescript', 'oxlint', 'node', 'testcontainers'].includes(name)),
+    packages.filter((name) => BUILD_TOOLS.includes(name)),
     [],
   );
 }

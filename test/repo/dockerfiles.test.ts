@@ -47,7 +47,7 @@ function isIgnored(file: string): boolean {
   });
 }
 
-/** Returns the source file from which `tsc` builds the given output file. */
+/** Returns the source file from which the given output file is built. */
 function sourceOf(file: string): string {
   const folder = [...workspaces.values()].find((one) => file.startsWith(`${one}/`)) ?? '';
   const tsconfig = readFileSync(path.join(root, folder, 'tsconfig.json'), 'utf8');
@@ -83,7 +83,7 @@ for (const file of ['operator/Dockerfile', 'examples/employees/Dockerfile']) {
     });
 
     it('compiles the workspace that it installs', () => {
-      assert.deepEqual(all(text, /npx tsc -b (\S+)/g), [workspaces.get(name)]);
+      assert.deepEqual(all(text, /node scripts\/strip-types\.ts (\S+)/g), [workspaces.get(name)]);
       assert.ok(existsSync(path.join(root, workspaces.get(name) ?? '', 'tsconfig.json')));
     });
 

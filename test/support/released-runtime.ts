@@ -1,8 +1,8 @@
 /** Extracts the runtime of a release from the repository's history, to run with this tree's libraries. */
 import { execFileSync, spawnSync } from 'node:child_process';
-import { existsSync, globSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { transformSync } from 'rolldown/utils';
+import { writeCompiled } from '../../scripts/strip-types.ts';
 
 const root = path.resolve(import.meta.dirname, '../..');
 
@@ -41,24 +41,11 @@ function build(tree: string): void {
   const runtime = path.join(tree, 'runtime');
   const bundler = path.join(tree, 'scripts/bundle.mjs');
   if (existsSync(bundler)) execFileSync(process.execPath, [bundler], { cwd: tree });
-  else stripTypes(runtime);
+  // Releases before 0.3.0 had no bundle, and shipped one JavaScript file for each source file.
+  else writeCompiled(runtime);
   const file = path.join(runtime, 'package.json');
   const manifest: unknown = JSON.parse(readFileSync(file, 'utf8'), (key, value: unknown) =>
     key === 'source' ? undefined : value,
   );
   writeFileSync(file, JSON.stringify(manifest));
-}
-
-/** Releases before 0.3.0 had no bundle, and shipped one JavaScript file for each source file. */
-function stripTypes(runtime: string): void {
-  const cwd = path.join(runtime, 'src');
-  const typescript = { rewriteImportExtensions: true, onlyRemoveTypeImports: true };
-  for (const name of globSync('**/!(*.test|*.d).ts', { cwd })) {
-    const source = readFileSync(path.join(cwd, name), 'utf8');
-    const { code, errors } = transformSync(name, source, { typescript, tsconfig: false });
-    if (errors.length > 0) throw new AggregateError(errors, `${name} cannot be compiled.`);
-    const file = path.join(runtime, 'dist', name.replace(/ts$/, 'js'));
-    mkdirSync(path.dirname(file), { recursive: true });
-    writeFileSync(file, code);
-  }
 }

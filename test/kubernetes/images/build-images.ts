@@ -292,7 +292,7 @@ async function applicationLayers(
       key: `packages ${files.versions.join(' ')}`,
       prepare: () => ({ folder: repository, files: files.dependencies, prefix: 'app' }),
     }),
-    await store.layer(codeLayer(tree, files.workspaces, path.join(cacheFolder, 'compiled'))),
+    await store.layer(codeLayer(tree, files.workspaces)),
   ];
 }
 
