@@ -4,8 +4,8 @@
  * reader can tell whether it saw exactly the rows of one bucket.
  */
 
+import { type AnyRole, defineRole } from '@tonearm/runtime/role';
 import type { Clock } from '../../runtime/src/foundation/clock.ts';
-import { type AnyRole, defineRole } from '../../runtime/src/roles/api/define-role.ts';
 import type { RoleContext, SpaceRow } from '../../runtime/src/roles/api/role-context.ts';
 import type { Reader } from '../../runtime/src/storage/core/engine.ts';
 
