@@ -6,11 +6,9 @@ import path from 'node:path';
 import { parseArgs } from 'node:util';
 import { useBundles } from './runner/bundles.ts';
 import { recordResults } from './runner/record.ts';
-import { closingLine, type FileResult, fileLine, slowestLines } from './runner/results.ts';
-import { runJob } from './runner/run-job.ts';
-import { runJobs } from './runner/schedule.ts';
-import { failUnexpectedSkips } from './runner/skips.ts';
-import { defaultSlots, filesOf, tiers } from './runner/tiers.ts';
+import { closingLines } from './runner/results.ts';
+import { print, runQueue } from './runner/run-queue.ts';
+import { defaultSlots, filesOf, isSoakFile, jobsOf, type Tier, tiers } from './runner/tiers.ts';
 
 const USAGE = `npm test                           the quick tier
 npm test -- --only=crud,failover   files whose path contains one of the texts (--only may be repeated)
@@ -48,23 +46,21 @@ function readArguments() {
   }
 }
 
-function print(text: string): void {
-  process.stdout.write(`${text}\n`);
-}
-
 const { values, positionals } = readArguments();
 if (values.help) {
   process.stdout.write(USAGE);
   process.exit(0);
 }
-const tier = tiers[values.tier] ?? refuse(`--tier: there is no tier "${values.tier}"`);
+const tier =
+  (tiers as Record<string, Tier | undefined>)[values.tier] ??
+  refuse(`--tier: there is no tier "${values.tier}"`);
 const slots = Number(values.jobs);
 if (!Number.isInteger(slots) || slots < 1)
   refuse(`--jobs must be a whole number from 1 on, not "${values.jobs}"`);
 
 const only = [...values.only, ...positionals].flatMap((texts) => texts.split(',')).filter(Boolean);
 const files = filesOf(tier, root)
-  .filter((file) => values.soak || !/^test\/\w+\/soak\//.test(file))
+  .filter((file) => values.soak || !isSoakFile(file))
   .filter((file) => only.length === 0 || only.some((text) => file.includes(text)));
 const unmatched = only.filter((text) => !files.some((file) => file.includes(text)));
 if (files.length === 0 || unmatched.length > 0) {
@@ -84,25 +80,13 @@ if (values.soak) process.env['TONEARM_SOAK'] = 'true';
 useBundles();
 await tier.prepare?.(files);
 if (values.prepare) process.exit(0);
-const jobs = tier.plan(files);
-const isLive = jobs.length === 1;
-const results: FileResult[] = [];
-await runJobs(jobs, slots, async (job) => {
+const results = await runQueue(jobsOf(tier, files), {
+  root,
+  slots,
+  isVerbose: values.verbose,
   // A suite's soak variant takes several times as long as the variant that CI runs.
-  const limitMs = tier.limitMinutes * 60_000 * (values.soak ? 3 : 1);
-  const outcome = await runJob(job, { root, limitMs, isLive });
-  const judged =
-    process.env['CI'] === 'true' ? outcome.results.map(failUnexpectedSkips) : outcome.results;
-  results.push(...judged);
-  if (values.verbose) process.stdout.write(outcome.output);
-  else if (outcome.results.some(({ failures }) => failures.length > 0))
-    process.stdout.write(outcome.output.replaceAll(/^ *[✔▶] .*\n/gm, ''));
-  for (const result of judged) print(fileLine(result));
+  patience: values.soak ? 3 : 1,
 });
-
-const failures = results.flatMap(({ file, failures: names }) =>
-  names.map((name) => `✖ ${file}: ${name}`),
-);
 recordResults([values.tier, values.label ?? []].flat().join('-'), results);
-print(['', ...slowestLines(results), '', ...failures, closingLine(results)].join('\n'));
-if (failures.length > 0) process.exitCode = 1;
+print(closingLines(results).join('\n'));
+if (results.some(({ failures }) => failures.length > 0)) process.exitCode = 1;

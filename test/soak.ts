@@ -3,12 +3,14 @@
  * deliberate defect that the simulation must detect), the fuzzers, and fault injection against real processes.
  */
 import { availableParallelism } from 'node:os';
+import path from 'node:path';
 import { parseArgs } from 'node:util';
 import { fuzz, PARSERS } from './fuzz/fuzz.ts';
 import { useBundles } from './runner/bundles.ts';
 import { recordResults } from './runner/record.ts';
-import { type FileResult, slowestLines } from './runner/results.ts';
-import { runProgram } from './runner/run-program.ts';
+import { slowestLines } from './runner/results.ts';
+import { print, runQueue } from './runner/run-queue.ts';
+import { planStep } from './runner/steps.ts';
 import { type PlantedBug, plantedBugs, SEEDS_FOR_A_BUG } from './simulation/planted-bugs.ts';
 import { findBug } from './simulation/scenario.ts';
 import { scenarios } from './simulation/scenarios.ts';
@@ -55,7 +57,6 @@ if (values.help) {
 
 /** The seconds per cycle for each simulation scenario and each real-process suite. A long soak repeats the cycle. */
 const seconds = { scenario: 300, real: values.sample ? 25 : 300 };
-const SAMPLED = ['crash-write', 'disk-errors-set', 'stale-leader', 'moving-buckets', 'chaos'];
 const FUZZ_INPUTS = 1_000_000;
 /**
  * A short run (`--sample`) always uses the same seeds. If it starts to fail, the cause is therefore a code change and
@@ -73,10 +74,6 @@ for (const signal of ['SIGINT', 'SIGTERM'] as const) {
     const stopped = [...running].map((processes) => processes.disposeAsync());
     void Promise.allSettled(stopped).then(() => process.exit(1));
   });
-}
-
-function print(line: string): void {
-  process.stdout.write(`${line}\n`);
 }
 
 async function soakScenario(name: string, from: number): Promise<void> {
@@ -155,15 +152,8 @@ async function runAll(jobs: readonly (() => Promise<void>)[]): Promise<void> {
 /** Runs one real-process suite for each kind of fault, briefly. Each has its own process, so that it can be timed. */
 async function runSample(): Promise<void> {
   findEtcd();
-  const results: FileResult[] = [];
-  // The longest suites are listed last, so the order is reversed to start them first.
-  const suites = realSuites.filter(({ name }) => SAMPLED.includes(name)).toReversed();
-  await runAll(
-    suites.map(({ name }, at) => async () => {
-      const args = [import.meta.filename, '--sample', `--real=${name}`, `--seed=${seed + at}`];
-      results.push(await runProgram(name, args));
-    }),
-  );
+  const root = path.resolve(import.meta.dirname, '..');
+  const results = await runQueue(planStep('soak', root), { root, slots: availableParallelism() });
   recordResults('soak', results);
   for (const line of slowestLines(results)) print(line);
   failed = results.filter(({ failures }) => failures.length > 0).length;

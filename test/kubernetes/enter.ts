@@ -1,13 +1,12 @@
 /**
- * `node scripts/run.mjs test/kubernetes/enter.ts [--only=TEXT,…] [--jobs=N] [--soak] [--prepare] [--nodes=N -- COMMAND …]`
+ * `node scripts/run.mjs test/kubernetes/enter.ts [--only=TEXT,…] [--lane=NAME] [--jobs=N] [--soak] [--prepare] [--nodes=N -- COMMAND …]`
  *
  * Runs the Kubernetes tests, or the given command, on a real cluster. If `KUBECONFIG` and `TONEARM_TEST_IMAGE_REGISTRY`
  * are set, it uses that cluster. Otherwise it creates a cluster for each lane (a group of test files, see `lanes.ts`).
  * A created cluster and its tests run in their own network, mount and PID namespaces, and are removed when this process
  * ends, even if it is killed.
  *
- * `--prepare` only installs Kubernetes and builds the images. It writes nothing into the repository, so other tiers can
- * run meanwhile.
+ * `--prepare` only installs Kubernetes and builds the images. After it, runs with `--prepared` can start side by side.
  */
 
 import { type ChildProcess, spawn } from 'node:child_process';
@@ -56,6 +55,8 @@ const { values, positionals } = parseArgs({
     jobs: { type: 'string', default: String(Math.min(3, availableParallelism())) },
     soak: { type: 'boolean', default: false },
     prepare: { type: 'boolean', default: false },
+    prepared: { type: 'boolean', default: false },
+    lane: { type: 'string' },
   },
   allowPositionals: true,
 });
@@ -68,7 +69,7 @@ const running = new Set<Layout>();
 let isInterrupted = false;
 
 if (jobs.length === 0) {
-  report(`no test file matches ${values.only}`);
+  report(`no test file matches ${values.lane ?? values.only}`);
   process.exitCode = 1;
 } else if (!(Number(values.jobs) >= 1)) {
   report(`--jobs must be a number from 1 on, not "${values.jobs}"`);
@@ -96,7 +97,9 @@ function planJobs(): readonly Job[] {
   if (positionals.length > 0)
     return [{ name: 'shell', nodes: Number(values.nodes), files: [], command: positionals }];
   const runner = [...node, 'test/run.ts', '--tier=kubernetes', ...(values.soak ? ['--soak'] : [])];
-  const lanes = planLanes(values.only.split(',').filter(Boolean), values.soak);
+  const lanes = planLanes(values.only.split(',').filter(Boolean), values.soak).filter(
+    ({ name }) => name === (values.lane ?? name),
+  );
   return lanes.map(({ name, nodes, files }) => {
     const paths = files.map((file) => `test/kubernetes/${file}`);
     return {
@@ -122,7 +125,7 @@ async function prepare(binaries: string): Promise<void> {
 }
 
 async function runInBoxes(binaries: string): Promise<void> {
-  await prepare(binaries);
+  if (!values.prepared) await prepare(binaries);
   // `hasS3` installs the S3 server if it is missing. That must happen now, because the clusters have no network access.
   // `--prepare` leaves it out, because the integration tier may be installing it at the same time.
   hasS3();

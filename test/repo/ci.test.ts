@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, describe, it } from 'node:test';
 import { parse } from 'yaml';
+import { STEPS } from '../runner/steps.ts';
 
 interface Job {
   readonly uses?: string;
@@ -15,6 +16,7 @@ interface Job {
 
 const root = path.resolve(import.meta.dirname, '../..');
 const CHECK = 'npm run --silent check';
+const TESTS = 'npm run --silent test:all --';
 
 function jobsOf(workflow: string): Readonly<Record<string, Job>> {
   const text = readFileSync(path.join(root, '.github/workflows', workflow), 'utf8');
@@ -33,20 +35,21 @@ describe('.ci/run', () => {
     writeFileSync(log, '');
     const env = { PATH: `${folder}:/usr/bin:/bin`, FAILING: failing };
     const { status, stdout } = spawnSync(path.join(root, '.ci/run'), steps, { env });
-    return { status, commands: [...(String(stdout).match(/^npm .*/gm) ?? [])] };
+    return { status, commands: [...(String(stdout).match(/^npm (?!.*--prepare).*/gm) ?? [])] };
   }
 
-  it('runs only the steps that it is given', () => {
-    const { status, commands } = run(['test:integration', 'check']);
+  it('runs only the steps that it is given, with all tiers in one queue', () => {
+    const { status, commands } = run(['test:integration', 'check', 'test']);
     assert.equal(status, 0);
-    assert.deepEqual(commands, [CHECK, 'npm run --silent test:integration']);
-    assert.deepEqual(run(['test']), { status: 0, commands: ['npm test --silent'] });
+    assert.deepEqual(commands, [CHECK, `${TESTS} test integration`]);
+    assert.deepEqual(run(['test']), { status: 0, commands: [`${TESTS} test`] });
+    assert.equal(run([]).commands.at(-1), `${TESTS} ${STEPS.join(' ')}`);
   });
 
   it('prepares the tiers before the first test of a whole run, and never in a partial run', () => {
     const logged = (): readonly string[] => readFileSync(log, 'utf8').trim().split('\n');
     run([]);
-    const early = logged().slice(0, logged().indexOf('npm test --silent'));
+    const early = logged().slice(0, logged().indexOf(`${TESTS} ${STEPS.join(' ')}`));
     assert.deepEqual(
       early.flatMap((line) => /test:(\w+) -- --prepare$/.exec(line)?.[1] ?? []).toSorted(),
       ['containers', 'integration', 'kubernetes'],
@@ -62,20 +65,23 @@ describe('.ci/run', () => {
 
   it('stops at the first failure', () => {
     assert.deepEqual(run([], 'check'), { status: 1, commands: [CHECK] });
-    const { status, commands } = run([], 'test:integration');
-    assert.deepEqual([status, commands.at(-1)], [1, 'npm run --silent test:integration']);
+    const { status, commands } = run(['local'], 'test:all');
+    assert.deepEqual([status, commands], [1, [`${TESTS} local`]]);
   });
 
   it('runs every step with --keep-going, and still fails', () => {
-    assert.deepEqual(run(['--keep-going'], 'check'), { ...run([]), status: 1 });
+    assert.deepEqual(run(['--keep-going'], 'check'), {
+      status: 1,
+      commands: [CHECK, `${TESTS} ${STEPS.join(' ')} --keep-going`],
+    });
   });
 
   it('is divided among the jobs for pull requests, with each step in one of them', () => {
     const jobs = Object.values(jobsOf('tests.yaml'));
     const steps = jobs.flatMap(({ strategy }) => strategy?.matrix.step ?? []);
     const sharded = steps.flatMap((step) => run([step]).commands);
-    assert.ok(sharded.includes('npm test --silent'));
-    assert.deepEqual(sharded.toSorted(), run([]).commands.toSorted());
+    const all = [CHECK, ...STEPS.map((step) => `${TESTS} ${step}`)];
+    assert.deepEqual(sharded.toSorted(), all.toSorted());
   });
 });
 

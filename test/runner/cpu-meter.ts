@@ -6,7 +6,7 @@
  */
 import type { ProcessTimes } from '../support/process-table.ts';
 
-export const SAMPLE_EVERY_MS = 1000;
+export const SAMPLE_EVERY_MS = 2000;
 
 interface Tracked {
   cpuMs: number;

@@ -53,7 +53,26 @@ export function slowestLines(results: readonly FileResult[]): readonly string[] 
   ];
 }
 
-export function closingLine(results: readonly FileResult[]): string {
+/** Sums up a tier, of whose `planned` files only those in `results` have run. */
+export function stepLine(name: string, results: readonly FileResult[], planned: number): string {
+  const minutes = (count: (result: FileResult) => number): string =>
+    (sum(results, count) / 60_000).toFixed(1).padStart(5);
+  const left = planned - new Set(results.map(({ file }) => file)).size;
+  const hasFailed = results.some(({ failures }) => failures.length > 0);
+  const mark = hasFailed ? '✖' : left > 0 ? '-' : '✔';
+  const rest = left > 0 ? ` (${left} of ${planned} not run)` : '';
+  return `${mark} ${minutes(({ wallMs }) => wallMs)} min ${minutes(({ cpuMs }) => cpuMs)} min CPU  ${name}${rest}`;
+}
+
+/** Returns the end of a report: the slowest files, the failures, and the counts. */
+export function closingLines(results: readonly FileResult[]): readonly string[] {
+  const failures = results.flatMap(({ file, failures: names }) =>
+    names.map((name) => `✖ ${file}: ${name}`),
+  );
+  return ['', ...slowestLines(results), '', ...failures, countsLine(results)];
+}
+
+function countsLine(results: readonly FileResult[]): string {
   const passed = sum(results, (result) => result.passed);
   const failed = sum(results, (result) => result.failures.length);
   return `${passed} passed, ${failed} failed, ${sum(results, ({ skips }) => skips.length)} skipped`;

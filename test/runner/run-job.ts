@@ -1,11 +1,12 @@
 /** Runs one job (a list of test files) in a worker process. If the worker crashes or hangs, the job fails. */
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
+import { writeFileSync } from 'node:fs';
 import { constants, setPriority } from 'node:os';
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { emptyResult, type FileResult } from './results.ts';
-import type { Job } from './schedule.ts';
+import type { Job, Kind } from './schedule.ts';
 
 export interface JobOptions {
   readonly root: string;
@@ -22,33 +23,23 @@ export interface JobOutcome {
 const WORKER = path.join(import.meta.dirname, 'worker.ts');
 const GRACE_MS = 5000;
 
-export async function runJob(job: Job, { root, limitMs, isLive }: JobOptions): Promise<JobOutcome> {
+export async function runJob(
+  job: Pick<Job, 'files' | 'isForcedToExit'> & { readonly kind?: Kind },
+  { root, limitMs, isLive }: JobOptions,
+): Promise<JobOutcome> {
   const startedMs = performance.now();
   const files = job.files.map((file) => path.resolve(root, file));
   const stdio = isLive ? 'inherit' : 'pipe';
   const env = { ...process.env, TONEARM_FORCE_EXIT: String(job.isForcedToExit === true) };
-  const child = fork(WORKER, files, { cwd: root, env, stdio: ['ignore', stdio, stdio, 'ipc'] });
-  if (job.isBackground === true && child.pid !== undefined)
-    setPriority(child.pid, constants.priority.PRIORITY_LOW);
-
-  const chunks: Buffer[] = [];
-  const streams = [child.stdout, child.stderr].filter((stream) => stream !== null);
-  for (const stream of streams) stream.on('data', (chunk: Buffer) => chunks.push(chunk));
+  const detached = job.kind === 'background';
+  const child = fork(WORKER, files, {
+    ...{ cwd: root, env, detached },
+    stdio: ['ignore', stdio, stdio, 'ipc'],
+  });
+  if (detached && child.pid !== undefined) lowerPriority(child.pid);
   const reports: FileResult[][] = [];
   child.on('message', (message) => reports.push(message as FileResult[]));
-
-  const timers = [
-    setTimeout(() => child.kill('SIGTERM'), limitMs),
-    setTimeout(() => child.kill('SIGKILL'), limitMs + GRACE_MS),
-  ];
-  const closed = new Promise((resolve) => child.once('close', resolve));
-  await once(child, 'exit');
-  for (const timer of timers) clearTimeout(timer);
-  // A process that a test left behind can keep the worker's pipes open forever, so this waits only for `GRACE_MS`.
-  await Promise.race([closed, sleep(GRACE_MS, undefined, { ref: false })]);
-  for (const stream of streams) stream.destroy();
-
-  const output = Buffer.concat(chunks).toString();
+  const output = await awaitEnd(child, limitMs);
   const [results] = reports;
   const ending = abnormalEnding(child, results, limitMs);
   const reported = results ?? [];
@@ -60,6 +51,34 @@ export async function runJob(job: Job, { root, limitMs, isLive }: JobOptions): P
     wallMs: performance.now() - startedMs,
   };
   return { results: [...reported, broken], output };
+}
+
+/** Linux may share the CPU among sessions first. A background job has a session of its own, whose priority is lowered too. */
+function lowerPriority(pid: number): void {
+  setPriority(pid, constants.priority.PRIORITY_LOW);
+  try {
+    writeFileSync(`/proc/${pid}/autogroup`, String(constants.priority.PRIORITY_LOW));
+  } catch {
+    // Where the file is missing, sessions play no part in scheduling.
+  }
+}
+
+/** Waits until the child has exited, stops it after `limitMs`, and resolves with its output. */
+export async function awaitEnd(child: ChildProcess, limitMs: number): Promise<string> {
+  const chunks: Buffer[] = [];
+  const streams = [child.stdout, child.stderr].filter((stream) => stream !== null);
+  for (const stream of streams) stream.on('data', (chunk: Buffer) => chunks.push(chunk));
+  const timers = [
+    setTimeout(() => child.kill('SIGTERM'), limitMs),
+    setTimeout(() => child.kill('SIGKILL'), limitMs + GRACE_MS),
+  ];
+  const closed = new Promise((resolve) => child.once('close', resolve));
+  await once(child, 'exit');
+  for (const timer of timers) clearTimeout(timer);
+  // A process that a test left behind can keep the child's pipes open forever, so this waits only for `GRACE_MS`.
+  await Promise.race([closed, sleep(GRACE_MS, undefined, { ref: false })]);
+  for (const stream of streams) stream.destroy();
+  return Buffer.concat(chunks).toString();
 }
 
 function abnormalEnding(

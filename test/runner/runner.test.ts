@@ -3,12 +3,17 @@ import { globSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { describe, it } from 'node:test';
+import { planLanes } from '../kubernetes/lanes.ts';
 import { SOAK_ONLY } from '../support/soak.ts';
 import { CpuMeter } from './cpu-meter.ts';
 import { emptyResult, slowestLines } from './results.ts';
 import { runJob } from './run-job.ts';
+import { runProgram } from './run-program.ts';
+import { type Kind, runJobs, schedule } from './schedule.ts';
 import { failUnexpectedSkips } from './skips.ts';
+import { planStep, STEPS } from './steps.ts';
 import { filesOf, tiers } from './tiers.ts';
+import { withResults } from './times.ts';
 
 async function run(sources: readonly string[], isForcedToExit = false) {
   const root = realpathSync(mkdtempSync(path.join(tmpdir(), 'tonearm-runner-')));
@@ -85,6 +90,68 @@ describe('the test runner', () => {
         '1.0 s 0.5 s CPU f1',
         '4.0 s 1.0 s CPU the sum of all 2',
       ],
+    );
+  });
+
+  it('passes a program only if it succeeds and reports tests', async () => {
+    const options = { root: tmpdir(), limitMs: 60_000, isLive: false };
+    const outcomes = ['console.log("3 passed, 0 failed")', '', 'process.exit(4)'].map(
+      async (code) => (await runProgram('p', ['--eval', `${code};`], options)).results[0]!,
+    );
+    assert.deepEqual(
+      (await Promise.all(outcomes)).map(({ passed, failures }) => [passed, ...failures]),
+      [[3], [0, 'it ran no test'], [0, 'it failed (exit code 4)']],
+    );
+  });
+
+  it('starts the longest job of a kind first, and fills a free core with another kind', async () => {
+    const kinds: Record<string, Kind> = {
+      ...{ short: 'cluster', long: 'cluster', up: 'operator', lane: 'kubernetes' },
+      ...{ lease: 'demanding', model: 'background' },
+    };
+    const jobs = Object.entries(kinds).map(([name, kind]) => ({ files: [name], kind }));
+    const running = new Map<string, () => void>();
+    const done = runJobs(schedule(jobs, { long: 9, short: 2 }), 2, ({ files: [name] }) => {
+      return new Promise((resolve) => running.set(name!, resolve));
+    });
+    const seen: string[] = [];
+    for (const name of ['lease', 'long', 'lane', 'short', 'up', 'model']) {
+      seen.push([...running.keys()].join(' '));
+      running.get(name)!();
+      running.delete(name);
+      await new Promise(setImmediate);
+    }
+    await done;
+    assert.deepEqual(seen, [
+      ...['model lease', 'model lane long', 'model lane short'],
+      ...['model short up', 'model up', 'model'],
+    ]);
+  });
+
+  it('records the times of passed files, and forgets deleted and quick ones', () => {
+    const result = (file: string, cpuMs: number, ...failures: string[]) => ({
+      ...emptyResult(file),
+      ...{ cpuMs, failures },
+    });
+    const results = [result('new', 4400), result('quick', 900), result('red', 2000, 'a test')];
+    const existing = new Set(['new', 'quick', 'red', 'same']);
+    assert.deepEqual(withResults({ gone: 3, quick: 3, red: 30, same: 3 }, results, existing), {
+      new: 4,
+      red: 30,
+      same: 3,
+    });
+  });
+
+  it('has every test file in the queue of a whole run, or in one of its lanes', () => {
+    const root = path.resolve(import.meta.dirname, '../..');
+    const exclude = ['**/node_modules', '**/dist', 'cli/template', 'test/*/soak/**'];
+    const queued = STEPS.flatMap((step) => planStep(step, root)).flatMap(({ files }) => files);
+    const inLanes = planLanes([], false)
+      .filter(({ name }) => queued.includes(`the Kubernetes lane ${name}`))
+      .flatMap(({ files }) => files.map((file) => `test/kubernetes/${file}`));
+    assert.deepEqual(
+      [...queued.filter((name) => name.endsWith('.ts')), ...inLanes].toSorted(),
+      globSync('**/*.test.ts', { cwd: root, exclude }).toSorted(),
     );
   });
 

@@ -1,27 +1,72 @@
-/** Decides which test jobs may run at the same time. */
+/** Decides in which order test jobs start, and which may run at the same time. */
+import type { Times } from './times.ts';
+
+/**
+ * The kinds of job, in the order in which they start. The order keeps the jobs that cause bursts of load away from those
+ * that have short leases.
+ * - `background` is pure computation without timeouts. It takes no slot, and gets only the CPU time that others leave.
+ * - `demanding` keeps two cores busy or depends on a short lease, and takes two slots. These start while there is still
+ *   background work for the other core.
+ * - `kubernetes` is a lane. Linux shares the CPU among sessions, so `tonearm up`, which has one for each pod, would starve it.
+ * - `computing` is a batch of unit tests, or a build.
+ * - `operator` runs `tonearm up`. It has long leases and often waits, so three share two cores.
+ * - `cluster` is any other suite. The quickest come last, so that all cores finish at about the same time.
+ */
+const KINDS = [
+  'background',
+  'demanding',
+  'kubernetes',
+  'computing',
+  'operator',
+  'cluster',
+] as const;
+export type Kind = (typeof KINDS)[number];
+
+const SLOTS: Readonly<Partial<Record<Kind, number>>> = { demanding: 2, operator: 0.65 };
 
 export interface Job {
   /** The job's test files, which run one after the other in one process. */
   readonly files: readonly string[];
-  /**
-   * Whether the job is pure computation without timeouts. Such a job runs at the lowest CPU priority, and does not
-   * count toward the limit on parallel jobs.
-   */
-  readonly isBackground?: boolean;
-  /** How many parallel slots the job occupies. Default: 1. A job that needs more slots than the run has runs alone. */
-  readonly slots?: number;
+  /** A script and its arguments, to run instead of test files. `files` then has only a name for the report. */
+  readonly program?: readonly string[];
+  /** A job that runs for more than this many minutes counts as hung. */
+  readonly limitMinutes: number;
+  readonly kind: Kind;
   /** Whether the worker exits after its last test even if connections are still open. */
   readonly isForcedToExit?: boolean;
 }
 
-type Needs = Omit<Job, 'files'>;
+type Needs = Pick<Job, 'kind'>;
 
-function slotsOf(job: Needs, slots: number): number {
-  return job.isBackground === true && slots > 1 ? 0 : Math.min(job.slots ?? 1, slots);
+/** The CPU seconds that are assumed for a file without a recorded time. */
+const UNLISTED_SECONDS = 0.3;
+
+export function cpuSecondsOf(files: readonly string[], times: Times): number {
+  return files.reduce((sum, file) => sum + (times[file] ?? UNLISTED_SECONDS), 0);
+}
+
+/** Orders the jobs by their kind, and within a kind by their recorded CPU time, with the longest first. */
+export function schedule<T extends Pick<Job, 'kind' | 'files'>>(
+  jobs: readonly T[],
+  times: Times,
+): readonly T[] {
+  return jobs.toSorted(
+    (a, b) =>
+      KINDS.indexOf(a.kind) - KINDS.indexOf(b.kind) ||
+      cpuSecondsOf(b.files, times) - cpuSecondsOf(a.files, times),
+  );
+}
+
+/** A job that needs more slots than the run has runs alone. */
+function slotsOf({ kind }: Needs, slots: number): number {
+  return kind === 'background' && slots > 1 ? 0 : Math.min(SLOTS[kind] ?? 1, slots);
 }
 
 function canStart(job: Needs, running: readonly Needs[], slots: number): boolean {
-  return [job, ...running].reduce((sum, one) => sum + slotsOf(one, slots), 0) <= slots;
+  const all = [job, ...running];
+  const has = (kind: Kind): boolean => all.some((one) => one.kind === kind);
+  if (has('kubernetes') && has('operator')) return false;
+  return all.reduce((sum, one) => sum + slotsOf(one, slots), 0) <= slots;
 }
 
 /** Runs all jobs. Whenever a job ends, each waiting job starts, in order, if enough slots are free. */

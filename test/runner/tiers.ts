@@ -2,7 +2,8 @@
 import { globSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { installKubectlInCi, installServersAndConnectors } from './install-tools.ts';
-import type { Job } from './schedule.ts';
+import { cpuSecondsOf, type Job, type Kind } from './schedule.ts';
+import { readTimes } from './times.ts';
 
 export interface Tier {
   readonly patterns: readonly string[];
@@ -12,9 +13,11 @@ export interface Tier {
   readonly limitMinutes: number;
   /** Installs what the tests need, once, so that workers do not race to do it. */
   readonly prepare?: (files: readonly string[]) => Promise<void>;
-  /** Divides the files into jobs, and returns the jobs in the order in which they should start. */
-  readonly plan: (files: readonly string[]) => readonly Job[];
+  /** Divides the files into jobs. */
+  readonly plan: (files: readonly string[]) => readonly Planned[];
 }
+
+type Planned = Omit<Job, 'limitMinutes'>;
 
 /**
  * The number of test clusters that run at once: one per CPU core, up to eight. With more clusters than cores, instances
@@ -22,8 +25,8 @@ export interface Tier {
  */
 export const defaultSlots = Math.min(8, availableParallelism());
 
-/** How many unit test files share a process. Sharing saves time, because imports take longer than most tests do. */
-const FILES_IN_A_BATCH = 50;
+/** Unit test files share a process, up to these limits, because imports take longer than most tests do. */
+const BATCH = { files: 50, cpuSeconds: 60 };
 
 const SIMULATION = /^test\/simulation\/(simulation|main)\.test\.ts$/;
 const UNIT = /^(runtime|operator|cli|ui|examples)\/|^test\/(?!local|contract|integration)/;
@@ -34,7 +37,7 @@ const UNIT = /^(runtime|operator|cli|ui|examples)\/|^test\/(?!local|contract|int
 const PLANNER = /^operator\/src\/core\//;
 const PLANNER_JOBS = 3;
 
-/** The suites that count as two parallel jobs, because they keep two cores busy or depend on a short lease. */
+/** `schedule.ts` describes the kinds of job that these patterns select. */
 const DEMANDING = new RegExp(
   `/(${[
     'busy-leader',
@@ -48,45 +51,44 @@ const DEMANDING = new RegExp(
   ].join('|')})\\.test\\.ts$`,
 );
 
-/**
- * Suites that run `tonearm up`. They have long leases and often wait for the operator, so three share two cores. They
- * start first, to keep their bursts of new processes away from the suites that have short leases.
- */
-const UP = /\/(up[/-][\w-]+|lifecycle|install[\w-]*)\.test\.ts$/;
-const UP_SLOTS = 0.65;
+const OPERATOR = /\/(up[/-][\w-]+|lifecycle|install[\w-]*)\.test\.ts$/;
 
-/** The longest suites. They start before the others of their kind, so that none is left to run alone at the end. */
-const LONG =
-  /\/([\w-]*cluster|backup|config|crud-connectors|evolution|exactly-once|in-process|install[\w-]*|jobs-and-streams|join-killed|lifecycle|migrations|planted-faults|release-[\d-]+|restore-replica-set|rollout|sharding|tutorial)\.test/;
+function inBatches(files: readonly string[]): readonly (readonly string[])[] {
+  const times = readTimes();
+  const batches: string[][] = [];
+  for (const file of files) {
+    const last = batches.at(-1);
+    const fits =
+      last !== undefined &&
+      last.length < BATCH.files &&
+      cpuSecondsOf([...last, file], times) <= BATCH.cpuSeconds;
+    if (fits) last.push(file);
+    else batches.push([file]);
+  }
+  return batches;
+}
 
-function inParallel(files: readonly string[]): readonly Job[] {
-  const left = new Set([...files.filter((file) => LONG.test(file) && !UNIT.test(file)), ...files]);
+function inParallel(files: readonly string[]): readonly Planned[] {
+  const left = new Set(files);
   const take = (pattern: RegExp): string[] =>
     [...left].filter((file) => pattern.test(file) && left.delete(file));
-  const simulations = take(SIMULATION).map((file) => ({ files: [file], isBackground: true }));
-  const shares = Map.groupBy(take(PLANNER), (_, index) => index % PLANNER_JOBS);
-  const planners = [...shares.values()].map((share) => ({ files: share, isBackground: true }));
-  const units = take(UNIT);
-  const demanding = take(DEMANDING);
-  const batches = Array.from(
-    { length: Math.ceil(units.length / FILES_IN_A_BATCH) },
-    (_, index) => ({
-      files: units.slice(index * FILES_IN_A_BATCH, (index + 1) * FILES_IN_A_BATCH),
-    }),
-  );
+  const alone = (pattern: RegExp): string[][] => take(pattern).map((file) => [file]);
+  const as = (kind: Kind, groups: Iterable<readonly string[]>): Planned[] =>
+    [...groups].map((group) => ({ files: group, kind }));
+  // A file belongs to the first pattern that takes it.
   return [
-    ...simulations,
-    ...planners,
-    ...take(UP).map((file) => ({ files: [file], slots: UP_SLOTS })),
-    ...batches,
-    ...demanding.map((file) => ({ files: [file], slots: 2 })),
-    ...[...left].map((file) => ({ files: [file] })),
+    ...as('background', alone(SIMULATION)),
+    ...as('background', Map.groupBy(take(PLANNER), (_, at) => at % PLANNER_JOBS).values()),
+    ...as('computing', inBatches(take(UNIT))),
+    ...as('demanding', alone(DEMANDING)),
+    ...as('operator', alone(OPERATOR)),
+    ...as('cluster', alone(/./)),
   ];
 }
 
 /** Puts all files into one job, for suites that share one cluster. */
-function inOneProcess(files: readonly string[]): readonly Job[] {
-  return [{ files, isForcedToExit: true }];
+function inOneProcess(files: readonly string[]): readonly Planned[] {
+  return [{ files, kind: 'cluster', isForcedToExit: true }];
 }
 
 /** These files need only Node, but start clusters or compute for too long to be in `npm test`. */
@@ -96,10 +98,28 @@ const LOCAL = [
   'test/fuzz/*.test.ts',
   'runtime/src/server/iproto/fuzzed-frames.test.ts',
   'runtime/src/instance/{config-guard,job-services,outside-workers,route-rights,standby,users}.test.ts',
-  'cli/src/commands/up.test.ts',
   'test/bench/client.test.ts',
   'examples/*/test/*.test.ts',
+  // This one needs the TypeScript compiler, which `npm test` does not install.
+  'test/repo/api-report.test.ts',
+  // These unit tests take about five seconds or more each.
+  'operator/src/controller/late-references.test.ts',
+  'operator/src/core/{dead-ends,plan-storages,etcd/plan-members}.test.ts',
+  'operator/src/core/rollout/{memory-fit,plan-rollout}.test.ts',
+  'runtime/src/backup/restorable-times.test.ts',
+  'runtime/src/functions/{mixed-versions,sliced-read}.test.ts',
+  'runtime/src/instance/{admin-operations,exact-values,watchdog/adapters/watchdog}.test.ts',
+  'runtime/src/jobs/{awaited-jobs,job-faults}.test.ts',
+  'runtime/src/sharding/buckets/writable-copy.test.ts',
+  'runtime/src/storage/core/disk/disk-engine.test.ts',
+  'runtime/src/storage/core/memory/{compactor,memory-engine,indexes/tree}.test.ts',
+  'test/repo/checkout.test.ts',
 ];
+
+/** Returns whether only a run with `--soak` has the file. */
+export function isSoakFile(file: string): boolean {
+  return /^test\/\w+\/soak\//.test(file);
+}
 
 export function filesOf({ patterns, exclude = [] }: Tier, root: string): readonly string[] {
   const others = new Set(globSync([...exclude], { cwd: root }));
@@ -108,7 +128,13 @@ export function filesOf({ patterns, exclude = [] }: Tier, root: string): readonl
     .sort();
 }
 
-export const tiers: Readonly<Record<string, Tier>> = {
+export function jobsOf({ plan, limitMinutes }: Tier, files: readonly string[]): readonly Job[] {
+  return plan(files).map((job) => ({ ...job, limitMinutes }));
+}
+
+type TierName = 'fast' | 'local' | 'integration' | 'kubernetes' | 'containers';
+
+export const tiers: Readonly<Record<TierName, Tier>> = {
   fast: {
     patterns: [
       '{runtime,operator,cli,ui}/src/**/*.test.ts',
