@@ -128,7 +128,9 @@ async function register(app: FastifyInstance, options: HttpAppOptions): Promise<
     : options.lender;
   if (lender === undefined) await registerGuarded();
   const overlapping = await registerRoles(app, options);
-  if (lender !== undefined && overlapping.length > 0) {
+  // A request for a WebSocket goes to the roles' plugin whatever its path, and is routed within this application.
+  const hasWebSockets = app.server.listenerCount('upgrade') > 0;
+  if (lender !== undefined && (hasWebSockets || overlapping.length > 0)) {
     await registerGuarded().catch((error: unknown) => {
       throw routesFailed(overlapping, error);
     });

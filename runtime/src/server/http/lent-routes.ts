@@ -3,7 +3,7 @@
  * routes, and registering them again would block requests for about 100 ms whenever the roles' routes change.
  *
  * An application borrows them only if its roles cannot tell the difference: no plugin may add hooks outside its own
- * scope, and no route may match a path under `/admin` or `/internal`.
+ * scope or accept WebSockets, and no route may match a path under `/admin` or `/internal`.
  */
 import type { IncomingMessage } from 'node:http';
 import type { FastifyInstance, FastifyPluginAsync } from 'fastify';
