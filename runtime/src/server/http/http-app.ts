@@ -128,9 +128,7 @@ async function register(app: FastifyInstance, options: HttpAppOptions): Promise<
     : options.lender;
   if (lender === undefined) await registerGuarded();
   const overlapping = await registerRoles(app, options);
-  // A request for a WebSocket goes to the roles' plugin whatever its path, and is routed within this application.
-  const hasWebSockets = app.server.listenerCount('upgrade') > 0;
-  if (lender !== undefined && (hasWebSockets || overlapping.length > 0)) {
+  if (lender !== undefined && needsOwnAdminRoutes(app, overlapping)) {
     await registerGuarded().catch((error: unknown) => {
       throw routesFailed(overlapping, error);
     });
@@ -144,6 +142,11 @@ async function register(app: FastifyInstance, options: HttpAppOptions): Promise<
   } catch (error) {
     throw routesFailed([...new Set(options.application.map(({ role }) => role))], error);
   }
+}
+
+/** A request for a WebSocket goes to the roles' plugin whatever its path, and is routed within this application. */
+function needsOwnAdminRoutes(app: FastifyInstance, overlapping: readonly string[]): boolean {
+  return overlapping.length > 0 || app.server.listenerCount('upgrade') > 0;
 }
 
 /** Resolves with the roles that have a route among the admin or internal ones. */
