@@ -16,7 +16,13 @@ const runtime = path.join(root, 'runtime');
 const sources = path.join(runtime, 'src');
 
 /** Extra entry points of the bundle: files that are started by their path, and that `package.json` does not name. */
-const PROGRAMS = ['launcher/main', 'launcher/compile', 'launcher/use-compiled', 'stateboard/main'];
+const PROGRAMS = [
+  'launcher/main',
+  'launcher/compile',
+  'launcher/load-builtins',
+  'launcher/use-compiled',
+  'stateboard/main',
+];
 const THREADS = ['failover/lease/adapters/thread'];
 /** The browser client is bundled alone, because the shared chunks import Node's modules. */
 const BROWSER = 'browser/index';

@@ -153,6 +153,28 @@ describe('the bundled runtime', () => {
     assert.deepEqual(await launch(), { part: 2, strips: true, place });
   });
 
+  it('reads its compile cache at a restart, and starts with a damaged one', async () => {
+    const workdir = path.join(folder, 'data');
+    save(
+      'cached.js',
+      "import '@tonearm/runtime/foundation';\nconsole.log(process.execArgv.join());",
+    );
+    const isCacheAccepted = async (): Promise<boolean> => {
+      const env = { TONEARM_WORKDIR: workdir, NODE_DEBUG_NATIVE: 'COMPILE_CACHE' };
+      const args = [path.join(dist, 'launcher/main.js'), 'cached.js'];
+      const ended = await promisify(execFile)(process.execPath, args, { cwd: project, env });
+      assert.match(ended.stdout, /--no-flush-bytecode/);
+      assert.doesNotMatch(ended.stdout, /--require/);
+      return /foundation\/index\.js was accepted/.test(ended.stderr);
+    };
+    assert.deepEqual([await isCacheAccepted(), await isCacheAccepted()], [false, true]);
+    for (const file of globSync(path.join(workdir, 'compile-cache/*/*'))) {
+      const bytes = readFileSync(file);
+      writeFileSync(file, bytes.fill(0xff, bytes.length - 16));
+    }
+    assert.deepEqual([await isCacheAccepted(), await isCacheAccepted()], [false, true]);
+  });
+
   it('logs the types of errors', async () => {
     save(
       'log.js',

@@ -16,6 +16,7 @@
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { constants } from 'node:os';
+import path from 'node:path';
 import { effectiveMemoryLimit, TIGHT_LIMIT_BYTES } from '../contract/capacity/memory-limit.ts';
 import { providerKeys } from '../contract/provider-keys.ts';
 import { systemClock } from '../foundation/clock.ts';
@@ -45,6 +46,10 @@ const REHEARSAL_LIMIT_MS = 5000;
 const THREADS = '16';
 /** These settings make glibc return freed memory to the OS sooner. By default, each thread keeps some for reuse. */
 const FRUGAL_MALLOC = { MALLOC_ARENA_MAX: '2', MALLOC_MMAP_THRESHOLD_: '131072' };
+/** Only the bundle preloads the built-in modules. The sources would load the type stripper for it. */
+const PRELOAD = import.meta.url.endsWith('.js')
+  ? [`--require=${path.join(import.meta.dirname, 'load-builtins.js')}`]
+  : [];
 const FORWARDED = ['SIGTERM', 'SIGINT', 'SIGHUP'] as const;
 
 /** Runs the application's entry file with its arguments. Resolves to the exit code that this process should have. */
@@ -58,6 +63,7 @@ export async function launch(command: readonly string[]): Promise<number> {
   const nodeArguments = [
     ...execArgv,
     ...v8Arguments(execArgv, env['NODE_OPTIONS'], undefined, isTight),
+    ...PRELOAD,
     ...compiledArguments(command[0] ?? '', [...execArgv, env['NODE_OPTIONS']].join(' ')),
   ];
   const child = spawn(execPath, [...nodeArguments, ...command], {

@@ -43,6 +43,25 @@ export function v8Arguments(
   ].filter((flag) => !given.includes(nameOf(flag)));
 }
 
+/** The defaults of those flags above on which compiled code depends. */
+const DEFAULTS: Readonly<Record<string, string>> = {
+  'initial-old-space-size': '--initial-old-space-size=0',
+  'heap-growing-percent': '--heap-growing-percent=0',
+  'allocation-site-pretenuring': '--allocation-site-pretenuring',
+  'flush-bytecode': '--flush-bytecode',
+  'turboshaft-loop-unrolling': '--turboshaft-loop-unrolling',
+};
+
+/** Maps each of the flags that makes V8 reject Node's own compiled code to the flag that undoes it. */
+export function defaultsOf(flags: readonly string[]): ReadonlyMap<string, string> {
+  return new Map(
+    flags.flatMap((flag) => {
+      const original = flag.startsWith('--') ? DEFAULTS[nameOf(flag)] : undefined;
+      return original === undefined ? [] : [[flag, original]];
+    }),
+  );
+}
+
 function nameOf(flag: string): string {
   return flag.replace(/^--(no-)?|=.*$/g, '');
 }
