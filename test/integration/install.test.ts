@@ -1,15 +1,72 @@
-/** Installs the packed tarballs, and follows the tutorial with them. */
-import { readdirSync } from 'node:fs';
+/**
+ * Installs Tonearm from a git URL, and follows the tutorial with it. The tutorial's project installs the packages again,
+ * from tarballs. The tarballs of a checkout are installed by `test/kubernetes/app-deploy.test.ts`.
+ */
+import assert from 'node:assert/strict';
+import { cpSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { describeInstallation, PACKAGES, root, run } from './journey/installation.ts';
+import { after, before, describe, it } from 'node:test';
+import { pathToFileURL } from 'node:url';
+import { TonearmUp } from '../support/tonearm-up.ts';
+import { assertPublishable, itIsInstalled, PACKAGES, root, run } from './journey/installation.ts';
 import { describeJourney } from './journey/journey.ts';
 
-async function packTarballs(folder: string): Promise<readonly string[]> {
-  const workspaces = PACKAGES.map((name) => `--workspace=${name}`);
-  await run(root, 'npm', 'pack', '--silent', `--pack-destination=${folder}`, ...workspaces);
-  return readdirSync(folder).map((name) => path.join(folder, name));
+/** Commits the working tree to a separate repository, so that uncommitted changes are tested too. */
+async function commitWorkingTree(folder: string): Promise<readonly string[]> {
+  const git = [`--git-dir=${folder}/.git`, `--work-tree=${root}`];
+  const author = ['-c', 'user.name=test', '-c', 'user.email=test@localhost'];
+  await run(folder, 'git', 'init');
+  await run(root, 'git', ...git, 'add', '--all');
+  await run(root, 'git', ...git, ...author, 'commit', '--quiet', '--no-gpg-sign', '-m', 'test');
+  return ['--allow-git=root', `git+${pathToFileURL(folder).href}`];
 }
 
-describeInstallation('packed tarballs', packTarballs, ({ folder }) =>
-  describeJourney(path.join(folder, 'node_modules/.bin')),
-);
+it('packs tarballs with the licence and type declarations, and no tests', async (t) => {
+  const folder = mkdtempSync(path.join(tmpdir(), 'tonearm-packed-'));
+  t.after(() => rmSync(folder, { recursive: true }));
+  const workspaces = PACKAGES.map((name) => `--workspace=${name}`);
+  await run(root, 'npm', 'pack', '--silent', `--pack-destination=${folder}`, ...workspaces);
+  const tarballs = readdirSync(folder).map((name) => path.join(folder, name));
+  assert.equal(tarballs.length, PACKAGES.length);
+  for (const tarball of tarballs) {
+    const unpacked = mkdtempSync(path.join(folder, 'unpacked-'));
+    await run(unpacked, 'tar', '-xf', tarball);
+    assertPublishable(path.join(unpacked, 'package'));
+  }
+});
+
+describe('an installation from a git URL', () => {
+  const published = mkdtempSync(path.join(tmpdir(), 'tonearm-published-'));
+  const up = new TonearmUp(['node_modules/.bin/tonearm']);
+  const { folder } = up;
+
+  before(async () => {
+    writeFileSync(path.join(folder, 'package.json'), '{ "type": "module" }');
+    await run(folder, 'npm', 'install', ...(await commitWorkingTree(published)));
+  });
+  after(() => {
+    up.remove();
+    rmSync(published, { recursive: true, force: true });
+  });
+
+  itIsInstalled(folder);
+
+  it('runs a cluster that accepts a write and serves a read', async () => {
+    const application = path.join(import.meta.dirname, 'fixtures/installed-application');
+    cpSync(application, folder, { recursive: true });
+    up.start();
+    const address = await up.address('notes-storage');
+    const written = await fetch(`${address}/notes`, {
+      method: 'POST',
+      headers: { 'content-type': 'application/json' },
+      body: JSON.stringify({ id: 'first', text: 'Hello' }),
+    });
+    assert.equal(written.status, 200);
+    const read = await fetch(`${address}/notes/first`);
+    assert.partialDeepStrictEqual(await read.json(), { id: 'first', text: 'Hello' });
+    assert.equal(await up.stop(), 0);
+  });
+
+  describeJourney(path.join(folder, 'node_modules/.bin'));
+});

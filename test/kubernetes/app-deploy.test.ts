@@ -10,6 +10,7 @@ import path from 'node:path';
 import { text } from 'node:stream/consumers';
 import { after, before, describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { THIN_OUT } from '../support/new-project.ts';
 import { isSoak } from '../support/soak.ts';
 import { registryAddress } from './box/layout.ts';
 import { withKubernetes } from './cluster.ts';
@@ -20,10 +21,11 @@ import { runPrinted, startPrinted, suggestedCommands } from './fixtures/printed-
 const kubernetes = withKubernetes();
 const NAMESPACE = 'shop';
 const ROUTER = `http://shop-router.${NAMESPACE}.svc.cluster.local:8081`;
-/** Each file of an image is copied five times on its way to a node, and most of them are never loaded. */
-const THIN_OUT = `#!/bin/sh
-find node_modules -type f -regex '.*\\.\\(d\\.[cm]?ts\\|map\\|md\\)' -delete
-`;
+/** With these hooks, the images have fewer files, and only the first build unpacks the dependencies. */
+const HOOKS = {
+  'pre-build': 'test ! -d "$TMPDIR/kept" || cp -al "$TMPDIR/kept" node_modules',
+  'post-build': `${THIN_OUT}\ntest -d "$TMPDIR/kept" || cp -al node_modules "$TMPDIR/kept"`,
+};
 const skip = kubernetes.nodes === undefined && 'needs our own nodes';
 
 interface Outcome {
@@ -43,7 +45,10 @@ describe('tonearm deploy in a created project', { skip }, () => {
     edit('cluster.yaml', 'count: 2', 'count: 1');
     // The build script only checks types. Without it, `pack` need not install the development dependencies.
     edit('package.json', '"build": "tsc",', '');
-    writeFileSync(path.join(tools.project, 'tonearm.post-build'), THIN_OUT, { mode: 0o755 });
+    for (const [name, script] of Object.entries(HOOKS))
+      writeFileSync(path.join(tools.project, `tonearm.${name}`), `#!/bin/sh\n${script}\n`, {
+        mode: 0o755,
+      });
   });
   after(async () => {
     await kubernetes.discardNamespace(NAMESPACE);

@@ -7,7 +7,9 @@ import { mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { after, describe, it } from 'node:test';
 import { freePorts } from '../../../runtime/src/testing/free-ports.ts';
+import { THIN_OUT } from '../../support/new-project.ts';
 import { despite, UNREACHABLE, waitUntil } from '../../support/wait-until.ts';
+import { itIsInstalled, PACKAGES } from './installation.ts';
 import { Tutorial } from './tutorial.ts';
 import { UnpackedDeb } from './unpacked-deb.ts';
 
@@ -26,7 +28,11 @@ export function describeJourney(bin: string): void {
     it('creates a project whose tests pass', async () => {
       await tutorial.follow('Create the project');
       assert.equal(await tutorial.shell('git describe --tags'), '0.1.0\n');
+      assert.equal(readdirSync(path.join(project, 'vendor')).length, PACKAGES.length);
     });
+
+    describe('the packages that the project has installed from its tarballs', () =>
+      itIsInstalled(project));
 
     it('serves an edited role with the rows intact, and without a restart', async () => {
       await tutorial.follow('Run it');
@@ -71,15 +77,22 @@ export function describeJourney(bin: string): void {
     it('packs the application with its hooks, and without secrets or local data', async () => {
       writeFileSync(path.join(project, 'prod.env'), 'TOKEN=secret');
       symlinkSync('roles', path.join(project, 'linked'));
-      const hook = '#!/bin/sh\ntest ! -e node_modules/typescript && touch hooked made.key\n';
-      writeFileSync(path.join(project, 'tonearm.post-build'), hook, { mode: 0o755 });
+      const hooks = {
+        // Both hooks also save time. With the project's packages in place, npm has nothing to unpack.
+        'pre-build': `cp -a '${project}/node_modules' .`,
+        'post-build': `${THIN_OUT}\ntest ! -e node_modules/typescript && touch hooked made.key`,
+      };
+      for (const [name, text] of Object.entries(hooks))
+        writeFileSync(path.join(project, `tonearm.${name}`), `#!/bin/sh\n${text}\n`, {
+          mode: 0o755,
+        });
       await tutorial.follow('Pack it');
       assert.deepEqual(tutorial.titlesLeft, []);
 
       const listed = await tutorial.shell(`tar -tf ${packed('.tar.gz')} --exclude='shop/*/*'`);
       const expected = `.dockerignore .gitignore .node/ .tonearm.yml .tonearmignore Dockerfile README.md VERSION hooked linked
         main.ts metrics.yml node_modules/ package-lock.json package.json roles/ schema.ts tonearm tonearm.post-build
-        tsconfig.json vendor/`;
+        tonearm.pre-build tsconfig.json vendor/`;
       const names = listed.replaceAll('shop/', '').trim().split(/\s+/);
       assert.deepEqual(names.toSorted(), expected.split(/\s+/));
     });
