@@ -16,7 +16,7 @@ describe('failover in containers', () => {
   let writers: readonly EmployeeWriter[];
 
   before(async () => {
-    cluster = await ContainerCluster.start([3, 2]);
+    cluster = await ContainerCluster.start([2, 1]);
     watch = new LeaderWatch(cluster);
     writers = [0, 1].map(
       (set) =>

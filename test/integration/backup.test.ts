@@ -35,6 +35,7 @@ const credentials = {
 };
 
 describe('backups in S3', { skip: !hasS3() && 'no SeaweedFS: install micromamba' }, () => {
+  const running = new AsyncDisposableStack();
   let s3: S3Server;
   let stateboard: Stateboard;
   let cluster: LocalCluster;
@@ -59,11 +60,10 @@ describe('backups in S3', { skip: !hasS3() && 'no SeaweedFS: install micromamba'
         [BACKUP_CREDENTIALS_SECTION]: credentials,
       },
     });
-    load = new WriteLoad({ cluster, sets: [0], setOf: () => 0, salary: 1000, perSecond: 100 });
   });
   after(async () => {
     await s3[Symbol.asyncDispose]();
-    await Promise.allSettled([load.stop(), cluster.stop(), stateboard.stop()]);
+    await Promise.allSettled([running.disposeAsync(), cluster.stop(), stateboard.stop()]);
   });
 
   async function admin<T>(method: string, url: string, body?: unknown): Promise<T> {
@@ -133,6 +133,8 @@ describe('backups in S3', { skip: !hasS3() && 'no SeaweedFS: install micromamba'
   });
 
   it('completes a backup that spans a failover and a rebalance', async () => {
+    load = new WriteLoad({ cluster, sets: [0], setOf: () => 0, salary: 1000, perSecond: 100 });
+    running.defer(() => load.stop());
     await writesGoOn(200);
     const leader = await cluster.leaderOf(0);
     const rows = load.acknowledged.map(({ id }) => id);

@@ -32,10 +32,11 @@ interface Pod {
   };
 }
 
-/** Returns the example's manifest with the timeouts of `LONG_LEASE`. */
-export function exampleWithLongLease(): string {
-  const text = readFileSync(path.join(EXAMPLE, 'cluster.yaml'), 'utf8');
-  return text.replaceAll('Seconds: 2\n', `Seconds: ${LONG_LEASE.fencing.ttlSeconds}\n`);
+/** Returns the example's manifest with one storage replica set, and with the timeouts of `LONG_LEASE`. */
+export function exampleWithOneStorage(): string {
+  return readFileSync(path.join(EXAMPLE, 'cluster.yaml'), 'utf8')
+    .replace('count: 2', 'count: 1')
+    .replaceAll('Seconds: 2\n', `Seconds: ${LONG_LEASE.fencing.ttlSeconds}\n`);
 }
 
 export function addressOf({ metadata }: Pod): string {

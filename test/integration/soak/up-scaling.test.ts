@@ -8,7 +8,7 @@ import path from 'node:path';
 import { after, describe, it } from 'node:test';
 import type { Cluster, ReplicaSet } from '@tonearm/operator/api';
 import type { EmployeeWriter } from '../../support/employee-writer.ts';
-import { exampleWithLongLease, OperatedCluster } from '../../support/operated-cluster.ts';
+import { exampleWithOneStorage, OperatedCluster } from '../../support/operated-cluster.ts';
 import { RowWatch } from '../../support/row-watch.ts';
 import { needsKubectl } from '../../support/tonearm-up.ts';
 
@@ -60,9 +60,7 @@ describe('storages that are added and removed', needsKubectl, () => {
 
   it('start as one that has all buckets', async () => {
     // Each storage has one instance, because the test is about buckets and must fit on a laptop.
-    await up.launch(
-      exampleWithLongLease().replace('count: 2', 'count: 1').replace('Replicas: 2', 'Replicas: 1'),
-    );
+    await up.launch(exampleWithOneStorage().replace('Replicas: 2', 'Replicas: 1'));
     assert.deepEqual(await settled(1), { 1: BUCKETS });
     const ids = Array.from({ length: WATCHED }, (_, index) => `watched-${index}`);
     const row = { name: 'Jane Doe', department: 'Delivery', position: 'Developer' };

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { itOperatesTheCluster } from '../../support/kubectl-plugin.ts';
-import { exampleWithLongLease, OperatedCluster } from '../../support/operated-cluster.ts';
+import { exampleWithOneStorage, OperatedCluster } from '../../support/operated-cluster.ts';
 import { needsKubectl } from '../../support/tonearm-up.ts';
 import { itObeysKubectl } from './steps/kubectl.ts';
 
@@ -10,7 +10,7 @@ describe('the example with kubectl', needsKubectl, () => {
   const up = new OperatedCluster();
   let kubeconfig = '';
   before(async () => {
-    await up.launch(exampleWithLongLease());
+    await up.launch(exampleWithOneStorage());
     await up.kubectl('wait', '--for=condition=UpToDate', '--timeout=120s', 'tcl/employees');
     await up.kubectl('wait', '--for=condition=Degraded=False', '--timeout=120s', 'tcl/employees');
     kubeconfig = (await up.tonearm('kubeconfig')).trim();

@@ -1,16 +1,12 @@
 /** Changes the image and the credentials of two routers and two storages, while writes flow through the Service. */
 import { after, before, describe } from 'node:test';
-import { exampleWithLongLease, OperatedCluster } from '../../support/operated-cluster.ts';
+import { exampleWithOneStorage, OperatedCluster } from '../../support/operated-cluster.ts';
 import { itChangesCredentials } from './steps/credentials.ts';
 import { itRollsOutImages } from './steps/image-rollout.ts';
 
 describe('a cluster under load', () => {
   const up = new OperatedCluster();
-  before(() =>
-    up.launch(
-      exampleWithLongLease().replace('count: 2', 'count: 1').replace('Replicas: 1', 'Replicas: 2'),
-    ),
-  );
+  before(() => up.launch(exampleWithOneStorage().replace('Replicas: 1', 'Replicas: 2')));
   after(() => up.remove());
 
   describe('a rolling update', () => itRollsOutImages(up));

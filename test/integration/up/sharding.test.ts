@@ -15,8 +15,10 @@ describe('sharding under the operator', () => {
   before(async () => {
     const page = readFileSync(GUIDE, 'utf8');
     const manifest = /^```yaml\n([\s\S]*?)^```/m.exec(page)?.[1] ?? assert.fail('no manifest');
+    // The guide's 3000 buckets would only take longer to move.
+    const small = manifest.replace('bucketCount: 3000', 'bucketCount: 600');
     // `bucketCount` is for the group `default`, which has no storage until the last step.
-    await up.launch(`${manifest}  bucketCount: 100\n  failover: ${JSON.stringify(LONG_LEASE)}\n`);
+    await up.launch(`${small}  bucketCount: 100\n  failover: ${JSON.stringify(LONG_LEASE)}\n`);
   });
   after(() => up.remove());
 

@@ -7,8 +7,8 @@ import { before, it } from 'node:test';
 import type { Answer } from '../../../../runtime/src/testing/admin-request.ts';
 import type { OperatedCluster } from '../../../support/operated-cluster.ts';
 
-/** The name is so long that a row takes 10 KiB. The memory limit leaves only 32 MiB for rows, so storages fill fast. */
-const ROW = { name: 'n'.repeat(10_000), department: 'd', position: 'p', salary: 1 };
+/** The name is so long that a row takes 40 KB. The memory limit leaves only 32 MiB for rows, so storages fill fast. */
+const ROW = { name: 'n'.repeat(40_000), department: 'd', position: 'p', salary: 1 };
 const WRITERS = 10;
 const TEMPLATE = {
   name: 'storage',
@@ -47,14 +47,14 @@ export function itAutoscales(up: OperatedCluster): void {
 
   it('adds one replica set above the threshold, which then relieves the first', async () => {
     assert.equal(await buckets(), '100');
-    assert.equal(await fillTo(1800), undefined);
+    assert.equal(await fillTo(450), undefined);
     await up.wait('two storages share the buckets', async () => (await buckets()) === '50,50');
     await up.reaches('Realised');
     await up.reaches('Healthy', 'Degraded');
   });
 
   it('reports the maximum, rejects writes when memory is full, and still reads', async () => {
-    assert.match((await fillTo(8000)) ?? '', /MEMORY_FULL/);
+    assert.match((await fillTo(2000)) ?? '', /MEMORY_FULL/);
     assert.equal((await up.request('GET', '/employee/e0')).status, 200);
     await up.reaches('AutoscalingLimitReached', 'Degraded');
     assert.equal(await buckets(), '50,50');

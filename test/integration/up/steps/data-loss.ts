@@ -1,4 +1,4 @@
-/** Tests the annotation `accept-data-loss` on a third storage of the group `hot`, which has 3000 buckets. */
+/** Tests the annotation `accept-data-loss` on a third storage of the group `hot`, which has 600 buckets. */
 import assert from 'node:assert/strict';
 import { before, it } from 'node:test';
 import type { ReplicaSet } from '@tonearm/operator/api';
@@ -28,7 +28,7 @@ export function itAcceptsDataLoss(up: OperatedCluster): void {
         volume: { size: '1Gi' },
       },
     });
-    await up.hasBuckets({ 'hot-1': 1000, 'hot-2': 1000, spare: 1000 });
+    await up.hasBuckets({ 'hot-1': 200, 'hot-2': 200, spare: 200 });
   });
 
   it('ignore accept-data-loss while they still have their rows', async () => {
@@ -48,7 +48,7 @@ export function itAcceptsDataLoss(up: OperatedCluster): void {
     await acceptLoss();
     await up.wait('the ReplicaSet is deleted', async () => !(await up.buckets()).has('spare'));
     const made = await up.remakeBuckets('rebalance remake --group hot');
-    assert.match(made, /^Recreated 1000 buckets of hot as empty/);
-    await up.hasBuckets({ 'hot-1': 1500, 'hot-2': 1500, 'cold-1': 300 });
+    assert.match(made, /^Recreated 200 buckets of hot as empty/);
+    await up.hasBuckets({ 'hot-1': 300, 'hot-2': 300, 'cold-1': 300 });
   });
 }

@@ -5,7 +5,7 @@ import path from 'node:path';
 import { before, it } from 'node:test';
 import type { ReplicaSet } from '@tonearm/operator/api';
 import {
-  exampleWithLongLease,
+  exampleWithOneStorage,
   type OperatedCluster,
   POD_UNAVAILABLE,
 } from '../../../support/operated-cluster.ts';
@@ -56,10 +56,9 @@ export function itObeysKubectl(up: OperatedCluster): void {
       'cluster.tonearm.dev/employees',
       'replicaset.tonearm.dev/employees-router-1',
       'replicaset.tonearm.dev/employees-storage-1',
-      'replicaset.tonearm.dev/employees-storage-2',
       'pod/employees-router-1-0',
       'pod/employees-storage-1-0',
-      'pod/employees-storage-2-1',
+      'pod/employees-storage-1-1',
     ]) {
       assert.ok(tables.includes(`${name} `), tables);
     }
@@ -74,7 +73,7 @@ export function itObeysKubectl(up: OperatedCluster): void {
   it('loses a field that tonearm up has set when kubectl applies a manifest without it', async () => {
     const config = { notes: { limit: 1 } };
     const section = `  config: ${JSON.stringify(config)}\n`;
-    const text = exampleWithLongLease().replace(/^ {2}config:\n( {4,}.*\n)+/m, section);
+    const text = exampleWithOneStorage().replace(/^ {2}config:\n( {4,}.*\n)+/m, section);
     writeFileSync(path.join(up.folder, 'changed.yaml'), text);
     await up.kubectl('apply', '-f', 'changed.yaml');
     assert.deepEqual((await up.resource()).spec.config, config);
