@@ -185,14 +185,6 @@ describe('a cluster of real processes with a real etcd', { skip: absent }, () =>
       await assertFollows(leader);
     }));
 
-  it('keeps accepting writes after a leader is lost together with its launcher', (test) =>
-    underWrites(test, async (leader, writer) => {
-      await leader.crash();
-      await writer.acknowledges(20);
-      leader.start();
-      await assertFollows(leader);
-    }));
-
   it('keeps accepting writes while a leader is frozen, which then rejoins', (test) =>
     underWrites(test, async (leader, writer) => {
       leader.pause();

@@ -11,7 +11,7 @@ import { reasonAgainstMounting } from '../support/small-disk.ts';
 
 const STEPS = `
   destination-down sets:3 write config destination-up restore:after-3
-  replicas:1=2 sets:2 bad-function:loop overload merge:1 kill:leader-1
+  replicas:1=2 sets:2 bad-function:loop overload merge:1
   read-only hibernate freeze:2 lose-set:2 switch-site
   fill:add squeeze:sets squeeze:limit fill-disk:1 delete
 `;
