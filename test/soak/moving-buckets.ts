@@ -115,7 +115,9 @@ class MovingBank {
     const before = this.#clients.answers;
     for (const set of [...weights.keys()].toSorted((a, b) => weights[b]! - weights[a]!))
       await this.#cluster.weigh(set, weights[set]!);
-    const strikes = Array.from({ length: 1 + this.#random.integer(2) }, (_, index) =>
+    // CI plays only the first round, so that one strikes both the sender and the receiver.
+    const victims = round === 0 ? 2 : 1 + this.#random.integer(2);
+    const strikes = Array.from({ length: victims }, (_, index) =>
       this.#strike((round + index) % weights.length),
     );
     const faults = await Promise.all(strikes);

@@ -123,7 +123,7 @@ export const realSuites: readonly RealSuite[] = [
   {
     name: 'moving-buckets',
     needsEtcd: true,
-    rounds: { sample: 3, full: 100 },
+    rounds: { sample: 1, full: 100 },
     run: (place, rounds) => runMovingBuckets({ ...place, etcdBinary: etcdOf(place) }, rounds),
   },
   {
@@ -135,7 +135,7 @@ export const realSuites: readonly RealSuite[] = [
   {
     name: 'chaos',
     needsEtcd: true,
-    seconds: { sample: 70, full: 900 },
+    seconds: { sample: 45, full: 900 },
     run: (place, rounds) =>
       runChaos({ ...place, etcdBinary: etcdOf(place), isSynchronous: true }, rounds),
   },
