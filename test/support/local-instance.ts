@@ -1,7 +1,12 @@
 /** Runs an instance on loopback with the same processes as in a pod: the launcher, and the application as its child. */
 import { mkdirSync } from 'node:fs';
 import path from 'node:path';
-import { type Answer, sendAsAdmin } from '../../runtime/src/testing/admin-request.ts';
+import type { InstanceStatus } from '@tonearm/runtime/contract';
+import {
+  bodyOf as bytesOf,
+  HttpConnections,
+} from '../../runtime/src/foundation/node/http-connections.ts';
+import { type Answer, bodyOf, sendAsAdmin } from '../../runtime/src/testing/admin-request.ts';
 import {
   InstanceProcess,
   type InstanceProcessSpec,
@@ -16,6 +21,8 @@ export { COOKIE } from '../../runtime/src/testing/admin-request.ts';
 export const NOT_SERVING: readonly RegExp[] = [UNREACHABLE, UNANSWERED, /The instance is starting/];
 
 const root = path.resolve(import.meta.dirname, '../..');
+const STATUS_LIMIT_MS = 20_000;
+const connections = new HttpConnections({ connectTimeoutMs: 600_000 });
 const CLUSTER_UUID = '00000000-0000-4000-8000-0000000000cc';
 
 export interface LocalInstanceOptions extends InstanceProcessSpec {
@@ -124,6 +131,17 @@ export class LocalInstance extends InstanceProcess {
 
   resume(): void {
     for (const pid of [this.dataPid, this.pid]) process.kill(pid, 'SIGCONT');
+  }
+
+  /** Tests poll the status dozens of times a second, which takes less CPU with `node:http` than with `fetch`. */
+  override async status(timeoutMs = STATUS_LIMIT_MS): Promise<InstanceStatus> {
+    const response = await connections.request(`${this.url}/admin/status`, {
+      method: 'GET',
+      headers: { authorization: `Basic ${btoa(`admin:${this.password}`)}` },
+      signal: AbortSignal.timeout(timeoutMs),
+    });
+    const body: unknown = JSON.parse(String(await bytesOf(response)));
+    return bodyOf({ status: response.statusCode!, body }) as InstanceStatus;
   }
 
   /** Sends `content` unchanged, as YAML. */
