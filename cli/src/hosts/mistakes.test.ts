@@ -20,10 +20,14 @@ import { YamlFile } from './yaml-file.ts';
 type Case = readonly [from: string, to: string, message: RegExp];
 
 let folder = '';
-beforeEach(() => {
-  folder = mkdtempSync(path.join(tmpdir(), 'tonearm-mistakes-'));
-});
-afterEach(() => rmSync(folder, { recursive: true }));
+
+/** Gives each test of a suite a new folder. At the top level, these hooks would also run for other files' tests. */
+function useFolders(): void {
+  beforeEach(() => {
+    folder = mkdtempSync(path.join(tmpdir(), 'tonearm-mistakes-'));
+  });
+  afterEach(() => rmSync(folder, { recursive: true }));
+}
 
 function write(name: string, text: string): string {
   writeFileSync(path.join(folder, name), text);
@@ -42,6 +46,8 @@ function each(text: string, cases: readonly Case[], read: (text: string) => unkn
 }
 
 describe('instances.yml', () => {
+  useFolders();
+
   const text = `---
 shop:
   http_host: 127.0.0.1
@@ -133,6 +139,8 @@ shop-stateboard:
 });
 
 describe('.cartridge.yml', () => {
+  useFolders();
+
   const text = '# Paths\nrun-dir: var/run\nstateboard: yes\n';
   const read = (content: string) => readProject({}, path.dirname(write('.cartridge.yml', content)));
   each(
@@ -180,6 +188,8 @@ describe('.cartridge.yml', () => {
 });
 
 describe('replicasets.yml', () => {
+  useFolders();
+
   const text = `router:
   instances: [router]
   roles: [vshard-router]
@@ -254,6 +264,8 @@ s-1:
 });
 
 describe('failover.yml', () => {
+  useFolders();
+
   const text =
     'mode: stateful\nstate_provider: stateboard\nstateboard_params:\n  uri: localhost:4401\n  password: 0123\n';
   const read = (content: string) =>
