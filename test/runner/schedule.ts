@@ -8,8 +8,11 @@ import type { Times } from './times.ts';
  * - `demanding` keeps two cores busy or depends on a short lease, and takes two slots. These start while there is still
  *   background work for the other core.
  * - `kubernetes` is a lane. Linux shares the CPU among sessions, so `tonearm up`, which has one for each pod, would starve it.
- * - `computing` is a batch of unit tests, or a build.
- * - `operator` runs `tonearm up`. It has long leases and often waits, so three share two cores.
+ * - `computing` is a batch of unit tests, or a build. Many of them wait at times, so three share two cores.
+ * - `installation` mostly unpacks and packs files. It runs beside two jobs of the next kind, whose pods leave it what they
+ *   do not use.
+ * - `operator` runs `tonearm up`. A third one would fill the cores, but gain nothing: clients and polls cost CPU time for as
+ *   long as a test lasts.
  * - `cluster` is any other suite. The quickest come last, so that all cores finish at about the same time.
  */
 const KINDS = [
@@ -17,12 +20,18 @@ const KINDS = [
   'demanding',
   'kubernetes',
   'computing',
+  'installation',
   'operator',
   'cluster',
 ] as const;
 export type Kind = (typeof KINDS)[number];
 
-const SLOTS: Readonly<Partial<Record<Kind, number>>> = { demanding: 2, operator: 0.65 };
+const SLOTS: Readonly<Partial<Record<Kind, number>>> = {
+  demanding: 2,
+  computing: 0.625,
+  installation: 0.25,
+  operator: 0.875,
+};
 
 export interface Job {
   /** The job's test files, which run one after the other in one process. */
@@ -65,7 +74,7 @@ function slotsOf({ kind }: Needs, slots: number): number {
 function canStart(job: Needs, running: readonly Needs[], slots: number): boolean {
   const all = [job, ...running];
   const has = (kind: Kind): boolean => all.some((one) => one.kind === kind);
-  if (has('kubernetes') && has('operator')) return false;
+  if (has('kubernetes') && (has('installation') || has('operator'))) return false;
   return all.reduce((sum, one) => sum + slotsOf(one, slots), 0) <= slots;
 }
 

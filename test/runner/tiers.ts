@@ -26,16 +26,16 @@ type Planned = Omit<Job, 'limitMinutes'>;
 export const defaultSlots = Math.min(8, availableParallelism());
 
 /** Unit test files share a process, up to these limits, because imports take longer than most tests do. */
-const BATCH = { files: 50, cpuSeconds: 60 };
+const BATCH = { files: 110, cpuSeconds: 75 };
 
 const SIMULATION = /^test\/simulation\/(simulation|main)\.test\.ts$/;
 const UNIT = /^(runtime|operator|cli|ui|examples)\/|^test\/(?!local|contract|integration)/;
 /**
- * The planner's tests run models of whole clusters, which is pure computation. They use the CPU time that other tests
- * leave while they wait, in several processes so that what remains at the end does not run on one core.
+ * These tests are pure computation, and wait for nothing. They use the CPU time that other tests leave while they wait,
+ * in several processes so that what remains at the end does not run on one core.
  */
-const PLANNER = /^operator\/src\/core\//;
-const PLANNER_JOBS = 3;
+const PURE = /^(operator|runtime)\/src\/(.*\/)?core\/|^test\/(fuzz\/|simulation\/few-seeds)/;
+const PURE_JOBS = 3;
 
 /** `schedule.ts` describes the kinds of job that these patterns select. */
 const DEMANDING = new RegExp(
@@ -51,7 +51,8 @@ const DEMANDING = new RegExp(
   ].join('|')})\\.test\\.ts$`,
 );
 
-const OPERATOR = /\/(up[/-][\w-]+|lifecycle|install[\w-]*)\.test\.ts$/;
+const INSTALLATION = /\/install\.test\.ts$/;
+const OPERATOR = /\/(up[/-][\w-]+|lifecycle)\.test\.ts$/;
 
 function inBatches(files: readonly string[]): readonly (readonly string[])[] {
   const times = readTimes();
@@ -78,9 +79,10 @@ function inParallel(files: readonly string[]): readonly Planned[] {
   // A file belongs to the first pattern that takes it.
   return [
     ...as('background', alone(SIMULATION)),
-    ...as('background', Map.groupBy(take(PLANNER), (_, at) => at % PLANNER_JOBS).values()),
+    ...as('background', Map.groupBy(take(PURE), (_, at) => at % PURE_JOBS).values()),
     ...as('computing', inBatches(take(UNIT))),
     ...as('demanding', alone(DEMANDING)),
+    ...as('installation', alone(INSTALLATION)),
     ...as('operator', alone(OPERATOR)),
     ...as('cluster', alone(/./)),
   ];
@@ -102,17 +104,28 @@ const LOCAL = [
   'examples/*/test/*.test.ts',
   // This one needs the TypeScript compiler, which `npm test` does not install.
   'test/repo/api-report.test.ts',
-  // These unit tests take about five seconds or more each.
+  // These unit tests take about three seconds or more each.
+  'cli/src/commands/{jobs/jobs,log}.test.ts',
+  'cli/src/transfer/formats/csv.test.ts',
   'operator/src/controller/late-references.test.ts',
-  'operator/src/core/{dead-ends,plan-storages,etcd/plan-members}.test.ts',
-  'operator/src/core/rollout/{memory-fit,plan-rollout}.test.ts',
-  'runtime/src/backup/restorable-times.test.ts',
-  'runtime/src/functions/{mixed-versions,sliced-read}.test.ts',
+  'operator/src/core/{dead-ends,plan-storages,etcd/plan-members,site/read-only}.test.ts',
+  'operator/src/core/backup/{archive-condition,places}.test.ts',
+  'operator/src/core/failover/{failover-change,unmerged-writes}.test.ts',
+  'operator/src/core/rollout/{memory-fit,migrations,plan-rollout}.test.ts',
+  'operator/src/core/{resources/pod-settings,status/kstatus}.test.ts',
+  'runtime/src/backup/{restorable-times,restore/mutation-jobs}.test.ts',
+  'runtime/src/crud/router/{batch,select-shortcut}.test.ts',
+  'runtime/src/functions/{conditions,function-storage,local-scan,mixed-versions,sliced-read}.test.ts',
   'runtime/src/instance/{admin-operations,exact-values,watchdog/adapters/watchdog}.test.ts',
   'runtime/src/jobs/{awaited-jobs,job-faults}.test.ts',
-  'runtime/src/sharding/buckets/writable-copy.test.ts',
+  'runtime/src/{membership/large-cluster,metrics/metrics-service,streams/streams}.test.ts',
+  'runtime/src/schema/migrations/{failed-migrations,moved-rows}.test.ts',
+  'runtime/src/server/{adapters/iproto-listener,iproto/freed-rows,iproto/write-set}.test.ts',
+  'runtime/src/sharding/buckets/{bucket-moves,writable-copy}.test.ts',
   'runtime/src/storage/core/disk/disk-engine.test.ts',
-  'runtime/src/storage/core/memory/{compactor,memory-engine,indexes/tree}.test.ts',
+  'runtime/src/storage/core/memory/{compactor,memory-engine,indexes/tree,paths/path-index}.test.ts',
+  'runtime/src/test-doubles/reference-engine/reference-engine.test.ts',
+  'test/simulation/config/config-service.test.ts',
   'test/repo/checkout.test.ts',
 ];
 
@@ -148,7 +161,7 @@ export const tiers: Readonly<Record<TierName, Tier>> = {
   local: { patterns: LOCAL, limitMinutes: 30, prepare: installKubectlInCi, plan: inParallel },
   integration: {
     patterns: ['test/integration/**/*.test.ts'],
-    limitMinutes: 35,
+    limitMinutes: 45,
     prepare: installServersAndConnectors,
     plan: inParallel,
   },
