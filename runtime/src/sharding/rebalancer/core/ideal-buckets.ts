@@ -34,21 +34,27 @@ export function idealBuckets(loads: readonly IdealLoad[]): ReadonlyMap<string, n
 
 /**
  * Splits `total` buckets by weight. Shares are rounded down, and the buckets left over are handed out one per replica
- * set. Sets that already have more than their rounded share come first, so that rounding alone never moves a bucket.
- * Ties are broken by UUID.
+ * set. Sets that need one for their pinned buckets come first, so that no move changes which sets keep only those. Sets
+ * that already have more than their rounded share come next, so that rounding alone never moves a bucket. Ties are broken
+ * by UUID.
  */
 function shareByWeight(loads: readonly IdealLoad[], total: number): ReadonlyMap<string, number> {
   const fairShare = fairShareAmong(loads, total);
   let rest = total;
-  const shares = loads.map(({ uuid, weight, buckets }) => {
+  const shares = loads.map(({ uuid, weight, buckets, pinned }) => {
     // Floating-point error can make the shares add up to slightly more than the total.
     const whole = Math.min(Math.floor(fairShare(weight)), rest);
     rest -= whole;
-    return { uuid, whole, takesRest: weight > 0, hasMore: buckets > whole };
+    return {
+      uuid,
+      whole,
+      takesRest: weight > 0,
+      claim: Number(pinned > whole) + Number(buckets > whole),
+    };
   });
   const favoured = shares
     .filter(({ takesRest }) => takesRest)
-    .toSorted((a, b) => Number(b.hasMore) - Number(a.hasMore) || (a.uuid < b.uuid ? -1 : 1))
+    .toSorted((a, b) => b.claim - a.claim || (a.uuid < b.uuid ? -1 : 1))
     .slice(0, rest)
     .map(({ uuid }) => uuid);
   return new Map(

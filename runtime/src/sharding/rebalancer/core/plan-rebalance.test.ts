@@ -235,6 +235,18 @@ describe('planRebalance', () => {
       { numRuns: 500 },
     );
   });
+
+  it('moves no bucket twice if a pinned bucket takes the remainder of the rounding', () => {
+    const start = [
+      { uuid: 'a', buckets: 336, weight: 1, pinned: 0 },
+      { uuid: 'b', buckets: 1, weight: Number.MIN_VALUE, pinned: 1 },
+      { uuid: 'c', buckets: 16, weight: 0.11413043478260876, pinned: 0 },
+      { uuid: 'f', buckets: 37, weight: 1, pinned: 0 },
+    ].map((load) => ({ ...load, isLocked: false, isSilent: false }));
+    const rules = { ...EXACT, receivingMax: 1 };
+    const { moved, end } = followToTheEnd(start, planRebalance(start, rules), rules);
+    assert.equal(moved, 336 - end[0]!.buckets);
+  });
 });
 
 function followToTheEnd(
