@@ -5,7 +5,9 @@ import { finished } from 'node:stream/promises';
 import { after, type EventData, run } from 'node:test';
 import { spec } from 'node:test/reporters';
 import { pathToFileURL } from 'node:url';
+import fc from 'fast-check';
 import { processTable } from '../support/process-table.ts';
+import { isSoak } from '../support/soak.ts';
 import { CpuMeter, SAMPLE_EVERY_MS } from './cpu-meter.ts';
 import { emptyResult, type FileResult } from './results.ts';
 
@@ -49,6 +51,9 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => p
 process.on('disconnect', () => process.exit(1));
 process.channel?.unref();
 setInterval(charge, SAMPLE_EVERY_MS).unref();
+
+// A property that names no seed gets this one, so that only a change of code fails it. A soak draws new seeds.
+if (!isSoak) fc.configureGlobal({ seed: 1 });
 
 const stream = run({ files, isolation: 'none', concurrency: 1 });
 stream.on('test:dequeue', enter);
