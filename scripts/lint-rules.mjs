@@ -4,9 +4,43 @@ function forbid(selector, message) {
   return { create: (context) => ({ [selector]: (node) => context.report({ node, message }) }) };
 }
 
+/** Returns whether an expression is a call of `timerMs`, or consists of named constants and small numbers. */
+function isBounded(node) {
+  if (node.type === 'Literal') return node.value < 2 ** 31;
+  if (node.type === 'Identifier') return /^[A-Z][A-Z\d_]+$/.test(node.name);
+  if (node.type === 'BinaryExpression') return isBounded(node.left) && isBounded(node.right);
+  return node.type === 'CallExpression' && node.callee.name === 'timerMs';
+}
+
+const boundedTimer = {
+  create(context) {
+    const message =
+      'A timer of more than 24.8 days fires at once. Use Clock.sleep, or pass the delay through timerMs.';
+    const delayPositions = new Map([
+      ['setTimeout', 1],
+      ['setInterval', 1],
+    ]);
+    const check = (node) => {
+      if (node !== undefined && !isBounded(node)) context.report({ node, message });
+    };
+    return {
+      'ImportDeclaration[source.value="node:timers/promises"] > ImportSpecifier': (node) => {
+        if (node.imported.name !== 'setImmediate') delayPositions.set(node.local.name, 0);
+      },
+      CallExpression({ callee, arguments: args }) {
+        const method = callee.property?.name;
+        const isSignal = callee.object?.name === 'AbortSignal' && method === 'timeout';
+        if (isSignal || method === 'setTimeout') check(args[0]);
+        else if (delayPositions.has(callee.name)) check(args[delayPositions.get(callee.name)]);
+      },
+    };
+  },
+};
+
 export default {
   meta: { name: 'tonearm' },
   rules: {
+    'bounded-timer': boundedTimer,
     'no-current-date': forbid(
       "NewExpression[callee.name='Date'][arguments.length=0]",
       'Take time from a Clock.',

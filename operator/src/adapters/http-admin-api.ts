@@ -20,6 +20,7 @@ import {
   type SetRestoreRequest,
 } from '@tonearm/runtime/contract';
 import { request } from '@tonearm/runtime/http-client';
+import { timerMs } from '@tonearm/runtime/internal';
 import { z } from 'zod';
 import type { KnownRole } from '../core/snapshot.ts';
 import {
@@ -218,7 +219,7 @@ export class HttpAdminApi implements AdminApi, BackupApi, AccessRegistry {
           ...(call.body === undefined ? {} : { 'content-type': 'application/json' }),
         },
         body: call.body === undefined ? null : this.#encode(call.body),
-        signal: AbortSignal.timeout(call.timeoutMs),
+        signal: AbortSignal.timeout(timerMs(call.timeoutMs)),
       });
       return { status: response.statusCode, text: await response.body.text() };
     };

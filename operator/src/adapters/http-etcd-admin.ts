@@ -3,6 +3,7 @@
  * integers as strings.
  */
 import { request } from '@tonearm/runtime/http-client';
+import { timerMs } from '@tonearm/runtime/internal';
 import { z } from 'zod';
 import type { EtcdCall, EtcdMember, EtcdStatus } from '../core/etcd/facts.ts';
 import type { TlsAccess } from '../ports/certificates.ts';
@@ -143,7 +144,7 @@ export class HttpEtcdAdmin implements EtcdAdmin {
 
   /** Returns a request function whose calls all share one deadline. */
   #poster(endpoint: string, tls: TlsAccess | undefined, timeoutMs: number): Post {
-    const signal = AbortSignal.timeout(timeoutMs);
+    const signal = AbortSignal.timeout(timerMs(timeoutMs));
     return async (path, body) => {
       const response = await request(`${endpoint}/v3/${path}`, {
         dispatcher: this.#agents.agentFor(tls),

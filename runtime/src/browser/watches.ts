@@ -20,6 +20,8 @@ interface Watcher extends WatchOptions {
 const CONNECT_MS = 15_000;
 /** A connection is dead after this many heartbeat intervals without data. */
 const SILENT_HEARTBEATS = 2.25;
+/** A browser fires a longer timer at once. */
+const TIMER_MS_MAX = 2 ** 31 - 1;
 const RECONNECT_DELAY_MS_MAX = 10_000;
 /** A connection that has lasted this long resets the backoff. */
 const STABLE_MS = 5000;
@@ -68,7 +70,8 @@ export class Watches {
     const giveUp = (): void => connection.abort(new Error('the connection has gone silent.'));
     let watchdog = setTimeout(giveUp, silenceMs);
     const receive = (event: WatchEvent): void => {
-      if ('heartbeatMs' in event) silenceMs = SILENT_HEARTBEATS * event.heartbeatMs;
+      if ('heartbeatMs' in event)
+        silenceMs = Math.min(SILENT_HEARTBEATS * event.heartbeatMs, TIMER_MS_MAX);
       else if (this.#connection === connection) this.#deliver(watchers[event.at], event);
     };
     try {

@@ -1,3 +1,5 @@
+import { TIMER_MS_MAX, timerMs } from './timer-delay.ts';
+
 /** The source of time for services, which tests replace. Pure code takes `nowMs` as an argument instead. */
 export interface Clock {
   /** Milliseconds since an arbitrary start. It never goes backwards, and every timeout is measured with it. */
@@ -8,7 +10,7 @@ export interface Clock {
   wallMs(): number;
   /**
    * Resolves after `delayMs`, or rejects with the signal's reason if that aborts first. A delay of 0 only yields to the
-   * work that is already due.
+   * work that is already due. The delay may have any length, and an infinite one ends only with the signal.
    */
   sleep(delayMs: number, signal?: AbortSignal): Promise<void>;
 }
@@ -31,8 +33,12 @@ export const systemClock: Clock = {
         signal?.removeEventListener('abort', abort);
         resolve();
       };
+      const start = (leftMs: number): NodeJS.Timeout =>
+        leftMs > TIMER_MS_MAX
+          ? setTimeout(() => (timer = start(leftMs - TIMER_MS_MAX)), TIMER_MS_MAX)
+          : setTimeout(wake, timerMs(leftMs));
       // A delay of 0 uses `setImmediate`, because `setTimeout` waits for at least a millisecond.
-      const timer = delayMs <= 0 ? setImmediate(wake) : setTimeout(wake, delayMs);
+      let timer = delayMs <= 0 ? setImmediate(wake) : start(delayMs);
       signal?.addEventListener('abort', abort, { once: true });
     }),
 };

@@ -1,6 +1,7 @@
 /** Keeps dead buffers, such as those of WAL batches and snapshot blocks, from taking the process over its memory limit. */
 import { getHeapStatistics } from 'node:v8';
 import { collectSoon } from '../foundation/node/collect-soon.ts';
+import { timerMs } from '../foundation/timer-delay.ts';
 import { planCollection } from './core/plan-collection.ts';
 
 /** Watches the process for as long as it runs. */
@@ -19,7 +20,7 @@ export function guardMemory(limitBytes: number): void {
       collectSoon();
       lowBytes = Number.POSITIVE_INFINITY;
     }
-    setTimeout(check, nextCheckMs).unref();
+    setTimeout(check, timerMs(nextCheckMs)).unref();
   };
   check();
 }

@@ -40,8 +40,6 @@ export interface Search {
 /** A held request is renewed this often, which also finds a new leader behind a frozen one. */
 export const HELD_MS = 5000;
 const FAILED_PAUSE_MS = 100;
-/** Timers overflow after 24 days, so a long wait in the line is made in parts. */
-const IN_LINE_MS_MAX = 3_600_000;
 
 export class LeaderSearch {
   readonly #options: LeaderSearchOptions;
@@ -82,7 +80,7 @@ export class LeaderSearch {
         if (this.#join(key, turn)) {
           const held = sets.map((set) => this.#hold(set, name, HELD_MS));
           await this.#waitFor(held, Math.min(leftMs, HELD_MS), signal);
-        } else await turn.sleep(Math.min(leftMs, IN_LINE_MS_MAX), signal);
+        } else await turn.sleep(leftMs, signal);
       }
     } finally {
       this.#leave(key, turn);

@@ -1,7 +1,7 @@
 import { WakeUp } from '../foundation/async/wake-up.ts';
 import type { Clock } from '../foundation/clock.ts';
 
-/** Timers overflow after 24 days, and the wall clock may be stepped, so a long wait is made in parts. */
+/** The wall clock may be stepped, so a long wait is made in parts. */
 const SLEEP_MS_MAX = 60_000;
 const IDLE_MS = 3_600_000;
 

@@ -3,6 +3,7 @@
 import type { IncomingMessage } from 'node:http';
 import { text } from 'node:stream/consumers';
 import { nodeHttp } from '../foundation/node/node-http.ts';
+import { timerMs } from '../foundation/timer-delay.ts';
 import { readProviderTls } from '../state-provider/adapters/provider-tls.ts';
 
 export interface PostOptions {
@@ -18,7 +19,7 @@ export async function postJson(
   body: unknown,
   { headers, tlsDir, timeoutMs, signal }: PostOptions,
 ): Promise<unknown> {
-  const late = AbortSignal.timeout(timeoutMs);
+  const late = AbortSignal.timeout(timerMs(timeoutMs));
   const limit = signal === undefined ? late : AbortSignal.any([late, signal]);
   try {
     const answer = await post(address, JSON.stringify(body), { headers, tlsDir }, limit);

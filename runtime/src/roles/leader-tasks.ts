@@ -25,8 +25,6 @@ export interface LeaderTasksOptions {
 
 const RETRY_MS = 500;
 const RETRY_MS_MAX = 30_000;
-/** A longer interval is slept in steps of this length, because Node's timers overflow after 24 days. */
-const SLEEP_MS_MAX = 3_600_000;
 
 interface Slot {
   readonly name: string;
@@ -123,7 +121,11 @@ export class LeaderTasks {
         { ...context, signal, space: (name) => fencedSpace(context, name) },
         {
           signal,
-          sleep: (delayMs) => clock.sleep(delayMs, signal),
+          sleep: async (delayMs) => {
+            if (Number.isNaN(delayMs))
+              throw new TypeError('The delay of sleep must be a number of milliseconds, not NaN.');
+            await clock.sleep(delayMs, signal);
+          },
           get config() {
             return config();
           },
@@ -139,7 +141,7 @@ export class LeaderTasks {
     const { clock } = this.#options;
     const fromMs = clock.monotonicMs();
     const leftMs = (): number => fromMs + intervalMs() - clock.monotonicMs();
-    do await slot.wakeUp.sleep(Math.min(leftMs(), SLEEP_MS_MAX), signal);
+    do await slot.wakeUp.sleep(leftMs(), signal);
     while (!signal.aborted && leftMs() > 0);
   }
 

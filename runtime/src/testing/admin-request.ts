@@ -1,5 +1,6 @@
 /** Sends HTTP requests to an instance under test. */
 import { errorBodySchema } from '../contract/admin/error-body.ts';
+import { timerMs } from '../foundation/timer-delay.ts';
 
 /** The cluster cookie (shared secret) of test instances. It is also the password of `admin` in the binary protocol. */
 export const COOKIE = 'test-cookie';
@@ -42,7 +43,7 @@ export async function sendAsAdmin(
   }: AdminRequest = {},
 ): Promise<Answer> {
   const authorization = `Basic ${Buffer.from(`admin:${cookie}`).toString('base64')}`;
-  const signal = AbortSignal.timeout(timeoutMs ?? REQUEST_LIMIT_MS);
+  const signal = AbortSignal.timeout(timerMs(timeoutMs ?? REQUEST_LIMIT_MS));
   const sent = new Headers({ authorization });
   if (text !== undefined) sent.set('content-type', mediaType);
   overwrite(sent, given);

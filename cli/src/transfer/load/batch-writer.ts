@@ -8,6 +8,7 @@
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
+import { timerMs } from '@tonearm/runtime/internal';
 import { decode, encode, type Tuple, type Value } from '@tonearm/runtime/wire';
 import { CommandError } from '../../command-error.ts';
 import type { CrudError } from '../crud.ts';
@@ -131,7 +132,7 @@ export class BatchWriter {
       const failure = errors.find((error) => error !== undefined && !isOfRow(error));
       if (failure !== undefined && attempt === ATTEMPTS)
         throw new CommandError(`${failure.err} (${failure.code})`);
-      if (failure?.code === 'OVERLOADED') await delay(attempt * OVERLOAD_PAUSE_MS);
+      if (failure?.code === 'OVERLOADED') await delay(timerMs(attempt * OVERLOAD_PAUSE_MS));
     }
   }
 

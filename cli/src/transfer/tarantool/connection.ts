@@ -3,6 +3,7 @@
  * MessagePack. Existing client libraries would decode them into JavaScript values, which loses type information.
  */
 import { connect, type Socket } from 'node:net';
+import { timerMs } from '@tonearm/runtime/internal';
 import {
   chapSha1,
   decode,
@@ -129,7 +130,7 @@ export class TarantoolConnection implements Disposable {
   async #read(size: number, limitMs: number): Promise<Buffer> {
     const giveUp = (): void =>
       void this.#socket.destroy(new Error('no response in time; is it the binary port?'));
-    const timer = setTimeout(giveUp, limitMs);
+    const timer = setTimeout(giveUp, timerMs(limitMs));
     const parts = [this.#unread];
     try {
       for (let length = this.#unread.length; length < size; ) {

@@ -5,6 +5,7 @@
 import type { Agent, IncomingMessage } from 'node:http';
 import { connect, isIP, type LookupFunction, type Socket } from 'node:net';
 import type { ConnectionOptions } from 'node:tls';
+import { timerMs } from '../timer-delay.ts';
 import { nodeHttp } from './node-http.ts';
 
 /** The `code` of the error for a connection that was not established in time. Nothing has been sent then. */
@@ -108,7 +109,7 @@ export class HttpConnections {
       socket.destroy(Object.assign(new Error(message), { code: CONNECT_TIMEOUT }));
     };
     // After a blocked event loop, timers run before I/O. The immediate lets a waiting `connect` event come first.
-    const timer = setTimeout(() => setImmediate(giveUp), connectTimeoutMs);
+    const timer = setTimeout(() => setImmediate(giveUp), timerMs(connectTimeoutMs));
     socket.once('close', () => clearTimeout(timer));
     socket.once(isSecure ? 'secureConnect' : 'connect', () => {
       isConnected = true;

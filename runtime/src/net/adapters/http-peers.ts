@@ -6,6 +6,7 @@ import {
   CONNECT_TIMEOUT,
   HttpConnections,
 } from '../../foundation/node/http-connections.ts';
+import { timerMs } from '../../foundation/timer-delay.ts';
 import {
   decodeInternal,
   encodeInternal,
@@ -76,7 +77,7 @@ export class HttpPeers implements Peers {
   }
 
   async #call(call: Call<unknown>, options: PeerCallOptions): Promise<unknown> {
-    const deadline = AbortSignal.timeout(Math.max(1, Math.ceil(options.timeoutMs)));
+    const deadline = AbortSignal.timeout(timerMs(Math.max(1, options.timeoutMs)));
     const signal =
       options.signal === undefined ? deadline : AbortSignal.any([deadline, options.signal]);
     const answer = await this.#send({ ...call, body: encodeInternal(call.body) }, signal);

@@ -7,6 +7,7 @@
  */
 import { type LookupAddress, type LookupOptions, promises } from 'node:dns';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { timerMs } from '../../foundation/timer-delay.ts';
 import type { PodAddresses } from './pod-addresses.ts';
 
 type Callback = (
@@ -67,7 +68,7 @@ export class NameCache {
       return known.addresses;
     const asked = this.#ask(name);
     if (known === undefined) return asked;
-    const patience = sleep(this.#patienceMs, known.addresses, { ref: false });
+    const patience = sleep(timerMs(this.#patienceMs), known.addresses, { ref: false });
     return Promise.race([asked, patience]);
   }
 

@@ -9,6 +9,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { timerMs } from '../../foundation/timer-delay.ts';
 
 interface Connection {
   /** True for peers, probes and the operator, which need their connections until the instance has stopped. */
@@ -54,7 +55,7 @@ export class ClientConnections {
   /** Resolves when no client is connected, or after about `limitMs`. New connections are still served. */
   async drain(limitMs: number): Promise<void> {
     this.#isDraining = true;
-    const deadline = AbortSignal.timeout(limitMs);
+    const deadline = AbortSignal.timeout(timerMs(limitMs));
     while (this.#closeIdle() > 0 && !deadline.aborted) await sleep(CHECK_MS);
   }
 

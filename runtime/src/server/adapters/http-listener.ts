@@ -10,6 +10,7 @@ import type { Duplex } from 'node:stream';
 import type { FastifyInstance } from 'fastify';
 import type { Logger } from '../../foundation/logger.ts';
 import { nodeHttp } from '../../foundation/node/node-http.ts';
+import { timerMs } from '../../foundation/timer-delay.ts';
 import type { InstanceTls } from '../../net/adapters/instance-tls.ts';
 import { retirementOf } from '../http/app-retirement.ts';
 import { isForLender } from '../http/lent-routes.ts';
@@ -112,7 +113,7 @@ export class HttpListener {
     const closed = new Promise<void>((resolve) => this.#server.close(() => resolve()));
     this.#dualPort?.close();
     this.#server.closeIdleConnections();
-    const timer = setTimeout(() => this.#server.closeAllConnections(), graceMs);
+    const timer = setTimeout(() => this.#server.closeAllConnections(), timerMs(graceMs));
     await closed;
     clearTimeout(timer);
     const apps = [...new Set([this.app, this.lender])].filter((app) => app !== undefined);
@@ -183,7 +184,10 @@ export class HttpListener {
     let timer: NodeJS.Timeout | undefined;
     const late = new Promise<never>((_resolve, reject) => {
       if (limitMs === undefined) return;
-      timer = setTimeout(() => reject(new Error('an onClose hook has not finished')), limitMs);
+      timer = setTimeout(
+        () => reject(new Error('an onClose hook has not finished')),
+        timerMs(limitMs),
+      );
     });
     try {
       await Promise.race([app.close(), late]);

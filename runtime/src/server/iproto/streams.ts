@@ -193,16 +193,13 @@ export class Streams {
     const seconds = new MsgpackReader(request.bytes, request.timeoutAt).value();
     // Connectors send 0 when their caller sets no timeout.
     if (seconds === 0) return this.#context.limits.transactionTimeoutMs;
-    if (typeof seconds === 'number' && seconds > 0) return Math.min(seconds * 1000, LONGEST_MS);
+    if (typeof seconds === 'number' && seconds > 0) return seconds * 1000;
     throw new ClusterError('REQUEST_INVALID', {
       field: 'timeout',
       message: 'timeout must be a positive number of seconds, or 0 for the default',
     });
   }
 }
-
-/** The longest delay that a timer supports. */
-const LONGEST_MS = 2 ** 31 - 1;
 
 function timedOut(): ClusterError {
   return new ClusterError('TRANSACTION_CONFLICT', {

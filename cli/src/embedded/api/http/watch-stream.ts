@@ -4,6 +4,7 @@
  * that the client can resume from there after the watch times out.
  */
 import type { ServerResponse } from 'node:http';
+import { timerMs } from '@tonearm/runtime/internal';
 import { ApiError, badRequest, expired } from '../api-error.ts';
 import type { JsonObject } from '../json.ts';
 import { groupVersion, type KubernetesObject } from '../kubernetes-object.ts';
@@ -65,8 +66,8 @@ export function streamWatch(
     };
     const timers = [
       setInterval(bookmark, BOOKMARK_INTERVAL_MS),
-      setTimeout(bookmark, Math.max(0, timeoutMs - LAST_BOOKMARK_LEAD_MS)),
-      setTimeout(() => response.end(), timeoutMs),
+      setTimeout(bookmark, timerMs(timeoutMs - LAST_BOOKMARK_LEAD_MS)),
+      setTimeout(() => response.end(), timerMs(timeoutMs)),
     ];
     response.on('close', () => {
       subscription.close();

@@ -1,5 +1,6 @@
 /** Runs an HTTP probe against a container. As with the kubelet, any status from 200 to 399 is a success. */
 import { nodeHttp } from '@tonearm/runtime/foundation';
+import { timerMs } from '@tonearm/runtime/internal';
 
 export interface ProbeAnswer {
   readonly isOk: boolean;
@@ -18,7 +19,7 @@ export function probeHttp(target: ProbeTarget, signal: AbortSignal): Promise<Pro
       host: '127.0.0.1',
       port: target.port,
       path: target.path,
-      timeout: target.timeoutMs,
+      timeout: timerMs(target.timeoutMs),
       // Each probe opens a new connection, because a reused one would not show that the port still accepts connections.
       agent: false,
       signal,

@@ -1,6 +1,6 @@
 import { ClusterError } from '../../../foundation/errors.ts';
 
-/** Timeouts are capped at one day, because callers write "no timeout" as years or Infinity, which timers reject. */
+/** Timeouts are capped at one day, because callers write "no timeout" as years or Infinity. */
 const TIMEOUT_MS_MAX = 86_400_000;
 
 const ATTEMPT_MS_MIN = 50;

@@ -14,6 +14,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Etcd3, type IOptions } from 'etcd3';
 import { endingWith } from '../../../foundation/async/ending-with.ts';
+import { timerMs } from '../../../foundation/timer-delay.ts';
 import type { EtcdAnswer } from '../../core/etcd-members.ts';
 import { readProviderTls } from '../provider-tls.ts';
 import { bypassProxy } from './bypass-proxy.ts';
@@ -170,7 +171,7 @@ export class EtcdConnection {
     const first = this.#next;
     this.#next += others;
     const ask = async (turn: number): Promise<void> => {
-      await sleep(turn * HEAD_START_MS, undefined, { signal: over });
+      await sleep(timerMs(turn * HEAD_START_MS), undefined, { signal: over });
       const connection = this.#open(first + turn);
       const lives = await statusOf(connection.client, SEARCH_MS, over).then(
         () => true,
@@ -245,7 +246,7 @@ type Status = Awaited<ReturnType<Etcd3['maintenance']['status']>>;
 
 function statusOf(client: Etcd3, timeoutMs: number, signal: AbortSignal): Promise<Status> {
   const deadline = new Date(Date.now() + timeoutMs);
-  const end = AbortSignal.any([AbortSignal.timeout(Math.ceil(timeoutMs)), signal]);
+  const end = AbortSignal.any([AbortSignal.timeout(timerMs(timeoutMs)), signal]);
   return endingWith(end, () => client.maintenance.status({ deadline }));
 }
 

@@ -11,6 +11,7 @@ import type { Etcd3 } from 'etcd3';
 import type { ICompare, IKeyValue, IResponseHeader } from 'etcd3/lib/rpc.js';
 import type { StateProviderConfig } from '../../../contract/cluster-config.ts';
 import { endingWith } from '../../../foundation/async/ending-with.ts';
+import { timerMs } from '../../../foundation/timer-delay.ts';
 import { judgeEtcdMembers, prevailingCluster } from '../../core/etcd-members.ts';
 import type {
   ProviderStore,
@@ -203,7 +204,7 @@ class EtcdStore implements ProviderStore {
     const { closed } = this.#connection;
     if (closed.aborted) throw new ProviderError('refused', 'the client is closed');
     const deadline = new Date(Date.now() + options.timeoutMs);
-    const given = [AbortSignal.timeout(Math.max(1, Math.ceil(options.timeoutMs))), closed];
+    const given = [AbortSignal.timeout(timerMs(Math.max(1, options.timeoutMs))), closed];
     if (options.signal !== undefined) given.push(options.signal);
     const end = AbortSignal.any(given);
     let asked = '';

@@ -3,6 +3,7 @@
  * version serves them without special permissions.
  */
 import { bodyOf, HttpConnections } from '../../../foundation/node/http-connections.ts';
+import { timerMs } from '../../../foundation/timer-delay.ts';
 import type { EtcdUsage } from '../../core/etcd-members.ts';
 import { readProviderTls } from '../provider-tls.ts';
 
@@ -20,7 +21,7 @@ export async function readUsage(
     tls: () => readProviderTls(tlsDir, endpoint),
   });
   try {
-    const signal = AbortSignal.timeout(Math.ceil(timeoutMs));
+    const signal = AbortSignal.timeout(timerMs(timeoutMs));
     const url = new URL('/metrics', endpoint).href;
     const text = String(await bodyOf(await connections.request(url, { method: 'GET', signal })));
     const sizeBytes = gauge(text, 'etcd_mvcc_db_total_size_in_bytes');

@@ -5,6 +5,7 @@
  */
 import type { Etcd3 } from 'etcd3';
 import type { IWatchResponse } from 'etcd3/lib/rpc.js';
+import { timerMs } from '../../../foundation/timer-delay.ts';
 import type { WatchListener } from '../../provider-store.ts';
 
 export interface EtcdWatch {
@@ -74,7 +75,7 @@ function follow(
   let timer: NodeJS.Timeout;
   const awaitResponse = (limitMs: number, steps = WAIT_STEPS): void => {
     if (steps === 0) lose(new Error('the server stopped responding'));
-    else timer = setTimeout(() => awaitResponse(limitMs, steps - 1), limitMs / WAIT_STEPS);
+    else timer = setTimeout(() => awaitResponse(limitMs, steps - 1), timerMs(limitMs / WAIT_STEPS));
   };
   const probe = (): void => {
     stream.write({ progress_request: {} });
@@ -83,7 +84,7 @@ function follow(
   stream.on('data', (response) => {
     clearTimeout(timer);
     if (watch.signal.aborted || over.aborted) return;
-    timer = setTimeout(probe, watch.idleMs);
+    timer = setTimeout(probe, timerMs(watch.idleMs));
     try {
       const lost = deliver(watch, response);
       if (lost !== undefined) lose(new Error(lost));

@@ -12,6 +12,7 @@ import {
   CONNECT_TIMEOUT,
   HttpConnections,
 } from '../../../foundation/node/http-connections.ts';
+import { timerMs } from '../../../foundation/timer-delay.ts';
 import {
   readAnswerSchema,
   transactAnswerSchema,
@@ -161,7 +162,7 @@ class StateboardClient implements ProviderStore {
     options: ProviderCallOptions,
   ): Promise<z.infer<T>> {
     if (this.#closing.signal.aborted) throw new ProviderError('refused', 'the client is closed');
-    const given = [AbortSignal.timeout(Math.ceil(options.timeoutMs)), this.#closing.signal];
+    const given = [AbortSignal.timeout(timerMs(options.timeoutMs)), this.#closing.signal];
     if (options.signal !== undefined) given.push(options.signal);
     let status = 0;
     try {
