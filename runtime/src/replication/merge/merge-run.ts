@@ -15,6 +15,7 @@ import type { LostFile } from '../../storage/wal/core/lost-file.ts';
 import type { TermRun } from '../../storage/wal/core/term-history.ts';
 import type { StorageService } from '../storage-service.ts';
 import type { ReplicaStore } from '../store/replica-store.ts';
+import { type AbsentMember, requireAllAsked } from './core/absent-members.ts';
 import type { ConflictHook } from './core/ask-hook.ts';
 import { applyChange, isRejection } from './core/changed-rows.ts';
 import { type Lineage, lineageOf } from './core/lineage.ts';
@@ -58,7 +59,9 @@ export interface MergeRunOptions {
   readonly limits: MergeLimits;
   readonly hook: ConflictHook;
   readonly files: readonly HeldFile[];
-  /** Returns the next batches of the surviving WAL from another member, or none if no member has them. */
+  /** The members whose files are not in `files`. */
+  readonly absent: readonly AbsentMember[];
+  /** Returns the next batches of the surviving WAL from another member, or none if no member has them. Rejects if in doubt. */
   readonly borrowWal: (after: number) => Promise<readonly LostBatch[]>;
   /** The run counts into this object. */
   readonly status: MergeStatus;
@@ -179,6 +182,10 @@ export class MergeRun {
 
   async #skipMissing(progress: Progress, next: number): Promise<void> {
     const { term } = progress;
+    requireAllAsked(
+      this.#options.absent,
+      `the lost rows ${progress.next} to ${next - 1} of term ${term}`,
+    );
     const message = `Rows ${progress.next} to ${next - 1} of term ${term} cannot be merged: no reachable instance has them in lost/.`;
     const key = [term, progress.next] as const;
     const conflict = {
@@ -298,6 +305,7 @@ export class MergeRun {
       this.#store.history.has({ term, sequence: next - 1 }) ||
       (own !== undefined && own.next >= next && own.missingUpTo < next - 1);
     if (isCovered) return { kind: 'empty', changes: [] };
+    requireAllAsked(this.#options.absent, `the lost rows of term ${term}`);
     const message = `The lost side merged this transaction from term ${term}, whose own file was not available.`;
     const objection = { reason: 'unknown-history', message, mayApply: true } as const;
     return window.judge({ ...lost, objection: lost.objection ?? objection });

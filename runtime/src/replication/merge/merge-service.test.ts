@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { ListedConflict, MergeSide, MergeStatus } from '../../contract/admin/merge.ts';
-import { topologySchema } from '../../contract/cluster-config.ts';
+import { type Topology, topologySchema } from '../../contract/cluster-config.ts';
 import { silentLogger } from '../../foundation/logger.ts';
-import { callOwn, type PeerMethod, type PeerReply } from '../../net/peer-method.ts';
+import { callOwn, type PeerMethod, type PeerReply, serve } from '../../net/peer-method.ts';
 import { bucketFormat } from '../../storage/core/buckets/bucket-row.ts';
 import {
   logName,
@@ -23,12 +23,14 @@ import { SimulatedClock } from '../../testing/simulated-clock.ts';
 import type { Leadership } from '../leadership.ts';
 import { StorageService } from '../storage-service.ts';
 import type { ConflictHook } from './core/ask-hook.ts';
+import { createMergeSpaces, writeProgress } from './core/merge-spaces.ts';
 import { describeSpaces, migrationsDigest } from './core/row-schema.ts';
 import { MergeService } from './merge-service.ts';
 import { mergeMethods } from './peer-methods.ts';
 
 const SET = '00000000-0000-4000-8000-0000000000f0';
 const OWN = '00000000-0000-4000-8000-000000000001';
+const PEER = '00000000-0000-4000-8000-000000000002';
 const NEVER = new AbortController().signal;
 
 type Work = (tx: MemoryTransaction) => unknown;
@@ -56,20 +58,38 @@ function put(...rows: readonly (readonly [number, string])[]): Work {
   return (tx) => rows.map((row) => tx.replace('notes', row));
 }
 
+function topologyWith(peer: 'no peer' | 'a peer' | 'a disabled peer'): Topology {
+  const server = (alias: string, disabled = false): object => ({
+    uri: `${alias}:1`,
+    http_uri: `${alias}:2`,
+    alias,
+    replicaset_uuid: SET,
+    disabled,
+  });
+  const servers = {
+    [OWN]: server('a'),
+    ...(peer !== 'no peer' && { [PEER]: server('b', peer === 'a disabled peer') }),
+  };
+  const replicasets = { [SET]: { alias: 'set', failover_priority: Object.keys(servers) } };
+  return topologySchema.parse({ servers, replicasets });
+}
+
 /** A leader that has continued in term 2 without the rows that a second engine wrote in term 1. */
 class Fork {
   readonly clock = new SimulatedClock();
   readonly random = new SeededRandom(1);
   readonly disk = new SimulatedDisk({ clock: this.clock, random: this.random, latencyMs: 0 });
+  readonly network = new SimulatedNetwork({ clock: this.clock, random: this.random });
   readonly storage: StorageService;
   readonly service: MergeService;
   hook: ConflictHook = () => undefined;
   isSupported = true;
+  topology = topologyWith('no peer');
   #current: Leadership = { kind: 'none', term: 0, reason: 'nobody was appointed' };
   #onChange = (): void => undefined;
 
   constructor() {
-    const { clock, random } = this;
+    const { clock } = this;
     this.storage = new StorageService({
       disk: this.disk.mount(),
       clock,
@@ -89,16 +109,12 @@ class Fork {
       defer: (flush) => void clock.sleep(0).then(flush),
       fatal: (error) => assert.fail(error as Error),
     });
-    const topology = topologySchema.parse({
-      servers: { [OWN]: { uri: 'a:1', http_uri: 'a:2', alias: 'a', replicaset_uuid: SET } },
-      replicasets: { [SET]: { alias: 'set', failover_priority: [OWN] } },
-    });
     this.service = new MergeService({
       storage: this.storage,
       clock,
       logger: silentLogger,
-      peers: new SimulatedNetwork({ clock, random }).peersFor(OWN),
-      topology: () => topology,
+      peers: this.network.peersFor(OWN),
+      topology: () => this.topology,
       isSupported: () => this.isSupported,
       hasRoles: () => true,
       hook: (conflict) => this.hook(conflict),
@@ -160,9 +176,14 @@ class Fork {
     );
   }
 
-  async merge(dryRun = false): Promise<MergeStatus> {
+  async tryMerge(dryRun = false): Promise<MergeStatus> {
     let status = await this.call(mergeMethods.start, { dryRun });
     while (status.state === 'running') status = await this.call(mergeMethods.status);
+    return status;
+  }
+
+  async merge(dryRun = false): Promise<MergeStatus> {
+    const status = await this.tryMerge(dryRun);
     assert.equal(status.error, null);
     return status;
   }
@@ -682,6 +703,90 @@ describe('merging lost rows', () => {
     await fork.collectWal(put([2, 'own']));
     assert.deepEqual(await fork.reasons(), ['unknown-history']);
     assert.deepEqual(fork.rows(), ['1,common', '2,own']);
+  });
+
+  for (const fault of ['times out', 'is in an earlier term'] as const)
+    it(`lists nothing while the member that has the WAL ${fault}`, async () => {
+      const fork = await Fork.of(notes, [put([2, 'lost'])]);
+      const { store } = fork.storage.copies;
+      const wal = [...(await fork.finish(store.log.allBehind(0)))];
+      const trim = store.log.trim.bind(store.log);
+      store.log.trim = async (sequence) => {
+        wal.push(...(await store.log.allBehind(wal.at(-1)?.firstSequence ?? 0)));
+        return trim(sequence);
+      };
+      await fork.collectWal(put([3, 'own']));
+      let state: typeof fault | 'is well' = fault;
+      const files = serve(mergeMethods.files, async () => ({
+        end: state === 'is in an earlier term' ? { term: 1, sequence: 1 } : store.end,
+        files: [],
+      }));
+      const lend = serve(mergeMethods.wal, async ({ after }) => {
+        if (state === 'times out') await fork.clock.sleep(60_000);
+        return {
+          batches: wal.filter((batch) => state === 'is well' && batch.firstSequence > after),
+        };
+      });
+      fork.network.listen('b:2', new Map([files, lend]));
+      fork.topology = topologyWith('a peer');
+      assert.match((await fork.tryMerge()).error ?? '', /needs the WAL since the fork.* b d/);
+      state = 'is well';
+      assert.deepEqual(await fork.reasons(), []);
+      assert.deepEqual(fork.rows(), ['1,common', '2,lost', '3,own']);
+    });
+
+  const incomplete: Readonly<Record<string, () => Promise<Fork>>> = {
+    'the surviving WAL': async () => {
+      const fork = await Fork.of(notes, [put([2, 'lost'])]);
+      await fork.collectWal(put([3, 'own']));
+      return fork;
+    },
+    'earlier lost rows': () =>
+      Fork.of(notes, [put([2, 'a']), put([3, 'b'])], [], 'without the first'),
+    'the original of a merged transaction': () => {
+      const progress = {
+        replicaSetUuid: SET,
+        term: 7,
+        next: 9,
+        missingUpTo: 0,
+        changed: {},
+        blocked: null,
+      };
+      const copy: Work = (tx) => {
+        put([2, 'copy'])(tx);
+        writeProgress(tx, progress);
+      };
+      const common: Work = (tx) => {
+        notes(tx);
+        createMergeSpaces(tx);
+      };
+      return Fork.of(common, [copy]);
+    },
+  };
+  for (const [what, given] of Object.entries(incomplete))
+    it(`waits for a member that may have ${what}, until it is disabled`, async () => {
+      const fork = await given();
+      fork.topology = topologyWith('a peer');
+      assert.match((await fork.tryMerge()).error ?? '', /"tonearm repair disable b"/);
+      assert.deepEqual(await fork.conflicts(), []);
+      fork.topology = topologyWith('a disabled peer');
+      assert.equal((await fork.reasons())[0], 'unknown-history');
+    });
+
+  it('does not wait for a member from which it needs nothing', async () => {
+    const fork = await Fork.of(notes, [put([2, 'lost'])]);
+    fork.topology = topologyWith('a peer');
+    assert.deepEqual([await fork.reasons(), fork.rows()], [[], ['1,common', '2,lost']]);
+  });
+
+  it('keeps its WAL for a while after lending a part of it', async () => {
+    const fork = await Fork.of(notes, []);
+    const { log } = fork.storage.copies.store;
+    await fork.call(mergeMethods.wal, { replicaSetUuid: SET, term: 2, after: 0 });
+    await fork.collectWal(put([3, 'own']));
+    assert.equal(log.first, 1);
+    await fork.clock.advance(302_000);
+    assert.notEqual(log.first, 1);
   });
 
   it('lists a gap in the lost rows, and what follows it', async () => {

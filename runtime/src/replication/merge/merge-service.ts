@@ -29,6 +29,7 @@ import { requireReplicaSet } from '../storage-copies.ts';
 import type { StorageService } from '../storage-service.ts';
 import type { ReplicaStore } from '../store/replica-store.ts';
 import { listConflicts, resolveConflicts } from './conflicts.ts';
+import { type AbsentMember, requireAllAsked } from './core/absent-members.ts';
 import type { ConflictHook } from './core/ask-hook.ts';
 import { lineageOf } from './core/lineage.ts';
 import { countConflicts, readProgress } from './core/merge-spaces.ts';
@@ -57,8 +58,7 @@ export interface MergeServiceOptions {
 
 interface Survey {
   readonly files: readonly (HeldFile & { readonly uuid: string })[];
-  /** Why members were left out. */
-  readonly absent: readonly string[];
+  readonly absent: readonly AbsentMember[];
   /** The last row that every enabled member has, or 0 if one of them did not say. */
   readonly copied: number;
 }
@@ -68,6 +68,8 @@ const ROUND_MS = 1000;
 const RETRY_MS = 5000;
 const SURVEY_TIMEOUT_MS = 3000;
 const CALL_TIMEOUT_MS = 30_000;
+/** A member keeps its WAL for this long after lending a part, because each window of a merge reads it again. */
+const LEND_MS = 300_000;
 const REMOVE_TRIES = 10;
 const REMOVE_PAUSE_MS = 200;
 
@@ -83,6 +85,7 @@ export class MergeService {
   #failure: string | undefined;
   /** No merge needs the WAL up to this row. */
   #settled = 0;
+  #lendsUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: MergeServiceOptions) {
     this.#options = options;
@@ -90,7 +93,8 @@ export class MergeService {
     this.#wakeUp = new WakeUp(options.clock);
     this.#handlers = this.#buildHandlers();
     options.storage.copies.keepWalForMerge(() => {
-      if (this.#requested.state === 'running') return 0;
+      const isLending = options.clock.monotonicMs() < this.#lendsUntilMs;
+      if (this.#requested.state === 'running' || isLending) return 0;
       return this.#isAutomatic ? this.#settled : undefined;
     });
   }
@@ -142,7 +146,7 @@ export class MergeService {
   }
 
   #buildHandlers(): InternalHandlers {
-    const { storage } = this.#options;
+    const { storage, clock } = this.#options;
     const store = this.#store;
     const own = (request: { readonly replicaSetUuid: string }): void =>
       requireReplicaSet(storage.replicaSetUuid, request, {});
@@ -162,6 +166,7 @@ export class MergeService {
         own(request);
         const isFollowing = store.end.term === request.term;
         const batches = isFollowing ? await store.log.behind(request.after, SCAN_BYTES) : [];
+        if (batches?.[0] !== undefined) this.#lendsUntilMs = clock.monotonicMs() + LEND_MS;
         return { batches: store.end.term === request.term ? (batches ?? []) : [] };
       }),
       serve(mergeMethods.remove, async (request) => {
@@ -215,10 +220,11 @@ export class MergeService {
 
   async #mergeRequested(status: MergeStatus, signal: AbortSignal): Promise<void> {
     try {
-      const { files, absent } = await this.#survey();
-      status.skipped.push(...absent);
-      await this.#merge(files, status, signal);
-      if (!status.dryRun) await this.#removeMerged(files, signal);
+      const survey = await this.#survey();
+      for (const { name, why } of survey.absent)
+        status.skipped.push(`${name} ${why}, so its lost rows were not merged.`);
+      await this.#merge(survey, status, signal);
+      if (!status.dryRun) await this.#removeMerged(survey.files, signal);
       status.state = 'done';
     } catch (error) {
       status.state = 'failed';
@@ -229,9 +235,10 @@ export class MergeService {
   async #mergeAutomatically(signal: AbortSignal): Promise<void> {
     if (this.#whyNotNow() !== undefined) return;
     try {
-      const { files, copied } = await this.#survey();
+      const survey = await this.#survey();
+      const { files, copied } = survey;
       const open = files.filter((file) => this.#isOpen(file));
-      if (open.length > 0) await this.#merge(files, newStatus('running', '', false), signal);
+      if (open.length > 0) await this.#merge(survey, newStatus('running', '', false), signal);
       const isRemoved = copied > 0 && (await this.#removeMerged(files, signal));
       if (isRemoved) this.#settled = Math.max(this.#settled, copied);
       this.#failure = undefined;
@@ -250,26 +257,43 @@ export class MergeService {
     return runs.length > 0 && (progress?.next ?? 0) <= file.last;
   }
 
-  #merge(files: readonly HeldFile[], status: MergeStatus, signal: AbortSignal): Promise<void> {
+  #merge({ files, absent }: Survey, status: MergeStatus, signal: AbortSignal): Promise<void> {
     const limits = { ...DEFAULT_LIMITS, ...this.#options.limits };
     return this.#turns.run(async () => {
-      const borrowWal = (after: number): Promise<readonly LostBatch[]> => this.#borrowWal(after);
-      await new MergeRun({ ...this.#options, limits, borrowWal, files, status, signal }).run();
+      const borrowWal = (after: number): Promise<readonly LostBatch[]> =>
+        this.#borrowWal(after, absent);
+      await new MergeRun({
+        ...this.#options,
+        limits,
+        borrowWal,
+        files,
+        absent,
+        status,
+        signal,
+      }).run();
       const { dryRun, applied, resolved, conflicts } = status;
       const counts = { applied, resolved, conflicts };
       if (!dryRun) this.#options.logger.info(counts, 'lost rows were merged');
     });
   }
 
-  async #borrowWal(after: number): Promise<readonly LostBatch[]> {
+  async #borrowWal(after: number, absent: readonly AbsentMember[]): Promise<readonly LostBatch[]> {
     const { replicaSetUuid } = this.#options.storage;
+    const topology = this.#options.topology();
     const request = { replicaSetUuid, term: this.#store.end.term, after };
-    for (const { uuid } of leaderOrder(this.#options.topology(), replicaSetUuid)) {
-      const answer = await this.#call(uuid, mergeMethods.wal, request, SURVEY_TIMEOUT_MS).catch(
-        () => undefined,
-      );
-      if (answer !== undefined && answer.batches.length > 0) return answer.batches;
+    const silent: AbsentMember[] = [];
+    for (const { uuid } of leaderOrder(topology, replicaSetUuid)) {
+      if (absent.some((member) => member.uuid === uuid)) continue;
+      try {
+        const { batches } = await this.#call(uuid, mergeMethods.wal, request, SURVEY_TIMEOUT_MS);
+        if (batches.length > 0) return batches;
+      } catch (error) {
+        const name = nameIn(topology)(uuid);
+        this.#options.logger.warn({ error, member: name }, 'a member did not send its WAL');
+        silent.push({ uuid, name, why: 'does not respond', isAwaited: true });
+      }
     }
+    requireAllAsked([...absent, ...silent], 'the WAL since the fork');
     return [];
   }
 
@@ -319,7 +343,7 @@ export class MergeService {
     if (answer?.end.term !== term) {
       const why = answer === undefined ? 'does not respond' : 'does not follow the leader yet';
       const copied = disabled ? Number.POSITIVE_INFINITY : 0;
-      return { files: [], absent: [`${holder} ${why}, so its lost rows were not merged.`], copied };
+      return { files: [], absent: [{ uuid, name: holder, why, isAwaited: !disabled }], copied };
     }
     const files = answer.files.map((file) => ({
       ...file,
