@@ -13,6 +13,7 @@ import { SimulatedClock } from '../testing/simulated-clock.ts';
 import type { PullAnswer, SnapshotAnswer } from './core/messages.ts';
 import type { InSyncOutcome, Leadership, LeadershipPort } from './leadership.ts';
 import type { FetchPiece } from './snapshot-join.ts';
+import type { StorageLimits } from './storage-limits.ts';
 import { StorageService } from './storage-service.ts';
 
 const REPLICA_SET = '00000000-0000-4000-8000-0000000000f0';
@@ -63,6 +64,7 @@ class Fixture {
   });
   readonly fatal: unknown[] = [];
   instances: readonly string[] = [own.uuid];
+  limits: Partial<StorageLimits> = {};
   storage!: StorageService;
 
   async start(wrap: (disk: Disk) => Disk = (disk) => disk): Promise<this> {
@@ -75,6 +77,7 @@ class Fixture {
       leadership: this.leadership,
       logMode: 'fsync',
       instances: () => this.instances,
+      limits: this.limits,
       fatal: (error) => this.fatal.push(error),
     });
     await this.storage.open();
@@ -602,6 +605,42 @@ describe("a follower's storage", () => {
     await leader.settle();
     await assert.rejects(leader.pull(2, 0), refused('NOT_LEADER'));
     assert.deepEqual([leader.storage.isWritable, leader.storage.report().seenTerm], [false, 2]);
+  });
+});
+
+describe('a former leader', () => {
+  it('trims the WAL that it kept for a follower', async () => {
+    const fixture = new Fixture();
+    fixture.limits = { segmentBytes: 1 };
+    const { storage, leadership, clock } = await fixture.start();
+    leadership.lead(1);
+    await fixture.settle();
+    await fixture.pull(1, 0);
+    await clock.advance(3000);
+    for (const id of [1, 2, 3]) {
+      await storage.write(insert(id));
+      await Promise.all([
+        storage.copies.snapshot(new AbortController().signal),
+        clock.advance(1000),
+      ]);
+    }
+    assert.equal(storage.copies.store.log.first, 1);
+    await storage.promise(2);
+    await clock.advance(2000);
+    assert.equal(storage.copies.store.log.first, storage.position.sequence);
+  });
+
+  it('fails no reply of its next term when work of the old term ends late', async () => {
+    const { storage, leadership, clock } = await new Fixture().start();
+    leadership.proposeInSync = () => clock.sleep(2000).then(() => 'lost');
+    leadership.lead(1, [own, other]);
+    await clock.advance(1010);
+    leadership.lead(2);
+    await clock.advance(1);
+    const failures: string[] = [];
+    storage.requests.hold({ settle: () => undefined, fail: (_upTo, why) => failures.push(why) });
+    await clock.advance(3000);
+    assert.deepEqual([storage.isWritable, failures], [true, []]);
   });
 });
 

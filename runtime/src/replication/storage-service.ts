@@ -140,6 +140,7 @@ export class StorageService {
   readonly #synchronous = new SynchronousSpaces();
   readonly #listeners = new Set<(isWritable: boolean) => void>();
   #commitWatcher: ((spaces: Iterable<number>) => void) | undefined;
+  /** The last term that this instance has led, which may have ended. */
   #leader: LeaderTerm | undefined;
   /** The highest term that any instance is known to have promised. A leader of a lower term stops writing. */
   #seenTerm = 0;
@@ -531,6 +532,7 @@ export class StorageService {
       applied: () => this.#store.applied.sequence,
       writeTimeoutMs: this.#limits.writeTimeoutMs,
       held: this.#rows.held,
+      isReplaced: () => this.#leader?.term !== term,
       saveInSync: (seats) => this.#store.saveInSync(term, seats),
       onProgress: () => this.#checkWritable(),
     });

@@ -51,6 +51,8 @@ export interface LeaderTermOptions extends Naming {
   readonly writeTimeoutMs: number;
   /** The binary protocol's replies that wait for acknowledgement. They are released in bulk, without a Promise each. */
   readonly held: HeldReplies;
+  /** Returns whether this instance has begun a later term, to which the replies in `held` then belong. */
+  readonly isReplaced: () => boolean;
   /** Called whenever the acknowledged position or writability may have changed. */
   readonly onProgress: () => void;
 }
@@ -177,10 +179,10 @@ export class LeaderTerm {
 
   /**
    * The WAL position of the follower that is furthest behind, as a sequence number. Only followers that have requested
-   * rows in this term count. It is undefined if there are none.
+   * rows in this term count. It is undefined if there are none, or if the term has ended and so serves no more rows.
    */
   get slowest(): number | undefined {
-    return this.#progress.slowest;
+    return this.#ended ? undefined : this.#progress.slowest;
   }
 
   appended(sequence: number): void {
@@ -288,6 +290,7 @@ export class LeaderTerm {
 
   /** Fails the waits that have timed out, and proposes a change of the in-sync set if one is due. */
   async tick(): Promise<void> {
+    if (this.#ended) return;
     const now = this.#now();
     this.#progress.paused(now - this.#tickedMs, now);
     this.#tickedMs = now;
@@ -349,7 +352,7 @@ export class LeaderTerm {
 
   #failAll(why: string): void {
     this.#fail(() => true, why);
-    this.#options.held.fail(Number.POSITIVE_INFINITY, why);
+    if (!this.#options.isReplaced()) this.#options.held.fail(Number.POSITIVE_INFINITY, why);
   }
 
   #failLate(now: number): void {
