@@ -172,6 +172,45 @@ describe('the coordinator', () => {
     assert.deepEqual([between.length > 5, late], [true, []]);
   });
 
+  for (const role of ['active', 'standby'] as const)
+    for (const fault of ['loseRequest', 'loseReply'] as const)
+      it(`keeps watching a dead leader's lease after a brief fault: ${role}, ${fault}`, async () => {
+        const stepMs = TTL_MS / 5;
+        for (let faultyStep = 0; faultyStep < 8; faultyStep++) {
+          const { clock, coordinator, appointment, put, providers } = givenCoordinator();
+          letALead(put);
+          if (role === 'standby')
+            put(providerKeys.lock, {
+              v: 1,
+              holder: B,
+              incarnation: 1,
+              nonce: 'x',
+              released: false,
+            });
+          await coordinator.configure(topology);
+          // The lease expires, a request times out, and the leader gets one more lease period to renew.
+          for (let step = 0; step * stepMs < 3 * TTL_MS; step++) {
+            for (const { faults } of providers) faults[fault] = Number(step === faultyStep);
+            await clock.advance(stepMs);
+          }
+          assert.notEqual(appointment()?.term, 1, `a fault in step ${faultyStep}`);
+        }
+      });
+
+  it('gives a leader time to renew its lease after an outage of the state provider', async () => {
+    const { clock, coordinator, appointment, put, providers } = givenCoordinator();
+    letALead(put);
+    await coordinator.configure(topology);
+    await clock.advance(100);
+    for (const { faults } of providers) faults.reach = 'refused';
+    await clock.advance(3 * TTL_MS);
+    for (const { faults } of providers) faults.reach = 'ok';
+    await clock.advance(TTL_MS);
+    assert.equal(appointment()?.term, 1);
+    await clock.advance(TTL_MS / 2);
+    assert.equal(appointment()?.term, 2);
+  });
+
   const stored = { v: 1, sha256: 'one' };
 
   it('stores the hash of the cookie once', async () => {
@@ -361,6 +400,34 @@ describe('the coordinator', () => {
       assert.ok(lateMs < 100, `${lateMs} ms late`);
     });
   }
+
+  it('does not depose a leader for an error that it heard of before it lost the lock', async () => {
+    const { clock, coordinator, put, network } = givenCoordinator();
+    const lease = letALead(put);
+    let [stateOfA, switchovers] = ['OperationError', 0];
+    for (const uuid of [A, B]) {
+      const status = async () => ({
+        state: uuid === A ? stateOfA : 'RolesConfigured',
+        error: null,
+        config: { version: 1 },
+      });
+      const handlers = { status, 'leadership.handover': async () => switchovers++ };
+      network.listen(
+        `${uuid}:2`,
+        new Map<string, () => Promise<unknown>>(Object.entries(handlers)),
+      );
+    }
+    await coordinator.configure(topology);
+    await clock.advance(100);
+    [stateOfA, switchovers] = ['RolesConfigured', 0];
+    for (let renewal = 0; renewal <= 40; renewal++) {
+      const nonce = `${renewal}`;
+      put(providerKeys.lease(SET), { ...lease, nonce });
+      put(providerKeys.lock, { v: 1, holder: B, incarnation: 1, nonce, released: renewal === 40 });
+      await clock.advance(TTL_MS / 2);
+    }
+    assert.deepEqual([coordinator.active, switchovers], [true, 0]);
+  });
 
   it('drops a promotion that was requested before a long outage of the state provider', async () => {
     const { clock, coordinator, put, appointment, network, providers } = givenCoordinator();

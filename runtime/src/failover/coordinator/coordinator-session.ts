@@ -146,15 +146,16 @@ export class CoordinatorSession {
     return [...this.#owner.issues(), ...this.#vacancies.issues()];
   }
 
-  /** Rejects all pending promotions, and forgets which replica sets have no leader. */
+  /** Rejects all pending promotions, and forgets what only an active coordinator keeps up to date. */
   close(): void {
     this.#promotions.close(new ClusterError('NO_COORDINATOR'));
     this.#vacancies.keepOnly([]);
+    this.#probes.forgetHealth();
   }
 
   /**
    * Runs one round of the coordinator, and throws if a state provider call fails. If `isFull` is false, an already
-   * active coordinator only renews its lock and examines no replica set. Returns true if there is nothing to do until a
+   * active coordinator only renews its lock, unless the renewal fails. Returns true if there is nothing to do until a
    * lease expires or something else changes.
    */
   async round(
@@ -175,7 +176,7 @@ export class CoordinatorSession {
     }
     this.#goOn(hasMissed);
     if (lock.compare() === undefined) this.close();
-    if (lock.compare() === undefined || (wasActive && !isFull)) return true;
+    if (lock.compare() === undefined || (wasActive && !isFull && !hasMissed)) return true;
     // This round skips the replica sets that have an appointment in progress. They are noted before the records are
     // read. Otherwise an appointment could finish during the read, and the round would judge its replica set by
     // records from before the appointment.
@@ -324,7 +325,11 @@ export class CoordinatorSession {
    */
   #goOn(hasMissed: boolean): void {
     this.#hasMissed = false;
-    if (hasMissed) this.#observed.clear();
+    if (!hasMissed) return;
+    // The leases stay observed, because the watch will never report the lease of a dead leader again.
+    const sinceMs = this.#options.clock.monotonicMs();
+    for (const [uuid, known] of this.#observed)
+      this.#observed.set(uuid, { ...known, observation: { ...known.observation, sinceMs } });
   }
 
   #snapshot(topology: Topology, view: View, uuid: string): ReplicaSetSnapshot {

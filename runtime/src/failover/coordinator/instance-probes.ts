@@ -68,6 +68,12 @@ export class InstanceProbes {
     }
   }
 
+  /** Call this when probing stops, so that an old report cannot depose a leader that has recovered since. */
+  forgetHealth(): void {
+    this.#health.clear();
+    this.#probedMs = Number.NEGATIVE_INFINITY;
+  }
+
   healthOf(uuid: string): Health {
     return judgeHealth(this.#health.get(uuid));
   }
