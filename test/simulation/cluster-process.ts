@@ -102,7 +102,7 @@ export class ClusterProcess {
       defer: (flush) => void clock.sleep(0).then(flush),
       // The limits are small, so that a run spans many WAL segments, and followers get rows from files as well as from
       // the leader's memory.
-      limits: { segmentBytes: 2000, recentBytes: 1000, pullBytes: 500 },
+      limits: { segmentBytes: 2000, recentBytes: 8000, pullBytes: 500 },
       intercept: {
         failover: (options) => ({
           ...options,

@@ -226,7 +226,7 @@ function uuidOf(number: number): string {
 function limitsFrom(random: SeededRandom): Partial<StorageLimits> {
   return {
     segmentBytes: 2000,
-    recentBytes: 1000,
+    recentBytes: 8000,
     pullBytes: 500,
     snapshotIntervalMs: random.pick([0, 1500]),
     snapshotLogBytes: random.pick([1500, 6000, 1e9]),

@@ -26,7 +26,7 @@ async function openLog(
   { sameBoot = true, mode = 'fsync' }: OpenOptions = {},
 ): Promise<{ readonly log: ReplicaLog; readonly found: readonly Batch[] }> {
   const found: Batch[] = [];
-  const log = new ReplicaLog({ disk: disk.mount(), mode, segmentBytes: 200, recentBytes: 100 });
+  const log = new ReplicaLog({ disk: disk.mount(), mode, segmentBytes: 200, recentBytes: 2100 });
   const slices = { clock: new SimulatedClock(), sliceMs: 5, pauseRatio: 0 };
   await log.open(sameBoot, (batch) => found.push(plain(batch)), slices);
   return { log, found };
@@ -101,6 +101,21 @@ describe('ReplicaLog', () => {
     for (const batch of all.slice(2)) await log.append([batch]);
     assert.deepEqual(await log.behind(read, 1), [all[2]]);
     assert.deepEqual(await log.allBehind(0), all);
+  });
+
+  it('reads a growing segment once for a lagging reader, and then frees it', async (t) => {
+    const disk = newDisk().mount();
+    const { mock } = t.mock.method(disk, 'read');
+    const log = new ReplicaLog({ disk, mode: 'write', segmentBytes: 1e6, recentBytes: 0 });
+    const all = batches(16);
+    await log.append(all.slice(0, 8));
+    for (const [index, batch] of all.slice(0, 8).entries()) {
+      assert.deepEqual(await log.behind(batch.firstSequence - 1, 1), [batch]);
+      await log.append(all.slice(8 + index, 9 + index));
+    }
+    assert.equal(mock.callCount(), 1);
+    await log.behind(0, 1);
+    assert.equal(mock.callCount(), 2);
   });
 
   it('continues from the last complete batch if its last segment is cut at any byte', async () => {

@@ -23,6 +23,7 @@ import {
   lastSequence,
   readSegment,
 } from './core/log-format.ts';
+import { batchesBehind, RecentBatches } from './core/recent-batches.ts';
 import { TermHistory } from './core/term-history.ts';
 import { recoverLog, type Segment, segmentPath } from './replica-log-recovery.ts';
 
@@ -34,7 +35,7 @@ export interface ReplicaLogOptions {
   readonly mode: LogMode;
   /** A new segment is started when the current one reaches this size. */
   readonly segmentBytes: number;
-  /** How many bytes of the newest batches are cached in memory for followers. */
+  /** How much memory the newest batches may take, which are cached for followers. */
   readonly recentBytes: number;
   /**
    * The leader terms of the rows that were already in the WAL when writing of the loaded snapshot began. The snapshot
@@ -46,10 +47,8 @@ export interface ReplicaLogOptions {
 /** The most recently read WAL segment. It is cached because a lagging follower fetches one segment in many requests. */
 interface ReadSegment {
   readonly path: string;
-  readonly end: number;
+  /** The segment may have grown since these were read. */
   readonly batches: readonly Batch[];
-  /** Whether this was the last segment when it was read. If so, it may have grown since, and the cache may be stale. */
-  readonly wasLast: boolean;
 }
 
 export class ReplicaLog {
@@ -67,6 +66,7 @@ export class ReplicaLog {
   readonly #segmentWork = new Exclusive();
   #writtenBytes = 0;
   #lastRead: ReadSegment | undefined;
+  #truncations = 0;
 
   constructor(options: ReplicaLogOptions) {
     this.#options = options;
@@ -210,8 +210,7 @@ export class ReplicaLog {
     if (recent !== undefined) return recent;
     const segment = this.#segments.findLast(({ first }) => first <= sequence + 1);
     if (segment === undefined) return undefined;
-    const batches = await this.#read(segment, true);
-    const found = batchesBehind(batches, sequence, maxBytes);
+    const found = await this.#readBehind(segment, sequence, maxBytes);
     return found[0] !== undefined && found[0].firstSequence <= sequence + 1 ? found : undefined;
   }
 
@@ -226,7 +225,7 @@ export class ReplicaLog {
   async replay(sequence: number, onBatch: (batch: Batch) => void): Promise<void> {
     const start = this.#segments.findLastIndex(({ first }) => first <= sequence + 1);
     for (const segment of this.#segments.slice(Math.max(0, start))) {
-      for (const batch of await this.#read(segment, false)) {
+      for (const batch of await this.#read(segment)) {
         if (batch.firstSequence > sequence) onBatch(batch);
       }
     }
@@ -278,6 +277,7 @@ export class ReplicaLog {
     }
     this.history.truncate(sequence);
     this.#recent.truncate(sequence);
+    this.#truncations++;
     this.#lastRead = undefined;
     this.#syncedSequence = Math.min(this.#syncedSequence, sequence);
   }
@@ -353,90 +353,37 @@ export class ReplicaLog {
     this.#recent.add(batch);
   }
 
-  /**
-   * Reads the batches of a segment, omitting any whose append has not completed yet. With `keep`, the result is cached
-   * for the next call.
-   */
-  async #read(segment: Segment, keep: boolean): Promise<readonly Batch[]> {
-    const { path, first, checksum } = segment;
+  /** Returns the batches of a segment after `sequence`, and caches the segment only if the reader will need more of it. */
+  async #readBehind(
+    segment: Segment,
+    sequence: number,
+    maxBytes: number,
+  ): Promise<readonly Batch[]> {
+    const { path } = segment;
+    const truncations = this.#truncations;
+    const known = this.#lastRead?.path === path ? this.#lastRead.batches : [];
+    const batches = endOf(known) > sequence ? known : await this.#read(segment);
+    const found = batchesBehind(batches, sequence, maxBytes);
+    const isNeeded = endOf(found) < endOf(batches) && !this.#recent.covers(endOf(found));
+    this.#lastRead = isNeeded && truncations === this.#truncations ? { path, batches } : undefined;
+    return found;
+  }
+
+  /** Reads the batches of a segment, omitting any whose append has not completed yet. */
+  async #read({ path, first, checksum }: Segment): Promise<readonly Batch[]> {
     const { sequence: end } = this.end;
-    const known = this.#lastRead;
-    if (known?.path === path && (known.end === end || !known.wasLast)) return known.batches;
-    const wasLast = segment === this.#segments.at(-1);
     const bytes = (await this.#options.disk.read(path)) ?? new Uint8Array();
     const { batches } = readSegment(bytes, { sequence: first, checksum });
-    const whole = batches.filter((batch) => lastSequence(batch) <= end).map(plain);
-    if (keep) this.#lastRead = { path, end, wasLast, batches: whole };
-    return whole;
+    return batches.filter((batch) => lastSequence(batch) <= end).map(plain);
   }
+}
+
+function endOf(batches: readonly Batch[]): number {
+  const last = batches.at(-1);
+  return last === undefined ? 0 : lastSequence(last);
 }
 
 /** Copies a batch without the fields that describe its place in a segment file, such as checksums and offsets. */
 function plain({ term, firstSequence, rowCount, payload }: Batch): Batch {
   return { term, firstSequence, rowCount, payload };
-}
-
-/**
- * Caches the newest WAL batches, so that up-to-date followers are served without disk reads. The last batch is kept
- * even if it exceeds the size limit.
- */
-class RecentBatches {
-  readonly #maxBytes: number;
-  #batches: Batch[] = [];
-  #bytes = 0;
-
-  constructor(maxBytes: number) {
-    this.#maxBytes = maxBytes;
-  }
-
-  add(batch: Batch): void {
-    this.#batches.push(batch);
-    this.#bytes += batch.payload.length;
-    while (this.#bytes > this.#maxBytes && this.#batches.length > 1) {
-      this.#bytes -= this.#batches.shift()?.payload.length ?? 0;
-    }
-  }
-
-  /** Returns the batches with rows after `sequence`, or undefined if some of them may have been evicted. */
-  behind(sequence: number, maxBytes: number): readonly Batch[] | undefined {
-    const oldest = this.#batches[0];
-    if (oldest === undefined || oldest.firstSequence > sequence + 1) return undefined;
-    return batchesBehind(this.#batches, sequence, maxBytes);
-  }
-
-  /** Forgets all rows after `sequence`. */
-  truncate(sequence: number): void {
-    this.#batches = this.#batches.filter((batch) => lastSequence(batch) <= sequence);
-    this.#bytes = this.#batches.reduce((sum, batch) => sum + batch.payload.length, 0);
-  }
-}
-
-/** Returns the batches with rows after `sequence`, up to `maxBytes`, but at least one if there is any. */
-function batchesBehind<T extends Batch>(
-  batches: readonly T[],
-  sequence: number,
-  maxBytes: number,
-): readonly T[] {
-  const first = firstBehind(batches, sequence);
-  let bytes = 0;
-  let end = first;
-  while (end < batches.length) {
-    bytes += batches[end]?.payload.length ?? 0;
-    if (bytes > maxBytes && end > first) break;
-    end++;
-  }
-  return batches.slice(first, end);
-}
-
-/** Returns the index of the first batch with a row after `sequence`. */
-function firstBehind(batches: readonly Batch[], sequence: number): number {
-  let low = 0;
-  let high = batches.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    const batch = batches[middle];
-    if (batch !== undefined && lastSequence(batch) <= sequence) low = middle + 1;
-    else high = middle;
-  }
-  return low;
 }

@@ -1,0 +1,83 @@
+/** Caches the newest WAL batches, so that up-to-date followers are served without disk reads. */
+import { Queue } from '../../../foundation/queue.ts';
+import { type Batch, lastSequence } from './log-format.ts';
+
+/**
+ * The approximate memory of a batch besides its payload: the object, its typed array and buffer, and the room for its
+ * header. Under a light load each write is a batch, and this is most of its size.
+ */
+const BATCH_OVERHEAD_BYTES = 384;
+
+type Batches = Pick<Queue<Batch>, 'at' | 'length'>;
+
+export class RecentBatches {
+  readonly #maxBytes: number;
+  readonly #batches = new Queue<Batch>();
+  #bytes = 0;
+
+  /** The last batch is kept even if it takes more memory than `maxBytes`. */
+  constructor(maxBytes: number) {
+    this.#maxBytes = maxBytes;
+  }
+
+  add(batch: Batch): void {
+    this.#batches.push(batch);
+    this.#bytes += memoryOf(batch);
+    while (this.#bytes > this.#maxBytes && this.#batches.length > 1) {
+      this.#bytes -= memoryOf(this.#batches.shift() as Batch);
+    }
+  }
+
+  /** Whether no row after `sequence` has been evicted. */
+  covers(sequence: number): boolean {
+    const oldest = this.#batches.first;
+    return oldest !== undefined && oldest.firstSequence <= sequence + 1;
+  }
+
+  /** Returns the batches with rows after `sequence`, or undefined if some of them may have been evicted. */
+  behind(sequence: number, maxBytes: number): readonly Batch[] | undefined {
+    return this.covers(sequence) ? batchesBehind(this.#batches, sequence, maxBytes) : undefined;
+  }
+
+  /** Forgets all rows after `sequence`. */
+  truncate(sequence: number): void {
+    const kept = [...this.#batches].filter((batch) => lastSequence(batch) <= sequence);
+    this.#batches.clear();
+    this.#bytes = 0;
+    for (const batch of kept) this.add(batch);
+  }
+}
+
+function memoryOf({ payload }: Batch): number {
+  return payload.length + BATCH_OVERHEAD_BYTES;
+}
+
+/** Returns the batches with rows after `sequence`, up to `maxBytes` of payload, but at least one if there is any. */
+export function batchesBehind(
+  batches: Batches,
+  sequence: number,
+  maxBytes: number,
+): readonly Batch[] {
+  const found: Batch[] = [];
+  let bytes = 0;
+  for (let index = firstBehind(batches, sequence); index < batches.length; index++) {
+    const batch = batches.at(index) as Batch;
+    bytes += batch.payload.length;
+    if (bytes > maxBytes && found.length > 0) break;
+    found.push(batch);
+  }
+  return found;
+}
+
+/** Returns the index of the first batch with a row after `sequence`. */
+function firstBehind(batches: Batches, sequence: number): number {
+  let low = 0;
+  let high = batches.length;
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    const batch = batches.at(middle);
+    if (batch !== undefined && lastSequence(batch) <= sequence) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
