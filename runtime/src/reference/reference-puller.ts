@@ -1,4 +1,5 @@
 /** Fetches newer reference rows from other replica sets, and stores them in one transaction. */
+import { within } from '../foundation/async/within.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import type { MemoryTransaction } from '../storage/core/memory/memory-transaction.ts';
 import { readVersion } from '../storage/core/spaces/reference-spaces.ts';
@@ -9,6 +10,9 @@ import type { ReferenceHost } from './reference-host.ts';
 
 const LOCATE_MS = 1500;
 const PULL_MS = 5000;
+/** The next holder of a version is asked for its rows when the one before has failed, or has taken this long. */
+const HEAD_START_MS = 250;
+const RETRY_MS = 100;
 
 export class ReferencePuller {
   /** How long the last copy took to store. */
@@ -35,19 +39,39 @@ export class ReferencePuller {
     }
   }
 
-  /** Takes the newest rows that a responding replica set has. It never rejects. */
-  async fromNewest(): Promise<void> {
-    const { others, logger } = this.#host;
-    let newest = 0;
+  /** Takes the newest rows that a responding replica set has, and repeats failed requests for `retryForMs`. It never rejects. */
+  async fromNewest(retryForMs: number): Promise<void> {
+    const { others, logger, clock, nameOf } = this.#host;
+    const lastTryMs = clock.monotonicMs() + retryForMs - RETRY_MS;
+    const turns = new Map<number, Promise<unknown>>();
     const take = async (uuid: string): Promise<void> => {
-      const { version } = await this.#ask(uuid);
-      if (version <= newest) return;
-      newest = version;
-      await this.from(uuid);
+      try {
+        await this.#takeInTurn(uuid, turns);
+      } catch (error) {
+        if (clock.monotonicMs() < lastTryMs) return clock.sleep(RETRY_MS).then(() => take(uuid));
+        const level = retryForMs > 0 ? 'warn' : 'debug';
+        logger[level](
+          { error, replicaSet: nameOf(uuid) },
+          'a replica set did not send its reference rows',
+        );
+      }
     };
-    for (const result of await Promise.allSettled(others().map(take)))
-      if (result.status === 'rejected')
-        logger.debug({ error: result.reason }, 'a replica set did not send its reference rows');
+    await Promise.allSettled(others().map(take));
+  }
+
+  /** For each version, `turns` has a promise that resolves when its next holder may be asked. */
+  async #takeInTurn(uuid: string, turns: Map<number, Promise<unknown>>): Promise<void> {
+    const { storage, clock } = this.#host;
+    const { version } = await this.#ask(uuid);
+    const turn = turns.get(version) ?? Promise.resolve();
+    const taken = turn.then(async () => {
+      if ((await storage.read(readVersion)) < version) await this.from(uuid);
+    });
+    turns.set(
+      version,
+      turn.then(() => within(clock, HEAD_START_MS, Promise.allSettled([taken]))),
+    );
+    return taken;
   }
 
   /** Resolves when this replica set has at least the version that `source` had after this call began, or is the owner. */

@@ -2,11 +2,12 @@ import assert from 'node:assert/strict';
 import { describe, it, type TestContext } from 'node:test';
 import { ClusterError } from '../foundation/errors.ts';
 import { silentLogger } from '../foundation/logger.ts';
-import { callOwn } from '../net/peer-method.ts';
+import { callOwn, type PeerMethod } from '../net/peer-method.ts';
 import { StorageService } from '../replication/storage-service.ts';
 import { SimulatedDisk } from '../test-doubles/simulated/simulated-disk.ts';
 import { SeededRandom } from '../testing/seeded-random.ts';
 import { SimulatedClock } from '../testing/simulated-clock.ts';
+import { referenceMethods } from './peer-methods.ts';
 import { ReferenceService } from './reference-service.ts';
 
 const UUID = '00000000-0000-4000-8000-00000000000';
@@ -17,6 +18,8 @@ class Leader {
   readonly storage: StorageService;
   readonly service: ReferenceService;
   readonly state = { isServing: true, isDown: false, followsLoss: false, hasOlderRuntime: false };
+  /** Runs before this leader handles a request, and may delay or fail it. */
+  onRequest: (method: PeerMethod) => unknown = () => undefined;
   readonly #group: Group;
 
   constructor(group: Group, number: number) {
@@ -51,6 +54,7 @@ class Leader {
       async ask(to, method, body) {
         const other = group.leaders.find((each) => each.uuid === to);
         if (other?.state.isDown !== false) throw new ClusterError('NO_LEADER');
+        await other.onRequest(method);
         return callOwn(other.service.handlers(), method, body);
       },
     });
@@ -147,6 +151,66 @@ describe('ReferenceService', () => {
     Object.assign(owner.state, { isServing: false, followsLoss: true });
     await group.finish(owner.service.prepare());
     assert.equal(owner.value, 3);
+  });
+
+  describe('with an owner that has lost a write of which there are two copies', () => {
+    async function givenLoss(): Promise<Group> {
+      const group = await Group.start();
+      const [owner, a, b] = group.leaders;
+      await owner.write(1);
+      await a.write(2);
+      await group.finish(b.service.catchUp(a.uuid, true));
+      Object.assign(owner.state, { isServing: false, followsLoss: true });
+      return group;
+    }
+
+    for (const fault of ['dies', 'freezes'] as const)
+      it(`takes the second copy if the first holder ${fault} after reporting its version`, async () => {
+        const group = await givenLoss();
+        const [owner, a] = group.leaders;
+        a.onRequest = async (method) => {
+          a.state.isDown = fault === 'dies';
+          if (method === referenceMethods.pull) await group.clock.sleep(60_000);
+        };
+        await Promise.all([owner.service.prepare(), group.clock.advance(2000)]);
+        assert.equal(owner.value, 2);
+      });
+
+    for (const name of ['locate', 'pull'] as const)
+      it(`repeats a failed ${name} request to the only holder that is left`, async () => {
+        const group = await givenLoss();
+        const [owner, a, b] = group.leaders;
+        a.state.isDown = true;
+        let requests = 0;
+        b.onRequest = (method) => {
+          if (method === referenceMethods[name] && requests++ === 0)
+            throw new ClusterError('NO_LEADER');
+        };
+        await Promise.all([owner.service.prepare(), group.clock.advance(2000)]);
+        assert.equal(owner.value, 2);
+      });
+
+    it('fetches only one copy if nothing fails', async () => {
+      const group = await givenLoss();
+      let pulls = 0;
+      for (const leader of group.leaders)
+        leader.onRequest = (method) => (pulls += Number(method === referenceMethods.pull));
+      await group.finish(group.leaders[0].service.prepare());
+      assert.deepEqual([group.values, pulls], [[2, 2, 2], 1]);
+    });
+
+    it('asks again if it could not write during its first attempt', async () => {
+      const group = await givenLoss();
+      const [owner] = group.leaders;
+      await Promise.all([
+        owner.service.prepare(),
+        owner.storage.freeze(),
+        group.clock.advance(3000),
+      ]);
+      owner.storage.thaw();
+      await group.finish(owner.service.prepare());
+      assert.equal(owner.value, 2);
+    });
   });
 
   it('keeps the rows of an owner that has served, and replaces a newer copy with them', async (t) => {

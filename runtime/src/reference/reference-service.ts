@@ -58,12 +58,15 @@ export class ReferenceService implements ReferenceCopies {
 
   /** Runs on a leader before it serves calls. */
   async prepare(): Promise<void> {
-    const { storage, clock, followsLoss } = this.#host;
+    const { storage, clock, followsLoss, isOwner } = this.#host;
     if (!this.#isActive) return;
-    if (this.#preparedTerm !== storage.promisedTerm) {
-      this.#preparedTerm = storage.promisedTerm;
+    const term = storage.promisedTerm;
+    if (this.#preparedTerm !== term) {
+      // Another replica set can catch up later, but an owner that serves replaces the copies that it has missed.
+      const retryForMs = followsLoss() && isOwner() ? RECOVERY_MS : 0;
       if (followsLoss() || (await storage.read(readVersion)) === 0)
-        await within(clock, RECOVERY_MS, this.#puller.fromNewest());
+        await within(clock, RECOVERY_MS, this.#puller.fromNewest(retryForMs));
+      if (storage.isWritable) this.#preparedTerm = term;
     }
     this.#wakeUp.wake();
   }
