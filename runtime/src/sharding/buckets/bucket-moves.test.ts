@@ -40,6 +40,20 @@ describe('bucket transfers', () => {
     world.end();
   });
 
+  it('that are stuck are no longer reported by a former leader', async () => {
+    const world = await new MovingBuckets().start();
+    world.onMessage = ({ method }) => {
+      if (method === 'bucket.outcome') throw new Error('unreachable');
+    };
+    await world.a.ask('bucket.send', { to: B, count: 1 });
+    await world.clock.advance(40_000);
+    const { buckets } = world.a.leader;
+    assert.match(buckets.issues().at(-1)?.message ?? '', /^Unfinished bucket moves/);
+    world.end();
+    await world.clock.advance(40_000);
+    assert.deepEqual(buckets.issues(), []);
+  });
+
   for (const locked of ['a', 'b'] as const) {
     it(`do not run if a replica set is locked: ${locked}`, async () => {
       const world = await new MovingBuckets().start();

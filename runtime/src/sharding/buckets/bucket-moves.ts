@@ -142,6 +142,7 @@ export class BucketMoves {
     }
     this.#sender.forget();
     this.#receiver.forget();
+    this.#unsettledSinceMs = undefined;
   }
 
   /**
@@ -196,7 +197,7 @@ export class BucketMoves {
   async #recover(): Promise<boolean> {
     await this.#recovery.recover();
     const { reason } = this.#recovery;
-    if (reason === null) this.#unsettledSinceMs = undefined;
+    if (reason === null || !this.#options.storage.isWritable) this.#unsettledSinceMs = undefined;
     else this.#unsettledSinceMs ??= this.#options.clock.monotonicMs();
     this.#toCollect.wake();
     return this.#recovery.isNeeded;
