@@ -3,6 +3,7 @@
  * batch of a scan. Once a limit is exceeded, every report throws and so does `finish`, so catching the error is useless.
  */
 
+import type { SuggestedIndex } from '../contract/admin/function-stats.ts';
 import type { Clock } from '../foundation/clock.ts';
 import type { ClusterError } from '../foundation/errors.ts';
 import {
@@ -46,6 +47,9 @@ const COPIES = 2;
 const STACK_PROBE: readonly number[] = Array.from({ length: 16_384 }, () => 0);
 const PROBE_EVERY_OPERATIONS = 32;
 
+/** Skipping fewer rows than this is not what makes a run slow. */
+const SKIPPED_ROWS_MIN = 100;
+
 export class CallMeter {
   operations = 0;
   scannedRows = 0;
@@ -61,6 +65,7 @@ export class CallMeter {
   #measureAtMs = MEASURE_EVERY_MS;
   #measureAtBytes = MEASURE_EVERY_BYTES;
   #residentBefore: number | undefined;
+  #skipped: Map<string, { readonly suggestion: SuggestedIndex; readonly rows: number }> | undefined;
 
   /** Without `run`, the meter only counts. */
   constructor(run?: MeteredRun) {
@@ -71,6 +76,13 @@ export class CallMeter {
   /** The error of the limit that the run has exceeded, or the one that was passed to `fail`. */
   get exceeded(): ClusterError | undefined {
     return this.#exceeded;
+  }
+
+  /** The suggestion of the scans that have skipped the most rows. */
+  get suggestedIndex(): SuggestedIndex | undefined {
+    if (this.#skipped === undefined) return undefined;
+    const [most] = [...this.#skipped.values()].sort((a, b) => b.rows - a.rows);
+    return most !== undefined && most.rows >= SKIPPED_ROWS_MIN ? most.suggestion : undefined;
   }
 
   /** Fails the run like an exceeded limit: nothing commits, even if the function catches the error. Returns the error. */
@@ -89,6 +101,13 @@ export class CallMeter {
     this.readBytes += bytes;
     this.scannedRows += rows;
     this.#check(0);
+  }
+
+  /** Counts the rows that did not match in a scan for which there is a narrower index. */
+  skipped(rows: number, suggestion: SuggestedIndex): void {
+    const name = `${suggestion.space}\0${suggestion.index}`;
+    this.#skipped ??= new Map();
+    this.#skipped.set(name, { suggestion, rows: rows + (this.#skipped.get(name)?.rows ?? 0) });
   }
 
   /** Throws unless the run may commit, and return a result of this size. */

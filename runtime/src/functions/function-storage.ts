@@ -386,10 +386,11 @@ export class FunctionStorage {
           this.#run(target, request, engine, meter),
         ),
       );
-      counters?.returned(meter.elapsedMs, meter.scannedRows);
+      counters?.returned(meter.elapsedMs, meter.scannedRows, meter.suggestedIndex);
       return result;
     } catch (error) {
-      counters?.threw(budgets.clock.monotonicMs() - startedMs, meter.scannedRows, error);
+      const elapsedMs = budgets.clock.monotonicMs() - startedMs;
+      counters?.threw(elapsedMs, meter.scannedRows, error, meter.suggestedIndex);
       throw error;
     }
   }

@@ -1,15 +1,28 @@
 /** Plans a function's scan with crud's planner, and confines it to the call's sharding key. */
-import { type FilteredRange, isDownward, narrowRange } from '../crud/core/narrow-range.ts';
+import { rowComparison } from '../crud/core/compare-rows.ts';
+import { primaryOf } from '../crud/core/crud-space.ts';
+import {
+  type FilteredRange,
+  fixedPrefix,
+  isDownward,
+  narrowRange,
+} from '../crud/core/narrow-range.ts';
 import { planSelect, type SelectPlan } from '../crud/core/plan-select.ts';
 import { givenKeys, resolveConditions } from '../crud/core/resolve-conditions.ts';
 import { judgement, type RowFilter, type RowJudge, rowJudge } from '../crud/core/row-filters.ts';
+import type { IndexRange } from '../crud/core/split-range.ts';
 import { ClusterError } from '../foundation/errors.ts';
+import { pooledCopy } from '../net/core/msgpack/pooled-copy.ts';
 import type { Value } from '../net/core/values/values.ts';
 import type { OrderOptions } from '../roles/api/transaction.ts';
 import type { Condition } from '../storage/core/conditions.ts';
-import { integerAt, isNil, locateField } from '../storage/core/memory/raw-values.ts';
+import type { IteratorType } from '../storage/core/engine.ts';
+import type { MemoryTransaction } from '../storage/core/memory/memory-transaction.ts';
+import { integerAt, isNil, locateField, MISSING } from '../storage/core/memory/raw-values.ts';
 import { isMultikey } from '../storage/core/spaces/index-paths.ts';
-import type { IndexDefinition } from '../storage/core/spaces/space-definition.ts';
+import type { IndexDefinition, IndexPart } from '../storage/core/spaces/space-definition.ts';
+import { chooseIndex } from './core/index-choice.ts';
+import { positionIn } from './core/index-ranges.ts';
 import type { KeyScope } from './key-scope.ts';
 import type { Row } from './row-decoder.ts';
 import type { SpaceLayout } from './space-layout.ts';
@@ -23,11 +36,32 @@ export interface LocalPlan
    * whoever supplies its rows applies them.
    */
   readonly filters?: readonly RowFilter[];
+  /** The plan to read instead. It has the same rows in the same order, so cursors still refer to this one. */
+  readonly substitute?: LocalPlan | undefined;
+  /** An index that would narrow the scan further, if the caller named it. */
+  readonly suggested?: IndexDefinition | undefined;
+}
+
+/** Lets the planner read another index than the one that orders the rows. */
+export interface IndexFreedom {
+  readonly engine: MemoryTransaction;
+  /** A count needs no order. A loop that may write would have to read a multikey index to its end before it begins. */
+  readonly use: 'rows' | 'count' | 'writing loop';
 }
 
 export interface LocalQuery extends OrderOptions {
   readonly after?: Row | undefined;
+  /** Without it, the plan reads exactly the index that orders its rows. */
+  readonly freedom?: IndexFreedom | undefined;
 }
+
+/** The iterator that finds the rows on the other side of a bound. */
+const OUTSIDE: Partial<Record<IteratorType, IteratorType>> = {
+  GT: 'LE',
+  GE: 'LT',
+  LT: 'GE',
+  LE: 'GT',
+};
 
 export function planScan(
   layout: SpaceLayout,
@@ -35,20 +69,81 @@ export function planScan(
   given: readonly Condition[],
   query: LocalQuery,
 ): LocalPlan {
-  const { order } = query;
+  const { order, freedom } = query;
   if (order !== undefined && !['asc', 'desc'].includes(order))
     throw invalid('order', `order must be "asc" or "desc", not "${order}".`);
   const isWholeKey = scope !== undefined && given.length === 0 && query.after === undefined;
   const own = isWholeKey ? wholeKey(layout, scope, query) : undefined;
   if (own !== undefined) return own;
   const plan = selectPlan(layout, scope, given, query);
-  const { index, after } = plan;
-  const { iterator, key, filters } =
-    scope === undefined ? plan : narrowRange(index, withOwnFilters(layout, scope, plan));
+  if (scope === undefined) return localPlan(plan, plan);
+  const { index } = plan;
+  const range = { index, ...narrowRange(index, withOwnFilters(layout, scope, plan)) };
+  const planned = localPlan(range, plan);
+  return freedom === undefined ? planned : withBestIndex(layout, planned, range, freedom);
+}
+
+function localPlan(
+  { index, iterator, key, filters }: IndexRange,
+  { after, order }: Pick<SelectPlan, 'after' | 'order'>,
+): LocalPlan {
   if (isMultikey(index) || filters.some(({ operator }) => operator === 'in'))
-    return { index, iterator, key, after, order: plan.order, judge: undefined, filters };
+    return { index, iterator, key, after, order, judge: undefined, filters };
   const judge = filters.length === 0 ? undefined : rowJudge(filters);
-  return { index, iterator, key, after, order: plan.order, judge };
+  return { index, iterator, key, after, order, judge };
+}
+
+function withBestIndex(
+  layout: SpaceLayout,
+  planned: LocalPlan,
+  range: IndexRange,
+  { engine, use }: IndexFreedom,
+): LocalPlan {
+  const { keyFields, bucketField = 0, stored } = layout;
+  const { definition } = stored;
+  const isCompared = ({ field }: IndexPart): boolean =>
+    !layout.fixedFields.includes(field) &&
+    range.filters.some(({ parts }) => parts.some((part) => part.field === field));
+  // Most scans already read their key's range, and have no filter that another index could serve.
+  const isKeyed = layout.keyedIndex(range.index.name) !== undefined;
+  const others = definition.indexes.filter(
+    (index) =>
+      index !== range.index &&
+      (!isKeyed || index.parts.some(isCompared)) &&
+      (index.type !== 'hash' || planned.after === undefined) &&
+      (use !== 'writing loop' || !isMultikey(index)),
+  );
+  if (others.length === 0) return planned;
+  const space = { primary: primaryOf(stored), keyFields, bucketField };
+  const { substitute, isInOrder, suggested } = chooseIndex(space, range, others, use !== 'count');
+  if (substitute === undefined) return { ...planned, suggested };
+  const before = planned.after ?? (isInOrder ? rowBefore(engine, layout.name, range) : undefined);
+  const after = before && positionIn(definition, substitute, before);
+  return { ...planned, suggested, substitute: localPlan(substitute, { ...planned, after }) };
+}
+
+/**
+ * Returns the row that precedes a range which starts at a bound. A substitute may have no part for that bound, but it
+ * can start after this row.
+ */
+function rowBefore(
+  engine: MemoryTransaction,
+  space: string,
+  range: IndexRange,
+): Uint8Array | undefined {
+  const { index, key } = range;
+  const iterator = OUTSIDE[range.iterator];
+  const prefix = fixedPrefix(index, range);
+  if (iterator === undefined || key.length !== prefix.length + 1) return undefined;
+  const compare = rowComparison(index.parts, prefix);
+  let row: Uint8Array | undefined;
+  engine.openScan(space, { index, iterator, key }).read(1, {
+    take: (bytes, start, size) => {
+      if (compare(bytes, start, MISSING) === 0) row = pooledCopy(bytes, start, start + size);
+      return false;
+    },
+  });
+  return row;
 }
 
 /** Plans a scan of all rows of the sharding key without the planner, if they form one range of the index. */

@@ -1,5 +1,6 @@
 /** Reads the rows of one space that match conditions, in batches. There is no default limit. */
 
+import type { SuggestedIndex } from '../contract/admin/function-stats.ts';
 import { judgement, type RowJudge } from '../crud/core/row-filters.ts';
 import type { ClusterError } from '../foundation/errors.ts';
 import { decodeRemembering } from '../net/core/msgpack/decode-remembering.ts';
@@ -23,6 +24,8 @@ export interface ScanSource {
   readonly decoder: RowDecoder;
   /** The likely value of the first field of the sharding key. */
   readonly key: unknown;
+  /** An index that would avoid rows which this scan skips. */
+  readonly suggestion?: SuggestedIndex | undefined;
 }
 
 /** One pass over the rows of a plan. It sees the rows as they were when it read its first batch. */
@@ -96,9 +99,12 @@ export class LocalScan implements RowSink {
   /** Reads one batch, and returns the size of the next. */
   #read(limit: number): number {
     this.#bytes = 0;
+    const takenBefore = this.#taken;
     const looked = this.#scan.read(limit, this);
-    if (this.#misfit !== undefined) throw this.#source.meter.fail(this.#misfit);
-    this.#source.meter.scanned(looked, this.#bytes);
+    const { meter, suggestion } = this.#source;
+    if (suggestion !== undefined) meter.skipped(looked - (this.#taken - takenBefore), suggestion);
+    if (this.#misfit !== undefined) throw meter.fail(this.#misfit);
+    meter.scanned(looked, this.#bytes);
     return Math.min(2 * limit, BATCH_ROWS);
   }
 }

@@ -24,7 +24,7 @@ import { REFERENCE_KEY } from '../storage/core/spaces/reference-spaces.ts';
 import type { CallMeter } from './call-meter.ts';
 import { isSameKey, showKey } from './core/call-key.ts';
 import { type KeyedCall, KeyScope } from './key-scope.ts';
-import { type LocalPlan, type LocalQuery, planScan } from './local-plan.ts';
+import { type IndexFreedom, type LocalPlan, type LocalQuery, planScan } from './local-plan.ts';
 import { LocalScan } from './local-scan.ts';
 import { openRows } from './ranged-rows.ts';
 import type { Row } from './row-decoder.ts';
@@ -147,7 +147,8 @@ class LocalSpace {
   pairs(conditions?: unknown, options: ScanOptions = {}): Iterable<Row> {
     this.#call.meter.beforeOperation();
     const first = firstOf(options);
-    const plan = this.#plan(this.#conditions(conditions), options);
+    const use = this.#call.mayWrite ? 'writing loop' : 'rows';
+    const plan = this.#plan(this.#conditions(conditions), options, use);
     // A range is stable only once its scan has begun, so the loop's writes would show in the later ranges of an `in`.
     if (plan.filters !== undefined && this.#call.mayWrite)
       return { [Symbol.iterator]: () => this.#scan(plan, first).all().values() };
@@ -166,6 +167,7 @@ class LocalSpace {
       index: start?.index ?? index,
       order,
       after: start?.after,
+      freedom: index === undefined ? { engine: this.#engine, use: 'rows' } : undefined,
     });
     const { rows, end } = this.#scan(plan, first + 1).page();
     if (end === undefined) return { rows, next: null };
@@ -188,7 +190,7 @@ class LocalSpace {
     const conditions = this.#conditions(given);
     if (conditions.length === 0 && (this.#scope ?? this.#slice) === undefined)
       return this.#engine.count(this.#layout.name);
-    return this.#scan(this.#plan(conditions, {})).count();
+    return this.#scan(this.#plan(conditions, {}, 'count')).count();
   }
 
   insert(row: Row): Row {
@@ -310,8 +312,18 @@ class LocalSpace {
     return this.#call.meter.fail(error);
   }
 
-  #plan(conditions: readonly Condition[], { index, order }: OrderOptions): LocalPlan {
-    return this.#storedPlan(conditions, { index: this.#index(index), order, after: undefined });
+  #plan(
+    conditions: readonly Condition[],
+    { index, order }: OrderOptions,
+    use: IndexFreedom['use'] = 'rows',
+  ): LocalPlan {
+    const freedom = index === undefined ? { engine: this.#engine, use } : undefined;
+    return this.#storedPlan(conditions, {
+      index: this.#index(index),
+      order,
+      after: undefined,
+      freedom,
+    });
   }
 
   #storedPlan(conditions: readonly Condition[], query: LocalQuery): LocalPlan {
@@ -328,11 +340,13 @@ class LocalSpace {
     }
   }
 
-  #scan(plan: LocalPlan, first?: number): LocalScan {
+  #scan(planned: LocalPlan, first?: number): LocalScan {
+    const plan = planned.substitute ?? planned;
     const { name: space, decoder } = this.#layout;
     const key = this.#scope?.call.key[0];
     const batches = this.#slice?.open(plan) ?? openRows(this.#engine, space, plan);
-    const source = { batches, meter: this.#call.meter, decoder, key };
+    const suggestion = planned.suggested && this.#layout.suggestionOf(planned.suggested);
+    const source = { batches, meter: this.#call.meter, decoder, key, suggestion };
     return new LocalScan(source, plan, first);
   }
 

@@ -3,6 +3,7 @@
  * different order, and may have additional fields.
  */
 
+import type { SuggestedIndex } from '../contract/admin/function-stats.ts';
 import type { CrudSpace } from '../crud/core/crud-space.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import { exactItem, isRemembered } from '../net/core/values/remembered.ts';
@@ -125,6 +126,12 @@ export class SpaceLayout {
   /** Returns the named index, or else the primary one, if the rows of each sharding key are exactly one range of it. */
   keyedIndex(name: string | undefined): KeyedIndex | undefined {
     return this.#keyedIndexes.get(name);
+  }
+
+  /** Returns the names by which this code can ask for a stored index, if it declares the index as it is stored. */
+  suggestionOf({ name }: IndexDefinition): SuggestedIndex | undefined {
+    const isUsable = this.view.hasIndexStoredAs(name) && !this.access.staleIndexes.includes(name);
+    return isUsable ? { space: this.name, index: this.view.declaredIndex(name) } : undefined;
   }
 
   /**

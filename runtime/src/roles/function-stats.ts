@@ -6,6 +6,7 @@ import {
   type InstanceFunctions,
   type NotableRun,
   SLOW_RUN_MS,
+  type SuggestedIndex,
 } from '../contract/admin/function-stats.ts';
 import type { Clock } from '../foundation/clock.ts';
 import { asClusterError } from '../net/internal-calls.ts';
@@ -44,13 +45,19 @@ export class FunctionCounters {
     this.#options = options;
   }
 
-  returned(elapsedMs: number, scannedRows: number): void {
+  returned(elapsedMs: number, scannedRows: number, suggestedIndex?: SuggestedIndex): void {
     this.#count(elapsedMs, scannedRows);
-    if (elapsedMs >= SLOW_RUN_MS) keep(this.slowRuns, this.#describe(elapsedMs, scannedRows));
+    if (elapsedMs >= SLOW_RUN_MS)
+      keep(this.slowRuns, this.#describe(elapsedMs, scannedRows, suggestedIndex));
   }
 
   /** Also logs an error with status 500, except that of a job, which is logged with the job's ID. */
-  threw(elapsedMs: number, scannedRows: number, thrown: unknown): void {
+  threw(
+    elapsedMs: number,
+    scannedRows: number,
+    thrown: unknown,
+    suggestedIndex?: SuggestedIndex,
+  ): void {
     this.#count(elapsedMs, scannedRows);
     const error = asClusterError(thrown);
     // Status 503 means that the call is repeated elsewhere or later, as when its bucket is moving.
@@ -60,7 +67,11 @@ export class FunctionCounters {
     if (!isFailure && elapsedMs < SLOW_RUN_MS) return;
     const isLogged = this.kind !== 'job' && isServerError(error);
     const reference = isLogged ? this.#options.failures.record({ fn: this.name }, thrown) : null;
-    const run = { ...this.#describe(elapsedMs, scannedRows), error: codeOf(thrown), reference };
+    const run = {
+      ...this.#describe(elapsedMs, scannedRows, suggestedIndex),
+      error: codeOf(thrown),
+      reference,
+    };
     if (isFailure) keep(this.failedRuns, run);
     if (elapsedMs >= SLOW_RUN_MS) keep(this.slowRuns, run);
   }
@@ -75,10 +86,11 @@ export class FunctionCounters {
     (this.buckets[at] as number)++;
   }
 
-  #describe(elapsedMs: number, scannedRows: number): NotableRun {
+  #describe(elapsedMs: number, scannedRows: number, suggestedIndex?: SuggestedIndex): NotableRun {
     const { name, kind } = this;
     const at = this.#options.clock.wallMs();
-    return { name, kind, at, elapsedMs, scannedRows, error: null, reference: null };
+    const run = { name, kind, at, elapsedMs, scannedRows, error: null, reference: null };
+    return suggestedIndex === undefined ? run : { ...run, suggestedIndex };
   }
 }
 

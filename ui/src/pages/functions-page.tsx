@@ -24,6 +24,7 @@ const RUN_COLUMNS = [
   'Instance',
   '>Duration',
   '>Scanned rows',
+  'Index to ask for',
   'Error',
   'Reference',
 ];
@@ -114,7 +115,8 @@ function Runs(props: {
 }
 
 function drawRun(run: ClusterFunctions['slow'][number]): ReactNode {
-  const { at, name, kind, instance, elapsedMs, scannedRows, error, reference } = run;
+  const { at, name, kind, instance, elapsedMs, scannedRows, suggestedIndex, error, reference } =
+    run;
   return (
     <tr key={`${instance} ${name} ${at} ${elapsedMs}`}>
       <td>{dateTime(at)}</td>
@@ -122,6 +124,15 @@ function drawRun(run: ClusterFunctions['slow'][number]): ReactNode {
       <td>{instance}</td>
       <td className="number">{duration(elapsedMs / 1000)}</td>
       <td className="number">{kind === 'rpc' ? NONE : count(scannedRows)}</td>
+      <td>
+        {suggestedIndex === undefined ? (
+          NONE
+        ) : (
+          <>
+            <code>{suggestedIndex.index}</code> of {suggestedIndex.space}
+          </>
+        )}
+      </td>
       <td>{error ?? NONE}</td>
       <td>{reference === null ? NONE : <code>{reference}</code>}</td>
     </tr>

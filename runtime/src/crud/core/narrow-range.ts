@@ -132,7 +132,8 @@ function equalPrefix(index: IndexDefinition, filters: readonly RowFilter[]): rea
   return prefix;
 }
 
-function equalValue(part: IndexPart, filters: readonly RowFilter[]): Value | undefined {
+/** Returns the value that an equality among the filters gives the part. */
+export function equalValue(part: IndexPart, filters: readonly RowFilter[]): Value | undefined {
   for (const { operator, parts, values } of filters) {
     if (operator !== '=') continue;
     const found = values.find((value, at) => fits(part, parts[at], value));

@@ -98,6 +98,23 @@ export function positionRow(
   return row as Readonly<Record<string, Value>>;
 }
 
+/** Returns the position at which the sort parts have these values. */
+export function positionOfValues(
+  definition: SpaceDefinition,
+  order: readonly IndexPart[],
+  values: readonly Value[],
+): Uint8Array {
+  let tuple: Value = [];
+  for (const [at, part] of order.entries()) {
+    const { steps, inItem } = pathOf(part);
+    const path = [part.field, ...steps, ...(inItem === undefined ? [] : [0, ...inItem])];
+    tuple = withValue(tuple, path, values[at] ?? null);
+  }
+  const writer = new MsgpackWriter();
+  encodeTuple(definition, tuple as Tuple, writer);
+  return writer.take();
+}
+
 /** Returns a copy of `into` with the value at the path, unless it already has one there. */
 function withValue(into: Value | undefined, path: readonly PathStep[], value: Value): Value {
   const [step, ...rest] = path;

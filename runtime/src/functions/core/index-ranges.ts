@@ -1,0 +1,110 @@
+/** Carries a scan over from one index to another: its range, its filters, and the position at which it starts. */
+import {
+  equalValue,
+  fixedPrefix,
+  isSamePlace,
+  narrowRange,
+  rangeFilters,
+} from '../../crud/core/narrow-range.ts';
+import { positionOfValues } from '../../crud/core/page-position.ts';
+import { keysIn, notNil, type RowFilter } from '../../crud/core/row-filters.ts';
+import type { IndexRange } from '../../crud/core/split-range.ts';
+import { decodeAs, exactKeys } from '../../net/core/msgpack/decode-exact.ts';
+import type { Tuple } from '../../net/core/values/values.ts';
+import { isMultikey, partValue } from '../../storage/core/spaces/index-paths.ts';
+import {
+  type IndexDefinition,
+  type IndexPart,
+  orderParts,
+  type SpaceDefinition,
+} from '../../storage/core/spaces/space-definition.ts';
+
+/** Returns filters that match exactly the rows of the range, in a scan of any index. The range must not be multikey. */
+export function filtersOfRange(range: IndexRange): readonly RowFilter[] {
+  const { index } = range;
+  const prefix = fixedPrefix(index, range);
+  const indexed = index.parts.filter(({ excludeNull }) => excludeNull).map(notNil);
+  return [...rangeFilters(index, range), ...range.filters, ...indexed].map((filter) => {
+    const { operator, parts, values } = filter;
+    // A bound repeats the prefix of its index, which another index need not share.
+    const isRepeated = (at: number): boolean =>
+      values[at] === prefix[at] && isSamePlace(index.parts[at], parts[at] as IndexPart);
+    let from = 0;
+    if (/^[<>]/.test(operator)) while (from < values.length - 1 && isRepeated(from)) from++;
+    return { ...filter, parts: parts.slice(from), values: values.slice(from), along: null };
+  });
+}
+
+/** Returns the range of the index with the rows that pass the filters, or undefined if the index may lack some. */
+export function rangeOfFilters(
+  index: IndexDefinition,
+  primary: IndexDefinition,
+  given: readonly RowFilter[],
+  isDownward: boolean,
+): IndexRange | undefined {
+  const filters = isMultikey(index) ? onEntries(index, given) : given;
+  if (filters === undefined) return undefined;
+  if (index.parts.some((part) => part.excludeNull && !rejectsNil(part, filters))) return undefined;
+  const whole = { iterator: isDownward ? 'LE' : 'GE', key: [], filters } as const;
+  const prefix = fixedPrefix(index, whole);
+  if (index.type === 'hash') {
+    const isLookup = prefix.length === index.parts.length && !prefix.includes(null);
+    return isLookup ? { index, iterator: 'EQ', key: prefix, filters } : undefined;
+  }
+  const range = narrowRange(index, whole);
+  // Behind its own parts, an index is ordered by the primary key. A bound on that is no key, but it can end the scan.
+  const rest = orderParts(index, primary).slice(prefix.length);
+  const ending = (filter: RowFilter): RowFilter =>
+    /^[<>]/.test(filter.operator) &&
+    filter.group === undefined &&
+    filter.parts.every((part, at) => isSamePlace(rest[at], part))
+      ? { ...filter, along: isDownward ? 'down' : 'up' }
+      : filter;
+  return { index, ...range, filters: range.filters.map(ending) };
+}
+
+/** Returns the position in `range` of a row of which only the parts that no equality fixes are known. */
+export function positionIn(space: SpaceDefinition, range: IndexRange, row: Uint8Array): Uint8Array {
+  const { index } = range;
+  const order = orderParts(index, space.indexes[0] as IndexDefinition);
+  const filters = [...rangeFilters(index, range), ...range.filters.filter(isOnEntry)];
+  const tuple = decodeAs(exactKeys, row) as Tuple;
+  const values = order.map((part) => {
+    const fixed = equalValue(part, filters);
+    return fixed === undefined ? partValue(tuple, part) : fixed;
+  });
+  return positionOfValues(space, order, values);
+}
+
+/** Applies one group of filters to the entries of a multikey index. Without one, a row with no items could match. */
+function onEntries(
+  index: IndexDefinition,
+  filters: readonly RowFilter[],
+): readonly RowFilter[] | undefined {
+  const isOnIndex = ({ operator, parts }: RowFilter): boolean =>
+    operator !== '!=' && parts.every((part) => index.parts.some((own) => isSamePlace(own, part)));
+  const chosen = filters.find(
+    ({ group }) =>
+      group !== undefined && filters.every((one) => one.group !== group || isOnIndex(one)),
+  );
+  return (
+    chosen &&
+    filters.map((one) => (one.group === chosen.group ? { ...one, group: undefined } : one))
+  );
+}
+
+function rejectsNil(part: IndexPart, filters: readonly RowFilter[]): boolean {
+  return filters.filter(isOnEntry).some((filter) => {
+    const { operator, parts, values } = filter;
+    const at = parts.findIndex((own) => isSamePlace(own, part));
+    if (operator === '=' || operator === 'in')
+      return at >= 0 && keysIn(filter).every((key) => (key[at] ?? null) !== null);
+    // Nil sorts before every other value.
+    if (at !== 0 || !operator.startsWith('>')) return false;
+    return values[0] !== null || (operator === '>' && values.length === 1);
+  });
+}
+
+function isOnEntry({ group }: RowFilter): boolean {
+  return group === undefined;
+}
