@@ -146,7 +146,7 @@ export function stringBytes(bytes: Uint8Array): Uint8Array {
 
 function dateTimeOf(value: DateTime): Scalar | undefined {
   const text = value.toString();
-  const isUsual = Math.abs(value.seconds) < USUAL_SECONDS && Math.abs(value.tzoffset) <= 24 * 60;
+  const isUsual = Math.abs(value.seconds) < USUAL_SECONDS && Math.abs(value.tzoffset) < 24 * 60;
   const read = isUsual ? value : DateTime.parse(text);
   const isExact =
     read?.compare(value) === 0 && read.tzoffset === value.tzoffset && value.tzindex === 0;

@@ -10,6 +10,7 @@ const ISO =
 /** The greatest distance from the Unix epoch, in seconds, that a JavaScript `Date` can represent. */
 const MAX_SECONDS = 8.64e12;
 const NANOSECONDS = 1_000_000_000;
+const DAY_MINUTES = 24 * 60;
 const INT16 = 0x7fff;
 const MONTH_DAYS = [31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31];
 /** A shared buffer. Creating a `DataView` of a new small array would move that array off the heap, which is slow. */
@@ -17,11 +18,14 @@ const scratch = new Uint8Array(16);
 const scratchView = new DataView(scratch.buffer);
 
 export interface Zone {
-  /** The offset from UTC in minutes, positive to the east. */
+  /** The offset from UTC in minutes, positive to the east. It must be less than 24 hours. */
   readonly tzoffset?: number;
   /** Tarantool's index of a named time zone, or 0 for none. */
   readonly tzindex?: number;
 }
+
+/** Like `DateTime.of`, but accepts every offset that can be encoded. Releases up to 0.4.0 stored impossible ones. */
+let withAnyOffset: (seconds: number, nanoseconds: number, zone: Zone) => DateTime | undefined;
 
 export class DateTime {
   /** Seconds since the Unix epoch, rounded down. */
@@ -38,15 +42,21 @@ export class DateTime {
     Object.freeze(this);
   }
 
+  static {
+    withAnyOffset = (seconds, nanoseconds, zone) => {
+      const { tzoffset = 0, tzindex = 0 } = zone;
+      const isValid =
+        isWithin(seconds, -MAX_SECONDS, MAX_SECONDS) &&
+        isWithin(nanoseconds, 0, NANOSECONDS - 1) &&
+        isWithin(tzoffset, -INT16, INT16) &&
+        isWithin(tzindex, 0, 0xffff);
+      return isValid ? new DateTime(seconds, nanoseconds, zone) : undefined;
+    };
+  }
+
   /** Creates a timestamp from seconds since the Unix epoch. Returns undefined if any argument is out of range. */
   static of(seconds: number, nanoseconds = 0, zone: Zone = {}): DateTime | undefined {
-    const { tzoffset = 0, tzindex = 0 } = zone;
-    const isValid =
-      isWithin(seconds, -MAX_SECONDS, MAX_SECONDS) &&
-      isWithin(nanoseconds, 0, NANOSECONDS - 1) &&
-      isWithin(tzoffset, -INT16, INT16) &&
-      isWithin(tzindex, 0, 0xffff);
-    return isValid ? new DateTime(seconds, nanoseconds, zone) : undefined;
+    return isOffset(zone.tzoffset ?? 0) ? withAnyOffset(seconds, nanoseconds, zone) : undefined;
   }
 
   /** Converts a `Date` to a timestamp in UTC. Throws if the date is invalid. */
@@ -67,8 +77,8 @@ export class DateTime {
     const [, year = '', month = '', day = '', hour = '00', minute = '00', second = '00'] = match;
     const [fraction = '', offset = 'Z'] = [match[7], match[8]];
     const milliseconds = millisecondsOf([year, month, day, hour, minute, second]);
-    if (milliseconds === undefined) return undefined;
     const tzoffset = offsetOf(offset);
+    if (milliseconds === undefined || tzoffset === undefined) return undefined;
     return DateTime.of(milliseconds / 1000 - tzoffset * 60, Number(fraction.padEnd(9, '0')), {
       tzoffset,
     });
@@ -82,8 +92,9 @@ export class DateTime {
 
   toString(): string {
     const local = new Date((this.seconds + this.tzoffset * 60) * 1000);
-    // At the limits of the range, the local time may not fit in a `Date`. UTC is shown then.
-    const isShown = !Number.isNaN(local.getTime());
+    // At the limits of the range, the local time may not fit in a `Date`. UTC is shown then, and also for an
+    // impossible offset, so that `parse` accepts the result.
+    const isShown = isOffset(this.tzoffset) && !Number.isNaN(local.getTime());
     const text = secondsText(isShown ? local : new Date(this.seconds * 1000));
     const { nanoseconds } = this;
     const fraction =
@@ -127,7 +138,7 @@ export class DateTime {
     const nanoseconds = this.nanoseconds + Math.round((duration - whole * 1000) * 1_000_000);
     const seconds = this.seconds + whole + Math.floor(nanoseconds / NANOSECONDS);
     // A named zone is dropped, because its offset may be another one at the new instant.
-    const value = DateTime.of(seconds, nanoseconds % NANOSECONDS, { tzoffset: this.tzoffset });
+    const value = withAnyOffset(seconds, nanoseconds % NANOSECONDS, { tzoffset: this.tzoffset });
     if (value !== undefined) return value;
     throw new RangeError(`${this.toString()} plus ${duration} ms is not a valid datetime.`);
   }
@@ -171,10 +182,16 @@ function isWithin(value: number, least: number, greatest: number): boolean {
   return Number.isInteger(value) && value >= least && value <= greatest;
 }
 
-function offsetOf(text: string): number {
+function isOffset(minutes: number): boolean {
+  return Math.abs(minutes) < DAY_MINUTES;
+}
+
+function offsetOf(text: string): number | undefined {
   if (text === 'Z' || text === 'z') return 0;
-  const minutes = Number(text.slice(1, 3)) * 60 + Number(text.slice(3).replace(':', ''));
-  return text.startsWith('-') ? -minutes : minutes;
+  const minutes = Number(text.slice(3).replace(':', ''));
+  if (minutes > 59) return undefined;
+  const size = Number(text.slice(1, 3)) * 60 + minutes;
+  return text.startsWith('-') ? -size : size;
 }
 
 function shownOffset(minutes: number): string {
@@ -225,7 +242,7 @@ export function dateTimeFromBytes(
   const view = scratchView;
   const seconds = Number(view.getBigInt64(0, true));
   if (length === 8) return DateTime.of(seconds);
-  return DateTime.of(seconds, view.getInt32(8, true), {
+  return withAnyOffset(seconds, view.getInt32(8, true), {
     tzoffset: view.getInt16(12, true),
     tzindex: view.getUint16(14, true),
   });

@@ -118,6 +118,22 @@ describe('DateTime', () => {
     );
   });
 
+  it('rejects an offset of more than 23 hours or 59 minutes', () => {
+    const offsetOf = (text: string): unknown => DateTime.parse(`2024-03-01T10:00${text}`)?.tzoffset;
+    assert.deepEqual(['+23:59', '-2359', '+14'].map(offsetOf), [1439, -1439, 840]);
+    for (const text of ['+24', '-24:00', '+00:60', '-0190'])
+      assert.equal(offsetOf(text), undefined, text);
+    for (const tzoffset of [1440, -1440]) assert.equal(DateTime.of(0, 0, { tzoffset }), undefined);
+  });
+
+  it('keeps an impossible offset that is stored, and prints its instant in UTC', () => {
+    const bytes = new Uint8Array(16);
+    new DataView(bytes.buffer).setInt16(12, 40 * 60, true);
+    const stored = dateTimeFromBytes(bytes, 0, 16)!;
+    assert.deepEqual(dateTimeBytes(stored), bytes);
+    assert.equal(String(stored.addMilliseconds(1000)), '1970-01-01T00:00:01Z');
+  });
+
   it('round-trips through its string, its bytes and, to the millisecond, a Date', () => {
     fc.assert(
       fc.property(anyDateTime, (value) => {
