@@ -31,6 +31,7 @@ const CSV_OPTIONS = [
   'null',
   'decimal',
   'dateOrder',
+  'century',
   'columns',
   'headerLine',
 ] as const;

@@ -16,6 +16,7 @@ const FILE_OPTIONS = [
   'quoting',
   'null',
   'dateOrder',
+  'century',
   'headerLine',
   'strict',
 ];
@@ -99,6 +100,11 @@ export function addTransferCommands(
       ).choices(['dmy', 'mdy', 'ymd']),
     )
     .option(
+      '--century <year>',
+      'CSV: the first of the 100 years that a two-digit year can mean, such as 2000 for 2000 to 2099, or 1950 for 1950 to 2049; such dates also need --date-order; default: reject two-digit years',
+      firstYear,
+    )
+    .option(
       '--header-line <number>',
       'CSV: the line number of the header; default: detected',
       lineNumber,
@@ -159,6 +165,13 @@ function lineNumber(text: string): number {
   throw new InvalidArgumentError('It must be a line number, starting at 1.');
 }
 
+function firstYear(text: string): string {
+  if (/^[12]\d{3}$/.test(text)) return text;
+  throw new InvalidArgumentError(
+    'It must be a year from 1000 to 2999, such as 2000 for 2000 to 2099.',
+  );
+}
+
 const IMPORT_EXAMPLES = `
 Without --buckets, a row is rejected if its bucket_id is not the bucket computed from its sharding key. Two kinds of
 rows skip this check and keep their bucket_id: rows from a sharded Tarantool with the same bucket count, and rows
@@ -172,6 +185,8 @@ Examples:
   tonearm import customer customers.csv --resume
   # Load the output of PostgreSQL's COPY, which has no header.
   tonearm import customer pg-copy.tsv --quoting backslash --columns id,name,email
+  # Load dates such as 31.01.26, whose years are from 2000 to 2099.
+  tonearm import order orders.csv --date-order dmy --century 2000
   # Load standard input into the space order, and overwrite rows that have the same key.
   zcat orders.jsonl.gz | tonearm import order - --on-conflict replace
   # Copy all spaces of a Cartridge cluster. The password of its user admin is that cluster's cookie.

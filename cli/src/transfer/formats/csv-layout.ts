@@ -28,6 +28,7 @@ import { detectQuoting } from './tsv-quoting.ts';
 export interface CsvOptions extends HeaderOptions {
   readonly decimal?: 'point' | 'comma' | undefined;
   readonly dateOrder?: DateOrder | undefined;
+  readonly century?: string | undefined;
   readonly null?: string | undefined;
 }
 
@@ -52,6 +53,10 @@ const recordedSchema = z.object({
   null: z.string().optional(),
   decimal: z.enum(decimalMarks).optional(),
   dateOrder: z.enum(dateOrders).optional(),
+  century: z
+    .string()
+    .regex(/^[12]\d{3}$/)
+    .optional(),
 });
 type Recorded = z.infer<typeof recordedSchema>;
 
@@ -127,19 +132,20 @@ class Detection {
     const quoting = this.#given('quoting') ?? (await this.#detectQuoting());
     const nullText = this.#given('null');
     const dateOrder = this.#given('dateOrder');
+    const century = this.#given('century');
     const dialect = {
       delimiter: header.delimiter,
       quoting: quoting.value,
       nullText: nullText?.value,
     };
     const mark = await this.#decimalMark(dialect);
-    const notation = { mark: mark.value, dateOrder: dateOrder?.value };
+    const notation = { mark: mark.value, dateOrder: dateOrder?.value, century: century?.value };
     if (this.#options.headerLine === undefined) this.#requireNoRowsAbove(dialect, notation);
     const settings = {
       ...this.#headerSettings(),
       quoting,
       ...(nullText && { null: nullText }),
-      ...this.#notationSettings(mark, dateOrder),
+      ...this.#notationSettings(mark, dateOrder, century),
     };
     return {
       header,
@@ -202,7 +208,7 @@ class Detection {
    * Returns the name of the error column for the file of rejected rows. It encodes the settings that are not the
    * defaults.
    */
-  #errorColumn(dialect: Dialect, { mark, dateOrder }: Notation): string {
+  #errorColumn(dialect: Dialect, { mark, dateOrder, century }: Notation): string {
     const isDefaultMark =
       mark === this.#defaultMark(dialect) && this.#options.columns === undefined;
     const recorded = Object.entries({
@@ -210,6 +216,7 @@ class Detection {
       null: dialect.nullText,
       decimal: isDefaultMark ? undefined : mark,
       dateOrder,
+      century,
     }).flatMap(([name, value]): [string, string][] => (value === undefined ? [] : [[name, value]]));
     const query = new URLSearchParams(recorded).toString();
     return query === '' ? ERROR_KEY : `${ERROR_KEY}?${query}`;
@@ -324,9 +331,16 @@ class Detection {
   #notationSettings(
     mark: Setting<DecimalMark>,
     dateOrder: Setting | undefined,
+    century: Setting | undefined,
   ): Record<string, Setting> {
     const dates: Record<string, Setting> = {
       dateOrder: dateOrder ?? { value: 'ymd', source: 'default' },
+      ...(century && {
+        century: {
+          ...century,
+          note: `two-digit years are ${century.value} to ${Number(century.value) + 99}`,
+        },
+      }),
       timeZone: { value: 'UTC', source: 'default', note: 'for times without an offset' },
     };
     return {

@@ -233,10 +233,27 @@ describe('reading CSV', () => {
     assert.match((await read('id,qty\n1,4.00638E+12\n')).rows.join(), /spreadsheet has rounded/);
   });
 
+  it('reads a two-digit year only if the century and the order are given', async () => {
+    const dates: readonly (readonly [string, CsvOptions, string])[] = [
+      ['03/04/05', {}, '--century'],
+      ['03/04/05', { dateOrder: 'dmy' }, '--century'],
+      ['03/04/05', { century: '2000' }, '--date-order'],
+      ['03/04/05', { century: '2000', dateOrder: 'dmy' }, '2005-04-03T00:00:00Z'],
+      ['3/4/05 1:30 PM', { century: '1900', dateOrder: 'mdy' }, '1905-03-04T13:30:00Z'],
+      ['03-04-05T06:07', { century: '2000', dateOrder: 'ymd' }, '2003-04-05T06:07:00Z'],
+      ['1.1.49', { century: '1950', dateOrder: 'dmy' }, '2049-01-01T00:00:00Z'],
+      ['1.1.50', { century: '1950', dateOrder: 'dmy' }, '1950-01-01T00:00:00Z'],
+      ['1.1.1850', { century: '2000', dateOrder: 'dmy' }, '1850-01-01T00:00:00Z'],
+    ];
+    for (const [text, options, expected] of dates)
+      assert.equal((await read(`id,at\n1,${text}\n`, options)).rows.join(), expected);
+  });
+
   it('gives rejected rows the meaning that they had in their file', async () => {
     const files: readonly (readonly [string | Buffer, CsvOptions & { encoding?: string }])[] = [
       ['id\tprice\tqty\n1\t2.400,50\t1\n2\t1.250\tbad\n', {}],
       ['id\tprice\ta\tqty\n1\t1.250\tC:\\temp\tbad\n', {}],
+      ['id,at,qty\n1,01/02/85,bad\n', { dateOrder: 'dmy', century: '1900' }],
       ['id;price;qty\n1;1.5;1\n2;1.250;bad\n', {}],
       ['id,price,qty\n1,1.5,1\n1,"1,5",1\n2,1.250,bad\n', {}],
       ['id;price;qty\n1;1.5;1\n2;1,5;bad\n3;1,459;bad\n', {}],

@@ -20,7 +20,7 @@ const BASE64 = /^[A-Za-z0-9+/]*={0,2}$/;
 /** Matches binary data in the hex format in which PostgreSQL writes `bytea` values. */
 const HEX = /^\\x(?:[0-9a-f]{2})*$/i;
 const LOCAL_DATE =
-  /^(\d{1,4})([./-])(\d{1,2})\2(\d{1,4})(?:,? +(\d{1,2})(:\d\d.*?)(?: ?([AP])M)?)?$/i;
+  /^(\d{1,4})([./-])(\d{1,2})\2(\d{1,4})(?:(?:,? +|T)(\d{1,2})(:\d\d.*?)(?: ?([AP])M)?)?$/i;
 const BOOLEANS = new Map([
   ...['true', 't', 'yes', 'y', '1'].map((word) => [word, true] as const),
   ...['false', 'f', 'no', 'n', '0'].map((word) => [word, false] as const),
@@ -33,6 +33,8 @@ export type DateOrder = (typeof dateOrders)[number];
 export interface Notation {
   readonly mark: DecimalMark;
   readonly dateOrder?: DateOrder | undefined;
+  /** The first of the 100 years that a two-digit year can mean, in four digits. */
+  readonly century?: string | undefined;
 }
 
 export const JSON_NOTATION: Notation = { mark: 'bare-point' };
@@ -58,10 +60,10 @@ const READERS: Partial<Record<FieldType, Reader>> = {
     const isBase64 = BASE64.test(text) && text.length % 4 !== 1;
     return isBase64 ? Buffer.from(text, 'base64') : fail('is not base64');
   },
-  datetime: (text, { dateOrder }) =>
+  datetime: (text, notation) =>
     DateTime.parse(text) ??
     DateTime.parse(
-      isoOrdered(text, dateOrder)
+      isoOrdered(text, notation)
         .replace(/ ?UTC$/, 'Z')
         .replace(/ (?=[+-]\d\d:?\d\d$)/, ''),
     ) ??
@@ -69,26 +71,39 @@ const READERS: Partial<Record<FieldType, Reader>> = {
 };
 
 /**
- * Rewrites a date such as `31.01.2026 9:30` in ISO 8601 order. The order of day and month must be given in `order`. It
- * is never guessed, even if one of the numbers is too large to be a month.
+ * Rewrites a date such as `31.01.2026 9:30` in ISO 8601 order. The order of day and month and the century must be given.
+ * They are never guessed, even if one of the numbers is too large to be a month.
  */
-function isoOrdered(text: string, order: DateOrder | undefined): string {
+function isoOrdered(text: string, notation: Notation): string {
   const [, first, , middle = '', last = '', hour, rest = '', half] = LOCAL_DATE.exec(text) ?? [];
   if (first === undefined) return text;
   const parts =
-    first.length === 4 ? [first, middle, last] : yearFirst([first, middle, last], order);
+    first.length === 4 ? [first, middle, last] : yearFirst([first, middle, last], notation);
   const date = parts.map((part) => part.padStart(2, '0')).join('-');
   return hour === undefined ? date : `${date}T${hourOf(Number(hour), half)}${rest}`;
 }
 
 function yearFirst(
-  [first, middle, year]: readonly [string, string, string],
-  order: DateOrder | undefined,
+  [first, middle, last]: readonly [string, string, string],
+  { dateOrder, century }: Notation,
 ): string[] {
-  if (year.length !== 4) fail('needs a year of four digits');
-  if (order === 'dmy') return [year, middle, first];
-  if (order === 'mdy') return [year, first, middle];
-  return fail('is not an ISO 8601 date; for CSV, give --date-order dmy or --date-order mdy');
+  if (last.length === 4 && dateOrder !== 'dmy' && dateOrder !== 'mdy')
+    fail('is not an ISO 8601 date; for CSV, give --date-order dmy or --date-order mdy');
+  const year = dateOrder === 'ymd' ? first : last;
+  const full = year.length === 4 ? year : fullYear(year, { dateOrder, century });
+  if (dateOrder === 'ymd') return [full, middle, last];
+  return dateOrder === 'dmy' ? [full, middle, first] : [full, first, middle];
+}
+
+function fullYear(year: string, { dateOrder, century }: Omit<Notation, 'mark'>): string {
+  if (year.length !== 2) fail('needs a year of four digits');
+  const missing = [
+    ...(century === undefined ? ['--century, such as --century 2000 for 2000 to 2099'] : []),
+    ...(dateOrder === undefined ? ['--date-order dmy, mdy or ymd'] : []),
+  ];
+  if (missing.length > 0) fail(`has a two-digit year; for CSV, give ${missing.join(', and ')}`);
+  const start = Number(century);
+  return String(start + ((Number(year) + 100 - (start % 100)) % 100));
 }
 
 /** Returns an hour in two-digit 24-hour form. `half` is `A` for AM, `P` for PM, or undefined for a 24-hour time. */
