@@ -6,9 +6,10 @@ import { readInput } from '../../functions/core/function-values.ts';
 import { encode } from '../../net/core/msgpack/encode.ts';
 import { DateTime } from '../../net/core/values/datetime.ts';
 import { Decimal, decimal } from '../../net/core/values/decimal.ts';
+import { fieldTypes } from '../../storage/core/spaces/field-types.ts';
 import { describeInput, fingerprintOf } from '../core/describe-input.ts';
 import { defineSpace } from './define-space.ts';
-import { rowToWrite } from './space-validator.ts';
+import { rowToWrite, rowValidator } from './space-validator.ts';
 import { bigIntegerSchema, binarySchema, dateTimeSchema, decimalSchema } from './value-schemas.ts';
 
 type Same<A, B> = [A, B] extends [B, A] ? true : false;
@@ -69,6 +70,36 @@ describe('the validator of a space', () => {
   it('does not let a write store JSON in place of a value', () => {
     const row = { id, price, history: ['1.50'] };
     assert.throws(() => rowToWrite(products, row), { code: 'TUPLE_INVALID', field: 'history[0]' });
+  });
+
+  it('encodes a row with a field of any type', () => {
+    const values = {
+      ...{ unsigned: 2n ** 63n, integer: -(2n ** 60n), number: 1.5, double: 2n ** 60n },
+      ...{ string: 'a', boolean: true, uuid: id, varbinary: Uint8Array.of(1), decimal: price },
+      ...{ datetime: DateTime.of(5), scalar: price, array: [price], map: { price }, any: null },
+    };
+    for (const type of fieldTypes) {
+      const item = typeof values[type] === 'bigint' ? 1 : values[type];
+      const fields = {
+        id: { type: 'uuid', schema: z.uuid() },
+        whole: { type, isBigint: true },
+        list: { type: 'array', of: type, default: [] },
+        nested: { type: 'map', schema: z.object({ price: decimalSchema }) },
+        price: { type: 'decimal', schema: positive },
+      } as const;
+      const all = rowValidator({ name: 'all', fields });
+      const row = { id, whole: values[type], list: [item], nested: { price }, price };
+      assert.deepEqual(z.encode(all, row), row, type);
+      assert.equal(z.safeEncode(all, { ...row, nested: { price: true } }).success, false);
+    }
+  });
+
+  it('describes a decimal as release 0.4.0 does, so that no call waits during a rollout', () => {
+    const parts = [
+      { type: 'opaque', name: 'transform', parts: [] },
+      { type: 'opaque', name: 'decimal', parts: [], rules: ['custom'] },
+    ];
+    assert.deepEqual(describeInput(decimalSchema), { type: 'opaque', name: 'pipe', parts });
   });
 
   it('can be narrowed and extended', () => {

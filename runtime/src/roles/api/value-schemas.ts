@@ -18,6 +18,17 @@ interface JsonForm<Value> {
   readonly jsonSchema: object;
 }
 
+/**
+ * A transform that `z.encode` skips, because a value is a valid input as it is. A codec would do the same, but would
+ * change the description by which two versions of an application compare their inputs.
+ */
+const Reader = z.core.$constructor<z.ZodTransform>('Reader', (reader, def) => {
+  z.ZodTransform.init(reader, def);
+  const parse = reader._zod.parse.bind(reader._zod);
+  reader._zod.parse = (payload, context) =>
+    context.direction === 'backward' ? payload : parse(payload, context);
+});
+
 function schemaOf<Value, Json>(form: JsonForm<Value>): z.ZodType<Value, Value | Json> {
   const { valueType, read, isValue, expected, jsonSchema } = form;
   const value = z.custom<Value>(isValue, {
@@ -26,8 +37,10 @@ function schemaOf<Value, Json>(form: JsonForm<Value>): z.ZodType<Value, Value | 
   });
   // Unlike `meta`, this hook also works where `z.toJSONSchema` is told to reject custom schemas.
   value._zod.toJSONSchema = () => structuredClone(jsonSchema);
-  const schema = z.preprocess((given) => (isValue(given) ? given : (read(given) ?? given)), value);
-  return asPlain(schema as z.ZodType<Value> as z.ZodType<Value, Value | Json>);
+  const transform = (given: unknown): unknown => (isValue(given) ? given : (read(given) ?? given));
+  const reader = new Reader({ type: 'transform', transform });
+  const schema = new z.ZodPreprocess({ type: 'pipe', in: reader, out: value });
+  return asPlain(schema as z.ZodType as z.ZodType<Value, Value | Json>);
 }
 
 /** A decimal has at most 38 digits. The limit keeps a huge string from being converted to a bigint. */
