@@ -11,7 +11,7 @@ import type {
   FunctionsOf,
   RoleWithFunctions,
 } from '../roles/api/function-client.ts';
-import { type TypedSpace, typedSpace } from '../roles/api/typed-space.ts';
+import { type TypedSpace, type TypedSpaceOptions, typedSpace } from '../roles/api/typed-space.ts';
 import type { DeclaredRows } from '../streams/declared-events.ts';
 import type { CallOptions, Calls } from './calls.ts';
 import { type ClientJob, ClientJobs } from './client-jobs.ts';
@@ -64,8 +64,8 @@ export class Client implements AsyncDisposable {
   }
 
   /** Returns the operations on a space, typed by its declaration. */
-  space<S extends DefinedSpace>(space: S): ClientSpace<S> {
-    return typedSpace(this.#crud, space);
+  space<S extends DefinedSpace>(space: S, options?: TypedSpaceOptions): ClientSpace<S> {
+    return typedSpace(this.#crud, space, options);
   }
 
   /**

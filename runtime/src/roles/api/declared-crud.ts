@@ -1,6 +1,6 @@
 /**
  * Wraps crud for a declared space. It validates written rows and fills in their defaults, translates declared names to
- * stored ones, and returns rows exactly as they are declared.
+ * stored ones, and returns rows exactly as they are declared, unless `keepUndeclared` is set.
  *
  * A role's router checks the declaration against the schema that each request is built for (`SchemaGuard`), so a write
  * to a space that does not fit is never sent. A client has no schema, and relies on the checks of rows and errors here.
@@ -34,8 +34,12 @@ export interface DeclaredCrud extends Crud {
  */
 const storedRows = new WeakMap<object, CrudRow>();
 
-export function withDeclaration(crud: Crud, space: DeclaredSpace): DeclaredCrud {
-  const calls = new DeclaredCalls(space, crud);
+export function withDeclaration(
+  crud: Crud,
+  space: DeclaredSpace,
+  keepUndeclared = false,
+): DeclaredCrud {
+  const calls = new DeclaredCalls(space, crud, keepUndeclared);
   return { ...crud, ...writes(crud, calls), ...reads(crud, calls) } as DeclaredCrud;
 }
 
@@ -161,9 +165,11 @@ class DeclaredCalls {
   readonly view: RowView;
   readonly #space: DeclaredSpace;
   readonly #crud: Crud;
+  readonly #keepUndeclared: boolean;
   readonly #defaults: { readonly guard: SchemaGuard };
 
-  constructor(space: DeclaredSpace, crud: Crud) {
+  constructor(space: DeclaredSpace, crud: Crud, keepUndeclared: boolean) {
+    this.#keepUndeclared = keepUndeclared;
     this.#crud = crud;
     const view = RowView.of(space);
     this.view = view;
@@ -215,8 +221,11 @@ class DeclaredCalls {
   }
 
   shown(stored: CrudRow | undefined, options: Options | undefined): CrudRow | undefined {
+    if (stored === undefined) return undefined;
     try {
-      return stored && this.view.fromStored(stored, options?.fields == null ? 'whole' : 'part');
+      const row = this.view.fromStored(stored, options?.fields == null ? 'whole' : 'part');
+      if (this.#keepUndeclared) this.view.addUndeclared(stored, row);
+      return row;
     } catch (error) {
       suspects.set(this.#crud, (suspects.get(this.#crud) ?? new WeakSet()).add(this.view));
       throw error;

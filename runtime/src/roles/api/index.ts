@@ -96,7 +96,7 @@ export type {
 export type { FormatOf, IndexListOf } from './space-declaration.ts';
 export type { ReadTransaction, SpaceReader, SpaceWriter, Transaction } from './transaction.ts';
 export type { RoleClient, RoleConfig, RoleTypes, Services } from './typed-role.ts';
-export type { TypedSpace } from './typed-space.ts';
+export type { TypedSpace, TypedSpaceOptions } from './typed-space.ts';
 export {
   bigIntegerSchema,
   binarySchema,

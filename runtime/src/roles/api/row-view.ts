@@ -239,6 +239,13 @@ export class RowView {
     return row;
   }
 
+  /** Adds the stored fields that the declaration does not mention to a result of `fromStored`. */
+  addUndeclared(stored: Row, row: Record<string, unknown>): void {
+    for (const name of Object.keys(stored))
+      if (name !== BUCKET_ID && !this.#byStored.has(name) && !this.#byName.has(name))
+        copyField(stored, name, row, name);
+  }
+
   hasUndeclared(stored: Row): boolean {
     for (const name in stored) if (name !== BUCKET_ID && !this.#byStored.has(name)) return true;
     return false;

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { Crud } from './crud.ts';
 import { defineSpace } from './define-space.ts';
-import { typedSpace } from './typed-space.ts';
+import { typedSpace, withSpaces } from './typed-space.ts';
 
 const employees = defineSpace({
   name: 'employee',
@@ -35,6 +35,28 @@ describe('typedSpace', () => {
     assert.deepEqual(await staff.len({ timeoutMs: 5 }), ['len', 'employee', { timeoutMs: 5 }]);
     const operations = Object.keys(staff);
     assert.equal(operations.length, 19);
+  });
+
+  it('returns undeclared fields only with keepUndeclared', async () => {
+    const notes = defineSpace({
+      name: 'note',
+      fields: {
+        id: 'string',
+        body: { type: 'string', storedAs: 'text' },
+        old: { type: 'string', default: '', isRetired: true },
+      },
+      primaryKey: ['id'],
+      shardingKey: ['id'],
+    });
+    const stored = { bucket_id: 7, id: 'a', text: 'hi', old: '', body: 'other', stars: 3 };
+    const one = async () => stored;
+    const crud = withSpaces({ get: one, replace: one, select: async () => [stored] } as never);
+    assert.deepEqual(await crud.space(notes).get('a'), { id: 'a', body: 'hi' });
+    const keeping = crud.space(notes, { keepUndeclared: true });
+    const row = { id: 'a', body: 'hi', stars: 3 };
+    assert.deepEqual(await keeping.get('a'), row);
+    assert.deepEqual(await keeping.replace(row), row);
+    assert.deepEqual(await keeping.select(), [row]);
   });
 
   it('narrows the row type to the requested fields', () => {

@@ -115,9 +115,14 @@ export interface TypedSpace<S extends DefinedSpace, More = unknown> {
   ): Promise<CrudPlan>;
 }
 
+export interface TypedSpaceOptions {
+  /** Returned rows also have the stored fields that the declaration omits, although their type does not. Default: false. */
+  readonly keepUndeclared?: boolean | undefined;
+}
+
 export interface TypedSpaces {
   /** Returns typed operations for a space that was declared with `defineSpace`. */
-  space<S extends DefinedSpace>(space: S): TypedSpace<S>;
+  space<S extends DefinedSpace>(space: S, options?: TypedSpaceOptions): TypedSpace<S>;
 }
 
 const operations = [
@@ -132,9 +137,12 @@ type Run = (space: string, ...args: readonly unknown[]) => unknown;
 export function typedSpace<S extends DefinedSpace, More>(
   crud: Crud,
   space: S,
+  settings?: TypedSpaceOptions,
 ): TypedSpace<S, More> {
   const { name } = space;
-  const declared = isDeclaredSpace(space) ? withDeclaration(crud, space) : undefined;
+  const declared = isDeclaredSpace(space)
+    ? withDeclaration(crud, space, settings?.keepUndeclared === true)
+    : undefined;
   const checked = declared ?? crud;
   const all = checked as unknown as Readonly<Record<keyof Crud, Run>>;
   const bound = operations.map((operation) => {
@@ -150,5 +158,5 @@ export function typedSpace<S extends DefinedSpace, More>(
 
 /** Builds `context.crud` by adding the `space` method. */
 export function withSpaces(crud: Crud): Crud & TypedSpaces {
-  return { ...crud, space: (space) => typedSpace(crud, space) };
+  return { ...crud, space: (space, options) => typedSpace(crud, space, options) };
 }
