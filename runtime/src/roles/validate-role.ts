@@ -6,6 +6,7 @@
 import { withIncludes } from '../config/core/file-includes.ts';
 import type { Sections } from '../contract/cluster-config.ts';
 import type { Json } from '../contract/json.ts';
+import { isolateDefaults } from '../contract/parsing/isolate-defaults.ts';
 import type { Refusal } from '../contract/two-phase.ts';
 import { within } from '../foundation/async/within.ts';
 import type { Clock } from '../foundation/clock.ts';
@@ -41,7 +42,9 @@ function nameOf({ name, section = name }: RoleDefinition): string {
 
 export function parseSection(role: RoleDefinition, sections: Sections): unknown {
   const section = sectionOf(role, sections);
-  return role.config === undefined ? section : role.config.parse(section);
+  if (role.config === undefined) return section;
+  isolateDefaults(role.config);
+  return role.config.parse(section);
 }
 
 export async function validateRole(

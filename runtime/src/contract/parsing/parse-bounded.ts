@@ -7,6 +7,8 @@
  * during `parseBounded`, so the application's own calls of its schemas still get every issue.
  */
 import type { z } from 'zod';
+import { isolateDefaults } from './isolate-defaults.ts';
+import { schemaVisitor } from './schema-visitor.ts';
 
 type Schema = z.core.$ZodType;
 type Issue = z.core.$ZodRawIssue;
@@ -16,34 +18,21 @@ const COLLECTIONS: ReadonlySet<string> = new Set(['array', 'record', 'tuple', 'm
 const BOUNDED = { isBounded: true } as z.core.ParseContext<z.core.$ZodIssue>;
 const ENOUGH = new Error('The collection has enough issues.');
 
-const prepared = new WeakSet<object>();
+const prepare = schemaVisitor((schema) => {
+  const { def } = schema._zod;
+  const { catchall } = def as Partial<Pick<z.core.$ZodObjectDef, 'catchall'>>;
+  if (COLLECTIONS.has(def.type) || catchall !== undefined) bound(schema);
+});
 
-/** Like `schema.safeParse`, with the same first issue. `parser` may be a compiled form of `schema`. */
+/** Like `schema.safeParse`, with the same first issue and with copies of the defaults. `parser` may be a compiled form of `schema`. */
 export function parseBounded<T>(
   schema: z.ZodType<T>,
   value: unknown,
   parser: z.ZodType<T> = schema,
 ): z.ZodSafeParseResult<T> {
   prepare(schema);
+  isolateDefaults(schema);
   return parser.safeParse(value, BOUNDED);
-}
-
-function prepare(schema: Schema): void {
-  if (prepared.has(schema) || !isSchema(schema)) return;
-  prepared.add(schema);
-  const { def, innerType } = schema._zod as z.core.$ZodLazy['_zod'];
-  const { shape = {}, catchall } = def as Partial<Pick<z.core.$ZodObjectDef, 'shape' | 'catchall'>>;
-  if (COLLECTIONS.has(def.type) || catchall !== undefined) bound(schema);
-  // A default is skipped, because reading it calls the application's function.
-  const parts = Object.keys(def).flatMap((key): unknown =>
-    key === 'defaultValue' ? [] : Reflect.get(def, key),
-  );
-  for (const part of [innerType, ...parts, ...Object.values(shape)])
-    if (isSchema(part)) prepare(part);
-}
-
-function isSchema(value: unknown): value is Schema {
-  return typeof (value as Partial<Schema> | null | undefined)?._zod?.run === 'function';
 }
 
 function bound({ _zod: internals }: Schema): void {

@@ -112,7 +112,7 @@ export function readInput(schema: z.ZodType | undefined, bytes: Uint8Array): unk
     throw new ClusterError('REQUEST_INVALID', { field: 'input', message });
   }
   // An omitted input arrives as nil, so the schema is first tried with `undefined`.
-  const missing = given === null ? schema.safeParse(undefined) : undefined;
+  const missing = given === null ? parseBounded(schema, undefined) : undefined;
   const parsed =
     missing?.success === true ? missing : parseBounded(schema, given, compiledIfPlain(schema));
   if (parsed.success) return parsed.data;

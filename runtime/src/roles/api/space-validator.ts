@@ -4,6 +4,7 @@
  */
 import { z } from 'zod';
 import { compiledIfPlain } from '../../contract/parsing/plain-schemas.ts';
+import { copyData } from '../../foundation/copy-data.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import { DateTime } from '../../net/core/values/datetime.ts';
 import { Decimal } from '../../net/core/values/decimal.ts';
@@ -160,7 +161,7 @@ export function withDefaults(space: Declared, row: Row): Row {
     // any nested keys that a newer version of the application has added.
     if (value === undefined) {
       filled ??= { ...(row as Record<string, Value>) };
-      setKey(filled, name, parseField(space, name, schema, undefined) as Value);
+      setKey(filled, name, copyData(parseField(space, name, schema, undefined)) as Value);
     } else if (isNarrowed) parseField(space, name, schema, value);
   }
   if (filled !== undefined) rememberCopy(row, filled);
