@@ -7,11 +7,6 @@ import { askForTerms } from './core/versions/other-version.ts';
 import type { RowTerms, SpaceRows } from './core/versions/row-terms.ts';
 import type { CallerRows } from './core/versions/translate-rows.ts';
 
-export interface OwnRows extends RowTerms {
-  /** The fingerprint of the calls from this version. */
-  readonly fingerprint: string | undefined;
-}
-
 export interface Caller extends CallerRows {
   /** Whether any space has other rows than on this storage. */
   readonly hasOtherRows: boolean;
@@ -24,8 +19,9 @@ export class CallerVersions {
   readonly #fingerprint: string | undefined;
   readonly #others = new Map<string, Caller>();
 
-  constructor(own: OwnRows) {
-    this.#fingerprint = own.fingerprint;
+  /** `fingerprint` is that of the calls from this version. */
+  constructor(own: RowTerms, fingerprint?: string) {
+    this.#fingerprint = fingerprint;
     this.own = callerOf(own, own.spaces, false);
   }
 
@@ -48,11 +44,20 @@ export class CallerVersions {
   }
 }
 
-function callerOf(
-  { keys, output }: RowTerms,
-  spaces: readonly SpaceRows[],
-  hasOtherRows: boolean,
-): Caller {
+function callerOf(terms: RowTerms, spaces: readonly SpaceRows[], hasOtherRows: boolean): Caller {
   const byName = new Map(spaces.map((rows) => [rows.space, rows]));
-  return { spaces: byName, keys: new Set(keys), output, hasOtherRows };
+  let keys: ReadonlySet<string> | undefined;
+  // Reading this version's own keys loads the parser, which most instances never need.
+  return {
+    spaces: byName,
+    output: terms.output,
+    hasOtherRows,
+    get keys() {
+      keys ??= new Set(terms.keys);
+      return keys;
+    },
+    get literals() {
+      return terms.literals ?? [];
+    },
+  };
 }

@@ -6,6 +6,8 @@ import { RowView } from '../roles/api/row-view.ts';
 import { fingerprintOf } from '../roles/core/describe-input.ts';
 import { ownVersionOf } from './core/versions/describe-function.ts';
 import type { RowTerms, SpaceRows } from './core/versions/row-terms.ts';
+import { sourceOf } from './core/versions/source/parse-callback.ts';
+import { readRun } from './core/versions/source/read-run.ts';
 
 const known = new WeakMap<DefinedSpace, SpaceRows>();
 
@@ -39,17 +41,30 @@ export function describeSpaceRows(space: DefinedSpace): SpaceRows {
 
 /** A function may open the spaces of any role. Those of its own role come last, and win if a name is repeated. */
 export function describeRows(definition: AnyFunction, roles: Iterable<RoleDefinition>): RowTerms {
-  const { keys = [], output } = ownVersionOf(definition);
+  const { output } = ownVersionOf(definition);
   const rank = ({ functions = {} }: RoleDefinition): number =>
     Number(Object.values(functions).includes(definition));
   const spaces = [...roles]
     .sort((one, other) => rank(one) - rank(other))
     .flatMap(({ spaces: own = [] }) => own.map(describeSpaceRows));
-  return { spaces, keys, output };
+  // The source is parsed only when another version asks for the terms.
+  return {
+    spaces,
+    output,
+    get keys() {
+      return readRun(definition.run).keys;
+    },
+    get literals() {
+      return readRun(definition.run).literals;
+    },
+  };
 }
 
 /** Returns the fingerprint that a call carries: that of its function, followed by that of its `RowTerms`. */
-export function callFingerprintOf(definition: AnyFunction, { spaces, keys }: RowTerms): string {
-  const rows = fingerprintOf([spaces.map(({ fingerprint }) => fingerprint).sort(), keys]);
+export function callFingerprintOf(definition: AnyFunction, { spaces }: RowTerms): string {
+  const rows = fingerprintOf([
+    spaces.map(({ fingerprint }) => fingerprint).sort(),
+    sourceOf(definition.run),
+  ]);
   return ownVersionOf(definition).fingerprint + rows;
 }

@@ -150,7 +150,7 @@ export class FunctionStorage {
     return (_context, given: unknown) => {
       const request = mutationRequestSchema.safeParse(given).data ?? absent();
       const slot = this.receipts.slotOf(fn, request);
-      const none = { fingerprint: undefined, spaces: [], keys: [], output: null };
+      const none = { spaces: [], keys: [], output: null };
       const caller = (): CallerRows => new CallerVersions(none).of(request);
       const find: Work = (rows) => {
         const earlier = Receipts.exist(rows) ? this.#earlier(rows, slot) : undefined;
@@ -240,7 +240,7 @@ export class FunctionStorage {
 
   #callersOf(definition: AnyFunction): CallerVersions {
     const rows = describeRows(definition, this.#options.roles());
-    return new CallerVersions({ ...rows, fingerprint: callFingerprintOf(definition, rows) });
+    return new CallerVersions(rows, callFingerprintOf(definition, rows));
   }
 
   #serve(called: Target, callers: CallerVersions, given: unknown): Promise<unknown> {
@@ -249,7 +249,11 @@ export class FunctionStorage {
       const mutation: MutationRequest = mutationRequestSchema.parse(given);
       if ((given as MutationRequest).awaitsJobs === true) mutation.awaitsJobs = true;
       const target = forCaller(called, callers, mutation, mutation.isIdempotencyKey);
-      return this.commitOnce(target, mutation, (engine) => this.runIn(target, mutation, engine));
+      const run = (engine: MemoryTransaction): Uint8Array => this.runIn(target, mutation, engine);
+      return (
+        target.rows?.serve(() => this.commitOnce(target, mutation, run)) ??
+        this.commitOnce(target, mutation, run)
+      );
     }
     const storage = this.#options.storage();
     if (kind === 'query') {
@@ -261,11 +265,13 @@ export class FunctionStorage {
         reader.markQueried();
         return result;
       };
-      return storage.read(read, options);
+      return target.rows?.serve(() => storage.read(read, options)) ?? storage.read(read, options);
     }
     const request = queryAllRequestSchema.parse(given);
     const target = forCaller(called, callers, request, false);
-    return storage.read((reader) => this.#readPart(target, request, reader));
+    const read = (): Promise<unknown> =>
+      storage.read((reader) => this.#readPart(target, request, reader));
+    return target.rows?.serve(read) ?? read();
   }
 
   #readPart(target: Target, request: QueryAllRequest, reader: MemoryTransaction): unknown {
@@ -363,9 +369,9 @@ export class FunctionStorage {
     earlier: Outcome,
     { fn, caller }: { readonly fn: string; readonly caller: () => CallerRows },
   ): Outcome {
-    const note = earlier[0] ? this.receipts.rowNoteOf(transaction, slot) : undefined;
-    if (note === undefined) return earlier;
-    const result = replayRows(fn, { result: earlier[1], note }, caller());
+    if (!earlier[0]) return earlier;
+    const note = this.receipts.rowNoteOf(transaction, slot);
+    const result = replayRows(fn, earlier[1], note, caller());
     if (result instanceof ClusterError) return failure(errorToSend(result));
     return earlier[2] === undefined ? [true, result] : [true, result, earlier[2]];
   }
@@ -389,6 +395,7 @@ export class FunctionStorage {
       counters?.returned(meter.elapsedMs, meter.scannedRows, meter.suggestedIndex);
       return result;
     } catch (error) {
+      keepDoubt(target, error);
       const elapsedMs = budgets.clock.monotonicMs() - startedMs;
       counters?.threw(elapsedMs, meter.scannedRows, error, meter.suggestedIndex);
       throw error;
@@ -415,14 +422,13 @@ export class FunctionStorage {
     const keyed = { fn, key: request.key, bucketId: request.bucketId, user: request.user };
     requireSameKey(target, input, request);
     const mayWrite = definition.kind === 'mutation';
-    const open = openTransaction(engine, { fn, keyed, mayWrite, meter, buckets: undefined });
-    const tx = rows?.watch(open, engine, request.bucketId) ?? open;
+    const call = { fn, keyed, mayWrite, meter, buckets: undefined };
+    const tx = rows?.open(engine, call) ?? openTransaction(engine, call);
     const jobs = mayWrite ? this.#options.jobs?.() : undefined;
     if (jobs !== undefined) addJobs(tx, jobs, engine, { call: keyed, meter });
     const result = definition.run(tx, input, this.#contextOf(target, request.user));
     refuseThenable(result);
-    const own = encodeResult(definition.output, result);
-    const encoded = rows?.translate(own) ?? own;
+    const encoded = rows?.encode(result) ?? encodeResult(definition.output, result);
     if (terms !== undefined) requireFit(fn, terms, encoded);
     return encoded;
   }
@@ -435,8 +441,9 @@ export class FunctionStorage {
   ): Uint8Array {
     const { fn, definition, rows } = target;
     const call = { fn, keyed: undefined, mayWrite: false, meter, buckets: slice?.buckets };
-    const plain = openTransaction(engine, call);
-    const open = (rows?.watch(plain, engine) ?? plain) as (space: DefinedSpace) => unknown;
+    const open = (rows?.open(engine, call) ?? openTransaction(engine, call)) as (
+      space: DefinedSpace,
+    ) => unknown;
     const tx = (space: DefinedSpace): unknown => {
       const local = open(space);
       opened.add(space);
@@ -447,8 +454,7 @@ export class FunctionStorage {
     const part = slice === undefined ? run() : slice.run(meter, run);
     refuseThenable(part);
     // A part is not validated, because the output schema describes the merged result.
-    const encoded = encodeResult(undefined, part);
-    return rows?.translate(encoded) ?? encoded;
+    return rows?.encode(part) ?? encodeResult(undefined, part);
   }
 
   #contextOf({ context, section }: Target, user: string): FunctionContext {
@@ -475,6 +481,13 @@ function forCaller(
   if (!caller.hasOtherRows && !isNoted) return target;
   const rows = new ReturnedRows({ fn, definition, own: callers.own, caller, isNoted });
   return { ...target, rows };
+}
+
+/** Throws the wait of a run that asks for marks, or has failed with them. Neither is the function's own failure. */
+function keepDoubt({ rows }: Target, error: unknown): void {
+  const doubt = rows?.doubt;
+  if (doubt === undefined) return;
+  if (error === doubt || !(isOfTheStorage(error) || isBudgetExceeded(error))) throw doubt;
 }
 
 /**

@@ -8,7 +8,7 @@ import type { Tuple } from '../net/core/values/values.ts';
 import type { RowSink, StableScan } from '../storage/core/memory/stable-scan.ts';
 import type { CallMeter } from './call-meter.ts';
 import type { LocalPlan } from './local-plan.ts';
-import type { Row, RowDecoder } from './row-decoder.ts';
+import type { Row, RowReader } from './row-decoder.ts';
 
 /** Batches double up to this many rows. */
 const BATCH_ROWS = 256;
@@ -21,7 +21,7 @@ export type RowBatches = Pick<StableScan, 'isOver' | 'read'>;
 export interface ScanSource {
   readonly batches: RowBatches;
   readonly meter: CallMeter;
-  readonly decoder: RowDecoder;
+  readonly decoder: RowReader;
   /** The likely value of the first field of the sharding key. */
   readonly key: unknown;
   /** An index that would avoid rows which this scan skips. */

@@ -27,7 +27,7 @@ import { type KeyedCall, KeyScope } from './key-scope.ts';
 import { type IndexFreedom, type LocalPlan, type LocalQuery, planScan } from './local-plan.ts';
 import { LocalScan } from './local-scan.ts';
 import { openRows } from './ranged-rows.ts';
-import type { Row } from './row-decoder.ts';
+import type { Row, RowReader } from './row-decoder.ts';
 import { SliceScope } from './slice-scope.ts';
 import { SpaceLayout } from './space-layout.ts';
 
@@ -42,6 +42,8 @@ export interface RunningCall {
   readonly buckets?: readonly number[] | undefined;
   /** Whether a query over all keys has asked for the whole copy of a reference space. */
   readonly scansCopy?: true;
+  /** Replaces the decoders, if the call has to know which objects are rows. */
+  readonly readerOf?: ((layout: SpaceLayout) => RowReader) | undefined;
 }
 
 /** Stores what a mutation enqueues and cancels. */
@@ -85,6 +87,7 @@ class LocalSpace {
   readonly #engine: MemoryTransaction;
   readonly #call: RunningCall;
   readonly #layout: SpaceLayout;
+  readonly #decoder: RowReader;
   /**
    * Confines access to the call's sharding key. It is undefined where all rows may be read: in a query over all keys,
    * and in a space that is not sharded.
@@ -96,6 +99,7 @@ class LocalSpace {
     this.#engine = engine;
     this.#call = call;
     this.#layout = SpaceLayout.of(engine, space);
+    this.#decoder = call.readerOf?.(this.#layout) ?? this.#layout.decoder;
     const refusal = this.#layout.refusal(engine);
     if (refusal !== undefined) throw call.meter.fail(refusal);
     const keyed = this.#layout.bucketField === undefined ? undefined : call.keyed;
@@ -279,7 +283,7 @@ class LocalSpace {
   #rowAt(handle: number): Row {
     const { arena } = this.#engine;
     const key = this.#scope?.call.key[0];
-    const { decoder } = this.#layout;
+    const decoder = this.#decoder;
     const row = decoder.decode(arena.chunkOf(handle), arena.startOf(handle), key);
     const misfit = decoder.misfitIn(row);
     if (misfit !== undefined) throw this.#call.meter.fail(misfit);
@@ -342,11 +346,11 @@ class LocalSpace {
 
   #scan(planned: LocalPlan, first?: number): LocalScan {
     const plan = planned.substitute ?? planned;
-    const { name: space, decoder } = this.#layout;
+    const { name: space } = this.#layout;
     const key = this.#scope?.call.key[0];
     const batches = this.#slice?.open(plan) ?? openRows(this.#engine, space, plan);
     const suggestion = planned.suggested && this.#layout.suggestionOf(planned.suggested);
-    const source = { batches, meter: this.#call.meter, decoder, key, suggestion };
+    const source = { batches, meter: this.#call.meter, decoder: this.#decoder, key, suggestion };
     return new LocalScan(source, plan, first);
   }
 

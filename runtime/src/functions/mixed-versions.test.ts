@@ -206,6 +206,12 @@ describe('a queryAll over replica sets with different versions', () => {
       assert.equal(await world.caller(next)(), 6);
     });
 
+  it('notices a change of "merge" after "//" in a template literal', async () => {
+    const old = flat(() => [1], { merge: (parts: unknown[]) => `https://host/${parts.length}` });
+    const next = flat(() => [1], { merge: (parts: unknown[]) => `https://host/${parts.join()}` });
+    await assert.rejects((await World.start(next)).caller(old)(), waits(/another "merge"/));
+  });
+
   it('merges parts of the same shape from different code', async () => {
     const world = await World.start(
       sum(() => 1),

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { describe, it } from 'node:test';
+import { inspect, isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
 import { describeRole } from '../evolution/describe-role.ts';
 import { decode } from '../net/core/msgpack/decode.ts';
@@ -102,6 +103,7 @@ describe('a row that another version returns', () => {
     ['alone', (row) => row],
     ['in arrays and objects', (row) => ({ page: { rows: [row, null, [row]] }, count: 2 })],
     ['with more properties', (row) => ({ ...row, extra: 1, friend: row })],
+    ['as a frozen copy', (row) => Object.freeze(Object.assign({}, row))],
   ];
   for (const [where, wrap] of shapes)
     for (const define of [reads, writes])
@@ -191,7 +193,7 @@ describe('a result that is derived from a row', () => {
     const world = await start();
     await assert.rejects(call(world, credit, balance), stale('balance'));
     await assert.rejects(call(world, balance, credit), stale('credit'));
-    assert.match(predicted(credit, balance), /^online .*"credit".* may wait/);
+    assert.match(predicted(credit, balance), /^waits .*"credit".* may wait.*"output"/);
   });
 
   it('is left alone if both versions write the same key', async () => {
@@ -217,12 +219,158 @@ describe('a result that is derived from a row', () => {
     await assert.rejects(call(world, before, kept), stale('credit'));
   });
 
+  it('waits if the caller writes its key only into another object', async () => {
+    const elsewhere = reads(next, () => [{ balance: 5 }, { credit: 1, note: '' }]);
+    await assert.rejects(call(await start(), elsewhere, credit), stale('credit'));
+  });
+
+  it('waits if it has the name of a renamed field as a string', async () => {
+    const entries = reads(old, (tx) => Object.entries(tx(old).getOrThrow('a')));
+    await assert.rejects(call(await start(), reads(next, by), entries), stale('credit'));
+  });
+
+  it('is not replayed from a receipt with the former key', async () => {
+    const world = await start();
+    const [before, after] = [credit, balance].map((fn) => ({ ...fn, kind: 'mutation' }) as Version);
+    await call(world, before, before, KEY);
+    await assert.rejects(call(world, after, after, KEY), {
+      code: 'OUTCOME_UNKNOWN',
+      field: 'credit',
+    });
+    assert.deepEqual(await call(world, before, after, KEY), { credit: 5 });
+  });
+
   it('waits if the rest of a row lacks a field of the caller', async () => {
     const rest = reads(old, (tx) => {
       const { credit: _credit, ...others } = tx(old).getOrThrow('a');
       return others;
     });
     await assert.rejects(call(await start(), reads(next, by), rest), stale('tier'));
+  });
+});
+
+describe('an object that only has the fields of a row', () => {
+  const view = ({ id }: { id: string }): object => ({ id, credit: 5, branch: 'Ulm' });
+  const viewed = (tx: Transaction, space: typeof old): object => view(tx(space).getOrThrow('a'));
+
+  it('waits although it equals the row, and is not translated from a receipt', async () => {
+    const world = await start();
+    const [before, after] = both(writes, viewed);
+    await assert.rejects(call(world, after, before), { ...stale('credit'), message: /"output"/ });
+    assert.equal(await world.commits(), 0);
+    await call(world, before, before, KEY);
+    await assert.rejects(call(world, after, after, KEY), { code: 'OUTCOME_UNKNOWN' });
+    assert.deepEqual(await call(world, before, after, KEY), oldRow);
+  });
+
+  it('waits as a part of a queryAll, and as the work of a transform', async () => {
+    const world = await start();
+    const asPart = () => ({ kind: 'queryAll', merge: by });
+    for (const [before, after] of [
+      both(reads, viewed, asPart),
+      both(reads, get, () => ({ output: z.any().transform(view) })),
+    ])
+      await assert.rejects(call(world, after, before), stale('credit'));
+  });
+
+  it('is left alone if the caller returns the same keys, or declares them', async () => {
+    const output = old.validator.extend({ balance: z.int().optional() });
+    for (const [before, after] of [
+      both(writes, viewed, () => ({ output })),
+      both(writes, by, (space) => ({
+        run(tx: Transaction) {
+          tx(counters).upsert({ id: 'a', value: 1 }, [['+', 'value', 1]]);
+          const [credit, branch] = [5, 'Ulm'];
+          return { id: tx(space).getOrThrow('a').id, credit, branch };
+        },
+      })),
+    ]) {
+      const world = await start();
+      assert.deepEqual(await call(world, before, after), oldRow);
+      for (const storage of [before, after])
+        assert.deepEqual(await call(world, after, storage, KEY), oldRow);
+      assert.equal(await world.commits(), 2);
+      assert.doesNotMatch(predicted(before, after), /^waits/);
+    }
+  });
+});
+
+describe('a copy of a row', () => {
+  const copy = (row: object): object => ({ ...row });
+
+  it('waits however the caller writes the former name into it', async () => {
+    const world = await start();
+    const [credit, name] = [5, 'credit'];
+    const before = reads(old, (tx) => ({ ...tx(old).get('a') }));
+    for (const run of [
+      (tx) => ({ ...tx(next).get('a'), credit }),
+      (tx) => ({ ...tx(next).get('a'), [name]: 5 }),
+      (tx) => ({
+        ...tx(next).get('a'),
+        get credit() {
+          return 5;
+        },
+      }),
+    ] satisfies Run[]) {
+      await assert.rejects(call(world, reads(next, run), before), stale('credit'));
+      assert.match(predicted(before, reads(next, run)), /^waits .*"output"/);
+    }
+  });
+
+  it('is translated inside a field of another row, and when it is merged with one', async () => {
+    const world = await start();
+    const [before, after] = both(
+      writes,
+      (tx, space) => {
+        const [user, counter] = [tx(space).get('a'), tx(counters).get('a')];
+        return { ...counter, value: { ...user } };
+      },
+      (space) => ({ spaces: [space, counters] }),
+    );
+    assert.deepEqual(await call(world, after, before, KEY), { id: 'a', value: nextRow });
+    assert.deepEqual(await call(world, after, after, KEY), { id: 'a', value: nextRow });
+    const renamed = defineSpace({
+      ...base,
+      fields: { id: 'string', sum: { type: 'integer', storedAs: 'credit' } },
+    });
+    const merged = reads(old, (tx) => ({ ...tx(old).get('a'), ...tx(counters).get('a') }), {
+      spaces: [old, counters],
+    });
+    assert.deepEqual(await call(world, reads(renamed, by), merged), { id: 'a', sum: 5, value: 1 });
+  });
+
+  it('is replayed to another version if "run" itself has made it', async () => {
+    const world = await start();
+    const run: Run = (tx) => ({ ...tx(old).get('a'), extra: 1 });
+    const before = writes(old, by, { run });
+    await call(world, before, before, KEY);
+    assert.deepEqual(await call(world, writes(next, by), before, KEY), { ...nextRow, extra: 1 });
+  });
+
+  it('has no mark between equal versions, nor when "output" parses it', async () => {
+    const world = await start();
+    const shown = writes(old, (tx) => [inspect(tx(old).get('a')), copy(tx(old).getOrThrow('a'))]);
+    assert.deepEqual(await call(world, shown, shown, KEY), [inspect(oldRow), oldRow]);
+    const output = z.record(z.string(), z.unknown());
+    const [before, after] = both(
+      reads,
+      (tx, space) => copy(tx(space).getOrThrow('a')),
+      () => ({ output }),
+    );
+    assert.deepEqual(await call(world, after, before), nextRow);
+  });
+
+  it('waits if the mark changes what a mutation does', async () => {
+    const world = await start();
+    for (const react of [(tx) => tx(old).delete('a'), () => assert.fail()] satisfies Run[]) {
+      const before = writes(old, (tx) => {
+        const row = tx(old).getOrThrow('a');
+        if (!isDeepStrictEqual(row, oldRow)) react(tx);
+        return copy(row);
+      });
+      await assert.rejects(call(world, writes(next, by), before, KEY), { code: 'SCHEMA_STALE' });
+    }
+    assert.equal(await world.commits(), 0);
   });
 });
 

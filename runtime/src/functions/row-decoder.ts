@@ -12,6 +12,8 @@ import type { SpaceDefinition } from '../storage/core/spaces/space-definition.ts
 
 export type Row = Readonly<Record<string, unknown>>;
 
+export type RowReader = Pick<RowDecoder, 'decode' | 'misfitIn'>;
+
 type RowBuilder = (values: readonly Value[]) => Row;
 
 const reader = new MsgpackReader(new Uint8Array());

@@ -1,4 +1,5 @@
 /** Predicts what a rollout does to the spaces of one replica set. */
+import { isSameDescription } from '../../roles/core/describe-input.ts';
 import {
   explainMisfit,
   judgeMemoryFit,
@@ -43,6 +44,9 @@ export interface SpacePlan {
 export type Note = readonly [verdict: CheckVerdict, reason: string];
 
 const MIB = 2 ** 20;
+/** Only a run shows what the helpers of a function return. */
+const RESULTS_MAY_WAIT =
+  'Calls of a function without "output" may wait if it returns the fields of this space in an object that is neither a row nor a copy such as { ...row }. To avoid that, roll out an "output" first.';
 const NOT_SPREAD =
   'The release has a new migration, so each replica set makes these changes only when it is updated. Until then, crud calls from new code that need them fail.';
 
@@ -83,14 +87,20 @@ function notesOf(plan: SpacePlan, name: string): readonly Note[] {
   const steps = (plan.rehearsal?.steps ?? []).filter(({ space }) => space === name);
   const ofSteps = steps.flatMap((step) => stepNotes(plan, step));
   if (after === undefined) return steps.length > 0 ? ofSteps : removalNotes(plan, name);
-  return [
+  const notes = [
     ...ofSteps,
     ...declarationNotes(plan, after),
     ...defaultNotes(plan, before, after),
     ...(before === undefined
       ? []
-      : [...nameNotes(before, after), ...oldCodeNotes(plan, before, after)]),
+      : [
+          ...nameNotes(before, after),
+
+          ...oldCodeNotes(plan, before, after),
+        ]),
   ];
+  const hasOtherFields = before !== undefined && !isSameDescription(before.names, after.names);
+  return hasOtherFields && notes.length > 0 ? [...notes, ['online', RESULTS_MAY_WAIT]] : notes;
 }
 
 function rowsOf({ memory }: SpacePlan, space: string): number | undefined {

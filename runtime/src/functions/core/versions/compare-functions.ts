@@ -2,7 +2,7 @@
 import { compareInputs, type InputComparison } from '../../../roles/core/compare-inputs.ts';
 import { isSameDescription } from '../../../roles/core/describe-input.ts';
 import { asStoredRows, type NameChange, nameChangesOf, type SpaceNames } from './compare-rows.ts';
-import { conflictOf, type FunctionDescription } from './describe-function.ts';
+import { conflictOf, type FunctionDescription, isSameSource } from './describe-function.ts';
 import { resultType } from './result-types.ts';
 
 /** What happens to the calls from routers of one version to storages of the other. */
@@ -38,25 +38,86 @@ export function compareFunctions(
   if (running === undefined || next === undefined) return compared;
   const notes = changes.flatMap((change) => notesOn(running, next, change));
   if (notes.length === 0) return compared;
-  const verdict = compared.verdict === 'unchanged' ? 'online' : compared.verdict;
-  return { ...compared, verdict, reasons: [...compared.reasons, ...new Set(notes)] };
+  const reasons = [...new Set(notes.map(({ reason }) => reason))];
+  if (notes.every(({ fate }) => fate === 'run')) {
+    const verdict = compared.verdict === 'unchanged' ? 'online' : compared.verdict;
+    return { ...compared, verdict, reasons: [...compared.reasons, ...reasons] };
+  }
+  const atLeast = (fate: CallFate): CallFate => (fate === 'run' ? 'may-wait' : fate);
+  return {
+    verdict: compared.verdict === 'unsafe' ? 'unsafe' : 'waits',
+    reasons: compared.verdict === 'online' ? reasons : [...compared.reasons, ...reasons],
+    oldCalls: atLeast(compared.oldCalls),
+    newCalls: atLeast(compared.newCalls),
+  };
 }
 
-/** Only a run shows what a function without `output` returns, so these waits can be named but not predicted. */
+/** Without `output`, a wait can be predicted only for an object that the source of `run` plainly returns. */
 function notesOn(
   running: FunctionDescription,
   next: FunctionDescription,
-  { space, running: before, next: after }: NameChange,
-): string[] {
-  if (running.output !== null && next.output !== null) return [];
+  change: NameChange,
+): Finding[] {
+  const hasParts = next.kind === 'queryAll';
+  if (running.output !== null && next.output !== null && !hasParts) return [];
+  const { space, running: before, next: after } = change;
   const keys = new Set([...(running.keys ?? []), ...(next.keys ?? [])]);
-  return [...new Set([...before.keys(), ...after.keys()])].flatMap((name) =>
-    keys.has(name) && before.get(name) !== after.get(name)
-      ? [
-          `"run" has the key "${name}", which names a changed field of space "${space}". Calls may wait if only one version builds its result with that key. Declare "output" to have it compared.`,
-        ]
-      : [],
+  const waiting = [
+    ...unmatchedKeys(running, next, before, after),
+    ...unmatchedKeys(next, running, after, before),
+  ];
+  const advice = hasParts
+    ? 'To avoid that, return whole rows or the same keys in both versions. "output" does not describe the parts of a queryAll.'
+    : 'To avoid that, roll out an "output" first, and keep its keys when you change the field.';
+  return [...new Set([...before.keys(), ...after.keys()])].flatMap((name): Finding[] => {
+    const field = `the key "${name}", which names a changed field of space "${space}"`;
+    if (waiting.includes(name)) {
+      const reason = `Only one version of "run" seems to return ${field}, so calls that use the space may wait. ${advice}`;
+      return [{ fate: 'may-wait', reason }];
+    }
+    if (!keys.has(name) || before.get(name) === after.get(name)) return [];
+    const reason = `"run" has ${field}. Calls may wait unless both versions build their result with that key. ${advice}`;
+    return [{ fate: 'run', reason }];
+  });
+}
+
+/** Returns the keys in the result of `one` for which `translate-result.ts` would refuse a result of either version. */
+function unmatchedKeys(
+  one: FunctionDescription,
+  other: FunctionDescription,
+  own: NameChange['next'],
+  theirs: NameChange['next'],
+): string[] {
+  const inBoth = new Set(theirs.values());
+  const returned = (one.literals ?? []).filter(({ isReturned }) => isReturned);
+  return returned.flatMap(({ keys, isOpen, isComputed }) => {
+    const isWhole = isOpen || [...theirs.keys()].every((name) => keys.includes(name));
+    return (isOpen && isComputed ? [...theirs.keys()] : keys).filter((key) => {
+      const stored = own.get(key);
+      const isUnmatched = other.keys?.includes(key) !== true;
+      if (stored === undefined) return isWhole && theirs.has(key) && isUnmatched;
+      if (isOpen || theirs.get(key) === stored) return false;
+      return theirs.has(key) || (inBoth.has(stored) && isUnmatched);
+    });
+  });
+}
+
+function isUnchanged(one: FunctionDescription, other: FunctionDescription): boolean {
+  const declared = ({ kind, input, output, version }: FunctionDescription): unknown => [
+    kind,
+    input,
+    output,
+    version,
+  ];
+  return (
+    isSameDescription(declared(one), declared(other)) &&
+    hasSameBy(one, other) &&
+    isSameSource([one.merge, one.parsedMerge], [other.merge, other.parsedMerge])
   );
+}
+
+function hasSameBy(one: FunctionDescription, other: FunctionDescription): boolean {
+  return isSameSource([one.by, one.parsedBy], [other.by, other.parsedBy]);
 }
 
 function compareVersions(
@@ -64,7 +125,7 @@ function compareVersions(
   next: FunctionDescription | undefined,
   changes: readonly NameChange[],
 ): FunctionComparison {
-  if (isSameDescription(running && { ...running, keys: [] }, next && { ...next, keys: [] }))
+  if (running && next ? isUnchanged(running, next) : running === next)
     return { verdict: 'unchanged', reasons: [], oldCalls: 'run', newCalls: 'run' };
   if (running === undefined) {
     const reason = 'The function is new, so its calls wait until the storage has the new code.';
@@ -108,7 +169,7 @@ function findings(
     const reason = `Calls ${way} wait if the result does not fit "output".`;
     found.push({ fate: 'may-wait', reason });
   }
-  if (caller.by !== storage.by) {
+  if (!hasSameBy(caller, storage)) {
     const reason =
       'The source of "by" changes. A call waits if the versions return different keys for it, and an idempotency key does not protect a repeat under the other key.';
     found.push({ fate: 'may-wait', reason });

@@ -1,4 +1,4 @@
-/** Predicts what `translate-rows.ts` does to the rows that an `output` schema describes. */
+/** Predicts what `translate-result.ts` does to the rows that an `output` schema describes. */
 import { type InputDescription, isSameDescription } from '../../../roles/core/describe-input.ts';
 import type { FunctionDescription } from './describe-function.ts';
 

@@ -5,7 +5,10 @@ import {
   fingerprintOf,
   type InputDescription,
 } from '../../../roles/core/describe-input.ts';
-import { literalKeys, sourceTokens } from './source-tokens.ts';
+import type { Literal } from './row-terms.ts';
+import { parseCallback, sourceOf } from './source/parse-callback.ts';
+import { readRun } from './source/read-run.ts';
+import { roughTokens } from './source/rough-tokens.ts';
 
 /** The part of a function's definition that two versions compare. Of a callback, only the source is read. */
 export interface FunctionCode {
@@ -24,15 +27,22 @@ export interface FunctionDescription {
   readonly output: InputDescription | null;
   /** The option `version`. */
   readonly version: number | null;
-  /** The fingerprints of the callbacks' source. They are null if the function has no such callback. */
+  /** The fingerprints of the callbacks' `roughTokens`. They are null if the function has no such callback. */
   readonly by: string | null;
   readonly merge: string | null;
+  /** The fingerprints of their parsed source, which 0.4.0 lacks. */
+  readonly parsedBy?: string | undefined;
+  readonly parsedMerge?: string | undefined;
   /** The keys of the object literals in `run`. They matter only if a space has changed, and are not in the fingerprint. */
   readonly keys?: readonly string[];
+  readonly literals?: readonly Literal[];
 }
 
+/** What every call needs. Only a `queryAll` loads the parser for it. */
+type CallDescription = Omit<FunctionDescription, 'parsedBy' | 'keys' | 'literals'>;
+
 /** What an instance knows about its own version of a function. */
-export interface OwnVersion extends FunctionDescription {
+export interface OwnVersion extends CallDescription {
   /** A router and a storage with the same fingerprint read the input and check the result alike. */
   readonly fingerprint: string;
 }
@@ -40,8 +50,29 @@ export interface OwnVersion extends FunctionDescription {
 const known = new WeakMap<FunctionCode, OwnVersion>();
 
 export function describeFunction(fn: FunctionCode): FunctionDescription {
+  const { keys, literals } = readRun(fn.run);
+  return {
+    ...describeCall(fn),
+    ...(fn.by && { parsedBy: parsedFingerprint(fn.by) }),
+    keys,
+    literals,
+  };
+}
+
+function parsedFingerprint(callback: object): string {
+  return fingerprintOf(parseCallback(callback).tokens);
+}
+
+type SourceFingerprints = readonly [rough: string | null, parsed: string | undefined];
+
+/** Compares two callbacks by the best fingerprint that both versions have. */
+export function isSameSource(one: SourceFingerprints, other: SourceFingerprints): boolean {
+  return one[1] === undefined || other[1] === undefined ? one[0] === other[0] : one[1] === other[1];
+}
+
+function describeCall(fn: FunctionCode): CallDescription {
   const source = (callback: object | undefined): string | null =>
-    callback === undefined ? null : fingerprintOf(sourceTokens(callback));
+    callback === undefined ? null : fingerprintOf(roughTokens(sourceOf(callback)));
   return {
     kind: fn.kind,
     input: describeInput(fn.input),
@@ -49,15 +80,15 @@ export function describeFunction(fn: FunctionCode): FunctionDescription {
     version: fn.version ?? null,
     by: source(fn.by),
     merge: source(fn.merge),
-    keys: literalKeys(fn.run),
+    ...(fn.merge && { parsedMerge: parsedFingerprint(fn.merge) }),
   };
 }
 
 export function ownVersionOf(fn: FunctionCode): OwnVersion {
   let own = known.get(fn);
   if (own === undefined) {
-    const description = describeFunction(fn);
-    own = { ...description, fingerprint: fingerprintOf({ ...description, keys: undefined }) };
+    const description = describeCall(fn);
+    own = { ...description, fingerprint: fingerprintOf(description) };
     known.set(fn, own);
   }
   return own;
@@ -70,10 +101,11 @@ export function ownVersionOf(fn: FunctionCode): OwnVersion {
  * `version`, their author has taken over that decision.
  */
 export function conflictOf(
-  one: Pick<FunctionDescription, 'version' | 'merge'>,
-  other: Pick<FunctionDescription, 'version' | 'merge'>,
+  one: Pick<FunctionDescription, 'version' | 'merge' | 'parsedMerge'>,
+  other: Pick<FunctionDescription, 'version' | 'merge' | 'parsedMerge'>,
 ): 'version' | 'merge' | undefined {
   if ((one.version ?? 1) !== (other.version ?? 1)) return 'version';
   const isDecided = one.version !== null && other.version !== null;
-  return isDecided || one.merge === other.merge ? undefined : 'merge';
+  const isSame = isSameSource([one.merge, one.parsedMerge], [other.merge, other.parsedMerge]);
+  return isDecided || isSame ? undefined : 'merge';
 }

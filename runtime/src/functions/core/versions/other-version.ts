@@ -20,7 +20,8 @@ import {
 import { misfitOf } from './result-types.ts';
 
 /** How the router's version has read one input, and what it expects of the result. It is sent as JSON. */
-export interface CallerTerms extends Pick<FunctionDescription, 'version' | 'merge' | 'output'> {
+export interface CallerTerms
+  extends Pick<FunctionDescription, 'version' | 'merge' | 'parsedMerge' | 'output'> {
   readonly kept: KeptFields;
 }
 
@@ -68,9 +69,9 @@ export function asksForTerms(error: unknown): boolean {
 }
 
 export function encodeTerms(definition: FunctionCode, input: Uint8Array): string {
-  const { version, merge, output } = ownVersionOf(definition);
+  const { version, merge, parsedMerge, output } = ownVersionOf(definition);
   const kept = keptFields(definition.input, decode(input));
-  return JSON.stringify({ version, merge, output, kept } satisfies CallerTerms);
+  return JSON.stringify({ version, merge, parsedMerge, output, kept } satisfies CallerTerms);
 }
 
 /** Returns the router's terms, or undefined if it runs the same version or has sent none. */

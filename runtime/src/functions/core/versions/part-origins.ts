@@ -8,13 +8,16 @@
 import { z } from 'zod';
 import { fingerprintOf } from '../../../roles/core/describe-input.ts';
 import { isPlainObject } from '../function-values.ts';
-import type { FunctionCode } from './describe-function.ts';
-import { sourceTokens } from './source-tokens.ts';
+import { type FunctionCode, isSameSource } from './describe-function.ts';
+import { parseCallback, sourceOf } from './source/parse-callback.ts';
+import { readRun } from './source/read-run.ts';
+import { roughTokens } from './source/rough-tokens.ts';
 
 /** Identifies the code that has produced a part. */
 export const originSchema = z.object({
-  /** The fingerprint of the source of `run`. */
+  /** The fingerprints of the source of `run` (see `isSameSource`). */
   run: z.string(),
+  parsedRun: z.string().optional(),
   /** The names in the source of `run` and `merge`, separated by spaces. */
   words: z.string(),
   /** For each space that `run` opened, the names and types of its declared fields. */
@@ -42,10 +45,15 @@ const sources = new WeakMap<FunctionCode, Omit<Origin, 'spaces'>>();
 export function originOf(definition: FunctionCode, opened: Iterable<OpenedSpace>): Origin {
   let source = sources.get(definition);
   if (source === undefined) {
-    const run = sourceTokens(definition.run);
-    const all = [...run, ...(definition.merge === undefined ? [] : sourceTokens(definition.merge))];
+    const { run, merge } = definition;
+    const { tokens } = parseCallback(run);
+    const all = [...tokens, ...readRun(run).keys, ...(merge ? parseCallback(merge).tokens : [])];
     const words = new Set(all.filter((token) => /^[\p{ID_Start}_$]/u.test(token)));
-    source = { run: fingerprintOf(run), words: [...words].join(' ') };
+    source = {
+      run: fingerprintOf(roughTokens(sourceOf(run))),
+      parsedRun: fingerprintOf(tokens),
+      words: [...words].join(' '),
+    };
     sources.set(definition, source);
   }
   const spaces = Array.from(opened, ({ name, format }): [string, [string, string][]] => [
@@ -90,7 +98,10 @@ function unlikeBetween(
 export function isSameCode(one: Origin, other: Origin): boolean {
   const isSame = ([name, fields]: [string, unknown]): boolean =>
     JSON.stringify(other.spaces[name] ?? fields) === JSON.stringify(fields);
-  return one.run === other.run && Object.entries(one.spaces).every(isSame);
+  return (
+    isSameSource([one.run, one.parsedRun], [other.run, other.parsedRun]) &&
+    Object.entries(one.spaces).every(isSame)
+  );
 }
 
 function namesOf({ words, spaces }: Origin): string[] {

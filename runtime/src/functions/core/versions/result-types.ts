@@ -108,6 +108,26 @@ export function typesInside(types: readonly InputDescription[], key?: string): I
   });
 }
 
+/** Whether a schema may have replaced the value at this path, or one around it, with something else than a copy. */
+export function isTransformed(
+  output: InputDescription,
+  path: readonly (string | number)[],
+): boolean {
+  const [step, ...rest] = path;
+  return alternativesOf(output).some((type) => {
+    if (type.type === 'default') return isTransformed(type.of, path);
+    if (type.type === 'opaque')
+      return (
+        type.name === 'pipe' ||
+        type.name === 'transform' ||
+        type.parts.some((part) => isTransformed(part, type.name === 'tuple' ? rest : path))
+      );
+    if (step === undefined) return false;
+    const inside = typesInside([type], typeof step === 'string' ? step : undefined);
+    return inside.some((each) => isTransformed(each, rest));
+  });
+}
+
 /** Returns the properties that an object with one of these types can have, or undefined if it can have any. */
 export function fieldsStatedBy(types: readonly InputDescription[]): Set<string> | undefined {
   const all = types.flatMap(alternativesOf);

@@ -27,7 +27,7 @@ export interface RememberedKey {
 
 /** Its constructor returns the given object, so a subclass adds its private fields to that object. */
 // eslint-disable-next-line @typescript-eslint/no-extraneous-class -- Only a base class can choose the object that gets the fields.
-class Existing {
+export class Existing {
   constructor(container: object) {
     // biome-ignore lint/correctness/noConstructorReturn: That is the purpose of this class.
     return container;

@@ -1,0 +1,89 @@
+/** Parses the source of an application's callback. */
+import type { AnyNode, Token } from 'acorn';
+import { parseExpression } from '../../../../foundation/node/javascript-parser.ts';
+
+export type FunctionNode = Extract<AnyNode, { readonly params: unknown }>;
+
+export interface ParsedCallback {
+  /** It is undefined if the function has no readable source, like a bound one. */
+  readonly node: FunctionNode | undefined;
+  /**
+   * The tokens, without what a formatter or the removal of types changes: white space, comments, semicolons, trailing
+   * commas and the kind of quotes.
+   */
+  readonly tokens: readonly string[];
+}
+
+/** A callback may use what only its surroundings allow: `super`, a private name or `import.meta`. */
+const OPTIONS = {
+  ecmaVersion: 'latest',
+  allowSuperOutsideMethod: true,
+  allowImportExportEverywhere: true,
+  checkPrivateFields: false,
+} as const;
+
+export function sourceOf(callback: object): string {
+  return Function.prototype.toString.call(callback);
+}
+
+export function parseCallback(callback: object): ParsedCallback {
+  const source = sourceOf(callback);
+  // The source of a method is not an expression.
+  for (const text of [`(${source})`, `({${source}})`, `(class {${source}})`]) {
+    const onToken: Token[] = [];
+    try {
+      const node = nodesIn(parseExpression(text, { ...OPTIONS, onToken })).find(isFunction);
+      return { node, tokens: significant(text, onToken) };
+    } catch (error) {
+      if (!(error instanceof SyntaxError)) throw error;
+    }
+  }
+  return { node: undefined, tokens: [source] };
+}
+
+function significant(text: string, all: readonly Token[]): string[] {
+  return all.flatMap((token, at) => {
+    const { label } = token.type;
+    const isTrailing = label === ',' && [')', ']', '}'].includes(all[at + 1]?.type.label ?? '');
+    if (label === ';' || isTrailing) return [];
+    if (label === 'string') return JSON.stringify(Reflect.get(token, 'value'));
+    return text.slice(token.start, token.end);
+  });
+}
+
+export function isFunction(node: AnyNode): node is FunctionNode {
+  return 'params' in node;
+}
+
+/** Lists a node and its descendants, except the descendants of those that `isLeaf` accepts. */
+export function nodesIn(node: AnyNode, isLeaf?: (node: AnyNode) => boolean): AnyNode[] {
+  const children = isLeaf?.(node) ? [] : Object.values(node).flat().filter(isNode);
+  return [node, ...children.flatMap((child) => nodesIn(child, isLeaf))];
+}
+
+function isNode(value: unknown): value is AnyNode {
+  return typeof value === 'object' && value !== null && 'type' in value;
+}
+
+/** Returns the expressions that a function can return. */
+export function resultsOf({ body }: FunctionNode): AnyNode[] {
+  if (body.type !== 'BlockStatement') return [body];
+  return nodesIn(body, isFunction).flatMap((node) =>
+    node.type === 'ReturnStatement' ? (node.argument ?? []) : [],
+  );
+}
+
+/** Returns the key of a property or of a member access, or undefined if only a run can tell. */
+export function keyOf(node: AnyNode): string | undefined {
+  if (node.type !== 'Property' && node.type !== 'MemberExpression') return undefined;
+  const key = node.type === 'Property' ? node.key : node.property;
+  if (key.type === 'Literal') return String(key.value);
+  return key.type === 'Identifier' && !node.computed ? key.name : undefined;
+}
+
+/** Returns a name such as `structuredClone` or `Object.keys`, or an empty string for any other expression. */
+export function dottedName(node: AnyNode): string {
+  if (node.type === 'Identifier') return node.name;
+  if (node.type !== 'MemberExpression' || node.object.type !== 'Identifier') return '';
+  return `${node.object.name}.${keyOf(node) ?? ''}`;
+}
