@@ -9,6 +9,7 @@
 
 import { errorNumber } from '../../foundation/error-numbers.ts';
 import { ClusterError } from '../../foundation/errors.ts';
+import { Queue } from '../../foundation/queue.ts';
 import type { IprotoRequest } from '../../net/core/iproto/request.ts';
 import { MsgpackReader } from '../../net/core/msgpack/decode.ts';
 import type { IprotoContext, SessionLimits } from './iproto-context.ts';
@@ -23,7 +24,7 @@ export interface Stream {
    */
   isBusy: boolean;
   /** The frames of the stream's later requests, which wait until the stream is no longer busy. */
-  readonly queue: Uint8Array[];
+  readonly queue: Queue<Uint8Array>;
   transaction: StreamTransaction | undefined;
   /** Cancels the transaction's timeout. */
   ended: AbortController | undefined;
@@ -81,7 +82,7 @@ export class Streams {
   occupy(id: number): Stream {
     let stream = this.#streams.get(id);
     if (stream === undefined) {
-      stream = { id, isBusy: false, queue: [], transaction: undefined, ended: undefined };
+      stream = { id, isBusy: false, queue: new Queue(), transaction: undefined, ended: undefined };
       this.#streams.set(id, stream);
     }
     stream.isBusy = true;
@@ -161,7 +162,7 @@ export class Streams {
   close(): void {
     for (const stream of this.#streams.values()) {
       stream.ended?.abort();
-      stream.queue.length = 0;
+      stream.queue.clear();
     }
     this.#streams.clear();
     this.#queued = 0;
