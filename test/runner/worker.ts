@@ -8,6 +8,7 @@ import { pathToFileURL } from 'node:url';
 import fc from 'fast-check';
 import { processTable } from '../support/process-table.ts';
 import { isSoak } from '../support/soak.ts';
+import { boundDiffs } from './bounded-diffs.ts';
 import { CpuMeter, SAMPLE_EVERY_MS } from './cpu-meter.ts';
 import { emptyResult, type FileResult } from './results.ts';
 
@@ -54,6 +55,7 @@ setInterval(charge, SAMPLE_EVERY_MS).unref();
 
 // A property that names no seed gets this one, so that only a change of code fails it. A soak draws new seeds.
 if (!isSoak) fc.configureGlobal({ seed: 1 });
+boundDiffs();
 
 const stream = run({ files, isolation: 'none', concurrency: 1 });
 stream.on('test:dequeue', enter);

@@ -164,7 +164,8 @@ export function describeTarantoolClients(started: () => LocalCluster): void {
         crud: { rollback_rows_max: 200_000 },
       });
       assert.equal(status, 200);
-      assert.equal(await send(), null);
+      const errors = await send();
+      assert.equal(Array.isArray(errors) ? errors.slice(0, 1) : errors, null);
       assert.equal((await crud('get', 1_100_000)).rows.length, 1);
     });
 
