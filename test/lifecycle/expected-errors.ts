@@ -6,10 +6,11 @@ export const FAILING_OVER =
 /** The bucket is on its way to another replica set. */
 export const REBALANCING = /\b(BUCKET_MOVING|WRONG_BUCKET)\b/;
 /** A new or restarted instance does not have its roles and spaces yet. */
-const ROLLING_OUT = /\b(ROLE_UNKNOWN|ROLE_FUNCTION_UNKNOWN|SCHEMA_MISSING|SCHEMA_STALE)\b/;
+const STARTING = /\b(ROLE_UNKNOWN|ROLE_FUNCTION_UNKNOWN|SCHEMA_MISSING)\b/;
+const SCHEMA_STALE = /\bSCHEMA_STALE\b/;
 
 /** What a client can get while instances are killed, frozen, restarted, added or removed. */
-export const DISRUPTIONS = [FAILING_OVER, REBALANCING, ROLLING_OUT] as const;
+export const DISRUPTIONS = [FAILING_OVER, REBALANCING, STARTING, SCHEMA_STALE] as const;
 
 /** The storage has too many calls, or was stalled until one could no longer meet its deadline. */
 export const OVERLOADED = /\bOVERLOADED\b/;
@@ -20,3 +21,24 @@ export const DISK_FULL = /\bDISK_FULL\b/;
 export const CONFIG_BUSY = /\bCONFIG_(LOCKED|STALE_BASE|ABORTED|UNDECIDED)\b/;
 /** The pod has no process at the moment, or has never been given a port. */
 export const POD_DOWN = /has no (process|port)\.|\bESRCH\b/;
+export const READ_ONLY = /\bREAD_ONLY\b/;
+/** The replica set that owned the bucket has lost its data, or has not yet been asked by a new router. */
+const NO_ROUTE = /\bNO_ROUTE_TO_BUCKET\b/;
+
+/** A busy machine can hold any call of the load past its short deadline, so every step allows what a late write or read gets. */
+export const TIMED_OUT = [
+  /\b(OUTCOME_UNKNOWN|REQUEST_EXPIRED|PEER_UNREACHABLE)\b/,
+  OVERLOADED,
+] as const;
+/** What the load can get while replica sets or their members are added or removed. */
+export const SCALING = [FAILING_OVER, REBALANCING, STARTING, NO_ROUTE] as const;
+/** What it can get while instances restart. The router may then get another port, and the test a new client. */
+export const RESTARTING = [
+  FAILING_OVER,
+  STARTING,
+  NO_ROUTE,
+  POD_DOWN,
+  /The client was closed/,
+] as const;
+/** What it can get while instances restart with other declarations or migrations. */
+export const EVOLVING = [...RESTARTING, SCHEMA_STALE] as const;

@@ -96,6 +96,8 @@ async function playStep(world: World, { step, argument, shape }: PlannedStep): P
   let startedMs = Date.now();
   world.wasBusy = world.shape.isBusy;
   world.earlierManifest = world.manifest;
+  const isUnfinished = world.wasBusy || world.shape.isEtcdDown;
+  workload.caused = [...(isUnfinished ? workload.caused : []), ...(step.causes?.(argument) ?? [])];
   world.shape = shape;
   if (step.isQuiet === true) await workload.stopLoad();
   else workload.startLoad();

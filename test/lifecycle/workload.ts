@@ -9,7 +9,7 @@ import type { SeededRandom } from '@tonearm/runtime/testing';
 import { parse } from 'yaml';
 import { isOneOf } from '../support/wait-until.ts';
 import { Ballast } from './ballast.ts';
-import { DISRUPTIONS, OVERLOADED, POD_DOWN } from './expected-errors.ts';
+import { TIMED_OUT } from './expected-errors.ts';
 import type { storage } from './fixtures/accounts.ts';
 import { ledgerSpaces, rowSpace } from './fixtures/spaces.ts';
 import { type Contents, Ledger } from './ledger.ts';
@@ -45,14 +45,6 @@ const WRITTEN = [...ledgerSpaces.map(({ name }) => name), ACCOUNTS];
 const REPEATS = 30;
 /** A cluster that returns these errors is still `Ready`, because it serves reads. */
 const ANSWERS: readonly string[] = ['READ_ONLY', 'DISK_FULL'];
-/** Steps also make the cluster read-only, destroy a replica set, and stop the router, which may then get another port. */
-const EXPECTED = [
-  ...DISRUPTIONS,
-  OVERLOADED,
-  POD_DOWN,
-  /\b(READ_ONLY|NO_ROUTE_TO_BUCKET)\b/,
-  /The client was closed/,
-];
 
 interface Change {
   readonly before: number;
@@ -64,6 +56,8 @@ interface Change {
 export class Workload {
   ledger = new Ledger();
   mirror = new Mirror();
+  /** The errors that the steps whose work is unfinished can cause. */
+  caused: readonly RegExp[] = [];
   /** Further errors that writes may get, while a step causes them on purpose. */
   tolerated: readonly RegExp[] = [];
   readonly ballast: Ballast;
@@ -288,7 +282,7 @@ export class Workload {
   }
 
   #requireExpected(error: unknown): void {
-    if (!isOneOf([...EXPECTED, ...this.tolerated], error)) throw error;
+    if (!isOneOf([...TIMED_OUT, ...this.caused, ...this.tolerated], error)) throw error;
   }
 
   async #mutate(

@@ -103,7 +103,9 @@ export class World {
   replaceCluster(): void {
     const cluster = new RunningCluster();
     const random = new SeededRandom(this.random.integer(2 ** 32));
-    this.#incarnations.push({ cluster, workload: new Workload(cluster, random) });
+    const workload = new Workload(cluster, random);
+    workload.caused = this.#incarnations.at(-1)?.workload.caused ?? [];
+    this.#incarnations.push({ cluster, workload });
     this.listed = [];
   }
 

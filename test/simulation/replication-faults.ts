@@ -1,4 +1,5 @@
 /** Injects faults into a replica set during a run, and heals them at the end. */
+
 import { sameInSyncEntry } from '../../runtime/src/replication/core/leader-progress.ts';
 import {
   CALM_NETWORK,
@@ -6,6 +7,7 @@ import {
 } from '../../runtime/src/test-doubles/simulated/simulated-peers.ts';
 import type { SeededRandom } from '../../runtime/src/testing/seeded-random.ts';
 import type { SimulatedClock } from '../../runtime/src/testing/simulated-clock.ts';
+import { isOneOf } from '../support/wait-until.ts';
 import type { SimulatedInstance } from './replication-instance.ts';
 import type { LeadershipStore } from './replication-leadership.ts';
 
@@ -86,9 +88,10 @@ export class ReplicationFaults {
   onEnd(instance: SimulatedInstance, error: unknown): void {
     const { faults } = instance.disk;
     const isAllowed =
-      instance.disk.peek('reseed.json') !== undefined ||
-      faults.failSyncs ||
-      faults.capacity < Number.POSITIVE_INFINITY;
+      (instance.disk.peek('reseed.json') !== undefined &&
+        isOneOf([/restarting to get a copy/], error)) ||
+      (faults.failSyncs && isOneOf([/\bEIO\b/], error)) ||
+      (faults.capacity < Number.POSITIVE_INFINITY && isOneOf([/\b(ENOSPC|DISK_FULL)\b/], error));
     if (!isAllowed)
       this.#options.violate(`the storage of ${instance.uuid} failed: ${String(error)}`);
     this.#options.note(`${instance.uuid} ends itself: ${String(error)}`);

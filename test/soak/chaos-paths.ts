@@ -65,9 +65,7 @@ export class RouterPath implements ChaosPath {
     if (answer.status === 503) return REFUSED;
     if (answer.status === 200)
       return { kind: 'answered', row: (answer.body as { readonly row: Row | null }).row };
-    // A 404 is expected while the router is starting, because its roles have not registered their routes yet.
-    if (answer.status !== 404)
-      this.surprises.push(`${answer.status}: ${JSON.stringify(answer.body)}`);
+    this.surprises.push(`${answer.status}: ${JSON.stringify(answer.body)}`);
     return UNKNOWN;
   }
 

@@ -1,6 +1,15 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { despite, eventually, ignoring, UNREACHABLE, waitUntil } from './wait-until.ts';
+import { ClusterError } from '../foundation/errors.ts';
+import {
+  despite,
+  eventually,
+  ignoring,
+  isOneOf,
+  NOT_RUN,
+  UNREACHABLE,
+  waitUntil,
+} from './wait-until.ts';
 
 const refused = new Error('fetch failed', {
   cause: Object.assign(new Error(), { code: 'ECONNREFUSED' }),
@@ -34,5 +43,20 @@ describe('a wait', () => {
   it('reports the last named error after the timeout', async () => {
     const probe = despite([UNREACHABLE], () => Promise.reject(refused));
     await assert.rejects(waitUntil('it', probe, 1, 1), { message: /^not within/, cause: refused });
+  });
+});
+
+describe('isOneOf', () => {
+  it('judges an error by its own code, and not by one that it mentions', () => {
+    const cause = new ClusterError('NO_LEADER', { cause: new Error('ECONNREFUSED') });
+    assert.ok(isOneOf([NOT_RUN], new Error('The call failed.', { cause })));
+    assert.ok(isOneOf([UNREACHABLE], cause));
+    const others = [
+      new ClusterError('INTERNAL', { cause }),
+      new ClusterError('STORAGE_FAILED', { message: 'It got NO_LEADER.', cause }),
+      new Error('500: {"code":"INTERNAL","message":"NO_LEADER"}'),
+      new TypeError("Cannot read properties of undefined (reading 'NO_LEADER')"),
+    ];
+    for (const error of others) assert.ok(!isOneOf([NOT_RUN], error), error.message);
   });
 });

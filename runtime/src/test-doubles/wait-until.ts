@@ -4,6 +4,7 @@
  */
 import { AssertionError } from 'node:assert';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { isErrorCode } from '../foundation/errors.ts';
 
 export type Probe<T> = () => Promise<T | undefined | false> | T | undefined | false;
 
@@ -17,15 +18,31 @@ export const NOT_RUN =
 /** The file or the Kubernetes object does not exist. */
 export const NOT_FOUND = /\b(ENOENT|NotFound)\b/;
 
+const CODE = /\b[A-Z][A-Z_]+\b/g;
+
 /** Carries an error that the test expects from a probe to the wait that called it. */
 class Expected extends Error {}
 
-/** Returns whether a pattern matches the name, code or message of the error or of one of its causes. */
+/**
+ * Returns whether a pattern matches the name, code or message of the error or of one of its causes. An error that has one
+ * of Tonearm's codes does not match by another code that it mentions, and an internal error matches only as `INTERNAL`.
+ */
 export function isOneOf(patterns: readonly RegExp[], error: unknown): boolean {
-  if (!(error instanceof Error)) return false;
+  return textsOf(error).some((text) => patterns.some((pattern) => pattern.test(text)));
+}
+
+function textsOf(error: unknown): readonly string[] {
+  if (!(error instanceof Error)) return [];
   const { code = '' } = error as NodeJS.ErrnoException;
-  const text = `${error.name} ${code} ${error.message}`;
-  return patterns.some((pattern) => pattern.test(text)) || isOneOf(patterns, error.cause);
+  const texts = [`${error.name} ${code} ${error.message}`, ...textsOf(error.cause)];
+  // An error without a code of its own may quote a response or the output of a command.
+  if ([code, ...(error.message.match(CODE) ?? [])].find(isErrorCode) === 'INTERNAL')
+    return ['INTERNAL'];
+  const isBug = error instanceof TypeError || error instanceof ReferenceError;
+  if (!isErrorCode(code) && !isBug) return texts;
+  return texts.map((text) =>
+    text.replaceAll(CODE, (word) => (word !== code && isErrorCode(word) ? '' : word)),
+  );
 }
 
 /** Wraps the probe of a wait, so that the wait retries it after the named errors. */

@@ -7,7 +7,7 @@ import { it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { SeededRandom } from '@tonearm/runtime/testing';
 import { requireMatch } from '../../lifecycle/checks/rows.ts';
-import { DISRUPTIONS } from '../../lifecycle/expected-errors.ts';
+import { DISRUPTIONS, READ_ONLY, RESTARTING, SCALING } from '../../lifecycle/expected-errors.ts';
 import { ledgerSpaces, rowSpace } from '../../lifecycle/fixtures/spaces.ts';
 import { type Contents, Ledger } from '../../lifecycle/ledger.ts';
 import { CLUSTER, manifestOf, storageName } from '../../lifecycle/manifest.ts';
@@ -68,7 +68,7 @@ async function probe(site: Incarnation, probes: Probe[], signal: AbortSignal): P
       .replace({ id: PROBED.id, value: sentMs })
       .then(
         () => probes.push({ site, sentMs, acknowledgedMs: Date.now() }),
-        ignoring(/\bREAD_ONLY\b/, ...DISRUPTIONS),
+        ignoring(READ_ONLY, ...DISRUPTIONS),
       );
     await sleep(50);
   }
@@ -91,7 +91,9 @@ it('a cluster switches sites and back without loss, and survives the loss of a s
   const s3 = await startS3();
   const [a, b] = [0, 1].map((seed) => {
     const cluster = new RunningCluster();
-    return { cluster, workload: new Workload(cluster, new SeededRandom(seed)) };
+    const workload = new Workload(cluster, new SeededRandom(seed));
+    workload.caused = [...RESTARTING, ...SCALING, READ_ONLY];
+    return { cluster, workload };
   }) as [Incarnation, Incarnation];
   const ended = new AbortController();
   let hasPassed = false;

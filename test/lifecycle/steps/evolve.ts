@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { checkJobs } from '../checks/jobs-and-streams.ts';
 import { awaitSettled } from '../checks/settled.ts';
+import { EVOLVING } from '../expected-errors.ts';
 import { imageOf } from '../manifest.ts';
 import { untilPasses } from '../patience.ts';
 import { isCalm } from '../shape.ts';
@@ -18,6 +19,7 @@ interface Pod {
  */
 export const evolve: Step = {
   name: 'evolve',
+  causes: () => EVOLVING,
   weight: 4,
   startsWork: true,
   choices: (shape) => (isCalm(shape) ? ['', 'back'] : ['']),

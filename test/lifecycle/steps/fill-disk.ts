@@ -5,7 +5,7 @@ import { reasonAgainstMounting, SmallDisk } from '../../support/small-disk.ts';
 import { isOneOf } from '../../support/wait-until.ts';
 import { checkRows } from '../checks/rows.ts';
 import { awaitSettled } from '../checks/settled.ts';
-import { DISK_FULL } from '../expected-errors.ts';
+import { DISK_FULL, RESTARTING } from '../expected-errors.ts';
 import { storageName } from '../manifest.ts';
 import { CLIENT_TIMEOUT_MS, messageOf, STATUS_LAG_MS, untilPasses } from '../patience.ts';
 import { isCalm } from '../shape.ts';
@@ -23,6 +23,7 @@ const LEFT_BYTES = 64 * 1024;
  */
 export const fillDisk: Step = {
   name: 'fill-disk',
+  causes: () => RESTARTING,
   weight: 0,
   weightIfFull: 14,
   choices(shape) {

@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { FAILING_OVER } from '../expected-errors.ts';
 import { storageName } from '../manifest.ts';
 import { STATUS_LAG_MS, untilPasses } from '../patience.ts';
 import { describeCondition } from '../running-cluster.ts';
@@ -11,6 +12,7 @@ import { onlyIf, type Step } from '../step.ts';
  */
 export const freeze: Step = {
   name: 'freeze',
+  causes: () => [FAILING_OVER],
   weight: 4,
   choices: (shape) => onlyIf(isCalm(shape), ['1', '2', '3'].slice(0, shape.sets)),
   async run({ cluster, workload, shape }, set) {

@@ -1,7 +1,7 @@
 import type { ReplicaSet } from '@tonearm/operator/api';
 import { childrenOf } from '../../support/processes.ts';
 import { despite } from '../../support/wait-until.ts';
-import { POD_DOWN } from '../expected-errors.ts';
+import { POD_DOWN, RESTARTING } from '../expected-errors.ts';
 import { ROUTER_POD, storageName } from '../manifest.ts';
 import { onlyIf, type Step } from '../step.ts';
 import type { World } from '../world.ts';
@@ -9,6 +9,7 @@ import type { World } from '../world.ts';
 /** `kill:leader-2` sends SIGKILL to the leader of the second storage replica set. */
 export const kill: Step = {
   name: 'kill',
+  causes: () => RESTARTING,
   weight: 7,
   startsWork: true,
   choices: ({ replicated, isStalled, isBusy }) =>
@@ -40,6 +41,7 @@ export const kill: Step = {
 /** Stops `tonearm up`, with the operator, etcd and all instances, and starts it again. */
 export const restart: Step = {
   name: 'restart',
+  causes: () => RESTARTING,
   weight: 1,
   isQuiet: true,
   choices: ({ isEtcdDown }) => onlyIf(!isEtcdDown),

@@ -7,6 +7,7 @@ import { bucketMapSchema } from '@tonearm/runtime/contract';
 import { bucketIdStrCrc32 } from '../../../runtime/src/sharding/core/bucket-id.ts';
 import { bucketsOf, idsIn } from '../../support/ledger-writer.ts';
 import { rangesOf } from '../destination.ts';
+import { REBALANCING, RESTARTING } from '../expected-errors.ts';
 import { rowSpace } from '../fixtures/spaces.ts';
 import { BUCKETS, storageName } from '../manifest.ts';
 import { CLIENT_TIMEOUT_MS, STATUS_LAG_MS, untilPasses } from '../patience.ts';
@@ -28,6 +29,7 @@ const PAUSE_MS = 50;
  */
 export const loseSet: Step = {
   name: 'lose-set',
+  causes: () => [...RESTARTING, REBALANCING],
   weight: 3,
   isQuiet: true,
   choices: ({ sets, isDestinationDown, isEtcdDown, isBusy }) =>

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { FULL_CHUNKS } from '../ballast.ts';
 import { awaitSettled } from '../checks/settled.ts';
-import { MEMORY_FULL } from '../expected-errors.ts';
+import { MEMORY_FULL, RESTARTING, SCALING } from '../expected-errors.ts';
 import { fits, isCalm, isSmallest, LIMITS_MIB, type Shape } from '../shape.ts';
 import { onlyIf, type Step } from '../step.ts';
 import type { World } from '../world.ts';
@@ -28,6 +28,7 @@ function resized({ steps }: Shape, changes: Partial<Shape>): Partial<Shape> {
 /** Writes until `MEMORY_FULL`, follows one piece of the error's advice, and then writes rows of another size. */
 export const fill: Step = {
   name: 'fill',
+  causes: (remedy) => (remedy === 'add' ? SCALING : remedy === 'raise' ? RESTARTING : []),
   weight: 0,
   weightIfFull: 30,
   choices: (shape) =>
@@ -72,6 +73,7 @@ async function replaceHalf({ workload: { ballast } }: World): Promise<void> {
 /** Raises the memory limit, or lowers it if the data fits. */
 export const resize: Step = {
   name: 'resize',
+  causes: () => RESTARTING,
   weight: 0,
   weightIfFull: 14,
   startsWork: true,

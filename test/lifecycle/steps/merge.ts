@@ -4,6 +4,7 @@ import path from 'node:path';
 import { mergeStatusSchema } from '../../../runtime/src/contract/admin/merge.ts';
 import { childrenOf } from '../../support/processes.ts';
 import { awaitSettled } from '../checks/settled.ts';
+import { RESTARTING } from '../expected-errors.ts';
 import { drafts } from '../fixtures/drafts.ts';
 import { storageName } from '../manifest.ts';
 import { untilPasses } from '../patience.ts';
@@ -22,6 +23,7 @@ const patient = { timeoutMs: 60_000 };
  */
 export const merge: Step = {
   name: 'merge',
+  causes: () => RESTARTING,
   weight: 5,
   isQuiet: true,
   choices: (shape) => onlyIf(isCalm(shape), shape.replicated.map(String)),

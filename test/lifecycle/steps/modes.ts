@@ -1,20 +1,25 @@
 /** Steps that make the cluster read-only or hibernate it, do something meanwhile, and then end that state. */
 import assert from 'node:assert/strict';
 import { awaitSettled } from '../checks/settled.ts';
+import { READ_ONLY, RESTARTING } from '../expected-errors.ts';
 import { counters } from '../fixtures/spaces.ts';
 import { isoTime } from '../patience.ts';
 import { fits, isCalm, type Shape } from '../shape.ts';
 import { onlyIf, type Step } from '../step.ts';
 import type { World } from '../world.ts';
 import { importFile } from './import.ts';
-import { kill } from './kill.ts';
+import { kill, restart } from './kill.ts';
 import { requireReadOnly, withSpec } from './site.ts';
-import { migrate, setting } from './spec.ts';
+import { migrate, sets, setting } from './spec.ts';
 
 /** Returns the change of the spec that the step's argument names, if any. */
 function edited(shape: Shape, meanwhile: string): Partial<Shape> {
   if (meanwhile === 'sets') return { sets: shape.sets === 2 ? 3 : 2 };
   return [migrate, setting].find(({ name }) => name === meanwhile)?.next?.(shape, '') ?? {};
+}
+
+function causedBy(meanwhile: string): readonly RegExp[] {
+  return [kill, restart, sets, migrate].find(({ name }) => name === meanwhile)?.causes?.('') ?? [];
 }
 
 /** Returns the arguments that are possible, which are those whose change the data fits. */
@@ -27,6 +32,7 @@ function possible(shape: Shape, all: readonly string[]): readonly string[] {
 
 export const readOnly: Step = {
   name: 'read-only',
+  causes: (meanwhile) => [READ_ONLY, ...causedBy(meanwhile)],
   weight: 8,
   choices: (shape) => possible(shape, ['', 'import', 'kill', 'restart', 'sets', 'migrate']),
   next: edited,
@@ -69,6 +75,7 @@ async function whileReadOnly(world: World, meanwhile: string): Promise<void> {
 
 export const hibernate: Step = {
   name: 'hibernate',
+  causes: (meanwhile) => [...RESTARTING, ...causedBy(meanwhile)],
   weight: 6,
   choices: (shape) => possible(shape, ['', 'restart', 'setting', 'sets', 'migrate']),
   next: edited,

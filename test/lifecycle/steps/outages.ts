@@ -1,5 +1,6 @@
 /** Steps that begin and end outages of the backup destination and of etcd. At least one other step runs during each. */
 import { setTimeout as sleep } from 'node:timers/promises';
+import { FAILING_OVER } from '../expected-errors.ts';
 import { LEASE_SECONDS } from '../manifest.ts';
 import { onlyIf, type Step } from '../step.ts';
 
@@ -23,6 +24,7 @@ export const destinationUp: Step = {
 /** Freezes etcd, because `tonearm up` would restart one that is killed. */
 export const etcdDown: Step = {
   name: 'etcd-down',
+  causes: () => [FAILING_OVER],
   weight: 6,
   choices: ({ isEtcdDown }) => onlyIf(!isEtcdDown),
   next: () => ({ isEtcdDown: true }),

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { ClusterError } from '@tonearm/runtime/client';
 import { requireMatch } from '../checks/rows.ts';
+import { FAILING_OVER, READ_ONLY } from '../expected-errors.ts';
 import { Ledger, PRESENT } from '../ledger.ts';
 import { CLIENT_TIMEOUT_MS } from '../patience.ts';
 import { onlyIf, type Step } from '../step.ts';
@@ -41,6 +42,7 @@ async function requireTakenOver(from: Incarnation, to: Incarnation): Promise<voi
 /** Starts a standby, seals the cluster under load, and continues the test with the promoted standby. */
 export const switchSite: Step = {
   name: 'switch-site',
+  causes: () => [READ_ONLY, FAILING_OVER],
   weight: 6,
   choices: ({ isEtcdDown, isDestinationDown, isBusy, last }) =>
     onlyIf(!isEtcdDown && !isDestinationDown && (!isBusy || last === 'sets')),

@@ -1,4 +1,6 @@
 /** Steps that only edit the Cluster or ReplicaSet resources. The operator then carries out the change. */
+
+import { EVOLVING, RESTARTING, SCALING } from '../expected-errors.ts';
 import { storageName } from '../manifest.ts';
 import { fits } from '../shape.ts';
 import { onlyIf, type Step } from '../step.ts';
@@ -11,6 +13,7 @@ function applyManifest({ cluster, manifest }: World): Promise<void> {
 /** `sets:3` sets the number of storage replica sets. */
 export const sets: Step = {
   name: 'sets',
+  causes: () => SCALING,
   weight: 7,
   startsWork: true,
   choices: (shape) =>
@@ -22,6 +25,7 @@ export const sets: Step = {
 /** `replicas:1=2` scales the first storage replica set to two replicas. */
 export const replicas: Step = {
   name: 'replicas',
+  causes: () => SCALING,
   weight: 6,
   startsWork: true,
   choices: ({ replicated }) => [1, 2].map((set) => `${set}=${replicated.includes(set) ? 1 : 2}`),
@@ -47,6 +51,7 @@ export const setting: Step = {
 
 export const rollout: Step = {
   name: 'rollout',
+  causes: () => RESTARTING,
   weight: 1,
   startsWork: true,
   choices: () => [''],
@@ -57,6 +62,7 @@ export const rollout: Step = {
 /** Rolls out a version of the application that has one more migration. */
 export const migrate: Step = {
   name: 'migrate',
+  causes: () => EVOLVING,
   weight: 2,
   startsWork: true,
   choices: () => [''],
@@ -75,6 +81,7 @@ export const declare: Step = {
 /** Points `spec.backup` at an empty directory. */
 export const moveDestination: Step = {
   name: 'move-destination',
+  causes: () => RESTARTING,
   weight: 2,
   choices: ({ isDestinationDown, isEtcdDown }) => onlyIf(!isDestinationDown && !isEtcdDown),
   next: ({ destination }) => ({ destination: destination + 1 }),

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { MEMORY_LIMIT_MIN_BYTES } from '@tonearm/runtime/contract';
+import { SCALING } from '../expected-errors.ts';
 import { manifestOf } from '../manifest.ts';
 import { holdsFor, untilPasses } from '../patience.ts';
 import { describeCondition } from '../running-cluster.ts';
@@ -23,6 +24,7 @@ function squeezed(shape: Shape, what: string): Shape {
 /** Makes an edit that the data does not fit, checks that the cluster is `Stalled` and unharmed, and undoes the edit. */
 export const squeeze: Step = {
   name: 'squeeze',
+  causes: (what) => (what === 'sets' ? SCALING : []),
   weight: 0,
   weightIfFull: 24,
   choices(shape) {

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import type { ReplicaSet } from '@tonearm/operator/api';
 import { awaitSettled } from '../checks/settled.ts';
+import { SCALING } from '../expected-errors.ts';
 import { BUCKETS, manifestOf, storageName } from '../manifest.ts';
 import { holdsFor, untilPasses } from '../patience.ts';
 import { isCalm } from '../shape.ts';
@@ -14,6 +15,7 @@ const QUOTA = 'one-more-pod';
  */
 export const withhold: Step = {
   name: 'withhold',
+  causes: () => SCALING,
   weight: 0,
   weightIfFull: 14,
   choices: (shape) => onlyIf(isCalm(shape) && shape.sets === 2),

@@ -13,7 +13,7 @@ import {
 import { z } from 'zod';
 import { COOKIE, OneInstance } from '../../../runtime/src/testing/one-instance.ts';
 import { Transfers } from '../../support/transfer.ts';
-import { waitUntil } from '../../support/wait-until.ts';
+import { ignoring, waitUntil } from '../../support/wait-until.ts';
 
 const base = { name: 'user', primaryKey: ['id'], shardingKey: ['id'] } as const;
 const first = defineSpace({
@@ -89,8 +89,10 @@ describe('releases that change fields', () => {
     await assert.rejects(client.space(second).delete(1), stale);
     const app = client.role<ReturnType<typeof roleOf>>('app');
     const key = { idempotencyKey: 'once' };
-    // The code is not compared, because a starved instance may not answer in time.
-    await assert.rejects(app.careless(1, { ...key, timeoutMs: 500 }));
+    // A starved instance may not answer in time.
+    await assert.rejects(app.careless(1, { ...key, timeoutMs: 500 }), {
+      code: /^(SCHEMA_STALE|OUTCOME_UNKNOWN|REQUEST_EXPIRED|OVERLOADED)$/,
+    });
     assert.equal(await client.space(notes).get(1), undefined);
 
     // The second restart reads the added field from the WAL.
@@ -102,7 +104,7 @@ describe('releases that change fields', () => {
         later
           .space(second)
           .get(1)
-          .catch(() => undefined);
+          .catch(ignoring(/\bSCHEMA_STALE\b/));
       assert.deepEqual(await waitUntil('the field is added', read), {
         id: 1,
         balance: 500,
