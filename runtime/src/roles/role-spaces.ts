@@ -9,6 +9,14 @@ export function spacesOf(roles: readonly (Declaring | undefined)[]): readonly De
   return [...new Set(roles.flatMap((role) => role?.spaces ?? []))];
 }
 
+export function findSpace(roles: Iterable<Declaring>, name: string): DeclaredSpace | undefined {
+  for (const { spaces } of roles) {
+    const found = spaces?.find((space) => space.name === name);
+    if (found !== undefined) return found;
+  }
+  return undefined;
+}
+
 /** Validates the spaces that the roles declare, and throws a `TypeError` for the first mistake. */
 export function checkSpaces(roles: readonly Declaring[]): void {
   const seen = new Map<string, { readonly role: string; readonly space: DeclaredSpace }>();

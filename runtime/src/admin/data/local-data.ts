@@ -55,7 +55,12 @@ async function scanRows(
   request: PeerRequest<typeof adminMethods.rows>,
 ): Promise<FoundRows> {
   const definition = await storage.read((reader) => spaceOf(reader, request.space));
-  const query = { conditions: parseConditions(request.conditions), forceMapCall: true };
+  // The admin API takes its conditions as JSON.
+  const conditions = parseConditions(request.conditions).map((one) => ({
+    ...one,
+    textType: 'any' as const,
+  }));
+  const query = { conditions, forceMapCall: true };
   // The sharding key and the bucket count are placeholders. The query planner ignores both, because `forceMapCall`
   // tells it not to route the query by bucket.
   const plan = planSelect(

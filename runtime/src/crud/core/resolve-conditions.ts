@@ -26,6 +26,7 @@ import {
   partName,
   splitPartName,
 } from '../../storage/core/spaces/index-paths.ts';
+import { showValue } from '../../storage/core/spaces/show-value.ts';
 import type {
   IndexDefinition,
   IndexPart,
@@ -34,6 +35,8 @@ import type {
 import { distinctKeys } from './compare-rows.ts';
 import { fieldNumberOf } from './crud-space.ts';
 import { isSamePlace } from './narrow-range.ts';
+import type { TextPart } from './text-filters.ts';
+import { valueOfText } from './text-values.ts';
 
 export interface ResolvedCondition {
   readonly operator: ConditionOperator;
@@ -76,7 +79,8 @@ export function resolveConditions(
     const { operator, operand } = condition;
     const field = `conditions[${position}]`;
     const keys = givenKeys(condition);
-    const asked = { operator, operand, keys, part: partNamed(space, operand) };
+    const part = withTextType(partNamed(space, operand), condition);
+    const asked = { operator, operand, keys, part };
     const index = indexFor(space, asked, isReversed);
     const length = keys.reduce((most, key) => Math.max(most, key.length), 0);
     const parts = partsOf(space, asked, length > 1 ? index : undefined);
@@ -90,6 +94,22 @@ export function resolveConditions(
     const served = operator === '!=' ? undefined : index;
     return { operator, operand, index: served, ...compared, ...requiredBy(space, asked) };
   });
+}
+
+/** Returns the parts that the keys of a condition are compared with. There are none if its operand is unknown. */
+export function partsCompared(space: SpaceDefinition, condition: Condition): readonly IndexPart[] {
+  const { operator, operand } = condition;
+  const asked = { operator, operand, keys: givenKeys(condition), part: partNamed(space, operand) };
+  const isComposite = asked.keys.some(({ length }) => length > 1);
+  return partsOf(space, asked, isComposite ? indexFor(space, asked, false) : undefined) ?? [];
+}
+
+export function isUntypedPath(part: IndexPart | undefined): boolean {
+  return part?.path !== undefined && part.type === 'any';
+}
+
+function withTextType(part: IndexPart | undefined, { textType }: Condition): TextPart | undefined {
+  return part && textType !== undefined && isUntypedPath(part) ? { ...part, textType } : part;
 }
 
 /** Returns the keys of a condition, each as a list of values. Only `in` has more or fewer than one. */
@@ -113,6 +133,7 @@ function comparedKeys(
       const part = parts[at] as IndexPart;
       const exact = exactPart(key, at, given);
       const value = operator === 'in' ? asInteger(part, exact) : exact;
+      requireReadable(part, value, field);
       return comparedPart(part, { value, bounds, field, name: partName(space.format, part) });
     }),
   );
@@ -125,6 +146,19 @@ function comparedKeys(
     .filter((key) => key.every(({ part }, at) => part === parts[at]))
     .map((key) => key.map(({ value }) => value));
   return { parts, values: distinctKeys(parts, possible) };
+}
+
+function requireReadable({ textType }: TextPart, value: unknown, field: string): void {
+  if (
+    textType === undefined ||
+    typeof value !== 'string' ||
+    valueOfText(textType, value) !== undefined
+  )
+    return;
+  throw refusal(
+    field,
+    `The path in ${field} is declared as ${textType}, and cannot be compared with ${showValue(value)}.`,
+  );
 }
 
 /** An integer field accepts a number beyond 2^53 only as a bigint. */
@@ -204,7 +238,7 @@ function partsOf(
 }
 
 /** Resolves an operand as a field name or else as a path, such as `address.city`, or `[5]` for the fifth field. */
-function partNamed(space: SpaceDefinition, operand: string): IndexPart | undefined {
+export function partNamed(space: SpaceDefinition, operand: string): IndexPart | undefined {
   const named = fieldNumberOf(space, operand);
   if (named !== undefined) return fieldPart(space, named);
   const { steps: [first, ...steps] = [], inItem } = stepsOf(space, operand) ?? {};

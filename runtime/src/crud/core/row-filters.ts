@@ -6,6 +6,7 @@ import { isMultikeyPart } from '../../storage/core/spaces/index-paths.ts';
 import type { IndexPart } from '../../storage/core/spaces/space-definition.ts';
 import { firstNotBefore, itemsOf, type RowComparison, rowComparison } from './compare-rows.ts';
 import { judgeWithMissingValues, missingValueIn } from './missing-filters.ts';
+import { judgeReadingTexts } from './text-filters.ts';
 
 export interface RowFilter {
   readonly operator: ConditionOperator;
@@ -100,6 +101,10 @@ const admitted: Readonly<Record<Exclude<ConditionOperator, 'in'>, Sides>> = {
 };
 
 function judgeOf(filter: RowFilter): RowJudge {
+  return judgeReadingTexts(filter, exactJudge);
+}
+
+function exactJudge(filter: RowFilter): RowJudge {
   const { operator, parts, values, along } = filter;
   if (operator === 'in') return listJudge(parts, keysIn(filter));
   const compare = rowComparison(parts, values);

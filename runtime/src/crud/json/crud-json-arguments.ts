@@ -1,17 +1,16 @@
 /** Converts the JSON arguments of a crud call to the types of the space's fields. */
 
 import { plainValue } from '../../net/core/msgpack/decode-exact.ts';
-import { partName } from '../../storage/core/spaces/index-paths.ts';
-import type {
-  IndexDefinition,
-  SpaceDefinition,
-} from '../../storage/core/spaces/space-definition.ts';
+import type { DeclaredSpace } from '../../roles/api/define-space.ts';
+import { type JsonCondition, parseConditions } from '../../storage/core/conditions.ts';
+import type { IndexPart, SpaceDefinition } from '../../storage/core/spaces/space-definition.ts';
+import { isUntypedPath, partNamed, partsCompared } from '../core/resolve-conditions.ts';
 import { Batch } from '../router/batch.ts';
-import { type NamedType, valueFromJson } from './crud-json-values.ts';
 import { plainNumbers } from './json-numbers.ts';
+import { type FieldPlaces, fieldPlaces, type JsonPlace, placeOf, readAt } from './json-place.ts';
 
 type Arguments = Readonly<Record<string, unknown>>;
-type Types = readonly (NamedType | undefined)[];
+type Places = readonly (JsonPlace | undefined)[];
 type Read = (given: unknown) => unknown;
 
 /**
@@ -33,30 +32,25 @@ function isObject(json: unknown): json is Arguments {
 }
 
 /** Converts JSON arguments to the space's field types. `given` must already be validated against the call's schema. */
-export function argumentsFromJson(space: SpaceDefinition, given: Arguments): Arguments {
-  const { format, indexes } = space;
-  const tuple: Read = (values) => typed(format, values as readonly unknown[]);
-  const object: Read = (fields) => mapEntries(fields as Arguments, (name) => ofField(space, name));
+export function argumentsFromJson(
+  space: SpaceDefinition,
+  given: Arguments,
+  declaration?: DeclaredSpace,
+): Arguments {
+  const fields = fieldPlaces(space, declaration);
+  const tuple: Read = (values) => typed(fields, values as readonly unknown[]);
+  const object: Read = (values) => mapEntries(values as Arguments, (name) => ofField(fields, name));
   const operations: Read = (list) => (list as readonly (readonly unknown[])[]).map(operation);
   const operation = (given: readonly unknown[]): readonly unknown[] => {
     const [operator, field] = plainNumbers(given.slice(0, 2)) as readonly unknown[];
     const values = given.slice(2);
     // The operands of these operators are offsets and lengths, not field values.
     if (operator === '#' || operator === ':') return plainNumbers(given) as readonly unknown[];
-    const type = typeOf(space, fromOne(format.length, field));
-    return [operator, field, ...values.map((value) => valueFromJson(type, value))];
-  };
-  const condition = ([operator, operand, ...values]: readonly unknown[]): readonly unknown[] => {
-    const index = indexes.find(({ name }) => name === operand);
-    const parts =
-      index === undefined
-        ? [typeOf(space, operand) ?? pathType(space, operand)]
-        : typesOf(space, index);
-    const read: Read = (value) =>
-      operator === 'in' && Array.isArray(value)
-        ? value.map((key) => keyOf(parts, key))
-        : keyOf(parts, value);
-    return [operator, operand, ...values.map(read)];
+    const place =
+      typeof field === 'string'
+        ? placeOf(fields, partNamed(space, field))
+        : fields[fromOne(fields.length, Number(field))];
+    return [operator, field, ...values.map((value) => readAt(place, value))];
   };
   const row: Read = (value) => (Array.isArray(value) ? tuple(value) : object(value));
   const changes = eachRow((pair) => {
@@ -71,8 +65,8 @@ export function argumentsFromJson(space: SpaceDefinition, given: Arguments): Arg
     objects: eachRow(object),
     tuples_operation_data: changes,
     objects_operation_data: changes,
-    key: (key) => keyOf(typesOf(space, indexes[0]), key),
-    conditions: (list) => (list as readonly (readonly unknown[])[]).map(condition),
+    key: (key) => keyOf(placesOf(fields, space.indexes[0]?.parts), key),
+    conditions: (list) => conditionsOf(space, fields, list),
     opts: (options) => mapEntries(options as Arguments, (name) => (name === 'after' ? row : same)),
   };
   return mapEntries(given, (name) => readers[name] ?? same);
@@ -92,42 +86,47 @@ function mapEntries(given: Arguments, readerOf: (name: string) => Read): Argumen
   );
 }
 
-function ofField(space: SpaceDefinition, name: string): Read {
-  const type = typeOf(space, name);
-  return (value) => valueFromJson(type, value);
+function ofField(fields: FieldPlaces, name: string): Read {
+  const place = fields.find((field) => field.name === name);
+  return (value) => readAt(place, value);
 }
 
-function typeOf({ format }: SpaceDefinition, field: unknown): NamedType | undefined {
-  return typeof field === 'number' ? format[field] : format.find(({ name }) => name === field);
+function placesOf(fields: FieldPlaces, parts: readonly IndexPart[] = []): Places {
+  return parts.map((part) => placeOf(fields, part));
 }
 
-/** Returns the type that an index gives a path, such as `address.zip`. */
-function pathType({ format, indexes }: SpaceDefinition, operand: unknown): NamedType | undefined {
-  const part = indexes
-    .flatMap(({ parts }) => parts)
-    .find((one) => partName(format, one) === operand);
-  return part && { name: partName(format, part), type: part.type };
-}
-
-function typesOf({ format }: SpaceDefinition, index: IndexDefinition | undefined): Types {
-  return (index?.parts ?? []).map(({ field, type }) => ({ name: format[field]?.name ?? '', type }));
+function conditionsOf(
+  space: SpaceDefinition,
+  fields: FieldPlaces,
+  list: unknown,
+): readonly JsonCondition[] {
+  return parseConditions(list).map((condition) => {
+    const { operator, operand, values } = condition;
+    const parts = partsCompared(space, condition);
+    const places = placesOf(fields, parts);
+    const isUntyped = isUntypedPath(parts[0]);
+    // Only the storage knows which type each row has at a path without an index, so it reads the strings.
+    const read = (value: unknown, at: number): unknown =>
+      isUntyped && typeof value === 'string' ? value : plainValue(readAt(places[at], value));
+    const key: Read = (given) => (Array.isArray(given) ? given.map(read) : read(given, 0));
+    const converted = [operator, operand, operator === 'in' ? values.map(key) : key(values)];
+    const hasTexts = isUntyped && values.flat().some((value) => typeof value === 'string');
+    return hasTexts ? Object.assign(converted, { textType: places[0]?.type ?? 'any' }) : converted;
+  });
 }
 
 /**
  * Converts a one-based field number, or a negative one that counts from the end, to a position in the space's format.
  * For a negative number the result is only a guess, because the stored row may have fewer fields than the format.
  */
-function fromOne(count: number, field: unknown): unknown {
-  if (typeof field !== 'number') return field;
+function fromOne(count: number, field: number): number {
   return field < 0 ? count + field : field - 1;
 }
 
-function keyOf(parts: Types, key: unknown): unknown {
-  return Array.isArray(key)
-    ? typed(parts, key).map(plainValue)
-    : plainValue(valueFromJson(parts[0], key));
+function keyOf(parts: Places, key: unknown): unknown {
+  return Array.isArray(key) ? typed(parts, key).map(plainValue) : plainValue(readAt(parts[0], key));
 }
 
-function typed(types: Types, values: readonly unknown[]): readonly unknown[] {
-  return values.map((value, at) => valueFromJson(types[at], value));
+function typed(places: Places, values: readonly unknown[]): readonly unknown[] {
+  return values.map((value, at) => readAt(places[at], value));
 }

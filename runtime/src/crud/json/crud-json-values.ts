@@ -8,7 +8,7 @@
 
 import type { Json } from '../../contract/json.ts';
 import { ClusterError } from '../../foundation/errors.ts';
-import { base64, fromBase64 } from '../../net/core/iproto/greeting.ts';
+import { base64 } from '../../net/core/iproto/greeting.ts';
 import { decode, MsgpackReader } from '../../net/core/msgpack/decode.ts';
 import { decodeAs, exactField, exactTuple } from '../../net/core/msgpack/decode-exact.ts';
 import { encodeWith } from '../../net/core/msgpack/encode.ts';
@@ -18,26 +18,14 @@ import { DateTime } from '../../net/core/values/datetime.ts';
 import { Decimal } from '../../net/core/values/decimal.ts';
 import { EncodedValue } from '../../net/core/values/encoded-value.ts';
 import type { Value } from '../../net/core/values/values.ts';
-import type { FieldFormat, FieldType } from '../../storage/core/spaces/field-types.ts';
+import type { FieldFormat } from '../../storage/core/spaces/field-types.ts';
+import { has64Bits, integerOf, valueOfText } from '../core/text-values.ts';
 import { type JsonNumber, mapNumbers, rawNumber } from './json-numbers.ts';
 
 export type NamedType = Pick<FieldFormat, 'name' | 'type'>;
 
-const INTEGER = /^-?\d{1,20}$/;
-
-/** Each reader returns undefined if the string is not a valid value of its type. */
-const readers: Partial<Record<FieldType, (text: string) => Value | undefined>> = {
-  decimal: (text) => Decimal.parse(text),
-  datetime: (text) => DateTime.parse(text),
-  varbinary: fromBase64,
-  unsigned: integerOf,
-  integer: integerOf,
-  number: numberOf,
-  double: numberOf,
-};
-
 export function valueFromJson(field: NamedType | undefined, json: unknown): unknown {
-  if (typeof json === 'string') return (field && readers[field.type]?.(json)) ?? json;
+  if (typeof json === 'string') return (field && valueOfText(field.type, json)) ?? json;
   if (field?.type === 'decimal' && typeof json === 'number') return decimalOf(String(json), field);
   return mapNumbers(json, (number) => exactNumber(field, number));
 }
@@ -77,23 +65,6 @@ function wouldRound(field: NamedType | undefined, text: string, rule: string): C
     ...(field === undefined ? {} : { field: field.name }),
     message: `The number ${text.slice(0, 60)}${where} cannot be stored exactly: ${rule}.`,
   });
-}
-
-function has64Bits(whole: bigint): boolean {
-  return whole >= -(2n ** 63n) && whole < 2n ** 64n;
-}
-
-/**
- * Parses a string for a `number` field. Responses print large integers and decimals as strings, and clients send those
- * back, for example in `after`.
- */
-function numberOf(text: string): bigint | Decimal | undefined {
-  const whole = integerOf(text);
-  return whole !== undefined && has64Bits(whole) ? whole : Decimal.parse(text);
-}
-
-function integerOf(text: string): bigint | undefined {
-  return INTEGER.test(text) ? BigInt(text) : undefined;
 }
 
 /** How integers beyond 2^53 are printed. */

@@ -11,6 +11,7 @@
 
 import { Turns } from '../../foundation/async/turns.ts';
 import type { Clock } from '../../foundation/clock.ts';
+import type { DeclaredSpace } from '../../roles/api/define-space.ts';
 import type { RouterService } from '../../sharding/router/router-service.ts';
 import { type NotNullFields, noNotNullFields } from '../core/fields.ts';
 import type { FastPathTargets } from '../fast-path/fast-path-targets.ts';
@@ -56,6 +57,8 @@ export interface CrudRouterOptions extends StorageInfoOptions {
   readonly isTraced?: (() => boolean) | undefined;
   /** The fields that the schema explicitly declares as not nullable. Default: none. */
   readonly notNullFields?: () => NotNullFields;
+  /** Finds the declaration of a space in any role of the application. Default: there is none. */
+  readonly declarationOf?: (space: string) => DeclaredSpace | undefined;
 }
 
 export class CrudRouter {
@@ -73,11 +76,13 @@ export class CrudRouter {
    */
   readonly turns: Turns;
   readonly notNullFields: () => NotNullFields;
+  readonly declarationOf: (space: string) => DeclaredSpace | undefined;
 
   constructor(options: CrudRouterOptions) {
     const { router, clock, targets, isTraced } = options;
     const calls = new StorageCalls(router, options.checksBucket, options.lacksListConditions);
     this.notNullFields = options.notNullFields ?? (() => noNotNullFields);
+    this.declarationOf = options.declarationOf ?? (() => undefined);
     const spaces = new SpaceCache(calls, clock);
     this.spaces = spaces;
     const requests = new SpaceRequests(spaces, clock);

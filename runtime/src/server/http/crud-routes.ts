@@ -122,7 +122,7 @@ async function callWithJson(
   };
   if (given.space === undefined) return definition.run(crud, given);
   const { definition: space } = await crud.info.space(given.space, toOptions(given.opts ?? {}));
-  return definition.run(crud, argumentsFromJson(space, given));
+  return definition.run(crud, argumentsFromJson(space, given, crud.declarationOf(space.name)));
 }
 
 /**

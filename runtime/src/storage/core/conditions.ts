@@ -1,6 +1,7 @@
 /** Parses the conditions of select and count queries. Each is `[operator, field or index, value or list of values]`. */
 
 import { ClusterError } from '../../foundation/errors.ts';
+import type { FieldType } from './spaces/field-types.ts';
 import { showValue } from './spaces/show-value.ts';
 
 export const operators = ['=', '>', '>=', '<', '<='] as const;
@@ -20,7 +21,15 @@ export interface Condition {
    * `in`, each item is what `=` would take, and an empty list matches no row.
    */
   readonly values: readonly unknown[];
+  /**
+   * It is set if the condition came as JSON, where a string may stand for a datetime or another type. It is the type that
+   * the operand is declared with, or `any`, and matters only for a path that no index gives a type.
+   */
+  readonly textType?: FieldType;
 }
+
+/** An unparsed condition with its `textType`. Neither JSON nor MessagePack can give a list such a property. */
+export type JsonCondition = readonly unknown[] & Pick<Condition, 'textType'>;
 
 const spellings: Readonly<Record<string, ConditionOperator>> = {
   ...Object.fromEntries(conditionOperators.map((operator) => [operator, operator])),
@@ -31,7 +40,11 @@ const spellings: Readonly<Record<string, ConditionOperator>> = {
 export function parseConditions(given: unknown): readonly Condition[] {
   if (given === undefined || given === null) return [];
   if (!Array.isArray(given)) throw refusal('conditions', 'must be a list of conditions');
-  return given.map(parseCondition);
+  return given.map((each: unknown, position) => {
+    const condition = parseCondition(each, position);
+    const { textType } = each as JsonCondition;
+    return textType === undefined ? condition : { ...condition, textType };
+  });
 }
 
 function parseCondition(given: unknown, position: number): Condition {
