@@ -126,6 +126,8 @@ export class JobWorker {
     ended.abort('the handler has ended');
     this.#free += 1;
     this.#onFree();
+    // A change of leader may have cost the lease. The cluster knows that, and decides at its end whether the attempt counts.
+    if (report.kind === 'fail' && lost.signal.aborted) return;
     await this.#report(report);
   }
 

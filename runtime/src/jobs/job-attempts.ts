@@ -4,6 +4,8 @@
  * An attempt holds neither its bucket nor this instance's leadership. It goes on through a transfer or a switchover, and
  * renews its lease with whichever leader has the job by then.
  */
+
+import { isReadOnly } from '../contract/recovery/read-only.ts';
 import { isOwnError } from '../foundation/app-error.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import { readInput } from '../functions/core/function-values.ts';
@@ -50,6 +52,8 @@ export class JobAttempts {
   readonly #calls: JobCalls;
   readonly #catalog: JobCatalog;
   readonly #storage: Pick<JobStorage, 'act'>;
+  /** The reports of handlers that a read-only cluster has rejected. No attempt starts meanwhile, so they are few. */
+  readonly #held: (readonly [Job, Report])[] = [];
 
   constructor(
     host: WorkHost,
@@ -85,10 +89,11 @@ export class JobAttempts {
     const isStale = job.leaseUntil - this.#host.clock.wallMs() < RUNNER_LEASE_MS / 2;
     if (isStale || stopping.aborted) return { kind: 'release', attempt: job.attempt };
     stopping.addEventListener('abort', stop, { once: true });
+    const bound = new BucketBoundContext(context, this.#host, job.bucketId);
     try {
       return await Promise.race([
-        this.#run(job, definition, context, { signal: abort.signal, stopping }),
-        this.#keepLease(job, definition, abort, ended.signal),
+        this.#run(job, definition, bound, { signal: abort.signal, stopping }),
+        this.#keepLease(job, definition, bound, { abort, ended: ended.signal }),
         stopped,
       ]);
     } finally {
@@ -136,7 +141,17 @@ export class JobAttempts {
     return { kind: 'release', attempt, delayMs, isUnanswered, error };
   }
 
-  /** A report that is lost only makes the job run again when its lease ends. */
+  #interrupted({ attempt, failures }: Job, error: string): Report {
+    const delayMs = backoffOf(REDELIVERY, attempt - failures, this.#host.random.fraction());
+    return { kind: 'release', attempt, delayMs, error };
+  }
+
+  /** It must run before expired leases are looked at, or these attempts would count as lost. */
+  async reportHeld(): Promise<void> {
+    await Promise.all(this.#held.splice(0).map(([job, report]) => this.report(job, report)));
+  }
+
+  /** A report that is lost leaves the job to the end of its lease. */
   async report(job: Job, report: Report): Promise<void> {
     if (report === undefined) return;
     try {
@@ -147,6 +162,7 @@ export class JobAttempts {
         await this.#storage.act({ bucketId, number, tag, name: null, action: report });
       else await this.#calls.act(job, report, this.#patience(RUNNER_LEASE_MS));
     } catch (error) {
+      if (job.target === null && isOwnError(error, 'READ_ONLY')) this.#held.push([job, report]);
       this.#host.logger.debug({ job: job.name, id: jobId(job), error }, 'a job was not reported');
     }
   }
@@ -174,7 +190,7 @@ export class JobAttempts {
   async #run(
     job: Job,
     definition: AnyJob,
-    context: RoleContext,
+    bound: BucketBoundContext,
     { signal, stopping }: { readonly signal: AbortSignal; readonly stopping: AbortSignal },
   ): Promise<Report> {
     const { name } = definition;
@@ -184,9 +200,7 @@ export class JobAttempts {
     if ('reason' in reading || this.#catalog.find(job.name)?.definition !== definition)
       return { kind: 'release', attempt };
     const id = jobId(job);
-    const bound = new BucketBoundContext(context, () =>
-      this.#host.storage().buckets.isReadable(job.bucketId),
-    );
+    const { context } = bound;
     const named = { job: name, id, attempt };
     if (isSuspect(job)) context.logger.warn(named, 'a job that has lost attempts runs alone');
     try {
@@ -198,7 +212,7 @@ export class JobAttempts {
         handler: (own) => {
           const info: JobAttempt = { id, attempt, enqueuedAt, signal: own };
           const input = readInput(definition.input, reading.input);
-          return definition.run?.(bound.context as never, input, info as never);
+          return definition.run?.(context as never, input, info as never);
         },
         onLateError: (thrown) => {
           const error = loggedError(scrubbedFailure(this.#host, thrown));
@@ -209,9 +223,10 @@ export class JobAttempts {
     } catch (thrown) {
       if (stopping.aborted || bound.hasMissedBucket) return { kind: 'release', attempt };
       if (isOwnError(thrown, 'SCHEMA_STALE')) return this.#postponed(job, thrown);
-      const failure = scrubbedFailure(this.#host, thrown);
-      context.logger.warn({ ...named, error: loggedError(failure) }, 'a job failed');
       const harm = wasStopped(thrown, `job "${name}"`) ? 'stopped' : null;
+      const failure = scrubbedFailure(this.#host, thrown);
+      if (harm === null && bound.excuses(thrown)) return this.#interrupted(job, failure.error);
+      context.logger.warn({ ...named, error: loggedError(failure) }, 'a job failed');
       return { kind: 'fail', attempt, ...failure, harm };
     }
   }
@@ -220,8 +235,8 @@ export class JobAttempts {
   async #keepLease(
     job: Job,
     { timeoutMs = TIMEOUT_MS }: AnyJob,
-    abort: AbortController,
-    ended: AbortSignal,
+    bound: BucketBoundContext,
+    { abort, ended }: { readonly abort: AbortController; readonly ended: AbortSignal },
   ): Promise<Report> {
     const { clock } = this.#host;
     const { attempt } = job;
@@ -235,14 +250,15 @@ export class JobAttempts {
       if (!(await this.#renew(job, abortAtMs - sentMs, ended))) {
         ended.throwIfAborted();
         abort.abort(new Error('the attempt has lost its lease'));
-        return undefined;
+        if (!isReadOnly(this.#host.sections())) return undefined;
+        return this.#interrupted(job, 'The cluster became read-only.');
       }
       // The new lease began when the storage applied the renewal, which can be long before its reply.
       abortAtMs = sentMs + RUNNER_LEASE_MS - LEASE_MARGIN_MS;
     }
     const error = `The attempt timed out after ${timeoutMs} ms.`;
     abort.abort(new Error(error));
-    return { kind: 'fail', attempt, error };
+    return bound.isInterrupted ? this.#interrupted(job, error) : { kind: 'fail', attempt, error };
   }
 
   /** Resolves with false unless the lease is renewed within `timeoutMs`. */

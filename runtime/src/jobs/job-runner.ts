@@ -89,8 +89,9 @@ export class JobRunner {
   }
 
   async run(signal: AbortSignal): Promise<void> {
-    const { host, storage } = this.#options;
+    const { host, storage, attempts } = this.#options;
     this.#leadsSince = Math.floor(host.clock.wallMs());
+    await attempts.reportHeld();
     while (!signal.aborted) {
       const seen = storage.changes.version;
       this.nextAt = Number.POSITIVE_INFINITY;

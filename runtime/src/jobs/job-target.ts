@@ -38,7 +38,7 @@ import type {
 } from './core/messages.ts';
 import type { JobCatalog } from './job-catalog.ts';
 import { ownCause, recordCause } from './record-cause.ts';
-import { loggedError, scrubbedFailure, type WorkHost } from './work-host.ts';
+import { loggedError, scrubbedFailure, type WorkHost, wasInterrupted } from './work-host.ts';
 
 const NEVER = Number.MAX_SAFE_INTEGER;
 const NOTHING = new Uint8Array();
@@ -132,7 +132,8 @@ export class JobTargets {
         return {};
       });
     } catch (thrown) {
-      if (isOfTheStorage(thrown)) throw thrown;
+      if (isOfTheStorage(thrown) || wasInterrupted(this.#host, thrown, delivery.bucketId))
+        throw thrown;
       const failure = scrubbedFailure(this.#host, thrown);
       const { id, attempt } = delivery;
       const name = this.#catalog.currentName(delivery.name);

@@ -2,6 +2,7 @@
 import { scrubSecrets } from '../config/core/secret-sections.ts';
 import type { Sections } from '../contract/cluster-config.ts';
 import type { Position } from '../contract/instance-status.ts';
+import { isReadOnly } from '../contract/recovery/read-only.ts';
 import type { Clock } from '../foundation/clock.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import type { RunLimits } from '../foundation/guards/running-code.ts';
@@ -11,7 +12,7 @@ import type { RoleDefinition } from '../roles/api/define-role.ts';
 import type { RoleHost } from '../roles/role-host.ts';
 import type { BucketStorage } from '../sharding/buckets/bucket-storage.ts';
 import type { TermRun } from '../storage/wal/core/term-history.ts';
-import { type Failure, failureOf } from './core/failure.ts';
+import { type Failure, failureOf, isUnavailability } from './core/failure.ts';
 import type { Isolation } from './isolation.ts';
 
 export interface WorkHost {
@@ -86,6 +87,17 @@ export function scrubbedFailure({ sections }: WorkHost, thrown: unknown): Failur
 /** Returns a failure as the `error` of a log line. The thrown value itself may be huge, or hold secrets. */
 export function loggedError({ error, stack }: Failure): Error {
   return Object.assign(new Error(error), { stack: stack ?? '' });
+}
+
+/**
+ * Returns whether work has failed because this instance has stopped leading, the cluster has become read-only, or the
+ * bucket is moving. The error alone is not enough: a storage elsewhere may stay unavailable, and attempts must then run out.
+ */
+export function wasInterrupted(host: WorkHost, thrown: unknown, bucketId?: number): boolean {
+  if (!isUnavailability(thrown)) return false;
+  const storage = host.storage();
+  if (!storage.isWritable || isReadOnly(host.sections())) return true;
+  return bucketId !== undefined && !storage.buckets.isWritable(bucketId);
 }
 
 /** Throws unless this instance leads and has applied its roles. */

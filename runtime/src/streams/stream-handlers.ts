@@ -5,7 +5,7 @@ import { wasStopped } from '../jobs/core/failure.ts';
 import { backoffOf } from '../jobs/core/transitions.ts';
 import { ASK_AGAIN_MS } from '../jobs/isolation.ts';
 import { runHandler } from '../jobs/run-handler.ts';
-import { loggedError, scrubbedFailure, type WorkHost } from '../jobs/work-host.ts';
+import { loggedError, scrubbedFailure, type WorkHost, wasInterrupted } from '../jobs/work-host.ts';
 import type { AnyStream } from '../roles/api/define-stream.ts';
 import type { RoleContext } from '../roles/api/role-context.ts';
 import { changeEvents } from './change-events.ts';
@@ -75,6 +75,9 @@ export class StreamHandlers {
       );
     }
     await Promise.all(this.#draining.values());
+    // The next leader may deliver the failed batch, and no success here would then clear its error.
+    for (const state of this.states.values())
+      Object.assign(state, { streak: 0, error: null, retryAt: 0 });
   }
 
   /** Returns when the next retry is due. */
@@ -202,6 +205,10 @@ export class StreamHandlers {
     const { clock, random, logger } = this.#host;
     const failure = scrubbedFailure(this.#host, thrown);
     const state = this.#stateOf(name);
+    if (wasInterrupted(this.#host, thrown)) {
+      state.retryAt = clock.wallMs() + ASK_AGAIN_MS;
+      return;
+    }
     // The space does not fit this code yet, which is no fault of the handler.
     if (!isOwnError(thrown, 'SCHEMA_STALE')) state.failures += 1;
     state.streak += 1;

@@ -1,5 +1,6 @@
 /** Describes whatever a handler has thrown, in a bounded size. */
 import { AppError, isOwnError } from '../../foundation/app-error.ts';
+import type { ErrorCode } from '../../foundation/errors.ts';
 
 export interface Failure {
   /** The message, followed by those of its causes. */
@@ -15,6 +16,18 @@ const CAUSES_MAX = 5;
 /** A text is scrubbed before it gets its final length, because the cut could leave a part of a secret. */
 const SCRUBBED_LENGTH_MAX = 65_536;
 const TOO_MANY_REQUESTS = 429;
+const UNAVAILABLE: readonly ErrorCode[] = [
+  'BUCKET_MOVING',
+  'NO_LEADER',
+  'NOT_LEADER',
+  'NOT_READY',
+  'OUTCOME_UNKNOWN',
+  'PEER_UNREACHABLE',
+  'READ_ONLY',
+  'STATE_FORBIDS',
+  'STORAGE_FAILED',
+  'WRONG_BUCKET',
+];
 
 /** It never throws. An application's own rejection would only be repeated, so it ends the job's attempts. */
 export function failureOf(thrown: unknown, scrub = (text: string): string => text): Failure {
@@ -46,6 +59,15 @@ export function wasStopped(thrown: unknown, name: string): boolean {
   if (!isOwnError(thrown, 'BUDGET_EXCEEDED')) return false;
   const { fn, limit } = thrown.details ?? {};
   return fn === name && (limit === 'timeMs' || limit === 'memoryBytes' || limit === 'process');
+}
+
+/** Returns whether the error, or one of its causes, says that a storage was unavailable. It never throws. */
+export function isUnavailability(thrown: unknown): boolean {
+  try {
+    return withCauses(thrown).some((one) => UNAVAILABLE.some((code) => isOwnError(one, code)));
+  } catch {
+    return false;
+  }
 }
 
 function isRejection({ status }: AppError): boolean {
