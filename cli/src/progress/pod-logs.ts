@@ -74,6 +74,7 @@ const APPLICATION_WARNINGS = [
   'the default limit cut a select',
   "a function used another bucket's row",
   'a function wrote in a read call',
+  'a job with one attempt can start twice',
 ];
 
 export function definitionWarnings(log: string): readonly string[] {

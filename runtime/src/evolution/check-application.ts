@@ -4,6 +4,7 @@ import type { Clock } from '../foundation/clock.ts';
 import type { Migration } from '../roles/api/define-migration.ts';
 import type { AnyRole, RoleDefinition } from '../roles/api/define-role.ts';
 import { checkDefinitions } from '../roles/check-definitions.ts';
+import { repeatWarnings } from '../roles/role-jobs.ts';
 import { orderMigrations } from '../schema/migrations/core/order-migrations.ts';
 import { pendingMigrations } from '../schema/spaces/core/schema-state.ts';
 import { ReleaseJudge } from '../schema/spaces/release-judge.ts';
@@ -57,6 +58,14 @@ export async function checkApplication(
     ...ofSpaces,
     ...sets.flatMap(functionFindings),
     ...jobFindings(sets, stored),
+    ...repeatWarnings(definitions).map(
+      ({ job: name, warning }): Finding => ({
+        kind: 'job',
+        name,
+        verdict: 'unchanged',
+        reasons: [`Warning: ${warning}`],
+      }),
+    ),
   ]);
 }
 

@@ -13,6 +13,7 @@ import type { JobAttempt } from '../roles/api/define-job.ts';
 import type { AnyJob } from '../roles/api/defined-job.ts';
 import type { RoleContext } from '../roles/api/role-context.ts';
 import { BucketBoundContext } from './bucket-bound-context.ts';
+import { withoutRepeat } from './core/at-most-once.ts';
 import { failureOf, wasStopped } from './core/failure.ts';
 import { type Job, jobId } from './core/job-row.ts';
 import {
@@ -87,15 +88,17 @@ export class JobAttempts {
     };
     // A claim that was acknowledged late, or whose process was frozen, has too little of its lease left to start safely.
     const isStale = job.leaseUntil - this.#host.clock.wallMs() < RUNNER_LEASE_MS / 2;
-    if (isStale || stopping.aborted) return { kind: 'release', attempt: job.attempt };
+    if (isStale || stopping.aborted)
+      return { kind: 'release', attempt: job.attempt, isUnstarted: true };
     stopping.addEventListener('abort', stop, { once: true });
     const bound = new BucketBoundContext(context, this.#host, job.bucketId);
     try {
-      return await Promise.race([
+      const report = await Promise.race([
         this.#run(job, definition, bound, { signal: abort.signal, stopping }),
         this.#keepLease(job, definition, bound, { abort, ended: ended.signal }),
         stopped,
       ]);
+      return definition.atMostOnce === true ? report && withoutRepeat(report) : report;
     } finally {
       ended.abort('the attempt has ended');
       stopping.removeEventListener('abort', stop);
@@ -198,7 +201,7 @@ export class JobAttempts {
     const reading = this.#catalog.read(job, false);
     // The code may have been reloaded since the claim.
     if ('reason' in reading || this.#catalog.find(job.name)?.definition !== definition)
-      return { kind: 'release', attempt };
+      return { kind: 'release', attempt, isUnstarted: true };
     const id = jobId(job);
     const { context } = bound;
     const named = { job: name, id, attempt };
@@ -222,13 +225,21 @@ export class JobAttempts {
       return { kind: bound.hasMissedBucket ? 'release' : 'finish', attempt };
     } catch (thrown) {
       if (stopping.aborted || bound.hasMissedBucket) return { kind: 'release', attempt };
-      if (isOwnError(thrown, 'SCHEMA_STALE')) return this.#postponed(job, thrown);
-      const harm = wasStopped(thrown, `job "${name}"`) ? 'stopped' : null;
-      const failure = scrubbedFailure(this.#host, thrown);
-      if (harm === null && bound.excuses(thrown)) return this.#interrupted(job, failure.error);
-      context.logger.warn({ ...named, error: loggedError(failure) }, 'a job failed');
-      return { kind: 'fail', attempt, ...failure, harm };
+      return this.#failed(job, name, bound, thrown);
     }
+  }
+
+  #failed(job: Job, name: string, bound: BucketBoundContext, thrown: unknown): Report {
+    const { attempt } = job;
+    if (isOwnError(thrown, 'SCHEMA_STALE')) return this.#postponed(job, thrown);
+    const harm = wasStopped(thrown, `job "${name}"`) ? 'stopped' : null;
+    const failure = scrubbedFailure(this.#host, thrown);
+    if (harm === null && bound.excuses(thrown)) return this.#interrupted(job, failure.error);
+    bound.context.logger.warn(
+      { job: name, id: jobId(job), attempt, error: loggedError(failure) },
+      'a job failed',
+    );
+    return { kind: 'fail', attempt, ...failure, harm };
   }
 
   /** Resolves, and aborts the handler, when the attempt has timed out or lost its lease. */

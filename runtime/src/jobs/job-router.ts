@@ -159,7 +159,11 @@ export class JobRouter {
     const { name, count, signal } = search;
     const jobs = (await this.#search.find(search, (set) => this.#claim(set, name, count))) ?? [];
     if (signal?.aborted !== true) return jobs;
-    await Promise.all(jobs.map((job) => this.act(job, { kind: 'release', attempt: job.attempt })));
+    await Promise.all(
+      jobs.map((job) =>
+        this.act(job, { kind: 'release', attempt: job.attempt, isUnstarted: true }),
+      ),
+    );
     throw signal.reason as Error;
   }
 

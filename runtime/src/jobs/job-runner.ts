@@ -133,7 +133,9 @@ export class JobRunner {
 
   /** A worker cannot report while there is no leader, or while the cluster is read-only, so such a lease costs it nothing. */
   #expiryOf({ name, leaseUntil, leaseMs }: Job): Expiry {
-    if (this.#options.catalog.find(name)?.definition.kind === 'handler') return 'loss';
+    const definition = this.#options.catalog.find(name)?.definition;
+    if (definition?.atMostOnce === true) return 'death';
+    if (definition?.kind === 'handler') return 'loss';
     return leaseUntil - leaseMs < this.#leadsSince ? 'nothing' : 'failure';
   }
 
@@ -151,7 +153,7 @@ export class JobRunner {
     const claims: Claim[] = [];
     let nextAt = Number.POSITIVE_INFINITY;
     for (const declared of catalog.all.values()) {
-      const { name, kind, concurrency = CONCURRENCY[kind] } = declared.definition;
+      const { name, kind, atMostOnce, concurrency = CONCURRENCY[kind] } = declared.definition;
       if (storage.isPaused(name)) continue;
       nextAt = Math.min(nextAt, this.#schedule(table, rows, declared));
       const start = this.#starterOf(declared);
@@ -166,7 +168,7 @@ export class JobRunner {
       };
       const { objectionTo } = storage;
       // A job that was enqueued for an outside worker has that worker's lease.
-      const ofHandler = { objectionTo, admits, leaseMs: RUNNER_LEASE_MS };
+      const ofHandler = { objectionTo, admits, atMostOnce, leaseMs: RUNNER_LEASE_MS };
       const options = kind === 'mutation' ? { objectionTo } : ofHandler;
       const jobs = table.claim(catalog.queuesOf(name), free, options);
       for (const [at, job] of jobs.entries())

@@ -248,9 +248,10 @@ export class JobStorage implements TransactionJobs {
       job.target === null && this.#catalog.find(job.name) === undefined
         ? undefined
         : this.objectionTo(job);
+    const atMostOnce = this.#catalog.find(name)?.definition.atMostOnce;
     const jobs = await this.write((table, rows) =>
       this.#mayStart(rows, name) && !this.#revoked.has(claimId ?? '')
-        ? table.claim(queues, count, { claimId, objectionTo })
+        ? table.claim(queues, count, { claimId, objectionTo, atMostOnce })
         : [],
     );
     this.tubeCalls.add(name, 'take', jobs.length);

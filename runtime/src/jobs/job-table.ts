@@ -7,6 +7,7 @@ import type { SelectOptions, Transaction } from '../storage/core/engine.ts';
 import type { BucketTable } from '../storage/core/memory/bucket-table.ts';
 import type { MemoryTransaction } from '../storage/core/memory/memory-transaction.ts';
 import { PAGE_BYTES } from '../storage/core/memory/size-classes.ts';
+import { startsOf } from './core/at-most-once.ts';
 import {
   compensated,
   compensationDue,
@@ -34,6 +35,7 @@ import {
   type Expiry,
   isSuspect,
   type Next,
+  notRepeated,
   scheduled,
   woken,
 } from './core/transitions.ts';
@@ -74,6 +76,8 @@ export interface TableHooks {
 export interface ClaimOptions {
   /** Returns why the job must wait for other code, if it must. */
   readonly objectionTo: (job: Job) => string | undefined;
+  /** If true, a job that may have started becomes dead instead. */
+  readonly atMostOnce?: boolean | undefined;
   readonly claimId?: string | null;
   /** It replaces the lease that the job was enqueued with. */
   readonly leaseMs?: number;
@@ -126,6 +130,7 @@ export class JobTable {
       dueAt,
       expiresAt: given.ttlMs === null ? null : dueAt + given.ttlMs,
       attempt: 0,
+      excused: 0,
       failures: 0,
       failuresMax: given.failuresMax,
       whenExhausted: given.whenExhausted,
@@ -185,18 +190,15 @@ export class JobTable {
       if (job.expiresAt === null || job.expiresAt > this.now) yield job;
   }
 
-  claim(
-    queues: readonly string[],
-    count: number,
-    { objectionTo, claimId = null, leaseMs, admits }: ClaimOptions,
-  ): Job[] {
+  claim(queues: readonly string[], count: number, options: ClaimOptions): Job[] {
+    const { claimId = null, leaseMs, admits } = options;
     const jobs: Job[] = [];
     let bytes = 0;
     let changed = 0;
     for (const job of count > 0 ? this.ready(queues) : []) {
       if (!this.#hasRoomFor(job)) break;
-      const reason = objectionTo(job);
-      if (reason !== undefined) this.change(job, heldForOtherCode(job, reason, this.now));
+      const instead = this.#insteadOfClaim(job, options);
+      if (instead !== undefined) this.change(job, instead);
       else if (admits?.(job) !== false) jobs.push(this.#claim(job, claimId, leaseMs));
       // A suspect may wait for another one while ordinary jobs can start.
       else if (isSuspect(job)) continue;
@@ -205,6 +207,15 @@ export class JobTable {
       if (jobs.length >= count || ++changed >= BATCH_ROWS || bytes >= BATCH_BYTES) break;
     }
     return jobs;
+  }
+
+  /** Returns the next state of a job that must not start. */
+  #insteadOfClaim(job: Job, { objectionTo, atMostOnce }: ClaimOptions): Next | undefined {
+    const reason = objectionTo(job);
+    if (reason !== undefined) return heldForOtherCode(job, reason, this.now);
+    return atMostOnce === true && startsOf(job) > 0
+      ? notRepeated(withoutHold(job), this.now)
+      : undefined;
   }
 
   /**
@@ -241,7 +252,8 @@ export class JobTable {
     for (const job of this.#scan([name, 'running'], { index: QUEUE_INDEX }))
       if (job.claimId !== null && claimIds.has(job.claimId)) taken.push(job);
     const own = taken.filter(({ bucketId }) => this.#buckets.isWritable(bucketId));
-    for (const job of own) this.change(job, { ...job, state: 'ready', claimId: null });
+    for (const job of own)
+      this.change(job, { ...job, state: 'ready', claimId: null, excused: job.excused + 1 });
     return own.length === taken.length;
   }
 

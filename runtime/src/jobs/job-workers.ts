@@ -8,6 +8,7 @@ import { encodeValue, readInput } from '../functions/core/function-values.ts';
 import type { FunctionCall } from '../functions/function-router.ts';
 import { EncodedValue } from '../net/core/values/encoded-value.ts';
 import type { AnyJob } from '../roles/api/defined-job.ts';
+import { startsOf, withoutRepeat } from './core/at-most-once.ts';
 import { failureOf } from './core/failure.ts';
 import { type Job, jobId, readJobId } from './core/job-row.ts';
 import type { ActResult, JobAction } from './core/messages.ts';
@@ -61,6 +62,9 @@ export class JobWorkers {
     const request = parseBody(workRequestSchema, given);
     if (request.kind !== 'wait' && request.kind !== 'take') {
       const { id, ...action } = request;
+      // A worker gives back only the jobs that reach it after it has stopped.
+      if (action.kind === 'release')
+        return this.#act(name, id, { kind: 'release', attempt: action.attempt, isUnstarted: true });
       return this.#act(name, id, action);
     }
     const group = this.#catalog.groupFor(role.name, request.group ?? undefined);
@@ -79,14 +83,22 @@ export class JobWorkers {
   }
 
   /** An input that this code cannot read affects only its own job, and the other jobs still reach the worker. */
-  async #handOver(job: Job, { input: schema }: AnyJob): Promise<TakenJob[]> {
+  async #handOver(job: Job, { input: schema, atMostOnce }: AnyJob): Promise<TakenJob[]> {
     const { attempt, enqueuedAt, leaseMs } = job;
     // The storage has judged the job by its own code, and one of version 0.3.0 sends no mark.
     const reading = this.#catalog.read({ ...job, mark: job.mark ?? null }, false);
     if ('reason' in reading) {
       const error = `The job waits for a router with other code: ${reading.reason}`;
       const delayMs = askAgainMs(job, this.#clock.wallMs());
-      await this.#router.act(job, { kind: 'release', attempt, error, delayMs }).catch(() => null);
+      await this.#router
+        .act(job, { kind: 'release', attempt, error, delayMs, isUnstarted: true })
+        .catch(() => null);
+      return [];
+    }
+    // The code on the storage may lack the option, or the job.
+    if (atMostOnce === true && startsOf(job) > 1) {
+      const report = withoutRepeat({ kind: 'release', attempt, error: job.error });
+      await this.#router.act(job, report).catch(() => null);
       return [];
     }
     try {

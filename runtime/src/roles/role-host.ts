@@ -40,6 +40,7 @@ import { readOnlyContexts, rejectWrites, warnOfWrites } from './read-only-contex
 import { RoleCallbacks, STOP_LIMIT_MS } from './role-callbacks.ts';
 import { dependenciesOf } from './role-functions.ts';
 import { roleIssues } from './role-issues.ts';
+import { repeatWarnings } from './role-jobs.ts';
 import { spacesOf } from './role-spaces.ts';
 import { ServiceRegistry } from './service-registry.ts';
 import { keyWarner, unknownRoleKeys } from './unknown-keys.ts';
@@ -167,6 +168,8 @@ export class RoleHost {
     checkDefinitions(roles);
     options.checkRoles?.(roles);
     keyWarner(options.logger)(roles.flatMap(unknownRoleKeys));
+    for (const fields of repeatWarnings(roles))
+      options.logger.warn(fields, 'a job with one attempt can start twice');
     this.#declarations = roles.map((role) => ({
       name: role.name,
       dependencies: dependenciesOf(role).map((name) => resolveRole(name, roles)),

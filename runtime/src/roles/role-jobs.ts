@@ -37,6 +37,7 @@ const common = {
   by: callback.optional(),
   ordered: z.union([z.boolean(), workNameSchema]).optional(),
   attempts: z.int().min(1).optional(),
+  atMostOnce: z.boolean().optional(),
   backoff: z.strictObject({ firstMs: delay, maxMs: delay }).optional(),
   onDead: z.object({ kind: z.string(), name: z.string() }, 'must be a mutation job').optional(),
   cron: z.string().optional(),
@@ -73,6 +74,19 @@ export function checkJobsAndStreams(roles: readonly Declaring[]): void {
     (job) => faultOfCompensation(job, all),
   );
   checkAll(roles, 'stream', ({ streams }) => streams, faultOfStream);
+}
+
+/** Returns a warning for each job whose author may expect that it never starts twice. */
+export function repeatWarnings(
+  roles: readonly Declaring[],
+): readonly { readonly job: string; readonly warning: string }[] {
+  return roles
+    .flatMap(({ jobs = [] }) => jobs)
+    .filter((job) => job.kind !== 'mutation' && job.attempts === 1 && job.atMostOnce === undefined)
+    .map(({ name }) => ({
+      job: name,
+      warning: `Job "${name}" has "attempts: 1", but starts again if a crash, a shutdown or a change of leader interrupts it. Set "atMostOnce: true" if it must never start twice, or "atMostOnce: false" if it may.`,
+    }));
 }
 
 function checkAll<T extends { readonly name: string }>(
@@ -118,7 +132,21 @@ function faultOfJob(job: AnyJob): string | undefined {
   if (!Object.hasOwn(jobShapes, job.kind))
     return 'it must come from job(), mutationJob() or externalJob()';
   const fault = faultOfShape(jobShapes[job.kind], job);
-  return fault ?? faultOfNames(job) ?? faultOfCallbacks(job) ?? faultOfSchedule(job);
+  return (
+    fault ??
+    faultOfNames(job) ??
+    faultOfCallbacks(job) ??
+    faultOfSchedule(job) ??
+    faultOfRepeats(job)
+  );
+}
+
+function faultOfRepeats({ kind, atMostOnce, attempts = 1 }: AnyJob): string | undefined {
+  if (atMostOnce !== true) return undefined;
+  if (kind === 'mutation')
+    return 'a mutation job takes no "atMostOnce", because it already takes effect exactly once';
+  if (attempts === 1) return undefined;
+  return `"atMostOnce" allows one attempt, but "attempts" is ${attempts}. Remove one of the two`;
 }
 
 function faultOfCompensation({ onDead, cron }: AnyJob, all: readonly AnyJob[]): string | undefined {

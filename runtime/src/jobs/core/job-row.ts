@@ -64,6 +64,8 @@ export interface Job {
   readonly expiresAt: number | null;
   /** The number of claims so far. */
   readonly attempt: number;
+  /** How many of those claims are known to have started nothing, or preceded a retry by an administrator. */
+  readonly excused: number;
   readonly failures: number;
   readonly failuresMax: number | null;
   readonly whenExhausted: Exhaustion;
@@ -139,10 +141,22 @@ export function wakeAtOf({ state, dueAt, expiresAt, leaseUntil }: Job): number |
 
 /**
  * Buckets move only between spaces of the same format, so these fields follow the declared ones. Version 0.3.0 ignores
- * them, and drops them when it changes the job.
+ * them, and drops them when it changes the job. Version 0.4.0 does the same with `excused`.
  */
 function laterFields(job: Job): Tuple {
   const { lost, failedAttempt, stack, claimId, mark, awaitedUntil, onDead, compensationId } = job;
+  if (job.excused > 0)
+    return [
+      lost,
+      failedAttempt,
+      stack,
+      claimId,
+      mark,
+      awaitedUntil,
+      onDead,
+      compensationId,
+      job.excused,
+    ];
   if (awaitedUntil !== null || onDead !== null || compensationId !== null)
     return [lost, failedAttempt, stack, claimId, mark, awaitedUntil, onDead, compensationId];
   if (mark !== null) return [lost, failedAttempt, stack, claimId, mark];
@@ -213,6 +227,7 @@ export function jobOf(tuple: Tuple): Job {
     awaitedUntil: tuple[29] ?? null,
     onDead: tuple[30] ?? null,
     compensationId: tuple[31] ?? null,
+    excused: tuple[32] ?? 0,
   } as unknown as Job;
 }
 

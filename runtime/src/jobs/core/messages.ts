@@ -94,6 +94,8 @@ const actionSchema = z.discriminatedUnion('kind', [
     error,
     delayMs: duration.nullish(),
     isUnanswered: z.boolean().nullish(),
+    /** True if no handler has seen the attempt. Version 0.4.0 neither sends nor reads it. */
+    isUnstarted: z.boolean().nullish(),
   }),
   /** Renews the lease. `extendMs` instead adds to the lease, its length and the time to live. */
   z.object({ kind: z.literal('touch'), ...fenced, extendMs: duration.nullish() }),

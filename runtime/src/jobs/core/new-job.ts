@@ -17,6 +17,7 @@ export interface JobTerms extends JobNames {
   readonly by?: (input: unknown) => unknown;
   readonly ordered?: boolean | string;
   readonly attempts?: number;
+  readonly atMostOnce?: boolean;
   readonly leaseMs?: number;
   readonly onDead?: unknown;
 }
@@ -74,7 +75,7 @@ export function newJob(
     ...place,
     ...readOptions(job, options ?? {}),
     order: order === false ? null : order,
-    failuresMax: attempts,
+    failuresMax: job.atMostOnce === true ? 1 : attempts,
     whenExhausted: 'bury',
     leaseMs: job.kind === 'external' ? leaseMs : RUNNER_LEASE_MS,
   };

@@ -12,6 +12,8 @@
  * An attempt that is lost with its process is no failure, because anything may have ended that process. But a job that loses
  * attempts becomes a suspect and runs alone, and is dead when it has lost three in a row.
  */
+
+import { notRepeatedError } from './at-most-once.ts';
 import { ERROR_LENGTH_MAX, STACK_LENGTH_MAX } from './failure.ts';
 import type { Job, MovedTerms } from './job-row.ts';
 import { DURATION_MS_MAX, type JobAction } from './messages.ts';
@@ -19,8 +21,8 @@ import { DURATION_MS_MAX, type JobAction } from './messages.ts';
 /** Null deletes the job. */
 export type Next = Job | null;
 
-/** What the end of a lease counts as. */
-export type Expiry = 'failure' | 'loss' | 'nothing';
+/** What the end of a lease counts as. `death` is for a job with `atMostOnce`. */
+export type Expiry = 'failure' | 'loss' | 'death' | 'nothing';
 
 const LOST_MAX = 3;
 const BACKOFF_FIRST_MS = 1000;
@@ -71,7 +73,13 @@ export function woken(job: Job, now: number, expiry: Expiry): Next {
     return harmed({ ...job, error }, 'lost', now, now);
   }
   const error = `The lease of attempt ${job.attempt} expired. Its process may have died.`;
+  if (expiry === 'death') return notRepeated({ ...job, error }, now);
   return failed({ ...job, error }, false, now, now);
+}
+
+/** Ends a job with `atMostOnce` that may have started. */
+export function notRepeated(job: Job, now: number): Next {
+  return failed({ ...job, error: notRepeatedError(job.error) }, true, now, now);
 }
 
 /** Returns undefined if the job's state or attempt number does not allow the action. */
@@ -117,7 +125,8 @@ function reported(
   if (report.kind === 'bury') return { ...job, error, state: 'dead' };
   if (report.kind === 'fail') return withFailure({ ...job, error }, report, now, backoffMs);
   const released = report.isUnanswered === true ? unanswered(job) : job;
-  return scheduled({ ...released, error }, now + (report.delayMs ?? 0), now);
+  const excused = job.excused + (report.isUnstarted === true ? 1 : 0);
+  return scheduled({ ...released, error, excused }, now + (report.delayMs ?? 0), now);
 }
 
 function withFailure(
@@ -185,7 +194,8 @@ function retried(job: Job, now: number): Job | undefined {
   if (job.compensationId !== null) return undefined;
   // A job whose code is still broken then costs only one more process.
   const lost = Math.min(job.lost, LOST_MAX - 1);
-  if (job.state === 'dead') return scheduled({ ...job, failures: 0, lost, stack: null }, now, now);
+  if (job.state === 'dead')
+    return scheduled({ ...job, failures: 0, excused: job.attempt, lost, stack: null }, now, now);
   return job.state === 'delayed' ? scheduled(job, now, now) : undefined;
 }
 

@@ -55,9 +55,18 @@ interface WithKey<Schema extends z.ZodType> {
   readonly by?: (input: z.output<Schema>) => ShardingKey;
 }
 
+interface WithSideEffects {
+  /**
+   * With true, the job never starts twice: it is dead after its first failure, and also if a crash, a shutdown or a change
+   * of leader interrupts it. Default: false, so an interrupted job starts again, even with `attempts: 1`.
+   */
+  readonly atMostOnce?: boolean;
+}
+
 export interface JobOptions<Schema extends z.ZodType>
   extends CommonOptions<Schema>,
-    WithKey<Schema> {
+    WithKey<Schema>,
+    WithSideEffects {
   /** How many of these jobs the leader of each replica set runs at once. Default: 16. */
   readonly concurrency?: number;
   /** An attempt that takes longer has failed. Default: 60000. */
@@ -81,12 +90,13 @@ export interface MutationJobOptions<Schema extends z.ZodType> extends CommonOpti
 
 export interface ExternalJobOptions<Schema extends z.ZodType>
   extends CommonOptions<Schema>,
-    WithKey<Schema> {
+    WithKey<Schema>,
+    WithSideEffects {
   /** An attempt has failed if its worker neither reports nor renews it for this long. Default: 30000. */
   readonly leaseMs?: number;
 }
 
-/** Defines a job whose handler may call other systems. It runs at least once. */
+/** Defines a job whose handler may call other systems. It runs at least once, unless it has `atMostOnce`. */
 export function job<Schema extends z.ZodType = z.ZodVoid>(
   options: JobOptions<Schema>,
 ): DefinedJob<z.input<Schema>> {

@@ -22,6 +22,7 @@ export interface AnyJob {
   readonly run?: (first: never, input: unknown, third: never) => unknown;
   readonly ordered?: boolean | string;
   readonly attempts?: number;
+  readonly atMostOnce?: boolean;
   readonly backoff?: Backoff;
   readonly concurrency?: number;
   readonly timeoutMs?: number;

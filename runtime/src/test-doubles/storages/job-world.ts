@@ -53,6 +53,7 @@ class Leader {
   /** Whether its process goes on after the term, as in a switchover. */
   hasSurvived = false;
   readonly #ended = new AbortController();
+  readonly #stopped = new AbortController();
 
   constructor(world: JobWorld, set: JobSet) {
     const { role } = set;
@@ -60,7 +61,7 @@ class Leader {
     const { signal } = this.#ended;
     const definitions = new Map([[role.name, role]]);
     const space: RoleContext['space'] = (name) => openSpace(this.storage, name);
-    const context = { logger: silentLogger, signal, space } as RoleContext;
+    const context = { logger: silentLogger, signal: this.#stopped.signal, space } as RoleContext;
     const roles = {
       definitions,
       appliedAsLeader: true,
@@ -70,7 +71,7 @@ class Leader {
     this.context = context;
     this.storage = this.#storageOf(set);
     const host: WorkHost = {
-      ...{ clock, random, logger: silentLogger, roles: () => roles, signal: () => signal },
+      ...{ clock, random, logger: silentLogger, roles: () => roles, signal: () => context.signal },
       handlerLimits: () => undefined,
       isolation: new Isolation(clock),
       sections: () => world.sections,
@@ -132,6 +133,7 @@ class Leader {
 
   kill(): void {
     this.#ended.abort(new Error('the leader has died'));
+    if (!this.hasSurvived) this.#stopped.abort(this.#ended.signal.reason);
   }
 
   #storageOf(set: JobSet): BucketStorage {
@@ -190,7 +192,7 @@ class JobSet {
     await this.leader.start();
   }
 
-  /** Like `failOver`, but the former leader can still call the new one. */
+  /** Like `failOver`, but the former leader keeps its roles, and can still call the new one. */
   switchOver(): Promise<void> {
     this.leader.hasSurvived = true;
     return this.failOver();

@@ -1,0 +1,31 @@
+/**
+ * Keeps a job with `atMostOnce` from starting twice.
+ *
+ * A claim is acknowledged before its attempt starts, and counts as a start unless it is excused. The option is checked
+ * at the next claim, so it also holds for a job that a leader with other code, or an older runtime, has made ready again.
+ */
+import { ERROR_LENGTH_MAX } from './failure.ts';
+import type { Job } from './job-row.ts';
+import type { JobAction } from './messages.ts';
+
+/** Returns how often the job may have started since it was enqueued or retried. An older storage sends no `excused`. */
+export function startsOf({ attempt, excused = 0 }: Pick<Job, 'attempt'> & Partial<Job>): number {
+  return attempt - excused;
+}
+
+export function notRepeatedError(cause: string | null | undefined): string {
+  const error = `The job has "atMostOnce", so it does not start again. It may have done none, some or all of its work. ${cause ?? 'Its attempt was interrupted.'}`;
+  return error.slice(0, ERROR_LENGTH_MAX).toWellFormed();
+}
+
+/** Turns a report that would let a started job run again into its final failure. */
+export function withoutRepeat(report: JobAction): JobAction {
+  if (report.kind === 'fail') return { ...report, isFinal: true };
+  if (report.kind !== 'release' || report.isUnstarted === true) return report;
+  return {
+    kind: 'fail',
+    attempt: report.attempt,
+    isFinal: true,
+    error: notRepeatedError(report.error),
+  };
+}
