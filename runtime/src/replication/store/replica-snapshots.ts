@@ -56,8 +56,6 @@ const WANTED_RETRY_MS = 5000;
  */
 const SHRUNK_PAUSE_MS = 5000;
 const SHRUNK_PAUSE_FACTOR = 10;
-/** The longest single sleep. Node cannot set a timer for more than 24 days, and the snapshot interval may be longer. */
-const REST_MS_MAX = 86_400_000;
 /**
  * The share of free disk space that the WAL may use to keep rows for lagging followers. A follower falls far behind
  * while it loads a large snapshot, because it requests no rows meanwhile. If the rows that it needs next were trimmed,
@@ -175,7 +173,7 @@ export class ReplicaSnapshots {
       return Number.POSITIVE_INFINITY;
     }
     const checkAtMs = this.#lastMs + limits.snapshotIntervalMs - limits.snapshotCheckMs;
-    return Math.min(checkAtMs - clock.monotonicMs(), REST_MS_MAX);
+    return checkAtMs - clock.monotonicMs();
   }
 
   #current(): SnapshotInfo | undefined {
