@@ -3,9 +3,10 @@ import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { z } from 'zod';
 import type { OwnRetries } from '../client/calls.ts';
+import { connect } from '../client/connect.ts';
 import { RoleFunctions } from '../client/role-functions.ts';
 import { ClusterError, type ErrorCode } from '../foundation/errors.ts';
-import { mutation } from '../roles/api/define-function.ts';
+import { mutation, query } from '../roles/api/define-function.ts';
 import { defineRole } from '../roles/api/define-role.ts';
 import { defineSpace } from '../roles/api/define-space.ts';
 import type { RoleContext } from '../roles/api/role-context.ts';
@@ -23,13 +24,20 @@ const marks = defineSpace({
   primaryKey: ['id'],
   shardingKey: ['id'],
 });
+const tallies = defineSpace({
+  name: 'tally',
+  fields: { id: 'unsigned', value: 'unsigned' },
+  primaryKey: ['id'],
+  shardingKey: ['id'],
+});
+const byId = { input: z.int(), by: (id: number) => id };
 const ranByCallrw: number[] = [];
 let own: RoleContext;
 
 const slow = defineRole({
   name: 'app.slow',
   dependencies: ['crud-router', 'crud-storage'],
-  spaces: [marks],
+  spaces: [marks, tallies],
   rpc: {
     block(_context, id: number) {
       ranByCallrw.push(id);
@@ -37,6 +45,14 @@ const slow = defineRole({
     },
   },
   functions: {
+    add: mutation({
+      ...byId,
+      run(tx, id) {
+        Atomics.wait(cell, 0, 0, 1);
+        return tx(tallies).update(id, [['+', 'value', 1]]);
+      },
+    }),
+    read: query({ ...byId, run: (tx, id) => tx(tallies).get(id) }),
     work: mutation({
       input: z.int(),
       by: (id) => id,
@@ -74,6 +90,36 @@ describe('an overloaded storage', () => {
     role = await start();
   });
   after(() => role.stop());
+
+  it('starts the functions and crud operations that a connection sends for one key in order', async () => {
+    const { addresses, password } = role;
+    await using client = await connect({ addresses, password, timeoutMs: 60_000 });
+    const [functions, rows] = [client.role<typeof slow>(slow.name), client.space(tallies)];
+    // The router loads the spaces in the first round, and uses the fast path only after that.
+    for (const round of ids(3)) {
+      const keys = ids(15).map((id) => 100 * round + id);
+      const created = Promise.all(keys.map((id) => rows.insert({ id, value: 0 })));
+      if (round === 2) await created;
+      const steps = keys.map((id) =>
+        Promise.all([
+          functions.add(id),
+          rows.get(id),
+          functions.read(id),
+          rows.update(id, [['+', 'value', 1]]),
+          functions.add(id),
+          rows.select([['=', 'id', id]]).then(([row]) => row),
+          rows.update(id, [['+', 'value', 1]]),
+          functions.read(id),
+        ]),
+      );
+      for (const seen of await Promise.all(steps))
+        assert.deepEqual(
+          seen.map((row) => row?.value),
+          [1, 1, 1, 2, 3, 3, 4, 4],
+        );
+      await created;
+    }
+  });
 
   it("responds to a role's route with 503 and Retry-After, and counts the rejections", async () => {
     const response = await fetch(`${role.url}/flood`, { method: 'POST' });

@@ -4,6 +4,7 @@ import type { DatabaseLogins } from '../auth/database-logins.ts';
 import type { FailedLogins } from '../auth/failed-logins.ts';
 import { CRUD_ROUTER } from '../built-in-roles/crud-router.ts';
 import type { FastPath } from '../crud/fast-path/fast-path.ts';
+import type { SpaceCache } from '../crud/router/space-cache.ts';
 import type { Clock } from '../foundation/clock.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import type { Keyring } from '../foundation/keyring.ts';
@@ -20,6 +21,7 @@ import type { RoleHost } from '../roles/role-host.ts';
 import { IprotoListener } from '../server/adapters/iproto-listener.ts';
 import { callBoxSpace, parseBoxSpaceCall } from '../server/iproto/box-space-calls.ts';
 import { roleOf } from '../server/iproto/call-access.ts';
+import { behindFirstCrudCall } from '../server/iproto/first-crud-call.ts';
 import { withFunctions } from '../server/iproto/function-calls.ts';
 import type { CallFunction } from '../server/iproto/iproto-context.ts';
 import { IprotoServer } from '../server/iproto/iproto-server.ts';
@@ -43,6 +45,7 @@ export interface BinaryPortOptions {
   readonly roles: RoleHost;
   readonly internalCalls: InternalCalls;
   readonly fastPath: FastPath;
+  readonly spaces: Pick<SpaceCache, 'firstLoad'>;
   readonly functions: FunctionRouter;
   readonly watches: Watches;
   readonly streams: StreamRouter;
@@ -62,7 +65,8 @@ export function binaryPort(options: BinaryPortOptions): IprotoServer {
   const port = Number(settings.uri.slice(settings.uri.lastIndexOf(':') + 1));
   const others = withWatches(options, withStreams(options.streams, callRole(roles)));
   const untraced = withApplication(options, others);
-  const ofRole = options.tracing?.calls(untraced) ?? untraced;
+  const traced = options.tracing?.calls(untraced) ?? untraced;
+  const ofRole = behindFirstCrudCall(() => options.spaces.firstLoad(), clock, traced);
   const server = new IprotoServer({
     storage: replicaSet.storage.requests,
     takesEncoded: (name) => roleOf(name) === CRUD_ROUTER || isTubePut(name),

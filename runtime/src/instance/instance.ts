@@ -693,6 +693,7 @@ export class Instance {
       internalCalls: this.#internalCalls,
       failures: this.#services.failures,
       fastPath: this.#services.fastPath,
+      spaces: this.#services.crud.spaces,
       functions: this.#services.functions,
       watches: this.#services.watches,
       streams: this.work.streamRouter,

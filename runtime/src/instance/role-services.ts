@@ -148,6 +148,7 @@ export class RoleServices {
     const targets = new FastPathTargets({
       ...common,
       links: options.links,
+      inFlight: this.router.inFlight,
       gateOf: (of) => this.router.gateOf(of),
     });
     this.#fastPathTargets = targets;
@@ -349,7 +350,22 @@ export class RoleServices {
       return undefined;
     // A call that is started inside a transaction's callback must not run until that transaction has ended.
     if (own.storage.isInTransaction) return undefined;
-    return buckets.call({ replicaSetUuid, bucketId, mode, role, fn, args, timeoutMs });
+    const { sent, queued } = this.router.inFlight;
+    if (sent.has(bucketId)) return undefined;
+    const sender = this.router.sender();
+    const reply = buckets.call({
+      replicaSetUuid,
+      bucketId,
+      mode,
+      role,
+      fn,
+      args,
+      timeoutMs,
+      sender,
+    });
+    if (buckets.queue.length === 0) return reply;
+    queued.add(bucketId, 1);
+    return reply.finally(() => queued.add(bucketId, -1));
   }
 
   /**

@@ -33,6 +33,15 @@ const callSchema = z.object({
   args: z.array(z.unknown()),
   /** The id of a bucket reservation that `bucket.hold` returned. The reservation is released when this call ends. */
   hold: z.string().optional(),
+  order: z
+    .object({
+      keyHash: z
+        .number()
+        .nullish()
+        .transform((hash) => hash ?? undefined),
+      isDiverted: z.boolean().optional(),
+    })
+    .optional(),
   ...timing,
 });
 

@@ -14,6 +14,8 @@ import { bucketOfKey, givenBucket, shardingFieldsOf } from './sharding-key.ts';
 export interface BucketChoice {
   /** The bucket that holds all matching rows, or undefined if they may be in any bucket. */
   readonly bucketId: number | undefined;
+  /** The sharding key, if `bucketId` was computed from it. */
+  readonly shardingKey?: readonly Value[] | undefined;
   /** If there is no single bucket, those that `in` limits the rows to, in ascending order. */
   readonly bucketIds?: readonly number[];
   /**
@@ -56,7 +58,7 @@ export function chooseBucket(
   const key = fields.map((field) => equal.get(field) ?? null);
   const deduced = bucketOfKey(space, key, bucketCount);
   const reason = `the sharding key is given: all rows are in bucket ${deduced}`;
-  return { bucketId: deduced, isBound: false, reason };
+  return { bucketId: deduced, shardingKey: key, isBound: false, reason };
 }
 
 /** The most sharding keys that are hashed for one query. Several `in` conditions multiply their number. */

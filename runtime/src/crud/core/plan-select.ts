@@ -74,6 +74,8 @@ export interface SelectPlan {
   readonly fields: readonly number[] | undefined;
   /** The single bucket that holds all matching rows, or undefined if all replica sets are queried. */
   readonly bucketId: number | undefined;
+  /** The sharding key, if `bucketId` was computed from it. */
+  readonly shardingKey?: BucketChoice['shardingKey'];
   /** If there is no single bucket, those that `in` limits the rows to. */
   readonly bucketIds: readonly number[] | undefined;
   /** Whether an equality or `in` limits the rows that must be scanned. */
@@ -111,6 +113,7 @@ export function planSelect(space: CrudSpace, query: SelectQuery, bucketCount: nu
     fields,
     order,
     bucketId: bucket.bucketId,
+    shardingKey: bucket.shardingKey,
     bucketIds: bucket.bucketIds,
     isNarrow: hasEqualPrefix(range) || hasEqualPrefix(paged) || SplitRange.of(paged) !== undefined,
     reasons: [scan.reason, bucket.reason],

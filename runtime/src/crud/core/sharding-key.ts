@@ -10,6 +10,7 @@ import { ClusterError } from '../../foundation/errors.ts';
 import { plainValue } from '../../net/core/msgpack/decode-exact.ts';
 import { Extension, extensionType, writeUuid } from '../../net/core/msgpack/extension.ts';
 import type { Value } from '../../net/core/values/values.ts';
+import { KEY_HASHES } from '../../sharding/core/bucket-id.ts';
 import { shardKeyPart } from '../../sharding/core/key-part.ts';
 import {
   DEFAULT_SHARDING_FUNCTION,
@@ -166,6 +167,32 @@ export function bucketOfKey(space: Sharded, key: readonly Value[], bucketCount: 
     return func === DEFAULT_SHARDING_FUNCTION ? value.toLowerCase() : uuidExtension(value);
   });
   return shardingFunction(func)(parts, bucketCount);
+}
+
+/** Returns the hash that a function's call for the same sharding key has, or undefined if that is not known. */
+export function keyHashOf(space: Sharded, key: readonly Value[] | undefined): number | undefined {
+  if (key === undefined || key.includes(null) || space.sharding.func !== DEFAULT_SHARDING_FUNCTION)
+    return undefined;
+  return bucketOfKey(space, key, KEY_HASHES);
+}
+
+/** Like `keyHashOf`, for a tuple or a primary key. */
+export function keyHashIn(
+  space: CrudSpace,
+  values: readonly Value[],
+  isKey: boolean,
+): number | undefined {
+  try {
+    if (!isKey)
+      return keyHashOf(
+        space,
+        shardingFieldsOf(space).map((field) => values[field] ?? null),
+      );
+    return isFoundByKey(space) ? keyHashOf(space, shardingKeyIn(space, values)) : undefined;
+  } catch {
+    // An operation that names its bucket needs no valid sharding key.
+    return undefined;
+  }
 }
 
 /** Validates a bucket id from the caller. Returns undefined if none was given. */

@@ -14,6 +14,7 @@ import { MsgpackWriter } from '../../net/core/msgpack/encode.ts';
 import type { Value } from '../../net/core/values/values.ts';
 import { ADMIN } from '../../server/iproto/iproto-users.ts';
 import { BucketRoutes } from '../../sharding/router/core/bucket-routes.ts';
+import { CallsInFlight } from '../../sharding/router/core/calls-in-flight.ts';
 import type { ReplicaSetGate } from '../../sharding/router/replica-set-gate.ts';
 import type { RouterRoutes } from '../../sharding/router/router-routes.ts';
 import type { SpaceDefinition } from '../../storage/core/spaces/space-definition.ts';
@@ -58,6 +59,7 @@ class World {
       isGathering: (request: PeerRequest) => this.#gathering === request,
       joined: () => undefined,
     } as Partial<PeerConnection> as PeerConnection,
+    new CallsInFlight(),
   );
   isServed = true;
   /** The body of the last request that the storage received. */

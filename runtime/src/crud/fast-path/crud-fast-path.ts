@@ -3,7 +3,8 @@
  * relays the resulting row, without decoding either.
  *
  * The fast path accepts a call only in the common case: the space and its storage are known, the leader is accepting
- * calls, and there are no options. All other calls, and those that the storage rejects, take the general path, which
+ * calls, no earlier call for the bucket may be in its queue, and there are no options. All other calls, and those
+ * that the storage rejects, take the general path, which
  * decodes the call and runs it through `CrudRouter` with the same results.
  */
 
@@ -97,6 +98,16 @@ export class CrudFastPath implements FastPath {
     if (gets?.space !== space || !gets.isOpen) {
       return this.#carry(request, caller, { operation, space, owner, bucketId });
     }
+    return this.#join(gets, request, caller, bucketId);
+  }
+
+  #join(
+    gets: FastPathGets,
+    request: IprotoRequest,
+    caller: FastPathCaller,
+    bucketId: number,
+  ): boolean {
+    if (gets.target.inFlight.queued.has(bucketId)) return false;
     gets.add(request, caller, bucketId, this.#body);
     gets.target.link.joined();
     return true;
@@ -121,7 +132,7 @@ export class CrudFastPath implements FastPath {
     const { operation, space, owner, bucketId } = placed;
     const { targets } = this.#options;
     const target = targets.of(owner);
-    if (target === undefined) return false;
+    if (target === undefined || target.inFlight.queued.has(bucketId)) return false;
     if (!target.spaces.has(space.source)) targets.learn(target, space.source);
     const known = target.spaces.get(space.source);
     if (known === undefined) return false;

@@ -56,6 +56,7 @@ export class FastPathCall implements PeerRequest {
     this.schemaVersion = requestContext.known.schemaVersion;
     this.#requestContext = requestContext;
     this.#buffers = buffers;
+    requestContext.target.inFlight.sent.add(this.bucketId, 1);
   }
 
   writeBody(out: MsgpackWriter): void {
@@ -78,6 +79,7 @@ export class FastPathCall implements PeerRequest {
 
   answered(reply: PeerReply): void {
     const { target, space, caller } = this.#requestContext;
+    target.inFlight.sent.add(this.bucketId, -1);
     target.hear(reply, space.source, this.schemaVersion);
     if (reply.code === 0) {
       const out = caller.callOver();
@@ -90,6 +92,7 @@ export class FastPathCall implements PeerRequest {
   }
 
   lost(loss: Loss, why: string): void {
+    this.#requestContext.target.inFlight.sent.add(this.bucketId, -1);
     if (loss === 'unknown') this.#giveUp(why);
     else this.#callAgain();
   }

@@ -33,6 +33,7 @@ interface GetsDestination {
 
 interface Waiting extends ReplyHead {
   readonly caller: FastPathCaller;
+  readonly bucketId: number;
   /** The offset of this call's key in the key buffer. */
   readonly keyAt: number;
 }
@@ -77,10 +78,12 @@ export class FastPathGets implements PeerRequest {
       syncHigh: head.syncHigh,
       syncLow: head.syncLow,
       caller,
+      bucketId,
       keyAt: keys.length,
     });
     if (!isArrayAt(bytes, at)) keys.arrayHeader(1);
     keys.raw(bytes, at, end);
+    this.target.inFlight.sent.add(bucketId, 1);
     caller.callBegan();
   }
 
@@ -130,6 +133,7 @@ export class FastPathGets implements PeerRequest {
    * their calls would otherwise keep closed client connections from being garbage-collected.
    */
   #end(): void {
+    for (const { bucketId } of this.#calls) this.target.inFlight.sent.add(bucketId, -1);
     this.#calls.length = 0;
     this.#buffers.giveBack(this.#keys);
   }

@@ -14,6 +14,7 @@ import { addressOf } from '../../net/core/instance-address.ts';
 import type { PeerReply } from '../../net/core/iproto/peer-frames.ts';
 import { callPeer, type PeerInput } from '../../net/peer-method.ts';
 import type { Peers } from '../../net/peers.ts';
+import type { CallsInFlight } from '../../sharding/router/core/calls-in-flight.ts';
 import type { ReplicaSetGate } from '../../sharding/router/replica-set-gate.ts';
 import { type CrudSpace, schemaHash } from '../core/crud-space.ts';
 import { bodyHead, type FastPathOperation } from '../core/fast-path-operations.ts';
@@ -23,6 +24,7 @@ import { isLeaderless } from './fast-path-reply.ts';
 export interface FastPathTargetsOptions {
   readonly links: PeerConnectionPool;
   readonly peers: Peers;
+  readonly inFlight: CallsInFlight;
   readonly topology: () => Topology;
   readonly gateOf: (replicaSetUuid: string) => ReplicaSetGate;
 }
@@ -63,12 +65,19 @@ export class FastPathTarget {
   readonly gate: ReplicaSetGate;
   readonly leader: KnownLeader;
   readonly link: PeerConnection;
+  readonly inFlight: CallsInFlight;
   readonly spaces = new Map<CrudSpace, KnownSpace>();
   /** The indexes that this leader has confirmed, by space name and then by index name. */
   readonly indexes = new Map<string, Map<string, KnownIndex>>();
   #isOver = false;
 
-  constructor(gate: ReplicaSetGate, leader: KnownLeader, link: PeerConnection) {
+  constructor(
+    gate: ReplicaSetGate,
+    leader: KnownLeader,
+    link: PeerConnection,
+    inFlight: CallsInFlight,
+  ) {
+    this.inFlight = inFlight;
     this.gate = gate;
     this.leader = leader;
     this.link = link;
@@ -174,7 +183,12 @@ export class FastPathTargets {
     const { leader } = gate;
     const address = leader && addressOf(this.#options.topology(), leader.uuid);
     if (leader === undefined || address === undefined || !gate.isCalm) return undefined;
-    const target = new FastPathTarget(gate, leader, this.#options.links.to(address));
+    const target = new FastPathTarget(
+      gate,
+      leader,
+      this.#options.links.to(address),
+      this.#options.inFlight,
+    );
     this.#targets.set(replicaSetUuid, target);
     return target;
   }

@@ -18,8 +18,8 @@ import { type Attempt, judge, notDone, overtaken } from '../../sharding/router/r
 import { isUnclear, reasonIn } from '../fast-path/fast-path-reply.ts';
 import type { FastPathTarget } from '../fast-path/fast-path-targets.ts';
 
-/** Runs the operation on the general path, with the time that is left. */
-export type UsualCall<Result> = (timeoutMs: number) => Promise<Result>;
+/** Runs the operation on the general path, with the time that is left. `CallOrder` explains `isDiverted`. */
+export type UsualCall<Result> = (timeoutMs: number, isDiverted?: boolean) => Promise<Result>;
 
 export interface PlainCallContext<Result> {
   /** The IPROTO request type. */
@@ -42,11 +42,7 @@ export abstract class PlainCall<Result> implements PeerRequest, Flight {
   readonly sentMs: number;
   readonly mode: 'read' | 'write';
   readonly #context: PlainCallContext<Result>;
-  /**
-   * Removes this request from the router's requests in flight. It returns true only the first time, so a reply is
-   * ignored if a leader change has already ended the request.
-   */
-  readonly #land: () => boolean;
+  readonly #leaveGate: () => boolean;
 
   constructor(context: PlainCallContext<Result>) {
     const { type, target, clock } = context;
@@ -57,7 +53,8 @@ export abstract class PlainCall<Result> implements PeerRequest, Flight {
     this.leader = target.leader;
     this.sentMs = clock.monotonicMs();
     this.mode = type === requestType.SELECT ? 'read' : 'write';
-    this.#land = target.gate.sent(this);
+    this.#leaveGate = target.gate.sent(this);
+    target.inFlight.sent.add(this.bucketId, 1);
   }
 
   abstract writeBody(out: MsgpackWriter): void;
@@ -92,6 +89,16 @@ export abstract class PlainCall<Result> implements PeerRequest, Flight {
   overtaken(by: KnownLeader): void {
     if (this.#land())
       this.#goOn(overtaken(this, this.leader, by, this.#context.target.gate.nameOf));
+  }
+
+  /**
+   * Removes this request from the router's requests in flight. It returns true only the first time, so a reply is
+   * ignored if a leader change has already ended the request.
+   */
+  #land(): boolean {
+    if (!this.#leaveGate()) return false;
+    this.#context.target.inFlight.sent.add(this.bucketId, -1);
+    return true;
   }
 
   #goOn(attempt: Attempt): void {

@@ -4,7 +4,7 @@ import { encode } from '../../net/core/msgpack/encode.ts';
 import type { CrudOptions } from '../core/call-options.ts';
 import { type CrudSpace, schemaHash } from '../core/crud-space.ts';
 import { fieldNumbers, preservedFields, retiredFields } from '../core/fields.ts';
-import { isFoundByKey } from '../core/sharding-key.ts';
+import { isFoundByKey, keyHashIn } from '../core/sharding-key.ts';
 import type { GetRequest, RowsResult, WriteRequest } from '../core/storage-messages.ts';
 import { type CrudRows, rowsOf, toValues } from './crud-rows.ts';
 import { type GivenRow, type Operations, placeGivenKey, placeGivenRow } from './place-rows.ts';
@@ -28,6 +28,8 @@ interface Prepared extends RowRequest {
    * fields outside the primary key, because a plain request would let the update change those fields.
    */
   readonly isPlain: boolean;
+  /** Only the general path needs the hash, so it is computed on demand. */
+  readonly keyHash: () => number | undefined;
   readonly preserved: readonly number[] | undefined;
   readonly retired: readonly number[] | undefined;
 }
@@ -85,14 +87,16 @@ export class RowOperations {
 
   #run(name: string, asked: Asked, options: CrudOptions): Promise<CrudRows> {
     const first = this.#prepareAtOnce(name, asked, options);
-    const usual = (terms: CrudOptions): Promise<CrudRows> =>
-      this.#call(name, terms, (space) =>
+    const usual = (terms: CrudOptions, isDiverted = false): Promise<CrudRows> =>
+      this.#call(name, terms, isDiverted, (space) =>
         // The request that was prepared at the start is reused while the schema is unchanged. Preparing it again could
         // pick up changes that the caller has since made to its row or key objects.
         space === first?.space ? first : this.#prepare(space, asked, options),
       );
     const taken = first?.isPlain
-      ? this.#shortcut?.take(first, options, (timeoutMs) => usual({ ...options, timeoutMs }))
+      ? this.#shortcut?.take(first, options, (timeoutMs, isDiverted) =>
+          usual({ ...options, timeoutMs }, isDiverted),
+        )
       : undefined;
     return taken ?? usual(options);
   }
@@ -128,6 +132,7 @@ export class RowOperations {
       retired,
       bucketId,
       values: encode(values),
+      keyHash: () => keyHashIn(space, values, isOfKey),
       operations: operations === undefined ? null : encode(toValues(operations, 'operations')),
       fields: fieldNumbers(space.definition, options.fields),
       changes: operations === undefined ? null : encodeChanges(operations),
@@ -140,6 +145,7 @@ export class RowOperations {
   async #call(
     name: string,
     options: CrudOptions,
+    isDiverted: boolean,
     prepare: (space: CrudSpace) => Prepared,
   ): Promise<CrudRows> {
     let fields: readonly number[] | undefined;
@@ -150,8 +156,9 @@ export class RowOperations {
       const fn = isGet ? 'get' : 'write';
       const mode = isGet ? (options.mode ?? 'read') : 'write';
       const request = storageRequest(prepared);
+      const order = { keyHash: prepared.keyHash(), isDiverted };
       return (timeoutMs) =>
-        this.#calls.ofBucket(prepared.bucketId, { fn, mode, request, options, timeoutMs });
+        this.#calls.ofBucket(prepared.bucketId, { fn, mode, request, options, timeoutMs, order });
     });
     return rowsOf(space, result.rows, fields);
   }

@@ -14,6 +14,7 @@ import { ReplyWriter, writeError } from '../../net/core/iproto/reply.ts';
 import { decode } from '../../net/core/msgpack/decode.ts';
 import { encode, MsgpackWriter } from '../../net/core/msgpack/encode.ts';
 import { PeerError } from '../../net/peers.ts';
+import { CallsInFlight } from '../../sharding/router/core/calls-in-flight.ts';
 import { ReplicaSetGate } from '../../sharding/router/replica-set-gate.ts';
 import { tuplesOf } from '../../test-doubles/storages/crud-tuples.ts';
 import { SimulatedClock } from '../../testing/simulated-clock.ts';
@@ -86,7 +87,12 @@ class World {
       isReady: true,
       hasRetired: false,
     } as Partial<PeerConnection> as PeerConnection;
-    const target = new FastPathTarget(this.gate, { uuid: 'u', term: 1 }, connection);
+    const target = new FastPathTarget(
+      this.gate,
+      { uuid: 'u', term: 1 },
+      connection,
+      new CallsInFlight(),
+    );
     target.spaces.set(space, { id: 600, schemaVersion: VERSION, heads: new Map() });
     const targets = { of: () => target } as Partial<FastPathTargets> as FastPathTargets;
     const router = { ownerOf: () => 'set' };

@@ -79,6 +79,7 @@ export class RowShortcut {
       targets.learn(target, request.space);
       return undefined;
     }
+    if (target.inFlight.queued.has(request.bucketId)) return usual(timeoutMs, true);
     return new Promise((resolve, reject) => {
       const operation = operationNamed(request.change);
       const { type } = operation;

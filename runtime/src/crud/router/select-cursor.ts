@@ -22,6 +22,7 @@ import { FirstEntry } from '../core/first-entry.ts';
 import { RowMerge, type RowSlice, rowOrderOf } from '../core/merge-rows.ts';
 import { planSelect, type SelectPlan, type SelectQuery } from '../core/plan-select.ts';
 import { placeOfEntry } from '../core/scan-rows.ts';
+import { keyHashOf } from '../core/sharding-key.ts';
 import type { SelectRequest, SelectResult, StorageAnswer } from '../core/storage-messages.ts';
 import type { CrudStats } from './crud-stats.ts';
 import { refuseLongScan, SCANNED_ROWS_MAX, scanRequest } from './scan-requests.ts';
@@ -225,14 +226,15 @@ export class SelectCursor {
     const { replicaSet } = source;
     const { bucketId } = scan.plan;
     const request = this.#requestFor(scan, source, timeoutMs);
-    const usual = (leftMs: number): Promise<CoveredAnswer<SelectResult>> => {
+    const usual = (leftMs: number, isDiverted = false): Promise<CoveredAnswer<SelectResult>> => {
       const inTime =
         leftMs === timeoutMs ? request : { ...request, patienceMs: this.#patienceMs(leftMs) };
       const mode = options.mode ?? 'read';
       const call = { fn: 'select', request: inTime, mode, timeoutMs: leftMs, options };
       if (replicaSet !== null) return calls.ofReplicaSet(replicaSet, call);
+      const order = { keyHash: keyHashOf(scan.space, scan.plan.shardingKey), isDiverted };
       return calls
-        .ofBucket<SelectResult>(bucketId ?? 0, call)
+        .ofBucket<SelectResult>(bucketId ?? 0, { ...call, order })
         .then((answer) => ({ answer, cover: null }));
     };
     const batch = { request, replicaSet, bucketId, options, timeoutMs };

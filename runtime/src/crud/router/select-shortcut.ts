@@ -67,6 +67,8 @@ export class SelectShortcut {
         return fetched;
       });
     }
+    if (batch.replicaSet === null && target.inFlight.queued.has(bucketId))
+      return usual(timeoutMs, true);
     return new Promise((resolve, reject) => {
       const { schemaVersion, id } = known;
       const type = requestType.SELECT;

@@ -113,6 +113,12 @@ export class SpaceCache {
     return told;
   }
 
+  /** Returns the latest load of a group whose spaces are not known yet. */
+  firstLoad(): Promise<void> | undefined {
+    if (this.#loads.size === this.#known.size) return undefined;
+    return [...this.#loads].find(([group]) => !this.#known.has(group))?.[1].ended;
+  }
+
   /** Whether any group has a cached space of this name. */
   has(name: string): boolean {
     return [...this.#known.values()].some((spaces) => spaces.has(name));

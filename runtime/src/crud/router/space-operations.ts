@@ -14,6 +14,7 @@ import { fieldNumbers, withHelpers } from '../core/fields.ts';
 import { isNewerFilter } from '../core/filter-messages.ts';
 import { compareKeys, type RowOrder, rowOrderOf, sortKey } from '../core/merge-rows.ts';
 import { planSelect } from '../core/plan-select.ts';
+import { keyHashOf } from '../core/sharding-key.ts';
 import type {
   BorderRequest,
   CountRequest,
@@ -60,7 +61,8 @@ export class SpaceOperations {
           if (some !== undefined) return total(name, some);
         }
         if (plan.bucketId === undefined) return total(name, await this.#calls.ofAll(group, call));
-        const answer = await this.#calls.ofBucket<CountResult>(plan.bucketId, call);
+        const order = { keyHash: keyHashOf(space, plan.shardingKey) };
+        const answer = await this.#calls.ofBucket<CountResult>(plan.bucketId, { ...call, order });
         return total(
           name,
           answer.kind === 'done' ? { ...answer, result: [answer.result] } : answer,

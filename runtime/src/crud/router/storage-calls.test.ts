@@ -11,6 +11,7 @@ it('only a read has a request timeout in addition to the timeout of the call', a
   const options = { requestTimeoutMs: 200 };
   for (const mode of ['read', 'write'] as const)
     await calls.ofBucket(1, { fn: 'get', mode, request: null, timeoutMs: 5000, options });
+  assert.ok(asked.every(({ isRead }) => isRead));
   assert.deepEqual(
     asked.map(({ timeoutMs, requestTimeoutMs }) => [timeoutMs, requestTimeoutMs]),
     [

@@ -2,6 +2,7 @@
 
 import { ClusterError } from '../../foundation/errors.ts';
 import { type BucketCall, requireBuckets } from '../../sharding/buckets/bucket-call.ts';
+import type { CallOrder } from '../../sharding/queue/core/queued-call.ts';
 import type { ReplicaChoice } from '../../sharding/router/core/order-replicas.ts';
 import type { RouterService } from '../../sharding/router/router-service.ts';
 import { type BucketCover, coversAll } from '../../storage/core/buckets/bucket-cover.ts';
@@ -12,12 +13,16 @@ export { DEFAULT_GROUP } from '../../sharding/buckets/bucket-call.ts';
 
 export const CRUD_STORAGE = 'crud-storage';
 
+/** The option `mode: 'write'` makes these functions need a writable leader, but they still write nothing. */
+const READS: ReadonlySet<string> = new Set(['get', 'select', 'count', 'length', 'border']);
+
 export interface StorageCall {
   readonly fn: string;
   readonly mode: 'read' | 'write';
   readonly request: unknown;
   readonly timeoutMs: number;
   readonly options: CrudOptions;
+  readonly order?: CallOrder | undefined;
 }
 
 /** A replica set's response to a call on all its buckets, with a summary of the buckets that it was built from. */
@@ -225,7 +230,7 @@ export function patienceFor(terms: CallTerms): number {
 }
 
 function toRoleCall(
-  { fn, request, mode, timeoutMs, options }: StorageCall,
+  { fn, request, mode, timeoutMs, options, order }: StorageCall,
   bucketId: number,
 ): BucketCall {
   const requestTimeoutMs = mode === 'read' ? options.requestTimeoutMs : undefined;
@@ -238,6 +243,8 @@ function toRoleCall(
     args: [request],
     timeoutMs,
     requestTimeoutMs,
+    order,
+    isRead: READS.has(fn),
   };
 }
 

@@ -1,5 +1,6 @@
 /** The call that a router sends to the replica set that owns a bucket. */
 import { ClusterError } from '../../foundation/errors.ts';
+import type { CallOrder } from '../queue/core/queued-call.ts';
 
 export const DEFAULT_GROUP = 'default';
 
@@ -32,4 +33,7 @@ export interface BucketCall {
   readonly timeoutMs: number;
   /** The timeout of each attempt. Default: the time that remains of `timeoutMs`. */
   readonly requestTimeoutMs?: number | undefined;
+  readonly order?: CallOrder | undefined;
+  /** Whether the function only reads, even if `mode` asks for a writable leader. It is then retried like any read. */
+  readonly isRead?: boolean;
 }

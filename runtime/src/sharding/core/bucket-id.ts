@@ -18,6 +18,9 @@ import { crc32c, crc32cOfText } from './crc32c.ts';
  */
 export type ShardKeyPart = string | number | bigint | boolean | Decimal | Uint8Array | Extension;
 
+/** The bucket of a key among this many is its hash, which tells it from the other keys of its real bucket. */
+export const KEY_HASHES: number = 2 ** 30;
+
 export function bucketIdStrCrc32(
   key: ShardKeyPart | readonly ShardKeyPart[],
   bucketCount: number,

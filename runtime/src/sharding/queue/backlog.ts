@@ -1,14 +1,20 @@
 /**
  * The calls that wait on a storage, in fair order. Each function has a lane, and the lanes get equal shares of the time.
  * Within a lane the buckets take turns, and the calls for one bucket keep their order.
+ *
+ * The calls for one key also keep their order across lanes: a flow is parked while its first call waits for a call of
+ * another lane. The oldest call waits for none, so some flow always has a turn.
  */
 import { LinkedList } from '../../foundation/linked-list.ts';
+import { KeyOrder, type Ordered, type Place } from './core/key-order.ts';
 import { LeastMean } from './core/least-mean.ts';
 
-export interface Waiting {
+export interface Waiting extends Ordered {
   readonly lane: string;
   readonly bucketId: number;
   readonly bytes: number;
+  /** An urgent call waits only for the earlier calls of its key. A lane has only such calls, or none. */
+  readonly isUrgent: boolean;
 }
 
 export interface BacklogLimits {
@@ -23,12 +29,14 @@ interface Usage {
 
 interface Flow<T> extends Usage {
   readonly bucketId: number;
-  readonly items: LinkedList<T>;
+  readonly lane: Lane<T>;
+  readonly items: LinkedList<{ readonly item: T; readonly place: Place }>;
 }
 
 interface Lane<T> extends Usage {
   readonly flows: Map<number, Flow<T>>;
-  /** The flows that have calls, in the order of their turns. */
+  readonly isUrgent: boolean;
+  /** The flows that are not parked, in the order of their turns. */
   readonly turns: LinkedList<Flow<T>>;
   readonly cost: LeastMean;
   usedMs: number;
@@ -44,6 +52,9 @@ export class Backlog<T extends Waiting> implements Usage {
   bytes = 0;
   readonly #limits: BacklogLimits;
   readonly #lanes = new Map<string, Lane<T>>();
+  readonly #order = new KeyOrder();
+  /** The parked flows of each bucket. */
+  readonly #parked = new Map<number, Flow<T>[]>();
   /** The time that the lane which was served last had used. A lane that was idle earns no credit below it. */
   #servedMs = 0;
 
@@ -77,33 +88,35 @@ export class Backlog<T extends Waiting> implements Usage {
     return aheadMs;
   }
 
-  add(item: T): void {
-    const lane = this.#lanes.get(item.lane) ?? this.#open(item.lane);
-    const { bucketId } = item;
-    if (lane.calls === 0) lane.usedMs = Math.max(lane.usedMs, this.#servedMs);
-    let flow = lane.flows.get(bucketId);
-    if (flow === undefined) {
-      flow = { bucketId, items: new LinkedList(), calls: 0, bytes: 0 };
-      lane.flows.set(bucketId, flow);
-      lane.turns.add(flow);
-    }
-    flow.items.add(item);
-    this.#count(lane, flow, item, 1);
+  /** Returns whether a new call would have to wait for an earlier one of its key. */
+  blocks(call: Ordered): boolean {
+    return this.#order.blocks(call);
   }
 
-  /** Removes and returns the call whose turn it is. */
-  take(): T | undefined {
-    let next: Lane<T> | undefined;
-    for (const lane of this.#lanes.values())
-      if (lane.calls > 0 && (next === undefined || lane.usedMs < next.usedMs)) next = lane;
-    if (next === undefined) return undefined;
-    this.#servedMs = next.usedMs;
-    const flow = next.turns.shift() as Flow<T>;
-    const item = flow.items.shift() as T;
-    this.#count(next, flow, item, -1);
-    if (flow.calls > 0) next.turns.add(flow);
-    else next.flows.delete(flow.bucketId);
-    return item;
+  add(item: T): void {
+    const lane = this.#lanes.get(item.lane) ?? this.#open(item);
+    const { bucketId } = item;
+    let flow = lane.flows.get(bucketId);
+    if (flow === undefined) {
+      flow = { bucketId, lane, items: new LinkedList(), calls: 0, bytes: 0 };
+      lane.flows.set(bucketId, flow);
+    }
+    flow.items.add({ item, place: this.#order.join(item) });
+    this.#count(lane, flow, item, 1);
+    if (flow.calls === 1) this.#schedule(flow);
+  }
+
+  /** Removes and returns an urgent call that may start, or else, with `hasTime`, the call whose turn it is. */
+  take(hasTime: boolean): T | undefined {
+    const flow = this.#nextLane(hasTime)?.turns.shift();
+    const first = flow?.items.shift();
+    if (flow === undefined || first === undefined) return undefined;
+    if (!flow.lane.isUrgent) this.#servedMs = flow.lane.usedMs;
+    first.place.leave();
+    this.#count(flow.lane, flow, first.item, -1);
+    this.#unpark(flow.bucketId);
+    this.#schedule(flow);
+    return first.item;
   }
 
   /** Records how long a call that `take` returned has run. */
@@ -116,21 +129,56 @@ export class Backlog<T extends Waiting> implements Usage {
 
   /** Removes the calls for which `isOver` returns true, and forgets the idle lanes that are not ahead of their share. */
   sweep(isOver: (item: T) => boolean): void {
+    const changed = new Set<number>();
     for (const [name, lane] of this.#lanes) {
       if (lane.calls === 0 && lane.usedMs <= this.#servedMs) this.#lanes.delete(name);
-      lane.turns.removeWhere((flow) => {
-        flow.items.removeWhere((item) => {
+      for (const flow of lane.flows.values())
+        flow.items.removeWhere(({ item, place }) => {
           if (!isOver(item)) return false;
+          place.leave();
           this.#count(lane, flow, item, -1);
+          changed.add(flow.bucketId);
           return true;
         });
-        return flow.calls === 0 && lane.flows.delete(flow.bucketId);
+      lane.turns.removeWhere((flow) => {
+        if (!changed.has(flow.bucketId) || mayStart(flow)) return false;
+        this.#schedule(flow);
+        return true;
       });
     }
+    for (const bucketId of changed) this.#unpark(bucketId);
   }
 
-  #open(name: string): Lane<T> {
+  #nextLane(hasTime: boolean): Lane<T> | undefined {
+    let next: Lane<T> | undefined;
+    for (const lane of this.#lanes.values()) {
+      if (lane.turns.first === undefined) continue;
+      if (lane.isUrgent) return lane;
+      if (next === undefined || lane.usedMs < next.usedMs) next = lane;
+    }
+    return hasTime ? next : undefined;
+  }
+
+  /** Gives a flow its next turn, parks it, or forgets it if it is empty. */
+  #schedule(flow: Flow<T>): void {
+    const { lane, bucketId } = flow;
+    if (flow.calls === 0) lane.flows.delete(bucketId);
+    else if (mayStart(flow)) {
+      lane.usedMs = Math.max(lane.usedMs, this.#servedMs);
+      lane.turns.add(flow);
+    } else this.#parked.set(bucketId, [...(this.#parked.get(bucketId) ?? []), flow]);
+  }
+
+  #unpark(bucketId: number): void {
+    const parked = this.#parked.get(bucketId);
+    if (parked === undefined) return;
+    this.#parked.delete(bucketId);
+    for (const flow of parked) this.#schedule(flow);
+  }
+
+  #open({ lane: name, isUrgent }: T): Lane<T> {
     const lane: Lane<T> = {
+      isUrgent,
       flows: new Map(),
       turns: new LinkedList(),
       cost: new LeastMean(),
@@ -156,4 +204,8 @@ export class Backlog<T extends Waiting> implements Usage {
       usage.bytes += sign * bytes;
     }
   }
+}
+
+function mayStart<T>({ items }: Flow<T>): boolean {
+  return items.first?.place.isFirst() === true;
 }

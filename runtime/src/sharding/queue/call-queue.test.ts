@@ -6,9 +6,10 @@ import type { Clock } from '../../foundation/clock.ts';
 import type { ClusterError } from '../../foundation/errors.ts';
 import { isNotExecuted, thrownWithin } from '../../net/core/execution-proof.ts';
 import { errorToSend } from '../../net/core/internal-codec.ts';
+import { SeededRandom } from '../../testing/seeded-random.ts';
 import type { BacklogLimits } from './backlog.ts';
 import { CallQueue } from './call-queue.ts';
-import type { QueuedCall } from './core/queued-call.ts';
+import { isOpenEnded, type QueuedCall } from './core/queued-call.ts';
 import { senderOf } from './sender.ts';
 
 interface Sent {
@@ -21,12 +22,20 @@ interface Sent {
 class Storage implements Clock {
   nowMs = 0;
   longestTurnMs = 0;
+  cpuMs = 0;
+  /** The next call is frozen for this long. */
+  freezeMs = 0;
   readonly queue: CallQueue;
   #sleepers: (() => void)[] = [];
   #buckets = 0;
 
   constructor(limits?: BacklogLimits) {
-    this.queue = new CallQueue({ clock: this, name: () => 'storage-1', ...(limits && { limits }) });
+    this.queue = new CallQueue({
+      clock: this,
+      cpuMs: () => this.cpuMs,
+      name: () => 'storage-1',
+      ...(limits && { limits }),
+    });
   }
 
   readonly monotonicMs = (): number => this.nowMs;
@@ -45,8 +54,10 @@ class Storage implements Clock {
       ...fields,
     };
     const start = async (): Promise<void> => {
-      if (!call.fn.includes('.')) await Promise.resolve();
-      sent.ranMs = this.nowMs += costMs;
+      if (isOpenEnded(call)) await Promise.resolve();
+      sent.ranMs = this.nowMs += costMs + this.freezeMs;
+      this.cpuMs += costMs;
+      this.freezeMs = 0;
     };
     this.queue.run(call, start).catch((error: unknown) => {
       Object.assign(sent, { error, rejectedMs: this.nowMs });
@@ -181,6 +192,84 @@ describe("a storage's queue", () => {
       );
     });
   }
+
+  it('starts the calls for one key in order, whatever their functions, while others expire', async () => {
+    const random = new SeededRandom(1);
+    const below = (count: number): number => Math.floor(count * random.fraction());
+    const storage = new Storage();
+    const calls = Array.from({ length: 600 }, () => {
+      const fn = ['mutation.create', 'mutation.edit', 'query.get', 'rpc'][below(3.2)] as string;
+      const [bucketId, key, isPatient] = [1 + below(5), below(3), below(4) > 0];
+      const timeoutMs = isPatient ? 60_000 : 1 + below(1000);
+      const sent = storage.send(1 + below(4), { bucketId, fn, args: [{ key: [key] }], timeoutMs });
+      return { bucketId, key: fn === 'rpc' ? undefined : key, isPatient, sent };
+    });
+    await storage.drain();
+
+    assert.ok(calls.every(({ isPatient, sent }) => !isPatient || sent.ranMs !== undefined));
+    assert.ok(storage.queue.totals.rejected.deadline > 0);
+    for (const [at, { bucketId, key, sent }] of calls.entries())
+      for (const earlier of calls.slice(0, at)) {
+        const isSame =
+          earlier.bucketId === bucketId && (earlier.key ?? key) === (key ?? earlier.key);
+        assert.ok(!isSame || (earlier.sent.ranMs ?? 0) < (sent.ranMs ?? Infinity), `call ${at}`);
+      }
+  });
+
+  it('lets other keys of a bucket, and other routers, overtake a busy function', async () => {
+    const storage = new Storage();
+    const busy = { bucketId: 1, sender: 1, args: [{ key: ['ada'] }] };
+    storage.burst(100, 20, busy);
+    const others = [
+      storage.send(1, { ...busy, fn: 'query.get', args: [{ key: ['bob'] }] }),
+      storage.send(1, { ...busy, fn: 'query.get', sender: 2 }),
+      storage.send(1, { ...busy, role: 'crud-storage', fn: 'get', order: { keyHash: 1 } }),
+    ];
+    await storage.drain();
+
+    assert.ok(ran(others).length === 3 && longestMs(others) < 100, `${longestMs(others)} ms`);
+  });
+
+  it('starts a call that has left the fast path in the same turn as the call before it', async () => {
+    const storage = new Storage();
+    const diverted = { role: 'crud-storage', fn: 'write', order: { isDiverted: true } };
+    const last = storage.burst(3, 20, { bucketId: 1 }).at(-1);
+    const behind = storage.burst(20, 1, { ...diverted, bucketId: 1 });
+    assert.deepEqual([ran(behind).length, ran([storage.send(1, diverted)]).length], [0, 1]);
+    await storage.turns(() => last?.ranMs !== undefined);
+
+    assert.equal(ran(behind).length, 20);
+  });
+
+  for (const where of ['between calls', 'within a call']) {
+    it(`does not take repeated stalls ${where} for an overload`, async () => {
+      const storage = new Storage();
+      const patient: Sent[] = [];
+      for (let stall = 0; stall < 10; stall++) {
+        patient.push(...storage.burst(33, 2, { timeoutMs: 60_000 }));
+        storage.burst(33, 2, { fn: 'query.get', timeoutMs: 1000 });
+        const untilMs = storage.nowMs + 40;
+        await storage.turns(() => storage.nowMs >= untilMs);
+        if (where === 'between calls') storage.nowMs += 1100;
+        else storage.freezeMs = 1100;
+        await storage.turns(() => true);
+        assert.deepEqual(storage.queue.issues(), []);
+      }
+      await storage.drain();
+
+      assert.equal(ran(patient).length, patient.length);
+    });
+  }
+
+  it('notices an overload by rare long runs of a cheap function, despite short stalls', async () => {
+    const storage = new Storage();
+    await storage.offer(20, 5, (count) => {
+      if (count % 400 === 0) storage.nowMs += 300;
+      return storage.send(count % 20 === 0 ? 500 : 1, { timeoutMs: 2000 });
+    });
+
+    assert.equal(storage.queue.issues()[0]?.topic, 'overload');
+  });
 
   it('is bounded in calls and bytes, and one key cannot fill it', async () => {
     for (const args of [[], ['x'.repeat(10_000)]]) {

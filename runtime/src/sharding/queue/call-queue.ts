@@ -13,14 +13,16 @@ import type { Issue } from '../../contract/instance-status.ts';
 import { afterPromises } from '../../foundation/async/after-tick.ts';
 import { keepContext } from '../../foundation/async/keep-context.ts';
 import type { Clock } from '../../foundation/clock.ts';
+import { systemUsage } from '../../foundation/node/process-usage.ts';
 import { estimateBytes } from '../router/core/estimate-bytes.ts';
 import { Backlog, type BacklogLimits, type Waiting } from './backlog.ts';
 import { LeastMean } from './core/least-mean.ts';
-import { OverloadWatch } from './core/overload-watch.ts';
+import { OverloadWatch, STALL_MS } from './core/overload-watch.ts';
 import {
   isOpenEnded,
   laneOf,
   nameOf,
+  orderOf,
   overloaded,
   type QueuedCall,
   type Rejection,
@@ -32,6 +34,8 @@ export interface CallQueueOptions {
   /** Returns the name of this replica set, for error messages. */
   readonly name: () => string;
   readonly limits?: BacklogLimits;
+  /** Returns the CPU time of this thread. Only tests override this. */
+  readonly cpuMs?: () => number;
 }
 
 interface Entry extends Waiting {
@@ -69,11 +73,13 @@ export class CallQueue {
   readonly #clock: Clock;
   readonly #backlog: Backlog<Entry>;
   readonly #transit = new TransitDelays();
-  readonly #watch = new OverloadWatch();
+  readonly #watch: OverloadWatch;
   /** The length of a turn per millisecond of calls in it. */
   readonly #stretch = new LeastMean();
   #spentMs = 0;
   #unmeasured = 0;
+  /** The estimated cost of the running call, or 0 if it has not waited. */
+  #usualMs = 0;
   #isWorking = false;
   #rejectedName = '';
   #sweptMs = Number.NEGATIVE_INFINITY;
@@ -82,6 +88,7 @@ export class CallQueue {
   constructor(options: CallQueueOptions) {
     this.#options = options;
     this.#clock = options.clock;
+    this.#watch = new OverloadWatch(options.cpuMs ?? (() => systemUsage.cpuMs()));
     this.#backlog = new Backlog(options.limits ?? LIMITS);
   }
 
@@ -117,18 +124,22 @@ export class CallQueue {
     const delayMs =
       sender === undefined || sentMs === undefined ? 0 : this.#transit.of(sender, sentMs, nowMs);
     const deadlineMs = nowMs + timeoutMs - delayMs;
-    const isIdle = this.#backlog.calls === 0;
-    this.#watch.advance(nowMs, isIdle);
+    this.#watch.advance(nowMs, this.#backlog.calls === 0);
     this.#watch.arrived++;
     if (nowMs > deadlineMs + EXPIRED_MS) return this.#reject(call, 'deadline', 0);
-    if (isIdle && this.#spentMs < SLICE_MS && this.#unmeasured < UNMEASURED_MAX)
-      return this.#start(call, start, deadlineMs, nowMs);
+    if (this.#mayStartNow(call)) return this.#start(call, start, deadlineMs, nowMs);
     return this.#enqueue(
       call,
       keepContext(() => start(call)),
       deadlineMs,
       nowMs,
     );
+  }
+
+  #mayStartNow(call: QueuedCall): boolean {
+    const isIdle = this.#backlog.calls === 0;
+    if (call.order?.isDiverted === true) return isIdle || !this.#backlog.blocks(orderOf(call));
+    return isIdle && this.#spentMs < SLICE_MS && this.#unmeasured < UNMEASURED_MAX;
   }
 
   #start<Call extends QueuedCall>(
@@ -152,7 +163,9 @@ export class CallQueue {
 
   /** Counts the time since `sinceMs` as spent on calls in this turn. */
   #spend(sinceMs: number): void {
-    this.#spentMs = this.#clock.monotonicMs() - sinceMs;
+    const nowMs = this.#clock.monotonicMs();
+    this.#spentMs = nowMs - sinceMs;
+    this.#watch.ran(nowMs, this.#usualMs);
     if (this.#spentMs >= NOTICED_MS && !this.#isWorking) void this.#work();
   }
 
@@ -180,7 +193,11 @@ export class CallQueue {
       return this.#reject(call, 'overload', waitMs);
     return new Promise((resolve) => {
       const bytes = estimateBytes(call.args);
+      const { line, keyHash } = orderOf(call);
       backlog.add({
+        line,
+        keyHash,
+        isUrgent: call.order?.isDiverted === true,
         lane,
         bucketId,
         bytes,
@@ -206,7 +223,11 @@ export class CallQueue {
     while (this.#backlog.calls > 0 || this.#spentMs >= NOTICED_MS) {
       await this.#clock.sleep(0);
       const nowMs = this.#clock.monotonicMs();
-      if (beganMs !== undefined && this.#spentMs >= SLICE_MS)
+      if (
+        beganMs !== undefined &&
+        this.#spentMs >= SLICE_MS &&
+        nowMs - beganMs < this.#spentMs + STALL_MS
+      )
         this.#stretch.add(nowMs - beganMs, this.#spentMs);
       beganMs = nowMs;
       this.#spentMs = 0;
@@ -218,8 +239,8 @@ export class CallQueue {
   }
 
   async #runSlice(): Promise<void> {
-    while (this.#spentMs < SLICE_MS) {
-      const entry = this.#backlog.take();
+    for (;;) {
+      const entry = this.#backlog.take(this.#spentMs < SLICE_MS);
       if (entry === undefined) return;
       const nowMs = this.#clock.monotonicMs();
       if (this.#drops(entry, nowMs)) continue;
@@ -227,8 +248,10 @@ export class CallQueue {
       const spentMs = this.#spentMs;
       this.totals.waited++;
       this.totals.waitedMs += nowMs - entry.arrivedMs;
+      this.#usualMs = this.#backlog.costMs(entry.lane);
       entry.resolve(this.#start(call, start, deadlineMs, nowMs));
       if (isOpenEnded(call)) await afterPromises();
+      this.#usualMs = 0;
       this.#backlog.charge(entry.lane, this.#spentMs - spentMs);
     }
   }

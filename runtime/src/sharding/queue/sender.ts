@@ -10,5 +10,11 @@ const STEP_MS = 100;
  */
 export function senderOf(instanceUuid: string, clock: Clock): () => number {
   const own = bucketIdStrCrc32(instanceUuid, SENDERS);
-  return () => (own + Math.round((clock.wallMs() - clock.monotonicMs()) / STEP_MS)) % SENDERS;
+  const steps = (): number => (clock.wallMs() - clock.monotonicMs()) / STEP_MS;
+  let step = Math.round(steps());
+  return () => {
+    // Calls keep their order only under one id, so neither rounding nor a pause between the two readings may change it.
+    if (Math.abs(steps() - step) >= 1) step = Math.round(steps());
+    return (own + step) % SENDERS;
+  };
 }

@@ -135,6 +135,13 @@ describe('RouterService', () => {
     assert.equal(asked.length, 1);
   });
 
+  it('resends an unanswered read that needs a writable leader', async () => {
+    const { router } = routerWith([network('unknown'), { value: 1 }]);
+    const read = { bucketId: 1, role: 'r', fn: 'get', args: [], timeoutMs: 1000, isRead: true };
+    assert.equal(await router.call({ ...read, mode: 'write' }), 1);
+    assert.deepEqual([router.inFlight.sent.has(1), router.inFlight.queued.has(1)], [false, false]);
+  });
+
   const fromWithin: readonly ErrorCode[] = [
     'ROLE_UNKNOWN',
     'NOT_LEADER',

@@ -22,6 +22,7 @@ import { type BucketCall, DEFAULT_GROUP, requireBuckets } from '../buckets/bucke
 import { bucketMethods } from '../peer-methods.ts';
 import { senderOf } from '../queue/sender.ts';
 import { isWorthRepeating } from './core/call-timeout.ts';
+import { CallsInFlight } from './core/calls-in-flight.ts';
 import { estimateBytes } from './core/estimate-bytes.ts';
 import type { ReplicaChoice } from './core/order-replicas.ts';
 import { MapCalls } from './map-calls.ts';
@@ -94,15 +95,17 @@ export class RouterService {
   readonly routes: RouterRoutes;
   readonly whole: MapCalls;
   readonly wholeWrites: MapWrites;
+  readonly inFlight: CallsInFlight = new CallsInFlight();
+  /** Returns the id under which the storages know this router. */
+  readonly sender: () => number;
   readonly #replicas: RouterReplicas;
   readonly #options: RouterOptions;
   readonly #gates = new Map<string, ReplicaSetGate>();
   readonly #budget: WaitingCallBudget;
-  readonly #sender: () => number;
 
   constructor(options: RouterOptions) {
     this.#options = options;
-    this.#sender = senderOf(options.ownUuid, options.clock);
+    this.sender = senderOf(options.ownUuid, options.clock);
     const { heldCalls, heldBytes } = { ...defaultRouterLimits, ...options.limits };
     this.#budget = { maxCalls: heldCalls, maxBytes: heldBytes, calls: 0, bytes: 0 };
     this.routes = new RouterRoutes({
@@ -117,7 +120,7 @@ export class RouterService {
     this.#replicas = new RouterReplicas({
       ...options,
       routes: this.routes,
-      sender: this.#sender,
+      sender: this.sender,
       callLeader: (call, owner) => this.#retry(call, owner),
     });
   }
@@ -204,22 +207,31 @@ export class RouterService {
     let delayMs = RETRY_DELAY_MS;
     let moves = 0;
     let isUnanswered = false;
-    for (;;) {
-      const attempt = await this.#attempt(call, owner(), deadlineMs);
-      if (attempt.kind === 'answered') return attempt.value;
-      if (attempt.kind === 'failed') throw attempt.error;
-      isUnanswered ||= wasUnanswered(attempt);
-      if (attempt.kind === 'again') continue;
-      if (attempt.kind === 'moved' && this.#follow(call, attempt.to) && moves++ < MOVES_AT_ONCE)
-        continue;
-      const leftMs = deadlineMs - clock.monotonicMs() - delayMs;
-      if (attempt.kind === 'late' || !isWorthRepeating(leftMs, call.timeoutMs)) {
-        if (attempt.kind === 'moved') refuseLost(this.routes, call, [call.bucketId]);
-        throw notDone(attempt, call.timeoutMs, isUnanswered);
+    this.#count(call, 1);
+    try {
+      for (;;) {
+        const attempt = await this.#attempt(call, owner(), deadlineMs);
+        if (attempt.kind === 'answered') return attempt.value;
+        if (attempt.kind === 'failed') throw attempt.error;
+        isUnanswered ||= wasUnanswered(attempt);
+        if (attempt.kind === 'again') continue;
+        if (attempt.kind === 'moved' && this.#follow(call, attempt.to) && moves++ < MOVES_AT_ONCE)
+          continue;
+        const leftMs = deadlineMs - clock.monotonicMs() - delayMs;
+        const isOver = attempt.kind === 'late' || !isWorthRepeating(leftMs, call.timeoutMs);
+        if (isOver && attempt.kind === 'moved') refuseLost(this.routes, call, [call.bucketId]);
+        if (isOver) throw notDone(attempt, call.timeoutMs, isUnanswered);
+        await clock.sleep(delayMs);
+        delayMs = Math.min(delayMs * RETRY_GROWTH, RETRY_DELAY_MS_MAX);
       }
-      await clock.sleep(delayMs);
-      delayMs = Math.min(delayMs * RETRY_GROWTH, RETRY_DELAY_MS_MAX);
+    } finally {
+      this.#count(call, -1);
     }
+  }
+
+  #count({ bucketId, order }: BucketCall, change: 1 | -1): void {
+    this.inFlight.sent.add(bucketId, change);
+    if (order?.isDiverted !== true) this.inFlight.queued.add(bucketId, change);
   }
 
   /** Updates the routes after a redirect, and returns whether the bucket's new owner is known. */
@@ -281,7 +293,9 @@ export class RouterService {
     const timeoutMs = Math.max(1, Math.min(requestTimeoutMs, deadlineMs - sentMs));
     // A write's attempt ends early only to recover from a lost reply, so it may wait in a queue until the call's deadline.
     const patienceMs = mode === 'write' ? Math.max(timeoutMs, deadlineMs - sentMs) : timeoutMs;
-    const body = {
+    const terms: BucketCall =
+      call.isRead === true && mode === 'write' ? { ...call, mode: 'read' } : call;
+    const body: PeerInput<typeof bucketMethods.call> = {
       replicaSetUuid,
       bucketId,
       mode,
@@ -289,9 +303,10 @@ export class RouterService {
       fn,
       args,
       timeoutMs: Math.ceil(patienceMs),
-      sender: this.#sender(),
+      sender: this.sender(),
       sentMs: Math.ceil(sentMs),
     };
+    if (call.order !== undefined) Object.assign(body, { order: call.order });
     return new Promise((resolve) => {
       const answer = callPeer(this.#options.peers, address, bucketMethods.call, body, {
         timeoutMs,
@@ -301,10 +316,10 @@ export class RouterService {
       const landed = gate.sent({
         leader,
         sentMs,
-        mode,
+        mode: terms.mode,
         // After a leader change, the call stops waiting for the old leader's response.
         overtaken: (by) => {
-          if (landed()) resolve(overtaken(call, leader, by, gate.nameOf));
+          if (landed()) resolve(overtaken(terms, leader, by, gate.nameOf));
         },
       });
       answer.then(
@@ -315,7 +330,7 @@ export class RouterService {
         },
         (error: unknown) => {
           landed();
-          const attempt = judge(error, call, { gate, leader });
+          const attempt = judge(error, terms, { gate, leader });
           const isRoleUnknown = attempt.kind === 'later' && attempt.code === 'ROLE_UNKNOWN';
           const isInVain = isRoleUnknown && this.#options.lacksRole?.(replicaSetUuid, role);
           resolve(isInVain === true ? lackingRole(this.nameOf(replicaSetUuid), role) : attempt);

@@ -57,6 +57,7 @@ export class FastPathRouter {
       topology: common.topology,
       links: { to } as PeerConnectionPool,
       peers: { call },
+      inFlight: router.inFlight,
       gateOf: (uuid) => router.gateOf(uuid),
     });
     const hasCoveredRanges = (): boolean => this.hasCapability;

@@ -1,6 +1,21 @@
 /** What a storage's queue needs to know about a call, and the error with which it rejects one. */
 import { AppError } from '../../../foundation/app-error.ts';
 import { ClusterError } from '../../../foundation/errors.ts';
+import type { Value } from '../../../net/core/values/values.ts';
+import { bucketIdStrCrc32, KEY_HASHES } from '../../core/bucket-id.ts';
+import { shardKeyPart } from '../../core/key-part.ts';
+import type { Ordered } from './key-order.ts';
+
+/** What a router says about a call of crud, so that it keeps its order. Routers up to version 0.4.0 do not send it. */
+export interface CallOrder {
+  /** The hash of the sharding key, if the call has one. */
+  readonly keyHash?: number | undefined;
+  /**
+   * Whether the call has left the fast path only to stay behind earlier calls. It must start right after those, because
+   * the router returns to the fast path as soon as they are answered.
+   */
+  readonly isDiverted?: boolean | undefined;
+}
 
 export interface QueuedCall {
   readonly bucketId: number;
@@ -9,9 +24,10 @@ export interface QueuedCall {
   readonly args: readonly unknown[];
   /** How long the caller still waited when it sent the call. Routers up to version 0.3.0 do not send it. */
   readonly timeoutMs?: number | undefined;
-  /** Identifies the clock on which `sentMs` was read. */
+  /** Identifies the router, and the clock on which `sentMs` was read. */
   readonly sender?: number | undefined;
   readonly sentMs?: number | undefined;
+  readonly order?: CallOrder | undefined;
 }
 
 const REASONS = {
@@ -23,11 +39,33 @@ const REASONS = {
 export type Rejection = keyof typeof REASONS;
 
 const CRUD_STORAGE = 'crud-storage';
+const OF_FUNCTION = /^(mutation|query\w*)\./;
 const RETRY_AFTER_MAX = 10;
 
-/** All of crud's functions share a lane, so that the operations on one row keep their order. */
-export function laneOf({ role, fn }: QueuedCall): string {
+/** All of crud's functions share a lane, except that each router has one for its diverted calls. */
+export function laneOf({ role, fn, order, sender }: QueuedCall): string {
+  if (order?.isDiverted === true) return `${role} ${sender}`;
   return role === CRUD_STORAGE ? role : `${role}.${fn}`;
+}
+
+/** Map calls and the runtime's own calls for jobs keep their order only within their lanes. */
+export function orderOf({ bucketId, fn, args, sender, order }: QueuedCall): Ordered {
+  const isFunction = OF_FUNCTION.test(fn);
+  if (bucketId === 0 || (!isFunction && fn.includes('.')))
+    return { line: undefined, keyHash: undefined };
+  return {
+    line: `${sender} ${bucketId}`,
+    keyHash: isFunction ? keyHashIn(args[0]) : order?.keyHash,
+  };
+}
+
+function keyHashIn(request: unknown): number | undefined {
+  const key = (request as { readonly key?: unknown } | null | undefined)?.key;
+  if (!Array.isArray(key)) return undefined;
+  return bucketIdStrCrc32(
+    (key as Value[]).map((part) => shardKeyPart(part, 'key')),
+    KEY_HASHES,
+  );
 }
 
 /**
@@ -40,7 +78,7 @@ export function isOpenEnded({ role, fn }: QueuedCall): boolean {
 
 /** Returns the function's name as its callers know it. */
 export function nameOf({ role, fn }: QueuedCall): string {
-  return `${role}.${fn.replace(/^(mutation|query\w*)\./, '')}`;
+  return `${role}.${fn.replace(OF_FUNCTION, '')}`;
 }
 
 export function overloaded(
