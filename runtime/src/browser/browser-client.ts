@@ -11,6 +11,8 @@ export interface ConnectOptions {
   readonly credentials?: 'omit' | 'same-origin' | 'include';
   /** Replaces the global `fetch`, for example to add headers. */
   readonly fetch?: typeof fetch;
+  /** The names of queries. Until a router has answered a call, the client takes every other function for a mutation. */
+  readonly queries?: readonly string[] | undefined;
 }
 
 export interface CallOptions {

@@ -234,6 +234,21 @@ describe('functions for browsers', () => {
       assert.equal(await clientOf('cy').read(), 1);
     });
 
+    it('never says of a known query that it may have been applied', async () => {
+      let isOnline = false;
+      const send: typeof fetch = (url, request) =>
+        isOnline ? fetch(url, request) : Promise.reject(new TypeError('Failed to fetch'));
+      const options = { token: 'quin', fetch: send, queries: ['read', 'add'] };
+      const client = connect<typeof api>(`${instance.url}/api`, options);
+      const short = { timeoutMs: 20 };
+      await assert.rejects(client.read({}, short), { code: 'NETWORK_ERROR' });
+      isOnline = true;
+      assert.equal((await client.add()).value, 1);
+      isOnline = false;
+      await assert.rejects(client.values({}, short), { code: 'NETWORK_ERROR' });
+      await assert.rejects(client.add({}, short), { code: 'OUTCOME_UNKNOWN' });
+    });
+
     it('does not take the refusal of a retry for the outcome', async () => {
       const refusing = async () => Response.json({ code: 'TOO_MANY' }, { status: 429 });
       await assert.rejects(clientOf('eve', losingFirstReply(refusing)).add(), {

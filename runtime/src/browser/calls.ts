@@ -2,7 +2,7 @@
  * Sends a call again, through any router, until it has an outcome or its time is up. All attempts have the same ID,
  * under which the storage records the outcome of a mutation, so the mutation takes effect once.
  */
-import type { BrowserCall, FailedAttempt } from '../contract/browser-protocol.ts';
+import type { BrowserCall, FailedAttempt, ListedQueries } from '../contract/browser-protocol.ts';
 import { ApiError, asApiError } from './api-error.ts';
 import type { MutationOptions } from './browser-client.ts';
 import { backoffMs, failureOf, snapshot, type Transport } from './transport.ts';
@@ -19,8 +19,15 @@ export class Calls {
   readonly #transport: Transport;
   /** The cluster's clock minus the browser's. A router reports its time when it finds the estimate wrong. */
   #clockOffsetMs = 0;
+  #queries: readonly string[];
+  #needsQueries = true;
 
-  constructor(transport: Transport) {
+  constructor(transport: Transport, queries: readonly string[] = []) {
+    if (!Array.isArray(queries)) {
+      const message = 'queries must be an array of function names.';
+      throw new ApiError({ code: 'REQUEST_INVALID', status: 400, field: 'queries', message });
+    }
+    this.#queries = queries;
     this.#transport = transport;
   }
 
@@ -36,7 +43,14 @@ export class Calls {
     const token = await this.#transport.token(signal);
     let isRepeat = false;
     for (let failures = 0, forMs = Math.max(1, leftMs()); ; failures++) {
-      const attempt = { id, isRepeat, sentAt: Date.now() + this.#clockOffsetMs };
+      const isQuery = this.#queries.includes(name);
+      const attempt = {
+        id,
+        isRepeat,
+        isQuery,
+        needsQueries: this.#needsQueries,
+        sentAt: Date.now() + this.#clockOffsetMs,
+      };
       const body = { input, options: { ...others, timeoutMs: forMs }, attempt };
       const answer = await this.#attempt(name, body, token, signal);
       if (!('verdict' in answer)) return answer.result;
@@ -46,8 +60,20 @@ export class Calls {
       const mayRetry = answer.verdict !== 'refused' && !signal.aborted && leftMs() > delayMs;
       if (mayRetry) await new Promise((resolve) => setTimeout(resolve, delayMs));
       forMs = leftMs();
-      if (!mayRetry || forMs <= 0) throw errorOf(name, answer, isRepeat);
+      if (!mayRetry || forMs <= 0) throw this.#errorOf(name, answer, isRepeat);
     }
+  }
+
+  #errorOf(name: string, last: FailedAttempt, mayHaveRun: boolean): ApiError {
+    if (!mayHaveRun || this.#queries.includes(name)) return new ApiError(last);
+    const message = `${name} may or may not have been applied. Repeat a mutation only if it had an idempotency key, with the same key.`;
+    return new ApiError({ code: 'OUTCOME_UNKNOWN', status: 504, message }, new ApiError(last));
+  }
+
+  #learn({ queries }: ListedQueries): void {
+    if (!Array.isArray(queries)) return;
+    this.#queries = queries;
+    this.#needsQueries = false;
   }
 
   async #attempt(
@@ -62,10 +88,12 @@ export class Calls {
       if (!response.ok) {
         const failure = await failureOf(response);
         if (failure.clock !== undefined) this.#clockOffsetMs = failure.clock - Date.now();
+        this.#learn(failure);
         return failure;
       }
       // A captive portal or a fallback page also responds with status 200.
       const answer = Object(await response.json()) as object;
+      this.#learn(answer);
       if ('result' in answer) return { result: answer.result };
       throw new Error('the response has no result.');
     } catch (thrown) {
@@ -95,10 +123,4 @@ function countdown(timeoutMs: number): () => number {
 function randomId(): string {
   const bytes = crypto.getRandomValues(new Uint8Array(16));
   return Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join('');
-}
-
-function errorOf(name: string, last: FailedAttempt, mayHaveRun: boolean): ApiError {
-  if (!mayHaveRun) return new ApiError(last);
-  const message = `${name} may or may not have been applied. Repeat a mutation only if it had an idempotency key, with the same key.`;
-  return new ApiError({ code: 'OUTCOME_UNKNOWN', status: 504, message }, new ApiError(last));
 }

@@ -11,7 +11,7 @@ export function connect<Api extends ApiTypes>(
   options: ConnectOptions = {},
 ): BrowserClient<Api> {
   const transport = new Transport(url, options);
-  const calls = new Calls(transport);
+  const calls = new Calls(transport, options.queries);
   const watches = new Watches(transport);
   // Each method is made once, because UI frameworks compare functions by identity.
   const methods = new Map<string, object>();

@@ -21,7 +21,7 @@ import type { EndpointPool } from './endpoint-pool.ts';
 import { callFrame } from './question.ts';
 import { remoteCrud } from './remote-crud.ts';
 import { ClientStream } from './remote-stream.ts';
-import { RoleFunctions } from './role-functions.ts';
+import { RoleFunctions, type RoleFunctionsOptions } from './role-functions.ts';
 
 export interface FunctionOptions extends CallOptions {
   /**
@@ -47,7 +47,12 @@ export class Client implements AsyncDisposable {
    * `timeoutMs` is the timeout that the user passed to `connect`, or undefined if there was none. In that case, a
    * role's mutations and queries use their own default timeout, and not that of `calls`.
    */
-  constructor(endpoints: EndpointPool, calls: Calls, routes?: DirectRoutes, timeoutMs?: number) {
+  constructor(
+    endpoints: EndpointPool,
+    calls: Calls,
+    routes?: DirectRoutes,
+    { timeoutMs, queries }: Partial<Pick<RoleFunctionsOptions, 'timeoutMs' | 'queries'>> = {},
+  ) {
     this.#watches = new ClientWatches(endpoints, systemClock);
     this.#functions = new RoleFunctions({
       calls,
@@ -55,6 +60,7 @@ export class Client implements AsyncDisposable {
       clock: systemClock,
       random: systemRandom,
       timeoutMs,
+      queries,
     });
     this.#jobs = new ClientJobs(calls, this.#functions, systemClock);
     this.#routes = routes;

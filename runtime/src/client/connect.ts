@@ -19,6 +19,7 @@ import { Calls, readTimeoutMs } from './calls.ts';
 import { Client } from './client.ts';
 import { DirectRoutes } from './direct-routes.ts';
 import { EndpointPool } from './endpoint-pool.ts';
+import { fetchQueries } from './role-functions.ts';
 
 export interface ConnectOptions {
   /**
@@ -74,8 +75,9 @@ export async function connect(options: ConnectOptions): Promise<Client> {
     },
   };
   const endpoints = new EndpointPool(readAddresses(addresses), ways);
+  const deadlineMs = systemClock.monotonicMs() + timeoutMs;
   try {
-    const isOpen = await endpoints.wait(systemClock.monotonicMs() + timeoutMs, undefined);
+    const isOpen = await endpoints.wait(deadlineMs, undefined);
     if (isOpen === undefined) throw endpoints.unreachable();
   } catch (error) {
     endpoints.close();
@@ -83,7 +85,8 @@ export async function connect(options: ConnectOptions): Promise<Client> {
   }
   const calls = new Calls(endpoints, systemClock, timeoutMs);
   const routes = options.direct === true ? new DirectRoutes(calls, ways) : undefined;
-  return new Client(endpoints, calls, routes, options.timeoutMs);
+  const queries = await fetchQueries(calls, Math.max(1, deadlineMs - systemClock.monotonicMs()));
+  return new Client(endpoints, calls, routes, { timeoutMs: options.timeoutMs, queries });
 }
 
 function readTls(given: ConnectOptions['tls']): ConnectionOptions | undefined {

@@ -1,10 +1,11 @@
 /**
  * Calls the mutations and queries of a role.
  *
- * The client has only the TypeScript types of these functions, so at run time it cannot distinguish a query from a
- * mutation and treats every call as a mutation. It gives the call an id, and resends it through any router until it
- * gets a result or a final error. That is safe because the storage records the outcome under the id, and returns the
- * recorded outcome instead of running the mutation twice.
+ * The client gives each call an id, and resends it through any router until it gets a result or a final error. That is
+ * safe because the storage records a mutation's outcome under the id, and returns that instead of running it twice.
+ *
+ * The client has only the TypeScript types of these functions, so the routers tell it which of them are queries. Any
+ * other function counts as a mutation, which a lost attempt may have applied.
  */
 import { AppError } from '../foundation/app-error.ts';
 import type { Clock } from '../foundation/clock.ts';
@@ -13,6 +14,7 @@ import type { Random } from '../foundation/random.ts';
 import { mutationUnknown, readCallOptions } from '../functions/core/call-options.ts';
 import {
   CLIENT_CALL,
+  CLIENT_QUERIES,
   type ClientReply,
   RELEASED_MAX,
   type SpentReceipt,
@@ -34,6 +36,8 @@ export interface RoleFunctionsOptions {
   readonly random: Random;
   /** The timeout that was given to `connect`, if any. */
   readonly timeoutMs: number | undefined;
+  /** The result of `fetchQueries`. */
+  readonly queries?: readonly string[] | undefined;
 }
 
 type Options = MutationCallOptions & Pick<CallOptions, 'signal'>;
@@ -49,16 +53,31 @@ const BEFORE_THE_CALL: ReadonlySet<ErrorCode> = new Set([
   'OVERLOADED',
 ]);
 
+/** Returns the full names of the queries, or none if the router is too old or does not respond in time. */
+export async function fetchQueries(calls: Calls, timeoutMs: number): Promise<readonly string[]> {
+  // It is not retried, because `connect` waits for it.
+  const call = {
+    isRead: false,
+    isWhole: false,
+    isCrud: false,
+    frame: callFrame(CLIENT_QUERIES, {}),
+  };
+  const [names] = await calls.run(call, { timeoutMs }).catch(() => []);
+  return Array.isArray(names) ? (names as string[]) : [];
+}
+
 export class RoleFunctions {
   readonly #options: RoleFunctionsOptions;
   readonly #cluster: ClusterClock;
   readonly #idPrefix: string;
   /** The receipts of finished calls. The next call releases them, which saves a request. */
   readonly #spent: SpentReceipt[] = [];
+  readonly #queries: Set<string>;
   #idCount = 0;
 
   constructor(options: RoleFunctionsOptions) {
     this.#options = options;
+    this.#queries = new Set(options.queries);
     this.#cluster = new ClusterClock(options.clock);
     this.#idPrefix = options.random.uuid().replaceAll('-', '').slice(-20);
   }
@@ -99,13 +118,20 @@ export class RoleFunctions {
     // A router of 0.3.0 rejects an option that it does not know, even if it is null.
     const options = { group: group ?? null, idempotencyKey, ...(waitFor != null && { waitFor }) };
     const retries = new Attempts(id, options, this.#cluster, this.#spent);
+    retries.isQuery = this.#queries.has(fn);
     try {
       const [reply] = await calls.run({ ...KIND, frame, retries }, { timeoutMs, signal });
-      const { result, receipt } = reply as Exclude<ClientReply, { readonly clock: number }>;
+      const { result, receipt, isQuery } = reply as Extract<
+        ClientReply,
+        { readonly result: unknown }
+      >;
+      if (isQuery === true) this.#queries.add(fn);
       if (receipt !== undefined) this.#spent.push(receipt);
       return result;
     } catch (error) {
-      throw retries.isUncertain ? mutationUnknown(fn, error) : error;
+      throw retries.isUncertain && !retries.isQuery ? mutationUnknown(fn, error) : error;
+    } finally {
+      if (retries.hasBecomeMutation) this.#queries.delete(fn);
     }
   }
 }
@@ -134,6 +160,8 @@ class ClusterClock {
 class Attempts implements OwnRetries {
   /** Whether an attempt may have run without any router reporting its outcome. */
   isUncertain = false;
+  isQuery = false;
+  hasBecomeMutation = false;
   readonly #id: string;
   readonly #options: Readonly<Record<string, Value>>;
   readonly #cluster: ClusterClock;
@@ -160,6 +188,7 @@ class Attempts implements OwnRetries {
       sentAt: this.#cluster.now(),
       options,
       released,
+      isQuery: this.isQuery,
     };
   }
 
@@ -170,6 +199,12 @@ class Attempts implements OwnRetries {
       return judgeOutcome(outcome, KIND);
     }
     const reply = outcome.values[0] as ClientReply;
+    if ('isMutation' in reply) {
+      this.isQuery = false;
+      this.hasBecomeMutation = true;
+      const message = 'The query has become a mutation. Nothing was applied. Try again.';
+      return { kind: 'later', error: new ClusterError('SCHEMA_STALE', { message }) };
+    }
     if (!('clock' in reply)) return outcome;
     this.#cluster.set(reply.clock);
     return { kind: 'later', error: new ClusterError('REQUEST_EXPIRED') };

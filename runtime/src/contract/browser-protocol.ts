@@ -18,6 +18,16 @@ export interface BrowserAttempt {
   readonly isRepeat: boolean;
   /** When the attempt was sent, on the cluster's wall clock as the client estimates it. */
   readonly sentAt: number;
+  /** Whether the client takes the function for a query. The router then refuses to run a mutation, and lists the queries. */
+  readonly isQuery?: boolean | undefined;
+  /** Asks the router to list the queries. */
+  readonly needsQueries?: boolean | undefined;
+}
+
+/** A part of the response to a call. Routers up to version 0.4.0 do not send it. */
+export interface ListedQueries {
+  /** The names of the API's functions that only read. */
+  readonly queries?: readonly string[] | undefined;
 }
 
 /**
@@ -38,7 +48,7 @@ export interface BrowserFailure {
   readonly details?: Readonly<Record<string, unknown>> | undefined;
 }
 
-export interface FailedAttempt extends BrowserFailure {
+export interface FailedAttempt extends BrowserFailure, ListedQueries {
   readonly verdict: Verdict;
   /** The router's wall clock, if it has rejected the attempt because of its `sentAt`. */
   readonly clock?: number;

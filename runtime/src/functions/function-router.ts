@@ -178,6 +178,15 @@ export class FunctionRouter {
     return functions !== undefined && Object.hasOwn(functions, name) ? functions[name] : undefined;
   }
 
+  /** Returns the full names of the functions that only read. */
+  queries(): readonly string[] {
+    return [...this.#options.roles().definitions].flatMap(([role, { functions = {} }]) =>
+      Object.entries(functions).flatMap(([name, { kind }]) =>
+        kind === 'mutation' ? [] : `${role}.${name}`,
+      ),
+    );
+  }
+
   /** Resolves with the result in MessagePack. `defined` is for a function of the runtime, which no role lists. */
   call(call: FunctionCall, defined?: AnyFunction): Promise<Uint8Array> {
     let definition = defined;

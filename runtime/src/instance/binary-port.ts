@@ -76,6 +76,7 @@ export function binaryPort(options: BinaryPortOptions): IprotoServer {
         ? callBoxSpace(replicaSet.storage, ofSpace, args, options.forwarder)
         : ofRole(name, args, caller);
     },
+    queries: () => options.functions.queries(),
     callInternally: internalCalls.answer,
     fastPath,
     leaderLink: () => {

@@ -9,6 +9,9 @@ import { z } from 'zod';
 
 export const CLIENT_CALL = 'tonearm.call';
 
+/** Returns the full names of the queries that the user may call. Routers up to version 0.4.0 do not have it. */
+export const CLIENT_QUERIES = 'tonearm.queries';
+
 /** Names a receipt that no attempt can need once the caller has the outcome. `receipt-releases.ts` has the rule. */
 const spentReceiptSchema = z.tuple([
   z.string(),
@@ -35,13 +38,19 @@ export const attemptSchema = z.object({
   options: z.looseObject({}),
   /** The `receipt` of earlier replies. Routers of 0.3.0 ignore the field, and its clients do not send it. */
   released: z.array(spentReceiptSchema).max(RELEASED_MAX).optional(),
+  /** Whether the client takes the function for a query, and would report a lost attempt as having written nothing. */
+  isQuery: z.boolean().optional(),
 });
 
 /**
  * The router's reply. If `sentAt` is too far from the router's clock, the router does not run the call and returns its
  * current time as `clock`. A result has a `receipt` if the client may release that with a later call. The router cannot
  * release it, because the client retries if the reply is lost.
+ *
+ * A rollout can add a function or change its kind, so the router corrects the attempt's `isQuery`. It does not run a
+ * mutation that the client takes for a query.
  */
 export type ClientReply =
-  | { readonly result: unknown; readonly receipt?: SpentReceipt }
+  | { readonly result: unknown; readonly receipt?: SpentReceipt; readonly isQuery?: true }
+  | { readonly isMutation: true }
   | { readonly clock: number };

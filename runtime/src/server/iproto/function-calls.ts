@@ -17,7 +17,7 @@ import { splitProcedure } from './procedure-names.ts';
 
 export interface CallableFunctions {
   /** Returns undefined if there is no such function. */
-  find(role: string, name: string): unknown;
+  find(role: string, name: string): { readonly kind: string } | undefined;
   /** Resolves with the result in MessagePack. */
   call(call: FunctionCall): Promise<Uint8Array>;
   release(receipt: SpentReceipt): void;
@@ -88,7 +88,7 @@ async function callForClient(
   args: readonly unknown[],
   user: string,
 ): Promise<ClientReply> {
-  const [procedure, input, { id, isRepeat, sentAt, options, released }] = parse(
+  const [procedure, input, { id, isRepeat, sentAt, options, released, isQuery }] = parse(
     clientArgumentsSchema,
     args,
   );
@@ -97,7 +97,10 @@ async function callForClient(
   if (!isFresh(sentAt, now)) return { clock: now };
   const attempt: ClientAttempt = { id, isRepeat };
   const { role, name } = splitProcedure(procedure);
+  const isMutation = router.find(role, name)?.kind === 'mutation';
+  if (isMutation && isQuery === true) return { isMutation };
   const result = new EncodedValue(await router.call({ role, name, input, user, options, attempt }));
+  if (!isMutation && isQuery === false) return { result, isQuery: true };
   const receipt = attempt.spent;
   return receipt === undefined || released === undefined ? { result } : { result, receipt };
 }

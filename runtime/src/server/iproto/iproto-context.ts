@@ -153,6 +153,7 @@ export interface IprotoContext {
   readonly call: CallFunction;
   /** Returns whether this function takes its arguments as `EncodedValue`s. */
   readonly takesEncoded: (name: string) => boolean;
+  readonly queries: () => readonly string[];
   /** Serves calls from other instances. If it is undefined, such calls are rejected. */
   readonly callInternally: InternalCall | undefined;
   readonly fastPath: FastPath | undefined;

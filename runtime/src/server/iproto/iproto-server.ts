@@ -40,6 +40,8 @@ export interface IprotoServerOptions {
   readonly call: CallFunction;
   /** Returns whether the named function takes its arguments still encoded, as `EncodedValue`s. Default: none does. */
   readonly takesEncoded?: (name: string) => boolean;
+  /** Returns the full names of the application's queries. Default: none. */
+  readonly queries?: () => readonly string[];
   /** Serves calls from other instances. Without it, the server accepts no internal calls. */
   readonly callInternally?: InternalCall;
   readonly fastPath?: FastPath;
@@ -95,6 +97,7 @@ export class IprotoServer {
       storage,
       call,
       takesEncoded: options.takesEncoded ?? (() => false),
+      queries: options.queries ?? (() => []),
       callInternally: options.callInternally,
       fastPath: options.fastPath,
       leaderLink: options.leaderLink ?? (() => undefined),

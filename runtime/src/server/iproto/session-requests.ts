@@ -5,6 +5,7 @@
 import { executeDenied } from '../../auth/core/grants.ts';
 import { errorNumber } from '../../foundation/error-numbers.ts';
 import { ClusterError } from '../../foundation/errors.ts';
+import { CLIENT_QUERIES } from '../../functions/core/client-protocol.ts';
 import type { AwaitedRow } from '../../net/core/iproto/awaited-row.ts';
 import { call16Result, callResult } from '../../net/core/iproto/call-result.ts';
 import { describeCallError } from '../../net/core/iproto/describe-error.ts';
@@ -28,7 +29,7 @@ import { skip } from '../../net/core/msgpack/skip.ts';
 import { EncodedValue } from '../../net/core/values/encoded-value.ts';
 import type { Value } from '../../net/core/values/values.ts';
 import { boxInfo, statusKeys } from './box-info.ts';
-import { requireCall } from './call-access.ts';
+import { mayCallFunction, requireCall } from './call-access.ts';
 import type { Watcher } from './events.ts';
 import type { IprotoContext } from './iproto-context.ts';
 import type { SessionUser } from './iproto-users.ts';
@@ -217,6 +218,10 @@ export class SessionRequests implements Watcher {
       this.#session.values(request, [boxInfo(instance, storage)]);
       return;
     }
+    if (name === CLIENT_QUERIES)
+      return this.#session.values(request, [
+        this.#context.queries().filter((fn) => mayCallFunction(user, fn)),
+      ]);
     if (name === INTERNAL_FUNCTION) return this.#callInternally(request);
     this.#context.counters.call += 1;
     requireCall(user, name, () => this.#firstArgument(request));

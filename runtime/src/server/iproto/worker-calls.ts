@@ -10,7 +10,8 @@ export function withEnqueue(workers: JobWorkers, functions: CallableFunctions): 
   const isEnqueue = (role: string, name: string): boolean =>
     name === 'enqueue' && role.startsWith(JOB_CALLS);
   return {
-    find: (role, name) => (isEnqueue(role, name) ? true : functions.find(role, name)),
+    find: (role, name) =>
+      isEnqueue(role, name) ? { kind: 'mutation' } : functions.find(role, name),
     call: (call) =>
       isEnqueue(call.role, call.name)
         ? workers.enqueue(call.role.slice(JOB_CALLS.length), call).then((id) => encode(id))

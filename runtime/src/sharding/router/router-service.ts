@@ -218,15 +218,23 @@ export class RouterService {
         if (attempt.kind === 'moved' && this.#follow(call, attempt.to) && moves++ < MOVES_AT_ONCE)
           continue;
         const leftMs = deadlineMs - clock.monotonicMs() - delayMs;
-        const isOver = attempt.kind === 'late' || !isWorthRepeating(leftMs, call.timeoutMs);
-        if (isOver && attempt.kind === 'moved') refuseLost(this.routes, call, [call.bucketId]);
-        if (isOver) throw notDone(attempt, call.timeoutMs, isUnanswered);
+        if (attempt.kind === 'late' || !isWorthRepeating(leftMs, call.timeoutMs))
+          this.#giveUp(call, attempt, isUnanswered);
         await clock.sleep(delayMs);
         delayMs = Math.min(delayMs * RETRY_GROWTH, RETRY_DELAY_MS_MAX);
       }
     } finally {
       this.#count(call, -1);
     }
+  }
+
+  #giveUp(
+    call: BucketCall,
+    last: Extract<Attempt, { readonly reason: string }>,
+    isUnanswered: boolean,
+  ): never {
+    if (last.kind === 'moved') refuseLost(this.routes, call, [call.bucketId]);
+    throw notDone(last, call.timeoutMs, isUnanswered);
   }
 
   #count({ bucketId, order }: BucketCall, change: 1 | -1): void {

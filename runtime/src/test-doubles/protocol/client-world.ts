@@ -23,6 +23,8 @@ export class ClientWorld {
   readonly calls: Calls;
   /** The address of the server that handled each call, in call order. */
   readonly called: string[] = [];
+  /** The names of the queries that the servers list. */
+  readonly queries: string[] = [];
 
   constructor(addresses: readonly string[]) {
     const { network: dialer, clock } = this;
@@ -47,6 +49,7 @@ export class ClientWorld {
         this.called.push(address);
         return run(...args);
       },
+      queries: () => this.queries,
       users: usersOf({ clusterCookie: 'secret', guestAccess: 'write' }),
       instance: { uuid: address, replicaSetUuid: 'the-set', id: 1 },
     });

@@ -6,7 +6,7 @@
  */
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
-import type { BrowserCall, Verdict } from '../../../contract/browser-protocol.ts';
+import type { BrowserCall, ListedQueries, Verdict } from '../../../contract/browser-protocol.ts';
 import { parseBody } from '../../../contract/parsing/parse-body.ts';
 import { isOwnError } from '../../../foundation/app-error.ts';
 import { systemClock } from '../../../foundation/clock.ts';
@@ -35,7 +35,13 @@ const callSchema = z.strictObject({
     })
     .optional(),
   attempt: z
-    .object({ id: z.string().min(16).max(64), isRepeat: z.boolean(), sentAt: z.number() })
+    .object({
+      id: z.string().min(16).max(64),
+      isRepeat: z.boolean(),
+      sentAt: z.number(),
+      isQuery: z.boolean().optional(),
+      needsQueries: z.boolean().optional(),
+    })
     .optional(),
 }) satisfies z.ZodType<BrowserCall>;
 
@@ -53,14 +59,25 @@ export async function runCall(
   admit: Admit,
   name: string,
   body: unknown,
-): Promise<CallOutcome> {
+): Promise<CallOutcome & ListedQueries> {
   let call: FunctionCall;
   let isMutation: boolean;
+  let queries: readonly string[] | undefined;
   try {
     const given = parseBody(callSchema, body);
     const admitted = await admit(name, given.input);
     call = scopedCall(api, admitted, given);
     isMutation = admitted.definition.kind === 'mutation';
+    const { isQuery, needsQueries } = given.attempt ?? {};
+    if (needsQueries === true) queries = queriesOf(api);
+    if (isMutation && isQuery === true) {
+      const message = `${name} is a mutation, but was called as a query. Nothing was applied. Try again.`;
+      return {
+        thrown: new ClusterError('SCHEMA_STALE', { message }),
+        verdict: 'again',
+        queries: queriesOf(api),
+      };
+    }
     // An attempt that was delayed on its way could arrive after the receipt of another attempt has expired.
     const clock = systemClock.wallMs();
     if (isMutation && given.attempt !== undefined && !isFresh(given.attempt.sentAt, clock))
@@ -69,10 +86,16 @@ export async function runCall(
     return { thrown, verdict: maySucceedSoon(asClusterError(thrown)) ? 'again' : 'refused' };
   }
   try {
-    return { result: await functions.call(call) };
+    return { result: await functions.call(call), queries };
   } catch (thrown) {
-    return { thrown, verdict: verdictOf(asClusterError(thrown), isMutation) };
+    return { thrown, verdict: verdictOf(asClusterError(thrown), isMutation), queries };
   }
+}
+
+function queriesOf({ functions }: BrowserApi): readonly string[] {
+  return [...functions].flatMap(([name, { definition }]) =>
+    definition.kind === 'mutation' ? [] : name,
+  );
 }
 
 function scopedCall(

@@ -39,7 +39,11 @@ export function addBrowserRoutes(app: FastifyInstance, options: BrowserRoutesOpt
     const admit = admissionOf(api, request);
     const outcome = await runCall(options, admit, request.params.name, request.body);
     void reply.type('application/json; charset=utf-8');
-    if ('result' in outcome) return `{"result":${resultJson(outcome.result)}}`;
+    if ('result' in outcome) {
+      const listed =
+        outcome.queries === undefined ? '' : `,"queries":${JSON.stringify(outcome.queries)}`;
+      return `{"result":${resultJson(outcome.result)}${listed}}`;
+    }
     const { thrown, ...judgement } = outcome;
     const failed: FailedAttempt = { ...describe(request, thrown), ...judgement };
     return reply.code(failed.status).send(JSON.stringify(failed));
