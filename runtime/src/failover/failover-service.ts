@@ -34,6 +34,7 @@ import { Exclusive } from '../foundation/async/exclusive.ts';
 import { TaskRegistry } from '../foundation/async/task-registry.ts';
 import type { Clock } from '../foundation/clock.ts';
 import { ClusterError } from '../foundation/errors.ts';
+import type { StopWindow } from '../foundation/guards/budget.ts';
 import type { Logger } from '../foundation/logger.ts';
 import type { Random } from '../foundation/random.ts';
 import type { Membership } from '../membership/membership.ts';
@@ -192,6 +193,10 @@ export class FailoverService implements LeadershipPort {
   /** Returns the last term that may have begun without some acknowledged rows, or 0 if none is known. */
   lossyTerm(): number {
     return Math.max(this.#forced?.lastTerm ?? 0, this.#running?.engine.lossyTerm() ?? 0);
+  }
+
+  stopWindow(): StopWindow | undefined {
+    return this.#running?.engine.stopWindow?.();
   }
 
   /** Returns the most recent term that this process has led, with the reason why that term began. */

@@ -5,6 +5,7 @@
 import type { Topology } from '../contract/cluster-config.ts';
 import type { Issue, Position } from '../contract/instance-status.ts';
 import type { Appointment, Seat } from '../contract/provider-records.ts';
+import type { StopWindow } from '../foundation/guards/budget.ts';
 import type { InternalHandlers } from '../net/peers.ts';
 import type { InSyncOutcome, Leadership } from '../replication/leadership.ts';
 import type { ProviderPlace } from '../state-provider/state-provider.ts';
@@ -73,6 +74,8 @@ export interface LeadershipEngine {
   issues(): readonly Issue[];
   /** Returns the last term that this engine knows to have possibly begun without some acknowledged rows, or 0. */
   lossyTerm(): number;
+  /** Returns when stopping a starved run saves the lease. Modes without a state provider omit this method. */
+  stopWindow?(): StopWindow | undefined;
   run(signal: AbortSignal): Promise<void>;
   /**
    * Handles the leader's request for a peer lease, which lets it keep writing during an outage of the state provider.

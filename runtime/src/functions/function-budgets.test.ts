@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { topologySchema } from '../contract/cluster-config.ts';
-import { type Budget, MIB } from '../foundation/guards/budget.ts';
+import { type Budget, MIB, starved } from '../foundation/guards/budget.ts';
 import { silentLogger } from '../foundation/logger.ts';
 import { decode } from '../net/core/msgpack/decode.ts';
 import { mutation } from '../roles/api/define-function.ts';
@@ -137,6 +137,26 @@ describe('the budget of a function', () => {
       await assert.rejects(call(), exceeded('writtenBytes'));
       assert.equal(await rows(), 0);
     });
+
+  it('rolls back a run that is stopped to save the lease, and runs its repeat after a pause', async () => {
+    const { call, rows, seen, machine } = await start((tx, { nowMs }) => {
+      put(tx, 1);
+      if (nowMs < 2000) throw starved('desk.work');
+    });
+    for (const [nowMs, runs] of [
+      [0, 1],
+      [900, 1],
+      [1000, 2],
+      [4900, 2],
+    ] as const) {
+      machine.nowMs = nowMs;
+      await assert.rejects(call('first', true), { code: 'NOT_READY' });
+      assert.deepEqual([await rows(), seen.runs], [0, runs]);
+    }
+    machine.nowMs = 5000;
+    await call('first', true);
+    assert.equal(await rows(), 1);
+  });
 
   it('counts the last write and the time after it', async () => {
     const large = await start((tx) => put(tx, 1, 2000), { own: { writtenBytes: 1000 } });

@@ -4,8 +4,8 @@ import type { Issue } from '../contract/instance-status.ts';
 import { isOwnError } from '../foundation/app-error.ts';
 import type { Clock } from '../foundation/clock.ts';
 import { ClusterError } from '../foundation/errors.ts';
-import { type Budget, MIB, showBytes } from '../foundation/guards/budget.ts';
-import { type RunLimits, runGuarded } from '../foundation/guards/running-code.ts';
+import { type Budget, isStarved, MIB, showBytes, starved } from '../foundation/guards/budget.ts';
+import { type RunLimits, runGuarded, starvingAtMost } from '../foundation/guards/running-code.ts';
 import type { Logger } from '../foundation/logger.ts';
 import {
   type ProcessUsage,
@@ -14,7 +14,8 @@ import {
 } from '../foundation/node/process-usage.ts';
 import type { AnyFunction } from '../roles/api/define-function.ts';
 import { CallMeter, type Gauges, type MeteredRun } from './call-meter.ts';
-import { defaultTimeMs, RESULT_BYTES_MAX } from './core/default-limits.ts';
+import { DEADLINE_SHARE, defaultTimeMs, RESULT_BYTES_MAX } from './core/default-limits.ts';
+import { StarvedCalls } from './core/starved-calls.ts';
 
 export interface FunctionBudgetsOptions {
   readonly clock: Clock;
@@ -54,6 +55,7 @@ export class FunctionBudgets implements Gauges {
   readonly #options: FunctionBudgetsOptions;
   readonly #usage: ProcessUsage;
   readonly #findings = new Map<string, Finding>();
+  readonly #starved = new StarvedCalls();
   #cpuMs = 0;
   #cpuReadMs = Number.NEGATIVE_INFINITY;
 
@@ -106,19 +108,35 @@ export class FunctionBudgets implements Gauges {
     return run;
   }
 
-  /** Calls `work`, which returns the encoded result. Throws BUDGET_EXCEEDED if the run must be rolled back. */
-  enforce(run: BudgetedRun, fingerprint: number, work: () => Uint8Array): Uint8Array {
-    const { fn, limits, meter } = run;
+  /**
+   * Calls `work`, which returns the encoded result. Throws BUDGET_EXCEEDED if the run must be rolled back, or NOT_READY
+   * if it may then be retried. Such a retry does not starve for longer than its caller waits.
+   */
+  enforce(
+    run: BudgetedRun,
+    fingerprint: number,
+    work: () => Uint8Array,
+    waitsMs = Infinity,
+  ): Uint8Array {
+    const { fn, limits, meter, startedMs } = run;
+    const pausedUntilMs = this.#starved.pausedUntilMs(fn, fingerprint, startedMs);
+    if (pausedUntilMs !== undefined && startedMs < pausedUntilMs) throw starved(fn);
     try {
       const victim = this.#options.victimOf?.(fn, fingerprint);
       if (victim !== undefined) throw suspected(fn, victim);
-      const result = runGuarded(fn, work, limits, fingerprint);
+      const result =
+        pausedUntilMs === undefined
+          ? runGuarded(fn, work, limits, fingerprint)
+          : starvingAtMost(DEADLINE_SHARE * waitsMs, () =>
+              runGuarded(fn, work, limits, fingerprint),
+            );
       meter.finish(result.length);
       this.#warnIfLarge(run);
       return result;
     } catch (thrown) {
       const error = meter.exceeded ?? thrown;
-      if (isBudgetExceeded(error)) this.#note(fn, error.message);
+      if (isStarved(error)) this.#starved.stopped(fn, fingerprint, this.clock.monotonicMs());
+      this.#noteStop(fn, error);
       throw error;
     }
   }
@@ -128,7 +146,7 @@ export class FunctionBudgets implements Gauges {
     try {
       return runGuarded(fn, work, limits);
     } catch (error) {
-      if (isBudgetExceeded(error)) this.#note(fn, error.message);
+      this.#noteStop(fn, error);
       throw error;
     }
   }
@@ -175,12 +193,17 @@ export class FunctionBudgets implements Gauges {
     return `. Its budget allows ${Math.round(limitMs)} ms, but beyond ${Math.round(stallMs)} ms another instance may take over. Split its work into several calls, or raise fencing_ttl (failover_timeout outside mode stateful).`;
   }
 
-  #note(fn: string, message: string): void {
+  #noteStop(fn: string, error: unknown): void {
+    if (isStarved(error)) this.#note(fn, error.message, 'a function is starved of CPU');
+    else if (isBudgetExceeded(error)) this.#note(fn, error.message);
+  }
+
+  #note(fn: string, message: string, event = 'a function strains its budget'): void {
     const atMs = this.clock.monotonicMs();
     let loggedMs = this.#findings.get(fn)?.loggedMs ?? Number.NEGATIVE_INFINITY;
     if (atMs - loggedMs >= LOG_EVERY_MS) {
       loggedMs = atMs;
-      this.#options.logger?.warn({ fn, finding: message }, 'a function strains its budget');
+      this.#options.logger?.warn({ fn, finding: message }, event);
     }
     this.#findings.set(fn, { message, atMs, loggedMs });
   }

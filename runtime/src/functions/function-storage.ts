@@ -382,14 +382,19 @@ export class FunctionStorage {
     const { fn, job, definition } = target;
     const counters = stats?.of(job === undefined ? definition.kind : 'job', job ?? fn);
     const budgets = this.#budgets;
-    const run = budgets.start(fn, budgets.limitsOf(definition, this.#options.leftMs?.()), engine);
+    const leftMs = this.#options.leftMs?.();
+    const run = budgets.start(fn, budgets.limitsOf(definition, leftMs), engine);
     const { meter, startedMs } = run;
     try {
       // The scope encloses the hard stop, which would skip its cleanup.
       const scope = this.#scopes.of(fn, target.context.logger);
       const result = scope(() =>
-        budgets.enforce(run, crc32(request.input) | 0, () =>
-          this.#run(target, request, engine, meter),
+        budgets.enforce(
+          run,
+          crc32(request.input) | 0,
+          () => this.#run(target, request, engine, meter),
+          // A job outlives the call that delivers it.
+          job === undefined ? leftMs : undefined,
         ),
       );
       counters?.returned(meter.elapsedMs, meter.scannedRows, meter.suggestedIndex);

@@ -291,7 +291,7 @@ export class Instance {
       logger: this.#logger,
       budget: this.#settings.functionBudget,
       memoryLimitBytes: this.#settings.memoryLimitBytes,
-      stallMs: () => stallLimitMs(topologyOf(this.#config.active), this.#identity.uuid),
+      stallMs: () => this.#stallMs(),
     });
     this.#services = new RoleServices({
       budgets: this.#budgets,
@@ -461,8 +461,14 @@ export class Instance {
       logFields: logLevel === 'silent' ? undefined : logFields,
       limits: () => this.#budgets.handlerLimits(),
       handlerEndMs: () => this.#budgets.handlerEndMs(),
+      stopWindow: () =>
+        Number.isFinite(this.#stallMs()) ? this.#replicaSet?.failover.stopWindow() : undefined,
       audience: () => this.#stalls.audience(),
     });
+  }
+
+  #stallMs(): number {
+    return stallLimitMs(topologyOf(this.#config.active), this.#identity.uuid);
   }
 
   async #watchFailures(): Promise<void> {

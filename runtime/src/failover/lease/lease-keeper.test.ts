@@ -119,6 +119,15 @@ async function givenDelegated() {
 }
 
 describe('a lease that is renewed off the main loop', () => {
+  it('has a starved run stopped before it expires, and later if a worker renews it', async () => {
+    const { keeper: alone, clock } = await givenStarted('silent');
+    assert.equal(alone.stopWindow()?.fromMs, alone.deadlineMs() - clock.monotonicMs() - TTL_MS / 5);
+    const { keeper } = await givenDelegated();
+    assert.equal(keeper.stopWindow()?.fromMs, 3.45 * TTL_MS);
+    keeper.drop('a higher term');
+    assert.equal(keeper.stopWindow(), undefined);
+  });
+
   it('is renewed by its keeper until the worker is ready', async () => {
     const { clock, keeper, others, round } = await givenStarted('silent');
     const [other] = others;

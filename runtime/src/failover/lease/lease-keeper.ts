@@ -14,6 +14,7 @@ import type { InstanceIdentity } from '../../contract/identity.ts';
 import type { Lease } from '../../contract/provider-records.ts';
 import { Exclusive } from '../../foundation/async/exclusive.ts';
 import type { Clock } from '../../foundation/clock.ts';
+import type { StopWindow } from '../../foundation/guards/budget.ts';
 import type { Logger } from '../../foundation/logger.ts';
 import type { Random } from '../../foundation/random.ts';
 import type { StateProvider } from '../../state-provider/state-provider.ts';
@@ -26,7 +27,11 @@ import {
   type LocalLease,
   type Moment,
 } from '../core/lease/local-lease.ts';
-import { permittedUntilMs } from '../core/lease/renewal-permission.ts';
+import {
+  permittedUntilMs,
+  stopWindowWithoutThread,
+  stopWindowWithThread,
+} from '../core/lease/renewal-permission.ts';
 import { type HeldLease, HeldReport } from './held-report.ts';
 import { LeaseRecord } from './lease-record.ts';
 import type { LeaseRenewals, RunningRenewals, StartedRenewals } from './lease-renewals.ts';
@@ -117,6 +122,7 @@ export class LeaseKeeper {
   /** Resolves when the worker thread that renewed a now ended lease has stopped, and can write nothing more. */
   #stopping: Promise<void> | undefined;
   #delegateAfterMs = 0;
+  #permittedUntilMs = 0;
 
   constructor(options: LeaseKeeperOptions) {
     this.#options = options;
@@ -291,7 +297,8 @@ export class LeaseKeeper {
     if (started === undefined) return;
     const place = await provider.placeOf(hold.revision);
     if (this.#lease !== hold || this.#started !== started) return;
-    const task = { state: { hold, place }, permittedUntilMs: permittedUntilMs(nowMs, ttlMs) };
+    this.#permittedUntilMs = permittedUntilMs(nowMs, ttlMs);
+    const task = { state: { hold, place }, permittedUntilMs: this.#permittedUntilMs };
     const delegated = started.begin(task, () => this.#heard(delegated));
     this.#started = undefined;
     this.#delegated = delegated;
@@ -337,8 +344,19 @@ export class LeaseKeeper {
     const delegated = this.#delegated;
     if (delegated === undefined || delegated.end !== undefined || this.term !== term) return false;
     if (nowMs >= this.lateAtMs) return false;
-    delegated.permit(permittedUntilMs(nowMs, ttlMs));
+    this.#permittedUntilMs = permittedUntilMs(nowMs, ttlMs);
+    delegated.permit(this.#permittedUntilMs);
     return true;
+  }
+
+  /** It is called inside transactions, so it must not read the worker's messages, which can end the leadership. */
+  stopWindow(): StopWindow | undefined {
+    const { clock, ttlMs } = this.#options;
+    if (this.#lease === undefined) return undefined;
+    const nowMs = clock.monotonicMs();
+    return this.#delegated === undefined
+      ? stopWindowWithoutThread(this.deadlineMs() - nowMs, ttlMs)
+      : stopWindowWithThread(this.#permittedUntilMs - nowMs, ttlMs);
   }
 
   /**

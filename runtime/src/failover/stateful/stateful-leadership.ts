@@ -21,6 +21,7 @@ import {
 import { WakeUp } from '../../foundation/async/wake-up.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import { ClusterError } from '../../foundation/errors.ts';
+import type { StopWindow } from '../../foundation/guards/budget.ts';
 import type { Logger } from '../../foundation/logger.ts';
 import type { Random } from '../../foundation/random.ts';
 import type { Peers } from '../../net/peers.ts';
@@ -254,6 +255,10 @@ export class StatefulLeadership implements LeadershipEngine {
     this.#leaders.set(replicaSetUuid, { appointment, revision });
     if (this.#ownAppointment()?.appointment.term !== appointment.term) return;
     this.#lease.takePrepared(appointment.term, nonce, revision);
+  }
+
+  stopWindow(): StopWindow | undefined {
+    return this.#lease.stopWindow();
   }
 
   lossyTerm(): number {

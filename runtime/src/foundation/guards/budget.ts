@@ -52,6 +52,26 @@ export function budgetExceeded(
   return new ClusterError('BUDGET_EXCEEDED', { message, details: { fn: name, limit }, cause });
 }
 
+/** The time in which stopping a starved run saves the lease, in milliseconds from now. */
+export interface StopWindow {
+  readonly fromMs: number;
+  readonly untilMs: number;
+}
+
+/** Routers of every version retry a call after this code, and storages do not record it as an outcome. */
+export function starved(name: string): ClusterError {
+  const message = `${name} was stopped to keep the leader's lease, because it ran for too long while the instance was short of CPU. Give the instance more CPU, or look for an endless loop.`;
+  return new ClusterError('NOT_READY', { message, details: { fn: name, starved: true } });
+}
+
+export function isStarved(error: unknown): error is ClusterError {
+  return (
+    error instanceof ClusterError &&
+    error.code === 'NOT_READY' &&
+    error.details?.['starved'] === true
+  );
+}
+
 export function isStackOverflow(error: unknown): boolean {
   return error instanceof RangeError && error.message === 'Maximum call stack size exceeded';
 }

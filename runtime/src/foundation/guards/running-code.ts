@@ -7,8 +7,21 @@
  */
 import { Script } from 'node:vm';
 import { ClusterError } from '../errors.ts';
-import { type Budget, budgetExceeded, isStackOverflow } from './budget.ts';
-import { awaitStop, STOP_REASONS, WORD, watchWords as words } from './watch-words.ts';
+import {
+  type Budget,
+  budgetExceeded,
+  isStackOverflow,
+  type StopWindow,
+  starved,
+} from './budget.ts';
+import {
+  awaitStop,
+  STOP_REASONS,
+  stopTimes,
+  TIME,
+  WORD,
+  watchWords as words,
+} from './watch-words.ts';
 
 export type RunLimits = Required<Pick<Budget, 'timeMs' | 'memoryBytes'>>;
 
@@ -16,6 +29,8 @@ export interface Guard {
   /** The limits of a run that names none. */
   readonly limits: () => RunLimits;
   readonly memoryLimitBytes: number;
+  /** Returns undefined if this instance has no lease that another could take. */
+  readonly stopWindow: () => StopWindow | undefined;
   /** Called after a stop, whose garbage is still on the heap. */
   readonly stopped: (reason: (typeof STOP_REASONS)[number]) => void;
   /** Called when a SIGINT from outside the process has ended a run. */
@@ -42,7 +57,8 @@ export function installGuard(installed: Guard): void {
 
 /**
  * Calls `work`, and throws BUDGET_EXCEEDED if the watchdog has to stop it or if it overflows the stack. If `work`
- * returns a promise, only the part before its first `await` is guarded.
+ * returns a promise, only the part before its first `await` is guarded. It throws NOT_READY if `work` is starved of CPU,
+ * and has to be stopped within its limits to save the lease.
  *
  * `name` appears in errors and logs, as in `job "send-mail"`. It must not contain ids, because names are kept forever.
  * A `fingerprint` tells this call from others of the same name.
@@ -50,10 +66,34 @@ export function installGuard(installed: Guard): void {
 export function runGuarded<T>(name: string, work: () => T, limits?: RunLimits, fingerprint = 0): T {
   try {
     if (guard === undefined) return work();
+    const areTimesOld = words[WORD.timesAreOld] === 1 || words[WORD.asleep] === 1;
+    if (areTimesOld && words[WORD.limitMs] === 0) updateStopTimes(guard);
     return watched(name, work, limits ?? guard.limits(), fingerprint);
   } catch (error) {
     throw isStackOverflow(error) ? budgetExceeded(name, 'stack', 0, error) : error;
   }
+}
+
+/** Calls `work`. If a guarded run in it is starved, it is stopped after `waitsMs` at the latest. */
+export function starvingAtMost<T>(waitsMs: number, work: () => T): T {
+  stopTimes[TIME.caller] = sharedNowMs() + waitsMs;
+  try {
+    return work();
+  } finally {
+    stopTimes[TIME.caller] = Infinity;
+  }
+}
+
+function updateStopTimes({ stopWindow }: Guard): void {
+  const { fromMs = Infinity, untilMs = Infinity } = stopWindow() ?? {};
+  const nowMs = sharedNowMs();
+  words[WORD.timesAreOld] = 0;
+  stopTimes[TIME.from] = nowMs + fromMs;
+  stopTimes[TIME.until] = nowMs + untilMs;
+}
+
+function sharedNowMs(): number {
+  return Number(process.hrtime.bigint()) / 1e6;
 }
 
 /** Calls `work`, which is never stopped. If it blocks the event loop, the watchdog reports `name`. */
@@ -227,5 +267,6 @@ function errorOfStop(name: string, run: number, limits: RunLimits): ClusterError
     return new ClusterError('NOT_READY', { message });
   }
   stopped(reason);
+  if (reason === 'starved') return starved(name);
   return budgetExceeded(name, reason, reason === 'process' ? memoryLimitBytes : limits[reason]);
 }

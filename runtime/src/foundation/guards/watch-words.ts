@@ -39,11 +39,35 @@ export const WORD = {
   handler: 14,
   /** The CPU time of that stall after which the process is ended, or 0 for never. */
   handlerEndMs: 15,
+  /** The id of the outermost run if the watchdog finds it starved of CPU, and will stop it to save the lease. */
+  starved: 16,
+  /** The watchdog sets it to 1 at each tick, so that the next run updates `stopTimes`. */
+  timesAreOld: 17,
 } as const;
 
-export const STOP_REASONS = ['timeMs', 'memoryBytes', 'process'] as const;
+export const STOP_REASONS = ['timeMs', 'memoryBytes', 'process', 'starved'] as const;
 
-export const watchWords: Int32Array<SharedArrayBuffer> = new Int32Array(new SharedArrayBuffer(64));
+export const watchWords: Int32Array<SharedArrayBuffer> = new Int32Array(new SharedArrayBuffer(72));
+
+/** The positions in `stopTimes`. */
+export const TIME = {
+  /** A starved run is stopped between these two times, to save the lease. */
+  from: 0,
+  until: 1,
+  /** A starved run is also stopped after this time, when its caller gives up. */
+  caller: 2,
+} as const;
+
+/** The times are milliseconds of `process.hrtime`, which all threads share. They change only between runs. */
+export const stopTimes: Float64Array<SharedArrayBuffer> = new Float64Array(
+  new SharedArrayBuffer(24),
+).fill(Infinity);
+
+/** Returns whether the watchdog will stop the current run to save the lease. Any thread may ask. */
+export function isRunStarved(words: Int32Array): boolean {
+  const root = Atomics.load(words, WORD.root);
+  return root !== 0 && root === Atomics.load(words, WORD.starved);
+}
 
 /** The watchdog normally acts within milliseconds. This timeout matters only if its thread has died. */
 const STOP_WAIT_MS = 10_000;

@@ -10,7 +10,7 @@ const STALL_MS_MIN = 2000;
 const STALL_TTLS = 1.75;
 
 /** The error has to reach the caller before the deadline does. */
-const DEADLINE_SHARE = 0.9;
+export const DEADLINE_SHARE = 0.9;
 
 /** A mutation's result is stored in a row, and a query's travels between instances. Both need room for a header. */
 export const RESULT_BYTES_MAX = { write: 16 * MIB - 1024, read: 64 * MIB - 1024 } as const;

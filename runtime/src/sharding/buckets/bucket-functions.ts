@@ -8,6 +8,7 @@
 
 import { rejected } from '../../foundation/async/rejected.ts';
 import { ClusterError } from '../../foundation/errors.ts';
+import { isStarved } from '../../foundation/guards/budget.ts';
 import { outcomeUnknown, thrownWithin } from '../../net/core/execution-proof.ts';
 import { PeerError } from '../../net/peers.ts';
 import type { RoleContext } from '../../roles/api/role-context.ts';
@@ -70,6 +71,8 @@ export class BucketFunctions {
       },
       (error: unknown) => {
         release();
+        // A mutation is one transaction, so its stop has rolled back all of it.
+        if (isStarved(error)) throw error;
         return throwAsWrite(error);
       },
     );

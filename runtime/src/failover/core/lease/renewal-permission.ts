@@ -6,6 +6,8 @@
  * TTLs keeps leading, because replacing that leader would take just as long. If the main loop hangs for good, the
  * renewals stop when the permission ends, and another instance takes over once the lease has expired.
  */
+
+import type { StopWindow } from '../../../foundation/guards/budget.ts';
 import { renewalPeriodMs } from './local-lease.ts';
 
 /** A main loop that stalls for at most this many TTLs keeps its lease. */
@@ -22,4 +24,20 @@ export function permittedUntilMs(nowMs: number, ttlMs: number): number {
 /** Returns whether a renewal may be sent now. */
 export function isPermitted(untilMs: number, nowMs: number): boolean {
   return nowMs < untilMs;
+}
+
+/** The thread renews for this much longer during a run that is starved of CPU, because the watchdog will stop that run. */
+export const STARVED_TTLS = 2;
+
+/**
+ * Returns when to stop a starved run, if the thread's permission ends in `leftMs`. One TTL after that, the lease would
+ * have expired without the extension, so no run is stopped that could have committed without it.
+ */
+export function stopWindowWithThread(leftMs: number, ttlMs: number): StopWindow {
+  return { fromMs: leftMs + ttlMs, untilMs: leftMs + (STARVED_TTLS + 1) * ttlMs };
+}
+
+/** Returns when to stop a starved run, if the lease expires in `leftMs` unless the main loop renews it. */
+export function stopWindowWithoutThread(leftMs: number, ttlMs: number): StopWindow {
+  return { fromMs: leftMs - ttlMs / 5, untilMs: leftMs + ttlMs / 10 };
 }

@@ -8,6 +8,8 @@ export interface ThreadData {
   readonly provider: StateProviderConfig;
   readonly tlsDir: string | undefined;
   readonly memory: SharedArrayBuffer;
+  /** The main thread's `watchWords`. */
+  readonly words: Int32Array;
   /**
    * The channel on which the main loop sends the lease state to the thread, and the thread reports its renewals back.
    */

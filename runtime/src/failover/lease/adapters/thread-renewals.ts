@@ -14,6 +14,7 @@ import {
   type Worker,
 } from 'node:worker_threads';
 import type { StateProviderConfig } from '../../../contract/cluster-config.ts';
+import { watchWords } from '../../../foundation/guards/watch-words.ts';
 import { startSmallThread } from '../../../foundation/node/small-thread.ts';
 import type {
   LeaseRenewals,
@@ -58,7 +59,14 @@ class RenewalsInThread extends PublishedRenewals {
     // timestamps slightly early instead of late. That is the safe error: the lease then seems to expire sooner.
     const clockStartMs = performance.now() - Number(process.hrtime.bigint()) / 1e6;
     const memory = this.#memory.buffer;
-    const workerData: ThreadData = { target, ...access, memory, port: port2, clockStartMs };
+    const workerData: ThreadData = {
+      target,
+      ...access,
+      memory,
+      words: watchWords,
+      port: port2,
+      clockStartMs,
+    };
     this.#worker = startSmallThread(THREAD_FILE, {
       workerData,
       transferList: [port2],

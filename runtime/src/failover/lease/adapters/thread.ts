@@ -1,14 +1,16 @@
 /** The entry point of the thread that renews one lease. The main thread starts it for that lease, and terminates it. */
 import { workerData } from 'node:worker_threads';
 import { type Clock, systemClock } from '../../../foundation/clock.ts';
+import { isRunStarved } from '../../../foundation/guards/watch-words.ts';
 import { shrinkHeap } from '../../../foundation/node/shrink-heap.ts';
 import { systemRandom } from '../../../foundation/random.ts';
 import { createStateProvider } from '../../../state-provider/adapters/create-state-provider.ts';
+import { STARVED_TTLS } from '../../core/lease/renewal-permission.ts';
 import type { RenewalTask } from '../lease-renewals.ts';
 import { runRenewals } from '../renewal-loop.ts';
 import { type ThreadData, ThreadMemory } from './thread-data.ts';
 
-const { target, provider, tlsDir, memory, port, clockStartMs } = workerData as ThreadData;
+const { target, provider, tlsDir, memory, words, port, clockStartMs } = workerData as ThreadData;
 const shared = new ThreadMemory(memory);
 const clock: Clock = {
   monotonicMs: () => clockStartMs + Number(process.hrtime.bigint()) / 1e6,
@@ -23,7 +25,8 @@ await runRenewals(
     random: systemRandom,
     target,
     given: new Promise<RenewalTask>((resolve) => port.once('message', resolve)),
-    permittedUntilMs: () => shared.permittedUntilMs,
+    permittedUntilMs: () =>
+      shared.permittedUntilMs + (isRunStarved(words) ? STARVED_TTLS * target.ttlMs : 0),
     publish: (news) => {
       // The heap is shrunk before the thread reports that it is ready. The main loop renews the lease until that
       // report, so the garbage collection pause delays no renewal.

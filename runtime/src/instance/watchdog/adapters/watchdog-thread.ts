@@ -8,12 +8,14 @@
  */
 import type { Socket } from 'node:dgram';
 import type { MessagePort } from 'node:worker_threads';
-import type { WORD } from '../../../foundation/guards/watch-words.ts';
+import type { TIME, WORD } from '../../../foundation/guards/watch-words.ts';
 import type { Audience, StallNotice } from '../../../membership/stall-notices.ts';
 
 export interface WatchdogData {
   readonly words: Int32Array;
   readonly at: typeof WORD;
+  readonly stopTimes: Float64Array;
+  readonly timeAt: typeof TIME;
   readonly names: Uint8Array;
   /** The text that `locateExpression` writes on the main thread: the top of its stack. */
   readonly place: Uint8Array;
@@ -49,13 +51,17 @@ export function watch(): void {
   const load = process.getBuiltinModule.bind(process);
   const [fs, threads] = [load('node:fs'), load('node:worker_threads')];
   const data = threads.workerData as WatchdogData;
-  const { words, at } = data;
+  const { words, at, stopTimes, timeAt } = data;
 
   const TICK_MS = 10;
   const IDLE_TICK_MS = 250;
   const IDLE_AFTER_MS = 1000;
   /** The meter gets this long to stop a function with an ordinary exception. */
   const MARGIN_MS = 100;
+  /** A run is starved if it has run for less than this share of its time. A short run that met a freeze is not. */
+  const STARVED_SHARE = 0.75;
+  const STARVED_MS_LEAST = 250;
+  const STARVED_CPU_MS_LEAST = 20;
   const RUN_STALL_MS = 1000;
   const LOOP_STALL_MS = 1500;
   const LOCATE_MS = 2500;
@@ -121,16 +127,34 @@ export function watch(): void {
     if (isBlocked) span.blockedMs += stepMs;
   }
 
+  function isStarved(span: Span): boolean {
+    const ms = tickMs - span.seenMs;
+    if (word(at.limitMs) === 0 || stopTimes[timeAt.from] === Infinity) return false;
+    return (
+      ms >= STARVED_MS_LEAST &&
+      span.cpuMs >= STARVED_CPU_MS_LEAST &&
+      spentMs(span) < STARVED_SHARE * ms
+    );
+  }
+
+  function isOutOfTime(): boolean {
+    const nowMs = Number(process.hrtime.bigint()) / 1e6;
+    const isPast = (position: number): boolean => nowMs >= (stopTimes[position] as number);
+    return isPast(timeAt.caller) || (isPast(timeAt.from) && !isPast(timeAt.until));
+  }
+
   /** Returns the position in `STOP_REASONS` of the limit that a run has exceeded, or -1. */
   function reasonToStop(span: Span, resident: number): number {
     const grown = resident - span.residentBefore;
     if (word(at.limitMs) === 0) return -1;
     if (span.cpuMs > word(at.limitMs) + MARGIN_MS) return 0;
     if (grown > 1024 * word(at.limitKib)) return 1;
-    return resident > data.ceilingBytes && grown > data.blamelessBytes ? 2 : -1;
+    if (resident > data.ceilingBytes && grown > data.blamelessBytes) return 2;
+    return isStarved(span) && isOutOfTime() ? 3 : -1;
   }
 
   function condemn(span: Span, resident: number): void {
+    Atomics.store(words, at.starved, isStarved(span) ? word(at.root) : 0);
     const reason = reasonToStop(span, resident);
     if (reason < 0 || condemned !== undefined || word(at.run) !== span.id) return;
     condemned = span;
@@ -273,6 +297,7 @@ export function watch(): void {
     // A longer step means that this thread did not run either.
     const stepMs = Math.min(nowMs - tickMs, IDLE_TICK_MS);
     tickMs = nowMs;
+    Atomics.store(words, at.timesAreOld, 1);
     for (let next; (next = threads.receiveMessageOnPort(data.port)); )
       audience = next.message as Audience;
     const isExiting = word(at.exiting) === 1;

@@ -32,7 +32,9 @@ function start(t: TestContext, program: string) {
       catch (error) { say({ result: error.details?.limit ?? error.code }); }
     };
     process.on('SIGINT', () => say({ result: 'SIGINT' }));
+    let stopWindow;
     startWatchdog({
+      stopWindow: () => stopWindow,
       workdir: ${JSON.stringify(workdir)}, memoryLimitBytes: Infinity, logger: createLogger({ level: 'info' }), logFields: {},
       limits: () => ({ timeMs: 50, memoryBytes: 2e9 }), audience: () => undefined, handlerEndMs: () => 2000,
     });
@@ -126,6 +128,24 @@ describe('the watchdog', { concurrency: true }, () => {
     child.kill('SIGSTOP');
     setTimeout(() => child.kill('SIGCONT'), 400);
     assert.equal(await result(), 'timed-out');
+  });
+
+  it('stops a starved run within its budget only if that saves a lease', async (t) => {
+    const { child, result } = start(
+      t,
+      `const spin = () => { for (;;); };
+      say({ result: 'ready' });
+      attempt(spin, { timeMs: 100 });
+      stopWindow = { fromMs: 0, untilMs: Infinity };
+      while (Atomics.load(watchWords, WORD.timesAreOld) === 0) await sleep(5);
+      attempt(() => 'short');
+      attempt(spin);`,
+    );
+    assert.equal(await result(), 'ready');
+    let ticks = 0;
+    const starving = setInterval(() => child.kill(ticks++ % 3 === 0 ? 'SIGCONT' : 'SIGSTOP'), 40);
+    t.after(() => clearInterval(starving));
+    for (const expected of ['timeMs', 'short', 'NOT_READY']) assert.equal(await result(), expected);
   });
 
   it('names code that it cannot stop, and leaves that name for the next process', async (t) => {

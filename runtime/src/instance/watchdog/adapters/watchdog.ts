@@ -6,7 +6,11 @@ import { readFileSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { setFlagsFromString } from 'node:v8';
 import { MessageChannel } from 'node:worker_threads';
-import { BLAMELESS_BYTES, CEILING_SHARE } from '../../../foundation/guards/budget.ts';
+import {
+  BLAMELESS_BYTES,
+  CEILING_SHARE,
+  type StopWindow,
+} from '../../../foundation/guards/budget.ts';
 import {
   blameHandler,
   installGuard,
@@ -14,7 +18,12 @@ import {
   runNames,
 } from '../../../foundation/guards/running-code.ts';
 import { currentHandler } from '../../../foundation/guards/stray-errors.ts';
-import { WORD, watchWords as words } from '../../../foundation/guards/watch-words.ts';
+import {
+  stopTimes,
+  TIME,
+  WORD,
+  watchWords as words,
+} from '../../../foundation/guards/watch-words.ts';
 import type { LogFields, Logger } from '../../../foundation/logger.ts';
 import { collectSoon } from '../../../foundation/node/collect-soon.ts';
 import { collectNow } from '../../../foundation/node/shrink-heap.ts';
@@ -33,6 +42,7 @@ export interface WatchdogOptions {
   readonly limits: () => RunLimits;
   /** Returns how long a handler may compute after an `await` before the process is ended, or Infinity. */
   readonly handlerEndMs: () => number;
+  readonly stopWindow: () => StopWindow | undefined;
   readonly audience: () => Audience | undefined;
 }
 
@@ -69,6 +79,8 @@ export function startWatchdog(options: WatchdogOptions): void {
   const workerData: WatchdogData = {
     words,
     at: WORD,
+    stopTimes,
+    timeAt: TIME,
     names: runNames,
     place,
     locateExpression: `this[${JSON.stringify(LOCATE)}]()`,
@@ -86,9 +98,11 @@ export function startWatchdog(options: WatchdogOptions): void {
   markCriticalSections();
   installGuard({
     limits: options.limits,
+    stopWindow: options.stopWindow,
     memoryLimitBytes,
     // Until the garbage is gone, the next run would be measured against a process that seems full.
-    stopped: (reason) => (reason === 'timeMs' ? collectSoon() : void setImmediate(collectNow)),
+    stopped: (reason) =>
+      reason === 'timeMs' || reason === 'starved' ? collectSoon() : void setImmediate(collectNow),
     interrupted: () => void setImmediate(interrupted),
     abandon(why) {
       logger.error({ why }, 'the instance ends, because its state may be damaged');
