@@ -14,7 +14,7 @@ export interface ParsedCallback {
   readonly tokens: readonly string[];
 }
 
-/** A callback may use what only its surroundings allow: `super`, a private name or `import.meta`. */
+/** A callback may use what only its surroundings allow: `super`, a private name or module metadata. */
 const OPTIONS = {
   ecmaVersion: 'latest',
   allowSuperOutsideMethod: true,
