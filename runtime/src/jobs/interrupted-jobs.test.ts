@@ -4,6 +4,7 @@ import { describe, it } from 'node:test';
 import { READ_ONLY_SECTION } from '../contract/cluster-config.ts';
 import { AppError } from '../foundation/app-error.ts';
 import { ClusterError } from '../foundation/errors.ts';
+import { starved } from '../foundation/guards/budget.ts';
 import { mutation } from '../roles/api/define-function.ts';
 import { externalJob, job, mutationJob } from '../roles/api/define-job.ts';
 import { type AnyRole, defineRole } from '../roles/api/define-role.ts';
@@ -233,4 +234,16 @@ it("a stream's handler is not blamed for a read-only cluster, and its error ends
   leader.kill();
   await world.clock.advance(500);
   assert.equal(error(), null);
+});
+
+describe('a job that is stopped to save the lease', () => {
+  for (const atMostOnce of [false, true])
+    it(atMostOnce ? 'does not start twice with atMostOnce' : 'keeps its only attempt', async () => {
+      using scene = new Scene(atMostOnce);
+      scene.work = (context) =>
+        scene.starts === 1 ? Promise.reject(starved('job "inside"')) : write(context);
+      await scene.start();
+      await scene.settled();
+      assert.deepEqual([scene.starts, scene.compensations], atMostOnce ? [1, 1] : [2, 0]);
+    });
 });

@@ -14,7 +14,7 @@ import type { AnyJob } from '../roles/api/defined-job.ts';
 import type { RoleContext } from '../roles/api/role-context.ts';
 import { BucketBoundContext } from './bucket-bound-context.ts';
 import { withoutRepeat } from './core/at-most-once.ts';
-import { failureOf, wasStopped } from './core/failure.ts';
+import { failureOf, STARVED_BACKOFF, wasStarved, wasStopped } from './core/failure.ts';
 import { type Job, jobId } from './core/job-row.ts';
 import {
   DELIVER,
@@ -144,8 +144,8 @@ export class JobAttempts {
     return { kind: 'release', attempt, delayMs, isUnanswered, error };
   }
 
-  #interrupted({ attempt, failures }: Job, error: string): Report {
-    const delayMs = backoffOf(REDELIVERY, attempt - failures, this.#host.random.fraction());
+  #interrupted({ attempt, failures }: Job, error: string, backoff = REDELIVERY): Report {
+    const delayMs = backoffOf(backoff, attempt - failures, this.#host.random.fraction());
     return { kind: 'release', attempt, delayMs, error };
   }
 
@@ -234,6 +234,10 @@ export class JobAttempts {
     if (isOwnError(thrown, 'SCHEMA_STALE')) return this.#postponed(job, thrown);
     const harm = wasStopped(thrown, `job "${name}"`) ? 'stopped' : null;
     const failure = scrubbedFailure(this.#host, thrown);
+    if (wasStarved(thrown, `job "${name}"`)) {
+      bound.context.logger.warn({ job: name, id: jobId(job), attempt }, 'a job is starved of CPU');
+      return this.#interrupted(job, failure.error, STARVED_BACKOFF);
+    }
     if (harm === null && bound.excuses(thrown)) return this.#interrupted(job, failure.error);
     bound.context.logger.warn(
       { job: name, id: jobId(job), attempt, error: loggedError(failure) },

@@ -107,3 +107,9 @@ export function asClusterError(error: unknown): ClusterError {
   }
   return new ClusterError('INTERNAL', { cause: error });
 }
+
+/** A read that a peer has not answered has changed nothing, so its outcome is not unknown. */
+export function errorOfRead(error: unknown): unknown {
+  if (!(error instanceof PeerError)) return error;
+  return new ClusterError('PEER_UNREACHABLE', { message: error.message, cause: error });
+}

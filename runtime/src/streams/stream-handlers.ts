@@ -1,7 +1,7 @@
 /** Delivers events to the handlers of streams while this instance leads: one batch at a time for each stream. */
 import { isOwnError } from '../foundation/app-error.ts';
 import { endingWith } from '../foundation/async/ending-with.ts';
-import { wasStopped } from '../jobs/core/failure.ts';
+import { STARVED_BACKOFF, wasStarved, wasStopped } from '../jobs/core/failure.ts';
 import { backoffOf } from '../jobs/core/transitions.ts';
 import { ASK_AGAIN_MS } from '../jobs/isolation.ts';
 import { runHandler } from '../jobs/run-handler.ts';
@@ -209,11 +209,14 @@ export class StreamHandlers {
       state.retryAt = clock.wallMs() + ASK_AGAIN_MS;
       return;
     }
-    // The space does not fit this code yet, which is no fault of the handler.
-    if (!isOwnError(thrown, 'SCHEMA_STALE')) state.failures += 1;
+    const isStarved = wasStarved(thrown, `stream "${name}"`);
+    // Neither a lack of CPU nor a space that does not fit this code yet is a fault of the handler.
+    if (!isStarved && !isOwnError(thrown, 'SCHEMA_STALE')) state.failures += 1;
     state.streak += 1;
     state.error = failure.error;
-    state.retryAt = clock.wallMs() + backoffOf(BACKOFF, state.streak, random.fraction());
+    state.retryAt =
+      clock.wallMs() +
+      backoffOf(isStarved ? STARVED_BACKOFF : BACKOFF, state.streak, random.fraction());
     logger.warn({ stream: name, error: loggedError(failure) }, 'the handler of a stream failed');
   }
 

@@ -17,7 +17,7 @@ import {
 import { parseBody } from '../../contract/parsing/parse-body.ts';
 import type { Events } from '../../events/events.ts';
 import { ClusterError } from '../../foundation/errors.ts';
-import { asClusterError } from '../../net/internal-calls.ts';
+import { asClusterError, errorOfRead } from '../../net/internal-calls.ts';
 import type { AdminClient } from '../../roles/api/admin-client.ts';
 import { auditDetails } from './audit-details.ts';
 import type { AdminServices, Call, Origin } from './implementation.ts';
@@ -120,7 +120,7 @@ export class Operations {
       return result;
     } catch (error) {
       this.#audit(name, origin, audited, asClusterError(error).code);
-      throw error;
+      throw declaration.route.startsWith('GET ') ? errorOfRead(error) : error;
     }
   }
 

@@ -1,6 +1,7 @@
 /** Describes whatever a handler has thrown, in a bounded size. */
 import { AppError, isOwnError } from '../../foundation/app-error.ts';
 import type { ErrorCode } from '../../foundation/errors.ts';
+import { isStarved } from '../../foundation/guards/budget.ts';
 
 export interface Failure {
   /** The message, followed by those of its causes. */
@@ -68,6 +69,14 @@ export function isUnavailability(thrown: unknown): boolean {
   } catch {
     return false;
   }
+}
+
+/** A starved handler has blocked its instance for seconds, so it is repeated far less often than one that has failed. */
+export const STARVED_BACKOFF = { firstMs: 5000, maxMs: 60_000 } as const;
+
+/** Returns whether the code of that name was stopped within its budget, to save the lease. That counts as no failure. */
+export function wasStarved(thrown: unknown, name: string): boolean {
+  return isStarved(thrown) && thrown.details?.['fn'] === name;
 }
 
 function isRejection({ status }: AppError): boolean {
