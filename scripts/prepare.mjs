@@ -27,7 +27,7 @@ if (!isInCheckout || command === 'pack' || global === 'true') {
     compile,
     ['scripts/bundle.mjs'],
     webUi,
-    ['scripts/copy-deploy-files.mjs'],
+    ['scripts/copy-shipped-files.mjs'],
     ['scripts/ignore-unpublished.mjs'],
   ]) {
     const { status } = spawnSync(process.execPath, build, { cwd: root, stdio: 'inherit' });

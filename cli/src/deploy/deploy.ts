@@ -12,6 +12,7 @@ import type { Console } from '../console.ts';
 import { textAt } from '../embedded/api/json.ts';
 import { conditions } from '../embedded/node/pods/images.ts';
 import { Kubectl } from '../kubectl/kubectl.ts';
+import { CHECKOUT, CLI } from '../own-files.ts';
 import { findEngine } from '../pack/image.ts';
 import { findVersion } from '../pack/version.ts';
 import { readPackageFile } from '../project/package-file.ts';
@@ -42,7 +43,7 @@ import {
   type Step,
   shellLine,
 } from './plan-commands.ts';
-import { CHECKOUT, CLI, readSource, type Source } from './source.ts';
+import { readSource, type Source } from './source.ts';
 
 const UNSEEN_OPERATOR: OperatorPlan = {
   action: 'keep',

@@ -4,9 +4,10 @@ import path from 'node:path';
 import { exampleCommands } from '../commands/example.ts';
 import { relative } from '../console.ts';
 import { listAt, numberAt, textAt, valueAt } from '../embedded/api/json.ts';
+import { CHECKOUT } from '../own-files.ts';
 import type { Destination } from './destination.ts';
 import { shellLine } from './plan-commands.ts';
-import { CHECKOUT, type Source } from './source.ts';
+import { type Source } from './source.ts';
 
 const ADDRESS = '127.0.0.1:8081';
 

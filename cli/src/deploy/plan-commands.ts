@@ -1,9 +1,10 @@
 /** Lists the commands of `tonearm deploy`. `--dry-run` prints the same list that a deployment runs. */
 import path from 'node:path';
+import { SHIPPED } from '../own-files.ts';
 import type { DeployOptions } from './deploy-options.ts';
 import type { Destination, Loader } from './destination.ts';
 import { INSTALLED_IMAGE, OPERATOR_NAMESPACE, type OperatorAction } from './operator.ts';
-import { CHART, SHIPPED, type Source } from './source.ts';
+import { CHART, type Source } from './source.ts';
 
 export interface Step {
   readonly title: string;

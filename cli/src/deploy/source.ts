@@ -1,19 +1,13 @@
 /** Finds what `tonearm deploy` deploys: the application, its manifest, and the operator's chart and Dockerfile. */
-import { existsSync, realpathSync } from 'node:fs';
+import { realpathSync } from 'node:fs';
 import path from 'node:path';
 import { CommandError } from '../command-error.ts';
 import { isExample } from '../commands/example.ts';
 import { relative } from '../console.ts';
 import { type Manifest, readManifests } from '../embedded/manifests.ts';
+import { CHECKOUT, SHIPPED } from '../own-files.ts';
 import { readPackageFile } from '../project/package-file.ts';
 
-export const CLI = path.resolve(import.meta.dirname, '../..');
-/** The root of Tonearm's repository, or undefined if the CLI runs from an installed package. */
-export const CHECKOUT = existsSync(path.join(CLI, '../operator/Dockerfile'))
-  ? path.dirname(CLI)
-  : undefined;
-/** `scripts/copy-deploy-files.mjs` fills this folder when the CLI is packed. */
-export const SHIPPED = path.join(CLI, 'dist/shipped');
 export const CHART = path.join(CHECKOUT ?? SHIPPED, 'charts/tonearm-operator');
 
 export interface Source {

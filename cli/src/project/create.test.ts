@@ -16,6 +16,7 @@ import { parse } from 'yaml';
 import type { Console } from '../console.ts';
 import { buildProject } from './build.ts';
 import { type CreateOptions, createProject } from './create.ts';
+import type { LockFile } from './derive-lock.ts';
 
 const console: Console = {
   line: () => undefined,
@@ -77,6 +78,38 @@ describe('tonearm create', () => {
     assert.equal(read('pnpm/own/pnpm-workspace.yaml'), 'packages: []\n');
     await create('pnpm/registry');
     assert.ok(!readdirSync(at('pnpm/registry')).includes('pnpm-workspace.yaml'));
+  });
+
+  it('locks the tested versions, in a file that npm finds complete and valid', async () => {
+    await create('locked/app');
+    const text = read('locked/app/package-lock.json');
+    const { packages } = JSON.parse(text) as LockFile;
+    const own = new URL('../../../package-lock.json', import.meta.url);
+    const tested = (JSON.parse(readFileSync(own, 'utf8')) as LockFile).packages;
+    for (const name of ['@aws-sdk/core', 'lmdb/node_modules/msgpackr', '@lmdb/lmdb-darwin-arm64']) {
+      const { version, integrity } = tested[`node_modules/${name}`]!;
+      assert.partialDeepStrictEqual(packages[`node_modules/${name}`], { version, integrity });
+    }
+    assert.doesNotMatch(text, /"resolved"|"link"|node_modules\/rolldown/);
+    const isDev = (name: string): unknown => packages[`node_modules/${name}`]!['dev'];
+    assert.deepEqual(['fastify', 'commander', 'typescript'].map(isDev), [undefined, true, true]);
+    assert.partialDeepStrictEqual(packages['node_modules/typescript'], { bin: { tsc: 'bin/tsc' } });
+    execFileSync('npm', ['ls', '--all', '--package-lock-only', '--offline'], {
+      cwd: at('locked/app'),
+    });
+  });
+
+  it("keeps a template's own lock file, and writes none for another release of Tonearm", async () => {
+    const needs = (range: string): string =>
+      JSON.stringify({ dependencies: { '@tonearm/runtime': range } });
+    mkdirSync(at('locking'));
+    writeFileSync(at('locking/package.json'), needs('^0.3.0'));
+    await create('locked/older', { from: at('locking') });
+    assert.ok(!readdirSync(at('locked/older')).includes('package-lock.json'));
+    writeFileSync(at('locking/package.json'), needs('*'));
+    writeFileSync(at('locking/package-lock.json'), '{}');
+    await create('locked/own', { from: at('locking') });
+    assert.equal(read('locked/own/package-lock.json'), '{}');
   });
 
   it('changes nothing when it fails', async () => {

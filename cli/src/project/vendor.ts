@@ -3,11 +3,12 @@ import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { findPackageJSON } from 'node:module';
 import path from 'node:path';
 import { stringify } from 'yaml';
+import { CLI } from '../own-files.ts';
+import { writeLockFile } from './lock-file.ts';
 import { readPackageFile, writePackageFile } from './package-file.ts';
 import { progress } from './report.ts';
 import { runProgram } from './run-program.ts';
 
-const CLI = path.resolve(import.meta.dirname, '../..');
 const PACKAGES = ['@tonearm/runtime', '@tonearm/operator', '@tonearm/cli'];
 /** These dependencies of the runtime have install scripts, but are published ready to run. */
 const NEED_NO_SCRIPT = ['lmdb', 'msgpackr-extract', 'protobufjs'];
@@ -16,7 +17,8 @@ const IS_SOURCE = import.meta.filename.endsWith('.ts');
 
 /**
  * Rewrites the project's dependencies on Tonearm packages. With `isVendored`, they point to tarballs in `vendor/`.
- * Otherwise the range `*` becomes a caret range of this CLI's version. A path or a URL is never changed.
+ * Otherwise the range `*` becomes a caret range of this CLI's version. A path or a URL is never changed. If the project
+ * then uses only this CLI's Tonearm packages, it also gets a lock file.
  */
 export async function pinTonearm(folder: string, isVendored: boolean): Promise<void> {
   if (!existsSync(path.join(folder, 'package.json'))) return;
@@ -27,11 +29,19 @@ export async function pinTonearm(folder: string, isVendored: boolean): Promise<v
   const wanted = groups.flatMap((group) =>
     PACKAGES.filter((name) => isRange(group[name])).map((name) => ({ group, name })),
   );
+  if (wanted.length === 0) return;
+  const vendored = new Map<string, string>();
   for (const { group, name } of wanted) {
-    if (isVendored) group[name] = `file:vendor/${await pack(name, folder)}`;
-    else if (group[name] === '*') group[name] = `^${version}`;
+    if (isVendored) {
+      vendored.set(name, `vendor/${await pack(name, folder)}`);
+      group[name] = `file:${vendored.get(name)}`;
+    } else if (group[name] === '*') group[name] = `^${version}`;
   }
-  if (wanted.length > 0) writePackageFile(folder, content);
+  writePackageFile(folder, content);
+  const isOwn = (name: string): boolean =>
+    vendored.has(name) ||
+    groups.every((group) => !(name in group) || group[name] === `^${version}`);
+  if (PACKAGES.every(isOwn)) writeLockFile(folder, vendored);
 }
 
 /**
