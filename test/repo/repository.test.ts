@@ -58,6 +58,14 @@ describe('the repository', () => {
     assert.deepEqual(linesWith(['package-lock.json'], /"resolved": "[\w+]+:/), []);
   });
 
+  it('gives npm no path that it would read as a GitHub repository', () => {
+    const texts = files.filter((file) => /\.(md|ts|mjs|ya?ml|template)$|Dockerfile$/.test(file));
+    // npm reads `a/b` as an owner and a repository, even if it ends in `.tgz`. A path must start with `.` or `/`.
+    const command = /\b(p?npm|yarn) (install|i|add|pack)( [^\s`'"&|;]+)*(?<! -w) \w[\w.-]*\/[\w*]/;
+    assert.match(['npm install', '-D vendor/a-*.tgz'].join(' '), command);
+    assert.deepEqual(linesWith(texts, command), []);
+  });
+
   it('has no default exports', () => {
     const product = sources.filter((file) => !file.startsWith('test/'));
     assert.deepEqual(linesWith(product, /^export default /), []);
