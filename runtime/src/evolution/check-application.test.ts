@@ -100,6 +100,12 @@ describe('checkApplication', () => {
     const mixed = await check([deployment(70, { hasOlderRuntime: true })], role);
     assert.equal(mixed.verdict, 'unsafe');
     assert.match(mixed.reasons, /"rate" is a reference space, but .* 0\.3\.0/);
+    const waiting = defineSpace({ ...everywhere, name: 'rate', waitsForUpgrade: true });
+    const patient = defineRole({ name: 'bank', spaces: [wallets, waiting] });
+    assert.equal(
+      (await check([deployment(70, { hasOlderRuntime: true })], patient)).verdict,
+      'online',
+    );
     const converted = await check([deployment(70)], bank(defineSpace(everywhere)));
     assert.match(converted.reasons, /everywhere in the code.*copy the rows to it with mutations/);
   });

@@ -3,8 +3,10 @@ import { z } from 'zod';
 import type { Clock } from '../foundation/clock.ts';
 import type { Migration } from '../roles/api/define-migration.ts';
 import type { AnyRole, RoleDefinition } from '../roles/api/define-role.ts';
+import type { DeclaredSpace } from '../roles/api/define-space.ts';
 import { checkDefinitions } from '../roles/check-definitions.ts';
 import { repeatWarnings } from '../roles/role-jobs.ts';
+import { spacesOf } from '../roles/role-spaces.ts';
 import { orderMigrations } from '../schema/migrations/core/order-migrations.ts';
 import { pendingMigrations } from '../schema/spaces/core/schema-state.ts';
 import { ReleaseJudge } from '../schema/spaces/release-judge.ts';
@@ -51,7 +53,8 @@ export async function checkApplication(
     .parse(cluster)
     .replicaSets.map((set): ReplicaSet => ({ ...set, ...roleChangeOf(set.deployment, roles) }));
   const ofSpaces: Finding[] = [];
-  for (const set of sets) ofSpaces.push(...(await checkSpaces(set, migrations, clock)));
+  const code = { migrations, spaces: spacesOf(definitions) };
+  for (const set of sets) ofSpaces.push(...(await checkSpaces(set, code, clock)));
   const stored = sets.flatMap(({ deployment }) => deployment.jobs);
   return reportOf([
     ...sets.flatMap(roleFindings),
@@ -71,7 +74,10 @@ export async function checkApplication(
 
 async function checkSpaces(
   set: ReplicaSet,
-  migrations: readonly Migration[],
+  {
+    migrations,
+    spaces: all,
+  }: { migrations: readonly Migration[]; spaces: readonly DeclaredSpace[] },
   clock: Clock,
 ): Promise<readonly Finding[]> {
   const { name, deployment, running, next } = set;
@@ -91,6 +97,7 @@ async function checkSpaces(
   const declared = next.flatMap(({ spaces }) => spaces);
   const refusals = new Map<string, string | undefined>();
   for (const { shape } of declared) refusals.set(shape.name, await judge.refusalOf(state, [shape]));
+  for (const space of all) if (judge.isPostponed(state, space)) refusals.delete(space.name);
   const plan = {
     ...{ replicaSet: name, state, memory, known, pending, rehearsal, refusals, next: declared },
     running: running.flatMap(({ spaces }) => spaces),

@@ -108,8 +108,8 @@ export class DeclaredSpaces {
    */
   async prepare(): Promise<void> {
     const { storage, additions, declared } = this.#options;
-    const shapes = declared().map(wantedShape);
-    if (shapes.length === 0) return;
+    if (declared().length === 0) return;
+    const shapes = this.#dueShapes(await storage.read(readSchemaState), declared());
     await this.#createMissing(shapes);
     const state = await storage.read(readSchemaState);
     if (pendingMigrations(state, this.#known).length === 0) return;
@@ -157,7 +157,12 @@ export class DeclaredSpaces {
    * nothing.
    */
   async check(spaces: readonly DeclaredSpace[]): Promise<string | undefined> {
-    return this.#judge.refusalOf(await this.#state(), spaces.map(wantedShape), this.#failedHere);
+    const state = await this.#state();
+    return this.#judge.refusalOf(state, this.#dueShapes(state, spaces), this.#failedHere);
+  }
+
+  #dueShapes(state: SchemaState, spaces: readonly DeclaredSpace[]): readonly SpaceShape[] {
+    return spaces.filter((space) => !this.#judge.isPostponed(state, space)).map(wantedShape);
   }
 
   /**
@@ -172,9 +177,10 @@ export class DeclaredSpaces {
   #reconcile(isLeader: boolean): Promise<void> {
     return this.#work.run(async () => {
       const { storage, declared, hasFollowed } = this.#options;
-      const shapes = declared().map(wantedShape);
+      const spaces = declared();
       const isCurrent = isLeader || hasFollowed();
       const state = await this.#state();
+      const shapes = this.#dueShapes(state, spaces);
       this.#isMigrating = pendingMigrations(state, this.#known).length > 0;
       this.#warnings = shapes.flatMap((wanted) =>
         warningsOf(judgeDeclaration(state, wanted, this.#known)),

@@ -3,6 +3,7 @@
  * storage, so instances and `tonearm check` both use it, and cannot disagree.
  */
 import type { Migration } from '../../roles/api/define-migration.ts';
+import type { DeclaredSpace } from '../../roles/api/define-space.ts';
 import { named } from './core/compare-shapes.ts';
 import {
   defaultedAdditions,
@@ -40,6 +41,12 @@ export class ReleaseJudge {
     this.#known = options.migrations.map(({ name }) => name);
   }
 
+  /** Whether a declaration is left aside for now, instead of being rejected beside an instance of 0.3.0. */
+  isPostponed({ spaces }: SchemaState, { name, waitsForUpgrade }: DeclaredSpace): boolean {
+    if (waitsForUpgrade !== true || named(spaces, name) !== undefined) return false;
+    return this.#options.lacksReferenceSpaces?.() === true;
+  }
+
   /**
    * Returns why the declarations cannot be applied, or undefined if they can. `failedHere` is the migration that was in
    * the failed state when this instance was last the leader.
@@ -54,7 +61,7 @@ export class ReleaseJudge {
     if (typeof tooEarly === 'string') return tooEarly;
     const added = shapes.find(({ name, isReference }) => isReference && !named(state.spaces, name));
     if (added !== undefined && this.#options.lacksReferenceSpaces?.() === true)
-      return `Space "${added.name}" is a reference space, but an instance still runs Tonearm 0.3.0 or earlier. Upgrade all instances first, and declare the space in the next release.`;
+      return `Space "${added.name}" is a reference space, but an instance still runs Tonearm 0.3.0 or earlier. Upgrade all instances first, and declare the space in the next release. If the code can do without the space until then, declare it with waitsForUpgrade: true.`;
     const known = this.#known;
     const hasOlderRuntime = this.#options.lacksMissingValues?.() === true;
     const refusal = refusalOf(state, await this.addable(state, shapes), {

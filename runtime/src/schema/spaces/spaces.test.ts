@@ -134,6 +134,7 @@ class ReplicaSet {
       hasFollowed: () => true,
       lacksMissingValues: () => this.hasOlderRuntime,
       lacksPaths: () => this.hasOlderRuntime,
+      lacksReferenceSpaces: () => this.hasOlderRuntime,
       onRefusal: () => undefined,
     });
     return {
@@ -261,6 +262,22 @@ describe('a changed declaration', () => {
     ]);
     set.hasOlderRuntime = true;
     assert.equal(await set.refusal(tagged), undefined);
+  });
+
+  it('creates a reference space with waitsForUpgrade once no instance of 0.3.0 runs', async () => {
+    const rate = { name: 'rate', shardingKey: 'everywhere' } as const;
+    const waiting = item({ ...rate, waitsForUpgrade: true });
+    const set = await setWith();
+    const names = async () => (await set.shapes()).map(({ name }) => name);
+    set.hasOlderRuntime = true;
+    assert.match((await set.refusal(item(rate))) ?? '', /0\.3\.0.*waitsForUpgrade/);
+    assert.equal(await set.refusal(waiting), undefined);
+    const declared = await set.lead([item(), waiting]);
+    assert.deepEqual(await names(), ['item']);
+    set.hasOlderRuntime = false;
+    await declared.apply(true);
+    assert.deepEqual(await names(), ['item', 'rate']);
+    assert.throws(() => item({ waitsForUpgrade: true }), /waitsForUpgrade: Only a reference/);
   });
 
   it('takes over a space that createSpace has made', async () => {
