@@ -1,10 +1,33 @@
 /** The shop's logic. Each function runs on the storage that has the customer's rows. */
-import { AppError, defineRole, mutation, query, queryAll, reference } from '@tonearm/runtime/role';
+import {
+  AppError,
+  ClusterError,
+  defineRole,
+  mutation,
+  query,
+  queryAll,
+  reference,
+} from '@tonearm/runtime/role';
 import { z } from 'zod';
 import { customers, orders, prices, wallets } from './spaces.ts';
 import { credit, refund, transfer } from './transfers.ts';
 
 const FIRST_PRICES = { tea: 450, mug: 1200, kettle: 3900 };
+
+/** Configured prices replace the first prices. One that `setPrice` has stored overrides them. */
+const shopConfig = z
+  .object({ prices: z.record(z.string(), z.int().positive()).optional() })
+  .prefault({});
+
+/** A shop that is being upgraded from Tonearm 0.3.0 has no reference space yet. */
+function unlessMissing<Row>(read: () => Row): Row | undefined {
+  try {
+    return read();
+  } catch (error) {
+    if (error instanceof ClusterError && error.code === 'SCHEMA_MISSING') return undefined;
+    throw error;
+  }
+}
 
 const customer = z.strictObject({ customer_id: z.string().min(1) });
 
@@ -20,8 +43,8 @@ const setPrice = mutation({
 
 const addFirstPrices = mutation({
   by: reference,
-  run(tx) {
-    if (tx(prices).count() > 0) return;
+  run(tx, _input, { config }) {
+    if (config(shopConfig).prices !== undefined || tx(prices).count() > 0) return;
     for (const [sku, price] of Object.entries(FIRST_PRICES)) tx(prices).insert({ sku, price });
   },
 });
@@ -44,9 +67,13 @@ const deposit = mutation({
 const checkout = mutation({
   input: customer.extend(basket.shape),
   by: (input) => input.customer_id,
-  run(tx, { customer_id, items }, { now }) {
+  run(tx, { customer_id, items }, { config, now }) {
+    const configured = (sku: string): number | undefined => {
+      const listed = config(shopConfig).prices ?? {};
+      return Object.hasOwn(listed, sku) ? listed[sku] : undefined;
+    };
     const lines = items.map(({ sku, quantity }) => {
-      const price = tx(prices).get(sku)?.price;
+      const price = unlessMissing(() => tx(prices).get(sku))?.price ?? configured(sku);
       if (price === undefined) throw new AppError('NO_SUCH_PRODUCT', { details: { sku } });
       return { sku, quantity, price };
     });
@@ -103,6 +130,7 @@ const report = queryAll({
 
 export const shop = defineRole({
   name: 'app.roles.shop',
+  config: shopConfig,
   spaces: [customers, wallets, orders, prices],
   functions: {
     setPrice,
@@ -120,7 +148,10 @@ export const shop = defineRole({
     'give a new shop its prices': {
       async run(context, { sleep }): Promise<void> {
         // The call fails until a new cluster has started.
-        while ((await context.space(prices.name).count()) === 0) {
+        while (
+          context.config.own().prices === undefined &&
+          (await context.space(prices.name).count()) === 0
+        ) {
           try {
             await context.call(shop).addFirstPrices();
           } catch (error) {

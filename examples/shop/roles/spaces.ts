@@ -23,6 +23,7 @@ export const prices = defineSpace({
   fields: { sku: 'string', price: 'unsigned' },
   primaryKey: ['sku'],
   shardingKey: 'everywhere',
+  waitsForUpgrade: true,
 });
 
 export const orders = defineSpace({

@@ -109,3 +109,23 @@ describe('the shop', () => {
     });
   });
 });
+
+describe('a shop with configured prices', () => {
+  it('sells only those products, and follows the config until a price is set', async () => {
+    await using role = await startRole(shop, { config: { prices: { tea: 7, spoon: 9 } } });
+    const customer_id = 'ada';
+    const paidFor = async (sku: string): Promise<number> =>
+      (await role.functions.checkout({ customer_id, items: [{ sku, quantity: 1 }] })).total;
+    await role.functions.addFirstPrices();
+    await role.functions.register({ customer_id, name: 'Ada' });
+    await role.functions.deposit({ customer_id, amount: 5000 });
+    assert.deepEqual([await paidFor('tea'), await paidFor('spoon')], [7, 9]);
+    for (const sku of ['mug', 'constructor'])
+      await assert.rejects(paidFor(sku), { code: 'NO_SUCH_PRODUCT' });
+
+    await role.functions.setPrice({ sku: 'spoon', price: 20 });
+    await role.configure({ prices: { tea: 8, spoon: 10 } });
+    assert.deepEqual([await paidFor('tea'), await paidFor('spoon')], [8, 20]);
+    await assert.rejects(role.configure({ prices: { tea: -1 } }), /prices/);
+  });
+});
