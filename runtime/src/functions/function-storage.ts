@@ -5,6 +5,7 @@
 import type { z } from 'zod';
 import { AppError, isOwnError } from '../foundation/app-error.ts';
 import type { Clock } from '../foundation/clock.ts';
+import { protectedData } from '../foundation/copy-data.ts';
 import { ClusterError, type ErrorCode, mayPassOnRetry } from '../foundation/errors.ts';
 import { refuseThenable } from '../foundation/guards/refuse-thenable.ts';
 import { crc32 } from '../foundation/node/native-bytes.ts';
@@ -544,7 +545,10 @@ function asRoleError(error: unknown): ClusterError {
   return new ClusterError('ROLE_FAILED', { message });
 }
 
-const configs = new WeakMap<z.ZodType, { readonly section: unknown; readonly parsed: unknown }>();
+const configs = new WeakMap<
+  z.ZodType,
+  { readonly section: unknown; readonly parsed: () => unknown }
+>();
 
 /**
  * Parses a role's config section, and caches the result. Comparing by identity is enough, because a section stays the
@@ -552,8 +556,8 @@ const configs = new WeakMap<z.ZodType, { readonly section: unknown; readonly par
  */
 function parsedConfig<Config>(schema: z.ZodType<Config>, section: unknown): Config {
   const known = configs.get(schema);
-  if (known !== undefined && known.section === section) return known.parsed as Config;
-  const parsed = schema.parse(section);
+  if (known !== undefined && known.section === section) return known.parsed() as Config;
+  const parsed = protectedData(schema.parse(section));
   configs.set(schema, { section, parsed });
-  return parsed;
+  return parsed();
 }
