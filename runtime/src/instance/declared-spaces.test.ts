@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { z } from 'zod';
 import { connect } from '../client/connect.ts';
-import { defineRole, defineSpace } from '../roles/api/index.ts';
+import { decimal, defineRole, defineSpace, query } from '../roles/api/index.ts';
 import { startRole } from '../testing/start-role.ts';
 
 describe('the spaces of a role', () => {
@@ -33,6 +33,39 @@ describe('the spaces of a role', () => {
     assert.deepEqual(keys, [{ space_name: 'order', sharding_key: ['customer'] }]);
   });
 
+  it('keep nested types over HTTP, and its functions share no config', async () => {
+    const carts = defineSpace({
+      name: 'cart',
+      fields: { id: 'unsigned', prices: { type: 'array', of: 'decimal' } },
+      primaryKey: ['id'],
+      shardingKey: ['id'],
+    });
+    const settings = z.object({ tags: z.array(z.string()) }).default({ tags: [] });
+    const tag = query({
+      by: () => 1,
+      run: (_tx, _input, { config }) => config(settings).tags.push('a'),
+    });
+    const role = defineRole({
+      name: 'carts',
+      dependencies: ['crud-storage'],
+      spaces: [carts],
+      functions: { tag },
+    });
+    await using app = await startRole(role);
+    await app.request('POST', '/crud/insert_object', {
+      space: 'cart',
+      object: { id: 1, prices: ['10.50'] },
+    });
+    assert.deepEqual((await app.context.crud.space(carts).get(1))?.prices, [decimal('10.50')]);
+    for (const source of [{}, { replicaSet: app.context.instance.replicaSetUuid }]) {
+      const asked = { ...source, space: 'cart', conditions: [['>', 'prices[*]', '"9.5"']] };
+      const { body } = await app.request('POST', '/admin/spaces/rows', asked);
+      assert.equal((body as { rows: unknown[] }).rows.length, 1);
+    }
+    const calls = app.context.call(role);
+    assert.deepEqual([await calls.tag(), await calls.tag()], [1, 1]);
+  });
+
   it('keep the fields of newer code when older code replaces a row, from a role or a client', async () => {
     const base = { name: 'person', primaryKey: ['id'], shardingKey: ['id'] } as const;
     const fields = { id: 'uuid', note: { type: 'string', isNullable: true } } as const;
@@ -55,6 +88,8 @@ describe('the spaces of a role', () => {
           assert.deepEqual(await rows.get(id), { id, note: null, phone: '555' });
         }
       }
+      const kept = await client.space(older, { keepUndeclared: true }).get(id);
+      assert.deepEqual(kept, { id, note: null, phone: '555' });
       assert.deepEqual(await client.space(newer).replace({ id }), { id, note: null, phone: null });
     } finally {
       await client.close();

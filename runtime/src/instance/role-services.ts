@@ -42,6 +42,7 @@ import { appliedHere } from '../roles/applied-here.ts';
 import { FailureLog } from '../roles/failure-log.ts';
 import { FunctionStats } from '../roles/function-stats.ts';
 import { RoleHost, type RoleScope } from '../roles/role-host.ts';
+import { findSpace } from '../roles/role-spaces.ts';
 import { RpcService } from '../roles/rpc-service.ts';
 import { ClusterSchema } from '../schema/ddl/cluster-schema.ts';
 import { crudRoutes } from '../server/http/crud-routes.ts';
@@ -164,6 +165,7 @@ export class RoleServices {
       rollbackRowsMax: () => rollbackRowsMax(config()?.sections[CRUD_SECTION]),
       isTraced: tracing?.isSampled,
       notNullFields: () => this.schema.notNullFields,
+      declarationOf: (space) => findSpace(this.host.definitions.values(), space),
     });
     this.fastPath = new CrudFastPath({
       routes: this.router.routes,
