@@ -8,9 +8,9 @@ import { KubeEventRecorder } from './adapters/event-recorder.ts';
 import { HealthServer } from './adapters/health-server.ts';
 import { HttpAdminApi } from './adapters/http-admin-api.ts';
 import { HttpEtcdAdmin } from './adapters/http-etcd-admin.ts';
-import { KubeClient } from './adapters/kube-client.ts';
+import { KubeClient, type KubeClientOptions } from './adapters/kube-client.ts';
 import { type KubeConfigSource, type KubeServer, openKubeServer } from './adapters/kube-server.ts';
-import { LeaderElector } from './adapters/leader-elector.ts';
+import { LEASE_REQUEST_TIMEOUT_MS, LeaderElector } from './adapters/leader-elector.ts';
 import { ed25519KeyGenerator, OperatorTokens } from './adapters/operator-tokens.ts';
 import { RequestLimiter } from './adapters/request-limiter.ts';
 import { SelfBindingClient } from './adapters/self-binding-client.ts';
@@ -113,7 +113,7 @@ class Operator {
     const { podName, podUid } = settings;
     const pod = podUid === undefined ? undefined : `${podName}_${podUid}_`;
     this.#elector = new LeaderElector({
-      kube: this.#client(ELECTOR_LIMITS),
+      kube: this.#client(ELECTOR_LIMITS, { timeoutMs: LEASE_REQUEST_TIMEOUT_MS }),
       lease: { namespace: settings.namespace, name: settings.leaseName },
       identity: `${pod ?? `${podName}_`}${random.uuid()}`,
       pod,
@@ -123,7 +123,7 @@ class Operator {
     });
     const { requestsPerSecond: perSecond, leaderElection } = settings;
     const mayWrite = leaderElection ? () => this.#elector.isLeading() : () => true;
-    this.#kube = this.#client({ perSecond, burst: perSecond * 2 }, mayWrite);
+    this.#kube = this.#client({ perSecond, burst: perSecond * 2 }, { mayWrite });
     const namespaces = settings.watchNamespaces;
     const kube = this.#kube;
     this.#watches = new ClusterWatches({ kube, namespaces, clock, random, logger });
@@ -327,11 +327,11 @@ class Operator {
 
   #client(
     limits: { readonly perSecond: number; readonly burst: number },
-    mayWrite?: () => boolean,
+    more: Pick<KubeClientOptions, 'mayWrite' | 'timeoutMs'> = {},
   ): KubeClient {
     const { clock, settings } = this.#options;
     const limiter = new RequestLimiter(clock, limits);
-    const options = { transport: this.#transport, limiter, ...(mayWrite && { mayWrite }) };
+    const options = { transport: this.#transport, limiter, ...more };
     const { secretsRole: role, namespace, serviceAccount: name } = settings;
     if (role === undefined) return new KubeClient(options);
     return new SelfBindingClient(options, { role, serviceAccount: { namespace, name }, clock });

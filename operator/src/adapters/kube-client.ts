@@ -32,6 +32,8 @@ export interface KubeClientOptions {
    * process may have lost the operators' leader election.
    */
   readonly mayWrite?: () => boolean;
+  /** How long a request other than a watch waits for its response. Default: 30 s. */
+  readonly timeoutMs?: number;
 }
 
 const REQUEST_TIMEOUT_MS = 30_000;
@@ -193,7 +195,8 @@ export class KubeClient implements Kube {
   }
 
   async #call<T>(call: Omit<TransportRequest, 'idleTimeoutMs'>): Promise<T> {
-    const response = await this.#send({ ...call, idleTimeoutMs: REQUEST_TIMEOUT_MS });
+    const idleTimeoutMs = this.#options.timeoutMs ?? REQUEST_TIMEOUT_MS;
+    const response = await this.#send({ ...call, idleTimeoutMs });
     try {
       return JSON.parse(await response.text()) as T;
     } catch (error) {

@@ -10,7 +10,7 @@ import {
 } from '../testing/scripted-transport.ts';
 import { KubeClient } from './kube-client.ts';
 import type { TransportRequest } from './kube-transport.ts';
-import { LeaderElector, microTime } from './leader-elector.ts';
+import { LEASE_REQUEST_TIMEOUT_MS, LeaderElector, microTime } from './leader-elector.ts';
 import { RequestLimiter } from './request-limiter.ts';
 
 describe('LeaderElector', () => {
@@ -110,6 +110,16 @@ describe('LeaderElector', () => {
     await world.stop([one]);
   });
 
+  it('leads again before its lease expires when a renewal gets no response', async () => {
+    const world = new World();
+    const one = world.start('one');
+    await world.clock.advance(1000);
+    world.loseRequests = 1;
+    await world.clock.advance(10_000);
+    assert.deepEqual([one.elector.isLeading(), world.leading], [true, ['one']]);
+    await world.stop([one]);
+  });
+
   it('is not leading after a freeze, even before any timer has run', async () => {
     const world = new World();
     const frozen = new FreezableClock(world.clock);
@@ -164,6 +174,8 @@ class World {
   lease: Lease | undefined;
   /** The number of upcoming writes that are stored although their response is lost. */
   loseAnswers = 0;
+  /** The number of upcoming requests that time out without reaching the server. */
+  loseRequests = 0;
   #version = 0;
 
   start(
@@ -171,9 +183,16 @@ class World {
     { pod, clock = this.clock }: { readonly pod?: string; readonly clock?: Clock } = {},
   ): Candidate {
     const transport = new ScriptedTransport((request) => this.#answer(identity, request));
+    const send = transport.send.bind(transport);
+    transport.send = async (request) => {
+      if (this.loseRequests === 0) return send(request);
+      this.loseRequests -= 1;
+      await this.clock.sleep(request.idleTimeoutMs);
+      throw new Error('timed out');
+    };
     const limiter = new RequestLimiter(this.clock, { perSecond: 1000, burst: 1000 });
     const elector = new LeaderElector({
-      kube: new KubeClient({ transport, limiter }),
+      kube: new KubeClient({ transport, limiter, timeoutMs: LEASE_REQUEST_TIMEOUT_MS }),
       lease: { namespace: 'system', name: 'operator' },
       identity,
       pod,

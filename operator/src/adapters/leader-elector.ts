@@ -39,6 +39,8 @@ const RENEW_DEADLINE_MS = 10_000;
 const RETRY_MS = 2000;
 /** The renewal interval. It leaves time for two retries before the leader's deadline, without needless writes. */
 const RENEW_MS = 5000;
+/** The timeout of the elector's API client. A lost renewal ends at the leader's deadline, in time to retake the Lease. */
+export const LEASE_REQUEST_TIMEOUT_MS = RENEW_DEADLINE_MS - RENEW_MS;
 
 interface Observed {
   readonly lease: Lease;
