@@ -141,19 +141,19 @@ describe('the budget of a function', () => {
   it('rolls back a run that is stopped to save the lease, and runs its repeat after a pause', async () => {
     const { call, rows, seen, machine } = await start((tx, { nowMs }) => {
       put(tx, 1);
-      if (nowMs < 2000) throw starved('desk.work');
+      if (nowMs < 3000) throw starved('desk.work');
     });
     for (const [nowMs, runs] of [
       [0, 1],
-      [900, 1],
-      [1000, 2],
-      [4900, 2],
+      [1900, 1],
+      [2000, 2],
+      [9900, 2],
     ] as const) {
       machine.nowMs = nowMs;
       await assert.rejects(call('first', true), { code: 'NOT_READY' });
       assert.deepEqual([await rows(), seen.runs], [0, runs]);
     }
-    machine.nowMs = 5000;
+    machine.nowMs = 10_000;
     await call('first', true);
     assert.equal(await rows(), 1);
   });

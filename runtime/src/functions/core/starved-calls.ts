@@ -2,7 +2,9 @@
  * Remembers the calls that were stopped to save the lease. Each pauses before its next run, and for longer after each
  * stop, so that the retries of an endless function leave time for other calls.
  */
-const PAUSE_MS = 1000;
+
+/** The routers need about a second to return to a leader that was silent. */
+const PAUSE_MS = 2000;
 const PAUSE_GROWTH = 4;
 const PAUSE_MS_MAX = 30_000;
 const KEEP_MS = 60_000;
