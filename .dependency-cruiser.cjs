@@ -74,7 +74,7 @@ module.exports = {
           core,
           internal,
           '^runtime/src/contract/',
-          '^runtime/src/foundation/(app-error|assert|errors|error-numbers|index|node/javascript-parser|node/native-bytes|suggest)\\.ts$',
+          '^runtime/src/foundation/(app-error|assert|errors|error-numbers|guards/budget|index|linked-list|node/javascript-parser|node/native-bytes|queue|suggest|timer-delay)\\.ts$',
           '^operator/src/api/',
           'node_modules/(zod|@noble/hashes|msgpackr|yaml|croner|acorn)/',
         ],

@@ -25,6 +25,7 @@ import {
   type ThreadData,
   ThreadMemory,
 } from '../../runtime/src/failover/lease/adapters/thread-data.ts';
+import { watchWords } from '../../runtime/src/foundation/guards/watch-words.ts';
 import { bareEnvironment } from '../support/programs.ts';
 import { startStateboard } from '../support/stateboard.ts';
 import type * as Probe from './fixtures/bundled/probe.ts';
@@ -199,6 +200,7 @@ describe('the bundled runtime', () => {
       provider: stateboard.provider('/bundle/'),
       tlsDir: undefined,
       memory: new ThreadMemory().buffer,
+      words: watchWords,
       port: port2,
       clockStartMs: 0,
     };

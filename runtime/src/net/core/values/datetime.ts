@@ -43,7 +43,7 @@ export class DateTime {
   }
 
   static {
-    withAnyOffset = (seconds, nanoseconds, zone) => {
+    withAnyOffset = (seconds: number, nanoseconds: number, zone: Zone): DateTime | undefined => {
       const { tzoffset = 0, tzindex = 0 } = zone;
       const isValid =
         isWithin(seconds, -MAX_SECONDS, MAX_SECONDS) &&
