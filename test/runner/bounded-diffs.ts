@@ -25,8 +25,9 @@ export function boundDiffs(): void {
 
 export function bounded(compare: Comparison): Comparison {
   return function check(actual, expected, message) {
+    if (message instanceof Error) return compare(actual, expected, message);
     try {
-      return compare(actual, expected, message instanceof Error ? message : DIFFERENT);
+      return compare(actual, expected, DIFFERENT);
     } catch (error) {
       if (error !== DIFFERENT) throw error;
     }
@@ -39,7 +40,7 @@ export function bounded(compare: Comparison): Comparison {
     const excerpt = (lines: readonly string[]): string =>
       lines.slice(at, at + SHOWN_LINES).join('\n');
     throw new assert.AssertionError({
-      message: `${String(message ?? DIFFERENT.message)}\nFrom line ${at + 1}, the actual value has:\n${excerpt(left)}\nThe expected value has:\n${excerpt(right)}`,
+      message: `${message ?? DIFFERENT.message}\nFrom line ${at + 1}, the actual value has:\n${excerpt(left)}\nThe expected value has:\n${excerpt(right)}`,
       stackStartFn: check,
     });
   };
