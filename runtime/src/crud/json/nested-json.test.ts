@@ -5,6 +5,7 @@ import { DateTime } from '../../net/core/values/datetime.ts';
 import { Decimal, decimal } from '../../net/core/values/decimal.ts';
 import type { Value } from '../../net/core/values/values.ts';
 import { defineSpace } from '../../roles/api/define-space.ts';
+import { typedSpace } from '../../roles/api/typed-space.ts';
 import {
   bigIntegerSchema,
   binarySchema,
@@ -134,5 +135,20 @@ describe('nested values in JSON', () => {
     const select = await start();
     for (const index of ['due', 'line'])
       assert.equal(await select([], { index, after: valueToJson(invoice(1)) }), '23');
+  });
+});
+
+describe('a string in a typed condition on a nested value', () => {
+  it('is parsed if the declaration has a decimal or datetime there', async () => {
+    const storages = await ShardedStorages.start([invoices], { sets: 2, bucketCount: 10 });
+    const crud = crudContext(storages.crud);
+    await crud.insertMany('invoice', [1, 2, 3].map(invoice), slow);
+    const count = async (...condition: unknown[]) =>
+      typedSpace(crud, invoices).count([condition as never], slow);
+    assert.equal(await count('<', 'agreed.sum', '9'), 1);
+    assert.equal(await count('in', 'taxes.vat', ['5.5', '15.50']), 2);
+    assert.equal(await count('>', 'lines[1].at', day(1)), 2);
+    assert.equal(await count('=', 'agreed.either', day(1)), 1);
+    await assert.rejects(count('<', 'agreed.sum', 'nine'), { field: 'conditions[0]' });
   });
 });

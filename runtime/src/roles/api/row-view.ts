@@ -13,10 +13,11 @@ import {
   completeDefinition,
   type SpaceDefinition,
 } from '../../storage/core/spaces/space-definition.ts';
-import { type DefinedSpace, isDeclaredSpace } from './define-space.ts';
+import { type DeclaredSpace, type DefinedSpace, isDeclaredSpace } from './define-space.ts';
 import type { FieldSpec, FieldSpecs } from './space-declaration.ts';
 import { withDefaults } from './space-validator.ts';
 import { fieldSpec } from './stored-space.ts';
+import { withDeclaredTypes } from './typed-conditions.ts';
 
 type Row = Readonly<Record<string, unknown>>;
 
@@ -40,6 +41,7 @@ export class RowView {
   readonly fields: readonly ViewField[];
   readonly retired: readonly ViewField[];
   readonly isRenamed: boolean;
+  readonly #declared: DeclaredSpace | undefined;
   readonly #definition: SpaceDefinition;
   readonly #byName: ReadonlyMap<string, ViewField>;
   readonly #byStored: ReadonlyMap<string, ViewField>;
@@ -82,6 +84,7 @@ export class RowView {
         }));
     this.retired = isDeclared ? listed(space.retiredFields ?? {}) : [];
     this.isRenamed = this.fields.some(({ name, stored }) => name !== stored);
+    this.#declared = isDeclared ? space : undefined;
     this.#definition = definition;
     this.#byName = new Map(this.fields.map((field) => [field.name, field]));
     this.#byStored = new Map([...this.fields, ...this.retired].map((each) => [each.stored, each]));
@@ -172,8 +175,10 @@ export class RowView {
 
   /** Translates conditions. Malformed ones are left for their parser to reject. */
   storedConditions<Conditions>(conditions: Conditions): Conditions {
-    if (!this.isRenamed) return conditions;
-    return withOperands(conditions, (name) => this.#indexes.get(name) ?? this.storedPath(name));
+    const stored = this.isRenamed
+      ? withOperands(conditions, (name) => this.#indexes.get(name) ?? this.storedPath(name))
+      : conditions;
+    return this.#declared === undefined ? stored : withDeclaredTypes(this.#declared, stored);
   }
 
   /** Translates update operations, and rejects null for a field in which it would stand for the missing value. */
