@@ -298,6 +298,13 @@ describe('an object that only has the fields of a row', () => {
 describe('a copy of a row', () => {
   const copy = (row: object): object => ({ ...row });
 
+  it('is predicted to wait if both versions write the former name into it', async () => {
+    const before = reads(old, (tx) => ({ ...tx(old).get('a'), credit: 5 }));
+    const after = reads(next, (tx) => ({ ...tx(next).get('a'), credit: 5 }));
+    await assert.rejects(call(await start(), after, before), stale('credit'));
+    assert.match(predicted(before, after), /^waits .*"credit".*"output"/);
+  });
+
   it('waits however the caller writes the former name into it', async () => {
     const world = await start();
     const [credit, name] = [5, 'credit'];

@@ -72,11 +72,11 @@ function notesOn(
   return [...new Set([...before.keys(), ...after.keys()])].flatMap((name): Finding[] => {
     const field = `the key "${name}", which names a changed field of space "${space}"`;
     if (waiting.includes(name)) {
-      const reason = `Only one version of "run" seems to return ${field}, so calls that use the space may wait. ${advice}`;
+      const reason = `The versions of "run" seem to differ in how they return ${field}, so calls that use the space may wait. ${advice}`;
       return [{ fate: 'may-wait', reason }];
     }
     if (!keys.has(name) || before.get(name) === after.get(name)) return [];
-    const reason = `"run" has ${field}. Calls may wait unless both versions build their result with that key. ${advice}`;
+    const reason = `"run" has ${field}. Calls may wait unless both versions return it in an object literal without a spread. ${advice}`;
     return [{ fate: 'run', reason }];
   });
 }
@@ -95,7 +95,8 @@ function unmatchedKeys(
     return (isOpen && isComputed ? [...theirs.keys()] : keys).filter((key) => {
       const stored = own.get(key);
       const isUnmatched = other.keys?.includes(key) !== true;
-      if (stored === undefined) return isWhole && theirs.has(key) && isUnmatched;
+      // Beside a spread row, the key is a field for one version and an addition for the other, even if both write it.
+      if (stored === undefined) return isWhole && theirs.has(key) && (isOpen || isUnmatched);
       if (isOpen || theirs.get(key) === stored) return false;
       return theirs.has(key) || (inBoth.has(stored) && isUnmatched);
     });
