@@ -98,7 +98,7 @@ const catalog = {
   NO_LEADER: {
     status: 503,
     message: 'The replica set has no writable leader.',
-    hint: 'Nothing was applied, so it is safe to retry.',
+    hint: 'Nothing was applied, so it is safe to retry. A read also gets this error if it takes longer than its timeout.',
   },
   NOT_LEADER: {
     status: 503,

@@ -14,7 +14,12 @@ export function startsOf({ attempt, excused = 0 }: Pick<Job, 'attempt'> & Partia
 }
 
 export function notRepeatedError(cause: string | null | undefined): string {
-  const error = `The job has "atMostOnce", so it does not start again. It may have done none, some or all of its work. ${cause ?? 'Its attempt was interrupted.'}`;
+  // The cause may say that nothing was done, which is true only of the operation that failed.
+  const ending =
+    cause == null
+      ? 'Its attempt was interrupted.'
+      : `This error describes only the end of its attempt: ${cause}`;
+  const error = `The job has "atMostOnce", so it does not start again. It may have done none, some or all of its work, so check its effects before you retry it. ${ending}`;
   return error.slice(0, ERROR_LENGTH_MAX).toWellFormed();
 }
 
