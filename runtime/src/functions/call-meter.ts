@@ -3,7 +3,7 @@
  * batch of a scan. Once a limit is exceeded, every report throws and so does `finish`, so catching the error is useless.
  */
 
-import type { SuggestedIndex } from '../contract/admin/function-stats.ts';
+import type { SuggestedIndexes } from '../contract/admin/function-stats.ts';
 import type { Clock } from '../foundation/clock.ts';
 import type { ClusterError } from '../foundation/errors.ts';
 import {
@@ -65,7 +65,9 @@ export class CallMeter {
   #measureAtMs = MEASURE_EVERY_MS;
   #measureAtBytes = MEASURE_EVERY_BYTES;
   #residentBefore: number | undefined;
-  #skipped: Map<string, { readonly suggestion: SuggestedIndex; readonly rows: number }> | undefined;
+  #skipped:
+    | Map<string, { readonly suggestion: SuggestedIndexes; readonly rows: number }>
+    | undefined;
 
   /** Without `run`, the meter only counts. */
   constructor(run?: MeteredRun) {
@@ -79,7 +81,7 @@ export class CallMeter {
   }
 
   /** The suggestion of the scans that have skipped the most rows. */
-  get suggestedIndex(): SuggestedIndex | undefined {
+  get suggestedIndexes(): SuggestedIndexes | undefined {
     if (this.#skipped === undefined) return undefined;
     const [most] = [...this.#skipped.values()].sort((a, b) => b.rows - a.rows);
     return most !== undefined && most.rows >= SKIPPED_ROWS_MIN ? most.suggestion : undefined;
@@ -104,8 +106,8 @@ export class CallMeter {
   }
 
   /** Counts the rows that did not match in a scan for which there is a narrower index. */
-  skipped(rows: number, suggestion: SuggestedIndex): void {
-    const name = `${suggestion.space}\0${suggestion.index}`;
+  skipped(rows: number, suggestion: SuggestedIndexes): void {
+    const name = `${suggestion.space}\0${suggestion.names.join()}`;
     this.#skipped ??= new Map();
     this.#skipped.set(name, { suggestion, rows: rows + (this.#skipped.get(name)?.rows ?? 0) });
   }

@@ -398,12 +398,12 @@ export class FunctionStorage {
           job === undefined ? leftMs : undefined,
         ),
       );
-      counters?.returned(meter.elapsedMs, meter.scannedRows, meter.suggestedIndex);
+      counters?.returned(meter.elapsedMs, meter.scannedRows, meter.suggestedIndexes);
       return result;
     } catch (error) {
       keepDoubt(target, error);
       const elapsedMs = budgets.clock.monotonicMs() - startedMs;
-      counters?.threw(elapsedMs, meter.scannedRows, error, meter.suggestedIndex);
+      counters?.threw(elapsedMs, meter.scannedRows, error, meter.suggestedIndexes);
       throw error;
     }
   }

@@ -100,7 +100,7 @@ for (const engine of ['memory', 'disk'] as const) {
         const keyed = { fn: 'r.f', key: ['b'], bucketId: 7 };
         const tx = openTransaction(transaction, { fn: 'r.f', keyed, mayWrite: false, meter });
         const result = read(tx(issues) as unknown as Issues);
-        return { result, scanned: meter.scannedRows, suggested: meter.suggestedIndex };
+        return { result, scanned: meter.scannedRows, suggested: meter.suggestedIndexes };
       });
 
     it('reads only the matching rows where the order stays the same', async () => {
@@ -141,8 +141,10 @@ for (const engine of ['memory', 'disk'] as const) {
     it('suggests an index that has another order, and uses it for a count', async () => {
       const late = [['>', 'assignee', 'u8']] as const;
       const plain = await run((space) => space.select(late).length);
-      const suggested = { space: 'issue', index: 'assigned' };
+      const suggested = { space: 'issue', names: ['assigned'] };
       assert.deepEqual(plain, { result: 12, scanned: ROWS, suggested });
+      const both = await run((space) => space.select([...late, ['>', 'due', 0]]));
+      assert.deepEqual(both.suggested?.names, ['assigned', 'deadlines']);
       const narrow = { result: 12, scanned: 13, suggested: undefined };
       assert.deepEqual(
         await run((space) => space.select(late, { index: 'assigned' }).length),

@@ -38,8 +38,8 @@ export interface LocalPlan
   readonly filters?: readonly RowFilter[];
   /** The plan to read instead. It has the same rows in the same order, so cursors still refer to this one. */
   readonly substitute?: LocalPlan | undefined;
-  /** An index that would narrow the scan further, if the caller named it. */
-  readonly suggested?: IndexDefinition | undefined;
+  /** The indexes that would narrow the scan further, if the caller named one. */
+  readonly suggested?: readonly IndexDefinition[] | undefined;
 }
 
 /** Lets the planner read another index than the one that orders the rows. */

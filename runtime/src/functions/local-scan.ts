@@ -1,6 +1,6 @@
 /** Reads the rows of one space that match conditions, in batches. There is no default limit. */
 
-import type { SuggestedIndex } from '../contract/admin/function-stats.ts';
+import type { SuggestedIndexes } from '../contract/admin/function-stats.ts';
 import { judgement, type RowJudge } from '../crud/core/row-filters.ts';
 import type { ClusterError } from '../foundation/errors.ts';
 import { decodeRemembering } from '../net/core/msgpack/decode-remembering.ts';
@@ -24,8 +24,8 @@ export interface ScanSource {
   readonly decoder: RowReader;
   /** The likely value of the first field of the sharding key. */
   readonly key: unknown;
-  /** An index that would avoid rows which this scan skips. */
-  readonly suggestion?: SuggestedIndex | undefined;
+  /** The indexes that would avoid rows which this scan skips. */
+  readonly suggestion?: SuggestedIndexes | undefined;
 }
 
 /** One pass over the rows of a plan. It sees the rows as they were when it read its first batch. */

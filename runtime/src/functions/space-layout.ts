@@ -3,7 +3,7 @@
  * different order, and may have additional fields.
  */
 
-import type { SuggestedIndex } from '../contract/admin/function-stats.ts';
+import type { SuggestedIndexes } from '../contract/admin/function-stats.ts';
 import type { CrudSpace } from '../crud/core/crud-space.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import { exactItem, isRemembered } from '../net/core/values/remembered.ts';
@@ -130,10 +130,14 @@ export class SpaceLayout {
     return this.#keyedIndexes.get(name);
   }
 
-  /** Returns the names by which this code can ask for a stored index, if it declares the index as it is stored. */
-  suggestionOf({ name }: IndexDefinition): SuggestedIndex | undefined {
-    const isUsable = this.view.hasIndexStoredAs(name) && !this.access.staleIndexes.includes(name);
-    return isUsable ? { space: this.name, index: this.view.declaredIndex(name) } : undefined;
+  /** Returns the names by which this code can ask for stored indexes. It must declare them as they are stored. */
+  suggestionOf(indexes: readonly IndexDefinition[]): SuggestedIndexes | undefined {
+    const names = indexes
+      .filter(
+        ({ name }) => this.view.hasIndexStoredAs(name) && !this.access.staleIndexes.includes(name),
+      )
+      .map(({ name }) => this.view.declaredIndex(name));
+    return names.length === 0 ? undefined : { space: this.name, names };
   }
 
   /**

@@ -95,7 +95,7 @@ describe('FunctionStats', () => {
     assert.equal(entries.length, 1);
     rare.threw(1, 0, new AppError('SOLD_OUT'));
     rare.threw(1, 0, new ClusterError('BUCKET_MOVING'));
-    const suggested = { space: 'issue', index: 'due' };
+    const suggested = { space: 'issue', names: ['due'] };
     rare.returned(50, 3, suggested);
     for (let at = 0; at < 100; at++) flooding.threw(1, 0, new ClusterError('WRONG_SHARDING_KEY'));
     const { functions, slow, failed } = stats.report();
@@ -107,7 +107,7 @@ describe('FunctionStats', () => {
       [...slow, ...failed].map(({ error }) => error),
       [null, ...Array<string>(5).fill('WRONG_SHARDING_KEY'), 'TypeError'],
     );
-    assert.deepEqual(slow[0]?.suggestedIndex, suggested);
+    assert.deepEqual(slow[0]?.suggestedIndexes, suggested);
     assert.equal(failed.at(-1)?.reference, entries[0]?.['reference']);
   });
 });

@@ -6,7 +6,7 @@ import {
   type InstanceFunctions,
   type NotableRun,
   SLOW_RUN_MS,
-  type SuggestedIndex,
+  type SuggestedIndexes,
 } from '../contract/admin/function-stats.ts';
 import type { Clock } from '../foundation/clock.ts';
 import { asClusterError } from '../net/internal-calls.ts';
@@ -45,10 +45,10 @@ export class FunctionCounters {
     this.#options = options;
   }
 
-  returned(elapsedMs: number, scannedRows: number, suggestedIndex?: SuggestedIndex): void {
+  returned(elapsedMs: number, scannedRows: number, suggestedIndexes?: SuggestedIndexes): void {
     this.#count(elapsedMs, scannedRows);
     if (elapsedMs >= SLOW_RUN_MS)
-      keep(this.slowRuns, this.#describe(elapsedMs, scannedRows, suggestedIndex));
+      keep(this.slowRuns, this.#describe(elapsedMs, scannedRows, suggestedIndexes));
   }
 
   /** Also logs an error with status 500, except that of a job, which is logged with the job's ID. */
@@ -56,7 +56,7 @@ export class FunctionCounters {
     elapsedMs: number,
     scannedRows: number,
     thrown: unknown,
-    suggestedIndex?: SuggestedIndex,
+    suggestedIndexes?: SuggestedIndexes,
   ): void {
     this.#count(elapsedMs, scannedRows);
     const error = asClusterError(thrown);
@@ -68,7 +68,7 @@ export class FunctionCounters {
     const isLogged = this.kind !== 'job' && isServerError(error);
     const reference = isLogged ? this.#options.failures.record({ fn: this.name }, thrown) : null;
     const run = {
-      ...this.#describe(elapsedMs, scannedRows, suggestedIndex),
+      ...this.#describe(elapsedMs, scannedRows, suggestedIndexes),
       error: codeOf(thrown),
       reference,
     };
@@ -86,11 +86,15 @@ export class FunctionCounters {
     (this.buckets[at] as number)++;
   }
 
-  #describe(elapsedMs: number, scannedRows: number, suggestedIndex?: SuggestedIndex): NotableRun {
+  #describe(
+    elapsedMs: number,
+    scannedRows: number,
+    suggestedIndexes?: SuggestedIndexes,
+  ): NotableRun {
     const { name, kind } = this;
     const at = this.#options.clock.wallMs();
     const run = { name, kind, at, elapsedMs, scannedRows, error: null, reference: null };
-    return suggestedIndex === undefined ? run : { ...run, suggestedIndex };
+    return suggestedIndexes === undefined ? run : { ...run, suggestedIndexes };
   }
 }
 

@@ -115,7 +115,7 @@ function Runs(props: {
 }
 
 function drawRun(run: ClusterFunctions['slow'][number]): ReactNode {
-  const { at, name, kind, instance, elapsedMs, scannedRows, suggestedIndex, error, reference } =
+  const { at, name, kind, instance, elapsedMs, scannedRows, suggestedIndexes, error, reference } =
     run;
   return (
     <tr key={`${instance} ${name} ${at} ${elapsedMs}`}>
@@ -125,11 +125,11 @@ function drawRun(run: ClusterFunctions['slow'][number]): ReactNode {
       <td className="number">{duration(elapsedMs / 1000)}</td>
       <td className="number">{kind === 'rpc' ? NONE : count(scannedRows)}</td>
       <td>
-        {suggestedIndex === undefined ? (
+        {suggestedIndexes === undefined ? (
           NONE
         ) : (
           <>
-            <code>{suggestedIndex.index}</code> of {suggestedIndex.space}
+            <code>{suggestedIndexes.names.join(' or ')}</code> of {suggestedIndexes.space}
           </>
         )}
       </td>

@@ -20,8 +20,8 @@ const functionTotalsSchema = z.object({
 });
 export type FunctionTotals = z.infer<typeof functionTotalsSchema>;
 
-const suggestedIndexSchema = z.object({ space: z.string(), index: z.string() });
-export type SuggestedIndex = z.infer<typeof suggestedIndexSchema>;
+const suggestedIndexesSchema = z.object({ space: z.string(), names: z.array(z.string()) });
+export type SuggestedIndexes = z.infer<typeof suggestedIndexesSchema>;
 
 /** A slow or failed run. It has no input and no error message, because either may hold personal data or secrets. */
 const notableRunSchema = z.object({
@@ -31,8 +31,8 @@ const notableRunSchema = z.object({
   at: z.number(),
   elapsedMs: z.number(),
   scannedRows: z.number(),
-  /** An index that narrows one of the run's scans if the function names it, which may change the order of the rows. */
-  suggestedIndex: suggestedIndexSchema.optional(),
+  /** Each narrows one of the run's scans if the function names it, which may change the order of the rows. */
+  suggestedIndexes: suggestedIndexesSchema.optional(),
   /** The error's code or class, or null if the run succeeded. */
   error: z.string().nullable(),
   /** Finds the error's message and stack in the instance's log. */

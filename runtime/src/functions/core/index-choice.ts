@@ -28,8 +28,8 @@ export interface IndexChoice {
   readonly substitute: IndexRange | undefined;
   /** Whether the substitute is sorted like the planned range, so that positions carry over. */
   readonly isInOrder: boolean;
-  /** An index that would narrow the scan further, if the caller named it. */
-  readonly suggested: IndexDefinition | undefined;
+  /** The indexes that would narrow the scan further, if the caller named one. Only the data decides which is best. */
+  readonly suggested: readonly IndexDefinition[];
 }
 
 /** How far the conditions narrow the range of one index. */
@@ -45,7 +45,7 @@ interface Reach {
   readonly score: number;
 }
 
-const AS_PLANNED: IndexChoice = { substitute: undefined, isInOrder: false, suggested: undefined };
+const AS_PLANNED: IndexChoice = { substitute: undefined, isInOrder: false, suggested: [] };
 
 export function chooseIndex(
   space: KeyedSpace,
@@ -70,12 +70,11 @@ export function chooseIndex(
     const mayRead = !isOrdered || other.range.index.type === 'hash' || isInOrder(other);
     return mayRead && isWithin(space, other, base, isInOrder(other));
   });
-  const [best] = narrower;
-  const isWorthNaming = isOrdered && best !== undefined && best.score > (used ?? base).score;
+  const better = narrower.filter(({ score }) => isOrdered && score > (used ?? base).score);
   return {
     substitute: used?.range,
     isInOrder: used !== undefined && isInOrder(used),
-    suggested: isWorthNaming ? best.range.index : undefined,
+    suggested: better.map(({ range }) => range.index),
   };
 }
 
