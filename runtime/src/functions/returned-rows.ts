@@ -8,6 +8,7 @@
  * The receipt of an idempotency key can be replayed to any version. It holds the result as the function returned it,
  * and a `RowNote` from which each replay is translated.
  */
+
 import { ClusterError } from '../foundation/errors.ts';
 import { decode } from '../net/core/msgpack/decode.ts';
 import type { AnyFunction } from '../roles/api/define-function.ts';
@@ -31,6 +32,7 @@ import {
   type CallerRows,
   changedFor,
   type FoundRow,
+  ListedField,
   type OtherFields,
   Untranslatable,
 } from './core/versions/translate-rows.ts';
@@ -206,9 +208,11 @@ export class ReturnedRows {
     if (this.#origins.count !== this.#unmarkedCount) throw this.doubt;
   }
 
-  #waitFor({ message, field }: Untranslatable): ClusterError {
+  #waitFor(error: Untranslatable): ClusterError {
+    const { message, field } = error;
     const { fn, definition, caller } = this.#options;
-    const lacksOutput = caller.output === null && definition.kind !== 'queryAll';
+    const lacksOutput =
+      caller.output === null && definition.kind !== 'queryAll' && !(error instanceof ListedField);
     return waitForCode(fn, lacksOutput ? `${message} without an "output"` : message, field);
   }
 }

@@ -49,6 +49,9 @@ function declare(name: string, { fields }: Version) {
   });
 }
 
+/** Hides a row from the translation between versions, so that the test learns what the storage's code has read. */
+const asSeen = (row: object) => Object.entries(row);
+
 class Release {
   readonly side: Side;
   readonly spaces: ReadonlyMap<string, ReturnType<typeof declare>>;
@@ -87,7 +90,7 @@ class Release {
     const read = query({
       input: z.int(),
       by: (id) => id,
-      run: (tx, id) => [this.side, Object.entries(tx(this.spaces.get(name)!).getOrThrow(id))],
+      run: (tx, id) => [this.side, asSeen(tx(this.spaces.get(name)!).getOrThrow(id))],
     });
     return [
       [`record_${name}`, record],

@@ -93,11 +93,7 @@ function notesOf(plan: SpacePlan, name: string): readonly Note[] {
     ...defaultNotes(plan, before, after),
     ...(before === undefined
       ? []
-      : [
-          ...nameNotes(before, after),
-
-          ...oldCodeNotes(plan, before, after),
-        ]),
+      : [...nameNotes(before, after), ...oldCodeNotes(plan, before, after)]),
   ];
   const hasOtherFields = before !== undefined && !isSameDescription(before.names, after.names);
   return hasOtherFields && notes.length > 0 ? [...notes, ['online', RESULTS_MAY_WAIT]] : notes;

@@ -36,7 +36,10 @@ export function compareFunctions(
   const changes = nameChangesOf(spaces.running, spaces.next);
   const compared = compareVersions(running, next, changes);
   if (running === undefined || next === undefined) return compared;
-  const notes = changes.flatMap((change) => notesOn(running, next, change));
+  const notes = changes.flatMap((change) => [
+    ...notesOn(running, next, change),
+    ...(running.listsFields || next.listsFields ? listingNotes(change) : []),
+  ]);
   if (notes.length === 0) return compared;
   const reasons = [...new Set(notes.map(({ reason }) => reason))];
   if (notes.every(({ fate }) => fate === 'run')) {
@@ -79,6 +82,16 @@ function notesOn(
     const reason = `"run" has ${field}. Calls may wait unless both versions return it in an object literal without a spread. ${advice}`;
     return [{ fate: 'run', reason }];
   });
+}
+
+/** An `output` does not help here, because it says nothing about the contents of a string. */
+function listingNotes({ space, running, next }: NameChange): Finding[] {
+  const kept = new Set(next.values());
+  const isRenamed = [...running].some(
+    ([name, stored]) => kept.has(stored) && next.get(name) !== stored,
+  );
+  const reason = `"run" turns the field names of a row into strings, so calls that use space "${space}" may wait. To avoid that, first roll out a version that returns the row itself.`;
+  return isRenamed ? [{ fate: 'may-wait', reason }] : [];
 }
 
 /** Returns the keys in the result of `one` for which `translate-result.ts` would refuse a result of either version. */

@@ -36,10 +36,12 @@ export interface FunctionDescription {
   /** The keys of the object literals in `run`. They matter only if a space has changed, and are not in the fingerprint. */
   readonly keys?: readonly string[];
   readonly literals?: readonly Literal[];
+  /** Whether `run` turns the field names of a row into strings. */
+  readonly listsFields?: true;
 }
 
 /** What every call needs. Only a `queryAll` loads the parser for it. */
-type CallDescription = Omit<FunctionDescription, 'parsedBy' | 'keys' | 'literals'>;
+type CallDescription = Omit<FunctionDescription, 'parsedBy' | 'keys' | 'literals' | 'listsFields'>;
 
 /** What an instance knows about its own version of a function. */
 export interface OwnVersion extends CallDescription {
@@ -50,12 +52,13 @@ export interface OwnVersion extends CallDescription {
 const known = new WeakMap<FunctionCode, OwnVersion>();
 
 export function describeFunction(fn: FunctionCode): FunctionDescription {
-  const { keys, literals } = readRun(fn.run);
+  const { keys, literals, listsFields } = readRun(fn.run);
   return {
     ...describeCall(fn),
     ...(fn.by && { parsedBy: parsedFingerprint(fn.by) }),
     keys,
     literals,
+    ...(listsFields && { listsFields }),
   };
 }
 

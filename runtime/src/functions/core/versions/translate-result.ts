@@ -13,6 +13,7 @@ import {
   changedFor,
   type FoundRow,
   firstDifference,
+  ListedField,
   translateRow,
   Untranslatable,
 } from './translate-rows.ts';
@@ -232,5 +233,5 @@ function requireUnlisted(result: unknown, of: RowNames, caller: CallerRows): voi
   const listed = changedNames(of, changedFor(caller, of) ?? of).find(({ name }) =>
     has(result, name),
   );
-  if (listed !== undefined) throw new Untranslatable(of.space, listed.name);
+  if (listed !== undefined) throw new ListedField(of.space, listed.name);
 }

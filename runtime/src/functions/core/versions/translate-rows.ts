@@ -36,6 +36,9 @@ export class Untranslatable extends Error {
   }
 }
 
+/** The result has the field's name inside a string, where no `output` can translate it. */
+export class ListedField extends Untranslatable {}
+
 /** Returns the caller's declaration of a space, if its rows are not the same. */
 export function changedFor(caller: CallerRows, own: RowNames): SpaceRows | undefined {
   const theirs = caller.spaces.get(own.space);
