@@ -250,10 +250,10 @@ export class FunctionStorage {
       const mutation: MutationRequest = mutationRequestSchema.parse(given);
       if ((given as MutationRequest).awaitsJobs === true) mutation.awaitsJobs = true;
       const target = forCaller(called, callers, mutation, mutation.isIdempotencyKey);
-      const run = (engine: MemoryTransaction): Uint8Array => this.runIn(target, mutation, engine);
+      const work: Work = (engine) => [true, this.runIn(target, mutation, engine)];
       return (
-        target.rows?.serve(() => this.commitOnce(target, mutation, run)) ??
-        this.commitOnce(target, mutation, run)
+        target.rows?.serve(() => this.#commit(target, mutation, work)) ??
+        this.#commit(target, mutation, work)
       );
     }
     const storage = this.#options.storage();
@@ -287,12 +287,19 @@ export class FunctionStorage {
   }
 
   /** Commits `run`, which returns an encoded result, unless an earlier attempt of the request has an outcome. */
-  async commitOnce(
+  commitOnce(
     target: Pick<Target, 'fn' | 'context' | 'rows'>,
     request: MutationRequest,
     run: (transaction: MemoryTransaction) => Uint8Array,
   ): Promise<Outcome> {
-    const work: Work = (transaction) => [true, run(transaction)];
+    return this.#commit(target, request, (transaction) => [true, run(transaction)]);
+  }
+
+  async #commit(
+    target: Pick<Target, 'fn' | 'rows'>,
+    request: MutationRequest,
+    work: Work,
+  ): Promise<Outcome> {
     try {
       try {
         return await this.#once(target, request, work);
