@@ -11,12 +11,14 @@ import { run } from './processes.ts';
 const folder = path.join(cacheFolder, 'unpacked');
 const lock = path.join(cacheFolder, 'unpacked.lock');
 
+/** While an image replaces an older one, a layer that they share can disappear. A second import unpacks it again. */
 const importScript = `set -o pipefail
 mount -t tmpfs tmpfs /run
 printf 'version = 2\\ndisabled_plugins = ["io.containerd.grpc.v1.cri"]\\n' >/run/containerd.toml
 containerd --config /run/containerd.toml --root "$0" --log-level error &
 until ctr version >/dev/null 2>&1; do kill -0 $!; sleep 0.2; done
-"$@" | ctr -n k8s.io images import -
+load() { "$@" | ctr -n k8s.io images import -; }
+load "$@" || load "$@"
 kill $!
 wait`;
 
