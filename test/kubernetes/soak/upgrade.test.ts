@@ -94,8 +94,11 @@ describe('a cluster of release 0.1.0', {
     // Dropped connections are allowed, because a router of 0.1.0 exits while the Service still sends it traffic.
     const isDropped = (line: string): boolean =>
       line > routersFrom && /^\S+ 0 .*(ECONNRESET|no connection|socket hang up|EPIPE)/.test(line);
+    // It closes only the idle connections at once. A busy one stays for two seconds, although the roles have stopped.
+    const isTurnedAway = (line: string): boolean =>
+      line > routersFrom && /^\S+ 503 .*NOT_READY.*has stopped here/.test(line);
     assert.deepEqual(
-      failed.filter((line) => !isDropped(line)),
+      failed.filter((line) => !isDropped(line) && !isTurnedAway(line)),
       [],
     );
     assert.deepEqual(await early.lost(kubernetes), []);
