@@ -186,7 +186,7 @@ export class ReplicaSetServices implements JoinedReplicaSet {
       whyUnchangeable: () => this.#whyUnchangeable(),
       comingConfigs: () => [config(), options.configAge.lock?.next],
       limits: {
-        ...walBufferLimits(options.memoryLimitBytes),
+        ...walBufferLimits(options.memoryLimitBytes, snapshots.segmentBytes),
         snapshotIntervalMs: snapshots.intervalMs,
         snapshotCount: snapshots.count,
         snapshotLogBytes: snapshots.logBytes,

@@ -46,7 +46,14 @@ export const defaultStorageLimits: StorageLimits = {
  * A WAL segment is read into memory whole, and the newest rows are cached for followers. Under a low container memory
  * limit, both are kept small.
  */
-export function walBufferLimits(memoryLimitBytes: number): Partial<StorageLimits> {
-  const bytes = 4 * 1024 * 1024;
-  return memoryLimitBytes < TIGHT_LIMIT_BYTES ? { segmentBytes: bytes, recentBytes: bytes } : {};
+export function walBufferLimits(
+  memoryLimitBytes: number,
+  wantedBytes: number,
+): Pick<StorageLimits, 'segmentBytes' | 'recentBytes'> {
+  const isTight = memoryLimitBytes < TIGHT_LIMIT_BYTES;
+  const bytes = Math.min(
+    wantedBytes,
+    isTight ? 4 * 1024 * 1024 : defaultStorageLimits.segmentBytes,
+  );
+  return { segmentBytes: bytes, recentBytes: bytes };
 }

@@ -278,6 +278,12 @@ export const optionDefinitions = {
     default: 268_435_456,
     description: 'Bytes of WAL since the last snapshot that trigger a new one. At least 1 MiB.',
   },
+  wal_segment_size: {
+    type: 'number',
+    default: 16_777_216,
+    description:
+      'Bytes after which a new WAL file begins, and the size of the WAL cache. The WAL is trimmed by whole files. At least 4 KiB. At most 16 MiB are used, or 4 MiB under a low memory limit.',
+  },
   log_level: {
     type: 'string',
     default: 'info',
@@ -338,6 +344,7 @@ export interface InstanceOptions {
     readonly intervalMs: number;
     readonly count: number;
     readonly logBytes: number;
+    readonly segmentBytes: number;
   };
   readonly logLevel: 'debug' | 'info' | 'warn' | 'error' | 'silent';
 }
@@ -440,6 +447,7 @@ export function buildInstanceOptions(
       intervalMs: 1000 * readAtLeast(read, 'checkpoint_interval', 0),
       count: readAtLeast(read, 'checkpoint_count', 1),
       logBytes: readAtLeast(read, 'checkpoint_wal_threshold', 1024 * 1024),
+      segmentBytes: readAtLeast(read, 'wal_segment_size', 4096),
     },
     logLevel: readOneOf('log_level', logLevelName(read.text('log_level')), [
       'debug',
