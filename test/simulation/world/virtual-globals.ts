@@ -143,7 +143,8 @@ const REPLACEMENTS: readonly Replacement[] = [
   during(globalThis.crypto, 'getRandomValues', fill),
 ];
 
-function assign(replacements: readonly Replacement[]): readonly Replacement[] {
+/** Returns the replacements that undo these. */
+export function assign(replacements: readonly Replacement[]): readonly Replacement[] {
   const previous = replacements.map(([target, name, value]): Replacement => {
     const old: unknown = Reflect.get(target, name);
     Reflect.set(target, name, value);

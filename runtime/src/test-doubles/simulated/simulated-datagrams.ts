@@ -27,6 +27,19 @@ export const CALM_DATAGRAMS: DatagramFaults = {
 /** The longest delay of a held-back datagram, as a multiple of `latencyMaxMs`. */
 const HELD_BACK = 50;
 
+/** Draws the delay of each copy of a datagram that arrives. */
+export function datagramDelays(random: SeededRandom, faults: DatagramFaults): readonly number[] {
+  const { latencyMinMs, latencyMaxMs } = faults;
+  const delays: number[] = [];
+  for (let copies = random.chance(faults.duplicate) ? 2 : 1; copies > 0; copies--) {
+    if (random.chance(faults.loss)) continue;
+    const latencyMs = latencyMinMs + random.fraction() * (latencyMaxMs - latencyMinMs);
+    const isHeldBack = random.chance(faults.heldBack);
+    delays.push(latencyMs + (isHeldBack ? random.fraction() * HELD_BACK * latencyMaxMs : 0));
+  }
+  return delays;
+}
+
 interface Bound {
   readonly name: string;
   readonly address: string;
@@ -89,18 +102,17 @@ export class SimulatedDatagramNetwork {
   }
 
   transmit(from: Pick<Bound, 'name' | 'address'>, to: string, bytes: Uint8Array): void {
-    const copies = this.#random.chance(this.faults.duplicate) ? 2 : 1;
-    for (let copy = 0; copy < copies; copy++) {
-      if (!this.#random.chance(this.faults.loss)) this.#carry(from, to, Uint8Array.from(bytes));
-    }
+    for (const delayMs of datagramDelays(this.#random, this.faults))
+      this.#carry(from, to, Uint8Array.from(bytes), delayMs);
   }
 
-  #carry(from: Pick<Bound, 'name' | 'address'>, to: string, bytes: Uint8Array): void {
-    const { latencyMinMs, latencyMaxMs, heldBack } = this.faults;
-    const latencyMs = latencyMinMs + this.#random.fraction() * (latencyMaxMs - latencyMinMs);
-    const isHeldBack = this.#random.chance(heldBack);
-    const extraMs = isHeldBack ? this.#random.fraction() * HELD_BACK * latencyMaxMs : 0;
-    this.#clock.sleep(latencyMs + extraMs).then(
+  #carry(
+    from: Pick<Bound, 'name' | 'address'>,
+    to: string,
+    bytes: Uint8Array,
+    delayMs: number,
+  ): void {
+    this.#clock.sleep(delayMs).then(
       () => {
         const bound = this.#bound.get(to);
         if (bound === undefined || this.#cuts.has(`${from.name}|${bound.name}`)) return;
