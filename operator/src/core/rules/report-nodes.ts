@@ -15,7 +15,7 @@ export function reportNodes(snapshot: ClusterSnapshot): readonly Verdict[] {
         .filter(({ spec, metadata }) => spec.nodeName === node && !responds(metadata.name))
         .map(({ metadata }) => metadata.name);
       if (silent.length === 0) return [];
-      const message = `Node ${node} is not ready${quote(condition.message)}, and there is no response from ${silent.toSorted().join(', ')}; see kubectl describe node ${node}.`;
+      const message = `Node ${node} is not ready${quote(condition.message)}, and there is no response from ${silent.toSorted().join(', ')}; see kubectl describe node ${node}. If the node is permanently lost, make sure that it is switched off, and run kubectl delete node ${node}.`;
       return [{ kind: 'complain', reason: 'NodeNotReady', message }];
     });
 }

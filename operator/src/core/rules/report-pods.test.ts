@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { Pod } from '../../api/kube-object.ts';
-import { removePod, settledWorld, silence } from '../../testing/snapshots.ts';
+import { editStatus, removePod, settledWorld, silence } from '../../testing/snapshots.ts';
 import { planCluster } from '../plan-cluster.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 
@@ -62,6 +62,27 @@ describe('the condition Degraded', () => {
     assert.match(degraded(pending(60)), /^PodUnschedulable: .*storage-1-1 .*3 Insufficient memory/);
   });
 
+  it('offers to replace a volume on a lost node only while another member leads', () => {
+    const condition = {
+      ...{ type: 'PodScheduled', status: 'False', reason: 'Unschedulable' },
+      message: '0/2 nodes are available: 2 node(s) had volume node affinity conflict.',
+      lastTransitionTime: ago(60),
+    };
+    const pending = withPod(silence(healthy, POD), { status: { conditions: [condition] } });
+    assert.ok(degraded(pending).includes(`kubectl delete -n data pvc/data-${POD} pod/${POD},`));
+    assert.doesNotMatch(degraded(silence(pending, `${SET}-0`)), /kubectl delete/);
+  });
+
+  it('shows a critical issue during an outage, however many other problems there are', () => {
+    const issues = [{ level: 'critical' as const, topic: 'failover', message: 'The way out.' }];
+    const podRejections = new Map(['a', 'b', 'c'].map((name) => [name, 'exceeded quota']));
+    const told = editStatus({ ...healthy, podRejections }, POD, (status) => ({
+      ...status,
+      issues,
+    }));
+    assert.match(degraded(silence(told, `${SET}-0`)), /^PodRejected: .*The way out\./);
+  });
+
   it('names a node that is not ready, unless its pods still respond', () => {
     const message = 'Kubelet stopped posting node status.';
     const unreadyNodes = new Map([['n2', { type: 'Ready', status: 'Unknown', message }]]);
@@ -70,7 +91,7 @@ describe('the condition Degraded', () => {
     assert.match(degraded(snapshot), /^Healthy/);
     assert.match(
       degraded(silence(snapshot, POD)),
-      /^NodeNotReady: Node n2 is not ready \(Kubelet stopped posting node status\), .* from employees-storage-1-1;/,
+      /^NodeNotReady: Node n2 is not ready \(Kubelet stopped posting node status\), .* from employees-storage-1-1;.* run kubectl delete -n data node n2\./,
     );
   });
 

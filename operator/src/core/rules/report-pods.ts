@@ -1,19 +1,25 @@
 /** Quotes Kubernetes on the pods that it has rejected, cannot schedule, or has killed for lack of memory. */
 import type { Pod } from '../../api/kube-object.ts';
+import { leaderAmong } from '../failover/in-sync.ts';
 import {
   describeOomKill,
   oomKilledContainer,
   quote,
   schedulingFailure,
 } from '../pods/pod-faults.ts';
+import { podSlotsOf } from '../pods/pod-slots.ts';
+import { pvcName } from '../resources/names.ts';
 import { planRollout } from '../rollout/plan-rollout.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
+import { memberSets } from '../spec/wanted-sets.ts';
 import type { Reason, Verdict } from '../verdict.ts';
 
 /** A new pod is often unschedulable for a moment, while its volume is being provisioned. */
 const SCHEDULING_MS = 30_000;
 /** An OOM kill is still reported for this long after the restart, because a pod looks healthy between two kills. */
 const OOM_KILL_SHOWN_MS = 5 * 60_000;
+/** Kubernetes versions have two wordings for a volume that ties its pod to another node. */
+const PINNED_VOLUME = /volume node affinity conflict|PersistentVolume's node affinity/;
 
 export function reportPods(snapshot: ClusterSnapshot): readonly Verdict[] {
   const { nowMs, podRejections = [] } = snapshot;
@@ -26,7 +32,7 @@ export function reportPods(snapshot: ClusterSnapshot): readonly Verdict[] {
     ...pods.flatMap((pod) => explainOomKill(pod, nowMs) ?? []),
     ...pods
       .filter(({ metadata }) => !restarting.has(metadata.name))
-      .flatMap((pod) => explainUnschedulable(pod, nowMs) ?? []),
+      .flatMap((pod) => explainUnschedulable(pod, snapshot) ?? []),
   ].map((reason) => ({ kind: 'complain', ...reason }));
 }
 
@@ -45,10 +51,22 @@ function explainOomKill(pod: Pod, nowMs: number): Reason | undefined {
   return { reason: 'OOMKilled', message };
 }
 
-function explainUnschedulable(pod: Pod, nowMs: number): Reason | undefined {
+function explainUnschedulable(pod: Pod, snapshot: ClusterSnapshot): Reason | undefined {
   const { reason, message: why, lastTransitionTime = '' } = schedulingFailure(pod) ?? {};
-  if (reason !== 'Unschedulable' || nowMs - Date.parse(lastTransitionTime) < SCHEDULING_MS)
+  if (reason !== 'Unschedulable' || snapshot.nowMs - Date.parse(lastTransitionTime) < SCHEDULING_MS)
     return undefined;
-  const message = `Pod ${pod.metadata.name} cannot be scheduled${quote(why)}.`;
+  const { name } = pod.metadata;
+  const advice =
+    PINNED_VOLUME.test(why ?? '') && hasOtherLeader(snapshot, name)
+      ? ` If the node of its volume is permanently lost, run kubectl delete pvc/${pvcName(name)} pod/${name}, and a new instance copies the rows from the leader.`
+      : '';
+  const message = `Pod ${name} cannot be scheduled${quote(why)}.${advice}`;
   return { reason: 'PodUnschedulable', message };
+}
+
+/** Without a leader, the pod's volume may have the only copy of acknowledged writes. */
+function hasOtherLeader(snapshot: ClusterSnapshot, pod: string): boolean {
+  return memberSets(snapshot)
+    .map((replicaSet) => podSlotsOf(snapshot, replicaSet))
+    .some((slots) => slots.some(({ name }) => name === pod) && leaderAmong(slots) !== undefined);
 }

@@ -188,7 +188,12 @@ function degraded(verdicts: readonly Verdict[], serving: Fact): Fact {
         : 'Nothing has failed, but the cluster is not ready. The condition Ready says why.';
     return { type: 'Degraded', status: 'False', reason: 'Healthy', message };
   }
-  const shown = complaints.slice(0, COMPLAINTS_SHOWN).map(({ message }) => message);
+  // During an outage, an instance's issue often has the way out, so other problems do not displace it.
+  const issues = complaints.filter(({ reason }) => reason === 'CriticalIssue');
+  const urgent = serving.status === 'True' ? [] : issues.slice(0, COMPLAINTS_SHOWN);
+  const shown = complaints
+    .filter((complaint, at) => at < COMPLAINTS_SHOWN || urgent.includes(complaint))
+    .map(({ message }) => message);
   const more = complaints.length - shown.length;
   const message = more > 0 ? `${shown.join(' ')} And ${more} more.` : shown.join(' ');
   return { type: 'Degraded', status: 'True', reason: first.reason, message };

@@ -1,6 +1,5 @@
 /** Reports an issue for each replica set in which the active coordinator has long been unable to appoint a leader. */
 
-import { nameAndUuidIn } from '../../config/core/topology/names.ts';
 import type { Issue } from '../../contract/instance-status.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import { explainVacancy } from '../core/explain-vacancy.ts';
@@ -26,7 +25,7 @@ export class Vacancies {
   }
 
   decided({ topology, set, decision }: RoundOutcome): void {
-    const why = explainVacancy(set, decision, nameAndUuidIn(topology));
+    const why = explainVacancy(set, decision, topology);
     if (why === undefined) {
       this.forget(set.uuid);
       return;

@@ -1,16 +1,28 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import type { Topology } from '../../contract/cluster-config.ts';
 import type { ReplicaSetSnapshot } from './appointments.ts';
 import { explainVacancy } from './explain-vacancy.ts';
 
+function explain(responding: string, alias: string): string {
+  const set = {
+    uuid: 'set',
+    members: ['a', 'b'].map((uuid) => ({ uuid, electable: true, disabled: false })),
+    appointment: { inSync: [{ uuid: 'a', incarnation: 1 }] },
+    round: { term: 2, reports: new Map([[responding, {}]]) },
+  } as unknown as ReplicaSetSnapshot;
+  const topology = { servers: { a: { alias } }, replicasets: { set: { alias: 's-1' } } };
+  const kept = { replicaSetUuid: 'set', kind: 'keep', reason: 'no-healthy-candidates' } as const;
+  return explainVacancy(set, kept, topology as unknown as Topology) ?? '';
+}
+
 describe('explainVacancy', () => {
   it('says what to do if all instances respond and may lead, but none is fit', () => {
-    const set = {
-      members: [{ uuid: 'a', electable: true, disabled: false }],
-      appointment: { inSync: [{ uuid: 'a', incarnation: 1 }] },
-      round: { term: 2, reports: new Map([['a', {}]]) },
-    } as unknown as ReplicaSetSnapshot;
-    const kept = { replicaSetUuid: 'set', kind: 'keep', reason: 'no-healthy-candidates' } as const;
-    assert.match(explainVacancy(set, kept, String) ?? '', /^Its instances respond, .*--force/);
+    assert.match(explain('a', 's-1-0'), /^Its instances respond, .*--force --replica-set s-1"/);
+  });
+
+  it('prints a forced promotion with all the arguments that it needs', () => {
+    assert.match(explain('b', 's-1-0'), /promote --force --replica-set s-1 --stopped s-1-0"/);
+    assert.match(explain('b', 'two words'), / --stopped a"/);
   });
 });

@@ -1,19 +1,16 @@
 /** Explains which instances a replica set without a leader is waiting for, and what to do about it. */
+import { nameAndUuidIn, nameIn } from '../../config/core/topology/names.ts';
+import type { Topology } from '../../contract/cluster-config.ts';
 import type { Decision, ReplicaSetSnapshot } from './appointments.ts';
-
-const FORCE =
-  '"tonearm failover promote --force", or POST /admin/promote with force, discards the rows that only they have';
-const NONE_IS_FIT =
-  'Its instances respond, but none is fit to lead: see their issues in "tonearm failover status". "tonearm failover promote --force" appoints one anyway, and may lose rows.';
 
 /**
  * Explains why the replica set has no leader. Returns undefined if it has one, is about to get one, or has only
- * disabled instances. `nameOf` maps a UUID to the name that the message shows.
+ * disabled instances.
  */
 export function explainVacancy(
   set: ReplicaSetSnapshot,
   { kind, reason }: Decision,
-  nameOf: (uuid: string) => string,
+  topology: Topology,
 ): string | undefined {
   if (kind !== 'keep' || set.members.every(({ disabled }) => disabled)) return undefined;
   if (reason !== 'waiting-for-all-members' && reason !== 'no-healthy-candidates') return undefined;
@@ -21,10 +18,11 @@ export function explainVacancy(
     set.appointment?.inSync.some((entry) => entry.uuid === uuid),
   );
   const needsAll = reason === 'waiting-for-all-members' || inSyncMembers.length === 0;
-  const silent = (needsAll ? set.members : inSyncMembers)
-    .filter(({ uuid }) => set.round?.reports.has(uuid) !== true)
-    .map(({ uuid }) => nameOf(uuid))
-    .join(', ');
+  const nameOf = nameAndUuidIn(topology);
+  const awaited = (needsAll ? set.members : inSyncMembers)
+    .map(({ uuid }) => uuid)
+    .filter((uuid) => set.round?.reports.has(uuid) !== true);
+  const silent = awaited.map(nameOf).join(', ');
   if (needsAll && silent !== '') {
     return `It is not known which instance has all acknowledged rows, so all its instances must respond, including disabled ones. The coordinator waits for ${silent}. Start them, or expel those that are permanently lost, which discards the rows that only they have.`;
   }
@@ -32,16 +30,24 @@ export function explainVacancy(
     .filter(({ electable, disabled }) => disabled || !electable)
     .map(({ uuid }) => nameOf(uuid))
     .join(', ');
-  return advise(silent, barred);
+  return advise(silent, barred, forceCommand(topology, set.uuid, awaited));
+}
+
+/** A name that is ambiguous, or that a shell would change, is replaced with its UUID. */
+function forceCommand(topology: Topology, set: string, stopped: readonly string[]): string {
+  const wordFor = (uuid: string): string => /^\w[\w.-]*$/.exec(nameIn(topology)(uuid))?.[0] ?? uuid;
+  const assertion = stopped.length === 0 ? '' : ` --stopped ${stopped.map(wordFor).join(',')}`;
+  return `"tonearm failover promote --force --replica-set ${wordFor(set)}${assertion}"`;
 }
 
 /**
  * Returns advice for the administrator. `silent` lists the in-sync instances that did not respond, and `barred` lists
  * the instances that are disabled or not electable. Both are comma-separated names, and may be empty.
  */
-function advise(silent: string, barred: string): string {
+function advise(silent: string, barred: string, force: string): string {
   const allow = `${barred} cannot be the leader: make an in-sync instance electable and enabled.`;
-  if (silent === '') return barred === '' ? NONE_IS_FIT : allow;
-  const start = `The coordinator waits for an instance that was in sync: ${silent}. Start one of them. If they are permanently lost, ${FORCE}.`;
+  const noneIsFit = `Its instances respond, but none is fit to lead: see their issues in "tonearm failover status". ${force} appoints one anyway, and may lose rows.`;
+  if (silent === '') return barred === '' ? noneIsFit : allow;
+  const start = `The coordinator waits for an instance that was in sync: ${silent}. Start one of them. If they are permanently lost, make sure that they are stopped, and run ${force}, which discards the rows that only they have.`;
   return barred === '' ? start : `${start} ${allow}`;
 }
