@@ -1,7 +1,7 @@
 /** Fuzz targets for the parsers of network input: MessagePack, the binary protocol and gossip. */
 import assert from 'node:assert/strict';
 import { keyringOf } from '../../runtime/src/foundation/keyring.ts';
-import { nodeGossipCipher } from '../../runtime/src/membership/adapters/node-gossip-cipher.ts';
+import { aesGossipCipher } from '../../runtime/src/membership/aes-gossip-cipher.ts';
 import {
   GOSSIP_STATUSES,
   type GossipEntry,
@@ -93,7 +93,7 @@ const URIS = ['self:1', 'a:1', 'b:1', 'stranger:1'];
  */
 export const gossip: Target = (random) => {
   const cluster = random.uuid();
-  const cipher = nodeGossipCipher(keyringOf('cookie'));
+  const cipher = aesGossipCipher(keyringOf('cookie'));
   const moment = { nowMs: 0, wallMs: 0, chance: () => random.fraction() };
   const { state: first } = stepGossip(
     startGossip({ uri: 'self:1', incarnation: 1, cluster, ...moment }),

@@ -13,7 +13,7 @@ import { connect } from '@tonearm/runtime/client';
 import { type StartedInstance, startInstance } from '@tonearm/runtime/testing';
 import { api } from '../../examples/employees/roles/api.ts';
 import { storage } from '../../examples/employees/roles/storage.ts';
-import { openTelemetry } from '../../runtime/src/metrics/adapters/libraries.ts';
+import { openTelemetry } from '../../runtime/src/metrics/libraries.ts';
 import { Tracing } from '../../runtime/src/metrics/tracing.ts';
 import { waitUntil } from '../support/wait-until.ts';
 

@@ -2,16 +2,17 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { ClusterConfig, Sections } from '../contract/cluster-config.ts';
 import { systemClock } from '../foundation/clock.ts';
-import { NodeAuthCrypto } from './adapters/node-auth-crypto.ts';
+import { nodePlatform } from '../instance/adapters/node-platform.ts';
 import { checkAuthBackend } from './auth-backend.ts';
 import { AuthService } from './auth-service.ts';
 import { AuthStore } from './auth-store.ts';
 import { Authenticator } from './authenticator.ts';
 import { configBackend } from './config-backend.ts';
 import { COOKIE_HOLDER } from './core/identity.ts';
+import { ScryptAuthCrypto } from './scrypt-auth-crypto.ts';
 
 const DAY_MS = 86_400_000;
-const crypto = new NodeAuthCrypto('cookie');
+const crypto = new ScryptAuthCrypto('cookie', nodePlatform);
 
 /** The `users_acl` section as stored in format 1. The password is "secret", and the token "tonearm_fixture". */
 const stored: Sections = {
@@ -45,7 +46,7 @@ function instanceWith(sections: Sections, cookie = 'cookie') {
   const clock = { ...systemClock, wallMs: () => time.nowMs };
   const active = { meta: { version: 1, checksum: '' }, sections } as ClusterConfig;
   const store = new AuthStore({ clock, config: { active, patch: () => assert.fail('committed') } });
-  const own = cookie === 'cookie' ? crypto : new NodeAuthCrypto(cookie);
+  const own = cookie === 'cookie' ? crypto : new ScryptAuthCrypto(cookie, nodePlatform);
   const parts = { store, clock, crypto: own, backend: configBackend(store, own) };
   return { time, parts, authenticator: new Authenticator(parts, cookie) };
 }

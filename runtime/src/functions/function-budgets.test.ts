@@ -57,7 +57,11 @@ async function start(
   const budgets = new FunctionBudgets({
     clock,
     logger: { ...silentLogger, warn: () => seen.warnings++ },
-    usage: { cpuMs: () => machine.cpuMs, residentBytes: () => machine.residentBytes },
+    usage: {
+      heapLimitBytes: 2 ** 32,
+      cpuMs: () => machine.cpuMs,
+      residentBytes: () => machine.residentBytes,
+    },
     ...options,
   });
   const work = mutation({

@@ -7,11 +7,7 @@ import { ClusterError } from '../foundation/errors.ts';
 import { type Budget, isStarved, MIB, showBytes, starved } from '../foundation/guards/budget.ts';
 import { type RunLimits, runGuarded, starvingAtMost } from '../foundation/guards/running-code.ts';
 import type { Logger } from '../foundation/logger.ts';
-import {
-  type ProcessUsage,
-  RUN_MEMORY_BYTES,
-  systemUsage,
-} from '../foundation/node/process-usage.ts';
+import type { ProcessUsage } from '../foundation/machine-facts.ts';
 import type { AnyFunction } from '../roles/api/define-function.ts';
 import { CallMeter, type Gauges, type MeteredRun } from './call-meter.ts';
 import { DEADLINE_SHARE, defaultTimeMs, RESULT_BYTES_MAX } from './core/default-limits.ts';
@@ -27,6 +23,7 @@ export interface FunctionBudgetsOptions {
   readonly stallMs?: () => number;
   /** Returns the name of an instance that was lost while it ran this call, if there is one. */
   readonly victimOf?: (fn: string, fingerprint: number) => string | undefined;
+  /** Without it, runs are not limited in CPU time or memory. */
   readonly usage?: ProcessUsage;
 }
 
@@ -43,6 +40,14 @@ const LOG_EVERY_MS = 60_000;
 /** Reading the CPU time takes a system call, so runs that start within this time share one reading. */
 const CPU_READING_MS = 10;
 
+/** The share of the heap that one run may take by default. V8 ends the process when its heap is full. */
+const RUN_HEAP_SHARE = 0.7;
+const UNMEASURED: ProcessUsage = {
+  heapLimitBytes: Infinity,
+  cpuMs: () => 0,
+  residentBytes: () => 0,
+};
+
 interface Finding {
   readonly message: string;
   readonly atMs: number;
@@ -54,6 +59,7 @@ export class FunctionBudgets implements Gauges {
   readonly memoryLimitBytes: number;
   readonly #options: FunctionBudgetsOptions;
   readonly #usage: ProcessUsage;
+  readonly #runMemoryBytes: number;
   readonly #findings = new Map<string, Finding>();
   readonly #starved = new StarvedCalls();
   #cpuMs = 0;
@@ -61,7 +67,8 @@ export class FunctionBudgets implements Gauges {
 
   constructor(options: FunctionBudgetsOptions) {
     this.#options = options;
-    this.#usage = options.usage ?? systemUsage;
+    this.#usage = options.usage ?? UNMEASURED;
+    this.#runMemoryBytes = Math.floor(RUN_HEAP_SHARE * this.#usage.heapLimitBytes);
     this.clock = options.clock;
     this.memoryLimitBytes = options.memoryLimitBytes ?? Number.POSITIVE_INFINITY;
   }
@@ -74,7 +81,7 @@ export class FunctionBudgets implements Gauges {
     return {
       timeMs: own.timeMs ?? shared.timeMs ?? this.#defaultMs(waitsMs),
       writtenBytes: own.writtenBytes ?? shared.writtenBytes ?? Number.POSITIVE_INFINITY,
-      memoryBytes: own.memoryBytes ?? shared.memoryBytes ?? RUN_MEMORY_BYTES,
+      memoryBytes: own.memoryBytes ?? shared.memoryBytes ?? this.#runMemoryBytes,
       resultBytes: Math.min(own.resultBytes ?? shared.resultBytes ?? resultMax, resultMax),
     };
   }
@@ -84,7 +91,7 @@ export class FunctionBudgets implements Gauges {
     const { timeMs = 0, memoryBytes = 0 } = this.#options.budget ?? NO_BUDGET;
     return {
       timeMs: Math.max(timeMs, this.#defaultMs(timeoutMs)),
-      memoryBytes: Math.max(memoryBytes, RUN_MEMORY_BYTES),
+      memoryBytes: Math.max(memoryBytes, this.#runMemoryBytes),
     };
   }
 

@@ -1,11 +1,9 @@
 /** Wires backups, WAL archiving and restore into an instance. */
 
-import path from 'node:path';
-import { NodeStores } from '../backup/adapters/node-stores.ts';
 import { BackupService } from '../backup/backup-service.ts';
 import type { Stores } from '../backup/object-store.ts';
 import { LostSetService } from '../backup/restore/lost-set-service.ts';
-import { RESTORE_FOLDER, RestoreService } from '../backup/restore/restore-service.ts';
+import { RestoreService } from '../backup/restore/restore-service.ts';
 import { SetCopier } from '../backup/set-copier.ts';
 import { SiteWatcher } from '../backup/site-watcher.ts';
 import { StandbyService } from '../backup/standby/standby-service.ts';
@@ -14,21 +12,21 @@ import type { ConfigService } from '../config/config-service.ts';
 import type { ClusterConfig } from '../contract/cluster-config.ts';
 import type { InstanceIdentity } from '../contract/identity.ts';
 import type { TaskRegistry } from '../foundation/async/task-registry.ts';
-import { type Clock, systemClock } from '../foundation/clock.ts';
+import type { Clock } from '../foundation/clock.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import type { Logger } from '../foundation/logger.ts';
-import { type Random, systemRandom } from '../foundation/random.ts';
+import type { Random } from '../foundation/random.ts';
 import type { Peers } from '../net/peers.ts';
 import type { StorageService } from '../replication/storage-service.ts';
-import { NodeDisk } from '../storage/adapters/node-disk.ts';
 import type { Disk } from '../storage/disk.ts';
 import type { InstanceOptions } from './options/core/instance-options.ts';
 import { RUNTIME_VERSION } from './runtime-version.ts';
 
 export interface BackupServicesOptions {
-  readonly settings: Pick<InstanceOptions, 'clusterName' | 'instanceName' | 'workdir'>;
-  /** The simulator passes its own adapters here. Default: the real ones. */
-  readonly ports?: { readonly clock: Clock; readonly random: Random; readonly stores: Stores };
+  readonly settings: Pick<InstanceOptions, 'clusterName' | 'instanceName'>;
+  /** The folder into which a restore downloads. */
+  readonly staging: Disk;
+  readonly ports: { readonly clock: Clock; readonly random: Random; readonly stores: Stores };
   readonly identity: InstanceIdentity;
   readonly disk: Disk;
   readonly logger: Logger;
@@ -51,7 +49,7 @@ export class BackupServices {
   readonly #common: ReturnType<typeof commonOptions>;
 
   constructor(options: BackupServicesOptions) {
-    const { settings, identity, activeConfig } = options;
+    const { identity, activeConfig } = options;
     this.#common = commonOptions(options);
     this.backups = new BackupService({
       ...this.#common,
@@ -61,7 +59,6 @@ export class BackupServices {
     this.restore = new RestoreService({
       ...this.#common,
       uuid: identity.uuid,
-      staging: new NodeDisk(path.join(settings.workdir, RESTORE_FOLDER)),
       hasConfig: () => activeConfig() !== undefined || options.isConfigLocked(),
     });
   }
@@ -94,10 +91,5 @@ function commonOptions(options: BackupServicesOptions) {
   };
   const { clusterUuid } = options.identity;
   const { clusterName } = options.settings;
-  const ports = options.ports ?? {
-    clock: systemClock,
-    random: systemRandom,
-    stores: new NodeStores((warning) => options.logger.warn({}, warning)),
-  };
-  return { ...options, ...ports, clusterName, clusterUuid, config };
+  return { ...options, ...options.ports, clusterName, clusterUuid, config };
 }

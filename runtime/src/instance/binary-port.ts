@@ -13,12 +13,11 @@ import type { FunctionRouter } from '../functions/function-router.ts';
 import { QUEUE_API } from '../jobs/tubes/core/tube-config.ts';
 import type { Watches } from '../live/watch.ts';
 import type { Tracing } from '../metrics/tracing.ts';
-import type { InstanceTls } from '../net/adapters/instance-tls.ts';
 import type { PeerConnectionPool } from '../net/connections/peer-connection-pool.ts';
 import type { InternalCalls } from '../net/internal-calls.ts';
+import type { Tls } from '../net/tls.ts';
 import type { FailureLog } from '../roles/failure-log.ts';
 import type { RoleHost } from '../roles/role-host.ts';
-import { IprotoListener } from '../server/adapters/iproto-listener.ts';
 import { callBoxSpace, parseBoxSpaceCall } from '../server/iproto/box-space-calls.ts';
 import { roleOf } from '../server/iproto/call-access.ts';
 import { behindFirstCrudCall } from '../server/iproto/first-crud-call.ts';
@@ -34,12 +33,14 @@ import type { WriteForwarder } from '../sharding/spaces/write-forwarder.ts';
 import type { StreamRouter } from '../streams/stream-router.ts';
 import type { JobServices } from './job-services.ts';
 import type { InstanceOptions } from './options/core/instance-options.ts';
+import type { Platform } from './platform.ts';
 import type { ReplicaSetServices } from './replica-set-services.ts';
 
 export interface BinaryPortOptions {
+  readonly platform: Platform;
   readonly settings: InstanceOptions;
   readonly keyring: Keyring;
-  readonly tls: InstanceTls | undefined;
+  readonly tls: Tls | undefined;
   readonly uuid: string;
   readonly replicaSet: ReplicaSetServices;
   readonly roles: RoleHost;
@@ -90,7 +91,7 @@ export function binaryPort(options: BinaryPortOptions): IprotoServer {
       databaseUsers: options.databaseUsers,
       failures: options.failedLogins,
     }),
-    listener: new IprotoListener({
+    listener: options.platform.network.listener({
       host: settings.httpHost,
       port,
       logger,

@@ -1,24 +1,25 @@
 /** Wires users, sessions and API tokens. */
 
-import type { Credentials } from '../auth/adapters/credentials.ts';
-import { NodeAuthCrypto } from '../auth/adapters/node-auth-crypto.ts';
 import { type AuthBackend, checkAuthBackend } from '../auth/auth-backend.ts';
 import { AuthService } from '../auth/auth-service.ts';
 import { AuthStore } from '../auth/auth-store.ts';
 import { Authenticator } from '../auth/authenticator.ts';
 import { configBackend } from '../auth/config-backend.ts';
+import type { Credentials } from '../auth/credentials.ts';
 import { DatabaseLogins } from '../auth/database-logins.ts';
 import { DatabaseUserService } from '../auth/database-user-service.ts';
 import type { FailedLogins } from '../auth/failed-logins.ts';
 import { LoginCodes } from '../auth/login-codes.ts';
+import { ScryptAuthCrypto } from '../auth/scrypt-auth-crypto.ts';
 import type { ConfigService } from '../config/config-service.ts';
 import type { Events } from '../events/events.ts';
-import { systemClock } from '../foundation/clock.ts';
 import type { Keyring } from '../foundation/keyring.ts';
 import { HttpAuth } from '../server/http/auth/http-auth.ts';
 import type { Auth } from '../server/http/auth/session-handlers.ts';
+import type { Platform } from './platform.ts';
 
 export interface AuthOptions {
+  readonly platform: Platform;
   readonly clusterCookie: Keyring;
   readonly credentials: Credentials;
   readonly config: ConfigService;
@@ -32,11 +33,11 @@ export interface AuthOptions {
 export function buildAuth(options: AuthOptions): Auth {
   const { clusterCookie, credentials, config, record } = options;
   if (options.backend !== undefined) checkAuthBackend(options.backend);
-  const store = new AuthStore({ config, clock: systemClock });
-  const crypto = new NodeAuthCrypto(clusterCookie);
+  const store = new AuthStore({ config, clock: options.platform.clock });
+  const crypto = new ScryptAuthCrypto(clusterCookie, options.platform);
   const backend = options.backend ?? configBackend(store, crypto);
-  const parts = { store, crypto, backend, clock: systemClock };
-  const databaseLogins = new DatabaseLogins(() => store.acl, systemClock);
+  const parts = { store, crypto, backend, clock: options.platform.clock };
+  const databaseLogins = new DatabaseLogins(() => store.acl, options.platform.clock);
   return {
     databaseLogins,
     databaseUsers: new DatabaseUserService(parts, options.allInstancesKnowDatabaseUsers),
@@ -46,7 +47,7 @@ export function buildAuth(options: AuthOptions): Auth {
       authenticator: new Authenticator(parts, clusterCookie),
       databaseUsers: databaseLogins,
       failures: options.failedLogins,
-      codes: new LoginCodes(crypto, systemClock),
+      codes: new LoginCodes(crypto, options.platform.clock),
       sessionSeconds: () => store.settings.cookie_max_age,
       record,
     }),

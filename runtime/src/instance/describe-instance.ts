@@ -20,7 +20,7 @@ import type { RebalancerView } from '../contract/sharding.ts';
 import type { FailoverService } from '../failover/failover-service.ts';
 import type { Keyring } from '../foundation/keyring.ts';
 import type { ClusterCapabilities } from '../membership/cluster-capabilities.ts';
-import type { InstanceTls } from '../net/adapters/instance-tls.ts';
+import type { Tls } from '../net/tls.ts';
 import type { StorageService } from '../replication/storage-service.ts';
 import type { RoleHost } from '../roles/role-host.ts';
 import type { BucketService } from '../sharding/buckets/bucket-service.ts';
@@ -57,7 +57,7 @@ export interface DescribedInstance {
   readonly moreIssues: readonly Issue[];
   readonly keyring: Keyring;
   readonly capacities: readonly Capacity[];
-  readonly tls: Pick<InstanceTls, 'describe' | 'issues'> | undefined;
+  readonly tls: Pick<Tls, 'describe' | 'issues'> | undefined;
   readonly rotation: Pick<CookieRotation, 'isUnderWay' | 'issues'>;
   readonly replicaSet: DescribedReplicaSet | undefined;
   readonly membership: {

@@ -10,12 +10,13 @@ import type { InstanceStatus } from '../contract/instance-status.ts';
 import type { Events } from '../events/events.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import type { Logger } from '../foundation/logger.ts';
-import { expandHome } from '../foundation/node/expand-home.ts';
 import type { RoleHost } from '../roles/role-host.ts';
-import { isFromOwner, listenForOwner, type OwnerSocket } from '../server/adapters/owner-socket.ts';
+import type { OwnerSocket } from '../server/listeners.ts';
 import { type InstanceOptions, optionDefinitions } from './options/core/instance-options.ts';
+import type { Platform } from './platform.ts';
 
 export interface InstanceConsoleOptions {
+  readonly platform: Platform;
   readonly settings: InstanceOptions;
   readonly logger: Logger;
   readonly roles: Pick<RoleHost, 'activeRoles'>;
@@ -31,7 +32,7 @@ export class InstanceConsole {
 
   /** Returns the console API for the caller of a request. Throws if that caller may not use the console. */
   readonly open = (request: FastifyRequest): Promise<ConsoleApi> => {
-    const isLocal = isFromOwner(request.raw);
+    const isLocal = this.#socket?.accepted(request.raw) === true;
     if (!isLocal) this.#admitRemote(callerOf(request));
     this.#service ??= this.#load();
     return this.#service.then((service) => service.as(callerOf(request), isLocal));
@@ -47,16 +48,16 @@ export class InstanceConsole {
    */
   identifyOwner(identify: Identify): Identify {
     return (request: FastifyRequest, reply) =>
-      isFromOwner(request.raw) ? COOKIE_HOLDER : identify(request, reply);
+      this.#socket?.accepted(request.raw) === true ? COOKIE_HOLDER : identify(request, reply);
   }
 
   /** Opens the console socket. A failure is only logged, because the instance can serve without it. */
   async listen(handler: RequestListener): Promise<void> {
-    const { settings, logger } = this.#options;
+    const { platform, settings, logger } = this.#options;
     if (settings.consoleSocket === '') return;
-    const file = path.resolve(settings.workdir, expandHome(settings.consoleSocket));
+    const file = path.resolve(settings.workdir, platform.files.expandHome(settings.consoleSocket));
     try {
-      this.#socket = await listenForOwner(file, handler);
+      this.#socket = await platform.listenForOwner(file, handler);
     } catch (error) {
       logger.warn({ error, file }, 'the console socket cannot be opened');
     }
@@ -83,7 +84,7 @@ export class InstanceConsole {
   async #load(): Promise<ConsoleService> {
     const [{ ConsoleService }, { JavaScriptSession }] = await Promise.all([
       import('../admin/console/console-service.ts'),
-      import('../admin/console/adapters/javascript-session.ts'),
+      import('../admin/console/javascript-session.ts'),
     ]);
     return new ConsoleService({
       ...this.#options,

@@ -8,11 +8,9 @@ import type { ClusterConfig, Topology } from '../contract/cluster-config.ts';
 import type { InstanceIdentity } from '../contract/identity.ts';
 import type { GossipView, InstanceStateName } from '../contract/instance-status.ts';
 import { within } from '../foundation/async/within.ts';
-import { systemClock } from '../foundation/clock.ts';
 import type { Keyring } from '../foundation/keyring.ts';
 import type { Logger } from '../foundation/logger.ts';
-import { systemRandom } from '../foundation/random.ts';
-import { nodeGossipCipher } from '../membership/adapters/node-gossip-cipher.ts';
+import { aesGossipCipher } from '../membership/aes-gossip-cipher.ts';
 import { ClusterCapabilities } from '../membership/cluster-capabilities.ts';
 import { downMembers } from '../membership/core/down-members.ts';
 import { gossipTimesOf } from '../membership/core/gossip-times.ts';
@@ -21,14 +19,15 @@ import { MembershipService } from '../membership/membership-service.ts';
 import { OldPeers } from '../membership/old-peers.ts';
 import { instanceMethods } from '../membership/peer-methods.ts';
 import { SealedDatagrams } from '../membership/sealed-datagrams.ts';
-import type { PodAddresses } from '../net/adapters/pod-addresses.ts';
-import { UdpDatagrams } from '../net/adapters/udp-datagrams.ts';
-import type { Datagrams } from '../net/datagrams.ts';
+import type { DatagramSocket, Datagrams } from '../net/datagrams.ts';
 import { callPeer, serve } from '../net/peer-method.ts';
 import type { InternalHandler, Peers } from '../net/peers.ts';
+import type { PodAddresses } from '../net/pod-addresses.ts';
 import type { InstanceOptions } from './options/core/instance-options.ts';
+import type { Platform } from './platform.ts';
 
 export interface InstanceMembershipOptions {
+  readonly platform: Platform;
   readonly settings: InstanceOptions;
   readonly identity: InstanceIdentity;
   readonly keyring: Keyring;
@@ -51,7 +50,8 @@ export class InstanceMembership {
   readonly capabilities: ClusterCapabilities;
   /** Receives the stall notices, which arrive on the gossip socket. */
   onStallNotice: ((datagram: Uint8Array) => void) | undefined;
-  readonly #datagrams: UdpDatagrams;
+  readonly #datagrams: DatagramSocket;
+  readonly #platform: Platform;
   readonly #uri: string;
   readonly #oldPeers: OldPeers;
   #peers: Peers | undefined;
@@ -62,31 +62,36 @@ export class InstanceMembership {
   static async open(options: InstanceMembershipOptions): Promise<InstanceMembership> {
     const { httpHost, uri } = options.settings;
     const port = Number(uri.slice(uri.lastIndexOf(':') + 1));
-    const datagrams = await UdpDatagrams.bind({ host: httpHost, port, pods: options.pods });
+    const datagrams = await options.platform.network.bindDatagrams({
+      host: httpHost,
+      port,
+      pods: options.pods,
+    });
     return new InstanceMembership(options, datagrams);
   }
 
-  private constructor(options: InstanceMembershipOptions, datagrams: UdpDatagrams) {
+  private constructor(options: InstanceMembershipOptions, datagrams: DatagramSocket) {
     const { settings, identity, keyring, logger } = options;
+    this.#platform = options.platform;
     this.#uri = settings.uri;
     this.#datagrams = datagrams;
     this.#oldPeers = new OldPeers({
       ask: async (httpUri) =>
         this.#peers &&
         callPeer(this.#peers, httpUri, instanceMethods.isSealed, {}, { timeoutMs: ASK_MS }),
-      clock: systemClock,
+      clock: this.#platform.clock,
       logger,
     });
     this.service = new MembershipService({
       datagrams: new SealedDatagrams({
         datagrams: this.#gossipDatagrams(),
-        cipher: nodeGossipCipher(keyring),
+        cipher: aesGossipCipher(keyring),
         oldPeers: this.#oldPeers,
-        random: systemRandom,
+        random: this.#platform.random,
         logger,
       }),
-      clock: systemClock,
-      random: systemRandom,
+      clock: this.#platform.clock,
+      random: this.#platform.random,
       logger,
       uri: settings.uri,
       incarnation: identity.incarnation,
@@ -111,7 +116,7 @@ export class InstanceMembership {
     };
   }
 
-  addressOf(uri: string): ReturnType<UdpDatagrams['addressOf']> {
+  addressOf(uri: string): ReturnType<DatagramSocket['addressOf']> {
     return this.#datagrams.addressOf(uri);
   }
 
@@ -144,7 +149,7 @@ export class InstanceMembership {
   }
 
   down(topology: Topology): ReadonlyMap<string, number> {
-    return downMembers(this.service.heard(), topology, systemClock.wallMs());
+    return downMembers(this.service.heard(), topology, this.#platform.clock.wallMs());
   }
 
   /** Returns the UUIDs of the instances that advertise this state, and are not known to be down. */
@@ -161,7 +166,7 @@ export class InstanceMembership {
   }
 
   leave(): Promise<unknown> {
-    return within(systemClock, LEAVE_MS, this.service.leave());
+    return within(this.#platform.clock, LEAVE_MS, this.service.leave());
   }
 
   close(): Promise<void> {

@@ -16,10 +16,11 @@ import { ConfigAdmin } from '../admin/config/config-admin.ts';
 import { reviewChange } from '../admin/config/config-guard.ts';
 import { Operations } from '../admin/operations/operations.ts';
 import { adminMethods } from '../admin/peer-methods.ts';
-import { Credentials, cookieHash, cookieHeader } from '../auth/adapters/credentials.ts';
 import type { AuthBackend } from '../auth/auth-backend.ts';
 import { CookieRotation } from '../auth/cookie-rotation.ts';
+import { Credentials, cookieHash, cookieHeader } from '../auth/credentials.ts';
 import { FailedLogins } from '../auth/failed-logins.ts';
+import { RESTORE_FOLDER } from '../backup/restore/restore-service.ts';
 import { VSHARD_STORAGE } from '../built-in-roles/built-in-roles.ts';
 import { ConfigService } from '../config/config-service.ts';
 import {
@@ -39,39 +40,33 @@ import { watchMembers, watchState } from '../events/failure-watch.ts';
 import { watchRebalancer } from '../events/rebalancer-watch.ts';
 import { RunRecord } from '../events/run-record.ts';
 import { collectDeployments, evolutionMethods } from '../evolution/deployments.ts';
-import { ThreadRenewals } from '../failover/lease/adapters/thread-renewals.ts';
 import { TaskRegistry } from '../foundation/async/task-registry.ts';
 import { within } from '../foundation/async/within.ts';
-import { type Clock, systemClock } from '../foundation/clock.ts';
+import type { Clock } from '../foundation/clock.ts';
 import type { ClusterKeyring } from '../foundation/keyring.ts';
 import type { Logger } from '../foundation/logger.ts';
-import { readBootId } from '../foundation/node/machine.ts';
-import { systemRandom } from '../foundation/random.ts';
 import { compactCalls } from '../functions/core/compact-calls.ts';
 import { stallLimitMs } from '../functions/core/default-limits.ts';
 import { FunctionBudgets } from '../functions/function-budgets.ts';
 import { HeldLeadership } from '../launcher/held-leadership.ts';
-import { connectToLauncher } from '../launcher/parent.ts';
 import { instanceMethods } from '../membership/peer-methods.ts';
 import { describeStall } from '../membership/stall-notices.ts';
 import { metricsRoutes } from '../metrics/metrics-routes.ts';
 import { MetricsService } from '../metrics/metrics-service.ts';
 import { Tracing } from '../metrics/tracing.ts';
-import { HttpPeers } from '../net/adapters/http-peers.ts';
-import type { InstanceTls } from '../net/adapters/instance-tls.ts';
-import { TcpDialer } from '../net/adapters/tcp-dialer.ts';
 import { BinaryPeers } from '../net/connections/binary-peers.ts';
 import { InstanceConnections } from '../net/connections/instance-connections.ts';
+import type { HttpPeerClient } from '../net/http-peer-client.ts';
 import { InternalCalls } from '../net/internal-calls.ts';
 import { serve } from '../net/peer-method.ts';
 import { type InternalHandlers, mergeHandlers } from '../net/peers.ts';
+import type { Tls } from '../net/tls.ts';
 import type { Migration } from '../roles/api/define-migration.ts';
 import type { AnyRole } from '../roles/api/define-role.ts';
 import { rpcMethods } from '../roles/peer-methods.ts';
 import type { RoleHost } from '../roles/role-host.ts';
 import { orderMigrations } from '../schema/migrations/core/order-migrations.ts';
 import { migrationsOverview } from '../schema/migrations/migrations-overview.ts';
-import { HttpListener } from '../server/adapters/http-listener.ts';
 import { type Auth, cartridgeSessionRoutes } from '../server/http/auth/session-handlers.ts';
 import { buildHttpApp } from '../server/http/http-app.ts';
 import { internalRoutes } from '../server/http/internal-routes.ts';
@@ -80,12 +75,10 @@ import { operationRoutes } from '../server/http/operations/operation-routes.ts';
 import { type RoleRoutes, sameRoutes } from '../server/http/role-routes.ts';
 import type { WebUiPage } from '../server/http/web-ui/application-pages.ts';
 import type { IprotoServer } from '../server/iproto/iproto-server.ts';
+import type { HttpPort } from '../server/listeners.ts';
 import { spaceMethods } from '../sharding/peer-methods.ts';
-import { createStateProvider } from '../state-provider/adapters/create-state-provider.ts';
 import type { StateProvider } from '../state-provider/state-provider.ts';
-import type { DirectoryLock } from '../storage/adapters/directory-lock.ts';
-import { LmdbRowDatabase } from '../storage/adapters/lmdb-row-database.ts';
-import type { NodeDisk } from '../storage/adapters/node-disk.ts';
+import type { DataDirectory } from '../storage/data-directory.ts';
 import { DiskWatch } from '../storage/disk-watch.ts';
 import { archiveData } from './archive-data.ts';
 import { BackupServices } from './backup-services.ts';
@@ -100,19 +93,20 @@ import type { InstanceMembership } from './instance-membership.ts';
 import type { JobServices } from './job-services.ts';
 import { measureCapacity } from './measure-capacity.ts';
 import { type OpenedInstance, openInstance } from './open-instance.ts';
-import { readCookieFile } from './options/cookie-file.ts';
+import { readCookies } from './options/cookie-file.ts';
 import type { InstanceOptions } from './options/core/instance-options.ts';
 import type { OptionValue } from './options/core/parse-options.ts';
+import type { Platform } from './platform.ts';
 import { type ApplicationSource, RoleReload } from './reload/role-reload.ts';
 import { ReplicaSetServices } from './replica-set-services.ts';
 import { reportInstance, withoutMembership } from './report-instance.ts';
 import { RoleServices } from './role-services.ts';
 import { RUNTIME_VERSION } from './runtime-version.ts';
-import { InstanceStalls } from './watchdog/adapters/instance-stalls.ts';
-import { startWatchdog, takeLastStall } from './watchdog/adapters/watchdog.ts';
+import { InstanceStalls } from './watchdog/instance-stalls.ts';
 import { WebUiServices } from './web-ui-services.ts';
 
 export interface InstanceStartOptions {
+  readonly platform: Platform;
   readonly settings: InstanceOptions;
   /** The application's own options, which roles read from `context.instance.options`. */
   readonly application?: ReadonlyMap<string, OptionValue>;
@@ -154,27 +148,28 @@ const LAST_WRITE_MS = 100;
 
 export class Instance {
   readonly #options: InstanceStartOptions;
+  readonly #platform: Platform;
   readonly #settings: InstanceOptions;
   readonly #migrations: readonly Migration[];
   readonly #logger: Logger;
-  readonly #identity: InstanceIdentity;
+  readonly identity: InstanceIdentity;
   readonly #keyring: ClusterKeyring;
   readonly #rotation: CookieRotation;
-  readonly #tls: InstanceTls | undefined;
+  readonly #tls: Tls | undefined;
   readonly #credentials: Credentials;
   readonly #auth: Auth;
   readonly #failedLogins: FailedLogins;
-  readonly #peers: HttpPeers;
+  readonly #peers: HttpPeerClient;
   readonly #peerConnections: InstanceConnections;
   readonly #internalCalls: InternalCalls;
-  readonly #disk: NodeDisk;
+  readonly #disk: DataDirectory['disk'];
   readonly #diskWatch: DiskWatch;
-  readonly #lock: DirectoryLock;
+  readonly #directory: DataDirectory;
   readonly #membership: InstanceMembership;
   readonly #held: HeldLeadership;
-  readonly #listener: HttpListener;
+  readonly #listener: HttpPort;
   readonly #tasks: TaskRegistry;
-  readonly #config: ConfigService;
+  readonly config: ConfigService;
   readonly #configAdmin: ConfigAdmin;
   readonly #events: EventService;
   readonly #run: RunRecord;
@@ -197,15 +192,15 @@ export class Instance {
   #routes: readonly RoleRoutes[] | undefined;
   #functionRoutes: FastifyPluginAsync | undefined;
   readonly #openProvider = (config: StateProviderConfig): StateProvider =>
-    createStateProvider(config, this.#settings.tls?.dir);
+    this.#platform.openStateProvider(config, this.#settings.tls?.dir);
   readonly #name = (): string => {
-    const own = topologyOf(this.#config.active).servers[this.#identity.uuid];
+    const own = topologyOf(this.config.active).servers[this.identity.uuid];
     return typeof own === 'object' ? own.alias : this.#settings.instanceName;
   };
 
   /** Resolves when the instance responds on its HTTP port, whatever its state is. */
   static async start(options: InstanceStartOptions): Promise<Instance> {
-    const opened = await openInstance(options.settings, options.logger);
+    const opened = await openInstance(options.platform, options.settings, options.logger);
     const instance = new Instance(options, opened);
     await instance.#open();
     return instance;
@@ -213,46 +208,53 @@ export class Instance {
 
   private constructor(options: InstanceStartOptions, opened: OpenedInstance) {
     this.#options = options;
+    this.#platform = options.platform;
     this.#settings = options.settings;
     this.#migrations = orderMigrations(options.migrations ?? []);
-    this.#lock = opened.lock;
+    this.#directory = opened.directory;
     this.#disk = opened.disk;
     this.#diskWatch = new DiskWatch({
       disk: opened.disk,
-      clock: systemClock,
+      clock: this.#platform.clock,
       logger: opened.logger,
       isLeader: () => this.#replicaSet?.failover.current().kind === 'leader',
     });
-    this.#identity = opened.identity;
+    this.identity = opened.identity;
     this.#keyring = opened.keyring;
     this.#tls = opened.tls;
     // The logger looks up the config service on each use, because lines may be logged before that service is created
     // below.
-    const config = (): ConfigService | undefined => this.#config;
+    const config = (): ConfigService | undefined => this.config;
     this.#logger = namingLogger(opened.logger, () => topologyOf(config()?.active));
     this.#membership = opened.membership;
-    this.#listener = new HttpListener(this.#logger, this.#tls);
+    this.#listener = this.#platform.network.httpPort(this.#logger, this.#tls);
     this.#tasks = new TaskRegistry(this.#logger, (_name, error) => this.#fatal(error));
     this.#credentials = new Credentials({
+      clock: this.#platform.clock,
+      files: this.#platform.files,
       cookie: this.#keyring,
       operatorKeysFile: this.#settings.operatorKeysFile,
       cluster: {
-        uuid: this.#identity.clusterUuid,
+        uuid: this.identity.clusterUuid,
         name: this.#settings.clusterName,
         uri: this.#settings.uri,
       },
     });
     const tls = () => this.#tls?.dialOptions;
     const { pods } = opened;
-    this.#peers = new HttpPeers({ authorization: () => this.#credentials.ownHeader, tls, pods });
+    this.#peers = this.#platform.network.httpPeers({
+      authorization: () => this.#credentials.ownHeader,
+      tls,
+      pods,
+    });
     this.#membership.askWith(this.#peers);
     this.#rotation = this.#buildRotation();
     this.#peerConnections = new InstanceConnections({
-      dialer: new TcpDialer(tls, pods),
-      clock: systemClock,
+      dialer: this.#platform.network.dialer(tls, pods),
+      clock: this.#platform.clock,
       http: this.#peers,
       cookie: this.#keyring,
-      topology: () => topologyOf(this.#config.active),
+      topology: () => topologyOf(this.config.active),
     });
     const keepsEncodings = (): boolean => this.#membership.capabilities.has('exact-values');
     this.#internalCalls = new InternalCalls({
@@ -261,12 +263,12 @@ export class Instance {
       handlers: () => this.#handlers(),
       logger: this.#logger,
     });
-    const launcher = connectToLauncher();
-    launcher?.onGone(() => process.exit(1));
+    const launcher = this.#platform.connectToLauncher();
+    launcher?.onGone(() => options.onEnd(1));
     this.#held = new HeldLeadership({
       launcher,
-      identity: this.#identity,
-      provider: () => stateProviderOf(this.#config.active),
+      identity: this.identity,
+      provider: () => stateProviderOf(this.config.active),
       tlsDir: this.#settings.tls?.dir,
     });
     this.#metrics = this.#buildMetrics();
@@ -276,32 +278,35 @@ export class Instance {
           mayPropagate: () => this.#membership.capabilities.has('tolerant-readers'),
         })
       : undefined;
-    const lastStall = takeLastStall(this.#settings.workdir);
+    const lastStall = this.#platform.threads.takeLastStall(this.#settings.workdir);
     this.#stalls = new InstanceStalls({
-      uuid: this.#identity.uuid,
+      platform: this.#platform,
+      uuid: this.identity.uuid,
       keyring: this.#keyring,
       membership: this.#membership,
-      topology: () => topologyOf(this.#config.active),
+      topology: () => topologyOf(this.config.active),
       leaderOf: (of) => this.#replicaSet?.failover.leaderOf(of)?.uuid,
       last: lastStall,
     });
     this.#budgets = new FunctionBudgets({
+      usage: this.#platform.machine,
       victimOf: (fn, fingerprint) => this.#stalls.victimOf(fn, fingerprint),
-      clock: systemClock,
+      clock: this.#platform.clock,
       logger: this.#logger,
       budget: this.#settings.functionBudget,
       memoryLimitBytes: this.#settings.memoryLimitBytes,
       stallMs: () => this.#stallMs(),
     });
     this.#services = new RoleServices({
+      platform: this.#platform,
       budgets: this.#budgets,
-      uuid: this.#identity.uuid,
+      uuid: this.identity.uuid,
       name: this.#settings.instanceName,
       options: options.application ?? new Map(),
       roles: options.roles,
       receipts: this.#settings.receipts,
       watchLimits: this.#settings.watchLimits,
-      applicationClock: options.applicationClock ?? systemClock,
+      applicationClock: options.applicationClock ?? this.#platform.clock,
       releasesReceipts: () => this.#membership.capabilities.has('receipt-release'),
       checksFunctionVersions: () => this.#membership.capabilities.has('function-versions'),
       supportsJobs: () => this.#membership.capabilities.has('jobs-and-streams'),
@@ -319,13 +324,13 @@ export class Instance {
       links: this.#peerConnections.calls,
       metrics: this.#metrics,
       tracing: this.#tracing,
-      config: () => this.#config,
+      config: () => this.config,
       operations: () => this.#operations,
       replicaSet: () => this.#replicaSet,
     });
     this.#roles = this.#services.host;
     this.#events = this.#buildEvents();
-    const { incarnation } = this.#identity;
+    const { incarnation } = this.identity;
     this.#run = new RunRecord({
       ...opened,
       lastRunning: lastStall && describeStall(lastStall),
@@ -334,7 +339,8 @@ export class Instance {
       events: this.#events,
     });
     this.#webUi = new WebUiServices({
-      uuid: this.#identity.uuid,
+      platform: this.#platform,
+      uuid: this.identity.uuid,
       settings: this.#settings,
       pages: options.webUiPages,
       peers: this.#peers,
@@ -343,22 +349,27 @@ export class Instance {
     });
     this.#lifecycle = this.#buildLifecycle();
     this.#reload = new RoleReload(options, this.#roles, this.#lifecycle);
-    this.#config = this.#buildConfig();
+    this.config = this.#buildConfig();
     this.#configAdmin = new ConfigAdmin({
-      uuid: this.#identity.uuid,
-      config: this.#config,
+      uuid: this.identity.uuid,
+      config: this.config,
       roles: this.#roles,
       peers: this.#peers,
-      clock: systemClock,
+      clock: this.#platform.clock,
       error: () => this.#lifecycle.state.error,
     });
     this.#backups = this.#buildBackups();
     const record: EventService['record'] = (event) => this.#events.record(event);
-    this.#failedLogins = new FailedLogins({ clock: systemClock, logger: this.#logger, record });
+    this.#failedLogins = new FailedLogins({
+      clock: this.#platform.clock,
+      logger: this.#logger,
+      record,
+    });
     this.#auth = buildAuth({
+      platform: this.#platform,
       clusterCookie: this.#keyring,
       credentials: this.#credentials,
-      config: this.#config,
+      config: this.config,
       backend: options.authBackend,
       allInstancesKnowUsers: () => this.#membership.capabilities.has('users'),
       allInstancesKnowDatabaseUsers: () => this.#membership.capabilities.has('database-users'),
@@ -367,13 +378,18 @@ export class Instance {
     });
     this.#operations = this.#buildOperations(opened);
     this.#console = new InstanceConsole({
+      platform: this.#platform,
       settings: this.#settings,
       logger: this.#logger,
       roles: this.#roles,
       events: this.#events,
       operations: this.#operations,
-      status: () => this.#status(),
+      status: () => this.status(),
     });
+  }
+
+  get replicaSet(): ReplicaSetServices | undefined {
+    return this.#replicaSet;
   }
 
   get work(): JobServices {
@@ -404,17 +420,17 @@ export class Instance {
     this.work.close();
     await Promise.all([this.#binaryPort?.close(GRACE_MS), this.#listener.close(GRACE_MS)]);
     // The wait for background tasks is limited. One of them may be waiting for a role's hook that never returns.
-    await within(systemClock, GRACE_MS, this.#tasks.close());
+    await within(this.#platform.clock, GRACE_MS, this.#tasks.close());
     await this.#replicaSet?.close();
     await this.#membership.close();
-    await this.#config.close();
+    await this.config.close();
     this.#peerConnections.close();
     this.#metrics.close();
     await this.#peers.close();
     await this.#events.close();
     await this.#run.stopped();
     await last?.();
-    await this.#lock.release();
+    await this.#directory.release();
   }
 
   async #open(): Promise<void> {
@@ -432,8 +448,8 @@ export class Instance {
     await this.#events.open();
     let fault: string | undefined;
     try {
-      await this.#config.open();
-      this.#membership.configure(this.#config.active);
+      await this.config.open();
+      this.#membership.configure(this.config.active);
     } catch (error) {
       fault = error instanceof Error ? error.message : String(error);
     }
@@ -441,7 +457,7 @@ export class Instance {
     await this.#listener.listen(this.#settings.httpHost, this.#settings.httpPort);
     await this.#console.listen(this.#listener.handler);
     const { httpUri, workdir } = this.#settings;
-    const { incarnation } = this.#identity;
+    const { incarnation } = this.identity;
     this.#logger.info(
       { version: RUNTIME_VERSION, httpUri, workdir, incarnation },
       'the instance answers',
@@ -453,8 +469,8 @@ export class Instance {
   /** Starts the watchdog thread. It takes over SIGINT, so only an instance that owns its process may have one. */
   startWatchdog(): void {
     const { workdir, memoryLimitBytes, logLevel, instanceName } = this.#settings;
-    const logFields = { instance: instanceName, uuid: this.#identity.uuid };
-    startWatchdog({
+    const logFields = { instance: instanceName, uuid: this.identity.uuid };
+    this.#platform.threads.startWatchdog({
       workdir,
       memoryLimitBytes,
       logger: this.#logger,
@@ -468,43 +484,44 @@ export class Instance {
   }
 
   #stallMs(): number {
-    return stallLimitMs(topologyOf(this.#config.active), this.#identity.uuid);
+    return stallLimitMs(topologyOf(this.config.active), this.identity.uuid);
   }
 
   async #watchFailures(): Promise<void> {
     const { service } = this.#membership;
-    const changed = watchMembers(this.#events, this.#identity.uuid);
-    service.onChange(() => changed(topologyOf(this.#config.active), service.entries()));
+    const changed = watchMembers(this.#events, this.identity.uuid);
+    service.onChange(() => changed(topologyOf(this.config.active), service.entries()));
     await this.#run.started();
   }
 
   #buildRotation(): CookieRotation {
     return new CookieRotation({
       keyring: this.#keyring,
-      read: () => readCookieFile(this.#settings.clusterCookieFile),
+      read: () => readCookies(this.#platform.files, this.#settings.clusterCookieFile),
       peersWith: (cookie) => this.#peers.as(cookieHeader(cookie)),
       addresses: () => this.#peerAddresses(),
       digest: cookieHash,
-      clock: systemClock,
+      clock: this.#platform.clock,
       logger: this.#logger,
     });
   }
 
   #peerAddresses(): readonly string[] {
-    const all = enabledParticipants(topologyOf(this.#config.active));
-    return all.filter(({ uuid }) => uuid !== this.#identity.uuid).map(({ httpUri }) => httpUri);
+    const all = enabledParticipants(topologyOf(this.config.active));
+    return all.filter(({ uuid }) => uuid !== this.identity.uuid).map(({ httpUri }) => httpUri);
   }
 
   #buildMetrics(): MetricsService {
     return new MetricsService({
+      machine: this.#platform.machine,
       name: this.#settings.instanceName,
-      clock: systemClock,
+      clock: this.#platform.clock,
       logger: this.#logger,
       roles: this.#options.roles,
       disk: this.#disk,
-      status: () => this.#status(),
-      isReady: () => this.#readiness().isReady,
-      topology: () => topologyOf(this.#config.active),
+      status: () => this.status(),
+      isReady: () => this.readiness().isReady,
+      topology: () => topologyOf(this.config.active),
       replicaSet: () => this.#replicaSet,
       binaryPort: () => this.#binaryPort,
       crud: () => this.#services.crud.stats.published(),
@@ -517,16 +534,22 @@ export class Instance {
 
   #buildBackups(): BackupServices {
     return new BackupServices({
+      ports: {
+        clock: this.#platform.clock,
+        random: this.#platform.random,
+        stores: this.#platform.openStores((warning) => this.#logger.warn({}, warning)),
+      },
+      staging: this.#directory.folder(RESTORE_FOLDER),
       settings: this.#settings,
-      identity: this.#identity,
+      identity: this.identity,
       disk: this.#disk,
       logger: this.#logger,
       tasks: this.#tasks,
       peers: this.#peers,
-      activeConfig: () => this.#config.active,
-      configHistory: () => this.#config.history(),
-      patchConfig: (patch, options) => this.#config.patch(patch, options),
-      isConfigLocked: () => this.#config.lock !== undefined,
+      activeConfig: () => this.config.active,
+      configHistory: () => this.config.history(),
+      patchConfig: (patch, options) => this.config.patch(patch, options),
+      isConfigLocked: () => this.config.lock !== undefined,
       leaderOf: (uuid) => this.#replicaSet?.failover.leaderOf(uuid)?.uuid,
       storesBuckets: (roles) => this.#roles.enabled(roles).includes(VSHARD_STORAGE),
       hasMutationJobs: () =>
@@ -538,14 +561,14 @@ export class Instance {
   }
 
   #buildLifecycle(): InstanceLifecycle {
-    const recordState = watchState(this.#events, systemClock, this.#name);
+    const recordState = watchState(this.#events, this.#platform.clock, this.#name);
     return new InstanceLifecycle({
-      uuid: this.#identity.uuid,
-      clock: systemClock,
+      uuid: this.identity.uuid,
+      clock: this.#platform.clock,
       logger: this.#logger,
       tasks: this.#tasks,
       roles: this.#roles,
-      activeConfig: () => this.#config.active,
+      activeConfig: () => this.config.active,
       onState: (state, error) => {
         this.#membership.stateChanged(state);
         recordState(state, error);
@@ -563,8 +586,8 @@ export class Instance {
       name: this.#name,
       disk: this.#disk,
       peers: this.#peers,
-      clock: systemClock,
-      random: systemRandom,
+      clock: this.#platform.clock,
+      random: this.#platform.random,
       logger: this.#logger,
       tasks: this.#tasks,
       addresses: () =>
@@ -573,14 +596,14 @@ export class Instance {
   }
 
   #buildConfig(): ConfigService {
-    const { uuid, clusterUuid } = this.#identity;
+    const { uuid, clusterUuid } = this.identity;
     return new ConfigService({
       uuid,
       clusterUuid,
       disk: this.#disk,
       peers: this.#peers,
-      clock: systemClock,
-      random: systemRandom,
+      clock: this.#platform.clock,
+      random: this.#platform.random,
       logger: this.#logger,
       tasks: this.#tasks,
       hooks: {
@@ -601,10 +624,10 @@ export class Instance {
           reviewChange(change, {
             isManaged: this.#settings.operatorKeysFile !== '',
             peers: this.#peers,
-            status: () => this.#status(),
+            status: () => this.status(),
             storesBuckets: (roles) => this.#roles.enabled(roles).includes(VSHARD_STORAGE),
           }),
-        downInstances: () => this.#membership.down(topologyOf(this.#config.active)),
+        downInstances: () => this.#membership.down(topologyOf(this.config.active)),
         knownRoles: () => this.#roles.knownRoles,
         storesBuckets: (roles) => this.#roles.enabled(roles).includes(VSHARD_STORAGE),
       },
@@ -615,7 +638,7 @@ export class Instance {
     next: ClusterConfig,
     previous: ClusterConfig | undefined,
   ): ReturnType<RoleHost['validate']> {
-    const asked = rolesAskedOf(topologyOf(next), this.#identity.uuid);
+    const asked = rolesAskedOf(topologyOf(next), this.identity.uuid);
     const refusal =
       validateSections(builtInSections(this.#metrics.roles.length > 0), next, previous) ??
       (previous === undefined ? await this.#backups.restore.validate(next.sections) : undefined);
@@ -634,10 +657,10 @@ export class Instance {
       lacksReferenceSpaces: () => this.#membership.capabilities.isKnownToLack('reference-spaces'),
       hasWritableTransfers: () => this.#membership.capabilities.has('writable-transfers'),
       replicaSetUuid,
-      clock: systemClock,
-      random: systemRandom,
+      clock: this.#platform.clock,
+      random: this.#platform.random,
       logger: this.#logger,
-      identity: this.#identity,
+      identity: this.identity,
       disk: this.#disk,
       isDiskFull: (when) => this.#diskWatch.isFull(when),
       peers: this.#peerConnections.control,
@@ -654,13 +677,16 @@ export class Instance {
       logMode: this.#settings.logMode,
       memoryBytes: this.#settings.memoryBytes,
       memoryLimitBytes: this.#settings.memoryLimitBytes,
-      rowDatabase: new LmdbRowDatabase({ workdir: this.#settings.workdir, bootId: readBootId() }),
+      rowDatabase: this.#directory.openRowDatabase(),
+      defer: this.#platform.defer,
+      cpuMs: () => this.#platform.machine.cpuMs(),
       snapshots: this.#settings.snapshots,
       backups: this.#backups,
-      config: () => this.#config.active,
-      configAge: this.#config,
+      config: () => this.config.active,
+      configAge: this.config,
       openProvider: this.#openProvider,
-      openRenewals: (provider) => new ThreadRenewals(provider, this.#settings.tls?.dir),
+      openRenewals: (provider) =>
+        this.#platform.threads.openRenewals(provider, this.#settings.tls?.dir),
       reporter: this.#held,
       onOpen: () => this.#openBinaryPort(replicaSet),
       onWritableChange: () => {
@@ -669,8 +695,8 @@ export class Instance {
         this.work.wake();
         const start = replicaSet.isWritable ? replicaSet.failover.termStart() : undefined;
         if (start === undefined) return;
-        const topology = topologyOf(this.#config.active);
-        this.#events.record(leaderEvent(topology, this.#identity.uuid, start));
+        const topology = topologyOf(this.config.active);
+        this.#events.record(leaderEvent(topology, this.identity.uuid, start));
       },
       onSchemaRefusal: () => this.#lifecycle.applyAgain(),
       onRebalancerRound: watchRebalancer(this.#events),
@@ -690,10 +716,11 @@ export class Instance {
 
   async #openBinaryPort(replicaSet: ReplicaSetServices): Promise<void> {
     this.#binaryPort = binaryPort({
+      platform: this.#platform,
       settings: this.#settings,
       keyring: this.#keyring,
       tls: this.#tls,
-      uuid: this.#identity.uuid,
+      uuid: this.identity.uuid,
       replicaSet,
       roles: this.#roles,
       internalCalls: this.#internalCalls,
@@ -709,7 +736,7 @@ export class Instance {
       databaseUsers: this.#auth.databaseLogins,
       failedLogins: this.#failedLogins,
       tracing: this.#tracing,
-      clock: systemClock,
+      clock: this.#platform.clock,
       logger: this.#logger,
     });
     await this.#binaryPort.listen();
@@ -718,9 +745,9 @@ export class Instance {
   #handlers(): InternalHandlers {
     // The table is cached because every internal call needs it. It changes only when the instance joins a replica set.
     if (this.#methods !== undefined) return this.#methods;
-    const methods = mergeHandlers(this.#config.handlers(), this.#replicaSet?.handlers() ?? [], [
+    const methods = mergeHandlers(this.config.handlers(), this.#replicaSet?.handlers() ?? [], [
       serve(instanceMethods.status, async (body) => {
-        const status = statusFor(await this.#status(), extendedSchema.safeParse(body).success);
+        const status = statusFor(await this.status(), extendedSchema.safeParse(body).success);
         return briefSchema.safeParse(body).success ? { ...status, membership: [] } : status;
       }),
       serve(adminMethods.report, async () => withoutMembership(await this.#report())),
@@ -752,15 +779,15 @@ export class Instance {
     }).concat(this.#services.watches.capacities());
   }
 
-  #status(): ReturnType<typeof describeInstance> {
+  status(): ReturnType<typeof describeInstance> {
     this.#replicaSet?.storage.copies.store.lost.refresh();
     return describeInstance({
       capacities: this.#capacities(),
       options: this.#settings,
-      identity: this.#identity,
+      identity: this.identity,
       runtimeVersion: RUNTIME_VERSION,
       lifecycle: this.#lifecycle,
-      config: this.#config,
+      config: this.config,
       roles: this.#roles,
       replicaSet: this.#replicaSet,
       membership: this.#membership,
@@ -773,17 +800,17 @@ export class Instance {
 
   async #report(): Promise<InstanceReport> {
     const storage = this.#replicaSet?.storage.figures();
-    return reportInstance(await this.#status(), this.#settings, storage, this.#services.router);
+    return reportInstance(await this.status(), this.#options, storage, this.#services.router);
   }
 
   #buildClusterAdmin(): ClusterAdmin {
     const enabled = (asked: readonly string[]): readonly string[] => this.#roles.enabled(asked);
     return new ClusterAdmin({
-      uuid: this.#identity.uuid,
-      config: this.#config,
+      uuid: this.identity.uuid,
+      config: this.config,
       peers: this.#peers,
-      clock: systemClock,
-      random: systemRandom,
+      clock: this.#platform.clock,
+      random: this.#platform.random,
       membership: this.#membership.service,
       roles: { enabled, storesBuckets: (asked) => enabled(asked).includes(VSHARD_STORAGE) },
       isManaged: this.#settings.operatorKeysFile !== '',
@@ -795,18 +822,18 @@ export class Instance {
   #buildOperations({ pods }: OpenedInstance): Operations {
     const admin = buildAdminApi({
       name: this.#settings.instanceName,
-      uuid: this.#identity.uuid,
-      config: this.#config,
+      uuid: this.identity.uuid,
+      config: this.config,
       configApi: this.#configAdmin,
       events: this.#events,
       roles: this.#roles,
       peers: this.#peers,
-      clock: systemClock,
+      clock: this.#platform.clock,
       leaders: this.#services.leaders,
       leaderOf: (uuid) => this.#replicaSet?.failover.leaderOf(uuid),
       rebalancer: () => this.#replicaSet?.rebalancer,
       canMerge: () => !this.#membership.capabilities.isKnownToLack('wal-merge'),
-      status: () => this.#status(),
+      status: () => this.status(),
       handlers: () => this.#handlers(),
       onExpelled: (config) => this.#expelled(config),
     });
@@ -875,7 +902,7 @@ export class Instance {
         guarded,
         lender: this.#listener.lender,
         open: [
-          healthRoutes(() => this.#readiness(), failures),
+          healthRoutes(() => this.readiness(), failures),
           metricsRoutes(this.#metrics, this.#tracing),
         ],
         application: routes,
@@ -901,7 +928,7 @@ export class Instance {
    * Computes the readiness probe. A storage is ready only with a current copy of the data. A router needs no data, and
    * serves even while its replica set has no leader.
    */
-  #readiness(): Health {
+  readiness(): Health {
     const health = this.#health();
     const storage = health.isReady && this.#isStorage ? this.#replicaSet : undefined;
     const reason = storage?.whyNotInSync() ?? storage?.schema.whyNotReady();
@@ -925,8 +952,8 @@ export class Instance {
     const isBehindService = this.#settings.operatorKeysFile !== '';
     const lingers = isBehindService && !this.#isStorage && this.#health().isReady;
     const close = (): Promise<void> =>
-      this.#close(() => archiveData(this.#disk, this.#identity.uuid));
-    this.#ending = lingers ? systemClock.sleep(LINGER_MS).then(close) : close();
+      this.#close(() => archiveData(this.#disk, this.identity.uuid));
+    this.#ending = lingers ? this.#platform.clock.sleep(LINGER_MS).then(close) : close();
     this.#ending.then(
       () => this.#options.onEnd(0),
       (error: unknown) => this.#fatal(error),
@@ -935,7 +962,7 @@ export class Instance {
 
   #fatal(error: unknown): void {
     this.#logger.error({ error }, 'the instance cannot go on');
-    const noted = within(systemClock, LAST_WRITE_MS, this.#run.failed(error));
+    const noted = within(this.#platform.clock, LAST_WRITE_MS, this.#run.failed(error));
     void Promise.all([this.#replicaSet?.lastWord(error), noted]).then(() => this.#options.onEnd(1));
   }
 }

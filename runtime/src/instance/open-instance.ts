@@ -2,29 +2,26 @@
  * The first steps of a start: locks the working directory, loads the instance's identity, and binds the gossip port.
  */
 
-import { mkdirSync } from 'node:fs';
 import type { InstanceIdentity } from '../contract/identity.ts';
-import { systemClock } from '../foundation/clock.ts';
 import { ClusterKeyring } from '../foundation/keyring.ts';
 import type { Logger } from '../foundation/logger.ts';
-import { readBootId } from '../foundation/node/machine.ts';
-import { systemRandom } from '../foundation/random.ts';
-import { InstanceTls } from '../net/adapters/instance-tls.ts';
-import { PodAddresses } from '../net/adapters/pod-addresses.ts';
-import { type DirectoryLock, lockDirectory } from '../storage/adapters/directory-lock.ts';
-import { NodeDisk } from '../storage/adapters/node-disk.ts';
+import { PodAddresses } from '../net/pod-addresses.ts';
+import type { Tls } from '../net/tls.ts';
+import type { DataDirectory } from '../storage/data-directory.ts';
 import { finishArchiving } from './archive-data.ts';
 import { openIdentity } from './identity-service.ts';
 import { InstanceMembership } from './instance-membership.ts';
 import { defaultCookieIssues } from './issues/core/default-cookie.ts';
 import type { InstanceOptions } from './options/core/instance-options.ts';
+import type { Platform } from './platform.ts';
 
 export interface OpenedInstance {
-  readonly lock: DirectoryLock;
-  readonly disk: NodeDisk;
+  readonly platform: Platform;
+  readonly directory: DataDirectory;
+  readonly disk: DataDirectory['disk'];
   readonly identity: InstanceIdentity;
   readonly keyring: ClusterKeyring;
-  readonly tls: InstanceTls | undefined;
+  readonly tls: Tls | undefined;
   /** A logger that adds the instance's UUID to each line. */
   readonly logger: Logger;
   readonly membership: InstanceMembership;
@@ -32,20 +29,19 @@ export interface OpenedInstance {
 }
 
 export async function openInstance(
+  platform: Platform,
   settings: InstanceOptions,
   parentLogger: Logger,
 ): Promise<OpenedInstance> {
-  const tls = settings.tls && new InstanceTls(settings.tls, systemClock);
-  // Only the owner may read the directory, because it contains the rows and the passwords in the config.
-  mkdirSync(settings.workdir, { recursive: true, mode: 0o700 });
-  const lock = await lockDirectory(settings.workdir);
-  const disk = new NodeDisk(settings.workdir);
+  const tls = settings.tls && platform.network.loadTls(settings.tls, platform.clock);
+  const directory = await platform.openDataDirectory(settings.workdir);
+  const { disk } = directory;
   await finishArchiving(disk);
   const opened = await openIdentity(disk, {
     clusterUuid: settings.clusterUuid,
-    bootId: readBootId(),
+    bootId: platform.machine.bootId(),
     logMode: settings.logMode,
-    newUuid: systemRandom.uuid(),
+    newUuid: platform.random.uuid(),
   });
   if (opened.kind === 'failed') throw new Error(`${settings.workdir}: ${opened.reason}`);
   const { identity } = opened;
@@ -53,7 +49,14 @@ export async function openInstance(
   const keyring = new ClusterKeyring(settings.clusterCookie, settings.otherCookies);
   for (const { message } of defaultCookieIssues(keyring.accepted, settings.httpHost))
     logger.warn({}, message);
-  const pods = new PodAddresses();
-  const membership = await InstanceMembership.open({ settings, identity, keyring, logger, pods });
-  return { lock, disk, identity, keyring, tls, logger, membership, pods };
+  const pods = new PodAddresses(() => platform.clock.monotonicMs());
+  const membership = await InstanceMembership.open({
+    platform,
+    settings,
+    identity,
+    keyring,
+    logger,
+    pods,
+  });
+  return { platform, directory, disk, identity, keyring, tls, logger, membership, pods };
 }

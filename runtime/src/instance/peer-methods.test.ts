@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
 import { adminMethods, configAdminMethods } from '../admin/peer-methods.ts';
-import { cookieHeader } from '../auth/adapters/credentials.ts';
+import { cookieHeader } from '../auth/credentials.ts';
 import { cookieMethods } from '../auth/peer-methods.ts';
 import { backupMethods, restoreMethods, standbyMethods } from '../backup/peer-methods.ts';
 import { configMethods } from '../config/peer-methods.ts';

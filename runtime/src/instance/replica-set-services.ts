@@ -44,8 +44,7 @@ import { type InternalHandlers, mergeHandlers, type Peers } from '../net/peers.t
 import type { ReferenceService } from '../reference/reference-service.ts';
 import { MergeService } from '../replication/merge/merge-service.ts';
 import { PeerAbsence } from '../replication/peer-absence.ts';
-import type { TakenSnapshot } from '../replication/peer-methods.ts';
-import { replicationMethods } from '../replication/peer-methods.ts';
+import { replicationMethods, type TakenSnapshot } from '../replication/peer-methods.ts';
 import type { ReplicationService } from '../replication/replication-service.ts';
 import { walBufferLimits } from '../replication/storage-limits.ts';
 import type { StorageService } from '../replication/storage-service.ts';
@@ -79,6 +78,8 @@ export interface ReplicaSetServicesOptions {
   readonly identity: InstanceIdentity;
   readonly clock: Clock;
   readonly random: Random;
+  readonly cpuMs: () => number;
+  readonly defer: (work: () => void) => void;
   readonly logger: Logger;
   readonly disk: Disk;
   readonly isDiskFull: (when?: 'now') => boolean;
@@ -388,6 +389,7 @@ export class ReplicaSetServices implements JoinedReplicaSet {
       shardedShare: () => shardedShare(this.storage.copies.store.engine),
     });
     return new BucketService({
+      cpuMs: this.#options.cpuMs,
       intake: () => intake.observe(),
       nameOf: (uuid) => this.#nameOf(uuid),
       replicaSetUuid,

@@ -5,18 +5,22 @@ import type { InstanceStatus } from '../contract/instance-status.ts';
 import type { StorageFigures } from '../replication/storage-figures.ts';
 import type { RouterService } from '../sharding/router/router-service.ts';
 import type { InstanceOptions } from './options/core/instance-options.ts';
+import type { Platform } from './platform.ts';
 
 export function reportInstance(
   status: InstanceStatus,
-  settings: InstanceOptions,
+  {
+    settings,
+    platform: { machine },
+  }: { readonly settings: InstanceOptions; readonly platform: Platform },
   storage: StorageFigures | undefined,
   { routes }: RouterService,
 ): InstanceReport {
   const details = {
     appName: settings.appName,
-    pid: process.pid,
-    uptimeSeconds: process.uptime(),
-    nodeVersion: process.versions.node,
+    pid: machine.pid,
+    uptimeSeconds: machine.stats().uptimeSeconds,
+    nodeVersion: machine.nodeVersion,
     workdir: path.resolve(settings.workdir),
     httpHost: settings.httpHost,
     httpPort: settings.httpPort,

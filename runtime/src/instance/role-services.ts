@@ -20,9 +20,8 @@ import { CRUD_STORAGE } from '../crud/router/storage-calls.ts';
 import type { Deployment } from '../evolution/core/deployment.ts';
 import { describeDeployment } from '../evolution/deployments.ts';
 import type { Leaders } from '../failover/ask-leader.ts';
-import { type Clock, systemClock } from '../foundation/clock.ts';
+import type { Clock } from '../foundation/clock.ts';
 import type { Logger } from '../foundation/logger.ts';
-import { systemRandom } from '../foundation/random.ts';
 import type { FunctionBudgets } from '../functions/function-budgets.ts';
 import { FunctionRouter } from '../functions/function-router.ts';
 import { FunctionStorage } from '../functions/function-storage.ts';
@@ -53,11 +52,13 @@ import { RouterService } from '../sharding/router/router-service.ts';
 import { WriteForwarder } from '../sharding/spaces/write-forwarder.ts';
 import { JobServices } from './job-services.ts';
 import type { OptionValue } from './options/core/parse-options.ts';
+import type { Platform } from './platform.ts';
 import type { ReplicaSetServices } from './replica-set-services.ts';
 import { makeRoleContext } from './role-contexts.ts';
 import { RUNTIME_VERSION } from './runtime-version.ts';
 
 export interface RoleServicesOptions {
+  readonly platform: Platform;
   readonly uuid: string;
   readonly name: string;
   readonly options: ReadonlyMap<string, OptionValue>;
@@ -132,12 +133,21 @@ export class RoleServices {
     };
     this.leaders = common;
     const { exposesErrors } = options;
-    this.failures = new FailureLog({ logger, exposesErrors, sections: () => config()?.sections });
-    this.stats = new FunctionStats({ clock: systemClock, failures: this.failures });
+    this.failures = new FailureLog({
+      clock: options.platform.clock,
+      random: options.platform.random,
+      logger,
+      exposesErrors,
+      sections: () => config()?.sections,
+    });
+    this.stats = new FunctionStats({
+      clock: this.#options.platform.clock,
+      failures: this.failures,
+    });
     const groups = () => vshardGroupsOf(config());
     this.router = new RouterService({
       ...common,
-      clock: systemClock,
+      clock: this.#options.platform.clock,
       groups,
       ownUuid: uuid,
       storesBuckets: (asked) => this.host.enabled(asked).includes(VSHARD_STORAGE),
@@ -156,7 +166,7 @@ export class RoleServices {
     const checksBucket = (): boolean => checksBucketId(config()?.sections[CRUD_SECTION]);
     this.crud = new CrudRouter({
       ...common,
-      clock: systemClock,
+      clock: this.#options.platform.clock,
       router: this.router,
       targets,
       hasCoveredRanges: options.hasCoveredRanges,
@@ -178,8 +188,8 @@ export class RoleServices {
     });
     this.rpc = new RpcService({
       ...common,
-      clock: systemClock,
-      random: systemRandom,
+      clock: this.#options.platform.clock,
+      random: this.#options.platform.random,
       ownUuid: uuid,
       roles: () => this.host,
     });
@@ -188,7 +198,11 @@ export class RoleServices {
       sections: () => config()?.sections,
       patch: (patch, message, author) => options.config().patch(patch, { author, message }),
       applied: () =>
-        appliedHere({ clock: systemClock, config: options.config(), roles: this.host }),
+        appliedHere({
+          clock: this.#options.platform.clock,
+          config: options.config(),
+          roles: this.host,
+        }),
     });
     const buckets = () => replicaSet()?.buckets;
     const crud = () => this.crud;
@@ -201,7 +215,7 @@ export class RoleServices {
       callHere: (call) => this.#callHere(call),
       jobWaits: () => this.work.waiter,
       copyWaits: new CopyWaits({
-        clock: systemClock,
+        clock: this.#options.platform.clock,
         router: this.router,
         storagesOf: (group) =>
           Object.entries(common.topology().replicasets).flatMap(([of, set]) =>
@@ -212,7 +226,7 @@ export class RoleServices {
       }),
       versions: new StorageVersions({
         router: this.router,
-        clock: systemClock,
+        clock: this.#options.platform.clock,
         isSupported: options.checksFunctionVersions,
       }),
       releases: new ReceiptReleases({
@@ -223,18 +237,18 @@ export class RoleServices {
       roles: () => this.host,
       topology: common.topology,
       clock: options.applicationClock,
-      random: systemRandom,
+      random: this.#options.platform.random,
     });
     this.watches = new WatchService({
       functions: this.functions,
       router: this.router,
-      clock: systemClock,
+      clock: this.#options.platform.clock,
       limits: options.watchLimits,
       code: () => this.host.definitions,
     });
     this.changeSource = new ChangeSource({
       storage: () => replicaSet()?.storage,
-      random: systemRandom,
+      random: this.#options.platform.random,
     });
     const functions = new FunctionStorage({
       failures: this.failures,
@@ -289,15 +303,16 @@ export class RoleServices {
           functions,
           work,
           prepareReferences: async () => replicaSet()?.reference.prepare(),
-          clock: systemClock,
+          clock: this.#options.platform.clock,
         }),
         crudRouter({ crud, routes: crudRoutes({ crud }) }),
         ...options.metrics.roles,
         ...roles,
         // An application role with the same name replaces the built-in one.
-        ...[expirationRole(() => systemClock.wallMs()), ...shardedQueueRoles()].filter(
-          (own) => !roles.some(({ name }) => name === own.name),
-        ),
+        ...[
+          expirationRole(() => this.#options.platform.clock.wallMs()),
+          ...shardedQueueRoles(),
+        ].filter((own) => !roles.some(({ name }) => name === own.name)),
       ],
       name: options.name,
       allowsCallroWrites: options.allowsCallroWrites,
@@ -305,7 +320,7 @@ export class RoleServices {
       isWritable: () =>
         replicaSet()?.isWritable === true && !isReadOnly(options.config().active?.sections),
       isFrozen,
-      clock: systemClock,
+      clock: this.#options.platform.clock,
       logger,
       failures: this.failures,
       countersOf: (role, fn) =>
@@ -387,7 +402,9 @@ export class RoleServices {
     const router = this.work.streamRouter;
     return async (app) => {
       if (ofFunctions !== undefined) await app.register(ofFunctions);
-      await app.register(streamRoutes({ router, clock: systemClock, version: RUNTIME_VERSION }));
+      await app.register(
+        streamRoutes({ router, clock: this.#options.platform.clock, version: RUNTIME_VERSION }),
+      );
     };
   }
 

@@ -14,8 +14,9 @@ import type { Migration } from '../roles/api/define-migration.ts';
 import type { AnyRole } from '../roles/api/define-role.ts';
 import { keysOf, keyWarner, unknownKeys, unknownMigrationKeys } from '../roles/unknown-keys.ts';
 import type { WebUiPage } from '../server/http/web-ui/application-pages.ts';
+import { guardMemory } from './adapters/memory-guard.ts';
+import { nodePlatform } from './adapters/node-platform.ts';
 import { Instance } from './instance.ts';
-import { guardMemory } from './memory-guard.ts';
 import { OptionError } from './options/core/cast-option.ts';
 import type { OptionValue } from './options/core/parse-options.ts';
 import { readSettings, type Settings } from './options/settings.ts';
@@ -79,7 +80,7 @@ export async function runCluster(options: ClusterOptions): Promise<void> {
   isRunning = true;
   const checkFolder = process.env[CHECK_FOLDER_VARIABLE];
   if (checkFolder !== undefined)
-    await (await import('./check-and-exit.ts')).checkAndExit(checkFolder, options);
+    await (await import('./adapters/check-and-exit.ts')).checkAndExit(checkFolder, options);
   const settings = readOrExit(options);
   const logger = createLogger({
     level: settings.options.logLevel,
@@ -102,6 +103,7 @@ export async function runCluster(options: ClusterOptions): Promise<void> {
   if (settings.options.memoryLimitBytes < TIGHT_LIMIT_BYTES) shrinkHeap();
   guardMemory(settings.options.memoryLimitBytes);
   const starting = Instance.start({
+    platform: nodePlatform,
     settings: settings.options,
     application,
     roles: options.roles,
@@ -150,6 +152,7 @@ function hasIpv6(): boolean {
 function readOrExit(options: ClusterOptions): Settings {
   try {
     return readSettings({
+      files: nodePlatform.files,
       argv: process.argv.slice(2),
       environment: process.env,
       machine: { cgroupMemoryBytes: process.constrainedMemory(), hasIpv6: hasIpv6() },

@@ -5,16 +5,17 @@ import { ClusterRuns } from '../admin/cluster/cluster-runs.ts';
 import { DataAdmin } from '../admin/data/data-admin.ts';
 import { localDataHandlers } from '../admin/data/local-data.ts';
 import { CRUD_STORAGE } from '../crud/router/storage-calls.ts';
-import { systemClock } from '../foundation/clock.ts';
 import type { MetricsService } from '../metrics/metrics-service.ts';
 import { type InternalHandlers, mergeHandlers, type Peers } from '../net/peers.ts';
 import type { StorageService } from '../replication/storage-service.ts';
 import { checkPages, type WebUiPage } from '../server/http/web-ui/application-pages.ts';
 import { webUiRoutes } from '../server/http/web-ui/web-ui-routes.ts';
 import type { InstanceOptions } from './options/core/instance-options.ts';
+import type { Platform } from './platform.ts';
 import type { RoleServices } from './role-services.ts';
 
 interface Options {
+  readonly platform: Platform;
   readonly uuid: string;
   readonly settings: InstanceOptions;
   readonly pages: readonly WebUiPage[] | undefined;
@@ -28,13 +29,15 @@ export class WebUiServices {
   readonly activity: ClusterActivity;
   readonly runs: ClusterRuns;
   readonly data: DataAdmin;
+  readonly #platform: Platform;
 
-  constructor({ uuid, settings, pages = [], peers, services, metrics }: Options) {
+  constructor({ platform, uuid, settings, pages = [], peers, services, metrics }: Options) {
+    this.#platform = platform;
     checkPages(pages);
     const { leaders, crud, host } = services;
     this.activity = new ClusterActivity({
       uuid,
-      clock: systemClock,
+      clock: this.#platform.clock,
       peers,
       topology: leaders.topology,
       own: (sinceMs) => metrics.history.since(sinceMs),
@@ -59,7 +62,7 @@ export class WebUiServices {
   }
 
   handlers(storage: StorageService | undefined): InternalHandlers {
-    const local = storage === undefined ? [] : localDataHandlers(storage, systemClock);
+    const local = storage === undefined ? [] : localDataHandlers(storage, this.#platform.clock);
     return mergeHandlers(this.activity.handlers(), this.runs.handlers(), local);
   }
 }

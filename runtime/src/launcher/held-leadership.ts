@@ -1,7 +1,7 @@
 /** Reports this process's leases and coordinator lock to the launcher, which releases them if this process dies. */
 import type { StateProviderConfig } from '../contract/cluster-config.ts';
 import type { InstanceIdentity } from '../contract/identity.ts';
-import type { LauncherConnection } from './parent.ts';
+import type { LauncherConnection } from './held.ts';
 
 export interface HeldLeadershipOptions {
   readonly launcher: LauncherConnection | undefined;

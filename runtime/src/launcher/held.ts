@@ -15,6 +15,18 @@ export interface Held {
   readonly lock: boolean;
 }
 
+export interface LauncherConnection {
+  /**
+   * Tells the launcher which leases and lock to release if this process dies. Call it before acquiring one, so that the
+   * launcher knows of it even if this process dies right after acquiring it.
+   */
+  report(held: Held): void;
+  /**
+   * Calls `listener` when the launcher is gone. The process must then exit, because nothing would release its leases.
+   */
+  onGone(listener: () => void): void;
+}
+
 type Unread<T> = Partial<Record<keyof T, unknown>>;
 
 /**

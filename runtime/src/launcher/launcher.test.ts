@@ -59,7 +59,7 @@ describe('tonearm-instance', () => {
     ({ v: 1, holder, incarnation: 7, nonce: 'n', released }) as const;
 
   async function launchChild(at = uri): Promise<Launched> {
-    const parent = new URL('./parent.ts', import.meta.url).href;
+    const parent = new URL('./adapters/parent.ts', import.meta.url).href;
     const entry = path.join(root, 'entry.mjs');
     const held = {
       provider: { kind: 'stateboard', uri: at, prefix: '/c/', password: '' },

@@ -8,7 +8,7 @@ import type { Datagrams } from '../net/datagrams.ts';
 import { SimulatedDatagramNetwork } from '../test-doubles/simulated/simulated-datagrams.ts';
 import { SeededRandom } from '../testing/seeded-random.ts';
 import { SimulatedClock } from '../testing/simulated-clock.ts';
-import { nodeGossipCipher } from './adapters/node-gossip-cipher.ts';
+import { aesGossipCipher } from './aes-gossip-cipher.ts';
 import { GOSSIP_TIMES, type GossipTimes } from './core/gossip-state.ts';
 import { gossipTimesOf } from './core/gossip-times.ts';
 import { MembershipService } from './membership-service.ts';
@@ -78,7 +78,7 @@ class World {
     };
     const oldPeers = new OldPeers({ ask, clock, logger });
     oldPeers.configure(new Map(this.#uris.filter((one) => one !== uri).map((one) => [one, one])));
-    const cipher = nodeGossipCipher(new ClusterKeyring('cookie'));
+    const cipher = aesGossipCipher(new ClusterKeyring('cookie'));
     const datagrams = this.network.bind(uri);
     return new SealedDatagrams({ datagrams, cipher, oldPeers, random, logger });
   }

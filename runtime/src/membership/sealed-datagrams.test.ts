@@ -7,7 +7,7 @@ import type { Datagrams } from '../net/datagrams.ts';
 import { SimulatedDatagramNetwork } from '../test-doubles/simulated/simulated-datagrams.ts';
 import { SeededRandom } from '../testing/seeded-random.ts';
 import { SimulatedClock } from '../testing/simulated-clock.ts';
-import { nodeGossipCipher } from './adapters/node-gossip-cipher.ts';
+import { aesGossipCipher } from './aes-gossip-cipher.ts';
 import { type GossipEntry, INCARNATION_MAX } from './core/entry.ts';
 import { encodePacket } from './core/packet.ts';
 import { admit, EMPTY_WINDOW, WINDOW_SIZE } from './core/replay-window.ts';
@@ -123,7 +123,7 @@ class World {
         if (from !== this.stranger.address) this.recorded.push(bytes);
         listener(bytes, from);
       });
-    const cipher = nodeGossipCipher(keyring);
+    const cipher = aesGossipCipher(keyring);
     const sealed = new SealedDatagrams({ datagrams, cipher, oldPeers, random, logger });
     const listen = sealed.onDatagram.bind(sealed);
     sealed.onDatagram = (listener) =>

@@ -5,8 +5,8 @@ import {
   type ActivityPoint,
 } from '../contract/admin/activity.ts';
 import type { Clock } from '../foundation/clock.ts';
+import type { MachineFacts } from '../foundation/machine-facts.ts';
 import type { StorageService } from '../replication/storage-service.ts';
-import { processStats } from './adapters/process-stats.ts';
 import { pointBetween, type Reading } from './core/activity-point.ts';
 import type { HttpLatencies } from './http-latencies.ts';
 import { LATENCY_BOUNDS } from './latency.ts';
@@ -15,6 +15,7 @@ interface Options {
   readonly replicaSet: () => { readonly storage: StorageService } | undefined;
   readonly binaryPort: () => { readonly counters: Reading['binary'] } | undefined;
   readonly clock: Clock;
+  readonly machine: MachineFacts;
   readonly http: HttpLatencies;
 }
 
@@ -49,10 +50,10 @@ export class ActivityHistory {
   }
 
   #read(): Reading {
-    const { clock, replicaSet, binaryPort } = this.#options;
+    const { clock, machine, replicaSet, binaryPort } = this.#options;
     const { requests = 0, errors = 0 } = binaryPort()?.counters ?? {};
     const { memoryLiveBytes = 0, followers = [] } = replicaSet()?.storage.figures() ?? {};
-    const { cpuUserSeconds, cpuSystemSeconds, residentBytes } = processStats();
+    const { cpuUserSeconds, cpuSystemSeconds, residentBytes } = machine.stats();
     return {
       atMs: clock.monotonicMs(),
       binary: { requests, errors },

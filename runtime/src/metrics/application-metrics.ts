@@ -5,10 +5,10 @@ import type { Clock } from '../foundation/clock.ts';
 import type { Logger } from '../foundation/logger.ts';
 import type { Metrics } from '../roles/api/metrics.ts';
 import type { RoleScope } from '../roles/role-host.ts';
-import { promClient } from './adapters/libraries.ts';
 import { builtInMetrics } from './built-in/built-in-metrics.ts';
 import type { MetricFamily } from './core/metric-family.ts';
 import { withDistinctLabels } from './distinct-labels.ts';
+import { promClient } from './libraries.ts';
 
 type Scope = Pick<RoleScope, 'role' | 'signal'>;
 

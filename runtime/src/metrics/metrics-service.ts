@@ -8,14 +8,13 @@ import type { InstanceStatus } from '../contract/instance-status.ts';
 import type { FailoverService } from '../failover/failover-service.ts';
 import type { Clock } from '../foundation/clock.ts';
 import type { Logger } from '../foundation/logger.ts';
+import type { MachineFacts } from '../foundation/machine-facts.ts';
 import type { StorageService } from '../replication/storage-service.ts';
 import { type AnyRole, defineRole } from '../roles/api/define-role.ts';
 import { keyWarner, unknownKeys } from '../roles/unknown-keys.ts';
 import type { BucketService } from '../sharding/buckets/bucket-service.ts';
 import type { Disk } from '../storage/disk.ts';
 import { ActivityHistory } from './activity-history.ts';
-import { promClient } from './adapters/libraries.ts';
-import { processStats, watchEventLoop } from './adapters/process-stats.ts';
 import { ApplicationMetrics } from './application-metrics.ts';
 import { builtInMetrics } from './built-in/built-in-metrics.ts';
 import { type Snapshot, samplesOf } from './built-in/definition.ts';
@@ -31,10 +30,12 @@ import {
 } from './core/metrics-section.ts';
 import { HttpLatencies } from './http-latencies.ts';
 import { Latency } from './latency.ts';
+import { promClient } from './libraries.ts';
 
 export interface MetricsServiceOptions {
   readonly name: string;
   readonly clock: Clock;
+  readonly machine: MachineFacts;
   readonly logger: Logger;
   /** The application's roles. */
   readonly roles: readonly AnyRole[];
@@ -153,9 +154,11 @@ export class MetricsService {
   }
 
   async #collect(): Promise<readonly MetricFamily[]> {
-    const { name: alias, clock } = this.#options;
+    const { name: alias, clock, machine } = this.#options;
     // The timer that measures event loop lag starts at the first scrape, so an instance that nobody scrapes has none.
-    this.#loopWatch ??= watchEventLoop((lag) => this.#loopLag.add(lag, clock.monotonicMs()));
+    this.#loopWatch ??= machine.watchEventLoop((lag) =>
+      this.#loopLag.add(lag, clock.monotonicMs()),
+    );
     const snapshot = await this.#snapshot();
     const builtIn = builtInMetrics
       .filter(({ group }) => isEnabled(this.#section, group))
@@ -186,7 +189,7 @@ export class MetricsService {
       topology,
       isReady: options.isReady(),
       replicaSetName: labelOf(replicasets, status.replicaSet?.uuid ?? ''),
-      process: processStats(),
+      process: options.machine.stats(),
       loopLag: this.#loopLag,
       http: this.http.all,
       disk: options.disk.space(),

@@ -10,7 +10,7 @@ import type { InternalHandler, InternalHandlers, Peers } from '../net/peers.ts';
 import { rpcMethods } from '../roles/peer-methods.ts';
 import type { CallFunction } from '../server/iproto/iproto-context.ts';
 import { bucketMethods } from '../sharding/peer-methods.ts';
-import { openTelemetry } from './adapters/libraries.ts';
+import { openTelemetry } from './libraries.ts';
 
 export interface TracingOptions {
   /** The instance's name. */

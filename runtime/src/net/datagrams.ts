@@ -1,3 +1,5 @@
+import type { PodAddresses } from './pod-addresses.ts';
+
 /**
  * A datagram transport. A datagram arrives intact or not at all, and may be delayed, duplicated or reordered.
  *
@@ -16,4 +18,17 @@ export interface Datagrams {
   /** Makes the next send to this address resolve its name again. */
   forget(to: string): void;
   close(): Promise<void>;
+}
+
+export interface DatagramSocketOptions {
+  readonly host: string;
+  /** Port 0 lets the system choose one. */
+  readonly port: number;
+  /** The addresses that the operator has reported, which take precedence over DNS. */
+  readonly pods?: PodAddresses;
+}
+
+export interface DatagramSocket extends Datagrams {
+  /** Returns the IP address to which datagrams for `to` currently go, or undefined if its name is not resolved. */
+  addressOf(to: string): { readonly address: string; readonly port: number } | undefined;
 }

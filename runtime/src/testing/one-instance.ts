@@ -116,11 +116,13 @@ export class OneInstance implements AsyncDisposable {
 
   async run(): Promise<void> {
     // The imports are lazy, so that a test that only needs the simulated clock does not load the whole runtime.
-    const [{ Instance }, { readSettings }] = await Promise.all([
+    const [{ Instance }, { readSettings }, { nodePlatform }] = await Promise.all([
       import('../instance/instance.ts'),
       import('../instance/options/settings.ts'),
+      import('../instance/adapters/node-platform.ts'),
     ]);
     const { options, application } = readSettings({
+      files: nodePlatform.files,
       argv: [],
       environment: {},
       code: {
@@ -133,6 +135,7 @@ export class OneInstance implements AsyncDisposable {
       },
     });
     this.#instance = await Instance.start({
+      platform: nodePlatform,
       settings: options,
       application,
       logger: mistakesOnly,

@@ -51,7 +51,8 @@ export class BackupProcess implements MoreServices {
     this.#tasks = new TaskRegistry(silentLogger, (_task, error) => world.onFatal(machine, error));
     const services = new BackupServices({
       ...{ identity, disk, logger: { ...silentLogger, warn: log, error: log }, tasks: this.#tasks },
-      settings: { clusterName: 'bank', instanceName: name, workdir: '/unused' },
+      settings: { clusterName: 'bank', instanceName: name },
+      staging: disk,
       ports: { clock, random, stores },
       peers: { call: (address, ...rest) => peers.call(address.replace(PORT, ''), ...rest) },
       activeConfig: () => config.historyOf(machine).at(-1),

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { JavaScriptSession } from './adapters/javascript-session.ts';
 import { compileStatement } from './compile-statement.ts';
+import { JavaScriptSession } from './javascript-session.ts';
 
 /** The text of the last statement's result. */
 async function run(...inputs: readonly string[]): Promise<string> {

@@ -1,19 +1,19 @@
 /**
  * Reads the cookie file. Its first line is the cookie to use, and any further lines are cookies that are also accepted.
  */
-import { readFileSync } from 'node:fs';
+
 import { decodeText } from '../../contract/parsing/yaml.ts';
-import { expandHome } from '../../foundation/node/expand-home.ts';
+import type { MountedFiles } from '../../foundation/mounted-files.ts';
 import { OptionError } from './core/cast-option.ts';
 import { validateCookie } from './core/instance-options.ts';
 
 const COOKIES_MAX = 8;
 
 /** Returns at least one cookie. Throws an `OptionError`, whose message never contains a cookie. */
-export function readCookieFile(file: string): readonly string[] {
+export function readCookies(files: MountedFiles, file: string): readonly string[] {
   let text: string;
   try {
-    text = decodeText(readFileSync(expandHome(file)));
+    text = decodeText(files.read(files.expandHome(file)));
   } catch (error) {
     const reason = error instanceof Error ? error.message : String(error);
     throw new OptionError(

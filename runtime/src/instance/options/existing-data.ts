@@ -5,10 +5,10 @@
  * or cluster cookie from the file.
  */
 import { createHash } from 'node:crypto';
-import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { parse } from 'yaml';
 import { instanceIdentitySchema } from '../../contract/identity.ts';
+import type { MountedFiles } from '../../foundation/mounted-files.ts';
 
 /** Derives a cluster UUID from the cookie, for clusters that have no operator to assign one. */
 export function uuidOfCookie(cookie: string): string {
@@ -17,9 +17,9 @@ export function uuidOfCookie(cookie: string): string {
 }
 
 /** Returns the UUID of the cluster whose data is in `workdir`, or undefined if there is no data. */
-export function clusterUuidIn(workdir: string): string | undefined {
+export function clusterUuidIn(files: MountedFiles, workdir: string): string | undefined {
   try {
-    const text = readFileSync(path.join(workdir, 'instance.json'), 'utf8');
+    const text = Buffer.from(files.read(path.join(workdir, 'instance.json'))).toString();
     return instanceIdentitySchema.parse(JSON.parse(text)).clusterUuid;
   } catch {
     // A damaged file is reported when the instance opens the directory.
@@ -28,10 +28,14 @@ export function clusterUuidIn(workdir: string): string | undefined {
 }
 
 /** Reads the sections of `instances.yml` files as version 0.1.0 did, and skips files that it could not have parsed. */
-export function readSectionsAsBefore(files: readonly string[]): Record<string, unknown> {
-  const entries = files.flatMap((file) => {
+export function readSectionsAsBefore(
+  files: MountedFiles,
+  names: readonly string[],
+): Record<string, unknown> {
+  const entries = names.flatMap((file) => {
     try {
-      return Object.entries(parse(readFileSync(file, 'utf8'), { logLevel: 'error' }) as object);
+      const text = Buffer.from(files.read(file)).toString();
+      return Object.entries(parse(text, { logLevel: 'error' }) as object);
     } catch {
       return [];
     }

@@ -4,13 +4,14 @@ import { mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from 'nod
 import { homedir, tmpdir } from 'node:os';
 import path from 'node:path';
 import { afterEach, beforeEach, describe, it } from 'node:test';
+import { nodeFiles } from '../../foundation/node/node-files.ts';
 import { uuidOfCookie } from './existing-data.ts';
 import { readSettings, type Settings } from './settings.ts';
 
 function read(content: string | Uint8Array): Settings {
   writeFileSync('instances.yml', content);
   const argv = ['--instance-name=router', '--cfg=instances.yml'];
-  return readSettings({ argv, environment: {}, code: { app_name: 'shop' } });
+  return readSettings({ files: nodeFiles, argv, environment: {}, code: { app_name: 'shop' } });
 }
 
 function createData(workdir: string, cookie: string): void {

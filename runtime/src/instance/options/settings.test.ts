@@ -3,6 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
+import { nodeFiles } from '../../foundation/node/node-files.ts';
 import { OptionError } from './core/cast-option.ts';
 import { readSettings, type Settings, type SettingsSources } from './settings.ts';
 
@@ -18,6 +19,7 @@ function write(name: string, text: string): string {
 /** Reads the settings, and supplies a cookie unless the test sets its own. */
 function read(sources: Partial<SettingsSources>): Settings {
   return readSettings({
+    files: nodeFiles,
     argv: [],
     environment: {},
     ...sources,

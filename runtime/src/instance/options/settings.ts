@@ -2,12 +2,12 @@
  * Combines the command line, the environment and `instances.yml` into an instance's settings. Other code uses the
  * settings instead of reading these sources.
  */
-import { readdirSync, readFileSync, statSync } from 'node:fs';
+
 import path from 'node:path';
 import { MEMORY_LIMIT_MIN_BYTES, rowMemoryFor } from '../../contract/capacity/memory-limit.ts';
 import { loadYaml, YamlError } from '../../contract/parsing/yaml.ts';
-import { expandHome } from '../../foundation/node/expand-home.ts';
-import { readCookieFile } from './cookie-file.ts';
+import type { MountedFiles } from '../../foundation/mounted-files.ts';
+import { readCookies } from './cookie-file.ts';
 import { OptionError } from './core/cast-option.ts';
 import {
   buildInstanceOptions,
@@ -39,6 +39,7 @@ export interface SettingsSources {
   readonly environment: Readonly<Record<string, string | undefined>>;
   /** The options that the application passes to `runCluster`. They have the lowest priority. */
   readonly code: Readonly<Record<string, OptionValue>>;
+  readonly files: MountedFiles;
   readonly machine?: Machine;
 }
 
@@ -50,11 +51,12 @@ const LAUNCHER = 'launcher';
 
 /** Throws an `OptionError` that names the invalid option or file, and the rule that it breaks. */
 export function readSettings(sources: SettingsSources): Settings {
+  const { files } = sources;
   const { options: fromArguments } = parseArguments(sources.argv);
   const fromEnvironment = parseEnvironment(givenVariables(sources.environment));
   const direct = new Map<string, OptionValue>([...fromEnvironment, ...fromArguments]);
-  const cfg = expandHome(String(direct.get('cfg') ?? ''));
-  const files = cfg === '' ? [] : listFiles(cfg);
+  const cfg = files.expandHome(String(direct.get('cfg') ?? ''));
+  const names = cfg === '' ? [] : listFiles(files, cfg);
   const identity = {
     appName: String(direct.get('app_name') ?? sources.code['app_name'] ?? ''),
     instanceName: String(direct.get('instance_name') ?? ''),
@@ -66,23 +68,26 @@ export function readSettings(sources: SettingsSources): Settings {
       ...[...written].filter(([name]) => isInstanceOption(name) && !refusesEmpty(name)),
       ...direct,
     ]);
-  const file = chooseSections(readSections(files), identity);
+  const file = chooseSections(readSections(files, names), identity);
   const all = combine(file);
-  const before = combine(chooseSections(readSectionsAsBefore(files), identity));
+  const before = combine(chooseSections(readSectionsAsBefore(files, names), identity));
   const options = buildInstanceOptions(all, sources.machine);
   const warnings = [...file.warnings, ...warnOfMemory(options)];
-  const workdir = chooseWorkdir(options.workdir, before, warnings);
+  const workdir = chooseWorkdir(files, options.workdir, before, warnings);
   const isUnquoted = file.written.has('cluster_cookie') && !direct.has('cluster_cookie');
   const [given = options.clusterCookie, ...otherCookies] =
-    options.clusterCookieFile === '' ? [] : readCookieFile(options.clusterCookieFile);
+    options.clusterCookieFile === '' ? [] : readCookies(files, options.clusterCookieFile);
   const named = { ...options, workdir, clusterCookie: given };
-  const clusterCookie = chooseCookie(named, { before, isUnquoted }, warnings);
+  const clusterCookie = chooseCookie(files, named, { before, isUnquoted }, warnings);
   // For existing data, the stored cluster UUID is used. Deriving it from the cookie again would give a different UUID
   // after a cookie rotation.
   const clusterUuid =
-    options.clusterUuid || (clusterUuidIn(workdir) ?? uuidOfCookie(clusterCookie));
-  const operatorKeysFile = expandHome(options.operatorKeysFile);
-  const tls = options.tls && { ...options.tls, dir: path.resolve(expandHome(options.tls.dir)) };
+    options.clusterUuid || (clusterUuidIn(files, workdir) ?? uuidOfCookie(clusterCookie));
+  const operatorKeysFile = files.expandHome(options.operatorKeysFile);
+  const tls = options.tls && {
+    ...options.tls,
+    dir: path.resolve(files.expandHome(options.tls.dir)),
+  };
   return {
     options: {
       ...options,
@@ -103,11 +108,12 @@ export function readSettings(sources: SettingsSources): Settings {
  * and may have derived another directory from it. If the data is in that directory, it is returned instead.
  */
 function chooseWorkdir(
+  files: MountedFiles,
   given: string,
   before: ReadonlyMap<string, OptionValue>,
   warnings: string[],
 ): string {
-  const expanded = expandHome(given);
+  const expanded = files.expandHome(given);
   const wanted = path.resolve(expanded);
   if (/^~($|\/)/.test(expanded)) {
     warnings.push(
@@ -115,8 +121,8 @@ function chooseWorkdir(
     );
   }
   const earlier = path.resolve(String(before.get('workdir') ?? optionDefinitions.workdir.default));
-  if (earlier === wanted || clusterUuidIn(earlier) === undefined) return wanted;
-  if (clusterUuidIn(wanted) !== undefined) return wanted;
+  if (earlier === wanted || clusterUuidIn(files, earlier) === undefined) return wanted;
+  if (clusterUuidIn(files, wanted) !== undefined) return wanted;
   warnings.push(
     `option "workdir" names ${wanted}, but the existing data in ${earlier} is used; move it there`,
   );
@@ -128,6 +134,7 @@ function chooseWorkdir(
  * may have read another cookie from it. If the data was created with that cookie, it is returned instead.
  */
 function chooseCookie(
+  files: MountedFiles,
   options: InstanceOptions,
   file: { readonly before: ReadonlyMap<string, OptionValue>; readonly isUnquoted: boolean },
   warnings: string[],
@@ -137,7 +144,7 @@ function chooseCookie(
   const earlier = String(
     file.before.get('cluster_cookie') ?? optionDefinitions.cluster_cookie.default,
   );
-  const found = clusterUuidIn(options.workdir);
+  const found = clusterUuidIn(files, options.workdir);
   // `earlier` is the cookie as version 0.1.0 read it. `usesEarlier` says whether the data was created with it:
   // - If no cluster UUID is configured, the stored UUID was derived from the cookie, so it shows which one was used.
   // - Otherwise the stored UUID says nothing about the cookie. But later versions refuse to create data with a cookie
@@ -187,11 +194,11 @@ function givenVariables(
 }
 
 /** Reads the sections of all files. A section that appears in two files is rejected. */
-function readSections(files: readonly string[]): Record<string, unknown> {
+function readSections(files: MountedFiles, names: readonly string[]): Record<string, unknown> {
   const sections: Record<string, unknown> = {};
   const origin = new Map<string, string>();
-  for (const file of files) {
-    for (const [name, value] of Object.entries(readYaml(file))) {
+  for (const file of names) {
+    for (const [name, value] of Object.entries(readYaml(files, file))) {
       const other = origin.get(name);
       if (other !== undefined) {
         throw new OptionError(
@@ -206,12 +213,13 @@ function readSections(files: readonly string[]): Record<string, unknown> {
   return sections;
 }
 
-function listFiles(cfg: string): readonly string[] {
-  const isFolder = statSync(cfg, { throwIfNoEntry: false })?.isDirectory();
-  if (isFolder === undefined)
+function listFiles(files: MountedFiles, cfg: string): readonly string[] {
+  const kind = files.kindOf(cfg);
+  if (kind === undefined)
     throw new OptionError('cfg', `option "cfg" names ${cfg}, which does not exist`);
-  if (isFolder) {
-    return readdirSync(cfg)
+  if (kind === 'folder') {
+    return files
+      .list(cfg)
       .filter((name) => /\.ya?ml$/.test(name))
       .sort()
       .map((name) => path.join(cfg, name));
@@ -221,10 +229,10 @@ function listFiles(cfg: string): readonly string[] {
   return [cfg];
 }
 
-function readYaml(file: string): Record<string, unknown> {
+function readYaml(files: MountedFiles, file: string): Record<string, unknown> {
   let content: unknown;
   try {
-    content = loadYaml(readFileSync(file), 'options');
+    content = loadYaml(files.read(file), 'options');
   } catch (error) {
     if (error instanceof YamlError) throw new OptionError('cfg', `${file} ${error.message}`);
     throw new OptionError('cfg', `${file} cannot be read: ${(error as Error).message}`);

@@ -15,9 +15,9 @@ import {
   isInternalAnswer,
   openAnswer,
 } from '../core/internal-codec.ts';
+import type { HttpPeerClient, HttpPeersOptions } from '../http-peer-client.ts';
 import { type PeerCallOptions, PeerError, type Peers } from '../peers.ts';
 import { NameCache } from './name-cache.ts';
-import type { PodAddresses } from './pod-addresses.ts';
 
 /** These errors occur before the request is written, so the peer cannot have executed anything. */
 const NOT_SENT_CODES: ReadonlySet<string> = new Set([
@@ -31,17 +31,6 @@ const NOT_SENT_CODES: ReadonlySet<string> = new Set([
 
 const CONNECT_TIMEOUT_MS = 1500;
 
-export interface HttpPeersOptions {
-  readonly authorization: string | (() => string);
-  readonly connectTimeoutMs?: number;
-  readonly pods?: PodAddresses;
-  /**
-   * Returns the TLS options for a request, or undefined for plaintext. When it returns a different object than before,
-   * the connection pool is replaced.
-   */
-  readonly tls?: () => ConnectionOptions | undefined;
-}
-
 interface Call<Body> {
   readonly address: string;
   readonly method: string;
@@ -49,7 +38,7 @@ interface Call<Body> {
   readonly authorization: string;
 }
 
-export class HttpPeers implements Peers {
+export class HttpPeers implements HttpPeerClient {
   readonly #options: HttpPeersOptions;
   #connections: HttpConnections;
   #tls: ConnectionOptions | undefined;
@@ -68,7 +57,6 @@ export class HttpPeers implements Peers {
     return this.#call({ address, method, body, authorization: this.#authorization() }, options);
   }
 
-  /** Returns a client that shares these connections but sends a different `Authorization` header. */
   as(authorization: string): Peers {
     return {
       call: (address, method, body, options) =>

@@ -10,28 +10,13 @@ import path from 'node:path';
 import type { ConnectionOptions, SecureContext, Server, TLSSocket } from 'node:tls';
 import type { InstanceStatus, Issue } from '../../contract/instance-status.ts';
 import { decodeText } from '../../contract/parsing/yaml.ts';
-import {
-  dialsTls,
-  type TlsMode,
-  type TlsPolicy,
-  tlsPolicySchema,
-} from '../../contract/security/tls.ts';
+import { dialsTls, type TlsPolicy, tlsPolicySchema } from '../../contract/security/tls.ts';
 import { TLS_FILES, TLS_POLICY_FILE, type TlsBundle } from '../../contract/security/tls-files.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import type { Logger } from '../../foundation/logger.ts';
+import type { Tls, TlsSettings } from '../tls.ts';
 import { nodeTls } from './node-tls.ts';
 import { withTrustAnchors } from './trust-anchors.ts';
-
-export interface TlsSettings {
-  readonly dir: string;
-  readonly mode: TlsMode;
-  readonly clients: NonNullable<TlsPolicy['tls_clients']>;
-  /**
-   * The name that a peer's certificate must contain. If it is empty, a server's certificate must match the host that
-   * was dialed, and any client with a certificate from the CA counts as a peer.
-   */
-  readonly peerName: string;
-}
 
 interface Loaded extends Omit<TlsSettings, 'dir'> {
   readonly revision: string;
@@ -56,7 +41,7 @@ const HANDSHAKE_MS = 10_000;
  */
 const EXPIRY_WARNING_SHARE = 0.1;
 
-export class InstanceTls {
+export class InstanceTls implements Tls {
   readonly #settings: TlsSettings;
   readonly #clock: Clock;
   readonly #servers = new Set<Server>();
@@ -73,23 +58,14 @@ export class InstanceTls {
     this.#loaded = load(settings, texts);
   }
 
-  /** The TLS options for dialing peers, or undefined for plaintext. It stays the same object until the files change. */
   get dialOptions(): ConnectionOptions | undefined {
     return dialsTls(this.#loaded.mode) ? this.#loaded.identity?.dialOptions : undefined;
   }
 
-  /**
-   * Whether plaintext connections are accepted. In every TLS mode except `require` they are, because other instances
-   * may still dial without TLS. In mode `require` they are accepted only if `tls_clients` is `optional`.
-   */
   get allowsPlaintext(): boolean {
     return this.#loaded.clients === 'optional' || this.#loaded.mode !== 'require';
   }
 
-  /**
-   * Returns whether the connection meets the TLS requirements for calls between instances. Such calls must also present
-   * the cluster cookie, which is checked elsewhere.
-   */
   mayBePeer(socket: Socket): boolean {
     const { mode, peerName } = this.#loaded;
     if (mode !== 'require') return true;
@@ -99,7 +75,6 @@ export class InstanceTls {
     return certificate.checkHost(peerName, { wildcards: false, subject: 'never' }) !== undefined;
   }
 
-  /** Returns a function that performs the server's side of a handshake on an accepted socket. */
   acceptor(onSecure: (socket: TLSSocket) => void): (socket: Socket) => void {
     // A client certificate is requested but not required. Only peers need one, which `mayBePeer` checks later.
     const options = { requestCert: true, rejectUnauthorized: false };

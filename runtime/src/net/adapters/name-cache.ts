@@ -8,7 +8,7 @@
 import { type LookupAddress, type LookupOptions, promises } from 'node:dns';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { timerMs } from '../../foundation/timer-delay.ts';
-import type { PodAddresses } from './pod-addresses.ts';
+import type { PodAddresses } from '../pod-addresses.ts';
 
 type Callback = (
   error: NodeJS.ErrnoException | null,

@@ -9,9 +9,9 @@ import { connect, isIP } from 'node:net';
 import type { ConnectionOptions } from 'node:tls';
 import type { ByteConnection, ByteDialer, ByteSession } from '../core/iproto/connection.ts';
 import { GREETING_SIZE } from '../core/iproto/greeting.ts';
+import type { PodAddresses } from '../pod-addresses.ts';
 import { NameCache } from './name-cache.ts';
 import { nodeTls } from './node-tls.ts';
-import type { PodAddresses } from './pod-addresses.ts';
 import { TcpConnection } from './tcp-connection.ts';
 
 const READ_BUFFER = 256 * 1024;

@@ -3,16 +3,8 @@ import { createSocket, type Socket } from 'node:dgram';
 import { ADDRCONFIG, V4MAPPED } from 'node:dns';
 import { lookup } from 'node:dns/promises';
 import { isIP, isIPv4, isIPv6 } from 'node:net';
-import type { Datagrams } from '../datagrams.ts';
-import type { PodAddresses } from './pod-addresses.ts';
-
-export interface UdpDatagramsOptions {
-  readonly host: string;
-  /** Port 0 lets the system choose one. */
-  readonly port: number;
-  /** The addresses that the operator has reported, which take precedence over DNS. */
-  readonly pods?: PodAddresses;
-}
+import type { DatagramSocket, DatagramSocketOptions } from '../datagrams.ts';
+import type { PodAddresses } from '../pod-addresses.ts';
 
 /**
  * The limit on concurrent DNS lookups. Each occupies one of the few threads that disk I/O also needs, and does so for
@@ -22,7 +14,7 @@ const LOOKUPS_MAX = 2;
 /** When this many names are waiting for a lookup, datagrams to further unresolved names are dropped. */
 const WAITING_MAX = 64;
 
-export class UdpDatagrams implements Datagrams {
+export class UdpDatagrams implements DatagramSocket {
   /** The port to which the socket is bound. */
   readonly port: number;
   readonly #socket: Socket;
@@ -36,7 +28,7 @@ export class UdpDatagrams implements Datagrams {
   readonly #waiting: (() => void)[] = [];
   #lookups = 0;
 
-  static async bind({ host, port, pods }: UdpDatagramsOptions): Promise<UdpDatagrams> {
+  static async bind({ host, port, pods }: DatagramSocketOptions): Promise<UdpDatagrams> {
     const family = isIPv6(host) ? 6 : 4;
     const socket = createSocket(family === 6 ? 'udp6' : 'udp4');
     try {
@@ -90,7 +82,6 @@ export class UdpDatagrams implements Datagrams {
     });
   }
 
-  /** Returns the IP address to which datagrams for `to` currently go, or undefined if its name is not resolved. */
   addressOf(to: string): { readonly address: string; readonly port: number } | undefined {
     const { host, port } = splitPlace(to);
     const address = isIP(host) === 0 ? this.#addresses.get(host) : host;

@@ -2,8 +2,8 @@
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { ClusterError, renderError } from '../../foundation/errors.ts';
-import type { InstanceTls } from '../../net/adapters/instance-tls.ts';
 import { beginsTls } from '../../net/adapters/node-tls.ts';
+import type { Tls } from '../../net/tls.ts';
 
 /** How long a new connection may take to send its first byte. This matches Node's timeout for request headers. */
 const FIRST_BYTE_MS = 60_000;
@@ -14,13 +14,13 @@ const FIRST_BYTE_MS = 60_000;
 const ALWAYS_PLAINTEXT = /^\/(health\/(startup|live|ready)|metrics)(\?|$)/;
 
 export class DualPort {
-  readonly #tls: InstanceTls;
+  readonly #tls: Tls;
   /** The sockets that were accepted but not yet passed to the HTTP server. */
   readonly #undecided = new Set<Socket>();
   #isClosed = false;
 
   /** Intercepts the server's `connection` event, so that its listeners get a socket only once its protocol is known. */
-  constructor(server: Server, tls: InstanceTls) {
+  constructor(server: Server, tls: Tls) {
     this.#tls = tls;
     const listeners = server.listeners('connection') as ((socket: Socket) => void)[];
     server.removeAllListeners('connection');

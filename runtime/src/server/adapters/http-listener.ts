@@ -11,9 +11,10 @@ import type { FastifyInstance } from 'fastify';
 import type { Logger } from '../../foundation/logger.ts';
 import { nodeHttp } from '../../foundation/node/node-http.ts';
 import { timerMs } from '../../foundation/timer-delay.ts';
-import type { InstanceTls } from '../../net/adapters/instance-tls.ts';
+import type { Tls } from '../../net/tls.ts';
 import { retirementOf } from '../http/app-retirement.ts';
 import { isForLender } from '../http/lent-routes.ts';
+import type { HttpPort } from '../listeners.ts';
 import { ClientConnections } from './client-connections.ts';
 import { DualPort } from './dual-port.ts';
 import { WebSockets } from './web-sockets.ts';
@@ -31,7 +32,7 @@ interface Arrived {
   readonly response: ServerResponse;
 }
 
-export class HttpListener {
+export class HttpListener implements HttpPort {
   readonly #logger: Logger;
   readonly #server: Server;
   readonly #clients = new ClientConnections();
@@ -41,7 +42,7 @@ export class HttpListener {
   #arrived: Arrived[] = [];
   #isStopping = false;
 
-  constructor(logger: Logger, tls?: InstanceTls) {
+  constructor(logger: Logger, tls?: Tls) {
     this.#logger = logger;
     const options = {
       shouldUpgradeCallback: (request: IncomingMessage) => this.#upgrades(request),
@@ -56,7 +57,6 @@ export class HttpListener {
     this.#dualPort = tls && new DualPort(this.#server, tls);
   }
 
-  /** Resolves with the port, which the system chooses if `port` is 0. Rejects if the port is in use. */
   async listen(host: string, port: number): Promise<number> {
     await new Promise<void>((resolve, reject) => {
       this.#server.once('error', reject);
@@ -69,16 +69,13 @@ export class HttpListener {
     return typeof address === 'object' && address !== null ? address.port : port;
   }
 
-  /** Serves a request that another HTTP server has accepted, such as the one on the console's Unix socket. */
   readonly handler = (request: IncomingMessage, response: ServerResponse): void =>
     this.#dispatch(request, response);
 
-  /** The application that gets the requests, or that passes them on to the lender. */
   get app(): FastifyInstance | undefined {
     return this.#served?.app;
   }
 
-  /** The application that was swapped in with `lends`. */
   get lender(): FastifyInstance | undefined {
     return this.#lender?.app;
   }
@@ -98,16 +95,11 @@ export class HttpListener {
     this.#closeWhenIdle(old);
   }
 
-  /** Gives the application's clients up to `limitMs` to finish and disconnect. All requests that end are still served. */
   drain(limitMs: number): Promise<void> {
     this.#beginStop();
     return this.#clients.drain(limitMs);
   }
 
-  /**
-   * Stops accepting, waits up to `graceMs` for requests in flight, and then closes the connections. The roles'
-   * `onClose` hooks get another `graceMs`.
-   */
   async close(graceMs: number): Promise<void> {
     this.#beginStop();
     const closed = new Promise<void>((resolve) => this.#server.close(() => resolve()));

@@ -8,8 +8,6 @@
 
 import { randomBytes } from 'node:crypto';
 import { createServer, type Server, Socket, type SocketConstructorOpts } from 'node:net';
-import type { Logger } from '../../foundation/logger.ts';
-import type { InstanceTls } from '../../net/adapters/instance-tls.ts';
 import { beginsTls } from '../../net/adapters/node-tls.ts';
 import { type SocketInside, TcpConnection } from '../../net/adapters/tcp-connection.ts';
 import type {
@@ -17,18 +15,7 @@ import type {
   ByteListener,
   ByteSession,
 } from '../../net/core/iproto/connection.ts';
-
-export interface IprotoListenerOptions {
-  readonly host: string;
-  /** Port 0 lets the system choose one. */
-  readonly port: number;
-  readonly logger: Logger;
-  /** Whether all connections read into one shared buffer, through private parts of Node's `net`. Default: true. */
-  readonly lean?: boolean;
-  readonly tls?: InstanceTls | undefined;
-  /** A second port on which TLS starts before the greeting, as Tarantool's connectors expect. 0 disables it. */
-  readonly tlsPort?: number | undefined;
-}
+import type { IprotoListenerOptions } from '../listeners.ts';
 
 type Accept = (connection: ByteConnection) => ByteSession;
 type Receiver = Pick<ByteSession, 'received'>;

@@ -1,19 +1,10 @@
 /** Serves HTTP on a Unix socket that only the owner of the process can open. */
 import { chmodSync, lstatSync, mkdirSync, mkdtempSync, renameSync, rmSync } from 'node:fs';
-import type { IncomingMessage, RequestListener } from 'node:http';
+import type { RequestListener } from 'node:http';
 import path from 'node:path';
 import { nodeHttp } from '../../foundation/node/node-http.ts';
 import { shortPathTo } from '../../foundation/node/socket-path.ts';
-
-export interface OwnerSocket {
-  close(): void;
-}
-
-const ownerConnections = new WeakSet<object>();
-
-export function isFromOwner(request: IncomingMessage): boolean {
-  return ownerConnections.has(request.socket);
-}
+import type { OwnerSocket } from '../listeners.ts';
 
 /** Listens on the Unix socket `file`. It replaces a socket that an earlier process left there, but no other file. */
 export async function listenForOwner(file: string, handler: RequestListener): Promise<OwnerSocket> {
@@ -22,7 +13,8 @@ export async function listenForOwner(file: string, handler: RequestListener): Pr
   const server = nodeHttp.createServer(handler);
   // Idle connections never time out, because an interactive console keeps its connection open between commands.
   server.keepAliveTimeout = 0;
-  server.on('connection', (socket) => ownerConnections.add(socket));
+  const connections = new WeakSet<object>();
+  server.on('connection', (socket) => connections.add(socket));
   mkdirSync(path.dirname(file), { recursive: true, mode: 0o700 });
   // The socket is bound in a private folder, so that nobody can connect before its mode is set.
   const staging = mkdtempSync(path.join(path.dirname(file), '.socket-'));
@@ -41,6 +33,7 @@ export async function listenForOwner(file: string, handler: RequestListener): Pr
     rmSync(staging, { recursive: true, force: true });
   }
   return {
+    accepted: (request) => connections.has(request.socket),
     close() {
       server.close();
       server.closeAllConnections();

@@ -21,8 +21,7 @@ import { ClusterError } from '../../foundation/errors.ts';
 import type { Logger } from '../../foundation/logger.ts';
 import type { Random } from '../../foundation/random.ts';
 import { thrownBefore } from '../../net/core/execution-proof.ts';
-import type { PeerInput } from '../../net/peer-method.ts';
-import { serve } from '../../net/peer-method.ts';
+import { type PeerInput, serve } from '../../net/peer-method.ts';
 import { type InternalHandlers, mergeHandlers } from '../../net/peers.ts';
 import type { RoleHost } from '../../roles/role-host.ts';
 import { bucketRefusal } from '../../storage/core/buckets/bucket-refusal.ts';
@@ -33,8 +32,7 @@ import {
   bucketIndexes,
 } from '../../storage/core/buckets/bucket-row.ts';
 import type { recoverBucket } from '../core/recover-bucket.ts';
-import type { BucketRequest } from '../peer-methods.ts';
-import { bucketMethods } from '../peer-methods.ts';
+import { type BucketRequest, bucketMethods } from '../peer-methods.ts';
 import { CallQueue } from '../queue/call-queue.ts';
 import { RowWarnings } from '../spaces/row-warnings.ts';
 import { createSpace, type SpaceStorage } from '../spaces/space-access.ts';
@@ -77,6 +75,8 @@ export interface BucketServiceOptions
       | 'copyLimits'
       | 'referenceCopies'
     > {
+  /** Returns the CPU time of this thread. */
+  readonly cpuMs?: () => number;
   readonly storage: BucketStorage;
   readonly roles: () => RoleHost;
   readonly replicaSetUuid: string;
@@ -118,7 +118,11 @@ export class BucketService {
     const { clock, leaderOf, replicaSetUuid } = options;
     const references = options.references ?? new BucketReferences(clock);
     this.#references = references;
-    this.queue = new CallQueue({ clock, name: () => (options.nameOf ?? String)(replicaSetUuid) });
+    this.queue = new CallQueue({
+      clock,
+      cpuMs: options.cpuMs,
+      name: () => (options.nameOf ?? String)(replicaSetUuid),
+    });
     this.warnings = new RowWarnings(options.logger, options.bucketCount ?? (() => 0));
     this.#functions = new BucketFunctions({
       warnings: this.warnings,

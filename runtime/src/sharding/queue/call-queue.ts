@@ -13,7 +13,6 @@ import type { Issue } from '../../contract/instance-status.ts';
 import { afterPromises } from '../../foundation/async/after-tick.ts';
 import { keepContext } from '../../foundation/async/keep-context.ts';
 import type { Clock } from '../../foundation/clock.ts';
-import { systemUsage } from '../../foundation/node/process-usage.ts';
 import { estimateBytes } from '../router/core/estimate-bytes.ts';
 import { Backlog, type BacklogLimits, type Waiting } from './backlog.ts';
 import { LeastMean } from './core/least-mean.ts';
@@ -34,8 +33,8 @@ export interface CallQueueOptions {
   /** Returns the name of this replica set, for error messages. */
   readonly name: () => string;
   readonly limits?: BacklogLimits;
-  /** Returns the CPU time of this thread. Only tests override this. */
-  readonly cpuMs?: () => number;
+  /** Returns the CPU time of this thread. By default, all elapsed time counts. */
+  readonly cpuMs?: (() => number) | undefined;
 }
 
 interface Entry extends Waiting {
@@ -88,7 +87,7 @@ export class CallQueue {
   constructor(options: CallQueueOptions) {
     this.#options = options;
     this.#clock = options.clock;
-    this.#watch = new OverloadWatch(options.cpuMs ?? (() => systemUsage.cpuMs()));
+    this.#watch = new OverloadWatch(options.cpuMs ?? (() => options.clock.monotonicMs()));
     this.#backlog = new Backlog(options.limits ?? LIMITS);
   }
 

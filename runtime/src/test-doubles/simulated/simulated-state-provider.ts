@@ -8,7 +8,7 @@
 
 import type { Clock } from '../../foundation/clock.ts';
 import type { Random } from '../../foundation/random.ts';
-import { EpochGuard } from '../../state-provider/adapters/epoch-guard.ts';
+import { EpochGuard } from '../../state-provider/epoch-guard.ts';
 import type {
   ProviderStore,
   StoreRange,

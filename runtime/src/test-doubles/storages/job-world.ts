@@ -12,8 +12,8 @@ import {
   storageName,
 } from '../../functions/core/messages.ts';
 import { FunctionStorage } from '../../functions/function-storage.ts';
-import { nextCronTime } from '../../jobs/adapters/cron.ts';
 import { STORAGE_ROLE } from '../../jobs/core/messages.ts';
+import { nextCronTime } from '../../jobs/cron.ts';
 import { Isolation } from '../../jobs/isolation.ts';
 import { JobCalls } from '../../jobs/job-calls.ts';
 import { JobCatalog } from '../../jobs/job-catalog.ts';

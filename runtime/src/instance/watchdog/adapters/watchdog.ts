@@ -6,17 +6,8 @@ import { readFileSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { setFlagsFromString } from 'node:v8';
 import { MessageChannel } from 'node:worker_threads';
-import {
-  BLAMELESS_BYTES,
-  CEILING_SHARE,
-  type StopWindow,
-} from '../../../foundation/guards/budget.ts';
-import {
-  blameHandler,
-  installGuard,
-  type RunLimits,
-  runNames,
-} from '../../../foundation/guards/running-code.ts';
+import { BLAMELESS_BYTES, CEILING_SHARE } from '../../../foundation/guards/budget.ts';
+import { blameHandler, installGuard, runNames } from '../../../foundation/guards/running-code.ts';
 import { currentHandler } from '../../../foundation/guards/stray-errors.ts';
 import {
   stopTimes,
@@ -24,27 +15,13 @@ import {
   WORD,
   watchWords as words,
 } from '../../../foundation/guards/watch-words.ts';
-import type { LogFields, Logger } from '../../../foundation/logger.ts';
 import { collectSoon } from '../../../foundation/node/collect-soon.ts';
 import { collectNow } from '../../../foundation/node/shrink-heap.ts';
 import { startSmallThread } from '../../../foundation/node/small-thread.ts';
-import { type Audience, type Stall, stallSchema } from '../../../membership/stall-notices.ts';
+import { type Stall, stallSchema } from '../../../membership/stall-notices.ts';
 import { markCriticalSections } from '../critical-sections.ts';
+import type { WatchdogOptions } from '../watchdog-options.ts';
 import { type WatchdogData, watch } from './watchdog-thread.ts';
-
-export interface WatchdogOptions {
-  readonly workdir: string;
-  readonly memoryLimitBytes: number;
-  readonly logger: Logger;
-  /** The fields of the thread's own log lines, or undefined if it must not log. */
-  readonly logFields: LogFields | undefined;
-  /** The limits of a job or stream handler. */
-  readonly limits: () => RunLimits;
-  /** Returns how long a handler may compute after an `await` before the process is ended, or Infinity. */
-  readonly handlerEndMs: () => number;
-  readonly stopWindow: () => StopWindow | undefined;
-  readonly audience: () => Audience | undefined;
-}
 
 const NOTE_FILE = 'running-code.json';
 const HEARTBEAT_MS = 500;

@@ -13,6 +13,7 @@ import type { StateProviderConfig } from '../../../contract/cluster-config.ts';
 import { endingWith } from '../../../foundation/async/ending-with.ts';
 import { timerMs } from '../../../foundation/timer-delay.ts';
 import { judgeEtcdMembers, prevailingCluster } from '../../core/etcd-members.ts';
+import { EpochGuard } from '../../epoch-guard.ts';
 import type {
   ProviderStore,
   StoreRange,
@@ -26,7 +27,6 @@ import {
   ProviderError,
   type ProviderOutcome,
 } from '../../state-provider.ts';
-import { EpochGuard } from '../epoch-guard.ts';
 import { EtcdConnection, type EtcdEndpoints } from './etcd-connection.ts';
 import { explainEtcdError, isSilence } from './etcd-errors.ts';
 import { watchEtcd } from './etcd-watch.ts';

@@ -19,6 +19,7 @@ import {
   WATCH_HEARTBEAT_MS,
   watchLineSchema,
 } from '../../core/stateboard-messages.ts';
+import { EpochGuard } from '../../epoch-guard.ts';
 import type {
   ProviderStore,
   StoreRange,
@@ -31,7 +32,6 @@ import {
   ProviderError,
   type ProviderOutcome,
 } from '../../state-provider.ts';
-import { EpochGuard } from '../epoch-guard.ts';
 import { readProviderTls } from '../provider-tls.ts';
 
 export interface StateboardStateProviderOptions {

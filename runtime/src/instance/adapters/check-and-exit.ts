@@ -1,10 +1,10 @@
 /** What `runCluster` does under `tonearm check`: it compares the application with a cluster, and starts no instance. */
 import { readFile, writeFile } from 'node:fs/promises';
 import path from 'node:path';
-import { type Application, checkApplication } from '../evolution/check-application.ts';
-import { CHECK_FILES } from '../evolution/core/check-report.ts';
-import { systemClock } from '../foundation/clock.ts';
-import { JobServices } from './job-services.ts';
+import { type Application, checkApplication } from '../../evolution/check-application.ts';
+import { CHECK_FILES } from '../../evolution/core/check-report.ts';
+import { systemClock } from '../../foundation/clock.ts';
+import { JobServices } from '../job-services.ts';
 
 export async function checkAndExit(folder: string, application: Application): Promise<never> {
   JobServices.check(application.roles);

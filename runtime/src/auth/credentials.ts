@@ -3,21 +3,24 @@
  * (the secret that instances share) and operator tokens.
  *
  * An operator token is a JWT that is signed with Ed25519, names one cluster's namespace, name and UUID, and is valid
- * for a minute. The public keys come from a file that the operator writes. The file is read again when it changes, so
+ * for a minute. The public keys come from a file that the operator writes. The file is read for each token, so
  * that a key can be rotated.
  */
 
 import { createHash, createPublicKey, type KeyObject, timingSafeEqual, verify } from 'node:crypto';
-import { readFileSync, statSync } from 'node:fs';
-import { type Keyring, keyringOf } from '../../foundation/keyring.ts';
-import { COOKIE_HOLDER, type Identity, OPERATOR } from '../core/identity.ts';
-import { isMeantFor, type OwnCluster } from '../core/token-audience.ts';
+import type { Clock } from '../foundation/clock.ts';
+import { type Keyring, keyringOf } from '../foundation/keyring.ts';
+import type { MountedFiles } from '../foundation/mounted-files.ts';
+import { COOKIE_HOLDER, type Identity, OPERATOR } from './core/identity.ts';
+import { isMeantFor, type OwnCluster } from './core/token-audience.ts';
 
 export interface CredentialsOptions {
   readonly cookie: string | Keyring;
   /** A file of PEM public keys, or an empty string if there is none. */
   readonly operatorKeysFile: string;
   readonly cluster: OwnCluster;
+  readonly clock: Clock;
+  readonly files: MountedFiles;
 }
 
 /** The tolerance when checking a token's validity period, which allows for clock skew between machines. */
@@ -27,7 +30,7 @@ export class Credentials {
   readonly #options: CredentialsOptions;
   readonly #keyring: Keyring;
   #keys: readonly KeyObject[] = [];
-  #keysReadAt = '';
+  #keysText = '';
 
   constructor(options: CredentialsOptions) {
     this.#options = options;
@@ -65,7 +68,8 @@ export class Credentials {
       return false;
     if (parsePart(header)?.['alg'] !== 'EdDSA') return false;
     const claims = parsePart(payload);
-    if (claims === undefined || !isMeantFor(this.#options.cluster, claims) || !isFresh(claims))
+    const { cluster, clock } = this.#options;
+    if (claims === undefined || !isMeantFor(cluster, claims) || !isFresh(claims, clock.wallMs()))
       return false;
     const signed = Buffer.from(`${header}.${payload}`);
     const bytes = Buffer.from(signature, 'base64url');
@@ -76,14 +80,13 @@ export class Credentials {
     const file = this.#options.operatorKeysFile;
     if (file === '') return [];
     try {
-      const version = `${statSync(file).mtimeMs}`;
-      if (version !== this.#keysReadAt) {
-        const pems =
-          readFileSync(file, 'utf8').match(/-----BEGIN [^-]+-----[^-]+-----END [^-]+-----/g) ?? [];
+      const text = new TextDecoder().decode(this.#options.files.read(file));
+      if (text !== this.#keysText) {
+        const pems = text.match(/-----BEGIN [^-]+-----[^-]+-----END [^-]+-----/g) ?? [];
         this.#keys = pems
           .map((pem) => createPublicKey(pem))
           .filter((key) => key.asymmetricKeyType === 'ed25519');
-        this.#keysReadAt = version;
+        this.#keysText = text;
       }
     } catch {
       // A Secret volume is updated by renaming, so a read can fail briefly. The previous keys stay in use.
@@ -121,8 +124,8 @@ function parsePart(part: string): Record<string, unknown> | undefined {
   }
 }
 
-function isFresh(claims: Record<string, unknown>): boolean {
-  const nowSeconds = Date.now() / 1000;
+function isFresh(claims: Record<string, unknown>, nowMs: number): boolean {
+  const nowSeconds = nowMs / 1000;
   const expires = claims['exp'];
   return (
     typeof expires === 'number' &&

@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
-import { ClusterKeyring } from '../../foundation/keyring.ts';
-import { HEADER_BYTES } from '../core/envelope.ts';
-import { nodeGossipCipher } from './node-gossip-cipher.ts';
+import { ClusterKeyring } from '../foundation/keyring.ts';
+import { aesGossipCipher } from './aes-gossip-cipher.ts';
+import { HEADER_BYTES } from './core/envelope.ts';
 
 it('the gossip cipher follows a rotation of the cookie, although it remembers keys', () => {
   const envelope = { header: new Uint8Array(HEADER_BYTES).fill(7), content: Uint8Array.of(1, 2) };
   const [sending, receiving] = [new ClusterKeyring('old'), new ClusterKeyring('old')];
-  const [sender, receiver] = [nodeGossipCipher(sending), nodeGossipCipher(receiving)];
+  const [sender, receiver] = [aesGossipCipher(sending), aesGossipCipher(receiving)];
   const old = sender.seal(envelope);
   assert.deepEqual(receiver.open(old)?.content, envelope.content);
 

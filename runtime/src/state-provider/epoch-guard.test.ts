@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { describe, it } from 'node:test';
-import { SimulatedStore } from '../../test-doubles/simulated/simulated-store.ts';
-import type { ProviderStore } from '../provider-store.ts';
-import type { ProviderChange } from '../state-provider.ts';
+import { SimulatedStore } from '../test-doubles/simulated/simulated-store.ts';
 import { EpochGuard } from './epoch-guard.ts';
+import type { ProviderStore } from './provider-store.ts';
+import type { ProviderChange } from './state-provider.ts';
 
 const options = { timeoutMs: 1000 };
 const never = new AbortController().signal;

@@ -1,17 +1,5 @@
 /** The instance process's connection to its launcher. */
-import type { Held } from './held.ts';
-
-export interface LauncherConnection {
-  /**
-   * Tells the launcher which leases and lock to release if this process dies. Call it before acquiring one, so that the
-   * launcher knows of it even if this process dies right after acquiring it.
-   */
-  report(held: Held): void;
-  /**
-   * Calls `listener` when the launcher is gone. The process must then exit, because nothing would release its leases.
-   */
-  onGone(listener: () => void): void;
-}
+import type { LauncherConnection } from '../held.ts';
 
 /** Returns undefined if this process was not started by a launcher. */
 export function connectToLauncher(): LauncherConnection | undefined {

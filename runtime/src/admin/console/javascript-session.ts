@@ -1,9 +1,9 @@
 /** Runs console statements in the instance's own JavaScript context, with variables that belong to one session. */
 import { format, inspect } from 'node:util';
 import { constants, runInThisContext } from 'node:vm';
-import type { ConsoleResult } from '../../../contract/admin/console.ts';
-import { GUARD, HANDLE, type Statement } from '../compile-statement.ts';
-import type { ConsoleSession } from '../console-service.ts';
+import type { ConsoleResult } from '../../contract/admin/console.ts';
+import { GUARD, HANDLE, type Statement } from './compile-statement.ts';
+import type { ConsoleSession } from './console-service.ts';
 
 type Variables = Record<string, unknown>;
 type Compiled = (globals: object, variables: Variables) => Promise<unknown>;

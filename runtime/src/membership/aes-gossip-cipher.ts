@@ -9,16 +9,16 @@ import {
   hkdfSync,
   type KeyObject,
 } from 'node:crypto';
-import type { Keyring } from '../../foundation/keyring.ts';
-import { COUNTER_BYTES, HEADER_BYTES, SESSION_BYTES, TAG_BYTES } from '../core/envelope.ts';
-import type { GossipCipher } from '../gossip-cipher.ts';
+import type { Keyring } from '../foundation/keyring.ts';
+import { COUNTER_BYTES, HEADER_BYTES, SESSION_BYTES, TAG_BYTES } from './core/envelope.ts';
+import type { GossipCipher } from './gossip-cipher.ts';
 
 const ALGORITHM = 'aes-256-gcm';
 const NONCE_BYTES = 12;
 /** This is room for several sessions of each instance of a large cluster. */
 const KEYS_MAX = 1024;
 
-export function nodeGossipCipher(keyring: Keyring): GossipCipher {
+export function aesGossipCipher(keyring: Keyring): GossipCipher {
   const keys = new SessionKeys(keyring);
   return {
     seal({ header, content }) {

@@ -1,8 +1,8 @@
 /** Keeps dead buffers, such as those of WAL batches and snapshot blocks, from taking the process over its memory limit. */
 import { getHeapStatistics } from 'node:v8';
-import { collectSoon } from '../foundation/node/collect-soon.ts';
-import { timerMs } from '../foundation/timer-delay.ts';
-import { planCollection } from './core/plan-collection.ts';
+import { collectSoon } from '../../foundation/node/collect-soon.ts';
+import { timerMs } from '../../foundation/timer-delay.ts';
+import { planCollection } from '../core/plan-collection.ts';
 
 /** Watches the process for as long as it runs. */
 export function guardMemory(limitBytes: number): void {

@@ -10,8 +10,8 @@
  * epochs, which is added to the store's revisions. When a caller passes a revision back in a transaction, its size
  * therefore shows in which epoch it was read.
  */
-import type { StateProviderConfig } from '../../contract/cluster-config.ts';
-import type { ProviderStore, StoreRange, StoreReading } from '../provider-store.ts';
+import type { StateProviderConfig } from '../contract/cluster-config.ts';
+import type { ProviderStore, StoreRange, StoreReading } from './provider-store.ts';
 import {
   type ProviderCallOptions,
   type ProviderChange,
@@ -22,7 +22,7 @@ import {
   type ProviderPlace,
   type ProviderTransaction,
   type StateProvider,
-} from '../state-provider.ts';
+} from './state-provider.ts';
 
 const EPOCH_KEY = 'epoch';
 /**

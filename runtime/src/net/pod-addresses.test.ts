@@ -2,10 +2,10 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import { describe, it } from 'node:test';
-import { HttpPeers } from './http-peers.ts';
-import { NameCache } from './name-cache.ts';
+import { HttpPeers } from './adapters/http-peers.ts';
+import { NameCache } from './adapters/name-cache.ts';
+import { UdpDatagrams } from './adapters/udp-datagrams.ts';
 import { PodAddresses } from './pod-addresses.ts';
-import { UdpDatagrams } from './udp-datagrams.ts';
 
 describe('the addresses that the operator reports', () => {
   it('replace DNS for a minute after they change, however often they are repeated', async () => {
@@ -36,7 +36,7 @@ describe('the addresses that the operator reports', () => {
       socket.once('data', () => socket.end('HTTP/1.1 401 -\r\ncontent-length: 0\r\n\r\n'));
     });
     await once(server.listen(0, '127.0.0.1'), 'listening');
-    const pods = new PodAddresses();
+    const pods = new PodAddresses(() => 0);
     const peers = new HttpPeers({ authorization: '', connectTimeoutMs: 20_000, pods });
     t.after(() => peers.close().then(() => server.close()));
     pods.report({ 'peer.invalid': '127.0.0.1' });
@@ -47,7 +47,7 @@ describe('the addresses that the operator reports', () => {
   });
 
   it('carry gossip to a name that DNS does not know', async (t) => {
-    const pods = new PodAddresses();
+    const pods = new PodAddresses(() => 0);
     const sender = await UdpDatagrams.bind({ host: '127.0.0.1', port: 0, pods });
     const receiver = await UdpDatagrams.bind({ host: '127.0.0.1', port: 0 });
     t.after(() => Promise.all([sender.close(), receiver.close()]));

@@ -4,7 +4,9 @@ import { mkdtempSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
-import { COOKIE_HOLDER, OPERATOR } from '../core/identity.ts';
+import { systemClock } from '../foundation/clock.ts';
+import { nodeFiles } from '../foundation/node/node-files.ts';
+import { COOKIE_HOLDER, OPERATOR } from './core/identity.ts';
 import { Credentials } from './credentials.ts';
 
 const CLUSTER = '00000000-0000-4000-8000-000000000001';
@@ -36,6 +38,8 @@ describe('Credentials', () => {
     credentials = new Credentials({
       cookie: 'the-cookie',
       operatorKeysFile: file,
+      clock: systemClock,
+      files: nodeFiles,
       cluster: { uuid: CLUSTER, name: 'shop', uri: 'shop-router-0.shop.data.svc:3301' },
     });
   });

@@ -1,20 +1,21 @@
 /** Wires stall notices into an instance: whom its watchdog tells, and what it makes of the notices of others. */
 import { createDecipheriv, hkdfSync } from 'node:crypto';
-import { enabledServers } from '../../../config/core/read-sections.ts';
-import type { Topology } from '../../../contract/cluster-config.ts';
-import type { Issue } from '../../../contract/instance-status.ts';
-import { systemClock } from '../../../foundation/clock.ts';
-import type { Keyring } from '../../../foundation/keyring.ts';
+import { enabledServers } from '../../config/core/read-sections.ts';
+import type { Topology } from '../../contract/cluster-config.ts';
+import type { Issue } from '../../contract/instance-status.ts';
+import type { Keyring } from '../../foundation/keyring.ts';
 import {
   type Audience,
   describeStall,
   type Stall,
   StallNotices,
   stallNoticeSchema,
-} from '../../../membership/stall-notices.ts';
-import { type InstanceMembership, STALL_NOTICE_MARKER } from '../../instance-membership.ts';
+} from '../../membership/stall-notices.ts';
+import { type InstanceMembership, STALL_NOTICE_MARKER } from '../instance-membership.ts';
+import type { Platform } from '../platform.ts';
 
 export interface InstanceStallsOptions {
+  readonly platform: Platform;
   readonly uuid: string;
   readonly keyring: Keyring;
   readonly membership: InstanceMembership;
@@ -39,7 +40,7 @@ export class InstanceStalls {
     this.#options = options;
     const own = (): string => this.#serverOf(options.uuid)?.replicaset_uuid ?? '';
     this.#notices = new StallNotices({
-      clock: systemClock,
+      clock: options.platform.clock,
       isMember: (uuid) => this.#serverOf(uuid)?.replicaset_uuid === own(),
       leader: () => options.leaderOf(own()),
     });

@@ -1,12 +1,21 @@
-import { createHash, createHmac, randomBytes, scrypt, timingSafeEqual } from 'node:crypto';
-import { ClusterError } from '../../foundation/errors.ts';
-import { type Keyring, keyringOf } from '../../foundation/keyring.ts';
-import type { AuthCrypto } from '../auth-crypto.ts';
+import { createHash, createHmac, timingSafeEqual } from 'node:crypto';
+import { ClusterError } from '../foundation/errors.ts';
+import { type Keyring, keyringOf } from '../foundation/keyring.ts';
+import type { AuthCrypto } from './auth-crypto.ts';
 
 interface Cost {
   readonly N: number;
   readonly r: number;
   readonly p: number;
+}
+
+/** The part of the platform that cryptography needs. */
+export interface CryptoPlatform {
+  /** Returns bytes that nobody can predict. */
+  randomBytes(size: number): Uint8Array;
+  readonly threads: {
+    scrypt(password: string, salt: string, bytes: number, cost: Cost): Promise<Uint8Array>;
+  };
 }
 
 /**
@@ -18,19 +27,22 @@ const HASH = /^scrypt\$(\d{1,7})\$(\d{1,2})\$(\d{1,2})\$([\w-]+)\$([\w-]+)$/;
 const WAITING_MAX = 32;
 const VERIFIED_MAX = 1000;
 
-export class NodeAuthCrypto implements AuthCrypto {
+export class ScryptAuthCrypto implements AuthCrypto {
+  readonly #platform: CryptoPlatform;
   readonly #keyring: Keyring;
   /**
    * A cache of successful password checks. Basic auth sends the password with every request, and only the first request
    * should pay for scrypt.
    */
   readonly #verified = new Set<string>();
-  readonly #verifiedKey = randomBytes(32);
+  readonly #verifiedKey: Uint8Array;
   #sessionKey: { readonly cookie: string; readonly key: Promise<string> } | undefined;
   #queue: Promise<unknown> = Promise.resolve();
   #waiting = 0;
 
-  constructor(clusterCookie: string | Keyring) {
+  constructor(clusterCookie: string | Keyring, platform: CryptoPlatform) {
+    this.#platform = platform;
+    this.#verifiedKey = platform.randomBytes(32);
     this.#keyring = keyringOf(clusterCookie);
   }
 
@@ -63,7 +75,7 @@ export class NodeAuthCrypto implements AuthCrypto {
   async sign(text: string): Promise<string> {
     const cookie = this.#keyring.current;
     if (this.#sessionKey?.cookie !== cookie) {
-      this.#sessionKey = { cookie, key: derive(cookie, 'tonearm session key', COST) };
+      this.#sessionKey = { cookie, key: this.#derive(cookie, 'tonearm session key', COST) };
     }
     return hmac(await this.#sessionKey.key, text);
   }
@@ -73,7 +85,7 @@ export class NodeAuthCrypto implements AuthCrypto {
   }
 
   random(byteCount: number): string {
-    return randomBytes(byteCount).toString('base64url');
+    return Buffer.from(this.#platform.randomBytes(byteCount)).toString('base64url');
   }
 
   isSame(a: string, b: string): boolean {
@@ -90,22 +102,21 @@ export class NodeAuthCrypto implements AuthCrypto {
       throw new ClusterError('NOT_READY', { message });
     }
     this.#waiting++;
-    const key = this.#queue.then(() => derive(password, salt, cost)).finally(() => this.#waiting--);
+    const key = this.#queue
+      .then(() => this.#derive(password, salt, cost))
+      .finally(() => this.#waiting--);
     this.#queue = key.catch(() => undefined);
     return key;
   }
+
+  /** Runs scrypt. The password is normalized first, because keyboards differ in how they compose accented letters. */
+  async #derive(password: string, salt: string, cost: Cost): Promise<string> {
+    const key = await this.#platform.threads.scrypt(password.normalize('NFC'), salt, 32, cost);
+    return Buffer.from(key).toString('base64url');
+  }
 }
 
-/** Runs scrypt. The password is normalized first, because keyboards differ in how they compose accented letters. */
-function derive(password: string, salt: string, cost: Cost): Promise<string> {
-  return new Promise((resolve, reject) => {
-    scrypt(password.normalize('NFC'), salt, 32, cost, (error, key) =>
-      error === null ? resolve(key.toString('base64url')) : reject(error),
-    );
-  });
-}
-
-function hmac(key: string | Buffer, text: string): string {
+function hmac(key: string | Uint8Array, text: string): string {
   return createHmac('sha256', key).update(text).digest('base64url');
 }
 

@@ -1,21 +1,27 @@
 /** CPU, memory and event loop measurements of this process. */
 import { readFileSync } from 'node:fs';
-
-export interface ProcessStats {
-  readonly uptimeSeconds: number;
-  readonly cpuUserSeconds: number;
-  readonly cpuSystemSeconds: number;
-  readonly residentBytes: number;
-  /** The size of the process's virtual memory. It is known only on Linux. */
-  readonly virtualBytes: number | undefined;
-  readonly heapUsedBytes: number;
-  readonly loopBusySeconds: number;
-}
+import { getHeapStatistics } from 'node:v8';
+import type { MachineFacts, ProcessStats } from '../machine-facts.ts';
+import { readBootId } from './machine.ts';
 
 /** How often the event loop's lag is sampled. A shorter interval would keep waking an otherwise idle process. */
 const TICK_MS = 100;
 
-export function processStats(): ProcessStats {
+export const nodeMachine: MachineFacts = {
+  pid: process.pid,
+  nodeVersion: process.versions.node,
+  heapLimitBytes: getHeapStatistics().heap_size_limit,
+  bootId: readBootId,
+  cpuMs() {
+    const { user, system } = process.threadCpuUsage();
+    return (user + system) / 1000;
+  },
+  residentBytes: () => process.memoryUsage.rss(),
+  stats,
+  watchEventLoop,
+};
+
+function stats(): ProcessStats {
   const { user, system } = process.cpuUsage();
   const { rss, heapUsed } = process.memoryUsage();
   return {
@@ -38,8 +44,7 @@ function virtualBytes(): number | undefined {
   }
 }
 
-/** Reports how late a repeating timer fires, until the result is disposed. */
-export function watchEventLoop(onLag: (seconds: number) => void): Disposable {
+function watchEventLoop(onLag: (seconds: number) => void): Disposable {
   let lastMs = performance.now();
   return setInterval(() => {
     const nowMs = performance.now();

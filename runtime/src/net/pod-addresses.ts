@@ -6,7 +6,6 @@
  * stay unreachable until the operator came back.
  */
 import type { LookupAddress } from 'node:dns';
-import { isIP } from 'node:net';
 
 /** How long a reported address is used. This is twice the 30 s for which Kubernetes name servers commonly cache. */
 const NEW_MS = 60_000;
@@ -20,7 +19,7 @@ export class PodAddresses {
   readonly #nowMs: () => number;
   #reported = new Map<string, Reported>();
 
-  constructor(nowMs: () => number = () => performance.now()) {
+  constructor(nowMs: () => number) {
     this.#nowMs = nowMs;
   }
 
@@ -37,6 +36,6 @@ export class PodAddresses {
   find(name: string): LookupAddress | undefined {
     const known = this.#reported.get(name);
     if (known === undefined || this.#nowMs() - known.sinceMs >= NEW_MS) return undefined;
-    return { address: known.address, family: isIP(known.address) };
+    return { address: known.address, family: known.address.includes(':') ? 6 : 4 };
   }
 }
