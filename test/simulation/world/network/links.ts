@@ -40,6 +40,14 @@ export function isWithin(one: Place, place: Place): boolean {
   return typeof one !== 'string' && (one.name === place || one.node === place);
 }
 
+type Cut = readonly [from: Place, to: Place];
+
+/** The hosts of a node that is cut off from `*` still reach each other. */
+function crosses(from: Place, to: Place, [a, b]: Cut): boolean {
+  if (!isWithin(from, a) || !isWithin(to, b)) return false;
+  return a === b || !isWithin(from, b) || !isWithin(to, a);
+}
+
 export function systemError(syscall: string, code: string, subject = ''): Error {
   return Object.assign(new Error(`${syscall} ${code} ${subject}`.trim()), { code, syscall });
 }
@@ -53,7 +61,7 @@ export class Links {
   readonly kernel: VirtualProcess;
   /** The open ends of all TCP connections. */
   readonly connections = new Set<{ readonly host: Host; linksChanged(): void; reset(): void }>();
-  readonly #cuts = new Set<readonly [from: Place, to: Place]>();
+  readonly #cuts = new Set<Cut>();
   readonly #nodesOff = new Set<string>();
   #packets = 0;
   #checksum = 0;
@@ -87,13 +95,12 @@ export class Links {
   reaches(from: Place, to: Place): boolean {
     if (!this.#isUp(from) || !this.#isUp(to)) return false;
     if (from === to || this.#cuts.size === 0) return true;
-    for (const [a, b] of this.#cuts) {
-      const staysInside =
-        (a === '*' && b !== '*' && isWithin(from, b)) ||
-        (b === '*' && a !== '*' && isWithin(to, a));
-      if (isWithin(from, a) && isWithin(to, b) && !staysInside) return false;
-    }
+    for (const cut of this.#cuts) if (crosses(from, to, cut)) return false;
     return true;
+  }
+
+  reachesBothWays(a: Place, b: Place): boolean {
+    return this.reaches(a, b) && this.reaches(b, a);
   }
 
   /** Drops the packets in both directions. Returns a function that ends the partition. */
@@ -120,6 +127,11 @@ export class Links {
     if (isOn) this.#nodesOff.delete(node);
     else this.#nodesOff.add(node);
     this.changed();
+  }
+
+  /** Returns the number of open TCP connections. */
+  socketsOf(place: Place): number {
+    return [...this.connections].filter(({ host }) => isWithin(host, place)).length;
   }
 
   resetConnections(place: Place): void {

@@ -55,7 +55,7 @@ test('keeps bytes in order across a partition, and closes with the process', asy
   const late = dial();
   await sleep(50);
   assert.deepEqual([client.seen.join(''), late.seen], ['abcdefghclosed', ['ECONNREFUSED']]);
-  assert.equal(network.connections.size, 0);
+  assert.equal(network.socketsOf('*'), 0);
 });
 
 test('is silent after a power cut, until keep-alive gives up or the node is back', async (network, server) => {
@@ -95,7 +95,7 @@ test('streams HTTP responses, and closes a server with idle connections', async 
   assert.equal((await httpRequest('http://server.test/')).text, '!');
   await once(http.close(), 'close');
   await sleep(50);
-  assert.equal(network.connections.size, 0);
+  assert.equal(network.socketsOf('*'), 0);
 });
 
 test('carries datagrams, fails lookups, and opens no real socket', async (network, server) => {

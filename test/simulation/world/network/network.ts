@@ -128,10 +128,10 @@ export class Network extends Links {
     const forward = this.#forwards.get(address);
     const target = forward === undefined ? address : forward();
     if (target === undefined) return fail('ECONNREFUSED');
-    const [ip = '', port] = target.split(':');
+    const [ip, port] = target.split(':') as [string, string];
     const listener = this.#listeners.find(from, ip, Number(port));
     const to = listener?.owner.host ?? (ip.startsWith('127.') ? from : this.#hostAt(ip));
-    if (to === undefined || !this.reaches(from, to) || !this.reaches(to, from))
+    if (to === undefined || !this.reachesBothWays(from, to))
       this.kernel.after(1000 * 2 ** attempt, () => this.#sendSyn(socket, target, attempt + 1));
     else if (listener === undefined) fail('ECONNREFUSED');
     else listener.accept(socket);

@@ -154,7 +154,7 @@ export class TcpEnd {
   #free(bytes: number): void {
     const wasFull = this.isFull;
     this.#bufferedBytes -= bytes;
-    if (wasFull && !this.isFull)
+    if (wasFull !== this.isFull)
       this.#user?.process.after(this.#links.latencyMs(), () => this.#user?.writable());
   }
 
@@ -163,6 +163,6 @@ export class TcpEnd {
   }
 
   #isLinked(): boolean {
-    return this.#reachesPeer() && this.#peer.#reachesPeer();
+    return this.#links.reachesBothWays(this.host, this.#peer.host);
   }
 }

@@ -22,7 +22,7 @@ export class TcpListener {
     owner.sockets.add(this);
     owner.process.after(0, () => {
       server.emit('listening');
-      if (server instanceof HttpServer) this.#makeRepeatable(server);
+      if (server instanceof HttpServer) this.#makeRepeatable(server as HttpServer);
     });
   }
 
