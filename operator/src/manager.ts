@@ -9,9 +9,11 @@ import { HealthServer } from './adapters/health-server.ts';
 import { HttpAdminApi } from './adapters/http-admin-api.ts';
 import { HttpEtcdAdmin } from './adapters/http-etcd-admin.ts';
 import { KubeClient, type KubeClientOptions } from './adapters/kube-client.ts';
-import { type KubeConfigSource, type KubeServer, openKubeServer } from './adapters/kube-server.ts';
+import { type KubeConfigSource, openKubeServer } from './adapters/kube-server.ts';
+import type { KubeTransport } from './adapters/kube-transport.ts';
 import { LEASE_REQUEST_TIMEOUT_MS, LeaderElector } from './adapters/leader-elector.ts';
 import { ed25519KeyGenerator, OperatorTokens } from './adapters/operator-tokens.ts';
+import type { PodTransport } from './adapters/pod-transport.ts';
 import { RequestLimiter } from './adapters/request-limiter.ts';
 import { SelfBindingClient } from './adapters/self-binding-client.ts';
 import { UndiciKubeTransport } from './adapters/undici-kube-transport.ts';
@@ -50,6 +52,8 @@ export interface OperatorOptions {
   readonly logger: Logger;
   readonly clock: Clock;
   readonly random?: Random;
+  /** Replaces the HTTP clients for the API server and for pods, as the simulator does. `kubeConfig` is then unused. */
+  readonly transports?: { readonly kube: KubeTransport; readonly pods: PodTransport };
 }
 
 export interface RunningOperator {
@@ -87,14 +91,17 @@ export function startOperator(options: OperatorOptions): RunningOperator {
 }
 
 async function runOperator(options: OperatorOptions, signal: AbortSignal): Promise<void> {
+  if (options.transports !== undefined)
+    return new Operator(options, options.transports.kube).run(signal);
   const server = await openKubeServer(options.kubeConfig ?? kubeConfigOf(options.settings));
-  await new Operator(options, server).run(signal);
+  const transport = new UndiciKubeTransport(server, options.clock);
+  await new Operator(options, transport).run(signal).finally(() => transport.close());
 }
 
 class Operator {
   readonly #options: OperatorOptions;
   readonly #random: Random;
-  readonly #transport: UndiciKubeTransport;
+  readonly #transport: KubeTransport;
   readonly #queue: WorkQueue;
   readonly #backupQueue: WorkQueue;
   readonly #elector: LeaderElector;
@@ -102,12 +109,12 @@ class Operator {
   readonly #watches: ClusterWatches;
   readonly #recorder: KubeEventRecorder;
 
-  constructor(options: OperatorOptions, server: KubeServer) {
+  constructor(options: OperatorOptions, transport: KubeTransport) {
     this.#options = options;
     const { settings, clock, logger } = options;
     const random = options.random ?? systemRandom;
     this.#random = random;
-    this.#transport = new UndiciKubeTransport(server, clock);
+    this.#transport = transport;
     this.#queue = new WorkQueue(clock);
     this.#backupQueue = new WorkQueue(clock);
     const { podName, podUid } = settings;
@@ -160,17 +167,16 @@ class Operator {
       if (failure !== undefined) throw failure.reason as Error;
     } finally {
       await health.close();
-      await this.#transport.close();
     }
   }
 
   async #lead(signal: AbortSignal): Promise<void> {
-    const { clock, logger, settings } = this.#options;
+    const { clock, logger, settings, transports } = this.#options;
     const keys = await this.#keys(signal);
     if (keys === undefined) return;
     while (!this.#watches.hasSynced() && !signal.aborted) await this.#pause(SYNC_POLL_MS, signal);
-    const admin = new HttpAdminApi(new OperatorTokens(keys.privateKey, clock));
-    const etcd = new HttpEtcdAdmin();
+    const admin = new HttpAdminApi(new OperatorTokens(keys.privateKey, clock), transports?.pods);
+    const etcd = new HttpEtcdAdmin(transports?.pods);
     const signing = new SigningKeys(keys);
     const controller = this.#controller(admin, etcd, signing);
     const following = signing.follow(

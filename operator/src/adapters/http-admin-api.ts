@@ -19,7 +19,6 @@ import {
   type SetRestore,
   type SetRestoreRequest,
 } from '@tonearm/runtime/contract';
-import { request } from '@tonearm/runtime/http-client';
 import { timerMs } from '@tonearm/runtime/internal';
 import { z } from 'zod';
 import type { KnownRole } from '../core/snapshot.ts';
@@ -33,7 +32,7 @@ import {
 } from '../ports/admin-api.ts';
 import type { BackupApi } from '../ports/backup-api.ts';
 import type { OperatorTokens } from './operator-tokens.ts';
-import { TlsAgents } from './tls-agents.ts';
+import { openPodTransport, type PodResponse, type PodTransport } from './pod-transport.ts';
 
 /** The status timeout is short because the operator polls many instances. A slower one counts as unresponsive. */
 const STATUS_TIMEOUT_MS = 2000;
@@ -43,20 +42,9 @@ const ACTION_TIMEOUT_MS = 10_000;
 const PROMOTE_TIMEOUT_MS = 20_000;
 /** The timeout of calls in which the instance reads from the backup destination, with retries. */
 const DESTINATION_TIMEOUT_MS = 60_000;
-const CONNECT_TIMEOUT_MS = 2000;
-/**
- * The client closes idle connections after this long. That is below the instances' keep-alive timeout, so an instance
- * never closes a connection just as the client reuses it.
- */
-const KEEP_ALIVE_MS = 4000;
 
 interface Call<T> extends AdminRequest<T> {
   readonly timeoutMs: number;
-}
-
-interface Reply {
-  readonly status: number;
-  readonly text: string;
 }
 
 /**
@@ -71,11 +59,12 @@ const NOT_TLS = /^ERR_SSL_(WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG|TLS_GET_R
 export class HttpAdminApi implements AdminApi, BackupApi, AccessRegistry {
   /** The token signers for the operator's current and previous keys, newest first. */
   #signers: readonly OperatorTokens[];
-  readonly #agents = new TlsAgents(CONNECT_TIMEOUT_MS, KEEP_ALIVE_MS);
+  readonly #transport: PodTransport;
   readonly #access = new Map<string, InstanceAccess>();
   readonly #encoded = new WeakMap<object, Uint8Array>();
 
-  constructor(tokens: OperatorTokens) {
+  constructor(tokens: OperatorTokens, transport: PodTransport = openPodTransport()) {
+    this.#transport = transport;
     this.#signers = [tokens];
   }
 
@@ -90,7 +79,7 @@ export class HttpAdminApi implements AdminApi, BackupApi, AccessRegistry {
   }
 
   async close(): Promise<void> {
-    await this.#agents.close();
+    await this.#transport.close();
   }
 
   status(target: AdminTarget): Promise<InstanceStatus> {
@@ -189,8 +178,8 @@ export class HttpAdminApi implements AdminApi, BackupApi, AccessRegistry {
     return bytes;
   }
 
-  async #exchange<T>(target: AdminTarget, call: Call<T>): Promise<Reply> {
-    let reply: Reply = { status: 401, text: '' };
+  async #exchange<T>(target: AdminTarget, call: Call<T>): Promise<PodResponse> {
+    let reply: PodResponse = { status: 401, text: '' };
     try {
       for (const signer of this.#signers) {
         reply = await this.#reach(target, call, signer.tokenFor(target));
@@ -207,21 +196,20 @@ export class HttpAdminApi implements AdminApi, BackupApi, AccessRegistry {
     }
   }
 
-  async #reach<T>(target: AdminTarget, call: Call<T>, token: string): Promise<Reply> {
-    const send = async (access: InstanceAccess | undefined): Promise<Reply> => {
+  async #reach<T>(target: AdminTarget, call: Call<T>, token: string): Promise<PodResponse> {
+    const send = async (access: InstanceAccess | undefined): Promise<PodResponse> => {
       const scheme = access === undefined ? 'http' : 'https';
-      const response = await request(`${scheme}://${target.address}${call.path}`, {
-        dispatcher: this.#agents.agentFor(access),
+      return this.#transport.send(`${scheme}://${target.address}${call.path}`, {
+        tls: access,
         method: call.method,
         headers: {
           authorization: `Bearer ${token}`,
           accept: 'application/json',
           ...(call.body === undefined ? {} : { 'content-type': 'application/json' }),
         },
-        body: call.body === undefined ? null : this.#encode(call.body),
+        body: call.body === undefined ? undefined : this.#encode(call.body),
         signal: AbortSignal.timeout(timerMs(call.timeoutMs)),
       });
-      return { status: response.statusCode, text: await response.body.text() };
     };
     const access = this.#access.get(target.cluster);
     if (access === undefined && target.needsTls === true)

@@ -2,17 +2,15 @@
  * A client for etcd's cluster and maintenance APIs. It uses the JSON gateway, which omits zero values and sends
  * integers as strings.
  */
-import { request } from '@tonearm/runtime/http-client';
 import { timerMs } from '@tonearm/runtime/internal';
 import { z } from 'zod';
 import type { EtcdCall, EtcdMember, EtcdStatus } from '../core/etcd/facts.ts';
 import type { TlsAccess } from '../ports/certificates.ts';
 import { type EtcdAdmin, EtcdError } from '../ports/etcd-admin.ts';
-import { TlsAgents } from './tls-agents.ts';
+import { openPodTransport, type PodTransport } from './pod-transport.ts';
 
 const STATUS_TIMEOUT_MS = 2000;
 const CHANGE_TIMEOUT_MS = 10_000;
-const KEEP_ALIVE_MS = 4000;
 const MAINTENANCE_TIMEOUT_MS = 30_000;
 
 /**
@@ -52,12 +50,16 @@ const errorSchema = z.object({ message: z.string() });
 type Post = (path: string, body: object) => Promise<unknown>;
 
 export class HttpEtcdAdmin implements EtcdAdmin {
-  readonly #agents = new TlsAgents(STATUS_TIMEOUT_MS, KEEP_ALIVE_MS);
+  readonly #transport: PodTransport;
   /** When each endpoint was last defragmented. */
   readonly #reclaimedMs = new Map<string, number>();
 
+  constructor(transport: PodTransport = openPodTransport()) {
+    this.#transport = transport;
+  }
+
   async close(): Promise<void> {
-    await this.#agents.close();
+    await this.#transport.close();
   }
 
   async status(endpoint: string, tls?: TlsAccess): Promise<EtcdStatus | undefined> {
@@ -146,16 +148,16 @@ export class HttpEtcdAdmin implements EtcdAdmin {
   #poster(endpoint: string, tls: TlsAccess | undefined, timeoutMs: number): Post {
     const signal = AbortSignal.timeout(timerMs(timeoutMs));
     return async (path, body) => {
-      const response = await request(`${endpoint}/v3/${path}`, {
-        dispatcher: this.#agents.agentFor(tls),
+      const response = await this.#transport.send(`${endpoint}/v3/${path}`, {
+        tls,
         method: 'POST',
         headers: { 'content-type': 'application/json' },
         body: JSON.stringify(body),
         signal,
       });
-      const reply: unknown = await response.body.json();
-      if (response.statusCode < 300) return reply;
-      throw new Error(errorSchema.safeParse(reply).data?.message ?? `HTTP ${response.statusCode}`);
+      const reply: unknown = JSON.parse(response.text);
+      if (response.status < 300) return reply;
+      throw new Error(errorSchema.safeParse(reply).data?.message ?? `HTTP ${response.status}`);
     };
   }
 }
