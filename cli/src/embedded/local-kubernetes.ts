@@ -9,14 +9,13 @@
  */
 import { writeFileSync } from 'node:fs';
 import { maintainEtcd } from '@tonearm/operator';
-import { CUSTOM_RESOURCES, crds, parseResource } from '@tonearm/operator/api';
+import { crds } from '@tonearm/operator/api';
 import { type Clock, type Logger, systemClock } from '@tonearm/runtime/foundation';
 import { equalJson, type JsonObject, without } from './api/json.ts';
 import type { KubernetesObject } from './api/kubernetes-object.ts';
-import type { CustomValidation } from './api/resources/custom-resources.ts';
 import { type KubernetesApi, startKubernetesApi } from './api/start-kubernetes-api.ts';
 import type { ObjectStore } from './api/store/object-store.ts';
-import type { WriteResult } from './api/store/store-operations.ts';
+import { apply, MANAGER, validateCustomResource } from './apply-object.ts';
 import { startEmbeddedOperator } from './embedded-operator.ts';
 import { FileLog } from './file-logger.ts';
 import { buildKubeconfig } from './kubeconfig.ts';
@@ -54,18 +53,11 @@ export interface LocalKubernetesOptions {
 const OPERATOR_GRACE_MS = 1_000;
 const POD_GRACE_MS = 6_000;
 const PROVIDER_GRACE_MS = 1_500;
-const MANAGER = 'tonearm-up';
 
 export type Comparison = 'absent' | 'same' | 'different';
 
 /** The annotation in which kubectl records what it last applied. */
 const LAST_APPLIED = 'kubectl.kubernetes.io/last-applied-configuration';
-
-interface ApplyHow {
-  readonly namespace?: string;
-  readonly dryRun?: boolean;
-  readonly manager?: string;
-}
 
 interface Parts {
   readonly namespace: string;
@@ -234,24 +226,6 @@ async function startApi(
   });
   opened.store = api.store;
   return api;
-}
-
-const validateCustomResource: CustomValidation = (_group, kind, object, oldObject) => {
-  const schema = CUSTOM_RESOURCES.find(({ resource }) => resource.kind === kind)?.schema;
-  const verdict = schema && parseResource(schema as never, object, oldObject as never);
-  return verdict?.kind === 'invalid' ? verdict.problems : [];
-};
-
-function apply(store: ObjectStore, object: object, how: ApplyHow = {}): WriteResult {
-  const { namespace = '', dryRun = false, manager = MANAGER } = how;
-  const { apiVersion = '', kind = '', metadata } = object as Partial<KubernetesObject>;
-  const resource = store.registry.findKind(apiVersion, kind);
-  if (resource === undefined) {
-    throw new Error(`${apiVersion} ${kind} is not served here: see "kubectl api-resources"`);
-  }
-  const target = { namespace: resource.isNamespaced ? namespace : '', name: metadata?.name ?? '' };
-  const options = { manager, force: true, fieldValidation: 'Strict' as const, dryRun };
-  return store.apply(resource, target, { ...object }, options);
 }
 
 function withLastApplied(object: Manifest['object']): Manifest['object'] {

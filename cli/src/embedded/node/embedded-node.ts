@@ -11,8 +11,9 @@ import { type NodeApi, PODS } from './node-api.ts';
 import { NODE_NAME, registerNode } from './node-object.ts';
 import { type LocalPorts as LocalPortsByName, type Pod, type Pvc } from './objects.ts';
 import type { Images } from './pods/images.ts';
+import { LocalSandbox, type LocalSandboxParts } from './pods/local-sandbox.ts';
 import { PodVolumes } from './pods/pod-volumes.ts';
-import { PodWorker, type PodWorkerParts } from './pods/pod-worker.ts';
+import { PodWorker } from './pods/pod-worker.ts';
 import type { LocalPorts } from './processes/local-ports.ts';
 import type { ProcessHost } from './processes/process-host.ts';
 import { ServiceController } from './services/service-controller.ts';
@@ -52,7 +53,7 @@ export class EmbeddedNode {
   readonly #sets: StatefulSetController;
   readonly #services: ServiceController;
   readonly #volumes: PodVolumes;
-  readonly #workerParts: PodWorkerParts;
+  readonly #sandboxParts: LocalSandboxParts;
   readonly #workers = new Map<string, PodWorker>();
   readonly #removedPvcs = new Map<string, Pvc>();
   readonly #unsubscribe: () => void;
@@ -68,14 +69,12 @@ export class EmbeddedNode {
     const events = new EventRecorder(api, clock, 'tonearm-node');
     this.#volumes = new PodVolumes(api, directory);
     this.#sets = new StatefulSetController(api, events, clock);
-    this.#workerParts = {
+    this.#sandboxParts = {
       api,
       events,
       host,
       images,
       ports,
-      clock,
-      nodeName: NODE_NAME,
       volumes: this.#volumes,
       logFile: ({ metadata }) => podLogFile(directory, metadata),
     };
@@ -152,6 +151,7 @@ export class EmbeddedNode {
   #reconcile(): void {
     const { api } = this.#options;
     this.#sets.reconcile();
+    this.#volumes.bindPvcs();
     const pods = new Map(api.list(PODS).map((pod) => [pod.metadata.uid, pod]));
     for (const [uid, worker] of this.#workers) worker.notice(pods.get(uid));
     for (const pod of pods.values()) {
@@ -167,7 +167,10 @@ export class EmbeddedNode {
 
   #startWorker(pod: Pod): void {
     const { uid, name } = pod.metadata;
-    const worker = new PodWorker(this.#workerParts, pod);
+    const { api, events } = this.#sandboxParts;
+    const sandbox = new LocalSandbox(this.#sandboxParts);
+    const { clock } = this.#options;
+    const worker = new PodWorker({ api, events, sandbox, clock, pace: 'eager' }, pod);
     this.#workers.set(uid, worker);
     this.#tasks.run(`pod ${name}`, async () => {
       await worker.run();

@@ -27,6 +27,7 @@ export interface NodeObject {
     readonly deletionGracePeriodSeconds?: number | undefined;
     readonly labels?: Labels | undefined;
     readonly annotations?: Labels | undefined;
+    readonly finalizers?: readonly string[] | undefined;
     readonly ownerReferences?: readonly OwnerReference[] | undefined;
   };
 }
@@ -80,6 +81,7 @@ export interface Container {
         readonly subPath?: string | undefined;
       }[]
     | undefined;
+  readonly lifecycle?: { readonly preStop?: { readonly sleep?: { readonly seconds: number } } };
   readonly livenessProbe?: Probe | undefined;
   readonly readinessProbe?: Probe | undefined;
   readonly startupProbe?: Probe | undefined;

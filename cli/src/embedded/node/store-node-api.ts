@@ -42,14 +42,14 @@ export class StoreNodeApi implements NodeApi {
 
   patch<Type extends NodeObject>(
     resource: NodeResource<Type>,
-    { namespace, name }: ObjectName,
+    name: ObjectName,
     patch: { readonly body: object; readonly subresource?: 'status' },
   ): void {
     const { body, subresource } = patch;
     ignoring(['NotFound'], () => {
       this.#store.patch(
         this.#served(resource),
-        { namespace, name },
+        targetOf(name),
         { format: 'merge', body },
         { manager: MANAGER, ...(subresource === undefined ? {} : { subresource }) },
       );
@@ -61,9 +61,9 @@ export class StoreNodeApi implements NodeApi {
     object: NodeObject,
     options: { readonly gracePeriodSeconds?: number } = {},
   ): void {
-    const { namespace, name, uid } = object.metadata;
+    const { uid } = object.metadata;
     ignoring(['NotFound', 'Conflict'], () => {
-      this.#store.delete(this.#served(resource), { namespace, name }, { uid, ...options });
+      this.#store.delete(this.#served(resource), targetOf(object.metadata), { uid, ...options });
     });
   }
 
@@ -81,6 +81,11 @@ export class StoreNodeApi implements NodeApi {
   #served(resource: NodeResource<NodeObject>): ServedResource {
     return this.#store.resource(resource);
   }
+}
+
+/** The metadata of a cluster-scoped object has no namespace. */
+function targetOf({ namespace = '', name }: { namespace?: string; name: string }): ObjectName {
+  return { namespace, name };
 }
 
 /**

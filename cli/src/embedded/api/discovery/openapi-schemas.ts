@@ -152,6 +152,10 @@ export const BUILTIN_SCHEMAS: Fields = {
     spec: anything('The desired state.'),
     status: anything('The observed state.'),
   }),
+  PersistentVolume: fields('A volume. This server stores it, but mounts only its own folders.', {
+    spec: anything('Size, location and reclaim policy.'),
+    status: anything('Whether a PVC is bound.'),
+  }),
   PersistentVolumeClaim: fields('A request for a volume.', {
     spec: anything('Size, access modes and storage class.'),
     status: anything('Whether a volume is bound, and how large it is.'),

@@ -1,6 +1,6 @@
 /** Serves the `log` and `eviction` subresources of pods in the embedded Kubernetes API. */
 import { ApiError, badRequest, internalError, notFound } from '../api-error.ts';
-import { isObject, type JsonObject, listAt, objectAt, textAt } from '../json.ts';
+import { isObject, type JsonObject, listAt, numberAt, objectAt, textAt } from '../json.ts';
 import type { ServedResource } from '../resources/served-resource.ts';
 import { parseDeleteOptions } from '../store/deletion.ts';
 import type { ObjectStore } from '../store/object-store.ts';
@@ -120,10 +120,15 @@ export async function evictPod(request: ApiRequest, place: PodPlace): Promise<vo
   });
 }
 
-/** Returns the PodDisruptionBudget that covers this pod and, according to its status, allows no more disruptions. */
-function blockingBudget({ store, resource, target }: PodPlace): string | undefined {
+/**
+ * Returns the PodDisruptionBudget that covers this pod and, according to its status, allows no more disruptions. A pod
+ * that is not ready may go while enough others are, and one that is pending or terminating may always go.
+ */
+export function blockingBudget({ store, resource, target }: PodPlace): string | undefined {
   const pod = store.find(resource, target);
   if (pod === undefined) throw notFound(resource, target.name);
+  if (textAt(pod, 'status', 'phase') !== 'Running' || pod.metadata.deletionTimestamp !== undefined)
+    return undefined;
   const address = { group: 'policy', version: 'v1', plural: 'poddisruptionbudgets' };
   const budgets = store.list(store.resource(address), { namespace: target.namespace }).items;
   const covering = budgets.find((budget) => {
@@ -132,8 +137,13 @@ function blockingBudget({ store, resource, target }: PodPlace): string | undefin
     return wanted.length > 0 && wanted.every(([name, value]) => labels[name] === value);
   });
   if (covering === undefined || !hasObservedPods(objectAt(covering, 'status'))) return undefined;
-  const allowed = objectAt(covering, 'status')['disruptionsAllowed'];
-  return typeof allowed === 'number' && allowed > 0 ? undefined : covering.metadata.name;
+  const count = (field: string): number => numberAt(covering, 'status', field) ?? 0;
+  const isReady = listAt(pod, 'status', 'conditions').some(
+    (one) => textAt(one, 'type') === 'Ready' && textAt(one, 'status') === 'True',
+  );
+  const isSpare =
+    !isReady && count('desiredHealthy') > 0 && count('currentHealthy') >= count('desiredHealthy');
+  return isSpare || count('disruptionsAllowed') > 0 ? undefined : covering.metadata.name;
 }
 
 /**

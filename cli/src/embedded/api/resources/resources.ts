@@ -75,6 +75,13 @@ const ROWS: readonly BuiltinRow[] = [
     fields: ['spec.unschedulable'],
   },
   {
+    kind: 'PersistentVolume',
+    plural: 'persistentvolumes',
+    short: ['pv'],
+    isClusterWide: true,
+    hasStatus: true,
+  },
+  {
     kind: 'PersistentVolumeClaim',
     plural: 'persistentvolumeclaims',
     short: ['pvc'],

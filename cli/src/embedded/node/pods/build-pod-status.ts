@@ -10,7 +10,7 @@ export interface ContainerView {
   readonly isReady: boolean;
 }
 
-export function buildPodStatus(pod: Pod, view: ContainerView, now: string): PodStatus {
+export function buildPodStatus(pod: Pod, view: ContainerView, now: string, ip: string): PodStatus {
   const container = pod.spec.containers[0];
   const isRunning = 'running' in view.state;
   const hasRun = isRunning || 'terminated' in view.state || view.lastState !== undefined;
@@ -30,7 +30,7 @@ export function buildPodStatus(pod: Pod, view: ContainerView, now: string): PodS
   return {
     phase: hasRun ? 'Running' : 'Pending',
     conditions: conditions.map((condition) => withTransition(condition, pod, now)),
-    ...addresses(),
+    ...addresses(ip),
     startTime: pod.status?.startTime ?? now,
     containerStatuses: pod.spec.containers.slice(0, 1).map(({ name, image }) => ({
       name,
@@ -46,8 +46,7 @@ export function buildPodStatus(pod: Pod, view: ContainerView, now: string): PodS
   };
 }
 
-function addresses(): object {
-  const address = '127.0.0.1';
+function addresses(address: string): object {
   const ips = [{ ip: address }];
   return { hostIP: address, hostIPs: ips, podIP: address, podIPs: ips, qosClass: 'BestEffort' };
 }

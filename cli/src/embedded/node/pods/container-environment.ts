@@ -1,12 +1,13 @@
 /**
  * Builds the environment of a container as the kubelet does, from values, field references, Secrets, ConfigMaps and
- * `$(NAME)` references to earlier variables. These functions are pure.
+ * `$(NAME)` references to earlier variables.
  *
  * A local process has no network or file system of its own, so two things differ from a real container:
  * - A variable that holds a port is set to the port that was allocated on this machine. That happens before `$(NAME)`
  *   references are expanded, so they get the local port too.
  * - A path under a volume's mount point is rewritten to the folder on this machine that holds the volume.
  */
+import { CONFIG_MAPS, type NodeApi, SECRETS } from '../node-api.ts';
 import type { Container, EnvironmentVariable, Labels, Pod } from '../objects.ts';
 
 export interface EnvironmentSources {
@@ -24,6 +25,27 @@ export type EnvironmentVerdict =
   | { readonly kind: 'incomplete'; readonly reason: string };
 
 type Resolved = { readonly value: string | undefined } | { readonly missing: string };
+
+/** Returns the sources that come from the API. */
+export function sourcesOf(
+  api: NodeApi,
+  pod: Pod,
+): Omit<EnvironmentSources, 'folders' | 'overrides'> {
+  const { namespace } = pod.metadata;
+  return {
+    pod,
+    secret: (name) => decoded(api.get(SECRETS, { namespace, name })?.data),
+    configMap: (name) => api.get(CONFIG_MAPS, { namespace, name })?.data,
+  };
+}
+
+function decoded(data: Labels | undefined): Labels | undefined {
+  if (data === undefined) return undefined;
+  const entries = Object.entries(data);
+  return Object.fromEntries(
+    entries.map(([key, value]) => [key, Buffer.from(value, 'base64').toString('utf8')]),
+  );
+}
 
 export function buildEnvironment(
   container: Container,
@@ -106,8 +128,8 @@ function fieldOf(pod: Pod, path: string): Resolved {
     'metadata.uid': metadata.uid,
     'spec.nodeName': spec.nodeName ?? '',
     'spec.serviceAccountName': spec.serviceAccountName ?? 'default',
-    'status.podIP': '127.0.0.1',
-    'status.podIPs': '127.0.0.1',
+    'status.podIP': pod.status?.podIP ?? '127.0.0.1',
+    'status.podIPs': pod.status?.podIP ?? '127.0.0.1',
     'status.hostIP': '127.0.0.1',
   };
   const value = fields[path];

@@ -1,14 +1,22 @@
 /** Probes one running container: first the startup probe, and then the liveness and readiness probes. */
 import type { Clock } from '@tonearm/runtime/foundation';
 import type { NodeEvent } from '../event-recorder.ts';
-import type { Container, LocalPorts, Probe } from '../objects.ts';
+import type { Container, Probe } from '../objects.ts';
 import { portKey } from '../objects.ts';
-import { probeHttp } from './http-probe.ts';
-import { nextProbeDelayMs, type ProbeState, recordAnswer, UNPROBED } from './probe-state.ts';
+import type { PodSandbox } from './pod-sandbox.ts';
+import {
+  nextProbeDelayMs,
+  type ProbeState,
+  periodMs,
+  recordAnswer,
+  UNPROBED,
+} from './probe-state.ts';
+import type { Pace } from './restart-delay.ts';
 
 export interface ProbesSubject {
   readonly container: Container;
-  readonly ports: LocalPorts;
+  readonly sandbox: PodSandbox;
+  readonly pace: Pace;
   readonly clock: Clock;
   /** Called when the container must be stopped because its startup or liveness probe has failed. */
   onCondemned(): void;
@@ -94,29 +102,35 @@ export class ContainerProbes {
     probe: Probe,
     isDone: (state: ProbeState, message: string) => boolean,
   ): Promise<void> {
-    const { clock } = this.#subject;
+    const { clock, pace, sandbox } = this.#subject;
     const { signal } = this.#stop;
     let state = UNPROBED;
     await this.#sleep((probe.initialDelaySeconds ?? 0) * 1000);
     while (!this.#isOver()) {
       const timeoutMs = (probe.timeoutSeconds ?? 1) * 1000;
       const target = { port: this.#portOf(probe), path: probe.httpGet?.path ?? '/', timeoutMs };
-      const answer = await probeHttp(target, signal);
+      const answer = await sandbox.probe(target, signal);
       if (this.#isOver()) return;
       const nowMs = clock.monotonicMs();
       state = recordAnswer(state, { isOk: answer.isOk, nowMs }, probe);
       if (isDone(state, answer.message)) return;
-      await this.#sleep(nextProbeDelayMs(state, probe, nowMs - this.#startedMs));
+      await this.#sleep(
+        pace === 'kubelet'
+          ? periodMs(probe)
+          : nextProbeDelayMs(state, probe, nowMs - this.#startedMs),
+      );
     }
   }
 
   #portOf(probe: Probe): number {
-    const { container, ports } = this.#subject;
+    const { container, sandbox } = this.#subject;
     const wanted = probe.httpGet?.port;
     const declared = container.ports?.find(
       (port) => port.name === wanted || port.containerPort === wanted,
     );
-    return (declared === undefined ? undefined : ports[portKey(declared)]) ?? Number(wanted);
+    return (
+      (declared === undefined ? undefined : sandbox.ports[portKey(declared)]) ?? Number(wanted)
+    );
   }
 
   #condemn(): void {

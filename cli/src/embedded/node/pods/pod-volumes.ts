@@ -13,6 +13,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import path from 'node:path';
+import { equalJson } from '../../api/json.ts';
 import { CONFIG_MAPS, type NodeApi, PVCS, SECRETS } from '../node-api.ts';
 import type { KeyedData, Labels, Pod, Pvc, Volume } from '../objects.ts';
 
@@ -56,6 +57,24 @@ export class PodVolumes {
           : madeFolder(path.join(verdict.folder, mount.subPath));
     }
     return { kind: 'complete', folders };
+  }
+
+  /** Marks every PVC as bound at once, because a local volume is only a folder. */
+  bindPvcs(): void {
+    for (const pvc of this.#api.list(PVCS)) {
+      const requested = pvc.spec.resources?.requests ?? {};
+      const status = {
+        phase: 'Bound',
+        accessModes: pvc.spec.accessModes ?? ['ReadWriteOnce'],
+        capacity: requested,
+      };
+      if (pvc.spec.volumeName === undefined) {
+        const volumeName = `local-${pvc.metadata.uid}`;
+        this.#api.patch(PVCS, pvc.metadata, { body: { spec: { volumeName } } });
+      }
+      if (equalJson(pvc.status, status)) continue;
+      this.#api.patch(PVCS, pvc.metadata, { body: { status }, subresource: 'status' });
+    }
   }
 
   podFolder(pod: Pod): string {

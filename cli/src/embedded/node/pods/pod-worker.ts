@@ -1,49 +1,26 @@
 /**
- * Manages the lifecycle of one pod. It allocates ports and folders, starts the pod's only container as a process,
+ * Manages the lifecycle of one pod. It opens the pod's sandbox, starts the pod's only container in it,
  * restarts it when it exits, and stops it when the pod is deleted. The pod object is removed only after its processes
  * have exited, so two pods of the same name never run at once.
  */
 import type { Clock } from '@tonearm/runtime/foundation';
 import { equalJson } from '../../api/json.ts';
 import type { EventRecorder, NodeEvent } from '../event-recorder.ts';
-import { CONFIG_MAPS, type NodeApi, PODS, SECRETS } from '../node-api.ts';
-import {
-  isTerminating,
-  type LocalPorts as LocalPortsByName,
-  type Pod,
-  portKey,
-  type TerminatedState,
-} from '../objects.ts';
-import type { LocalPorts } from '../processes/local-ports.ts';
-import type {
-  HostedProcess,
-  ProcessExit,
-  ProcessHost,
-  ProcessSpec,
-} from '../processes/process-host.ts';
+import { type NodeApi, PODS } from '../node-api.ts';
+import { isTerminating, type LocalPorts, type Pod, type TerminatedState } from '../objects.ts';
+import type { ProcessExit } from '../processes/process-host.ts';
 import { buildPodStatus, type ContainerView } from './build-pod-status.ts';
-import { buildEnvironment } from './container-environment.ts';
 import { ContainerProbes } from './container-probes.ts';
 import { firstView, terminatedState } from './container-view.ts';
-import type { Images } from './images.ts';
-import {
-  HTTP_ADDRESS_ANNOTATION,
-  LOCAL_PORTS_ANNOTATION,
-  localOverrides,
-} from './local-address.ts';
-import type { PodVolumes } from './pod-volumes.ts';
-import { planRestart } from './restart-delay.ts';
+import { blocked, type Launch, type PodSandbox, type RunningContainer } from './pod-sandbox.ts';
+import { type Pace, planRestart } from './restart-delay.ts';
 
 export interface PodWorkerParts {
   readonly api: NodeApi;
   readonly events: EventRecorder;
-  readonly host: ProcessHost;
-  readonly images: Images;
-  readonly volumes: PodVolumes;
-  readonly ports: LocalPorts;
+  readonly sandbox: PodSandbox;
   readonly clock: Clock;
-  readonly nodeName: string;
-  logFile(pod: Pod): string;
+  readonly pace: Pace;
 }
 
 /**
@@ -58,15 +35,10 @@ const GRACE_SECONDS = 30;
  */
 const WATCH_PERIOD_MS = 3_600_000;
 
-type Launch =
-  | { readonly kind: 'process'; readonly spec: ProcessSpec }
-  | { readonly kind: 'blocked'; readonly reason: string; readonly message: string };
-
 export class PodWorker {
   readonly #parts: PodWorkerParts;
   #pod: Pod;
   #view: ContainerView;
-  #ports: LocalPortsByName = {};
   #crashesInARow = 0;
   /** The time by which the process must have exited. It is set once the pod is stopping. */
   #endByMs: number | undefined;
@@ -85,8 +57,8 @@ export class PodWorker {
   }
 
   /** The real ports by the name of the container port. It is empty until they have been allocated. */
-  get ports(): LocalPortsByName {
-    return this.#ports;
+  get ports(): LocalPorts {
+    return this.#parts.sandbox.ports;
   }
 
   /** Updates the worker's copy of the Pod object. `pod` is undefined if the object has been removed from the API. */
@@ -111,19 +83,24 @@ export class PodWorker {
 
   /** Rewrites the files of Secrets and ConfigMaps, which may have changed. */
   renewVolumes(): void {
-    if ('running' in this.#view.state) this.#parts.volumes.prepare(this.#pod);
+    if ('running' in this.#view.state) this.#parts.sandbox.renewVolumes(this.#pod);
+  }
+
+  /** Writes the pod's status again, in case a write was lost or the control plane has changed it. */
+  renewStatus(): void {
+    this.#publish({});
   }
 
   /** Runs until the pod is gone or the node stops. */
   async run(): Promise<void> {
     if (!this.#isEnding()) await this.#moveIn();
     while (!this.#isEnding()) {
-      const launch = this.#tryPlanLaunch();
+      const launch = this.#prepare();
       if (launch.kind === 'blocked') {
-        this.#publish({ state: { waiting: { reason: launch.reason, message: launch.message } } });
+        this.#reportBlocked(launch.reason, launch.message);
         await this.#pause(RETRY_AFTER_MS);
       } else {
-        await this.#runContainer(launch.spec);
+        await this.#runContainer(launch);
       }
     }
     if (this.#isDeleted) this.#moveOut();
@@ -134,111 +111,56 @@ export class PodWorker {
   }
 
   async #moveIn(): Promise<void> {
-    const { api, ports, nodeName } = this.#parts;
-    const { namespace, name } = this.#pod.metadata;
-    // A pod that is already assigned to the node was run by an earlier `tonearm up`. Its status is out of date, so the
+    // A pod that is already assigned may have run before the node restarted. Its status is then out of date, so the
     // current status is published immediately.
     if (this.#pod.spec.nodeName !== undefined) this.#publish({});
-    const local: Record<string, number> = {};
-    for (const port of this.#pod.spec.containers[0]?.ports ?? []) {
-      const key = portKey(port);
-      local[key] = await ports.claim(`${namespace}/${name}/${key}`);
-    }
-    this.#ports = local;
-    const pairs = Object.entries(local).map(([key, port]) => `${key}=${port}`);
-    const annotations = {
-      ...(local['http'] === undefined
-        ? {}
-        : { [HTTP_ADDRESS_ANNOTATION]: `127.0.0.1:${local['http']}` }),
-      [LOCAL_PORTS_ANNOTATION]: pairs.join(','),
-    };
+    await this.#parts.sandbox.open(this.#pod);
     if (this.#isDeleted) return;
-    const isNew = this.#pod.spec.nodeName === undefined;
-    api.patch(PODS, this.#pod.metadata, {
-      body: { metadata: { annotations }, spec: { nodeName } },
-    });
-    if (isNew) {
-      const message = `Successfully assigned ${namespace}/${name} to ${nodeName}`;
-      this.#record({ type: 'Normal', reason: 'Scheduled', message });
-    }
     this.#publish({});
   }
 
-  #tryPlanLaunch(): Launch {
+  #prepare(): Launch {
+    const container = this.#pod.spec.containers[0];
+    if (container === undefined) return blocked('CreateContainerError', 'there is no container');
     try {
-      return this.#planLaunch();
+      return this.#parts.sandbox.prepare(this.#pod, container);
     } catch (error) {
       // Errors such as a full disk or a missing permission can be fixed, so the pod waits and retries.
-      const message = error instanceof Error ? error.message : String(error);
-      return this.#blocked('CreateContainerError', { reason: 'Failed', message });
+      return blocked(
+        'CreateContainerError',
+        error instanceof Error ? error.message : String(error),
+      );
     }
-  }
-
-  #planLaunch(): Launch {
-    const { api, images, volumes } = this.#parts;
-    const pod = this.#pod;
-    const { namespace } = pod.metadata;
-    const container = pod.spec.containers[0];
-    if (container === undefined) {
-      return { kind: 'blocked', reason: 'CreateContainerError', message: 'there is no container' };
-    }
-    const found = images.resolve(container.image);
-    if (found.kind === 'unknown') {
-      return this.#blocked('ErrImagePull', { reason: 'Failed', message: found.reason });
-    }
-    const prepared = volumes.prepare(pod);
-    if (prepared.kind === 'incomplete') {
-      const reason = 'FailedMount';
-      return this.#blocked('ContainerCreating', { reason, message: prepared.reason });
-    }
-    const environment = buildEnvironment(container, {
-      pod,
-      folders: prepared.folders,
-      overrides: localOverrides(this.#ports),
-      secret: (name) => decoded(api.get(SECRETS, { namespace, name })?.data),
-      configMap: (name) => api.get(CONFIG_MAPS, { namespace, name })?.data,
-    });
-    if (environment.kind === 'incomplete') {
-      const event = { reason: 'Failed', message: environment.reason };
-      return this.#blocked('CreateContainerConfigError', event);
-    }
-    const { image } = found;
-    const [command = image.command, ...commandArgs] = container.command ?? [];
-    const imageArgs = container.command === undefined ? image.args : commandArgs;
-    const args = [...imageArgs, ...(container.args ?? [])];
-    const logFile = this.#parts.logFile(pod);
-    const { directory } = image;
-    const spec = { command, args, environment: environment.variables, directory, logFile };
-    return { kind: 'process', spec };
   }
 
   /**
    * Records in the pod's status why the container cannot start. A Kubernetes Event is written only if the message
    * differs from the previous one.
    */
-  #blocked(reason: string, event: { readonly reason: string; readonly message: string }): Launch {
+  #reportBlocked(reason: string, message: string): void {
     const { state } = this.#view;
-    const isKnown = 'waiting' in state && state.waiting.message === event.message;
-    if (!isKnown) this.#record({ type: 'Warning', ...event });
-    return { kind: 'blocked', reason, message: event.message };
+    const isKnown = 'waiting' in state && state.waiting.message === message;
+    const failure = reason === 'ContainerCreating' ? 'FailedMount' : 'Failed';
+    if (!isKnown) this.#record({ type: 'Warning', reason: failure, message });
+    this.#publish({ state: { waiting: { reason, message } } });
   }
 
-  async #runContainer(spec: ProcessSpec): Promise<void> {
-    const { clock, host } = this.#parts;
+  async #runContainer(launch: Extract<Launch, { kind: 'ready' }>): Promise<void> {
+    const { clock } = this.#parts;
     const container = this.#pod.spec.containers[0];
     if (container === undefined) return;
     const startedAt = this.#now();
     const startedMs = clock.monotonicMs();
     if (this.#view.restartCount === 0) {
-      const message = `Image "${container.image}" is the folder ${spec.directory}`;
+      const message = `Image "${container.image}" is ${launch.origin}`;
       this.#record({ type: 'Normal', reason: 'Pulled', message });
     }
-    const running = host.start(spec);
+    const running = launch.start();
     const message = `Started container ${container.name}`;
     this.#record({ type: 'Normal', reason: 'Started', message });
     this.#publish({ state: { running: { startedAt } }, isReady: false, isStarted: false });
     const onCondemned = (): void => this.#wake();
-    const probes = new ContainerProbes({ container, clock, ports: this.#ports, onCondemned });
+    const probes = new ContainerProbes({ ...this.#parts, container, onCondemned });
     const watching = probes.run((verdict) => {
       if (verdict.event !== undefined) this.#record(verdict.event);
       if (!this.#isEnding()) this.#publish(verdict);
@@ -251,29 +173,41 @@ export class PodWorker {
   }
 
   /** Waits for the process to exit, and stops it if the pod is stopping or a probe has failed too often. */
-  async #watch(running: HostedProcess, probes: ContainerProbes): Promise<ProcessExit> {
+  async #watch(running: RunningContainer, probes: ContainerProbes): Promise<ProcessExit> {
     const over = new AbortController();
     const exited = running.exited.finally(() => {
       over.abort();
       this.#wake();
     });
     let isAsked = false;
+    let askAtMs: number | undefined;
     while (!over.signal.aborted) {
       const endByMs = this.#endByMs ?? probes.condemned(graceSecondsOf(this.#pod) * 1000);
       if (endByMs === undefined) {
         await this.#pause(WATCH_PERIOD_MS);
         continue;
       }
+      const nowMs = this.#parts.clock.monotonicMs();
+      askAtMs = Math.min(askAtMs ?? nowMs + this.#preStopMs(), endByMs);
+      if (nowMs < askAtMs) {
+        await this.#pause(askAtMs - nowMs);
+        continue;
+      }
       if (!isAsked) this.#askToEnd(running);
       isAsked = true;
-      const leftMs = endByMs - this.#parts.clock.monotonicMs();
+      const leftMs = endByMs - nowMs;
       if (leftMs <= 0) running.kill();
       await this.#pause(leftMs > 0 ? leftMs : RETRY_AFTER_MS);
     }
     return exited;
   }
 
-  #askToEnd(running: HostedProcess): void {
+  #preStopMs(): number {
+    const seconds = this.#pod.spec.containers[0]?.lifecycle?.preStop?.sleep?.seconds ?? 0;
+    return this.#parts.pace === 'kubelet' ? seconds * 1000 : 0;
+  }
+
+  #askToEnd(running: RunningContainer): void {
     const name = this.#pod.spec.containers[0]?.name ?? '';
     this.#record({ type: 'Normal', reason: 'Killing', message: `Stopping container ${name}` });
     this.#publish({ isReady: false });
@@ -286,7 +220,7 @@ export class PodWorker {
       this.#publish({ ...down, state: { terminated: ended } });
       return;
     }
-    const restart = planRestart(this.#crashesInARow, ranForMs);
+    const restart = planRestart(this.#crashesInARow, ranForMs, this.#parts.pace);
     this.#crashesInARow = restart.crashesInARow;
     this.#view = { ...this.#view, ...down, lastState: ended };
     if (restart.delayMs > 0) await this.#backOff(restart.delayMs);
@@ -305,8 +239,8 @@ export class PodWorker {
   }
 
   #moveOut(): void {
-    const { api, volumes } = this.#parts;
-    volumes.removePod(this.#pod);
+    const { api, sandbox } = this.#parts;
+    sandbox.remove(this.#pod);
     api.delete(PODS, this.#pod, { gracePeriodSeconds: 0 });
   }
 
@@ -316,7 +250,7 @@ export class PodWorker {
     this.#view = { state, lastState, restartCount, isStarted, isReady };
     const stored = this.#parts.api.get(PODS, this.#pod.metadata);
     if (stored?.metadata.uid !== this.uid) return;
-    const status = buildPodStatus(stored, this.#view, this.#now());
+    const status = buildPodStatus(stored, this.#view, this.#now(), this.#parts.sandbox.ip);
     if (equalJson(stored.status, status)) return;
     this.#parts.api.patch(PODS, stored.metadata, { body: { status }, subresource: 'status' });
   }
@@ -352,15 +286,5 @@ function graceSecondsOf(pod: Pod): number {
     pod.metadata.deletionGracePeriodSeconds ??
     pod.spec.terminationGracePeriodSeconds ??
     GRACE_SECONDS
-  );
-}
-
-function decoded(
-  data: Readonly<Record<string, string>> | undefined,
-): Record<string, string> | undefined {
-  if (data === undefined) return undefined;
-  const entries = Object.entries(data);
-  return Object.fromEntries(
-    entries.map(([key, value]) => [key, Buffer.from(value, 'base64').toString('utf8')]),
   );
 }

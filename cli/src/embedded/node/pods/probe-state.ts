@@ -52,6 +52,6 @@ export function nextProbeDelayMs(state: ProbeState, probe: Probe, runningForMs: 
   return Math.min(isEager ? EAGER_PERIOD_MS : IMPATIENT_PERIOD_MS, periodMs(probe));
 }
 
-function periodMs(probe: Probe): number {
+export function periodMs(probe: Probe): number {
   return (probe.periodSeconds ?? 10) * 1000;
 }

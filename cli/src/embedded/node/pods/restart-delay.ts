@@ -1,19 +1,29 @@
 /** Computes the restart backoff of a container. The first restart is immediate, and each later one waits longer. */
 
-/** A container that ran this long started successfully, so its exit resets the backoff. */
-const SETTLED_AFTER_MS = 10_000;
-const FIRST_DELAY_MS = 1_000;
-/** The longest restart delay. Kubernetes waits up to five minutes, but here a developer is waiting for the restart. */
-const DELAY_MS_MAX = 30_000;
+/**
+ * `kubelet` is the timing of Kubernetes. `eager` is for a developer who is waiting: it probes and restarts sooner, and
+ * skips a `preStop` sleep.
+ */
+export type Pace = 'eager' | 'kubelet';
+
+/** A container that ran for `settledMs` started successfully, so its exit resets the backoff. */
+const BACKOFF = {
+  eager: { settledMs: 10_000, firstMs: 1_000, longestMs: 30_000 },
+  kubelet: { settledMs: 600_000, firstMs: 10_000, longestMs: 300_000 },
+};
 
 export interface RestartPlan {
   readonly crashesInARow: number;
   readonly delayMs: number;
 }
 
-export function planRestart(crashesInARow: number, ranForMs: number): RestartPlan {
-  if (ranForMs >= SETTLED_AFTER_MS) return { crashesInARow: 1, delayMs: 0 };
-  const delayMs =
-    crashesInARow === 0 ? 0 : Math.min(FIRST_DELAY_MS * 2 ** (crashesInARow - 1), DELAY_MS_MAX);
+export function planRestart(
+  crashesInARow: number,
+  ranForMs: number,
+  pace: Pace = 'eager',
+): RestartPlan {
+  const { settledMs, firstMs, longestMs } = BACKOFF[pace];
+  if (ranForMs >= settledMs) return { crashesInARow: 1, delayMs: 0 };
+  const delayMs = crashesInARow === 0 ? 0 : Math.min(firstMs * 2 ** (crashesInARow - 1), longestMs);
   return { crashesInARow: crashesInARow + 1, delayMs };
 }

@@ -1,6 +1,5 @@
 /**
- * The StatefulSet controller of the embedded Kubernetes. It creates and deletes pods as `planStatefulSet` decides. It
- * also marks every PVC as bound at once, because a local volume is only a folder.
+ * The StatefulSet controller of the embedded Kubernetes. It creates and deletes pods as `planStatefulSet` decides.
  */
 import type { Clock } from '@tonearm/runtime/foundation';
 import { ApiError } from '../../api/api-error.ts';
@@ -8,7 +7,7 @@ import { equalJson } from '../../api/json.ts';
 import type { EventRecorder } from '../event-recorder.ts';
 import { type NodeApi, PODS, PVCS, STATEFUL_SETS } from '../node-api.ts';
 import { controllerUid, hasLabels, type Pod, type StatefulSet } from '../objects.ts';
-import { buildPod, buildPvcs, ownerReference, podName } from './build-pod.ts';
+import { buildPod, buildPvcs, ordinalOf, ownerReference, podName } from './build-pod.ts';
 import { planStatefulSet, type StatefulSetStep } from './plan-stateful-set.ts';
 
 /**
@@ -46,13 +45,17 @@ export class StatefulSetController {
   reconcile(): void {
     const pods = this.#api.list(PODS);
     for (const set of this.#api.list(STATEFUL_SETS)) this.#reconcileSet(set, pods);
-    this.#bindPvcs();
   }
 
   #reconcileSet(set: StatefulSet, allPods: readonly Pod[]): void {
     const pods = allPods.filter((pod) => isOf(set, pod));
     const plan = planStatefulSet({ set, pods });
     for (const step of plan.steps) this.#apply(set, step, plan.updateRevision);
+    // A pod cannot be scheduled without its PVC, which a user may have deleted since.
+    for (const { metadata, spec } of pods) {
+      const ordinal = ordinalOf(set, metadata.name);
+      if (spec.nodeName === undefined && ordinal !== undefined) this.#createPvcs(set, ordinal);
+    }
     if (equalJson(set.status, plan.status)) return;
     this.#api.patch(STATEFUL_SETS, set.metadata, {
       body: { status: plan.status },
@@ -84,7 +87,7 @@ export class StatefulSetController {
   #createPod(set: StatefulSet, ordinal: number, revision: string): void {
     const name = podName(set, ordinal);
     if (this.#resting.has(nameOf({ ...set.metadata, name }))) return;
-    for (const pvc of buildPvcs(set, ordinal)) this.#api.create(PVCS, pvc);
+    this.#createPvcs(set, ordinal);
     try {
       this.#api.create(PODS, buildPod(set, ordinal, revision));
       this.#record(set, 'SuccessfulCreate', `create Pod ${name}`);
@@ -95,25 +98,12 @@ export class StatefulSetController {
     }
   }
 
-  #record(set: StatefulSet, reason: string, message: string): void {
-    this.#events.record(set, { type: 'Normal', reason, message });
+  #createPvcs(set: StatefulSet, ordinal: number): void {
+    for (const pvc of buildPvcs(set, ordinal)) this.#api.create(PVCS, pvc);
   }
 
-  #bindPvcs(): void {
-    for (const pvc of this.#api.list(PVCS)) {
-      const requested = pvc.spec.resources?.requests ?? {};
-      const status = {
-        phase: 'Bound',
-        accessModes: pvc.spec.accessModes ?? ['ReadWriteOnce'],
-        capacity: requested,
-      };
-      if (pvc.spec.volumeName === undefined) {
-        const volumeName = `local-${pvc.metadata.uid}`;
-        this.#api.patch(PVCS, pvc.metadata, { body: { spec: { volumeName } } });
-      }
-      if (equalJson(pvc.status, status)) continue;
-      this.#api.patch(PVCS, pvc.metadata, { body: { status }, subresource: 'status' });
-    }
+  #record(set: StatefulSet, reason: string, message: string): void {
+    this.#events.record(set, { type: 'Normal', reason, message });
   }
 }
 
