@@ -25,16 +25,9 @@ import { compiledArguments } from './compiled-application.ts';
 import { type Held, readHeld } from './held.ts';
 import { openRecords } from './open-records.ts';
 import type { Records } from './records.ts';
-import { releaseHeld } from './release.ts';
+import { releaseHeld, releaseLimitMs } from './release.ts';
 import { v8Arguments } from './v8-arguments.ts';
 
-/**
- * How long the launcher keeps trying to release a dead process's leases while the state provider is unavailable. There
- * is a limit because the instance can be restarted only after the launcher has exited.
- */
-const RELEASE_LIMIT_MS = 600_000;
-/** The time limit for releasing leases after the launcher has received a signal. A deleted pod is killed after 30 s. */
-const SIGNALLED_LIMIT_MS = 30_000;
 /**
  * How many times the launcher tries its test read from the state provider while the instance is alive. Each attempt
  * uses the next endpoint.
@@ -92,7 +85,7 @@ export async function launch(command: readonly string[]): Promise<number> {
   const giveUp = new AbortController();
   const end = (): void => giveUp.abort();
   for (const signal of FORWARDED) process.off(signal, forward).on(signal, end);
-  const limitMs = told.length > 0 ? SIGNALLED_LIMIT_MS : RELEASE_LIMIT_MS;
+  const limitMs = releaseLimitMs(told.length > 0);
   const held = lastReport();
   if (held !== undefined) await release(held, limitMs, giveUp.signal);
   for (const signal of FORWARDED) process.off(signal, end);

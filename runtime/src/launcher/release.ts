@@ -8,6 +8,13 @@ import type { Clock } from '../foundation/clock.ts';
 import type { Held } from './held.ts';
 import type { Records } from './records.ts';
 
+/**
+ * How long the launcher keeps trying to release a dead process's leases while the state provider is unavailable. There
+ * is a limit because the instance can be restarted only after the launcher has exited.
+ */
+const RELEASE_LIMIT_MS = 600_000;
+/** The time limit for releasing leases after the launcher has received a signal. A deleted pod is killed after 30 s. */
+const SIGNALLED_LIMIT_MS = 30_000;
 const CALL_TIMEOUT_MS = 500;
 /** The retry delay. It is short, because a replica set has no leader until the dead one's lease is released. */
 const RETRY_MS = 100;
@@ -20,6 +27,10 @@ export interface ReleaseOptions {
   readonly signal?: AbortSignal | undefined;
   /** Called for every failure, before the retry. */
   readonly onFailure?: (error: unknown) => void;
+}
+
+export function releaseLimitMs(wasSignalled: boolean): number {
+  return wasSignalled ? SIGNALLED_LIMIT_MS : RELEASE_LIMIT_MS;
 }
 
 /** Releases the dead process's leases and lock. Resolves to the keys that could not be released in time. */

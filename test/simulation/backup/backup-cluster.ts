@@ -18,12 +18,12 @@ import {
   setUuid,
   topologyOf,
 } from '../cluster-topology.ts';
+import { SimulatedDestination } from '../world/machine/simulated-destination.ts';
 import type { BackupBug } from './backup-bugs.ts';
 import { BackupProcess } from './backup-process.ts';
 import { type BackupScript, backupFocus, FIRST_SETS } from './backup-script.ts';
 import type { RunReport } from './run-report.ts';
 import { SimulatedConfig } from './simulated-config.ts';
-import { SimulatedDestination } from './simulated-destination.ts';
 
 export interface BackupClusterOptions {
   readonly seed: number;

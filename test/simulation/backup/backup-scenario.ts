@@ -9,13 +9,13 @@ import { orderMove } from '../buckets/order-move.ts';
 import { ClusterFaults } from '../cluster-faults.ts';
 import { stream } from '../cluster-script.ts';
 import type { Scenario, ScenarioRun } from '../scenario.ts';
+import type { Objects } from '../world/machine/simulated-destination.ts';
 import type { BackupBug } from './backup-bugs.ts';
 import { BackupCluster, BUCKETS } from './backup-cluster.ts';
 import { type BackupScript, FAULTS_MS, planBackupRun } from './backup-script.ts';
 import { Ledger } from './ledger.ts';
 import { RestoreChecker } from './restore-checker.ts';
 import { RunReport } from './run-report.ts';
-import type { Objects } from './simulated-destination.ts';
 
 const WRITERS = 2;
 const WRITE_MS = 40;

@@ -5,7 +5,7 @@ import { planFaults, planNetwork } from '../cluster-faults.ts';
 import type { ClusterFocus } from '../cluster-focuses.ts';
 import { type FaultEvent, stream } from '../cluster-script.ts';
 import { instanceUuid } from '../cluster-topology.ts';
-import { OUTAGES, type Outage } from './simulated-destination.ts';
+import { OUTAGES, type Outage } from '../world/machine/simulated-destination.ts';
 
 export interface BackupScript {
   /** The number of instances in each replica set. The last set is added during the run. */

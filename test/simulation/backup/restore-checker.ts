@@ -10,10 +10,10 @@ import { verifyArchive } from '../../../runtime/src/backup/verify.ts';
 import type { RestorePlan, RestoreTarget } from '../../../runtime/src/contract/recovery/backup.ts';
 import { ClusterError } from '../../../runtime/src/foundation/errors.ts';
 import type { SeededRandom } from '../../../runtime/src/testing/seeded-random.ts';
+import { type Objects, plainCodec, storeOf } from '../world/machine/simulated-destination.ts';
 import { faultOf, type Ledger, type Window } from './ledger.ts';
 import { type RestoredRows, restoreSet } from './restored-cluster.ts';
 import { type ConfigChange, VERSION_SECTION } from './simulated-config.ts';
-import { type Objects, plainCodec, storeOf } from './simulated-destination.ts';
 
 export interface RestoreCheckerOptions {
   readonly ledger: Ledger;

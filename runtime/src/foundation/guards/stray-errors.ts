@@ -40,11 +40,17 @@ export function ownedScope(owner: StrayErrorOwner): Scope {
  * Node emits in the error's context, and before it looks for the listeners that keep the process alive.
  */
 export function containStrayError(error: unknown): boolean {
-  const owner = owners.getStore();
-  if (owner === undefined || isRuntimeBug(error)) return false;
+  const owner = ownerOfError(error);
+  if (owner === undefined) return false;
   process.once('uncaughtException', () => undefined);
   owner(error);
   return true;
+}
+
+/** Returns the owner of an uncaught error. It must be called in the error's context. */
+export function ownerOfError(error: unknown): StrayErrorOwner | undefined {
+  const owner = owners.getStore();
+  return owner === undefined || isRuntimeBug(error) ? undefined : owner;
 }
 
 /** The runtime's background work inherits the context of a handler that happens to start it, as by opening a connection. */

@@ -5,14 +5,24 @@
  * on its handle, including those that were in flight, have no effect. Their promises never settle, and a synchronous
  * write throws.
  */
+import { posix } from 'node:path';
 import type { Clock } from '../../foundation/clock.ts';
 import type { AppendFile, Disk } from '../../storage/disk.ts';
 import type { SeededRandom } from '../../testing/seeded-random.ts';
+import { SimulatedFile } from './simulated-file.ts';
 
-interface StoredFile {
-  readonly bytes: Uint8Array;
-  /** The number of leading bytes that are guaranteed to survive a machine crash. */
-  readonly durable: number;
+export interface DiskAccess {
+  /** `lookup` only reads the folder, which the kernel has cached. `change` is a write followed by a sync. */
+  readonly kind: 'lookup' | 'read' | 'append' | 'sync' | 'change';
+  readonly file: string;
+  /** The number of bytes that it writes. */
+  readonly bytes?: number;
+}
+
+/** Decides when the operations of one process take effect, and whether they fail. */
+export interface DiskDriver {
+  later<T>(access: DiskAccess, effect: () => T): Promise<T>;
+  now(access: DiskAccess, effect: () => void): void;
 }
 
 export interface SimulatedDiskOptions {
@@ -32,10 +42,10 @@ export interface DiskFaults {
 
 export class SimulatedDisk {
   readonly faults: DiskFaults = { capacity: Number.POSITIVE_INFINITY, failSyncs: false };
+  readonly files = new Map<string, SimulatedFile>();
   readonly #clock: Clock;
   readonly #random: SeededRandom;
   readonly #latencyMs: number;
-  #files = new Map<string, StoredFile>();
   #generation = 0;
 
   constructor(options: SimulatedDiskOptions) {
@@ -44,22 +54,35 @@ export class SimulatedDisk {
     this.#latencyMs = options.latencyMs ?? 2;
   }
 
-  /** Returns the disk handle for a newly started process. */
-  mount(): Disk {
-    const generation = this.#generation;
-    const run = <T>(effect: () => T): Promise<T> => this.#run(generation, effect);
+  get usedBytes(): number {
+    let sum = 0;
+    for (const { bytes } of this.files.values()) sum += bytes.length;
+    return sum;
+  }
+
+  /** Returns the disk handle for a newly started process. Its paths are relative to the folder `root`. */
+  mount(driver: DiskDriver = this.#driver(), root = '.'): Disk {
+    const run = <T>(
+      kind: DiskAccess['kind'],
+      name: string,
+      effect: (file: string) => T,
+      bytes = 0,
+    ): Promise<T> => {
+      const file = posix.join(root, name);
+      return driver.later({ kind, file, bytes }, () => effect(file));
+    };
     return {
-      read: (file) => run(() => this.#files.get(file)?.bytes.slice()),
-      writeAtomic: (file, bytes) => run(() => this.#replace(file, bytes.slice())),
-      readPart: (file, offset, length) =>
-        run(() => this.#files.get(file)?.bytes.slice(offset, offset + length)),
-      size: (file) => run(() => this.#files.get(file)?.bytes.length),
-      openAppend: (file) => run(() => this.#open(file, generation)),
-      truncate: (file, size) =>
-        run(() => this.#store(file, this.#existing(file).bytes.slice(0, size), size)),
-      rename: (from, to) => run(() => this.#rename(from, to)),
-      remove: (target) => run(() => this.#remove(target)),
-      list: (folder) => run(() => this.#list(folder)),
+      read: (name) => run('read', name, (file) => this.files.get(file)?.read()),
+      writeAtomic: (name, bytes) =>
+        run('change', name, (file) => this.#replace(file, bytes), bytes.length),
+      readPart: (name, offset, length) =>
+        run('read', name, (file) => this.files.get(file)?.read(offset, offset + length)),
+      size: (name) => run('lookup', name, (file) => this.files.get(file)?.bytes.length),
+      openAppend: (name) => run('change', name, (file) => this.#open(file, driver)),
+      truncate: (name, size) => run('change', name, (file) => this.#existing(file).truncate(size)),
+      rename: (name, to) => run('change', name, (file) => this.#rename(file, posix.join(root, to))),
+      remove: (name) => run('change', name, (file) => this.remove(file)),
+      list: (name) => run('lookup', name, (folder) => this.names(folder)),
       space: () => ({ freeBytes: this.#room(), totalBytes: this.faults.capacity }),
     };
   }
@@ -72,29 +95,53 @@ export class SimulatedDisk {
   /** Simulates a machine crash. Each file loses a random suffix of its unsynced data. */
   crash(): void {
     this.unmount();
-    for (const [file, { bytes, durable }] of this.#files) {
-      const kept = durable + this.#random.integer(bytes.length - durable + 1);
-      this.#store(file, bytes.slice(0, kept), kept);
-    }
+    for (const file of this.files.values())
+      file.truncate(file.durable + this.#random.integer(file.bytes.length - file.durable + 1));
   }
 
   /** Sets the capacity so that only `bytes` more bytes can be written. */
   leaveRoom(bytes: number): void {
-    this.faults.capacity = this.#usedBytes() + bytes;
+    this.faults.capacity = this.usedBytes + bytes;
   }
 
   /** Reads a file synchronously for a test's assertions, whether or not a simulated process is running. */
   peek(file: string): Uint8Array | undefined {
-    return this.#files.get(file)?.bytes;
+    return this.files.get(file)?.bytes;
   }
 
   /** Lets a test create a file directly, as another program would. */
   plant(file: string, bytes: Uint8Array): void {
-    this.#store(file, bytes, bytes.length);
+    const stored = this.#created(file);
+    stored.truncate(0);
+    stored.append(bytes);
+    stored.sync();
   }
 
   names(folder: string): readonly string[] {
-    return this.#list(folder);
+    const start = folder === '.' ? '' : `${folder}/`;
+    const names = [...this.files.keys()]
+      .filter((file) => file.startsWith(start))
+      .map((file) => file.slice(start.length).split('/')[0] ?? '');
+    return [...new Set(names)].toSorted();
+  }
+
+  remove(target: string): void {
+    for (const file of this.files.keys()) {
+      if (file === target || isInside(file, target)) this.files.delete(file);
+    }
+  }
+
+  #driver(): DiskDriver {
+    const generation = this.#generation;
+    return {
+      later: (_access, effect) => this.#run(generation, effect),
+      now: (_access, effect) => {
+        // A write through the handle of a killed process throws, so that it cannot change the disk. The error has no
+        // other effect, because the simulation ignores that process from then on.
+        if (generation !== this.#generation) throw new Error('this process is dead');
+        effect();
+      },
+    };
   }
 
   async #run<T>(generation: number, effect: () => T): Promise<T> {
@@ -104,91 +151,68 @@ export class SimulatedDisk {
     return effect();
   }
 
-  #store(file: string, bytes: Uint8Array, durable: number): void {
-    this.#files.set(file, { bytes, durable });
+  #created(file: string): SimulatedFile {
+    if (!this.files.has(file)) this.files.set(file, new SimulatedFile());
+    return this.#existing(file);
   }
 
-  #existing(file: string): StoredFile {
-    const stored = this.#files.get(file);
+  #existing(file: string): SimulatedFile {
+    const stored = this.files.get(file);
     if (stored === undefined) throw new Error(`ENOENT: ${file}`);
     return stored;
   }
 
-  #open(file: string, generation: number): AppendFile {
-    if (!this.#files.has(file)) this.#store(file, new Uint8Array(), 0);
+  /** As in a real file system, the handle stays with its file when that is renamed or removed. */
+  #open(file: string, driver: DiskDriver): AppendFile {
+    const stored = this.#created(file);
     return {
-      write: (bytes) => {
-        // A write through the handle of a killed process throws, so that it cannot change the disk. The error has no
-        // other effect, because the simulation ignores that process from then on.
-        if (generation !== this.#generation) throw new Error('this process is dead');
-        this.#append(file, bytes);
-      },
+      write: (bytes) =>
+        driver.now({ kind: 'append', file, bytes: bytes.length }, () =>
+          this.#append(stored, bytes),
+        ),
       sync: () => {
-        const { length } = this.#existing(file).bytes;
-        return this.#run(generation, () => this.#sync(file, length));
+        const { length } = stored.bytes;
+        return driver.later({ kind: 'sync', file }, () => this.#sync(stored, length));
       },
-      close: () => this.#run(generation, () => undefined),
+      close: () => driver.later({ kind: 'lookup', file }, () => undefined),
     };
   }
 
-  #append(file: string, bytes: Uint8Array): void {
-    const before = this.#existing(file);
+  #append(stored: SimulatedFile, bytes: Uint8Array): void {
     const fitting = bytes.subarray(0, this.#room());
-    const joined = new Uint8Array(before.bytes.length + fitting.length);
-    joined.set(before.bytes);
-    joined.set(fitting, before.bytes.length);
-    this.#store(file, joined, before.durable);
+    stored.append(fitting);
     if (fitting.length < bytes.length) throw new Error('ENOSPC: no space left on device');
   }
 
   #replace(file: string, bytes: Uint8Array): void {
     if (this.faults.failSyncs) throw new Error('EIO: fsync failed');
-    const before = this.#files.get(file)?.bytes.length ?? 0;
+    const before = this.files.get(file)?.bytes.length ?? 0;
     if (bytes.length - before > this.#room()) {
       throw new Error('ENOSPC: no space left on device');
     }
-    this.#store(file, bytes, bytes.length);
+    this.files.set(file, new SimulatedFile(bytes));
   }
 
-  #sync(file: string, length: number): void {
+  #sync(stored: SimulatedFile, length: number): void {
     if (this.faults.failSyncs) throw new Error('EIO: fsync failed');
-    const { bytes, durable } = this.#existing(file);
-    this.#store(file, bytes, Math.max(durable, Math.min(length, bytes.length)));
+    stored.sync(length);
   }
 
   #room(): number {
     if (this.faults.capacity === Number.POSITIVE_INFINITY) return Number.POSITIVE_INFINITY;
-    return Math.max(0, this.faults.capacity - this.#usedBytes());
-  }
-
-  #usedBytes(): number {
-    return [...this.#files.values()].reduce((sum, { bytes }) => sum + bytes.length, 0);
+    return Math.max(0, this.faults.capacity - this.usedBytes);
   }
 
   #rename(from: string, to: string): void {
-    const below = [...this.#files].filter(([file]) => file === from || isInside(file, from));
+    const below = [...this.files].filter(([file]) => file === from || isInside(file, from));
     if (below.length === 0) throw new Error(`ENOENT: ${from}`);
-    if ([...this.#files.keys()].some((file) => isInside(file, to))) {
+    if ([...this.files.keys()].some((file) => isInside(file, to))) {
       throw new Error(`ENOTEMPTY: ${to}`);
     }
     for (const [file, stored] of below) {
-      this.#files.delete(file);
-      this.#files.set(`${to}${file.slice(from.length)}`, stored);
+      this.files.delete(file);
+      this.files.set(`${to}${file.slice(from.length)}`, stored);
     }
-  }
-
-  #remove(target: string): void {
-    for (const file of [...this.#files.keys()]) {
-      if (file === target || isInside(file, target)) this.#files.delete(file);
-    }
-  }
-
-  #list(folder: string): readonly string[] {
-    const start = folder === '.' ? '' : `${folder}/`;
-    const names = [...this.#files.keys()]
-      .filter((file) => file.startsWith(start))
-      .map((file) => file.slice(start.length).split('/')[0] ?? '');
-    return [...new Set(names)].toSorted();
   }
 }
 

@@ -1,20 +1,23 @@
 /** Keeps the rows of disk spaces in memory, in key order. They survive when a simulated process is killed. */
 
 import { assert } from '../../foundation/assert.ts';
-import { compareKeys, textOf } from '../../storage/core/disk/index-keys.ts';
+import { textOf } from '../../storage/core/disk/index-keys.ts';
 import type { OrderedRange } from '../../storage/core/disk/ordered-store.ts';
 import type { RowDatabase } from '../../storage/row-database.ts';
 
 interface Entry {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
+  /** The offset in the value of a bit that `flipBit` has flipped. */
+  readonly flippedAt?: number;
 }
 
 export class SimulatedRowDatabase implements RowDatabase {
   readonly keyBytesMax = 1978;
   readonly #entries = new Map<string, Entry>();
-  /** Caches all entries in key order. A change resets it to undefined. */
-  #sorted: readonly Entry[] | undefined;
+  /** The keys of `#entries`, in order. */
+  #sorted: string[] = [];
+  #bytes = 0;
   /** While `change` runs, this holds the old value of each modified entry, to be restored if the work throws. */
   #before: Map<string, Entry | undefined> | undefined;
 
@@ -22,10 +25,30 @@ export class SimulatedRowDatabase implements RowDatabase {
     return this.#entries.size;
   }
 
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  entries(): readonly Entry[] {
+    return this.#sorted.map((key) => this.#entries.get(key) as Entry);
+  }
+
+  /** Replaces the content with what `entries` has returned earlier. */
+  restore(entries: readonly Entry[]): void {
+    this.#entries.clear();
+    this.#sorted = [];
+    this.#bytes = 0;
+    for (const entry of entries) this.#set(textOf(entry.key), entry);
+  }
+
+  flipBit({ key, value }: Entry, bit: number): void {
+    const flipped = value.map((byte, at) => (at === bit >> 3 ? byte ^ (1 << (bit & 7)) : byte));
+    this.#set(textOf(key), { key, value: flipped, flippedAt: bit >> 3 });
+  }
+
   /** Simulates a machine crash. Unsynced data could be arbitrarily corrupt, so all rows are discarded. */
   crash(): void {
-    this.#entries.clear();
-    this.#sorted = undefined;
+    this.restore([]);
   }
 
   async open(): Promise<void> {
@@ -48,11 +71,10 @@ export class SimulatedRowDatabase implements RowDatabase {
     { from, to, isDownward = false }: OrderedRange,
     visit: (key: Uint8Array, value: Uint8Array) => boolean,
   ): void {
-    this.#sorted ??= [...this.#entries.values()].toSorted((a, b) => compareKeys(a.key, b.key));
-    const within = this.#sorted.filter(
-      ({ key }) => compareKeys(from, key) <= 0 && compareKeys(key, to) < 0,
-    );
-    for (const { key, value } of isDownward ? within.toReversed() : within) {
+    const [first, end] = [this.#indexOf(textOf(from)), this.#indexOf(textOf(to))];
+    for (let step = 0; step < end - first; step++) {
+      const text = this.#sorted[isDownward ? end - 1 - step : first + step] as string;
+      const { key, value } = this.#entries.get(text) as Entry;
       if (!visit(key, value)) return;
     }
   }
@@ -71,7 +93,7 @@ export class SimulatedRowDatabase implements RowDatabase {
   }
 
   put(key: Uint8Array, value: Uint8Array): void {
-    this.#change(textOf(key), { key: key.slice(), value: value.slice() });
+    this.#change(textOf(key), { key: new Uint8Array(key), value: new Uint8Array(value) });
   }
 
   remove(key: Uint8Array): void {
@@ -86,8 +108,25 @@ export class SimulatedRowDatabase implements RowDatabase {
   }
 
   #set(key: string, entry: Entry | undefined): void {
+    const old = this.#entries.get(key);
+    this.#bytes += bytesOf(entry) - bytesOf(old);
+    this.#sorted.splice(this.#indexOf(key), old ? 1 : 0, ...(entry ? [key] : []));
     if (entry === undefined) this.#entries.delete(key);
     else this.#entries.set(key, entry);
-    this.#sorted = undefined;
   }
+
+  /** Returns the index of the first key that is not below `key`. */
+  #indexOf(key: string): number {
+    let [low, high] = [0, this.#sorted.length];
+    while (low < high) {
+      const middle = (low + high) >> 1;
+      if ((this.#sorted[middle] as string) < key) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+}
+
+function bytesOf(entry: Entry | undefined): number {
+  return entry === undefined ? 0 : entry.key.length + entry.value.length;
 }

@@ -75,10 +75,10 @@ export class SimulatedStore {
     return () => this.#watchers.delete(wake);
   }
 
-  /** Discards the history so far. A watch that starts at an earlier revision is rejected. */
-  compact(): void {
-    this.#compacted = this.#revision;
-    this.#history = [];
+  /** Discards the history up to a revision. A watch that starts at or before it is rejected. */
+  compact(revision = this.#revision): void {
+    this.#compacted = revision;
+    this.#history = this.#history.filter((change) => change.revision > revision);
   }
 
   /** Simulates recreating the store. All data is lost, and revisions restart after `revision`, so they may repeat. */

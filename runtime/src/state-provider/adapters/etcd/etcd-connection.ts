@@ -26,6 +26,8 @@ export interface EtcdEndpoints {
   readonly password?: string | undefined;
   /** The folder with the TLS files. `reconfigure` does not change it. */
   readonly tlsDir?: string | undefined;
+  /** Replaces the gRPC client of an endpoint, in simulations. `reconfigure` does not change it. */
+  readonly openClient?: ((endpoint: string) => Etcd3) | undefined;
 }
 
 /**
@@ -137,10 +139,10 @@ export class EtcdConnection {
 
   /** Switches to new endpoints or credentials. Calls in flight finish on the connection that they started on. */
   reconfigure(options: EtcdEndpoints): void {
-    const { username, password } = this.#options;
+    const { username, password, tlsDir, openClient } = this.#options;
     const at = options.endpoints.indexOf(this.#current?.endpoint ?? '');
     const isKept = at >= 0 && username === options.username && password === options.password;
-    this.#options = { ...options, tlsDir: this.#options.tlsDir };
+    this.#options = { ...options, tlsDir, openClient };
     if (!isKept) this.#retire();
     this.#next = isKept ? at + 1 : Math.max(at, 0);
   }
@@ -211,7 +213,8 @@ export class EtcdConnection {
   }
 
   #client(endpoint: string): Etcd3 {
-    const { username, password = '' } = this.#options;
+    const { username, password = '', openClient } = this.#options;
+    if (openClient !== undefined) return openClient(endpoint);
     const callOptions = () => ({ deadline: new Date(Date.now() + TOKEN_MS) });
     bypassProxy(endpoint);
     return new Etcd3({

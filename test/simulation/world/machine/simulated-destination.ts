@@ -2,10 +2,10 @@
  * An in-memory object store. Requests take time, fail during outages, and may take effect after their sender has died.
  */
 import { hash } from 'node:crypto';
-import { backupFailed } from '../../../runtime/src/backup/core/failure.ts';
-import type { Codec, ObjectStore, Stores } from '../../../runtime/src/backup/object-store.ts';
-import type { Clock } from '../../../runtime/src/foundation/clock.ts';
-import type { SeededRandom } from '../../../runtime/src/testing/seeded-random.ts';
+import { backupFailed } from '../../../../runtime/src/backup/core/failure.ts';
+import type { Codec, ObjectStore, Stores } from '../../../../runtime/src/backup/object-store.ts';
+import type { Clock } from '../../../../runtime/src/foundation/clock.ts';
+import type { SeededRandom } from '../../../../runtime/src/testing/seeded-random.ts';
 
 export type Objects = Map<string, Uint8Array>;
 
@@ -62,10 +62,15 @@ export class SimulatedDestination {
    * Returns the store as one process sees it. Responses are delayed on that process's clock, `own`. The clock stops
    * when the process dies, so a dead process gets no response.
    */
-  storesFor(machine: string, own: Clock, random: SeededRandom): Stores {
+  storesFor(
+    machine: string,
+    own: Clock,
+    random: SeededRandom,
+    outage = () => [...this.outages].find((one) => (one.machine ?? machine) === machine)?.kind,
+  ): Stores {
     const direct = storeOf(this.objects);
     const send = async <T>(key: string, effect: () => Promise<T>): Promise<T> => {
-      const { kind } = [...this.outages].find((one) => (one.machine ?? machine) === machine) ?? {};
+      const kind = outage();
       const delayMs = (): number => random.fraction() * (kind === 'slow' ? SLOW_MS : LATENCY_MS);
       await this.#clock.sleep(delayMs());
       const result = kind === 'refused' || kind === 'silent' ? undefined : await effect();

@@ -1,0 +1,62 @@
+/** One file of a simulated disk. It knows how much of it is synced, and where it is damaged. */
+
+export interface Flaw {
+  readonly kind: 'flipped-bit' | 'unreadable';
+  readonly offset: number;
+}
+
+export class SimulatedFile {
+  /** The content, at the start of a buffer that has room for appends. Only an append writes to that buffer. */
+  bytes: Uint8Array;
+  /** The number of leading bytes that are guaranteed to survive a machine crash. */
+  durable: number;
+  flaws: readonly Flaw[];
+
+  constructor(bytes: Uint8Array = new Uint8Array(), flaws: readonly Flaw[] = []) {
+    this.bytes = new Uint8Array(bytes);
+    this.durable = bytes.length;
+    this.flaws = flaws;
+  }
+
+  read(from = 0, to = this.bytes.length): Uint8Array {
+    if (
+      this.flaws.some(({ kind, offset }) => kind === 'unreadable' && from <= offset && offset < to)
+    )
+      throw new Error('EIO: i/o error, read');
+    return this.bytes.slice(from, to);
+  }
+
+  append(added: Uint8Array): void {
+    const { bytes } = this;
+    const length = bytes.length + added.length;
+    const fits = length <= bytes.buffer.byteLength;
+    this.bytes = new Uint8Array(
+      fits ? bytes.buffer : new ArrayBuffer(length + bytes.length),
+      0,
+      length,
+    );
+    if (!fits) this.bytes.set(bytes);
+    this.bytes.set(added, bytes.length);
+  }
+
+  sync(length = this.bytes.length): void {
+    this.durable = Math.max(this.durable, Math.min(length, this.bytes.length));
+  }
+
+  truncate(size: number): void {
+    this.bytes = this.bytes.slice(0, size);
+    this.durable = this.bytes.length;
+    this.flaws = this.flaws.filter(({ offset }) => offset < size);
+  }
+
+  /** Damages the byte that has this bit, unless it is damaged already: a second flip could repair it. */
+  damage(kind: Flaw['kind'], bit: number): Flaw {
+    const offset = bit >> 3;
+    if (this.flaws.some((flaw) => flaw.kind === kind && flaw.offset === offset))
+      return { kind, offset };
+    if (kind === 'flipped-bit')
+      this.bytes = this.bytes.with(offset, (this.bytes[offset] as number) ^ (1 << (bit & 7)));
+    this.flaws = [...this.flaws, { kind, offset }];
+    return { kind, offset };
+  }
+}
