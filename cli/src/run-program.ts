@@ -9,19 +9,26 @@ const USAGE = 2;
  */
 const EXIT_LIMIT_MS = 500;
 
-export async function runProgram(program: Command, console: Console): Promise<void> {
+export async function exitCodeOf(
+  program: Command,
+  console: Console,
+  argv?: readonly string[],
+): Promise<number> {
   try {
-    await program.parseAsync();
+    await program.parseAsync(argv);
+    return 0;
   } catch (error) {
-    if (error instanceof CommanderError) {
-      // Commander also throws after printing the help or the version, with exit code 0. It has already printed any
-      // usage error.
-      process.exitCode = error.exitCode === 0 ? 0 : USAGE;
-    } else {
-      console.problem(error instanceof Error ? error.message : String(error));
-      process.exitCode = error instanceof CommandError ? error.exitCode : 1;
-    }
+    // Commander also throws after printing the help or the version, with exit code 0. It has already printed any usage
+    // error.
+    if (error instanceof CommanderError) return error.exitCode === 0 ? 0 : USAGE;
+    console.problem(error instanceof Error ? error.message : String(error));
+    return error instanceof CommandError ? error.exitCode : 1;
   }
+}
+
+export async function runProgram(program: Command, console: Console): Promise<void> {
+  const exitCode = await exitCodeOf(program, console);
+  if (exitCode !== 0) process.exitCode = exitCode;
   // Writes to a pipe are asynchronous, so the output is flushed before the timer below may force an exit.
   await new Promise((resolve) => process.stdout.write('', resolve));
   setTimeout(() => process.exit(), EXIT_LIMIT_MS).unref();

@@ -2,7 +2,6 @@
  * Starts, finds and kills the instances of a cluster whose launchers are children of the test. `LocalCluster` and
  * `ReplicaSet` add their layouts.
  */
-import { existsSync } from 'node:fs';
 import path from 'node:path';
 import type { InstanceStatus, StateProviderConfig } from '@tonearm/runtime/contract';
 import { freePorts } from '../../runtime/src/testing/free-ports.ts';
@@ -13,11 +12,31 @@ import { ignoring } from './wait-until.ts';
 
 const LOG_LINES = 8;
 
-export abstract class LaunchedCluster extends BaseCluster {
+/** Decides where a cluster runs: as real processes, or in the simulated world. */
+export interface Hosting<Instance extends LocalInstance> {
+  createInstance(options: Omit<LocalInstanceOptions, 'port' | 'httpPort'>): Promise<Instance>;
+  startStateboard(): Promise<Stateboard>;
+}
+
+export const realProcesses: Hosting<LocalInstance> = {
+  async createInstance(options) {
+    const [port = 0, httpPort = 0] = await freePorts(2);
+    return new LocalInstance({ ...options, port, httpPort });
+  },
+  startStateboard,
+};
+
+export abstract class LaunchedCluster<Instance extends LocalInstance> extends BaseCluster {
   protected override patienceMs = 60_000;
+  readonly #hosting: Hosting<Instance>;
   #stateboard: Stateboard | undefined;
 
-  abstract get instances(): readonly LocalInstance[];
+  protected constructor(hosting: Hosting<Instance>) {
+    super();
+    this.#hosting = hosting;
+  }
+
+  abstract get instances(): readonly Instance[];
 
   /** Kills the instances, and resolves when they have exited and the folder is deleted. */
   async stop(): Promise<void> {
@@ -43,7 +62,7 @@ export abstract class LaunchedCluster extends BaseCluster {
 
   /** Starts a stateboard that stops with the cluster. */
   protected async ownStateboard(prefix: string): Promise<StateProviderConfig> {
-    this.#stateboard = await startStateboard();
+    this.#stateboard = await this.#hosting.startStateboard();
     return this.#stateboard.provider(prefix);
   }
 
@@ -52,23 +71,23 @@ export abstract class LaunchedCluster extends BaseCluster {
     prefix: string,
     count: number,
     options: Pick<LocalInstanceOptions, 'application' | 'environment'> & { folder?: string },
-  ): Promise<LocalInstance[]> {
-    const ports = await freePorts(2 * count);
-    return Array.from({ length: count }, (_, index) => {
+  ): Promise<Instance[]> {
+    const instances: Instance[] = [];
+    for (let index = 0; index < count; index++) {
       const name = `${prefix}-${index}`;
-      const [port = 0, httpPort = 0] = ports.slice(2 * index);
       const workdir = path.join(options.folder ?? this.folder, name);
-      return new LocalInstance({ ...options, name, port, httpPort, workdir });
-    });
+      instances.push(await this.#hosting.createInstance({ ...options, name, workdir }));
+    }
+    return instances;
   }
 
   /** Waits for an instance whose status matches. The others may be dead, frozen or starting. */
   protected find(
     what: string,
-    instances: readonly LocalInstance[],
+    instances: readonly Instance[],
     matches: (status: InstanceStatus) => boolean,
-  ): Promise<LocalInstance> {
-    const probe = async (): Promise<LocalInstance | undefined> => {
+  ): Promise<Instance> {
+    const probe = async (): Promise<Instance | undefined> => {
       for (const instance of instances) {
         const status = await instance.status(2000).catch(ignoring(...NOT_SERVING));
         if (status !== undefined && matches(status)) return instance;
@@ -80,7 +99,6 @@ export abstract class LaunchedCluster extends BaseCluster {
 
   protected diagnosis(): string {
     return this.instances
-      .filter(({ workdir }) => existsSync(`${workdir}.log`))
       .flatMap((instance) => [
         `The log of ${instance.name} ends with:`,
         ...instance.log().trimEnd().split('\n').slice(-LOG_LINES),

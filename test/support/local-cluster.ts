@@ -25,7 +25,7 @@ import {
   STORAGE_ROLE,
   setUuid,
 } from './first-config.ts';
-import { LaunchedCluster } from './launched-cluster.ts';
+import { type Hosting, LaunchedCluster, realProcesses } from './launched-cluster.ts';
 import { type LocalInstance, type LocalInstanceOptions, NOT_SERVING } from './local-instance.ts';
 import { settled } from './settled.ts';
 import { despite } from './wait-until.ts';
@@ -67,37 +67,46 @@ export type EditedTopology = TopologyEntries;
 const BUCKET_COUNT_DEFAULT = 300;
 const NOT_READY = 503;
 
-export class LocalCluster extends LaunchedCluster {
-  readonly routers: LocalInstance[] = [];
+export class LocalCluster<
+  Instance extends LocalInstance = LocalInstance,
+> extends LaunchedCluster<Instance> {
+  readonly routers: Instance[] = [];
   /** The instances of each storage replica set, in failover priority order. */
-  readonly storages: LocalInstance[][] = [];
+  readonly storages: Instance[][] = [];
   readonly #options: LocalClusterOptions;
   /** The last bucket of each storage replica set in the first config. */
   #lastBuckets: readonly number[] = [];
 
-  private constructor(options: LocalClusterOptions) {
-    super();
+  private constructor(hosting: Hosting<Instance>, options: LocalClusterOptions) {
+    super(hosting);
     this.#options = options;
     this.patienceMs = options.patienceMs ?? this.patienceMs;
   }
 
   static start(options: LocalClusterOptions): Promise<LocalCluster> {
-    const cluster = new LocalCluster(options);
+    return LocalCluster.startOn(realProcesses, options);
+  }
+
+  static startOn<Instance extends LocalInstance>(
+    hosting: Hosting<Instance>,
+    options: LocalClusterOptions,
+  ): Promise<LocalCluster<Instance>> {
+    const cluster = new LocalCluster(hosting, options);
     return cluster.launch(() => cluster.#bootstrap());
   }
 
-  get instances(): readonly LocalInstance[] {
+  get instances(): readonly Instance[] {
     return [...this.routers, ...this.storages.flat()];
   }
 
-  get router(): LocalInstance {
+  get router(): Instance {
     const [router] = this.routers;
     if (router === undefined) throw new Error('the cluster has no router');
     return router;
   }
 
   /** Waits for a writable instance in the storage replica set, and returns it. */
-  leaderOf(set: number): Promise<LocalInstance> {
+  leaderOf(set: number): Promise<Instance> {
     return this.find(
       `storage ${set + 1} has a writable leader`,
       this.storages[set] ?? [],
@@ -168,7 +177,7 @@ export class LocalCluster extends LaunchedCluster {
 
   /** Changes config sections with `PATCH /admin/config` on the given instance. */
   patch(
-    through: LocalInstance,
+    through: Instance,
     sections: Record<string, unknown>,
   ): Promise<{ status: number; body: unknown }> {
     return through.request('PATCH', '/admin/config', { sections });
@@ -185,7 +194,7 @@ export class LocalCluster extends LaunchedCluster {
   }
 
   /** Waits until the replica set has one leader and every member has its rows. Returns the leader. */
-  settled(set: number): Promise<LocalInstance> {
+  settled(set: number): Promise<Instance> {
     return settled(`storage ${set + 1}`, this.storages[set] ?? []);
   }
 
@@ -209,7 +218,7 @@ export class LocalCluster extends LaunchedCluster {
     await Promise.all(this.storages.map((_, set) => this.leaderOf(set)));
   }
 
-  #joining(instances: readonly LocalInstance[]): JoinOptions<LocalInstance> {
+  #joining(instances: readonly Instance[]): JoinOptions<Instance> {
     return { instances, timeoutMs: this.patienceMs, reachedAt: this.#options.reachedAt };
   }
 

@@ -1,5 +1,5 @@
 /** Runs an instance on loopback with the same processes as in a pod: the launcher, and the application as its child. */
-import { mkdirSync } from 'node:fs';
+import { existsSync, mkdirSync } from 'node:fs';
 import path from 'node:path';
 import type { InstanceStatus } from '@tonearm/runtime/contract';
 import {
@@ -66,21 +66,32 @@ export class LocalInstance extends InstanceProcess {
     return pid;
   }
 
-  start(): void {
-    mkdirSync(this.workdir, { recursive: true });
-    const { args, environment } =
-      this.#commandOf?.(this.name) ?? instanceCommand(this.#application);
-    const child = this.spawn(args, {
-      ...environment,
+  /** The instance options, and the test's own variables. */
+  protected get variables(): Readonly<Record<string, string>> {
+    return {
       ...this.identity,
-      PATH: process.env['PATH'],
-      KEEP_STARTUP_GARBAGE: process.env['KEEP_STARTUP_GARBAGE'],
       TONEARM_WORKDIR: path.join(this.workdir, 'data'),
       TONEARM_ADVERTISE_HOST: '127.0.0.1',
       TONEARM_PORT: String(this.port),
       TONEARM_CLUSTER_UUID: CLUSTER_UUID,
       TONEARM_LOG_LEVEL: 'debug',
       ...this.#environment,
+    };
+  }
+
+  override log(): string {
+    return existsSync(`${this.workdir}.log`) ? super.log() : '';
+  }
+
+  start(): void {
+    mkdirSync(this.workdir, { recursive: true });
+    const { args, environment } =
+      this.#commandOf?.(this.name) ?? instanceCommand(this.#application);
+    const child = this.spawn(args, {
+      ...environment,
+      PATH: process.env['PATH'],
+      KEEP_STARTUP_GARBAGE: process.env['KEEP_STARTUP_GARBAGE'],
+      ...this.variables,
     });
     endWithTheTest(child);
   }

@@ -8,14 +8,14 @@ import type { ClusterLayout, Member } from '../../runtime/src/testing/cluster/fi
 import { formCluster } from '../../runtime/src/testing/cluster/form-cluster.ts';
 import { LONG_LEASE_SECONDS, setUuid } from './first-config.ts';
 import { IprotoClient } from './iproto-client.ts';
-import { LaunchedCluster } from './launched-cluster.ts';
+import { type Hosting, LaunchedCluster, realProcesses } from './launched-cluster.ts';
 import { COOKIE, type LocalInstance } from './local-instance.ts';
 import { settled } from './settled.ts';
 
 export interface ReplicaSetOptions {
   readonly instances: number;
-  /** The application's entry file, and the role to enable. */
-  readonly application: string;
+  /** The application's entry file, if it runs as real processes, and the role to enable. */
+  readonly application?: string;
   readonly role: string;
   /** The failover config. By default, a set of several instances starts a stateboard and uses it. */
   readonly failover?: unknown;
@@ -31,27 +31,36 @@ export interface ReplicaSetOptions {
 const ITERATE_ALL = 2;
 const LIMIT = 1_000_000;
 
-export class ReplicaSet extends LaunchedCluster {
+export class ReplicaSet<
+  Instance extends LocalInstance = LocalInstance,
+> extends LaunchedCluster<Instance> {
   readonly #options: ReplicaSetOptions;
-  #instances: readonly LocalInstance[] = [];
+  #instances: readonly Instance[] = [];
 
-  private constructor(options: ReplicaSetOptions) {
-    super();
+  private constructor(hosting: Hosting<Instance>, options: ReplicaSetOptions) {
+    super(hosting);
     this.#options = options;
   }
 
   /** Starts the replica set, and resolves once its leader is writable. */
   static start(options: ReplicaSetOptions): Promise<ReplicaSet> {
-    const set = new ReplicaSet(options);
+    return ReplicaSet.startOn(realProcesses, options);
+  }
+
+  static startOn<Instance extends LocalInstance>(
+    hosting: Hosting<Instance>,
+    options: ReplicaSetOptions,
+  ): Promise<ReplicaSet<Instance>> {
+    const set = new ReplicaSet(hosting, options);
     return set.launch(() => set.#bootstrap());
   }
 
-  get instances(): readonly LocalInstance[] {
+  get instances(): readonly Instance[] {
     return this.#instances;
   }
 
   /** Waits for a writable instance, and returns it. */
-  leader(): Promise<LocalInstance> {
+  leader(): Promise<Instance> {
     return this.find(
       `${this.#options.role} has a writable leader`,
       this.instances,
@@ -60,16 +69,16 @@ export class ReplicaSet extends LaunchedCluster {
   }
 
   /** Waits until there is one leader, and all members are in sync and have its rows. Returns the leader. */
-  settled(): Promise<LocalInstance> {
+  settled(): Promise<Instance> {
     return settled('the replica set', this.instances);
   }
 
-  connect(instance: LocalInstance): Promise<IprotoClient> {
+  connect(instance: Instance): Promise<IprotoClient> {
     return IprotoClient.connect(instance.port, { user: 'admin', password: COOKIE });
   }
 
   /** Returns all rows of a space on this instance. */
-  async rowsAt(instance: LocalInstance, space: string): Promise<readonly (readonly unknown[])[]> {
+  async rowsAt(instance: Instance, space: string): Promise<readonly (readonly unknown[])[]> {
     const client = await this.connect(instance);
     const rows = await client.request(requestType.SELECT, [
       [key.SPACE_NAME, space],

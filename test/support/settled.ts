@@ -3,12 +3,12 @@ import { type LocalInstance, NOT_SERVING } from './local-instance.ts';
 import { despite, waitUntil } from './wait-until.ts';
 
 /** Waits until the replica set has one leader, and all members are in sync and have its rows. Returns the leader. */
-export async function settled(
+export async function settled<Instance extends LocalInstance>(
   name: string,
-  instances: readonly LocalInstance[],
-): Promise<LocalInstance> {
+  instances: readonly Instance[],
+): Promise<Instance> {
   let last: unknown;
-  const probe = async (): Promise<LocalInstance | undefined> => {
+  const probe = async (): Promise<Instance | undefined> => {
     const statuses = await Promise.all(instances.map((instance) => instance.status(5000)));
     last = statuses;
     const views = statuses.map(({ replicaSet }) => replicaSet);

@@ -15,7 +15,7 @@ import {
 import type { ClusterLayout } from './first-config.ts';
 import { formCluster, type MembersOf } from './form-cluster.ts';
 import { planLayout } from './plan-layout.ts';
-import { TestCluster } from './test-cluster.ts';
+import { type ClusterMember, TestCluster } from './test-cluster.ts';
 import { TestInstance } from './test-instance.ts';
 
 /**
@@ -32,17 +32,7 @@ export async function startCluster(options: StartClusterOptions): Promise<TestCl
   parts.defer(() => rmSync(folder, { recursive: true, force: true }));
   const cluster = new TestCluster(plan, instances, () => parts.disposeAsync());
   try {
-    const layout = async (membersOf: MembersOf): Promise<ClusterLayout> => {
-      const { roles } = bodyOf(await cluster.request('GET', '/admin/roles')) as {
-        readonly roles: readonly ListedRole[];
-      };
-      const members = plan.replicaSets.map(({ name }) => membersOf(cluster.replicaSet(name)));
-      const provider =
-        plan.failover === 'stateful' ? await startStateboard(folder, parts) : undefined;
-      return planLayout(plan, { members, roles, provider });
-    };
-    await formCluster({ instances, timeoutMs: plan.timeoutMs, layout });
-    await cluster.waitUntilHealthy();
+    await bootstrap(cluster, plan, () => startStateboard(folder, parts));
     return cluster;
   } catch (error) {
     await cluster.stop();
@@ -50,14 +40,36 @@ export async function startCluster(options: StartClusterOptions): Promise<TestCl
   }
 }
 
+/** Starts the cluster's instances, commits its first config, and waits until it is healthy. */
+export async function bootstrap(
+  cluster: TestCluster<ClusterMember>,
+  plan: ClusterPlan,
+  startProvider: () => Promise<StateProviderConfig>,
+): Promise<void> {
+  const layout = async (membersOf: MembersOf): Promise<ClusterLayout> => {
+    const { roles } = bodyOf(await cluster.request('GET', '/admin/roles')) as {
+      readonly roles: readonly ListedRole[];
+    };
+    const members = plan.replicaSets.map(({ name }) => membersOf(cluster.replicaSet(name)));
+    const provider = plan.failover === 'stateful' ? await startProvider() : undefined;
+    return planLayout(plan, { members, roles, provider });
+  };
+  await formCluster({ instances: cluster.instances, timeoutMs: plan.timeoutMs, layout });
+  await cluster.waitUntilHealthy();
+}
+
+export function membersIn(plan: ClusterPlan): readonly Pick<TestInstance, 'name' | 'replicaSet'>[] {
+  return plan.replicaSets.flatMap(({ name, instances }) =>
+    Array.from({ length: instances }, (_, at) => ({ name: `${name}-${at}`, replicaSet: name })),
+  );
+}
+
 async function planInstances(
   plan: ClusterPlan,
   main: string,
   folder: string,
 ): Promise<readonly TestInstance[]> {
-  const members = plan.replicaSets.flatMap(({ name, instances }) =>
-    Array.from({ length: instances }, (_, at) => ({ name: `${name}-${at}`, replicaSet: name })),
-  );
+  const members = membersIn(plan);
   const ports = await freePorts(2 * members.length);
   const env = { ...inheritedEnvironment(), ...plan.env };
   return members.map((member) => {

@@ -4,19 +4,22 @@ import { loadYaml } from '../../contract/parsing/yaml.ts';
 import { type Answer, bodyOf, COOKIE, type RequestOptions, sendAsAdmin } from '../admin-request.ts';
 import type { ClusterPlan } from './cluster-options.ts';
 import { waitFor } from './form-cluster.ts';
+import { type InstanceProcess } from './instance-process.ts';
 import { whyUnhealthy } from './judge-health.ts';
 import type { TestInstance } from './test-instance.ts';
 
 type Sections = Readonly<Record<string, unknown>>;
 
-export class TestCluster implements AsyncDisposable {
+export type ClusterMember = InstanceProcess & Pick<TestInstance, 'replicaSet' | 'stop' | 'kill'>;
+
+export class TestCluster<Instance extends ClusterMember = TestInstance> implements AsyncDisposable {
   /** All instances, in the order of their replica sets. */
-  readonly instances: readonly TestInstance[];
+  readonly instances: readonly Instance[];
   readonly password: string = COOKIE;
   readonly #plan: ClusterPlan;
   readonly #cleanUp: () => Promise<void>;
 
-  constructor(plan: ClusterPlan, instances: readonly TestInstance[], cleanUp: () => Promise<void>) {
+  constructor(plan: ClusterPlan, instances: readonly Instance[], cleanUp: () => Promise<void>) {
     this.#plan = plan;
     this.instances = instances;
     this.#cleanUp = cleanUp;
@@ -26,7 +29,7 @@ export class TestCluster implements AsyncDisposable {
    * The first running instance, which `request`, `url` and `addresses` refer to. For it to be a router, put the routers
    * first in the `replicaSets` option of `startCluster`.
    */
-  get main(): TestInstance {
+  get main(): Instance {
     const instance = this.instances.find(({ isRunning }) => isRunning);
     if (instance === undefined) throw new Error('no instance of the cluster is running');
     return instance;
@@ -41,14 +44,14 @@ export class TestCluster implements AsyncDisposable {
     return this.main.addresses;
   }
 
-  instance(name: string): TestInstance {
+  instance(name: string): Instance {
     const instance = this.instances.find((one) => one.name === name);
     if (instance !== undefined) return instance;
     const names = this.instances.map((one) => one.name).join(', ');
     throw new Error(`there is no instance "${name}"; the cluster has ${names}`);
   }
 
-  replicaSet(name: string): readonly TestInstance[] {
+  replicaSet(name: string): readonly Instance[] {
     const members = this.instances.filter(({ replicaSet }) => replicaSet === name);
     if (members.length > 0) return members;
     const names = this.#plan.replicaSets.map((one) => one.name).join(', ');
@@ -83,7 +86,7 @@ export class TestCluster implements AsyncDisposable {
   }
 
   /** Waits until the replica set has a leader that accepts writes. */
-  async leader(replicaSet: string): Promise<TestInstance> {
+  async leader(replicaSet: string): Promise<Instance> {
     const members = this.replicaSet(replicaSet);
     let name = '';
     await this.#wait(`${replicaSet} has a leader`, async () => {
@@ -95,7 +98,7 @@ export class TestCluster implements AsyncDisposable {
   }
 
   /** Kills the replica set's leader with SIGKILL. Resolves with that instance, which can be started again. */
-  async killLeader(replicaSet: string): Promise<TestInstance> {
+  async killLeader(replicaSet: string): Promise<Instance> {
     const leader = await this.leader(replicaSet);
     await leader.kill();
     return leader;
@@ -128,6 +131,6 @@ export class TestCluster implements AsyncDisposable {
   }
 }
 
-function statusesOf(instances: readonly TestInstance[]): Promise<InstanceStatus[]> {
+function statusesOf(instances: readonly ClusterMember[]): Promise<InstanceStatus[]> {
   return Promise.all(instances.filter(({ isRunning }) => isRunning).map((one) => one.status()));
 }
