@@ -18,7 +18,9 @@ export interface Sample {
 /** A disagreement must last this long, and for this many samples, so that one stall of the machine cannot cause it. */
 export const TOLERANCE = { ms: 20_000, samples: 5 };
 
-const DISAGREEMENTS: Readonly<Record<string, (sample: Sample) => boolean>> = {
+export type Disagreements<Seen> = Readonly<Record<string, (sample: Seen) => boolean>>;
+
+export const DISAGREEMENTS: Disagreements<Sample> = {
   'Ready is True, but writes fail': ({ isReady, isServed }) => isReady && !isServed,
   'Ready is not True, but writes succeed': ({ isReady, isServed }) => !isReady && isServed,
   'Degraded is not True, but writes fail': ({ isDegraded, isServed, isChanging }) =>
@@ -27,14 +29,24 @@ const DISAGREEMENTS: Readonly<Record<string, (sample: Sample) => boolean>> = {
     isDegraded && isServed && !hasFault,
 };
 
-export class Agreement {
+export class Agreement<Seen extends Sample = Sample> {
   /** The longest time for which any disagreement has lasted. */
   longestMs = 0;
   readonly #open = new Map<string, { readonly sinceMs: number; readonly samples: number }>();
+  readonly #disagreements: Disagreements<Seen>;
+
+  constructor(disagreements: Disagreements<Seen> = DISAGREEMENTS) {
+    this.#disagreements = disagreements;
+  }
+
+  /** Whether the last sample had a disagreement. */
+  get isOpen(): boolean {
+    return this.#open.size > 0;
+  }
 
   /** Adds the next sample, and returns a disagreement that has lasted too long, if any. */
-  add(sample: Sample): string | undefined {
-    for (const [name, holds] of Object.entries(DISAGREEMENTS)) {
+  add(sample: Seen): string | undefined {
+    for (const [name, holds] of Object.entries(this.#disagreements)) {
       const { sinceMs = sample.atMs, samples = 0 } = this.#open.get(name) ?? {};
       if (holds(sample)) this.#open.set(name, { sinceMs, samples: samples + 1 });
       else this.#open.delete(name);

@@ -152,6 +152,10 @@ export class ReplicaLog {
     await this.#written(file, bytes.length, checksum, batches);
   }
 
+  get cachedBytes(): number {
+    return this.#recent.bytes;
+  }
+
   /** The sequence number of the last WAL row that is known to survive a machine crash. */
   get syncedSequence(): number {
     return this.#syncedSequence;

@@ -20,6 +20,11 @@ export class RecentBatches {
     this.#maxBytes = maxBytes;
   }
 
+  /** The memory of the batches, or 0 if only the last one is kept. */
+  get bytes(): number {
+    return this.#batches.length > 1 ? this.#bytes : 0;
+  }
+
   add(batch: Batch): void {
     this.#batches.push(batch);
     this.#bytes += memoryOf(batch);

@@ -1,0 +1,143 @@
+/** Plants bugs from outside the product: in the ports of an instance or of the operator, or by undoing a fix. */
+import type { InstanceStatus, Issue } from '@tonearm/runtime/contract';
+import type { PodResponse } from '../../../operator/src/adapters/pod-transport.ts';
+import { CoordinatorLockKeeper } from '../../../runtime/src/failover/coordinator/coordinator-lock.ts';
+import { CoordinatorSession } from '../../../runtime/src/failover/coordinator/coordinator-session.ts';
+import { LeaderTerm } from '../../../runtime/src/replication/acknowledgement/leader-term.ts';
+import type { ProductBug, Run } from './run.ts';
+
+function keepLocks({ world }: Run): void {
+  const locked = new WeakSet<object>();
+  world.wrapPlatform = (platform, { volume }) => ({
+    ...platform,
+    openDataDirectory(workdir) {
+      if (locked.has(volume)) return new Promise(() => undefined);
+      locked.add(volume);
+      return platform.openDataDirectory(workdir);
+    },
+  });
+}
+
+function keepSnapshots({ world }: Run): void {
+  world.wrapPlatform = (platform) => ({
+    ...platform,
+    async openDataDirectory(workdir) {
+      const directory = await platform.openDataDirectory(workdir);
+      const remove = directory.disk.remove.bind(directory.disk);
+      directory.disk.remove = (path) => (path.endsWith('.snap') ? Promise.resolve() : remove(path));
+      return directory;
+    },
+  });
+}
+
+/** `change` gets each status that the operator asks for, and the one that it got before from that pod. */
+function changeStatuses(
+  { kube }: Run,
+  change: (next: Promise<PodResponse>, last: PodResponse) => Promise<PodResponse>,
+): void {
+  const { pods } = kube.operator.transports;
+  const send = pods.send.bind(pods);
+  const responses = new Map<string, PodResponse>();
+  pods.send = async (url, request) => {
+    const last = responses.get(url);
+    const response = await (last ? change(send(url, request), last) : send(url, request));
+    if (url.includes('/admin/status') && response.status === 200) responses.set(url, response);
+    return response;
+  };
+}
+
+async function keepIssues(next: Promise<PodResponse>, last: PodResponse): Promise<PodResponse> {
+  const status = JSON.parse((await next).text) as InstanceStatus;
+  const old = (JSON.parse(last.text) as { issues: Issue[] }).issues;
+  const issues = old.some(({ level }) => level === 'critical') ? old : status.issues;
+  return { status: 200, text: JSON.stringify({ ...status, issues }) };
+}
+
+/** Wraps a method for all objects of a class, and returns what restores it. */
+function wrap<Owner, Name extends keyof Owner>(
+  prototype: Owner,
+  name: Name,
+  wrapped: (original: Owner[Name]) => Owner[Name],
+): () => void {
+  const original = prototype[name];
+  prototype[name] = wrapped(original);
+  return () => {
+    prototype[name] = original;
+  };
+}
+
+function pinWalOfEndedTerms(): () => void {
+  return wrap(
+    LeaderTerm.prototype,
+    'end',
+    (end) =>
+      function (this: LeaderTerm, reason) {
+        Object.defineProperty(this, 'slowest', { value: this.slowest });
+        end.call(this, reason);
+      },
+  );
+}
+
+/** After a failed renewal of its lock, a coordinator awaits no lease's expiry until its next full round. */
+function forgetLeases({ time }: Run): () => void {
+  const blind = new WeakSet<object>();
+  const undo = [
+    wrap(
+      CoordinatorLockKeeper.prototype,
+      'ensure',
+      (ensure) =>
+        async function (this: CoordinatorLockKeeper, signal) {
+          const wasHeld = this.compare() !== undefined;
+          await ensure.call(this, signal);
+          if (wasHeld && this.compare() === undefined) blind.add(time.current);
+        },
+    ),
+    wrap(
+      CoordinatorSession.prototype,
+      'round',
+      (round) =>
+        async function (this: CoordinatorSession, config, isFull, signal) {
+          const isQuiet = await round.call(this, config, isFull, signal);
+          if (isFull) blind.delete(time.current);
+          return isQuiet;
+        },
+    ),
+    wrap(
+      CoordinatorSession.prototype,
+      'untilExpiryMs',
+      (untilExpiryMs) =>
+        function (this: CoordinatorSession, nowMs) {
+          return blind.has(time.current)
+            ? Number.POSITIVE_INFINITY
+            : untilExpiryMs.call(this, nowMs);
+        },
+    ),
+  ];
+  return () => {
+    for (const restore of undo) restore();
+  };
+}
+
+export const bugs = {
+  'unattended: a dead process keeps its data directory locked': {
+    plant: keepLocks,
+    script: 'replicas=1; crash-router 1s',
+  },
+  'truthful: the operator reuses the status of a silent instance': {
+    plant: (run) => changeStatuses(run, (next, last) => next.catch(() => last)),
+    script: 'replicas=1; pause-leader 35s',
+  },
+  'truthful: the operator never forgets an issue': {
+    plant: (run) => changeStatuses(run, keepIssues),
+    script: 'replicas=1; pause-leader 15s',
+  },
+  'bounded: a former leader never trims its WAL': {
+    plant: pinWalOfEndedTerms,
+    script: 'replicas=2; switchover 1s',
+  },
+  'bounded: old snapshots are not removed': { plant: keepSnapshots, script: 'replicas=1; write' },
+  'failover: a lost lock renewal leaves the leases unwatched': {
+    plant: forgetLeases,
+    script: 'replicas=2; lose-lock-renewal-and-leader 8s',
+  },
+} satisfies Record<string, ProductBug>;

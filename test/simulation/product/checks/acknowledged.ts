@@ -1,0 +1,26 @@
+/** Remembers how far each storage has acknowledged its WAL, and so knows whether a member lacks acknowledged writes. */
+import type { Position } from '@tonearm/runtime/contract';
+import type { Member, SetTruth } from './truth.ts';
+
+export class Acknowledged {
+  readonly #positions = new Map<string, Position>();
+
+  /** After a loss, the position stays where it was until `forget`. */
+  observe(sets: readonly SetTruth[]): void {
+    for (const { leader, isStorage } of sets) {
+      if (isStorage && leader !== undefined && !this.isMissingOn(leader))
+        this.#positions.set(leader.storage.replicaSetUuid, leader.storage.acknowledged);
+    }
+  }
+
+  isMissingOn({ storage }: Member): boolean {
+    const known = this.#positions.get(storage.replicaSetUuid);
+    if (known === undefined) return false;
+    if (storage.position.sequence < known.sequence) return true;
+    return storage.copies.store.history.at(known.sequence).term !== known.term;
+  }
+
+  forget(): void {
+    this.#positions.clear();
+  }
+}

@@ -1,0 +1,79 @@
+/** Times each failover from the moment at which the leader stops, for as long as nothing else is in its way. */
+import assert from 'node:assert/strict';
+import { LEADER_LOSSES } from '../faults/all.ts';
+import type { Run } from '../run.ts';
+import { type Member, type SetTruth, successorsOf } from './truth.ts';
+
+/** The default of both `fencing_ttl` and `failover_timeout`. */
+const TIMEOUT_MS = 2000;
+/** The time for the calls that follow the decision, and for the sampling. */
+const SLACK_MS = 700;
+
+/** The times of docs/guides/failover.md. */
+const LIMITS_MS: Readonly<Record<Run['settings']['mode'], number>> = {
+  // A renewal of the coordinator's lock fails after a third of the TTL, and restarts the wait.
+  stateful: TIMEOUT_MS / 3 + 1.1 * TIMEOUT_MS + SLACK_MS,
+  // A split vote takes a second election.
+  raft: 2 * TIMEOUT_MS + SLACK_MS,
+  // Gossip probes members in a random order, so it can take several periods to suspect the leader.
+  eventual: TIMEOUT_MS + 6000 + SLACK_MS,
+  disabled: Number.POSITIVE_INFINITY,
+};
+
+interface Led {
+  readonly atMs: number;
+  readonly leader: Member;
+  /** The instances that a prompt failover depends on: the followers and the coordinators. */
+  readonly needed: readonly Member[];
+}
+
+export class FailoverTimes {
+  readonly #run: Run;
+  readonly #led = new Map<string, Led>();
+
+  constructor(run: Run) {
+    this.#run = run;
+  }
+
+  observe(sets: readonly SetTruth[]): void {
+    const { active, world, time, settings } = this.#run;
+    const routers = sets.find(({ isStorage }) => !isStorage);
+    const isClear = active.length <= 1 && active.every((fault) => LEADER_LOSSES.has(fault));
+    if (!isClear || world.etcd.outage !== undefined || routers?.leader === undefined) {
+      this.#led.clear();
+      return;
+    }
+    for (const set of sets.filter(({ isStorage }) => isStorage)) {
+      this.#judge(set);
+      const { name, leader } = set;
+      if (leader === undefined) continue;
+      const successors = successorsOf(set);
+      const needed = [...successors, ...routers.members];
+      if (successors.length < (settings.mode === 'raft' ? 2 : 1)) this.#led.delete(name);
+      else this.#led.set(name, { atMs: time.nowMs, leader, needed });
+    }
+  }
+
+  #judge({ name, leader }: SetTruth): void {
+    const { time, settings } = this.#run;
+    const led = this.#led.get(name);
+    if (led === undefined || runs(led.leader)) return;
+    if (!led.needed.every(runs)) {
+      this.#led.delete(name);
+      return;
+    }
+    const tookMs = Math.round(time.nowMs - led.atMs);
+    const limitMs = Math.round(LIMITS_MS[settings.mode]);
+    assert.ok(
+      tookMs <= limitMs,
+      `The failover of ${name} takes over ${limitMs} ms, although a follower is in sync.`,
+    );
+    if (leader === undefined) return;
+    time.count('timed failovers');
+    time.trace(`${leader.pod} leads ${tookMs} ms after ${led.leader.pod}`);
+  }
+}
+
+function runs({ container }: Member): boolean {
+  return container.isRunning && !container.isPaused;
+}

@@ -1,0 +1,82 @@
+/** Reads what is really the case from the simulated processes and volumes, whatever the operator or gossip believe. */
+import { LABELS, RESOURCES } from '@tonearm/operator/api';
+import type { InstanceStatus } from '@tonearm/runtime/contract';
+import type { StorageService } from '../../../../runtime/src/replication/storage-service.ts';
+import { CLUSTER } from '../../../lifecycle/manifest.ts';
+import type { Condition } from '../../../lifecycle/operated-cluster.ts';
+import type { InstanceProcess } from '../../world/machine/instance-process.ts';
+import type { Run } from '../run.ts';
+
+/** An instance that has opened its data, and is neither dead nor paused. */
+export interface Member {
+  readonly pod: string;
+  readonly container: InstanceProcess;
+  readonly storage: StorageService;
+  status(): InstanceStatus;
+}
+
+export interface SetTruth {
+  readonly name: string;
+  readonly isStorage: boolean;
+  /** The pods that the spec asks for. */
+  readonly pods: readonly string[];
+  readonly members: readonly Member[];
+  readonly leader: Member | undefined;
+}
+
+export function setsOf(run: Run): readonly SetTruth[] {
+  return run.kube.list(RESOURCES.replicaSets).map(({ metadata, spec, status }) => {
+    const { name, labels } = metadata;
+    const length = Math.max(spec.replicas, status?.replicas ?? 0);
+    const pods = Array.from({ length }, (_, ordinal) => `${name}-${ordinal}`);
+    const members = pods.flatMap((pod) => memberOf(run, pod) ?? []);
+    return {
+      name,
+      isStorage: labels?.[LABELS.template] === 'storage',
+      pods: pods.slice(0, spec.replicas),
+      members,
+      leader: members.find(({ storage }) => storage.isWritable),
+    };
+  });
+}
+
+function memberOf({ kube }: Run, pod: string): Member | undefined {
+  const container = kube.processOf(pod);
+  if (container?.isRunning !== true || container.isPaused) return undefined;
+  const { instance, process } = container;
+  const storage = instance?.replicaSet?.storage;
+  if (instance === undefined || storage === undefined) return undefined;
+  return { pod, container, storage, status: () => process.run(() => instance.status()) };
+}
+
+export function membersOf(run: Run): readonly Member[] {
+  return setsOf(run).flatMap(({ members }) => members);
+}
+
+/** Returns the followers that are in the in-sync set, and whose own WAL confirms it. */
+export function successorsOf({ leader, members }: SetTruth): readonly Member[] {
+  if (leader === undefined) return [];
+  const { inSyncMembers = '', inSyncEnd } = leader.storage.copies;
+  return members.filter(
+    ({ pod, container, storage }) =>
+      pod !== leader.pod &&
+      container.machine.isUp &&
+      inSyncMembers.includes(container.instance?.identity.uuid ?? pod) &&
+      storage.position.term === leader.storage.position.term &&
+      storage.position.sequence >= inSyncEnd,
+  );
+}
+
+/** Says what keeps a replica set from having a leader and every copy that its spec asks for. */
+export function missingCopiesOf(set: SetTruth): readonly string[] {
+  const { name, pods, members, leader } = set;
+  if (pods.length > 0 && leader === undefined) return [`${name} has no leader`];
+  const copies = [leader, ...successorsOf(set)];
+  return pods
+    .filter((pod) => !copies.some((copy) => copy?.pod === pod))
+    .map((pod) => `${pod} is ${members.some((one) => one.pod === pod) ? 'not in sync' : 'down'}`);
+}
+
+export function conditionsOf({ kube }: Run): readonly Condition[] {
+  return kube.get(RESOURCES.clusters, CLUSTER)?.status?.conditions ?? [];
+}

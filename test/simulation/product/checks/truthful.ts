@@ -1,0 +1,167 @@
+/**
+ * Compares the conditions and issues with the truth for as long as a run lasts. No problem may last without an alarm, and
+ * no alarm may last without a problem.
+ */
+import assert from 'node:assert/strict';
+import type { Issue } from '@tonearm/runtime/contract';
+import {
+  Agreement,
+  DISAGREEMENTS,
+  type Disagreements,
+  type Sample,
+} from '../../../lifecycle/agreement.ts';
+import { type Condition, describeCondition } from '../../../lifecycle/operated-cluster.ts';
+import { messageOf } from '../../../lifecycle/patience.ts';
+import { HARMLESS_FAULTS } from '../faults/all.ts';
+import type { Check, Run } from '../run.ts';
+import type { Acknowledged } from './acknowledged.ts';
+import { conditionsOf, type Member, missingCopiesOf, setsOf } from './truth.ts';
+
+const SAMPLE_MS = 3000;
+/** Instances warn of a difference above 5 s, which they can only estimate. */
+const SKEW_MS = 6000;
+const SLOW_DISK_MS = 250;
+
+interface Observation extends Sample {
+  readonly members: readonly Member[];
+  readonly missingCopies: readonly string[];
+  readonly isEtcdDown: boolean;
+  readonly isDestinationDown: boolean;
+  readonly hasLostWrites: boolean;
+  readonly degraded: string;
+  readonly archived: Condition | undefined;
+  readonly issues: readonly (Issue & { readonly member: Member })[];
+  /** The pods that run, and exchange packets with the operator. */
+  readonly reachable: readonly string[];
+  readonly details: string;
+}
+
+const RULES: Disagreements<Observation> = {
+  ...DISAGREEMENTS,
+  'Degraded is not True, but a copy is missing': (seen) =>
+    seen.missingCopies.length > 0 && !seen.isDegraded && !seen.isChanging,
+  'Degraded is not True, but etcd is down': (seen) =>
+    seen.isEtcdDown && seen.members.length > 0 && !seen.isDegraded,
+  'Degraded calls an instance silent that responds': ({ reachable, degraded }) =>
+    reachable.some((pod) => degraded.includes(`Instance ${pod} does not respond`)),
+  'WalArchived is True, but the destination is down': (seen) =>
+    seen.isDestinationDown && seen.members.length > 0 && seen.archived?.status === 'True',
+  'WalArchived reports a failure, but nothing is wrong': (seen) =>
+    isWell(seen) && seen.archived?.reason === 'ArchiveFailing',
+  'a disk is full, but no issue says so': (seen) =>
+    seen.members.some(({ container }) => container.volume.isFilled) &&
+    !reports(seen, /disk|volume/),
+  'a disk is slow or hung, but nothing says so': (seen) =>
+    seen.members.some(hasSlowDisk) && !seen.isDegraded && !reports(seen, /disk/),
+  'the clocks differ, but no issue says so': (seen) =>
+    skewOf(seen.members) > SKEW_MS && !seen.isDegraded && !reports(seen, /clock/),
+  'acknowledged writes are lost, but no issue says so': (seen) =>
+    seen.hasLostWrites && !reports(seen, /lost|missing/),
+  'an issue is raised, but nothing is wrong': (seen) =>
+    isWell(seen) && seen.issues.some((issue) => !isStandingIssue(issue)),
+};
+
+export function truthful(run: Run, acknowledged: Acknowledged): Check {
+  const agreement = new Agreement(RULES);
+  const pause = (): Promise<void> => run.time.root.clock.sleep(SAMPLE_MS);
+  return {
+    name: 'Truthful',
+    async watch() {
+      for (; !run.signal.aborted; await pause()) {
+        const seen = await observe(run, acknowledged);
+        if (seen === undefined) {
+          agreement.interrupt();
+          continue;
+        }
+        run.time.count(seen.isDegraded ? 'samples with an alarm' : 'samples without an alarm');
+        const disagreement = agreement.add(seen);
+        assert.ok(disagreement === undefined, `${disagreement}. ${seen.details}`);
+      }
+    },
+    // The next fault would excuse an alarm that never ends, so the round waits for the verdict.
+    async verify() {
+      do await pause();
+      while (agreement.isOpen);
+      acknowledged.forget();
+    },
+  };
+}
+
+/** Returns undefined while there is no cluster, or no operator to keep its conditions up to date. */
+async function observe(run: Run, acknowledged: Acknowledged): Promise<Observation | undefined> {
+  const { lifecycle, kube, world, settings } = run;
+  const isObservable = (): boolean => lifecycle.cluster.isRunning && kube.operator.isRunning;
+  if (!isObservable()) return undefined;
+  const error = await lifecycle.workload.probe();
+  if (!isObservable()) return undefined;
+  const sets = setsOf(run);
+  const members = sets.flatMap((set) => set.members);
+  const missingCopies = sets.flatMap(missingCopiesOf);
+  const issues = members.flatMap((member) =>
+    member.status().issues.map((issue) => ({ ...issue, member })),
+  );
+  const conditions = new Map(conditionsOf(run).map((one) => [one.type, one]));
+  const [ready, degraded] = [conditions.get('Ready'), conditions.get('Degraded')];
+  const isEtcdDown = world.etcd.outage !== undefined;
+  const hasLostWrites =
+    settings.mode !== 'eventual' &&
+    sets.some(({ leader }) => leader !== undefined && acknowledged.isMissingOn(leader));
+  const isHarmed = run.active.some((fault) => !HARMLESS_FAULTS.has(fault));
+  return {
+    atMs: run.time.nowMs,
+    isServed: error === undefined,
+    hasFault: [
+      isHarmed,
+      lifecycle.hasFault,
+      isEtcdDown,
+      hasLostWrites,
+      missingCopies.length > 0,
+    ].includes(true),
+    isReady: ready?.status === 'True',
+    isDegraded: degraded?.status === 'True',
+    isChanging: conditions.get('Progressing')?.status === 'True' || conditions.has('Hibernated'),
+    members,
+    missingCopies,
+    isEtcdDown: isEtcdDown && settings.mode === 'stateful',
+    isDestinationDown: ['refused', 'silent'].includes(world.objectStores.outage ?? ''),
+    hasLostWrites,
+    degraded: degraded?.message ?? '',
+    archived: conditions.get('WalArchived'),
+    issues,
+    reachable: members.filter((member) => isReachable(run, member)).map(({ pod }) => pod),
+    details: [
+      ...[ready, degraded].map(describeCondition),
+      ...missingCopies.map((missing) => `In truth, ${missing}.`),
+      ...(error === undefined ? [] : [`The client got: ${messageOf(error)}`]),
+      ...issues.map(({ member, topic, message }) => `Issue ${topic} of ${member.pod}: ${message}`),
+    ].join('\n    '),
+  };
+}
+
+function isReachable({ world: { network }, kube }: Run, member: Member): boolean {
+  const [own, other] = [member.container.host, kube.operator.host];
+  return network.reaches(own, other) && network.reaches(other, own) && !hasSlowDisk(member);
+}
+
+function isWell({ isServed, hasFault, isDestinationDown, isChanging }: Observation): boolean {
+  return isServed && !hasFault && !isDestinationDown && !isChanging;
+}
+
+function reports({ issues }: Observation, subject: RegExp): boolean {
+  return issues.some(({ message }) => subject.test(message));
+}
+
+function hasSlowDisk({ container: { volume } }: Member): boolean {
+  return volume.isHung || volume.faults.slowMs >= SLOW_DISK_MS;
+}
+
+function skewOf(members: readonly Member[]): number {
+  const errors = members.map(({ container }) => container.machine.clockErrorMs);
+  return Math.max(...errors) - Math.min(...errors);
+}
+
+/** Whether an issue describes something that is still true after the faults. */
+function isStandingIssue({ topic, member }: Observation['issues'][number]): boolean {
+  const files = member.container.volume.files();
+  return topic === 'lost-rows' && files.some(({ path }) => path.startsWith('lost/'));
+}

@@ -1,0 +1,136 @@
+/**
+ * Requires prompt failovers, and full redundancy once the faults have ended. A person acts only in the three cases of
+ * `exceptionsOf`, and does only what a condition says.
+ */
+import assert from 'node:assert/strict';
+import { RESOURCES } from '@tonearm/operator/api';
+import { describeCondition } from '../../../lifecycle/operated-cluster.ts';
+import { messageOf } from '../../../lifecycle/patience.ts';
+import type { Check, Run } from '../run.ts';
+import type { Acknowledged } from './acknowledged.ts';
+import { FailoverTimes } from './failover-times.ts';
+import { commandsIn, runCommand } from './printed-commands.ts';
+import { conditionsOf, membersOf, missingCopiesOf, setsOf } from './truth.ts';
+
+const SAMPLE_MS = 200;
+const POLL_MS = 1000;
+/** The cluster is stuck if it reaches no new state for this long, which covers the kubelet's backoff after a fault. */
+const STUCK_MS = 120_000;
+/** A person reads the conditions only when nothing has changed for this long. */
+const PERSON_MS = 20_000;
+const WRITES_MAY_BE_LOST = 'writes may be lost';
+/** The files that are read again. A damaged line of the event timeline is only skipped. */
+const NEEDED_FILES = /^(?!aside\/|expelled\/|lost\/|config\.history\/|events\.jsonl)/;
+
+export function unattended(run: Run, acknowledged: Acknowledged): Check {
+  return {
+    name: 'Unattended',
+    async watch() {
+      const failovers = new FailoverTimes(run);
+      while (!run.signal.aborted) {
+        const sets = setsOf(run);
+        acknowledged.observe(sets);
+        failovers.observe(sets);
+        await run.time.root.clock.sleep(run.active.length > 0 ? SAMPLE_MS : POLL_MS);
+      }
+    },
+    async recover() {
+      const exceptions = await awaitRedundancy(run, acknowledged);
+      if (exceptions.has(WRITES_MAY_BE_LOST)) await dismissLoss(run, acknowledged);
+    },
+  };
+}
+
+/** Returns the exceptions that it has met. */
+async function awaitRedundancy(
+  run: Run,
+  acknowledged: Acknowledged,
+): Promise<ReadonlyMap<string, RegExp>> {
+  const { time } = run;
+  const states = new Set<string>();
+  const exceptions = new Map<string, RegExp>();
+  const done = new Set<string>();
+  let sinceMs = time.nowMs;
+  for (let lacks = lacksOf(run); lacks !== ''; lacks = lacksOf(run)) {
+    const state = `${lacks} ${done.size}`;
+    if (!states.has(state)) sinceMs = time.nowMs;
+    states.add(state);
+    if (time.nowMs - sinceMs >= PERSON_MS) {
+      for (const [name, commands] of exceptionsOf(run, acknowledged))
+        exceptions.set(name, commands);
+      await followAdvice(run, exceptions, done);
+    }
+    if (time.nowMs - sinceMs >= STUCK_MS) {
+      const degraded = describeCondition(conditionsOf(run).find(({ type }) => type === 'Degraded'));
+      const help = [...exceptions.keys()].map(
+        (name) => ` No printed command helps, although ${name}.`,
+      );
+      assert.fail(`The cluster does not recover: ${lacks}.${help.join('')} ${degraded}`);
+    }
+    await time.root.clock.sleep(POLL_MS);
+  }
+  return exceptions;
+}
+
+/** The issue of a forced promotion stays until a person has done what it says. */
+async function dismissLoss(run: Run, acknowledged: Acknowledged): Promise<void> {
+  acknowledged.forget();
+  for (const { pod, container, status } of membersOf(run)) {
+    const advice = status().issues.map(({ message }) => /Remove (\S+) and restart/.exec(message));
+    const files = advice.flatMap((match) => match?.[1] ?? []);
+    if (files.length === 0) continue;
+    run.time.trace(`a person removes ${files.join(', ')} and restarts ${pod}`);
+    for (const file of files) container.volume.remove(file);
+    run.kube.delete(RESOURCES.pods, pod);
+    await container.exited;
+    await awaitRedundancy(run, acknowledged);
+  }
+}
+
+function lacksOf(run: Run): string {
+  const damage = membersOf(run).flatMap(({ pod, container }) =>
+    container.volume
+      .damage()
+      .filter(({ path }) => NEEDED_FILES.test(path))
+      .map(({ path }) => `${path} of ${pod} is damaged`),
+  );
+  return [...setsOf(run).flatMap(missingCopiesOf), ...damage].join(', ');
+}
+
+/** Yields the cases that need a person's decision, each with the commands that it justifies. */
+function* exceptionsOf(run: Run, acknowledged: Acknowledged): Generator<[string, RegExp]> {
+  const { kube } = run;
+  if (kube.nodes.some(({ name, isUp }) => !isUp && kube.get(RESOURCES.nodes, name) !== undefined))
+    yield ['a node stays NotReady', /^kubectl delete .* (node |pvc\/)/];
+  for (const { members, leader } of setsOf(run)) {
+    const damage = members.flatMap(({ container }) => container.volume.damage());
+    if (members.length === 2 && damage.some(({ kind }) => kind === 'flipped-row'))
+      yield ['two members differ', /./];
+    if (
+      leader === undefined &&
+      members.length > 0 &&
+      members.every((one) => acknowledged.isMissingOn(one))
+    )
+      yield [WRITES_MAY_BE_LOST, / --force |accept-data-loss/];
+  }
+}
+
+/** Runs the first printed command that an exception justifies, and that has not been run yet. */
+async function followAdvice(
+  run: Run,
+  exceptions: ReadonlyMap<string, RegExp>,
+  done: Set<string>,
+): Promise<void> {
+  const printed = conditionsOf(run).flatMap(({ message }) => commandsIn(message));
+  for (const [exception, justified] of exceptions) {
+    const command = printed.find((one) => justified.test(one) && !done.has(one));
+    if (command === undefined) continue;
+    done.add(command);
+    run.time.trace(`${exception}, so a person runs: ${command}`);
+    run.time.count('printed commands');
+    if (exception === WRITES_MAY_BE_LOST) run.allowLoss(command);
+    return runCommand(run, command).catch((error: unknown) =>
+      assert.fail(`The printed command "${command}" fails: ${messageOf(error)}`),
+    );
+  }
+}

@@ -1,0 +1,34 @@
+/** The catalogue of faults. Seeds draw those that `switched-off.ts` does not list, and a script may name any. */
+import type { Fault } from '../run.ts';
+import { clockFaults } from './clocks.ts';
+import { diskFaults } from './disks.ts';
+import { networkFaults } from './network.ts';
+import { nodeFaults } from './nodes.ts';
+import { processFaults } from './processes.ts';
+
+const kinds = [...processFaults, ...networkFaults, ...diskFaults, ...nodeFaults, ...clockFaults];
+
+function named(pattern: RegExp): ReadonlySet<string> {
+  return new Set(kinds.map(({ name }) => name).filter((name) => pattern.test(name)));
+}
+
+/** These faults justify no alarm. */
+export const HARMLESS_FAULTS = named(
+  /^(switchover|restart-operator|reset-|busy-|clock-(slightly|drifts))/,
+);
+
+/** These faults stop a leader and leave the rest of the world working, so the documented failover time applies. */
+export const LEADER_LOSSES = named(
+  /^(crash|kill|pause|power-cut|lose|lose-lock-renewal-and)-leader/,
+);
+
+const KEEP_LEADERS = named(/^(destination|clock|delete|evict|drain)-/).union(HARMLESS_FAULTS);
+
+export const faults: readonly Fault[] = kinds.map((kind) => ({
+  ...kind,
+  inject(run, random) {
+    if (run.settings.mode === 'eventual' && !KEEP_LEADERS.has(kind.name))
+      run.allowLoss('in mode eventual, a leader alone acknowledges writes');
+    return kind.inject(run, random);
+  },
+}));

@@ -1,0 +1,101 @@
+/** Faults of volumes: those that pass, and damage that stays. */
+import type { SeededRandom } from '@tonearm/runtime/testing';
+import type { Volume } from '../../world/machine/volume.ts';
+import { setsOf } from '../checks/truth.ts';
+import type { Fault } from '../run.ts';
+import {
+  aimed,
+  BRIEF,
+  hasFailover,
+  hasSpareCopy,
+  healsItself,
+  LASTING,
+  STORAGES,
+} from './targets.ts';
+
+const PASSING: Readonly<Record<string, (volume: Volume) => unknown>> = {
+  'fill-*-disk': (volume) => volume.fill(),
+  'fail-*-writes': ({ faults }) => Object.assign(faults, { failWrites: true }),
+  'fail-*-syncs': ({ faults }) => Object.assign(faults, { failSyncs: true }),
+  'fail-*-reads': ({ faults }) => Object.assign(faults, { failReads: true }),
+  'busy-*-disk': ({ faults }) => Object.assign(faults, { slowMs: 10 }),
+  'slow-*-disk': ({ faults }) => Object.assign(faults, { slowMs: 300 }),
+  'hang-*-disk': (volume) => volume.hang(),
+};
+
+/** Every file of a volume belongs to the first kind that matches it. */
+const FILES: Readonly<Record<string, RegExp>> = {
+  wal: /^log\//,
+  snapshot: /^snapshot\//,
+  config: /^config\//,
+  identity: /^instance\.json$/,
+  promises: /^promised\.json$/,
+  history: /^(events\.jsonl|config\.history\/)/,
+  'other-file': /^(?!disk-r)/,
+};
+
+/** Damages a volume, and returns what it did, or undefined if there was nothing to damage. */
+type Harm = (volume: Volume, random: SeededRandom) => object | undefined;
+
+function inFile(kind: string, harm: 'flipBit' | 'makeUnreadable'): Harm {
+  return (volume, random) => {
+    const kindOf = (path: string) => Object.keys(FILES).find((one) => FILES[one]?.test(path));
+    const files = volume.files().filter(({ path, bytes }) => bytes > 0 && kindOf(path) === kind);
+    return files.length === 0 ? undefined : volume[harm](random, random.pick(files).path);
+  };
+}
+
+const HARMS: Readonly<Record<string, Harm>> = {
+  ...Object.fromEntries(
+    Object.keys(FILES).map((kind) => [`flip-*-${kind}`, inFile(kind, 'flipBit')]),
+  ),
+  'flip-*-disk-row': (volume, random) => volume.flipRowBit(random),
+  'bad-sector-in-*-wal': inFile('wal', 'makeUnreadable'),
+  'bad-sector-in-*-snapshot': inFile('snapshot', 'makeUnreadable'),
+};
+
+const destructive = { weight: 1, forMs: BRIEF, suits: hasFailover, where: hasSpareCopy };
+
+function damaging(name: string, harm: Harm, isAtRest: boolean): Fault[] {
+  return aimed(
+    name,
+    STORAGES,
+    { ...destructive, weight: 0.5 },
+    ({ container }, { time }, random) => {
+      const damage = harm(container.volume, random);
+      if (damage === undefined) return undefined;
+      time.trace(`the damage is ${JSON.stringify(damage)}`);
+      if (isAtRest) container.kill();
+      return healsItself;
+    },
+  );
+}
+
+export const diskFaults: readonly Fault[] = [
+  ...Object.entries(PASSING).flatMap(([name, begin]) =>
+    aimed(name, STORAGES, { weight: 1.5, forMs: LASTING }, ({ container: { volume } }) => {
+      begin(volume);
+      return () => volume.heal();
+    }),
+  ),
+  ...Object.entries(HARMS).flatMap(([name, harm]) => [
+    ...damaging(name, harm, false),
+    ...damaging(`${name}-at-rest`, harm, true),
+  ]),
+  ...aimed('lose-*-volume', STORAGES, { ...destructive, weight: 2 }, ({ container }) => {
+    container.kill();
+    container.volume.lose();
+    return healsItself;
+  }),
+  ...aimed('rewind-*-volume', STORAGES, destructive, async (target, run) => {
+    const { container } = target;
+    const copy = container.volume.copy();
+    await run.time.root.clock.sleep(3000);
+    const set = setsOf(run).find(({ name }) => name === target.set.name);
+    if (set === undefined || !container.isRunning || !hasSpareCopy({ ...target, set }, run))
+      return undefined;
+    container.kill();
+    container.volume.restore(copy);
+    return healsItself;
+  }),
+];

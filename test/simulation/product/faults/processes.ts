@@ -1,0 +1,77 @@
+/** Faults that stop a process or a pod, or move a leader. */
+import { RESOURCES } from '@tonearm/operator/api';
+import { messageOf } from '../../../lifecycle/patience.ts';
+import { isLockRenewal } from '../../world/machine/etcd.ts';
+import { successorsOf } from '../checks/truth.ts';
+import type { Fault } from '../run.ts';
+import {
+  ALL_ROLES,
+  aimed,
+  BRIEF,
+  comesTrue,
+  hasSpareCopy,
+  healsItself,
+  isStateful,
+  LASTING,
+} from './targets.ts';
+
+export const processFaults: readonly Fault[] = [
+  ...aimed('crash-*', ALL_ROLES, { weight: 3, forMs: BRIEF }, ({ container }) => {
+    container.crash();
+    return healsItself;
+  }),
+  ...aimed('kill-*-and-launcher', ALL_ROLES, { weight: 3, forMs: BRIEF }, ({ container }) => {
+    container.kill();
+    return healsItself;
+  }),
+  ...aimed('pause-*', ALL_ROLES, { weight: 3, forMs: LASTING }, ({ container }) => {
+    container.pause();
+    return () => container.resume();
+  }),
+  ...aimed('delete-*', ALL_ROLES, { weight: 2, forMs: BRIEF }, ({ pod }, { kube }) => {
+    kube.delete(RESOURCES.pods, pod);
+    return healsItself;
+  }),
+  ...aimed('evict-*', ALL_ROLES, { weight: 1, forMs: BRIEF }, ({ pod }, { kube }) =>
+    kube.evict(pod) ? healsItself : undefined,
+  ),
+  ...aimed(
+    'switchover',
+    ['leader'],
+    {
+      weight: 8,
+      forMs: BRIEF,
+      suits: ({ mode }) => mode === 'stateful' || mode === 'raft',
+      where: ({ set }) => successorsOf(set).length > 0,
+    },
+    async ({ pod, storage: { replicaSetUuid } }, { lifecycle, time }) => {
+      const outcome = await lifecycle.cluster
+        .request(pod, 'POST', '/admin/promote', { replicaSetUuid })
+        .then(({ body }) => JSON.stringify(body), messageOf);
+      time.trace(`the switchover ends with ${outcome}`);
+      return healsItself;
+    },
+  ),
+  ...aimed(
+    'lose-lock-renewal-and-*',
+    ['leader'],
+    { weight: 8, forMs: [5000, 10_000], suits: isStateful, where: hasSpareCopy },
+    async ({ container }, run, random) => {
+      const renewal = run.world.etcd.loseNext(isLockRenewal, random.pick(['request', 'reply']));
+      await comesTrue(run, () => renewal.isLost);
+      renewal.cancel();
+      // The leader hangs before it dies, because its next process would release the lease at once.
+      container.pause();
+      return () => container.kill();
+    },
+  ),
+  {
+    name: 'restart-operator',
+    weight: 4,
+    inject({ kube: { operator } }) {
+      if (!operator.isRunning) return undefined;
+      operator.kill();
+      return () => operator.start();
+    },
+  },
+];

@@ -1,0 +1,102 @@
+/** Aims an effect at an instance. Each kind of target makes a fault of its own, which can be switched off alone. */
+import type { SeededRandom } from '@tonearm/runtime/testing';
+import type { KubeNode } from '../../world/kubernetes/kube-node.ts';
+import { type Member, missingCopiesOf, type SetTruth, setsOf } from '../checks/truth.ts';
+import type { Fault, Run } from '../run.ts';
+
+export interface Target extends Member {
+  readonly set: SetTruth;
+  readonly node: KubeNode;
+}
+
+type Role = 'leader' | 'follower' | 'router';
+type Effect = (target: Target, run: Run, random: SeededRandom) => ReturnType<Fault['inject']>;
+
+export interface Aim extends Omit<Fault, 'name' | 'inject'> {
+  readonly where?: (target: Target, run: Run) => boolean;
+}
+
+export const STORAGES: readonly Role[] = ['leader', 'follower'];
+export const ALL_ROLES: readonly Role[] = [...STORAGES, 'router'];
+/** For a fault that is over at once. */
+export const BRIEF = [500, 4000] as const;
+/** For a fault that should sometimes outlast the time by which an alarm may be late. */
+export const LASTING = [1000, 35_000] as const;
+
+export function healsItself(): void {}
+
+export function isStateful({ mode }: Run['settings']): boolean {
+  return mode === 'stateful';
+}
+
+export function hasFailover({ mode, replicas }: Run['settings']): boolean {
+  return mode !== 'disabled' && replicas > 1;
+}
+
+/** Returns one fault for each role, which replaces the `*` in the name. */
+export function aimed(name: string, roles: readonly Role[], aim: Aim, effect: Effect): Fault[] {
+  const { where = () => true, ...fields } = aim;
+  return roles.map((role) => ({
+    ...fields,
+    name: name.replace('*', role),
+    suits: (settings) =>
+      (role !== 'follower' || settings.replicas > 1) && aim.suits?.(settings) !== false,
+    inject(run, random) {
+      const targets = targetsOf(run).filter((one) => roleOf(one) === role && where(one, run));
+      if (targets.length === 0) return undefined;
+      const target = random.pick(targets);
+      run.time.trace(`the target is ${target.pod} on ${target.node.name}`);
+      return effect(target, run, random);
+    },
+  }));
+}
+
+function targetsOf(run: Run): readonly Target[] {
+  return setsOf(run).flatMap((set) =>
+    set.members.flatMap((member) => {
+      const node = run.kube.nodeOf(member.pod);
+      return node?.isUp === true ? [{ ...member, set, node }] : [];
+    }),
+  );
+}
+
+function roleOf({ set, pod }: Target): Role {
+  if (!set.isStorage) return 'router';
+  return set.leader?.pod === pod ? 'leader' : 'follower';
+}
+
+/** Whether the replica set is whole, and would still have a leader and every write without the given members. */
+function canSpare({ settings }: Run, set: SetTruth, lost: number): boolean {
+  const { pods, members } = set;
+  const isIntact = ({ container }: Member): boolean =>
+    container.machine.isUp && container.volume.damage().length === 0;
+  const isWhole = members.length === pods.length && missingCopiesOf(set).length === 0;
+  const needed = settings.mode === 'raft' ? pods.length / 2 : 0;
+  return isWhole && members.every(isIntact) && pods.length - lost > needed;
+}
+
+export function hasSpareCopy({ set }: Target, run: Run): boolean {
+  return canSpare(run, set, 1);
+}
+
+export function hasSpareNode(target: Target, run: Run): boolean {
+  return (
+    hasSpareCopy(target, run) &&
+    setsOf(run).every((set) => {
+      const lost = set.pods.filter((pod) => run.kube.nodeOf(pod) === target.node).length;
+      return lost === 0 || !set.isStorage || canSpare(run, set, lost);
+    })
+  );
+}
+
+/** Whether every storage is whole and has more than one member. */
+export function isRedundant(_: Target, run: Run): boolean {
+  return setsOf(run).every((set) => !set.isStorage || canSpare(run, set, 1));
+}
+
+/** Waits for a state that a fault has set out to cause. Another fault may prevent it, and the result is then false. */
+export async function comesTrue({ time }: Run, isTrue: () => boolean): Promise<boolean> {
+  const endMs = time.nowMs + 5000;
+  while (!isTrue() && time.nowMs < endMs) await time.root.clock.sleep(20);
+  return isTrue();
+}

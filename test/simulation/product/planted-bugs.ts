@@ -1,0 +1,30 @@
+/** Lists the planted bugs of the scenario `product`. CI looks for the first bug of each prefix. */
+
+import type { Scenario } from '../scenario.ts';
+import type { bugs } from './bug-ports.ts';
+import { productScenario } from './product-scenario.ts';
+
+const FINDINGS: Readonly<Record<keyof typeof bugs, RegExp>> = {
+  'unattended: a dead process keeps its data directory locked': /^Unattended: .*does not recover/,
+  'truthful: the operator reuses the status of a silent instance':
+    /^Truthful: .*Ready is True, but writes fail/,
+  'truthful: the operator never forgets an issue':
+    /^Truthful: .*Degraded is True, but nothing is wrong/,
+  'bounded: a former leader never trims its WAL': /^Bounded: WAL files of/,
+  'bounded: old snapshots are not removed': /^Bounded: Snapshots of/,
+  'failover: a lost lock renewal leaves the leases unwatched': /^Unattended: The failover of/,
+};
+
+export const productBugs: readonly {
+  name: string;
+  from: number;
+  finding: RegExp;
+  scenario: Scenario;
+}[] = Object.entries(FINDINGS).map(([name, finding]) => ({
+  name: `product ${name}`,
+  from: 1,
+  finding,
+  scenario: productScenario(
+    async () => (await import('./bug-ports.ts')).bugs[name as keyof typeof bugs],
+  ),
+}));
