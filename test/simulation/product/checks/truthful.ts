@@ -90,7 +90,10 @@ export function truthful(run: Run, acknowledged: Acknowledged): Check {
 /** Returns undefined while there is no cluster, or no operator to keep its conditions up to date. */
 async function observe(run: Run, acknowledged: Acknowledged): Promise<Observation | undefined> {
   const { lifecycle, kube, world, settings } = run;
-  const isObservable = (): boolean => lifecycle.cluster.isRunning && kube.operator.isRunning;
+  const isObservable = (): boolean =>
+    lifecycle.cluster.isRunning &&
+    kube.operator.isRunning &&
+    world.network.reaches(kube.operator.host, kube.apiHost);
   if (!isObservable()) return undefined;
   const error = await lifecycle.workload.probe();
   if (!isObservable()) return undefined;

@@ -2,7 +2,7 @@
 import type { SeededRandom } from '@tonearm/runtime/testing';
 import type { Volume } from '../../world/machine/volume.ts';
 import { setsOf } from '../checks/truth.ts';
-import type { Fault } from '../run.ts';
+import type { Fault, Heal, Run } from '../run.ts';
 import {
   aimed,
   BRIEF,
@@ -11,6 +11,7 @@ import {
   healsItself,
   LASTING,
   STORAGES,
+  type Target,
 } from './targets.ts';
 
 const PASSING: Readonly<Record<string, (volume: Volume) => unknown>> = {
@@ -19,8 +20,12 @@ const PASSING: Readonly<Record<string, (volume: Volume) => unknown>> = {
   'fail-*-syncs': ({ faults }) => Object.assign(faults, { failSyncs: true }),
   'fail-*-reads': ({ faults }) => Object.assign(faults, { failReads: true }),
   'busy-*-disk': ({ faults }) => Object.assign(faults, { slowMs: 10 }),
-  'slow-*-disk': ({ faults }) => Object.assign(faults, { slowMs: 300 }),
-  'hang-*-disk': (volume) => volume.hang(),
+  'slow-*-disk': ({ faults }) => Object.assign(faults, { slowMs: 300, blocksWrites: true }),
+  'hang-*-syncs': (volume) => volume.hang('syncs'),
+  'hang-*-disk': (volume) => {
+    volume.faults.blocksWrites = true;
+    volume.hang();
+  },
 };
 
 /** Every file of a volume belongs to the first kind that matches it. */
@@ -71,6 +76,19 @@ function damaging(name: string, harm: Harm, isAtRest: boolean): Fault[] {
   );
 }
 
+/** Restarts the instance on a copy of its volume that is a few seconds old. */
+async function rewind(target: Target, run: Run): Promise<Heal | undefined> {
+  const { container } = target;
+  const copy = container.volume.copy();
+  await run.time.root.clock.sleep(3000);
+  const set = setsOf(run).find(({ name }) => name === target.set.name);
+  if (set === undefined || !container.isRunning || !hasSpareCopy({ ...target, set }, run))
+    return undefined;
+  container.kill();
+  container.volume.restore(copy);
+  return healsItself;
+}
+
 export const diskFaults: readonly Fault[] = [
   ...Object.entries(PASSING).flatMap(([name, begin]) =>
     aimed(name, STORAGES, { weight: 1.5, forMs: LASTING }, ({ container: { volume } }) => {
@@ -87,15 +105,18 @@ export const diskFaults: readonly Fault[] = [
     container.volume.lose();
     return healsItself;
   }),
-  ...aimed('rewind-*-volume', STORAGES, destructive, async (target, run) => {
-    const { container } = target;
-    const copy = container.volume.copy();
-    await run.time.root.clock.sleep(3000);
-    const set = setsOf(run).find(({ name }) => name === target.set.name);
-    if (set === undefined || !container.isRunning || !hasSpareCopy({ ...target, set }, run))
-      return undefined;
-    container.kill();
-    container.volume.restore(copy);
-    return healsItself;
-  }),
+  ...aimed('rewind-*-volume', STORAGES, destructive, rewind),
+  ...aimed(
+    'rewind-*-volume-while-alone',
+    ['leader'],
+    { ...destructive, forMs: [8000, 15_000] },
+    async (target, run) => {
+      if ((await rewind(target, run)) === undefined) return undefined;
+      const others = target.set.members.filter(({ pod }) => pod !== target.pod);
+      for (const { container } of others) container.pause();
+      return () => {
+        for (const { container } of others) container.resume();
+      };
+    },
+  ),
 ];

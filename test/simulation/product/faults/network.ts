@@ -107,10 +107,15 @@ export const networkFaults: readonly Fault[] = [
     container.crash();
     return world.network.dns.failFor(container.host);
   }),
+  {
+    name: 'api-server-down',
+    weight: 2,
+    inject: ({ world, kube }) => world.network.cut(kube.apiHost, '*'),
+  },
   ...outage('etcd', ['refused', 'silent'], ({ world }) => world.etcd),
   ...outage(
     'destination',
-    ['refused', 'silent', 'slow', 'lost-replies'],
+    ['refused', 'silent', 'slow', 'replies-lost'],
     ({ world }) => world.objectStores,
   ),
 ];

@@ -28,6 +28,10 @@ export const processFaults: readonly Fault[] = [
     container.pause();
     return () => container.resume();
   }),
+  ...aimed('stall-*', ALL_ROLES, { weight: 1, forMs: [8000, 9000] }, ({ container }, _, random) => {
+    container.stall(random.integer(8000));
+    return healsItself;
+  }),
   ...aimed('delete-*', ALL_ROLES, { weight: 2, forMs: BRIEF }, ({ pod }, { kube }) => {
     kube.delete(RESOURCES.pods, pod);
     return healsItself;
