@@ -35,6 +35,7 @@ export class TcpListener {
       options.keepAlive,
       1000 * (options.keepAliveInitialDelay ?? 0),
     );
+    socket.localPort = this.address.port;
     const peer = client.open(this.address.address, this.address.port);
     socket.open(client.owner.host.ip, this.#ports.ephemeral(), peer);
     client.owner.process.after(links.latencyMs(), () => client.established());

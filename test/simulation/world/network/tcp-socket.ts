@@ -23,6 +23,7 @@ export class TcpSocket extends Duplex {
   connecting = true;
   remoteAddress: string | undefined;
   remotePort: number | undefined;
+  localPort: number | undefined;
   timeout = 0;
   /** `node:http` keeps its native parser here. */
   parser: { remove(): void; close(): void } | null = null;
