@@ -5,12 +5,12 @@ import { rowMemoryFor } from '@tonearm/runtime/contract';
 import { bucketIdStrCrc32 } from '../../runtime/src/sharding/core/bucket-id.ts';
 import { despite, waitUntil } from '../support/wait-until.ts';
 import { MEMORY_FULL } from './expected-errors.ts';
-import type { storage } from './fixtures/accounts.ts';
+import type { Storage } from './fixtures/accounts.ts';
 import { ballast, CHUNK_BYTES, type Chunk, rowCountOf } from './fixtures/ballast.ts';
 import type { Contents } from './ledger.ts';
 import { BUCKETS } from './manifest.ts';
+import type { OperatedCluster } from './operated-cluster.ts';
 import { CLIENT_TIMEOUT_MS, STATUS_LAG_MS } from './patience.ts';
-import type { RunningCluster } from './running-cluster.ts';
 import { FIRST_SHAPE } from './shape.ts';
 import type { Workload } from './workload.ts';
 
@@ -29,10 +29,10 @@ const CONCURRENCY = 4;
 const OPTIONS = { timeoutMs: CLIENT_TIMEOUT_MS };
 
 export class Ballast {
-  readonly #cluster: RunningCluster;
+  readonly #cluster: OperatedCluster;
   readonly #workload: Pick<Workload, 'ledger'>;
 
-  constructor(cluster: RunningCluster, workload: Pick<Workload, 'ledger'>) {
+  constructor(cluster: OperatedCluster, workload: Pick<Workload, 'ledger'>) {
     this.#cluster = cluster;
     this.#workload = workload;
   }
@@ -133,7 +133,7 @@ export class Ballast {
   }
 
   async #functions() {
-    return (await this.#cluster.client()).role<typeof storage>('storage');
+    return (await this.#cluster.client()).role<Storage>('storage');
   }
 }
 

@@ -1,36 +1,17 @@
-/** A backup directory that the lifecycle test can make unavailable, like a network share that is not mounted. */
-import { mkdirSync, renameSync, symlinkSync, writeFileSync } from 'node:fs';
-import path from 'node:path';
+/** A backup destination that the test can read, and can make unavailable to the cluster. */
 import type { BackupOverview } from '@tonearm/runtime/contract';
-import { Archive, NodeStores, overviewOf, verifyArchive } from '@tonearm/runtime/data';
-import { cachedCodec } from '../support/cached-codec.ts';
+import { type Archive, overviewOf, verifyArchive } from '@tonearm/runtime/data';
 
 export interface Range {
   readonly fromMs: number;
   readonly toMs: number;
 }
 
-export class Destination {
-  /** The path that the cluster uses. It is a symbolic link, so that an outage can begin and end atomically. */
-  readonly path: string;
-  readonly #objects: string;
-  readonly #obstacle: string;
-  readonly #stores = new NodeStores();
-  readonly #codec = cachedCodec(this.#stores.codec);
-
-  constructor(folder: string) {
-    this.path = path.join(folder, 'mount');
-    this.#objects = path.join(folder, 'objects');
-    this.#obstacle = path.join(folder, 'not-a-directory');
-    mkdirSync(this.#objects, { recursive: true });
-    writeFileSync(this.#obstacle, '');
-    this.setAvailable(true);
-  }
-
-  setAvailable(isAvailable: boolean): void {
-    symlinkSync(isAvailable ? this.#objects : this.#obstacle, `${this.path}.new`);
-    renameSync(`${this.path}.new`, this.path);
-  }
+export abstract class Destination {
+  /** The directory that the manifest names. */
+  abstract readonly path: string;
+  abstract setAvailable(isAvailable: boolean): void;
+  abstract open(): Promise<Archive>;
 
   /** Returns what `tonearm backup list` shows. It works during a simulated outage too. */
   async list(): Promise<BackupOverview> {
@@ -46,11 +27,6 @@ export class Destination {
   async reachMs(clusterUuid: string): Promise<number> {
     const ranges = rangesOf(await this.list(), clusterUuid);
     return Math.max(0, ...ranges.map(({ toMs }) => toMs));
-  }
-
-  async open(): Promise<Archive> {
-    const destination = { kind: 'directory', path: this.#objects } as const;
-    return new Archive(await this.#stores.open({ destination }), this.#codec);
   }
 }
 

@@ -91,15 +91,28 @@ export class Ledger {
   }
 
   /** Returns a message for each key whose value in `found` cannot result from the recorded writes at the given time. */
-  differences(found: Contents, { acknowledgedByMs, sentByMs }: Cut): readonly string[] {
-    return [...new Set([...this.#writes.keys(), ...found.keys()])].flatMap((key) => {
-      const writes = (this.#writes.get(key) ?? []).filter(({ sentMs }) => sentMs <= sentByMs);
-      const required = writes.findLastIndex((write) => write.acknowledgedMs <= acknowledgedByMs);
-      const allowed = [writes[required], ...writes.slice(required + 1)];
-      if (allowed.some((write) => write?.value === found.get(key))) return [];
-      const expected = allowed.map(describe).join(' or ');
-      return [`${key} is ${found.get(key) ?? 'missing'}, and should be ${expected}`];
-    });
+  differences(found: Contents, cut: Cut): readonly string[] {
+    const keys = new Set([...this.#writes.keys(), ...found.keys()]);
+    return [...keys].flatMap((key) => this.differenceOf(key, found.get(key), cut) ?? []);
+  }
+
+  differenceOf(key: string, value: number | undefined, cut: Cut): string | undefined {
+    const writes = (this.#writes.get(key) ?? []).filter(({ sentMs }) => sentMs <= cut.sentByMs);
+    const required = writes.findLastIndex((write) => write.acknowledgedMs <= cut.acknowledgedByMs);
+    const allowed = [writes[required], ...writes.slice(required + 1)];
+    if (allowed.some((write) => write?.value === value)) return undefined;
+    return `${key} is ${value ?? 'missing'}, and should be ${allowed.map(describe).join(' or ')}`;
+  }
+
+  /**
+   * Records the contents of a quiet cluster as acknowledged, where a write was lost or has an unknown outcome. The caller
+   * must have checked them, and no write may still be on its way.
+   */
+  adopt(found: Contents, nowMs: number): void {
+    for (const [key, writes] of this.#writes) {
+      if (this.isWritable(key) && this.heldBy(key) === found.get(key)) continue;
+      writes.push({ value: found.get(key), sentMs: nowMs, acknowledgedMs: nowMs });
+    }
   }
 }
 

@@ -12,12 +12,21 @@ export function storageName(set: number): string {
   return `${CLUSTER}-storage-${set}`;
 }
 
+export function podsOf({ replicas, replicated }: Shape, set: number): readonly string[] {
+  const length = replicas + (replicated.includes(set) ? 1 : 0);
+  return Array.from({ length }, (_, ordinal) => `${storageName(set)}-${ordinal}`);
+}
+
 export function imageOf({ imageTag }: Shape): string {
   return `localhost/shop:${imageTag}`;
 }
 
 /** `initialReplicas` applies to the storage replica sets that do not exist yet. */
-export function manifestOf(shape: Shape, directory: string, initialReplicas = 1): object {
+export function manifestOf(
+  shape: Shape,
+  directory: string,
+  initialReplicas = shape.replicas,
+): object {
   return {
     apiVersion: API_VERSION,
     kind: 'Cluster',
@@ -30,24 +39,30 @@ export function manifestOf(shape: Shape, directory: string, initialReplicas = 1)
         { name: 'EVOLVED', value: String(shape.evolved) },
       ],
       bucketCount: BUCKETS,
-      failover: {
+      failover: shape.failover ?? {
         failoverTimeoutSeconds: LEASE_SECONDS,
         fencing: { mode: 'Lease', ttlSeconds: LEASE_SECONDS },
       },
       rollout: { minLeaderSeconds: 0 },
-      config: { setting: { value: shape.setting } },
-      backup: { destination: { directory }, archiveIntervalSeconds: 1 },
+      config: {
+        setting: { value: shape.setting },
+        expiration: {
+          interval: shape.intervalSeconds,
+          spaces: { session: { field: 'expires_at', unit: 'milliseconds' } },
+        },
+      },
+      backup: { destination: { directory }, archiveIntervalSeconds: shape.intervalSeconds },
       replicaSets: [
         {
           name: 'router',
-          initialReplicas: 1,
+          initialReplicas: shape.routers,
           roles: ['failover-coordinator', 'crud-router', 'web'],
         },
         {
           name: 'storage',
           count: shape.sets,
           initialReplicas,
-          roles: ['storage'],
+          roles: ['storage', 'expiration'],
           resources: { limits: { memory: `${shape.limitMib}Mi` } },
           volume: { size: '1Gi' },
         },

@@ -6,6 +6,8 @@ export const SETTLE_MS = 180_000;
 /** How long a resource's status may lag behind the cluster's real state. The operator polls every 3 to 5 seconds. */
 export const STATUS_LAG_MS = 30_000;
 export const CLIENT_TIMEOUT_MS = 30_000;
+/** The timeout for requests that may go to a replica set without a leader. */
+export const SHORT_TIMEOUT_MS = 3000;
 /** How long a test watches for something that must not happen. The operator and the rebalancer both act within it. */
 const HOLD_MS = 6000;
 const POLL_MS = 300;

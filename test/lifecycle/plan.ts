@@ -49,10 +49,10 @@ export function parsePlan(list: string, isFull = false): readonly PlannedStep[] 
 }
 
 /** Parses one step. If the step is invalid in the state `before`, it returns the reason as a string. */
-function readStep(before: Shape, text: string): PlannedStep | string {
+export function readStep(before: Shape, text: string, known = steps): PlannedStep | string {
   const [, name, argument = '', plus] = /^([^:+]*)(?::([^+]*))?(\+)?$/.exec(text) ?? [];
-  const step = steps.find((one) => one.name === name);
-  if (step === undefined) return `the steps are ${steps.map((one) => one.name).join(', ')}`;
+  const step = known.find((one) => one.name === name);
+  if (step === undefined) return `the steps are ${known.map((one) => one.name).join(', ')}`;
   const choices = [...new Set(step.choices(before))];
   if (choices.length === 0) return 'it is not possible after the steps before it';
   if (!choices.includes(argument))
@@ -65,7 +65,12 @@ export function formatPlan(plan: readonly PlannedStep[]): string {
   return plan.map(({ text }) => text).join(',');
 }
 
-function planStep(before: Shape, step: Step, argument: string, isBusy: boolean): PlannedStep {
+export function planStep(
+  before: Shape,
+  step: Step,
+  argument: string,
+  isBusy: boolean,
+): PlannedStep {
   const changed = { ...before, ...step.next?.(before, argument) };
   const hasWork = before.isStalled || before.isBusy || step.startsWork === true;
   const isStalled = changed.isEtcdDown && hasWork;

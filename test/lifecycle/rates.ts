@@ -1,10 +1,9 @@
 /** Writes the reference space, and checks that no sharding key reads an older value than it has read or been promised. */
 import assert from 'node:assert/strict';
 import type { ClientRole } from '@tonearm/runtime/client';
-import type { storage } from './fixtures/accounts.ts';
+import type { Storage } from './fixtures/accounts.ts';
 import type { Cut } from './ledger.ts';
-import { CLIENT_TIMEOUT_MS } from './patience.ts';
-import { SHORT_TIMEOUT_MS } from './running-cluster.ts';
+import { CLIENT_TIMEOUT_MS, SHORT_TIMEOUT_MS } from './patience.ts';
 
 /** With this many keys, every replica set has some. */
 const KEYS = Array.from({ length: 24 }, (_, key) => key);
@@ -15,14 +14,15 @@ interface Write {
 }
 
 export class Rates {
-  readonly #functions: () => Promise<ClientRole<typeof storage>>;
+  mayGoBack = false;
+  readonly #functions: () => Promise<ClientRole<Storage>>;
   /** The least value that each key may read. */
   #floors = KEYS.map(() => 0);
   /** The writes that every replica set has confirmed. */
   #writes: Write[] = [];
   #turn = 0;
 
-  constructor(functions: () => Promise<ClientRole<typeof storage>>) {
+  constructor(functions: () => Promise<ClientRole<Storage>>) {
     this.#functions = functions;
   }
 
@@ -67,7 +67,10 @@ export class Rates {
   async #read(key: number, timeoutMs: number): Promise<void> {
     const floor = this.#floors[key] ?? 0;
     const value = await (await this.#functions()).rate(key, { timeoutMs });
-    assert.ok(value >= floor, `Key ${key} has read the reference value ${value} after ${floor}.`);
+    assert.ok(
+      value >= floor || this.mayGoBack,
+      `Key ${key} has read the reference value ${value} after ${floor}.`,
+    );
     this.#floors[key] = Math.max(value, this.#floors[key] ?? 0);
   }
 }

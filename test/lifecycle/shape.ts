@@ -8,7 +8,10 @@ export interface Shape {
   /** The name of the last step. */
   readonly last: string;
   readonly sets: number;
-  /** The numbers of the storage replica sets that have a second replica. */
+  readonly routers: number;
+  /** The members with which a storage replica set starts. */
+  readonly replicas: number;
+  /** The numbers of the storage replica sets that have one more member. */
   readonly replicated: readonly number[];
   /** The memory limit of the storages. */
   readonly limitMib: number;
@@ -21,6 +24,10 @@ export interface Shape {
   readonly resizedStep: number;
   /** Whether the newest backup may be older than that step. */
   readonly isBackupOutdated: boolean;
+  /** `spec.failover`. Default: mode `stateful` with long leases. */
+  readonly failover?: object;
+  /** The time between two uploads of the WAL, and between two sweeps for expired rows. */
+  readonly intervalSeconds: number;
   readonly imageTag: number;
   readonly migrations: number;
   /** How many extra fields, each with an index, have been added to `account`, the space declared in the application. */
@@ -49,6 +56,9 @@ export const FIRST_SHAPE: Shape = {
   steps: 0,
   last: '',
   sets: 2,
+  routers: 1,
+  replicas: 1,
+  intervalSeconds: 1,
   replicated: [],
   limitMib: LIMITS_MIB.small,
   data: 'little',

@@ -3,10 +3,10 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { connect } from '@tonearm/runtime/browser';
 import { isOneOf } from '../support/wait-until.ts';
 import { DISRUPTIONS, POD_DOWN } from './expected-errors.ts';
-import type { storage } from './fixtures/accounts.ts';
-import type { accountApi } from './fixtures/web.ts';
+import type { Storage } from './fixtures/accounts.ts';
+import type { AccountApi } from './fixtures/web.ts';
+import type { OperatedCluster } from './operated-cluster.ts';
 import { messageOf } from './patience.ts';
-import type { RunningCluster } from './running-cluster.ts';
 
 /** This many keys reach nearly every bucket. */
 const WATCHED = 100;
@@ -21,11 +21,12 @@ export class Watcher {
   readonly faults: string[] = [];
   /** The values that were seen since the last check, by account. */
   readonly seen: [id: number, value: number][] = [];
+  mayGoBack = false;
   readonly #highest = new Map<number, number>();
-  readonly #cluster: RunningCluster;
+  readonly #cluster: OperatedCluster;
   #isStarted = false;
 
-  constructor(cluster: RunningCluster) {
+  constructor(cluster: OperatedCluster) {
     this.#cluster = cluster;
   }
 
@@ -44,7 +45,7 @@ export class Watcher {
     const ids = this.ids.filter((id) => id % BROWSER_EVERY !== 0);
     while (this.#cluster.isRunning) {
       const client = await this.#connect();
-      const watch = client?.role<typeof storage>('storage').balance.watch;
+      const watch = client?.role<Storage>('storage').balance.watch;
       const follow = async (id: number): Promise<void> => {
         const onStale = (): void => void this.latest.delete(id);
         for await (const value of watch?.(id, { onStale }) ?? []) this.#saw(id, value);
@@ -61,14 +62,10 @@ export class Watcher {
 
   #browse(id: number): () => void {
     const options = { token: String(id), fetch: this.#cluster.fetchFromRouter };
-    return connect<typeof accountApi>('', options).balance.watch(
-      id,
-      (value) => this.#saw(id, value),
-      {
-        onStale: () => void this.latest.delete(id),
-        onError: (error) => void this.faults.push(messageOf(error)),
-      },
-    );
+    return connect<AccountApi>('', options).balance.watch(id, (value) => this.#saw(id, value), {
+      onStale: () => void this.latest.delete(id),
+      onError: (error) => void this.faults.push(messageOf(error)),
+    });
   }
 
   async #connect() {
@@ -85,7 +82,8 @@ export class Watcher {
     this.latest.set(id, value);
     if (value === null) return;
     const highest = this.#highest.get(id) ?? 0;
-    if (value < highest) this.faults.push(`Account ${id} went back from ${highest} to ${value}.`);
+    if (value < highest && !this.mayGoBack)
+      this.faults.push(`Account ${id} went back from ${highest} to ${value}.`);
     this.#highest.set(id, value);
     this.seen.push([id, value]);
   }

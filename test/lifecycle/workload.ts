@@ -10,13 +10,14 @@ import { parse } from 'yaml';
 import { isOneOf } from '../support/wait-until.ts';
 import { Ballast } from './ballast.ts';
 import { TIMED_OUT } from './expected-errors.ts';
-import type { storage } from './fixtures/accounts.ts';
+import type { Storage } from './fixtures/accounts.ts';
 import { ledgerSpaces, rowSpace } from './fixtures/spaces.ts';
-import { type Contents, Ledger } from './ledger.ts';
+import { type Contents, type Cut, Ledger, PRESENT } from './ledger.ts';
 import { Mirror } from './mirror.ts';
-import { CLIENT_TIMEOUT_MS, messageOf } from './patience.ts';
+import type { OperatedCluster } from './operated-cluster.ts';
+import { CLIENT_TIMEOUT_MS, isoTime, messageOf, SHORT_TIMEOUT_MS } from './patience.ts';
 import { Rates } from './rates.ts';
-import { type RunningCluster, SHORT_TIMEOUT_MS } from './running-cluster.ts';
+import { Sessions } from './sessions.ts';
 import { Watcher } from './watcher.ts';
 
 /** The prefix of the ledger keys of config sections. The key of a row starts with the name of its space instead. */
@@ -32,7 +33,7 @@ export const ACCOUNTS = 'account';
 /** The key range is small, so that writes often replace or delete an existing row. */
 const IDS = 300;
 const DELETE_CHANCE = 0.25;
-const LOAD = { writers: 2, pauseMs: 100, consumerPauseMs: 300 };
+const LOAD = { writers: 2, pauseMs: 100, longPauseMs: 300 };
 /**
  * The number of writes to different keys that it takes to reach all replica sets. With three of them, the chance that one
  * gets none of the writes is about 2 in 10,000.
@@ -43,6 +44,7 @@ const UNUSED_ID = 1_000_000;
 
 const WRITTEN = [...ledgerSpaces.map(({ name }) => name), ACCOUNTS];
 const REPEATS = 30;
+const RECENT_ROWS = 20;
 /** A cluster that returns these errors is still `Ready`, because it serves reads. */
 const ANSWERS: readonly string[] = ['READ_ONLY', 'DISK_FULL'];
 
@@ -60,21 +62,29 @@ export class Workload {
   caused: readonly RegExp[] = [];
   /** Further errors that writes may get, while a step causes them on purpose. */
   tolerated: readonly RegExp[] = [];
+  /** Multiplies the pauses of the load. */
+  slowdown = 1;
+  /** By how much each account differs from its tally, because a permitted loss has left a job half done. */
+  tallyErrors: ReadonlyMap<number, number> = new Map();
+  readonly sessions: Sessions;
   readonly ballast: Ballast;
   readonly watcher: Watcher;
   readonly rates = new Rates(() => this.#functions());
   readonly counts = { acknowledged: 0, rejected: 0, unknown: 0 };
-  readonly #cluster: RunningCluster;
+  readonly #cluster: OperatedCluster;
   readonly #random: SeededRandom;
   /** Acknowledged mutations that had an idempotency key. */
   readonly #keyed: { readonly id: number; readonly amount: number; readonly value: number }[] = [];
+  #recent: readonly { readonly name: string; readonly id: number }[] = [];
+  #lossSinceMs = Infinity;
   #lastValue = Date.now();
   #load: { readonly stop: AbortController; readonly ended: Promise<unknown> } | undefined;
 
-  constructor(cluster: RunningCluster, random: SeededRandom) {
+  constructor(cluster: OperatedCluster, random: SeededRandom) {
     this.#cluster = cluster;
     this.#random = random;
     this.ballast = new Ballast(cluster, this);
+    this.sessions = new Sessions(cluster);
     this.watcher = new Watcher(cluster);
   }
 
@@ -82,6 +92,28 @@ export class Workload {
   continueFrom(other: Workload): void {
     this.mirror = other.mirror;
     this.#keyed.push(...other.#keyed);
+  }
+
+  get mayLoseWrites(): boolean {
+    return this.#lossSinceMs !== Infinity;
+  }
+
+  /** Permits the loss of writes that were acknowledged after this time, until `forbidLoss`. */
+  allowLoss(sinceMs: number): void {
+    this.#lossSinceMs = Math.min(this.#lossSinceMs, sinceMs);
+    this.watcher.mayGoBack = this.rates.mayGoBack = true;
+  }
+
+  forbidLoss(): void {
+    this.#lossSinceMs = Infinity;
+    this.watcher.mayGoBack = this.rates.mayGoBack = false;
+    // A lost mutation has lost its receipt too, so a repeat would run again.
+    this.#keyed.length = 0;
+  }
+
+  /** Returns what a read must find that starts after this time. */
+  cutAt(atMs: number): Cut {
+    return { ...PRESENT, acknowledgedByMs: Math.min(atMs, this.#lossSinceMs) };
   }
 
   /** Returns a value that has not been used before, so that each value identifies its write. */
@@ -128,7 +160,10 @@ export class Workload {
     ledger.acknowledge(write, Date.now());
     await this.tallies().then(
       (tallies) =>
-        assert.equal(tallies.get(id), id, `The jobs of account ${id} were reported too early.`),
+        assert.ok(
+          tallies.get(id) === id || this.mayLoseWrites,
+          `The jobs of account ${id} were reported too early.`,
+        ),
       (error: unknown) => this.#requireExpected(error),
     );
     return undefined;
@@ -160,14 +195,21 @@ export class Workload {
   startLoad(): void {
     if (this.#load !== undefined) return;
     const stop = new AbortController();
-    const writers = Array.from({ length: LOAD.writers }, async () => {
+    const repeat = async (pauseMs: number, call: () => Promise<unknown>): Promise<void> => {
       while (!stop.signal.aborted) {
-        await this.#writeOne();
-        await sleep(LOAD.pauseMs);
+        await call().catch((error: unknown) => this.#requireExpected(error));
+        await sleep(pauseMs * this.slowdown);
       }
-    });
-    writers.push(this.#readRates(stop.signal));
-    this.#load = { stop, ended: Promise.all([...writers, this.#consume(stop.signal)]) };
+    };
+    const clients = [
+      ...Array.from({ length: LOAD.writers }, () => repeat(LOAD.pauseMs, () => this.#writeOne())),
+      repeat(LOAD.pauseMs, () => this.rates.readNext()),
+      repeat(LOAD.longPauseMs, () => this.#readOne()),
+      repeat(LOAD.longPauseMs, () => this.sessions.openBrief()),
+      // A read of the stream may fail during a fault, and its events then come again.
+      repeat(LOAD.longPauseMs, async () => this.mirror.pull(await this.#cluster.client())),
+    ];
+    this.#load = { stop, ended: Promise.all(clients) };
     // This only prevents an unhandled rejection. `stopLoad` awaits the same promise, and reports the failure.
     this.#load.ended.catch(() => undefined);
   }
@@ -265,20 +307,20 @@ export class Workload {
     }
   }
 
-  /** Reads the change stream while the load runs. A read may fail during a fault, and its events then come again. */
-  async #consume(signal: AbortSignal): Promise<void> {
-    const pull = async (): Promise<boolean> => this.mirror.pull(await this.#cluster.client());
-    while (!signal.aborted) {
-      await pull().catch((error: unknown) => this.#requireExpected(error));
-      await sleep(LOAD.consumerPauseMs);
-    }
-  }
-
-  async #readRates(signal: AbortSignal): Promise<void> {
-    while (!signal.aborted) {
-      await this.rates.readNext().catch((error: unknown) => this.#requireExpected(error));
-      await sleep(LOAD.pauseMs);
-    }
+  /** Reads a recently written row. A leader must return the latest value, and a follower one that was written. */
+  async #readOne(): Promise<void> {
+    const { ledger } = this;
+    if (this.#recent.length === 0) return;
+    const { name, id } = this.#random.pick(this.#recent);
+    const isFromLeader = this.#random.chance(0.5);
+    const sentMs = Date.now();
+    const row = await (await this.#cluster.client()).space(rowSpace(name)).get(id, {
+      timeoutMs: SHORT_TIMEOUT_MS,
+      ...(isFromLeader ? { mode: 'write' } : { preferReplica: true }),
+    });
+    const cut = this.cutAt(isFromLeader ? sentMs - 1 : -1);
+    const difference = ledger.differenceOf(`${name}/${id}`, row?.value, cut);
+    assert.ok(difference === undefined, `A read at ${isoTime(sentMs)} found that ${difference}.`);
   }
 
   #requireExpected(error: unknown): void {
@@ -295,6 +337,10 @@ export class Workload {
       await functions.close(id, { timeoutMs });
       return;
     }
+    if (this.mayLoseWrites) {
+      await functions.set({ id, amount: value }, { timeoutMs });
+      return;
+    }
     const amount = value - before;
     const isKeyed = !isSlow && value % 2 === 0;
     const options = { timeoutMs, ...(isKeyed && { idempotencyKey: String(value) }) };
@@ -307,7 +353,7 @@ export class Workload {
   }
 
   async #functions() {
-    return (await this.#cluster.client()).role<typeof storage>('storage');
+    return (await this.#cluster.client()).role<Storage>('storage');
   }
 
   /**
@@ -328,6 +374,8 @@ export class Workload {
     while (!ledger.isWritable(`${spaceName}/${id}`)) id += 1;
     const key = `${spaceName}/${id}`;
     const value = this.#random.chance(DELETE_CHANCE) ? undefined : this.nextValue();
+    if (spaceName !== ACCOUNTS)
+      this.#recent = [...this.#recent, { name: spaceName, id }].slice(-RECENT_ROWS);
     const before = ledger.heldBy(key) ?? 0;
     const write = ledger.send(key, value, Date.now());
     try {

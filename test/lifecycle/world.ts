@@ -1,20 +1,15 @@
 /** Holds the state of one lifecycle test run, which the steps change and the checks inspect. */
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import path from 'node:path';
 import { SeededRandom } from '@tonearm/runtime/testing';
-import type { SmallDisk } from '../support/small-disk.ts';
 import { Agreement } from './agreement.ts';
-import { Destination, type Range } from './destination.ts';
+import type { Destination, Range } from './destination.ts';
 import { manifestOf } from './manifest.ts';
-import { messageOf } from './patience.ts';
-import { RunningCluster } from './running-cluster.ts';
+import type { OperatedCluster } from './operated-cluster.ts';
 import { FIRST_SHAPE, type Shape } from './shape.ts';
 import { Workload } from './workload.ts';
 
 /** One cluster and its workload. Each restore creates a new such pair, and the backups of earlier clusters remain. */
-export interface Incarnation {
-  readonly cluster: RunningCluster;
+export interface Incarnation<C extends OperatedCluster = OperatedCluster> {
+  readonly cluster: C;
   readonly workload: Workload;
 }
 
@@ -25,16 +20,19 @@ export interface PlayedStep extends Incarnation {
   readonly endedMs: number;
 }
 
-export class World {
-  readonly folder = mkdtempSync(path.join(tmpdir(), 'tonearm-lifecycle-'));
+/** Creates the parts that differ between real processes and the simulator. */
+interface Backend<C> {
+  newCluster(): C;
+  newDestination(name: string): Destination;
+}
+
+export class World<C extends OperatedCluster = OperatedCluster> {
   readonly random: SeededRandom;
   /** Adds a line to the output of the current step. */
   readonly tell: (line: string) => void;
   readonly played: PlayedStep[] = [];
   readonly counts: Record<string, number> = {};
   readonly agreement = new Agreement();
-  /** The file systems that steps have mounted. */
-  readonly disks: SmallDisk[] = [];
   /** Whether the current step has caused a shortage, which the status may report although clients are served. */
   hasFault = false;
   shape: Shape = FIRST_SHAPE;
@@ -46,26 +44,22 @@ export class World {
   listed: readonly Range[] = [];
   /** When the current outage of the backup destination began, or undefined if the destination is available. */
   outageSinceMs: number | undefined;
-  readonly #incarnations: Incarnation[] = [];
+  readonly #backend: Backend<C>;
+  readonly #incarnations: Incarnation<C>[] = [];
   readonly #destinations = new Map<number, Destination>();
 
-  readonly #unmount = (): void => {
-    process.off('exit', this.#unmount);
-    for (const disk of this.disks) disk.unmount();
-  };
-
-  constructor(seed: number, tell: (line: string) => void) {
+  constructor(seed: number, tell: (line: string) => void, backend: Backend<C>) {
+    this.#backend = backend;
     this.random = new SeededRandom(seed);
     this.tell = tell;
     this.replaceCluster();
-    process.once('exit', this.#unmount);
   }
 
-  get incarnations(): readonly Incarnation[] {
+  get incarnations(): readonly Incarnation<C>[] {
     return this.#incarnations;
   }
 
-  get cluster(): RunningCluster {
+  get cluster(): C {
     return this.#incarnations.at(-1)!.cluster;
   }
 
@@ -76,8 +70,7 @@ export class World {
   get destination(): Destination {
     const number = this.shape.destination;
     const destination =
-      this.#destinations.get(number) ??
-      new Destination(path.join(this.folder, `destination-${number}`));
+      this.#destinations.get(number) ?? this.#backend.newDestination(`destination-${number}`);
     this.#destinations.set(number, destination);
     return destination;
   }
@@ -101,7 +94,7 @@ export class World {
 
   /** Creates a new cluster and workload, and makes them the current ones. The caller must start the cluster. */
   replaceCluster(): void {
-    const cluster = new RunningCluster();
+    const cluster = this.#backend.newCluster();
     const random = new SeededRandom(this.random.integer(2 ** 32));
     const workload = new Workload(cluster, random);
     workload.caused = this.#incarnations.at(-1)?.workload.caused ?? [];
@@ -112,20 +105,5 @@ export class World {
   setDestinationAvailable(isAvailable: boolean): void {
     this.destination.setAvailable(isAvailable);
     this.outageSinceMs = isAvailable ? undefined : Date.now();
-  }
-
-  /** Ends a run that has failed, and keeps its folders. A further failure of the load is only printed. */
-  async stop(): Promise<void> {
-    for (const { cluster, workload } of this.#incarnations) {
-      await workload.stopLoad().catch((error: unknown) => this.tell(messageOf(error)));
-      await cluster.stop();
-    }
-    this.#unmount();
-  }
-
-  async remove(): Promise<void> {
-    for (const { cluster } of this.#incarnations) await cluster[Symbol.asyncDispose]();
-    this.#unmount();
-    rmSync(this.folder, { recursive: true, force: true, maxRetries: 5 });
   }
 }

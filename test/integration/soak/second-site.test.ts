@@ -10,12 +10,13 @@ import { requireMatch } from '../../lifecycle/checks/rows.ts';
 import { DISRUPTIONS, READ_ONLY, RESTARTING, SCALING } from '../../lifecycle/expected-errors.ts';
 import { ledgerSpaces, rowSpace } from '../../lifecycle/fixtures/spaces.ts';
 import { type Contents, Ledger } from '../../lifecycle/ledger.ts';
+import type { LocalIncarnation as Incarnation } from '../../lifecycle/local-world.ts';
 import { CLUSTER, manifestOf, storageName } from '../../lifecycle/manifest.ts';
+import { describeCondition } from '../../lifecycle/operated-cluster.ts';
 import { CLIENT_TIMEOUT_MS, untilPasses } from '../../lifecycle/patience.ts';
-import { describeCondition, RunningCluster } from '../../lifecycle/running-cluster.ts';
+import { RunningCluster } from '../../lifecycle/running-cluster.ts';
 import { FIRST_SHAPE } from '../../lifecycle/shape.ts';
 import { CONFIG_KEY, NOTE_SECTION, Workload } from '../../lifecycle/workload.ts';
-import type { Incarnation } from '../../lifecycle/world.ts';
 import { hasS3, NO_METADATA, S3_BUCKET, S3_KEYS, startS3 } from '../../support/s3.ts';
 import { despite, ignoring, NOT_FOUND } from '../../support/wait-until.ts';
 

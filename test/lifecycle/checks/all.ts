@@ -3,7 +3,7 @@ import { checkArchive, checkListedTimes } from './archive.ts';
 import { checkConditions } from './conditions.ts';
 import { checkJobs, checkStream } from './jobs-and-streams.ts';
 import { checkReady } from './ready.ts';
-import { checkDeclared, checkMigrations, checkReference, checkRows } from './rows.ts';
+import { checkDeclared, checkExpiry, checkMigrations, checkReference, checkRows } from './rows.ts';
 import { checkWatcher } from './watcher.ts';
 
 /**
@@ -22,4 +22,5 @@ export const checks: readonly ((world: World) => Promise<void>)[] = [
   checkStream,
   checkArchive,
   checkListedTimes,
+  checkExpiry,
 ];

@@ -4,8 +4,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { planRestore } from '@tonearm/runtime/data';
 import { ignoring, NOT_FOUND, UNREACHABLE } from '../../support/wait-until.ts';
 import { rangesOf } from '../destination.ts';
+import { describeCondition } from '../operated-cluster.ts';
 import { isoTime, messageOf, STATUS_LAG_MS, untilPasses } from '../patience.ts';
-import { describeCondition } from '../running-cluster.ts';
 import type { World } from '../world.ts';
 
 const WATCH_MS = 1000;

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { environmentOf, unreclaimableBytes } from '../../support/processes.ts';
+import type { LocalWorld } from '../local-world.ts';
 import { isoTime } from '../patience.ts';
-import type { World } from '../world.ts';
 
 const WATCH_MS = 50;
 /** A new peak above this share of the limit is printed, to show which step came close. */
@@ -11,7 +11,7 @@ const TOLD_SHARE = 0.9;
 const MIB = 2 ** 20;
 
 /** Samples the memory of each storage's processes, and rejects if it is above the limit with which they were started. */
-export async function watchMemory(world: World, signal: AbortSignal): Promise<void> {
+export async function watchMemory(world: LocalWorld, signal: AbortSignal): Promise<void> {
   while (!signal.aborted) {
     const running = world.incarnations.filter(
       ({ cluster }) => cluster.isRunning || cluster === world.cluster,

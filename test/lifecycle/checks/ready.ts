@@ -3,8 +3,14 @@ import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ignoring, NOT_FOUND, UNREACHABLE } from '../../support/wait-until.ts';
 import type { Sample } from '../agreement.ts';
-import { CLIENT_TIMEOUT_MS, messageOf, STATUS_LAG_MS, untilPasses } from '../patience.ts';
-import { describeCondition, SHORT_TIMEOUT_MS } from '../running-cluster.ts';
+import { describeCondition } from '../operated-cluster.ts';
+import {
+  CLIENT_TIMEOUT_MS,
+  messageOf,
+  SHORT_TIMEOUT_MS,
+  STATUS_LAG_MS,
+  untilPasses,
+} from '../patience.ts';
 import { PROBES } from '../workload.ts';
 import type { World } from '../world.ts';
 import { findUnreadyPod } from './settled.ts';

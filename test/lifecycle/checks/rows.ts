@@ -19,12 +19,16 @@ export async function checkRows({ workload, shape }: World): Promise<void> {
   const expected = shape.isStalled ? [...DISRUPTIONS, UNREACHABLE, POD_DOWN] : [];
   const found = await workload.read(shape.isStalled).catch(ignoring(...expected));
   if (found === undefined) return;
-  requireMatch('The cluster', workload.ledger, found, PRESENT);
+  requireMatch('The cluster', workload.ledger, found, workload.cutAt(PRESENT.acknowledgedByMs));
   workload.ledger.observe(found, Date.now());
 }
 
 export async function checkReference({ workload, shape }: World): Promise<void> {
   if (!shape.isStalled) await workload.rates.readAll();
+}
+
+export async function checkExpiry({ workload, shape }: World): Promise<void> {
+  if (!shape.isStalled) await workload.sessions.requireExpiry();
 }
 
 export function requireMatch(subject: string, ledger: Ledger, found: Contents, cut: Cut): void {

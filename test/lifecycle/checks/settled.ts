@@ -3,9 +3,9 @@ import assert from 'node:assert/strict';
 import type { ReplicaSet } from '@tonearm/operator/api';
 import { despite, UNREACHABLE, waitUntil } from '../../support/wait-until.ts';
 import { FAILING_OVER } from '../expected-errors.ts';
-import { BUCKETS, imageOf, storageName } from '../manifest.ts';
+import { BUCKETS, imageOf, podsOf } from '../manifest.ts';
+import type { OperatedCluster } from '../operated-cluster.ts';
 import { SETTLE_MS, STATUS_LAG_MS, untilPasses } from '../patience.ts';
-import type { RunningCluster } from '../running-cluster.ts';
 import type { Shape } from '../shape.ts';
 import type { World } from '../world.ts';
 
@@ -39,13 +39,13 @@ export async function awaitSettled(world: World, shape = world.shape): Promise<v
     await cluster.requireConditions(wanted);
   };
   // The timeout grows with the number of instances, because a rollout restarts them one at a time.
-  const instances = 1 + shape.sets + shape.replicated.length;
+  const instances = shape.routers + shape.sets * shape.replicas + shape.replicated.length;
   await untilPasses('the cluster to settle', isSettled, (instances * SETTLE_MS) / 2);
   await requireSpec(world, shape);
   await untilPasses('the bucket counts', () => requireBalance(world), STATUS_LAG_MS);
 }
 
-export async function findUnreadyPod(cluster: RunningCluster): Promise<string | undefined> {
+export async function findUnreadyPod(cluster: OperatedCluster): Promise<string | undefined> {
   return (await cluster.api.list<Pod>('pods')).find(
     ({ status }) => status?.conditions?.find(({ type }) => type === 'Ready')?.status !== 'True',
   )?.metadata.name;
@@ -56,9 +56,7 @@ async function requireSpec({ cluster, workload }: World, shape: Shape): Promise<
     ({ metadata }) => metadata.name.includes('-storage-') && !metadata.deletionTimestamp,
   );
   const expected = Array.from({ length: shape.sets }, (_, index) => index + 1).flatMap((set) =>
-    (shape.replicated.includes(set) ? [0, 1] : [0]).map(
-      (ordinal) => `${storageName(set)}-${ordinal} ${imageOf(shape)}`,
-    ),
+    podsOf(shape, set).map((pod) => `${pod} ${imageOf(shape)}`),
   );
   const found = pods.map(({ metadata, spec }) => `${metadata.name} ${spec.containers[0]?.image}`);
   assert.deepEqual(found.toSorted(), expected, `The cluster has settled with ${found.join(', ')}.`);

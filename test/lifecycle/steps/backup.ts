@@ -47,7 +47,7 @@ export const backup: Step = {
 async function throughOperator({ cluster, shape }: World): Promise<Outcome> {
   const name = `step-${shape.steps}`;
   const resource = { metadata: { name }, spec: { clusterName: CLUSTER } };
-  await cluster.api.request('POST', 'backups', {
+  await cluster.api.apply({
     apiVersion: API_VERSION,
     kind: 'Backup',
     ...resource,

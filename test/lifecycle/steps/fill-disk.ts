@@ -6,6 +6,7 @@ import { isOneOf } from '../../support/wait-until.ts';
 import { checkRows } from '../checks/rows.ts';
 import { awaitSettled } from '../checks/settled.ts';
 import { DISK_FULL, RESTARTING } from '../expected-errors.ts';
+import { local } from '../local-world.ts';
 import { storageName } from '../manifest.ts';
 import { CLIENT_TIMEOUT_MS, messageOf, STATUS_LAG_MS, untilPasses } from '../patience.ts';
 import { isCalm } from '../shape.ts';
@@ -31,14 +32,14 @@ export const fillDisk: Step = {
     return onlyIf(isCalm(shape), sets.map(String));
   },
   async run(world, set) {
-    const { cluster, workload } = world;
+    const { cluster, workload } = local(world);
     const obstacle = reasonAgainstMounting();
     if (obstacle !== false) {
       world.tell(`The step is skipped, because ${obstacle}`);
       return;
     }
     const pod = `${storageName(Number(set))}-0`;
-    const folder = mkdtempSync(path.join(world.folder, 'disk-'));
+    const folder = mkdtempSync(path.join(local(world).folder, 'disk-'));
     const disk = await moveVolume(world, pod, folder);
     const pid = cluster.pidOf(pod);
     await world.withFault([DISK_FULL], async () => {
@@ -64,10 +65,10 @@ export const fillDisk: Step = {
 
 /** Restarts the pod with its volume on a file system of its own, where it stays until the run ends. */
 async function moveVolume(world: World, pod: string, folder: string): Promise<SmallDisk> {
-  const { cluster } = world;
+  const { cluster, disks } = local(world);
   const disk = new SmallDisk(folder, ROOMY);
   disk.mount();
-  world.disks.push(disk);
+  disks.push(disk);
   const [volume, pid] = [await cluster.volumeOf(pod), cluster.pidOf(pod)];
   process.kill(-pid, 'SIGSTOP');
   try {

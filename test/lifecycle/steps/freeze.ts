@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { FAILING_OVER } from '../expected-errors.ts';
-import { storageName } from '../manifest.ts';
+import { podsOf, storageName } from '../manifest.ts';
+import { describeCondition } from '../operated-cluster.ts';
 import { STATUS_LAG_MS, untilPasses } from '../patience.ts';
-import { describeCondition } from '../running-cluster.ts';
 import { isCalm } from '../shape.ts';
 import { onlyIf, type Step } from '../step.ts';
 
@@ -17,8 +17,7 @@ export const freeze: Step = {
   choices: (shape) => onlyIf(isCalm(shape), ['1', '2', '3'].slice(0, shape.sets)),
   async run({ cluster, workload, shape }, set) {
     const name = storageName(Number(set));
-    const ordinals = shape.replicated.includes(Number(set)) ? [0, 1] : [0];
-    const groups = ordinals.map((ordinal) => -cluster.pidOf(`${name}-${ordinal}`));
+    const pods = podsOf(shape, Number(set));
     const isReported = async (): Promise<void> => {
       for (const [type, status] of Object.entries({ Ready: 'False', Degraded: 'True' })) {
         const condition = await cluster.condition(type);
@@ -28,7 +27,7 @@ export const freeze: Step = {
         );
       }
     };
-    for (const group of groups) process.kill(group, 'SIGSTOP');
+    for (const pod of pods) cluster.signal(pod, 'pause');
     try {
       const [error] = await Promise.all([
         workload.probe(),
@@ -36,7 +35,7 @@ export const freeze: Step = {
       ]);
       assert.ok(error !== undefined, `${name} is frozen, but all writes succeed.`);
     } finally {
-      for (const group of groups) process.kill(group, 'SIGCONT');
+      for (const pod of pods) cluster.signal(pod, 'resume');
     }
   },
 };

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
+import { local } from '../local-world.ts';
 import type { RunningCluster } from '../running-cluster.ts';
 import { onlyIf, type Step } from '../step.ts';
 
@@ -13,7 +14,8 @@ export const importRows: Step = {
   weight: 3,
   isQuiet: true,
   choices: ({ isStalled, isBusy }) => onlyIf(!isStalled && !isBusy),
-  async run({ cluster, workload }) {
+  async run(world) {
+    const { cluster, workload } = local(world);
     const { ledger } = workload;
     const ids = Array.from({ length: ROWS }, (_, id) => id);
     const rows = ids

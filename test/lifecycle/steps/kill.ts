@@ -1,5 +1,4 @@
 import type { ReplicaSet } from '@tonearm/operator/api';
-import { childrenOf } from '../../support/processes.ts';
 import { despite } from '../../support/wait-until.ts';
 import { POD_DOWN, RESTARTING } from '../expected-errors.ts';
 import { ROUTER_POD, storageName } from '../manifest.ts';
@@ -25,9 +24,7 @@ export const kill: Step = {
     const killOnce = despite([POD_DOWN], async () => {
       const name = await podOf(world, target);
       const pid = cluster.pidOf(name);
-      const victim = withLauncher ? -pid : childrenOf(pid)[0];
-      if (victim === undefined) return undefined;
-      process.kill(victim, 'SIGKILL');
+      cluster.signal(name, withLauncher ? 'kill' : 'crash');
       return { pod: name, launcher: pid };
     });
     const { pod, launcher } = await cluster.wait(`the process of ${target}`, killOnce);

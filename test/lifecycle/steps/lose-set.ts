@@ -1,6 +1,4 @@
 import assert from 'node:assert/strict';
-import { rmSync } from 'node:fs';
-import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ANNOTATIONS, type ReplicaSet } from '@tonearm/operator/api';
 import { bucketMapSchema } from '@tonearm/runtime/contract';
@@ -9,9 +7,9 @@ import { bucketsOf, idsIn } from '../../support/ledger-writer.ts';
 import { rangesOf } from '../destination.ts';
 import { REBALANCING, RESTARTING } from '../expected-errors.ts';
 import { rowSpace } from '../fixtures/spaces.ts';
-import { BUCKETS, storageName } from '../manifest.ts';
+import { BUCKETS, podsOf, storageName } from '../manifest.ts';
+import { describeCondition, type OperatedCluster } from '../operated-cluster.ts';
 import { CLIENT_TIMEOUT_MS, STATUS_LAG_MS, untilPasses } from '../patience.ts';
-import { describeCondition, type RunningCluster } from '../running-cluster.ts';
 import { onlyIf, type Step } from '../step.ts';
 import type { World } from '../world.ts';
 
@@ -44,11 +42,7 @@ export const loseSet: Step = {
       assert.equal(buckets.length, BUCKETS / shape.sets);
       return buckets;
     });
-    const ordinals = shape.replicated.includes(Number(set)) ? [0, 1] : [0];
-    await destroyVolumes(
-      cluster,
-      ordinals.map((ordinal) => `${name}-${ordinal}`),
-    );
+    await destroyVolumes(cluster, podsOf(shape, Number(set)));
     workload.startLoad();
     const others = IDS.filter((id) => !lost.includes(bucketIdStrCrc32(id, BUCKETS)));
     const ended = new AbortController();
@@ -120,11 +114,8 @@ async function requireGap({ cluster, destination }: World, outageMs: number): Pr
 }
 
 /** Destroys the data of these pods. Their processes are frozen first, so that none writes to its emptied volume. */
-async function destroyVolumes(cluster: RunningCluster, pods: readonly string[]): Promise<void> {
-  const folders: string[] = [];
-  for (const pod of pods) folders.push(path.join(await cluster.volumeOf(pod), 'data'));
-  const groups = pods.map((pod) => -cluster.pidOf(pod));
-  for (const group of groups) process.kill(group, 'SIGSTOP');
-  for (const folder of folders) rmSync(folder, { recursive: true });
-  for (const group of groups) process.kill(group, 'SIGKILL');
+async function destroyVolumes(cluster: OperatedCluster, pods: readonly string[]): Promise<void> {
+  for (const pod of pods) cluster.signal(pod, 'pause');
+  for (const pod of pods) await cluster.eraseVolume(pod);
+  for (const pod of pods) cluster.signal(pod, 'kill');
 }

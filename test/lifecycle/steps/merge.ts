@@ -6,6 +6,7 @@ import { childrenOf } from '../../support/processes.ts';
 import { awaitSettled } from '../checks/settled.ts';
 import { RESTARTING } from '../expected-errors.ts';
 import { drafts } from '../fixtures/drafts.ts';
+import { local } from '../local-world.ts';
 import { storageName } from '../manifest.ts';
 import { untilPasses } from '../patience.ts';
 import { isCalm } from '../shape.ts';
@@ -28,7 +29,7 @@ export const merge: Step = {
   isQuiet: true,
   choices: (shape) => onlyIf(isCalm(shape), shape.replicated.map(String)),
   async run(world, set) {
-    const { cluster, shape } = world;
+    const { cluster, shape } = local(world);
     const name = storageName(Number(set));
     let text = '';
     // A busy machine can drop the follower from the in-sync set first. The old leader then returns with all its rows.
@@ -62,7 +63,7 @@ export const merge: Step = {
 
 /** Returns the IDs of the rows that the new leader lacks. */
 async function loseRows(world: World, set: string, text: string): Promise<readonly number[]> {
-  const { cluster } = world;
+  const { cluster } = local(world);
   const pods = [await podOf(world, `leader-${set}`), await podOf(world, `follower-${set}`)];
   // Earlier kills have left writes of unknown outcome there, which the ledger has since seen to be absent.
   for (const pod of pods)

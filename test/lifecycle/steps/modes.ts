@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { awaitSettled } from '../checks/settled.ts';
 import { READ_ONLY, RESTARTING } from '../expected-errors.ts';
 import { counters } from '../fixtures/spaces.ts';
+import { local } from '../local-world.ts';
 import { isoTime } from '../patience.ts';
 import { fits, isCalm, type Shape } from '../shape.ts';
 import { onlyIf, type Step } from '../step.ts';
@@ -61,7 +62,7 @@ async function whileReadOnly(world: World, meanwhile: string): Promise<void> {
   const { cluster, workload } = world;
   const manifest = withSpec(world.manifest, { readOnly: true });
   if (meanwhile === 'import') {
-    await assert.rejects(importFile(cluster, [{ id: 0, value: 1 }]), /READ_ONLY/);
+    await assert.rejects(importFile(local(world).cluster, [{ id: 0, value: 1 }]), /READ_ONLY/);
   } else if (meanwhile === 'kill') {
     await kill.run(world, `leader-${world.shape.replicated[0] ?? 1}`);
   } else if (meanwhile === 'restart') {
@@ -93,7 +94,7 @@ export const hibernate: Step = {
       await workload.stopLoad();
       await cluster.stop();
       // Without `--file`, `tonearm up` would keep the stored Cluster, which is hibernated.
-      await cluster.serve(manifest, '--file', 'cluster.yaml');
+      await local(world).cluster.serve(manifest, '--file', 'cluster.yaml');
     } else {
       await cluster.api.apply(manifest);
     }

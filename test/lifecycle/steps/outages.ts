@@ -29,7 +29,7 @@ export const etcdDown: Step = {
   choices: ({ isEtcdDown }) => onlyIf(!isEtcdDown),
   next: () => ({ isEtcdDown: true }),
   async run({ cluster, random }) {
-    process.kill(cluster.pidOf('etcd'), 'SIGSTOP');
+    cluster.signal('etcd', 'pause');
     // Half of the time, the step waits for the leader leases to expire, so that the next step is tested with both valid
     // and expired leases.
     if (random.chance(0.5)) await sleep(1000 * (LEASE_SECONDS + 2));
@@ -43,6 +43,5 @@ export const etcdUp: Step = {
   choices: ({ isEtcdDown, last }) =>
     onlyIf(isEtcdDown && last !== 'etcd-down', ['resume', 'restart']),
   next: () => ({ isEtcdDown: false }),
-  run: ({ cluster }, how) =>
-    void process.kill(cluster.pidOf('etcd'), how === 'resume' ? 'SIGCONT' : 'SIGKILL'),
+  run: ({ cluster }, how) => cluster.signal('etcd', how === 'resume' ? 'resume' : 'kill'),
 };

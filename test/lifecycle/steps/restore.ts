@@ -1,15 +1,17 @@
 /**
- * Stops the cluster, restores it with `tonearm up --restore`, and continues the test with the restored cluster.
+ * Stops the cluster, restores it from its backups, and continues the test with the restored cluster.
  *
  * The backup list shows which time ranges are recoverable. A restore to a time in those ranges must give exactly the
  * data of that time. A restore to any other time must be rejected, and the step then restores the latest point instead.
  */
 import assert from 'node:assert/strict';
+import type { RestoreTarget } from '@tonearm/runtime/contract';
 import { despite } from '../../support/wait-until.ts';
 import { requireMatch } from '../checks/rows.ts';
 import { type Destination, rangesOf } from '../destination.ts';
 import { CONFIG_BUSY, FAILING_OVER, REBALANCING } from '../expected-errors.ts';
 import { type Cut, Ledger } from '../ledger.ts';
+import type { RestoreOutcome } from '../operated-cluster.ts';
 import { isoTime, untilPasses } from '../patience.ts';
 import type { Step } from '../step.ts';
 import type { Incarnation, World } from '../world.ts';
@@ -88,14 +90,12 @@ async function restoreTime(world: World, current: Source, target: string): Promi
   // Each restore creates a new cluster with the same name, so the archive may hold several. The UUID says which one is
   // meant. It is omitted only for the newest cluster at a recoverable time, where the time alone is enough.
   const isNamed = cluster !== current.cluster || !isListed;
-  const flags = [
-    '--restore-time',
-    isoTime(atMs),
-    ...(isNamed ? ['--restore-cluster', cluster.uuid] : []),
-  ];
-  const restoredMs = await start(world, source, flags);
+  const { restoredMs, message } = await start(world, source, {
+    time: isoTime(atMs),
+    ...(isNamed && { cluster: cluster.uuid }),
+  });
   if (restoredMs === undefined) {
-    assert.ok(!isListed, `${isoTime(atMs)} is listed, but was refused: ${world.cluster.output}`);
+    assert.ok(!isListed, `${isoTime(atMs)} is listed, but was refused: ${message}`);
     world.count('refused restores');
     return false;
   }
@@ -113,8 +113,8 @@ async function restoreBackup(world: World, source: Source): Promise<boolean> {
     ({ clusterUuid, state }) => clusterUuid === source.cluster.uuid && state === 'complete',
   );
   assert.ok(newest !== undefined, 'The cluster has no complete backup.');
-  const restoredMs = await start(world, source, ['--restore-backup', newest.id]);
-  assert.ok(restoredMs !== undefined, `A listed backup was refused: ${world.cluster.output}`);
+  const { restoredMs, message } = await start(world, source, { backup: newest.id });
+  assert.ok(restoredMs !== undefined, `A listed backup was refused: ${message}`);
   const acknowledgedByMs = Date.parse(newest.startedAt) - 1;
   await requireExact(world, source, { acknowledgedByMs, sentByMs: restoredMs });
   return true;
@@ -124,8 +124,8 @@ async function restoreLatest(world: World, source: Source, archivedMs: number): 
   const reachMs = await source.destination.reachMs(source.cluster.uuid);
   const lost = `The archive reached ${isoTime(archivedMs)}, and now ends at ${isoTime(reachMs)}.`;
   assert.ok(reachMs >= archivedMs, lost);
-  const restoredMs = await start(world, source, []);
-  assert.ok(restoredMs !== undefined, `The latest point was refused: ${world.cluster.output}`);
+  const { restoredMs, message } = await start(world, source, {});
+  assert.ok(restoredMs !== undefined, `The latest point was refused: ${message}`);
   assert.equal(
     isoTime(restoredMs),
     isoTime(reachMs),
@@ -134,18 +134,14 @@ async function restoreLatest(world: World, source: Source, archivedMs: number): 
   await requireExact(world, source, cutAt(restoredMs));
 }
 
-/** Runs `tonearm up --restore`. Resolves with the restore time that it prints, or with undefined if it refuses. */
 async function start(
   { cluster, manifest, tell }: World,
   { destination }: Source,
-  flags: readonly string[],
-): Promise<number | undefined> {
-  const isServing = await cluster.tryToServe(manifest, '--restore', destination.path, ...flags);
-  const { output } = cluster;
-  const [line, time = ''] = /Restoring backup \S+ of \S+ to (\S+Z)/.exec(output) ?? [];
-  assert.equal(isServing, line !== undefined, output);
-  tell(isServing ? `${line}.` : `Refused: ${output.trim()}`);
-  return isServing ? Date.parse(time) : undefined;
+  target: RestoreTarget,
+): Promise<RestoreOutcome> {
+  const outcome = await cluster.restore(manifest, destination, target);
+  tell(outcome.restoredMs === undefined ? `Refused: ${outcome.message}` : `${outcome.message}.`);
+  return outcome;
 }
 
 function cutAt(atMs: number): Cut {
@@ -164,6 +160,7 @@ async function requireExact(world: World, source: Source, cut: Cut): Promise<voi
     const left = await source.destination.verify();
     assert.deepEqual(left, [], `The restore is exact, but verify reports: ${left.join(' ')}`);
   });
+  world.workload.tallyErrors = source.workload.tallyErrors;
   world.workload.ledger = new Ledger(found);
   world.count('exact restores');
 }

@@ -4,6 +4,7 @@ import { ClusterError } from '@tonearm/runtime/client';
 import { requireMatch } from '../checks/rows.ts';
 import { FAILING_OVER, READ_ONLY } from '../expected-errors.ts';
 import { Ledger, PRESENT } from '../ledger.ts';
+import { local } from '../local-world.ts';
 import { CLIENT_TIMEOUT_MS } from '../patience.ts';
 import { onlyIf, type Step } from '../step.ts';
 import { PROBES } from '../workload.ts';
@@ -48,7 +49,7 @@ export const switchSite: Step = {
     onlyIf(!isEtcdDown && !isDestinationDown && (!isBusy || last === 'sets')),
   next: () => ({ replicated: [] }),
   async run(world) {
-    const { cluster, workload, manifest } = world;
+    const { cluster, workload, manifest } = local(world);
     const seal = `step-${world.shape.steps}`;
     await cluster.awaitConditions({ WalArchived: 'True' });
     world.replaceCluster();

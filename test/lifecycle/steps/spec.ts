@@ -28,10 +28,14 @@ export const replicas: Step = {
   causes: () => SCALING,
   weight: 6,
   startsWork: true,
-  choices: ({ replicated }) => [1, 2].map((set) => `${set}=${replicated.includes(set) ? 1 : 2}`),
-  next({ replicated }, argument) {
+  choices: ({ replicated, replicas }) =>
+    [1, 2].map((set) => `${set}=${replicas + (replicated.includes(set) ? 0 : 1)}`),
+  next({ replicated, replicas }, argument) {
     const [set = 0, count] = argument.split('=').map(Number);
-    return { replicated: count === 2 ? [...replicated, set] : replicated.filter((n) => n !== set) };
+    return {
+      replicated:
+        count === replicas + 1 ? [...replicated, set] : replicated.filter((n) => n !== set),
+    };
   },
   async run(world, argument) {
     const [set = 0, count] = argument.split('=').map(Number);

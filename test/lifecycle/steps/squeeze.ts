@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { MEMORY_LIMIT_MIN_BYTES } from '@tonearm/runtime/contract';
 import { SCALING } from '../expected-errors.ts';
 import { manifestOf } from '../manifest.ts';
+import { describeCondition } from '../operated-cluster.ts';
 import { holdsFor, untilPasses } from '../patience.ts';
-import { describeCondition } from '../running-cluster.ts';
 import { fits, isCalm, LIMITS_MIB, type Shape } from '../shape.ts';
 import { onlyIf, type Step } from '../step.ts';
 

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isOneOf } from '../../support/wait-until.ts';
 import { OVERLOADED } from '../expected-errors.ts';
-import type { storage } from '../fixtures/accounts.ts';
+import type { Storage } from '../fixtures/accounts.ts';
 import { CLIENT_TIMEOUT_MS, messageOf, untilPasses } from '../patience.ts';
 import { isCalm } from '../shape.ts';
 import { onlyIf, type Step } from '../step.ts';
@@ -25,7 +25,7 @@ export const badFunction: Step = {
   choices: (shape) => onlyIf(isCalm(shape), FAULTS),
   async run(world, argument) {
     const fault = FAULTS.find((one) => one === argument)!;
-    const functions = (await world.cluster.client()).role<typeof storage>('storage');
+    const functions = (await world.cluster.client()).role<Storage>('storage');
     const named = /storage\.misbehave was stopped/;
     await withoutFailover(world, async () => {
       for (const id of VICTIMS) {

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import type { ReplicaSet } from '@tonearm/operator/api';
 import { awaitSettled } from '../checks/settled.ts';
 import { SCALING } from '../expected-errors.ts';
+import { local } from '../local-world.ts';
 import { BUCKETS, manifestOf, storageName } from '../manifest.ts';
 import { holdsFor, untilPasses } from '../patience.ts';
 import { isCalm } from '../shape.ts';
@@ -21,7 +22,7 @@ export const withhold: Step = {
   choices: (shape) => onlyIf(isCalm(shape) && shape.sets === 2),
   next: () => ({ sets: 3 }),
   async run(world) {
-    const { cluster, workload, shape, destination } = world;
+    const { cluster, workload, shape, destination } = local(world);
     const setOf = (set: number): Promise<ReplicaSet> =>
       cluster.get(`replicasets/${storageName(set)}`);
     const pods = (await cluster.api.list('pods')).length + 1;
