@@ -2,9 +2,9 @@
 import { matchesGlob } from 'node:path';
 import { parseArgs } from 'node:util';
 import { playNight } from './night.ts';
-import type { Scenario } from './scenario.ts';
-import { scenarios } from './scenarios.ts';
-import { SeedPool } from './seed-pool.ts';
+import { type DrawOptions, type Scenario, UsageError } from './scenario.ts';
+import { scenarioNamed, scenarios } from './scenarios.ts';
+import { RUN_LIMIT_MS, SeedPool } from './seed-pool.ts';
 import { shrink } from './shrink.ts';
 
 const USAGE = `Plays scenarios of the simulation, seed by seed.
@@ -16,6 +16,11 @@ const USAGE = `Plays scenarios of the simulation, seed by seed.
   npm run simulate -- --scenario=config --from=7 --runs=9        runs seeds 7 to 15
   npm run simulate -- --scenario='raft*' --runs=50               runs 50 seeds of each whose name fits
   npm run simulate -- --hours=8 --jobs=2                         runs all scenarios for that long, from a seed of the clock
+
+With --scenario=product:
+  --faults=power-cut,hung-disk  draws only these faults, even if they are switched off
+  --minutes=1440                plays at least that much simulated time, with edits and faults every half hour
+  --logs=storage-1              adds the logs of the pods whose name contains this to the trace of --seed; "shop" is all
 
 Without --scenario all are played: ${scenarios.map(({ name }) => name).join(', ')}.
 Seeds run in --jobs processes. Ends with what failed and how to play it again, and with 1 if anything did.
@@ -40,6 +45,9 @@ const parse = () =>
       shrink: { type: 'boolean', default: false },
       from: { type: 'string', default: '1' },
       runs: { type: 'string', default: '200' },
+      faults: { type: 'string' },
+      minutes: { type: 'string' },
+      logs: { type: 'string' },
       hours: { type: 'string' },
       jobs: { type: 'string', default: '1' },
     },
@@ -72,24 +80,25 @@ function chooseScenarios(pattern = '*'): readonly Scenario[] {
 }
 
 async function replay(scenario: Scenario, seed: number, script?: string): Promise<boolean> {
-  const run = await scenario.run(seed, script);
+  const run = await scenario.run(seed, script, values.logs);
   for (const line of run.trace) print(line);
   for (const violation of run.violations) print(`VIOLATION ${violation}`);
   print(`${scenario.name} seed ${seed}: ${run.violations.length} violations`);
   return run.violations.length === 0;
 }
 
-async function shrinkRun(scenario: Scenario, seed: number): Promise<boolean> {
+async function shrinkRun(scenario: Scenario, seed: number, given?: string): Promise<boolean> {
   const shrunk = await shrink(scenario, seed, {
     runsMax: SHRINK_RUNS,
-    onSmaller: (script) => print(`  ${script.split(';').length - 1} faults: ${script}`),
+    script: given,
+    onSmaller: (script) => print(`  ${script.split(';').length - 1} left: ${script}`),
   });
   if (shrunk === undefined) {
     print(`${scenario.name} seed ${seed}: nothing to shrink, it does not fail or has no script`);
-    return (await scenario.run(seed)).violations.length === 0;
+    return (await scenario.run(seed, given)).violations.length === 0;
   }
   const { script, run, runs } = shrunk;
-  print(`after ${runs} runs, with these faults (AT KIND MACHINE FOR SALT):`);
+  print(`after ${runs} runs, the failure needs:`);
   for (const fault of script.split('; ').slice(1)) print(`  ${fault}`);
   print(`VIOLATION ${run.violations[0] ?? ''}`);
   print(
@@ -98,19 +107,37 @@ async function shrinkRun(scenario: Scenario, seed: number): Promise<boolean> {
   return false;
 }
 
+function readDrawOptions(chosen: readonly Scenario[]): DrawOptions | undefined {
+  const { faults, minutes, logs, script, seed } = values;
+  if ((faults ?? minutes ?? logs) !== undefined && chosen.some(({ draw }) => draw === undefined))
+    throw new UsageError('--faults, --minutes and --logs need --scenario=product.');
+  if (seed === undefined && ((script ?? logs) !== undefined || values.shrink))
+    throw new UsageError('--script, --logs and --shrink need --seed.');
+  if ((faults ?? minutes) === undefined) return undefined;
+  if (script !== undefined)
+    throw new UsageError('--script cannot be combined with --faults or --minutes.');
+  return {
+    ...(faults !== undefined && { faults: faults.split(',') }),
+    ...(minutes !== undefined && { minutes: readNumber('minutes', minutes) }),
+  };
+}
+
 async function main(): Promise<boolean> {
   const chosen = chooseScenarios(values.scenario);
   const [first] = chosen;
+  const drawn = readDrawOptions(chosen);
+  const scriptOf = async (name: string, seed: number): Promise<string | undefined> =>
+    drawn === undefined ? values.script : scenarioNamed(name).draw?.(seed, drawn);
   if (values.seed !== undefined && first !== undefined) {
     const seed = readNumber('seed', values.seed);
-    return values.shrink ? shrinkRun(first, seed) : replay(first, seed, values.script);
+    return (values.shrink ? shrinkRun : replay)(first, seed, await scriptOf(first.name, seed));
   }
   const bounds =
     values.hours === undefined
       ? { from: readNumber('from', values.from), seeds: readNumber('runs', values.runs) }
       : { from: Date.now() % 1_000_000_000, forMs: 3_600_000 * readNumber('hours', values.hours) };
   const jobs = Math.max(1, Math.floor(readNumber('jobs', values.jobs)));
-  const pool = new SeedPool({ jobs });
+  const pool = new SeedPool({ jobs, limitMs: RUN_LIMIT_MS * (1 + (drawn?.minutes ?? 0) / 30) });
   const stopped = new AbortController();
   for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, () => stopped.abort());
   const isWell = await playNight(chosen, {
@@ -118,11 +145,18 @@ async function main(): Promise<boolean> {
     jobs,
     print,
     signal: stopped.signal,
-    play: (task) => pool.play(task),
+    play: async (task) => pool.play({ ...task, script: await scriptOf(task.subject, task.seed) }),
+    ...(drawn && { drawn }),
     nowMs: () => performance.now(),
   });
   pool.close();
   return isWell;
 }
 
-process.exitCode = (await main()) ? 0 : 1;
+try {
+  process.exitCode = (await main()) ? 0 : 1;
+} catch (error) {
+  if (!(error instanceof UsageError)) throw error;
+  process.stderr.write(`${error.message}\n`);
+  process.exit(2);
+}

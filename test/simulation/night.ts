@@ -2,7 +2,7 @@
  * Runs a long simulation: many seeds of several scenarios in rotation, up to a seed count or a time limit. It prints a
  * summary of the results.
  */
-import { addCounts, howToReplay, type Scenario } from './scenario.ts';
+import { addCounts, type DrawOptions, howToReplay, type Scenario } from './scenario.ts';
 import type { SeedOutcome, SeedTask } from './seed-pool.ts';
 
 export interface NightOptions {
@@ -10,6 +10,8 @@ export interface NightOptions {
   /** The number of seeds for each scenario. Default: as many as the time allows. */
   readonly seeds?: number;
   readonly forMs?: number;
+  /** The options with which the scripts are drawn, which a replay needs too. */
+  readonly drawn?: DrawOptions;
   /** The number of seeds to play in parallel. */
   readonly jobs: number;
   readonly play: (task: SeedTask) => Promise<SeedOutcome>;
@@ -117,7 +119,7 @@ class Night {
     }
     for (const failed of this.#failed) {
       print(sentenceOf(failed));
-      print(howToReplay(failed.scenario, failed.seed));
+      print(howToReplay(failed.scenario, failed.seed, this.#options.drawn));
     }
     const hidden = this.#failures - this.#failed.length;
     if (hidden > 0) print(`… and ${hidden} more`);

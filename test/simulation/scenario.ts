@@ -9,10 +9,22 @@ export interface Scenario {
    * Plays one run. A script lists the run's settings and faults. By default it is generated from the seed, and passing
    * `script` replaces it. A run that passes has no violations.
    */
-  run(seed: number, script?: string): Promise<ScenarioRun>;
+  run(seed: number, script?: string, logs?: string): Promise<ScenarioRun>;
+  /** Draws the script of a seed with options. Only a scenario that has this also traces `logs`, a part of a pod's name. */
+  readonly draw?: (seed: number, options: DrawOptions) => Promise<string>;
   /** Proposes smaller versions of a script, with the largest reductions first. It is needed to shrink a failing run. */
   readonly smaller?: (script: string) => Iterable<string>;
 }
+
+export interface DrawOptions {
+  /** The only faults to draw, which may be ones that are switched off. */
+  readonly faults?: readonly string[] | undefined;
+  /** The least simulated time of the run. */
+  readonly minutes?: number;
+}
+
+/** The script or the options of a run are not valid. */
+export class UsageError extends Error {}
 
 export interface ScenarioRun {
   readonly violations: readonly string[];
@@ -90,8 +102,15 @@ export function explainFailures(scenario: Scenario, failed: readonly FailedSeed[
     .join('\n');
 }
 
-export function howToReplay({ name, smaller }: Scenario, seed: number): string {
-  const replay = `npm run simulate -- --scenario=${name} --seed=${seed}`;
+export function howToReplay(
+  { name, smaller }: Scenario,
+  seed: number,
+  options: DrawOptions = {},
+): string {
+  const flags = Object.entries({ scenario: name, seed, ...options }).map(
+    ([flag, value]) => `--${flag}=${String(value)}`,
+  );
+  const replay = `npm run simulate -- ${flags.join(' ')}`;
   const shrunk = smaller === undefined ? '' : `\n  shrink: ${replay} --shrink`;
   return `  replay: ${replay}${shrunk}`;
 }

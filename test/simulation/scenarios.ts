@@ -7,6 +7,7 @@ import { eventualScenario } from './eventual-scenario.ts';
 import { membershipScenario } from './membership-scenario.ts';
 import { mergeScenario } from './merge-scenario.ts';
 import { modesScenario } from './modes-scenario.ts';
+import { productScenario } from './product/product-scenario.ts';
 import { replicationScenario } from './replication.ts';
 import type { Scenario } from './scenario.ts';
 
@@ -26,6 +27,7 @@ export const scenarios: readonly Scenario[] = [
   mergeScenario(),
   eventualScenario(undefined, 'disabled'),
   modesScenario(),
+  productScenario(),
   ...[...clusterFocuses, ...raftFocuses].map((focus) => clusterScenario({ focus })),
 ];
 

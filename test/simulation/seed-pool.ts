@@ -12,6 +12,7 @@ export interface SeedTask {
   /** The name of a scenario or of a planted bug. */
   readonly subject: string;
   readonly seed: number;
+  readonly script?: string | undefined;
 }
 
 export interface SeedOutcome {
@@ -31,7 +32,7 @@ export interface SeedPoolOptions {
 
 /** A worker is replaced after this many seeds, so that leaks cannot accumulate during a long run. */
 const SEEDS_OF_A_PROCESS = 2000;
-const RUN_LIMIT_MS = 300_000;
+export const RUN_LIMIT_MS = 300_000;
 const PROGRAM = new URL('seed-worker.ts', import.meta.url);
 
 export class SeedPool {

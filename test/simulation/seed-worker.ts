@@ -14,10 +14,10 @@ const subjects = new Map([
   ...planted,
 ]);
 
-async function play({ subject, seed }: SeedTask): Promise<SeedOutcome> {
+async function play({ subject, seed, script }: SeedTask): Promise<SeedOutcome> {
   const scenario = subjects.get(subject);
   if (scenario === undefined) throw new Error(`There is no scenario or planted bug "${subject}".`);
-  const { violations, counts, trace } = await scenario.run(seed);
+  const { violations, counts, trace } = await scenario.run(seed, script);
   const digest = createHash('sha256').update(trace.join('\n')).digest('hex');
   return { violations, counts, digest };
 }

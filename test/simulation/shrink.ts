@@ -4,7 +4,7 @@
  * It tries each smaller script that the scenario proposes, and continues from the first that still fails in the same
  * way. Two failures count as the same if their messages differ only in numbers.
  */
-import type { Scenario, ScenarioRun } from './scenario.ts';
+import { type Scenario, type ScenarioRun, UsageError } from './scenario.ts';
 
 export interface Shrunk {
   readonly script: string;
@@ -15,6 +15,8 @@ export interface Shrunk {
 
 export interface ShrinkOptions {
   readonly runsMax: number;
+  /** The script to start from. Default: that of the seed. */
+  readonly script?: string | undefined;
   readonly onSmaller?: (script: string) => void;
 }
 
@@ -22,9 +24,9 @@ export interface ShrinkOptions {
 export async function shrink(
   scenario: Scenario,
   seed: number,
-  { runsMax, onSmaller }: ShrinkOptions,
+  { runsMax, onSmaller, script: given }: ShrinkOptions,
 ): Promise<Shrunk | undefined> {
-  const first = await scenario.run(seed);
+  const first = await scenario.run(seed, given);
   const { script, violations } = first;
   if (script === undefined || violations.length === 0) return undefined;
   const kind = kindOf(first);
@@ -44,11 +46,16 @@ export async function shrink(
       if (runs >= runsMax) return undefined;
       tried.add(candidate);
       runs += 1;
-      const run = await scenario.run(seed, candidate);
-      if (kindOf(run) === kind) return { script: candidate, run };
+      const run = await scenario.run(seed, candidate).catch(skipInvalid);
+      if (run !== undefined && kindOf(run) === kind) return { script: candidate, run };
     }
     return undefined;
   }
+}
+
+function skipInvalid(error: unknown): undefined {
+  if (error instanceof UsageError) return undefined;
+  throw error;
 }
 
 function kindOf({ violations: [violation = ''] }: ScenarioRun): string {

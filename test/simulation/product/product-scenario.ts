@@ -1,0 +1,22 @@
+/** Registers the scenario `product`. It loads the runtime and the operator only when a run needs them. */
+import type { DrawOptions, Scenario } from '../scenario.ts';
+import type { ProductBug } from './run.ts';
+import { smallerScripts } from './smaller.ts';
+
+async function draw(seed: number, options: DrawOptions): Promise<string> {
+  return (await import('./draw.ts')).drawScript(seed, options);
+}
+
+export function productScenario(loadBug?: () => Promise<ProductBug>): Scenario {
+  return {
+    name: 'product',
+    draw,
+    smaller: smallerScripts,
+    async run(seed, script, logs) {
+      const { play } = await import('./play.ts');
+      const bug = await loadBug?.();
+      const played = script ?? bug?.script ?? (await draw(seed, { faults: bug?.faults }));
+      return play(seed, played, { bug, logs });
+    },
+  };
+}

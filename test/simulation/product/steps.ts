@@ -1,0 +1,83 @@
+/** The steps that a script may contain: those of the lifecycle test that need no real process, and two more. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { RESTARTING } from '../../lifecycle/expected-errors.ts';
+import { isCalm } from '../../lifecycle/shape.ts';
+import { onlyIf, type Step } from '../../lifecycle/step.ts';
+import { backup } from '../../lifecycle/steps/backup.ts';
+import { config, refuse, schema } from '../../lifecycle/steps/config.ts';
+import { evolve } from '../../lifecycle/steps/evolve.ts';
+import { freeze } from '../../lifecycle/steps/freeze.ts';
+import { kill } from '../../lifecycle/steps/kill.ts';
+import { loseSet } from '../../lifecycle/steps/lose-set.ts';
+import { deleteRows, fill, resize } from '../../lifecycle/steps/memory.ts';
+import { hibernate, readOnly } from '../../lifecycle/steps/modes.ts';
+import { mutate } from '../../lifecycle/steps/mutate.ts';
+import { destinationDown, destinationUp, etcdDown, etcdUp } from '../../lifecycle/steps/outages.ts';
+import { writeReference } from '../../lifecycle/steps/reference.ts';
+import { restore } from '../../lifecycle/steps/restore.ts';
+import { withSpec } from '../../lifecycle/steps/site.ts';
+import {
+  declare,
+  migrate,
+  moveDestination,
+  replicas,
+  rollout,
+  sets,
+  setting,
+} from '../../lifecycle/steps/spec.ts';
+import { squeeze } from '../../lifecycle/steps/squeeze.ts';
+import { write } from '../../lifecycle/steps/write.ts';
+
+const NAP_MS = 15_000;
+/** These arguments of `hibernate` and `read-only` run the `tonearm` command. */
+const NEED_PROCESSES: readonly string[] = ['import', 'restart'];
+
+/** Sets `spec.hibernate`, and clears it again however far the operator has got. */
+const nap: Step = {
+  name: 'nap',
+  causes: () => RESTARTING,
+  weight: 2,
+  choices: () => [''],
+  async run({ cluster, manifest, random }) {
+    await cluster.api.apply(withSpec(manifest, { hibernate: true }));
+    await sleep(random.integer(NAP_MS));
+    await cluster.api.apply(manifest);
+  },
+};
+
+/** These steps may overlap with faults and with each other. */
+export const edits: readonly Step[] = [
+  ...[sets, replicas, rollout, migrate, declare, evolve, nap],
+  ...[setting, config, resize, mutate].map((step) => ({ ...step, weight: 2 })),
+  { ...backup, weight: 4 },
+].map((step) => ({ ...step, startsWork: true }));
+
+/** These steps assert how a healthy cluster responds, so each is a round of its own. */
+export const procedures: readonly Step[] = [
+  ...[hibernate, readOnly, loseSet, moveDestination, writeReference, schema, refuse],
+  { ...restore, weight: 10 },
+].map((step) => ({
+  ...step,
+  choices: (shape) =>
+    onlyIf(
+      isCalm(shape),
+      step.choices(shape).filter((one) => !NEED_PROCESSES.includes(one)),
+    ),
+}));
+
+/** Seeds draw only edits and procedures. Faults cover the outages, and filling a cluster takes long. */
+export const steps: readonly Step[] = [
+  ...edits,
+  ...procedures,
+  ...[kill, freeze, destinationDown, destinationUp, etcdDown, etcdUp],
+  ...[write, fill, deleteRows, squeeze],
+];
+
+/** `idle 600s` lets the time pass without load. */
+export const idle: Step = {
+  name: 'idle',
+  weight: 0,
+  isQuiet: true,
+  choices: () => [''],
+  run: (_, seconds) => sleep(1000 * Number(seconds)),
+};
