@@ -62,13 +62,13 @@ export class MountedVolume implements DataDirectory, DiskDriver {
     const file = ROWS_FOLDER;
     let isOpen = false;
     let isMarked = false;
+    let hasData = false;
     const mark = (text: string): void => volume.write(ROWS_MARKER, Buffer.from(text));
     const use = <T>(kind: 'read' | 'append', effect: () => T): T => {
-      if (kind === 'read' && rows.size === 0 && this.#isMounted) return effect();
       assert(isOpen, 'a closed database must not be used');
       return this.now({ kind, file }, () => {
         if (!isMarked) mark(bootId);
-        isMarked = true;
+        [isMarked, hasData] = [true, true];
         return effect();
       });
     };
@@ -78,7 +78,7 @@ export class MountedVolume implements DataDirectory, DiskDriver {
         this.later({ kind: 'lookup', file }, () => {
           const marker = new TextDecoder().decode(volume.read(ROWS_MARKER));
           if (!isOpen && marker !== CLOSED && marker !== bootId) rows.crash();
-          isOpen = true;
+          [isOpen, hasData] = [true, rows.size > 0];
         }),
       wipe: () => this.later({ kind: 'change', file }, () => rows.crash()),
       close: async () => {
@@ -86,8 +86,8 @@ export class MountedVolume implements DataDirectory, DiskDriver {
         [isOpen, isMarked] = [false, false];
         if (rows.size > 0) await this.later({ kind: 'sync', file }, () => mark(CLOSED));
       },
-      get: (key) => use('read', () => rows.get(key)),
-      walk: (range, visit) => use('read', () => rows.walk(range, visit)),
+      get: (key) => (hasData ? use('read', () => rows.get(key)) : undefined),
+      walk: (range, visit) => (hasData ? use('read', () => rows.walk(range, visit)) : undefined),
       change: (work) => use('append', () => rows.change(work)),
       put: (key, value) => {
         if (key.length + value.length > volume.freeBytes)
