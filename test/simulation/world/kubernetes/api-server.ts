@@ -1,4 +1,5 @@
 /** Serves the Kubernetes API of `tonearm up` on the simulated network. */
+import { randomUUID } from 'node:crypto';
 import { crds } from '@tonearm/operator/api';
 import { createApiServer } from '../../../../cli/src/embedded/api/http/http-server.ts';
 import { ObjectStore } from '../../../../cli/src/embedded/api/store/object-store.ts';
@@ -22,7 +23,7 @@ export function startApiServer({ time, network }: World, host: Host): ObjectStor
   const store = new ObjectStore({
     initial: installed,
     nowMs: () => time.wallMs(),
-    newUid: () => process.random.uuid(),
+    newUid: () => process.run(() => randomUUID()),
     validate: validateCustomResource,
     watchHistory: WATCH_HISTORY,
   });

@@ -73,7 +73,6 @@ export class OperatorProcess {
         transports: this.transports,
         logger: this.#logger(),
         clock: process.clock,
-        random: process.random,
       }).ended.catch(process.crash);
     });
   }
