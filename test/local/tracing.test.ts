@@ -15,6 +15,7 @@ import { api } from '../../examples/employees/roles/api.ts';
 import { storage } from '../../examples/employees/roles/storage.ts';
 import { openTelemetry } from '../../runtime/src/metrics/libraries.ts';
 import { Tracing } from '../../runtime/src/metrics/tracing.ts';
+import { capableWhile } from '../../runtime/src/test-doubles/capabilities.ts';
 import { waitUntil } from '../support/wait-until.ts';
 
 const JANE = {
@@ -111,7 +112,10 @@ describe('tracing', () => {
   it('adds nothing to a peer request while an instance could reject it', async () => {
     const body = { role: 'a', fn: 'b', args: [] };
     const sent = (mayPropagate: boolean): Promise<unknown> => {
-      const tracing = new Tracing({ name: 'one', mayPropagate: () => mayPropagate });
+      const tracing = new Tracing({
+        name: 'one',
+        capabilities: capableWhile('tolerant-readers', () => mayPropagate),
+      });
       const peers = tracing.peers({ call: async (_address, _method, given) => given });
       const call = tracing.calls(() => peers.call('peer', 'rpc.call', body, { timeoutMs: 1 }));
       return call('a.b', [], {

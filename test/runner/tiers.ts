@@ -99,7 +99,7 @@ const LOCAL = [
   'test/simulation/{simulation,main}.test.ts',
   'test/fuzz/*.test.ts',
   'runtime/src/server/iproto/fuzzed-frames.test.ts',
-  'runtime/src/instance/{config-guard,job-services,outside-workers,route-rights,standby,users}.test.ts',
+  'runtime/src/instance/tests/{config-guard,job-services,outside-workers,route-rights,standby,users}.test.ts',
   'test/bench/client.test.ts',
   'examples/*/test/*.test.ts',
   // This one needs the TypeScript compiler, which `npm test` does not install.
@@ -116,7 +116,7 @@ const LOCAL = [
   'runtime/src/backup/{restorable-times,restore/mutation-jobs}.test.ts',
   'runtime/src/crud/router/{batch,select-shortcut}.test.ts',
   'runtime/src/functions/{conditions,function-storage,local-scan,mixed-versions,sliced-read}.test.ts',
-  'runtime/src/instance/{admin-operations,exact-values,watchdog/adapters/watchdog}.test.ts',
+  'runtime/src/instance/{tests/admin-operations,tests/exact-values,watchdog/adapters/watchdog}.test.ts',
   'runtime/src/jobs/{awaited-jobs,job-faults}.test.ts',
   'runtime/src/{membership/large-cluster,metrics/metrics-service,streams/streams}.test.ts',
   'runtime/src/schema/migrations/{failed-migrations,moved-rows}.test.ts',

@@ -12,7 +12,7 @@ import type { LeaseRenewals } from '../../runtime/src/failover/lease/lease-renew
 import type { ReplicaSetStorage } from '../../runtime/src/failover/replica-set-storage.ts';
 import type { Clock } from '../../runtime/src/foundation/clock.ts';
 import { silentLogger } from '../../runtime/src/foundation/logger.ts';
-import { Replica } from '../../runtime/src/instance/replica.ts';
+import { Replica } from '../../runtime/src/instance/wiring/replica-set/replica.ts';
 import { type InternalHandlers, mergeHandlers } from '../../runtime/src/net/peers.ts';
 import type { Leadership } from '../../runtime/src/replication/leadership.ts';
 import type { StorageService } from '../../runtime/src/replication/storage-service.ts';

@@ -14,6 +14,7 @@ import { buildHttpApp } from '../../runtime/src/server/http/http-app.ts';
 import { internalRoutes } from '../../runtime/src/server/http/internal-routes.ts';
 import { IprotoServer } from '../../runtime/src/server/iproto/iproto-server.ts';
 import { usersOf } from '../../runtime/src/server/iproto/iproto-users.ts';
+import { failureLog } from '../../runtime/src/test-doubles/failure-log.ts';
 import { identifyByHeader } from '../../runtime/src/test-doubles/protocol/identify-by-header.ts';
 import { ReferenceIprotoStorage } from '../../runtime/src/test-doubles/reference-engine/reference-iproto-storage.ts';
 
@@ -37,6 +38,7 @@ export const overHttp: PeersSetUp = {
     const listener = new HttpListener(logger);
     listener.swap(
       await buildHttpApp({
+        failures: failureLog(logger),
         logger,
         open: [],
         application: [],
@@ -55,6 +57,7 @@ export const overHttp: PeersSetUp = {
 export const overPeerConnections: PeersSetUp = {
   async serve(handlers, port = 0) {
     const server = new IprotoServer({
+      failures: failureLog(logger),
       storage: new ReferenceIprotoStorage(),
       listener: new IprotoListener({ host, port, logger }),
       call: async () => undefined,

@@ -18,6 +18,7 @@ import type {
   Topology,
 } from '../contract/cluster-config.ts';
 import type { InstanceStatus } from '../contract/instance-status.ts';
+import type { Capabilities } from '../contract/shared-capabilities.ts';
 import type {
   ChangeState,
   ConfigPatch,
@@ -36,8 +37,7 @@ import {
 } from '../failover/promotion-service.ts';
 import type { Clock } from '../foundation/clock.ts';
 import { ClusterError } from '../foundation/errors.ts';
-import type { PeerMethod, PeerReply } from '../net/peer-method.ts';
-import { callOwn } from '../net/peer-method.ts';
+import { callOwn, type PeerMethod, type PeerReply } from '../net/peer-method.ts';
 import type { InternalHandlers, Peers } from '../net/peers.ts';
 import { replicationMethods } from '../replication/peer-methods.ts';
 import { appliedHere } from '../roles/applied-here.ts';
@@ -120,8 +120,7 @@ export interface AdminServiceOptions {
   readonly leaderOf: (replicaSetUuid: string) => { readonly uuid: string } | undefined;
   /** Returns the rebalancer service, or undefined if this instance has not joined a replica set yet. */
   readonly rebalancer: () => RebalancerService | undefined;
-  /** Whether every instance can merge lost rows. */
-  readonly canMerge: () => boolean;
+  readonly capabilities: Capabilities;
   readonly status: () => Promise<InstanceStatus>;
   readonly handlers: () => InternalHandlers;
   readonly onExpelled: (config: ClusterConfig) => void;
@@ -165,7 +164,7 @@ function apiFor(
     events: options.events,
     vshardGroups,
     rebalancer: rebalancerApi({ rebalancer: options.rebalancer, groups: vshardGroups }),
-    merges: mergeApi(options.leaders, options.canMerge),
+    merges: mergeApi(options.leaders, options.capabilities),
     status: options.status,
     roles: () => roles.listedRoles,
     prepare: (request) => callOwn(options.handlers(), configMethods.prepare, request),

@@ -9,6 +9,7 @@ import type {
   ResolvedConflicts,
 } from '../contract/admin/merge.ts';
 import type { Topology } from '../contract/cluster-config.ts';
+import type { Capabilities } from '../contract/shared-capabilities.ts';
 import { valueToJson } from '../crud/json/crud-json-values.ts';
 import { askLeader, type Leaders } from '../failover/ask-leader.ts';
 import { ClusterError } from '../foundation/errors.ts';
@@ -23,14 +24,15 @@ export interface MergeApi {
   resolve(request: ResolveConflicts): Promise<ResolvedConflicts>;
 }
 
-export function mergeApi(leaders: Leaders, canMerge: () => boolean): MergeApi {
+export function mergeApi(leaders: Leaders, capabilities: Capabilities): MergeApi {
   const ask = async <M extends PeerMethod>(
     replicaSet: string,
     method: M,
     body: PeerInput<M>,
   ): Promise<PeerReply<M>> => {
     const uuid = findReplicaSet(leaders.topology(), replicaSet);
-    if (!canMerge()) throw new ClusterError('NOT_SUPPORTED', { message: CANNOT_MERGE });
+    if (capabilities.isKnownToLack('wal-merge'))
+      throw new ClusterError('NOT_SUPPORTED', { message: CANNOT_MERGE });
     return askLeader(leaders, uuid, method, body);
   };
   const shown = (status: MergeStatus): MergeStatus => ({

@@ -15,6 +15,7 @@ import {
   type UserChanges,
   userChangesSchema,
 } from '../contract/security/users.ts';
+import type { Capabilities } from '../contract/shared-capabilities.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import type { AuthApi, BackendFeatures } from './auth-api.ts';
 import { type AuthParts, BUILT_IN_ADMIN, TOKEN_PREFIX, toUser } from './authenticator.ts';
@@ -26,11 +27,11 @@ const RESERVED_NAMES = [BUILT_IN_ADMIN.username, OPERATOR.name, ANONYMOUS.name];
 
 export class AuthService implements AuthApi {
   readonly #parts: AuthParts;
-  readonly #allInstancesKnowUsers: () => boolean;
+  readonly #capabilities: Capabilities;
 
-  constructor(parts: AuthParts, allInstancesKnowUsers: () => boolean) {
+  constructor(parts: AuthParts, capabilities: Capabilities) {
     this.#parts = parts;
-    this.#allInstancesKnowUsers = allInstancesKnowUsers;
+    this.#capabilities = capabilities;
   }
 
   features(): BackendFeatures {
@@ -175,7 +176,7 @@ export class AuthService implements AuthApi {
    * Operations that remove them do not, because revoking access must work even during an upgrade.
    */
   #requireUpgraded(): void {
-    if (this.#allInstancesKnowUsers()) return;
+    if (this.#capabilities.has('users')) return;
     throw new ClusterError('NOT_SUPPORTED', {
       message:
         'Users and API tokens can be added only when every instance runs a version that supports them. Upgrade the others first.',

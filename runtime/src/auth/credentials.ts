@@ -7,6 +7,7 @@
  * that a key can be rotated.
  */
 
+import { Buffer } from 'node:buffer';
 import { createHash, createPublicKey, type KeyObject, timingSafeEqual, verify } from 'node:crypto';
 import type { Clock } from '../foundation/clock.ts';
 import { type Keyring, keyringOf } from '../foundation/keyring.ts';

@@ -13,6 +13,7 @@ import {
   type NewDatabaseUser,
   newDatabaseUserSchema,
 } from '../contract/security/database-users.ts';
+import type { Capabilities } from '../contract/shared-capabilities.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import { parse } from './auth-service.ts';
 import type { AuthParts } from './authenticator.ts';
@@ -28,11 +29,11 @@ type Parts = Pick<AuthParts, 'store' | 'crypto' | 'clock'>;
 
 export class DatabaseUserService {
   readonly #parts: Parts;
-  readonly #isSupportedEverywhere: () => boolean;
+  readonly #capabilities: Capabilities;
 
-  constructor(parts: Parts, isSupportedEverywhere: () => boolean) {
+  constructor(parts: Parts, capabilities: Capabilities) {
     this.#parts = parts;
-    this.#isSupportedEverywhere = isSupportedEverywhere;
+    this.#capabilities = capabilities;
   }
 
   list(caller: Identity): readonly DatabaseUser[] {
@@ -48,7 +49,7 @@ export class DatabaseUserService {
   async add(caller: Identity, input: NewDatabaseUser): Promise<DatabaseUser> {
     requireRight(caller, 'admin', 'Adding a database user');
     const { name, password, grants } = parse(newDatabaseUserSchema, input);
-    if (!this.#isSupportedEverywhere()) {
+    if (!this.#capabilities.has('database-users')) {
       throw new ClusterError('NOT_SUPPORTED', {
         message:
           'Database users can be added only when every instance runs a version that supports them. Upgrade the others first.',

@@ -1,3 +1,4 @@
+import { Buffer } from 'node:buffer';
 import { createHash, createHmac, timingSafeEqual } from 'node:crypto';
 import { ClusterError } from '../foundation/errors.ts';
 import { type Keyring, keyringOf } from '../foundation/keyring.ts';

@@ -11,10 +11,16 @@ import {
   destinationSchema,
 } from '../contract/recovery/backup.ts';
 import { standbyOf } from '../contract/recovery/site.ts';
+import type { Capabilities } from '../contract/shared-capabilities.ts';
 import type { TaskRegistry } from '../foundation/async/task-registry.ts';
 import { ClusterError } from '../foundation/errors.ts';
-import type { PeerInput, PeerMethod, PeerReply } from '../net/peer-method.ts';
-import { callPeer, serve } from '../net/peer-method.ts';
+import {
+  callPeer,
+  type PeerInput,
+  type PeerMethod,
+  type PeerReply,
+  serve,
+} from '../net/peer-method.ts';
 import type { InternalHandlers } from '../net/peers.ts';
 import type { Disk } from '../storage/disk.ts';
 import { applyRetention, IncompleteRetention } from './apply-retention.ts';
@@ -33,7 +39,7 @@ export interface BackupServiceOptions extends Coordinator {
   readonly disk: Disk;
   readonly stores: Stores;
   readonly tasks: TaskRegistry;
-  readonly allInstancesCanBackUp: () => boolean;
+  readonly capabilities: Capabilities;
 }
 
 /** The file that stores the last backup's destination. Listings use that destination if the config names none. */
@@ -129,8 +135,8 @@ export class BackupService {
     { location, retention }: Target,
     wantedId?: string,
   ): Promise<{ readonly job: BackupJob; readonly ended?: Promise<void> }> {
-    const { clock, random, tasks, allInstancesCanBackUp } = this.#options;
-    if (!allInstancesCanBackUp()) {
+    const { clock, random, tasks, capabilities } = this.#options;
+    if (!capabilities.has('backup')) {
       throw new ClusterError('STATE_FORBIDS', {
         message:
           'A backup needs every enabled instance to run a release that supports it. Finish the upgrade, or disable instances that have been down since this one started.',

@@ -17,10 +17,12 @@ import type {
 } from '../contract/cluster-config.ts';
 import type { Issue } from '../contract/instance-status.ts';
 import { parseBody } from '../contract/parsing/parse-body.ts';
-import type { ChangeState, PrepareAnswer } from '../contract/two-phase.ts';
+import type { Capabilities } from '../contract/shared-capabilities.ts';
 import {
+  type ChangeState,
   type ConfigPatch,
   configPatchSchema,
+  type PrepareAnswer,
   type PrepareRequest,
   type Refusal,
 } from '../contract/two-phase.ts';
@@ -30,8 +32,7 @@ import type { Clock } from '../foundation/clock.ts';
 import { ClusterError, isErrorCode } from '../foundation/errors.ts';
 import type { Logger } from '../foundation/logger.ts';
 import type { Random } from '../foundation/random.ts';
-import type { PeerRequest } from '../net/peer-method.ts';
-import { callOwn, callPeer, serve } from '../net/peer-method.ts';
+import { callOwn, callPeer, type PeerRequest, serve } from '../net/peer-method.ts';
 import type { InternalHandlers, Peers } from '../net/peers.ts';
 import type { StateProvider } from '../state-provider/state-provider.ts';
 import type { Disk } from '../storage/disk.ts';
@@ -50,8 +51,12 @@ import { nameIn, replaceUuids } from './core/topology/names.ts';
 import { refusalOfIssues, validateConfig } from './core/topology/validate-config.ts';
 import type { KnownDecision } from './core/two-phase/decisions.ts';
 import { refuseDown } from './core/two-phase/down-instances.ts';
-import type { Lock, ParticipantOutcome } from './core/two-phase/participant-state.ts';
-import { type ParticipantRules, SAFE_RULES } from './core/two-phase/participant-state.ts';
+import {
+  type Lock,
+  type ParticipantOutcome,
+  type ParticipantRules,
+  SAFE_RULES,
+} from './core/two-phase/participant-state.ts';
 import { baseOf } from './core/two-phase/plan-prepare.ts';
 import { configMethods } from './peer-methods.ts';
 import { checkNewProvider, PROVIDER_FIELD } from './two-phase/check-new-provider.ts';
@@ -64,8 +69,7 @@ import {
 } from './two-phase/config-coordinator.ts';
 import { ConfigDecisions } from './two-phase/config-decisions.ts';
 import { ConfigParticipant } from './two-phase/config-participant.ts';
-import type { CallParticipant } from './two-phase/config-resolver.ts';
-import { ConfigResolver } from './two-phase/config-resolver.ts';
+import { type CallParticipant, ConfigResolver } from './two-phase/config-resolver.ts';
 
 export interface ConfigHooks {
   /** Returns a refusal if the instance's state does not allow it to take part in a change. */
@@ -78,12 +82,6 @@ export interface ConfigHooks {
    */
   onCommitted(next: ClusterConfig, previous: ClusterConfig | undefined): Promise<void>;
   openProvider(config: StateProviderConfig): StateProvider;
-  /** Returns whether every instance supports changing the state provider. Default: true. */
-  canChangeProvider?(): boolean;
-  /** Returns whether every instance can merge lost rows. Default: true. */
-  canMerge?(): boolean;
-  /** Returns whether every instance can store a section with `/` in its name. Default: true. */
-  canNestSections?(): boolean;
   /**
    * Runs the roles' `onPatch` hooks, which may modify the patch, and returns the patch to commit. Rejects if a hook
    * refuses the patch.
@@ -132,6 +130,8 @@ export interface ConfigServiceOptions {
   readonly logger: Logger;
   /** Runs the background loops and outgoing messages. Close it before the disk and the peers. */
   readonly tasks: TaskRegistry;
+  /** Default: every instance has all. */
+  readonly capabilities?: Capabilities;
   readonly hooks: ConfigHooks;
   readonly timings?: ConfigTimings;
   /** The safety rules of the two-phase commit. Only simulations override them, to break one on purpose. */
@@ -382,9 +382,9 @@ export class ConfigService {
     patch: ConfigPatch,
     options: PatchOptions,
   ): PlannedChange {
-    const { clock, random, uuid, clusterUuid, hooks } = this.#options;
+    const { clock, random, uuid, clusterUuid, hooks, capabilities } = this.#options;
     const nested = Object.keys(patch).find((name) => name.includes('/'));
-    if (nested !== undefined && hooks.canNestSections?.() === false) {
+    if (nested !== undefined && capabilities?.has('config-files') === false) {
       const message = `Section "${nested}" is in a folder, which needs every instance to run a version that supports folders. Upgrade the others first.`;
       const refusal = { code: 'NOT_SUPPORTED', message, field: `sections.${nested}` };
       return { kind: 'refused', refusal };
@@ -401,7 +401,8 @@ export class ConfigService {
       attempt: random.uuid(),
       storesBuckets: hooks.storesBuckets?.bind(hooks),
     });
-    if (planned.kind === 'refused' || hooks.canMerge?.() !== false) return planned;
+    if (planned.kind === 'refused' || capabilities?.isKnownToLack('wal-merge') !== true)
+      return planned;
     const refusal = refuseNewAutoMerge(patch, active);
     return refusal === undefined ? planned : { kind: 'refused', refusal };
   }
@@ -544,8 +545,8 @@ export class ConfigService {
   }
 
   async #checkProvider(next: ClusterConfig): Promise<Refusal | undefined> {
-    const { hooks, clusterUuid } = this.#options;
-    if (hooks.canChangeProvider?.() === false) {
+    const { hooks, clusterUuid, capabilities } = this.#options;
+    if (capabilities?.has('provider-change') === false) {
       const message =
         'The state provider can be changed only when every instance runs a version that supports it. Upgrade the others first.';
       return { code: 'NOT_SUPPORTED', message, field: PROVIDER_FIELD };

@@ -87,9 +87,7 @@ async function checkSpaces(
     migrations,
     clock,
     instance: { uuid: NO_UUID, name, replicaSetUuid: NO_UUID },
-    lacksPaths: () => hasOlderRuntime,
-    lacksMissingValues: () => hasOlderRuntime,
-    lacksReferenceSpaces: () => hasOlderRuntime,
+    capabilities: { has: () => !hasOlderRuntime, isKnownToLack: () => hasOlderRuntime },
   });
   const known = migrations.map((each) => each.name);
   const pending = pendingMigrations(state, known);

@@ -1,4 +1,6 @@
 /** Collects what every replica set runs and stores, which is what `tonearm check` compares new code with. */
+
+import type { Capabilities } from '../contract/shared-capabilities.ts';
 import { askLeader, type Leaders } from '../failover/ask-leader.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import type { StoredJobs } from '../jobs/core/compare-jobs.ts';
@@ -27,7 +29,8 @@ export interface ClusterDeployments {
   }[];
 }
 
-export interface OwnDeployment extends Pick<Deployment, 'builtIn' | 'asked' | 'hasOlderRuntime'> {
+export interface OwnDeployment extends Pick<Deployment, 'builtIn' | 'asked'> {
+  readonly capabilities: Capabilities;
   readonly roles: Iterable<RoleDefinition>;
   readonly storage: BucketStorage;
   readonly countJobs: () => Promise<readonly StoredJobs[]>;
@@ -37,6 +40,7 @@ export async function describeDeployment({
   roles,
   storage,
   countJobs,
+  capabilities,
   ...facts
 }: OwnDeployment): Promise<Deployment> {
   const { state, memory } = await storage.read((reader) => ({
@@ -44,7 +48,14 @@ export async function describeDeployment({
     memory: readMemoryFigures(reader),
   }));
   const { sequences: _sequences, ...schema } = state;
-  return { ...facts, roles: [...roles].map(describeRole), schema, memory, jobs: await countJobs() };
+  return {
+    ...facts,
+    hasOlderRuntime: capabilities.isKnownToLack('list-conditions'),
+    roles: [...roles].map(describeRole),
+    schema,
+    memory,
+    jobs: await countJobs(),
+  };
 }
 
 export async function collectDeployments(leaders: Leaders): Promise<ClusterDeployments> {

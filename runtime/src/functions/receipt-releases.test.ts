@@ -14,6 +14,7 @@ import type { BucketCall } from '../sharding/buckets/bucket-call.ts';
 import { changeBuckets } from '../sharding/buckets/bucket-storage.ts';
 import { createSpace } from '../sharding/spaces/space-access.ts';
 import { BUCKET_SPACE, bucketFormat, bucketIndexes } from '../storage/core/buckets/bucket-row.ts';
+import { capableWhile } from '../test-doubles/capabilities.ts';
 import { EngineStorage } from '../test-doubles/storages/engine-storage.ts';
 import { SeededRandom } from '../testing/seeded-random.ts';
 import { type ClientAttempt, FunctionRouter } from './function-router.ts';
@@ -74,7 +75,7 @@ class World {
       releases: new ReceiptReleases({
         ownerOf: () => 'set',
         router: { ask } as never,
-        isSupported: () => this.releases,
+        capabilities: capableWhile('receipt-release', () => this.releases),
       }),
       roles: () => roles,
       topology: () => topology as never,

@@ -9,6 +9,8 @@
  * A release may be lost, or reach a replica set that no longer has the bucket. The receipt then expires as usual, and so
  * do those of a batch that never fills. Releases therefore need no retry and no timer.
  */
+
+import type { Capabilities } from '../contract/shared-capabilities.ts';
 import type { RouterService } from '../sharding/router/router-service.ts';
 import type { SpentReceipt } from './core/client-protocol.ts';
 import { functionMethods } from './peer-methods.ts';
@@ -16,8 +18,7 @@ import { functionMethods } from './peer-methods.ts';
 export interface ReceiptReleasesOptions {
   readonly ownerOf: (group: string, bucketId: number) => string | undefined;
   readonly router: Pick<RouterService, 'ask'>;
-  /** Whether every instance accepts releases. */
-  readonly isSupported: () => boolean;
+  readonly capabilities: Capabilities;
 }
 
 interface Batch {
@@ -41,7 +42,7 @@ export class ReceiptReleases {
   }
 
   add(receipt: SpentReceipt): void {
-    const { ownerOf, router, isSupported } = this.#options;
+    const { ownerOf, router, capabilities } = this.#options;
     const owner = ownerOf(receipt[0], receipt[1]);
     if (owner === undefined) return;
     let batch = this.#batches.get(owner);
@@ -52,7 +53,7 @@ export class ReceiptReleases {
     batch.bytes += RECEIPT_BYTES + receipt[3];
     if (batch.bytes < BATCH_BYTES) return;
     this.#batches.delete(owner);
-    if (!isSupported()) return;
+    if (!capabilities.has('receipt-release')) return;
     const { bucketIds, ids } = batch;
     router.ask(owner, functionMethods.release, { bucketIds, ids }).catch(() => undefined);
   }

@@ -5,6 +5,8 @@
  * Invalid input stays cheap: the fingerprints of a role's functions are fetched at most once a second, and the input is
  * sent only to a storage whose fingerprint differs.
  */
+
+import type { Capabilities } from '../contract/shared-capabilities.ts';
 import type { Clock } from '../foundation/clock.ts';
 import type { RouterService } from '../sharding/router/router-service.ts';
 import { functionMethods } from './peer-methods.ts';
@@ -12,8 +14,7 @@ import { functionMethods } from './peer-methods.ts';
 export interface StorageVersionsOptions {
   readonly router: Pick<RouterService, 'ask' | 'owners'>;
   readonly clock: Clock;
-  /** Whether every instance has the capability `function-versions`. */
-  readonly isSupported: () => boolean;
+  readonly capabilities: Capabilities;
 }
 
 export interface RejectedCall {
@@ -40,7 +41,7 @@ export class StorageVersions {
 
   /** Whether every storage checks its results against the caller's `output`. Those of 0.3.0 do not. */
   get areChecked(): boolean {
-    return this.#options.isSupported();
+    return this.#options.capabilities.has('function-versions');
   }
 
   /** A storage that does not respond in time counts as rejecting the call. */

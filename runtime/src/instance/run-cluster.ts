@@ -124,7 +124,7 @@ export async function runCluster(options: ClusterOptions): Promise<void> {
   stopOnSignals(instance, logger);
   // Node's compile cache is written now, because Node would otherwise write it only when the process exits normally.
   flushCompileCache();
-  if (options.roles.length > 0) instance.startWatchdog();
+  if (options.roles.length > 0) instance.guards.startWatchdog();
 }
 
 async function openLoader(): Promise<EntryLoader<ClusterOptions> | undefined> {

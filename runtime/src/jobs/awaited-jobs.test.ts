@@ -16,6 +16,7 @@ import { defineRole } from '../roles/api/define-role.ts';
 import { defineSpace } from '../roles/api/define-space.ts';
 import type { Transaction } from '../roles/api/transaction.ts';
 import { bucketIdStrCrc32 } from '../sharding/core/bucket-id.ts';
+import { capableWhile } from '../test-doubles/capabilities.ts';
 import { BUCKETS, JobWorld, SET_UUIDS } from '../test-doubles/storages/job-world.ts';
 import { JOB_SPACE, type Job, jobId, jobOf, jobTuple } from './core/job-row.ts';
 import { type ActResult, DELIVER, type JobAction, type ProgressRequest } from './core/messages.ts';
@@ -147,7 +148,7 @@ class Caller {
         warn: (_fields: object, message: string) => void this.warnings.push(message),
       },
       router,
-      isUnsupported: () => this.isUnsupported,
+      capabilities: capableWhile('awaited-jobs', () => !this.isUnsupported),
     });
   }
 

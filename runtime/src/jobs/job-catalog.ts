@@ -1,5 +1,6 @@
 /** The jobs that the running code defines. */
 import { scrubSecrets } from '../config/core/secret-sections.ts';
+import type { Capabilities } from '../contract/shared-capabilities.ts';
 import { isOwnError } from '../foundation/app-error.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import { runGuarded } from '../foundation/guards/running-code.ts';
@@ -20,8 +21,8 @@ export interface JobPlacement {
   readonly groupOf: (role: string) => string;
   readonly groupsOf: (role: string) => readonly string[];
   readonly bucketCount: (group: string) => number;
-  /** Whether some instance is known to drop a job's compensation. Default: false. */
-  readonly dropsCompensations?: () => boolean;
+  /** Default: every instance has all. */
+  readonly capabilities?: Capabilities;
 }
 
 /** The definition that reads a queue. */
@@ -140,7 +141,7 @@ export class JobCatalog extends Declarations<AnyJob> {
     group: string,
   ): Compensation | undefined {
     if (onDead === undefined) return undefined;
-    if (this.placement.dropsCompensations?.() === true) {
+    if (this.placement.capabilities?.isKnownToLack('awaited-jobs') === true) {
       const message = `Job "${name}" has "onDead", which needs a Tonearm newer than 0.3.0 on every instance. Nothing was written. Finish the upgrade.`;
       throw new ClusterError('SCHEMA_STALE', { message });
     }

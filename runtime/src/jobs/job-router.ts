@@ -1,4 +1,6 @@
 /** Reaches the jobs of the whole cluster from any instance: for roles, for workers outside the cluster, and for the admin API. */
+
+import type { Capabilities } from '../contract/shared-capabilities.ts';
 import type { Clock } from '../foundation/clock.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import { runGuarded } from '../foundation/guards/running-code.ts';
@@ -34,8 +36,7 @@ export interface JobRouterOptions extends Storages {
   readonly catalog: JobCatalog;
   readonly calls: JobCalls;
   readonly functions: Pick<FunctionRouter, 'call'>;
-  /** Whether some storage may take a job's mark for a part of the request that an idempotency key stands for. */
-  readonly dropsMarks: () => boolean;
+  readonly capabilities: Capabilities;
 }
 
 interface Origin {
@@ -120,7 +121,9 @@ export class JobRouter {
     const callId = typeof idempotencyKey === 'string' ? idempotencyKey : attempt?.id;
     const key = own ?? [callId ?? random.uuid()];
     const target = catalog.targetOf(declared, own, group);
-    const isMarked = idempotencyKey === undefined || !this.#options.dropsMarks();
+    // An older storage would take the mark for a part of the request that the idempotency key stands for.
+    const isMarked =
+      idempotencyKey === undefined || !this.#options.capabilities.isKnownToLack('job-marks');
     const onDead =
       definition.onDead &&
       runGuarded(`job "${definition.name}"`, () =>

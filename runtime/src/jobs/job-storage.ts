@@ -90,7 +90,7 @@ export class JobStorage implements TransactionJobs {
    */
   open(rows: Transaction): boolean {
     if (isOpen(rows)) return true;
-    if (this.#host.isSupported()) createSpaceIn(rows, scheduleSpace);
+    if (this.#host.capabilities.has('jobs-and-streams')) createSpaceIn(rows, scheduleSpace);
     return isOpen(rows);
   }
 

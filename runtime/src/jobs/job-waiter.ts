@@ -4,6 +4,8 @@
  *
  * A wait only reads, so it can be repeated anywhere. It has one request at a time, which a leader holds until it has news.
  */
+
+import type { Capabilities } from '../contract/shared-capabilities.ts';
 import { resultInJson } from '../crud/json/result-in-json.ts';
 import type { Clock } from '../foundation/clock.ts';
 import { ClusterError } from '../foundation/errors.ts';
@@ -25,8 +27,7 @@ export interface JobWaiterOptions {
   readonly clock: Clock;
   readonly logger: Pick<Logger, 'warn'>;
   readonly router: Pick<RouterService, 'ask' | 'call' | 'ownerOf'>;
-  /** Whether some instance is known to lack the capability `awaited-jobs`. */
-  readonly isUnsupported: () => boolean;
+  readonly capabilities: Capabilities;
 }
 
 /** The pending jobs of one transaction. They share a bucket. */
@@ -58,7 +59,7 @@ export class JobWaiter implements JobWaits {
     deadlineMs: number,
     mutate: () => Promise<AppliedMutation>,
   ): Promise<Uint8Array> {
-    if (this.#options.isUnsupported()) {
+    if (this.#options.capabilities.isKnownToLack('awaited-jobs')) {
       const message = `"waitFor" needs a Tonearm newer than 0.3.0 on every instance, so ${fn} was not run. Finish the upgrade, or leave the option out.`;
       throw new ClusterError('NOT_SUPPORTED', { field: 'waitFor', message });
     }

@@ -4,7 +4,7 @@ import { after, before, beforeEach, describe, it } from 'node:test';
 import { z } from 'zod';
 import type { JobPage, JobState } from '../contract/admin/jobs.ts';
 import { AppError } from '../foundation/app-error.ts';
-import { JobServices } from '../instance/job-services.ts';
+import { JobServices } from '../instance/wiring/application/job-services.ts';
 import { mutation } from '../roles/api/define-function.ts';
 import { externalJob, job, mutationJob } from '../roles/api/define-job.ts';
 import { defineRole, type RoleDefinition } from '../roles/api/define-role.ts';

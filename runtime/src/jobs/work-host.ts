@@ -3,6 +3,7 @@ import { scrubSecrets } from '../config/core/secret-sections.ts';
 import type { Sections } from '../contract/cluster-config.ts';
 import type { Position } from '../contract/instance-status.ts';
 import { isReadOnly } from '../contract/recovery/read-only.ts';
+import type { Capabilities } from '../contract/shared-capabilities.ts';
 import type { Clock } from '../foundation/clock.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import type { RunLimits } from '../foundation/guards/running-code.ts';
@@ -31,10 +32,7 @@ export interface WorkHost {
   readonly storage: () => BucketStorage;
   /** The vshard group of that replica set. */
   readonly group: () => string;
-  /** Whether every instance of the cluster has a runtime with jobs and streams. */
-  readonly isSupported: () => boolean;
-  /** Whether some instance is known to have a runtime without them. One that has not been heard from does not count. */
-  readonly hasOlderRuntime: () => boolean;
+  readonly capabilities: Capabilities;
   readonly replicaSetUuid: () => string;
   /** The position of the last WAL row that the replica set has acknowledged. */
   readonly acknowledged: () => Position;

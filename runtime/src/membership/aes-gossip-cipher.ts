@@ -2,6 +2,7 @@
  * Encrypts gossip datagrams with AES-256-GCM. The key is derived by HKDF from the cluster cookie (the shared secret)
  * and the sending process's random session ID. The nonce is the sender's datagram counter.
  */
+import { Buffer } from 'node:buffer';
 import {
   createCipheriv,
   createDecipheriv,

@@ -1,10 +1,11 @@
 /** Advertises this runtime's capabilities, and tracks which of them every instance has. */
 import { CAPABILITY_LEVEL, type Capability, capabilitiesAt } from '../contract/capabilities.ts';
 import type { Topology } from '../contract/cluster-config.ts';
+import type { Capabilities } from '../contract/shared-capabilities.ts';
 import { clusterLevel, LEVEL_KEY, lowestHeardLevel } from './core/capability-level.ts';
 import type { Membership } from './membership.ts';
 
-export class ClusterCapabilities {
+export class ClusterCapabilities implements Capabilities {
   readonly #membership: Membership;
   #servers: Topology['servers'] = {};
   #shared: readonly Capability[] | undefined;
@@ -32,7 +33,6 @@ export class ClusterCapabilities {
     return this.shared.includes(capability);
   }
 
-  /** Whether an instance has reported a runtime without the capability. `has` is also false while one is merely silent. */
   isKnownToLack(capability: Capability): boolean {
     if (this.has(capability)) return false;
     const level = lowestHeardLevel(this.#servers, this.#membership.entries());

@@ -3,7 +3,7 @@ import { after, before, describe, it } from 'node:test';
 import { connect } from '../client/index.ts';
 import { validateSections } from '../config/core/validate-sections.ts';
 import type { ClusterConfig } from '../contract/cluster-config.ts';
-import { builtInSections } from '../instance/built-in-sections.ts';
+import { builtInSections } from '../instance/wiring/built-in-sections.ts';
 import { defineRole } from '../roles/api/define-role.ts';
 import type { RoleContext } from '../roles/api/role-context.ts';
 import { COOKIE, OneInstance } from '../testing/one-instance.ts';

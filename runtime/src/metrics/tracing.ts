@@ -5,6 +5,7 @@
 import type { Context, SpanKind, Tracer } from '@opentelemetry/api';
 import type { FastifyReply } from 'fastify';
 import { z } from 'zod';
+import type { Capabilities } from '../contract/shared-capabilities.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import type { InternalHandler, InternalHandlers, Peers } from '../net/peers.ts';
 import { rpcMethods } from '../roles/peer-methods.ts';
@@ -15,11 +16,7 @@ import { openTelemetry } from './libraries.ts';
 export interface TracingOptions {
   /** The instance's name. */
   readonly name: string;
-  /**
-   * Returns whether the trace context may be added to peer requests. That is safe only once every instance runs a
-   * version that ignores unknown request fields.
-   */
-  readonly mayPropagate: () => boolean;
+  readonly capabilities: Capabilities;
 }
 
 interface Operation {
@@ -99,7 +96,9 @@ export class Tracing {
         const attributes = { 'tonearm.peer': address, 'tonearm.bucket_id': call.bucketId };
         const operation = { name, kind: SpanKind.CLIENT, parent: context.active(), attributes };
         return this.#inSpan(operation, () => {
-          if (!this.#options.mayPropagate()) return peers.call(address, method, body, options);
+          // An older instance would reject the trace context as an unknown field.
+          if (!this.#options.capabilities.has('tolerant-readers'))
+            return peers.call(address, method, body, options);
           const trace: Record<string, string> = {};
           propagation.inject(context.active(), trace);
           return peers.call(address, method, { ...(body as object), trace }, options);

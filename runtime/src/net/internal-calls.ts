@@ -1,6 +1,7 @@
 /** Executes calls from peers on any transport. Every outcome, including a failure, becomes an encoded response. */
 
 import { ZodError } from 'zod';
+import type { Capabilities } from '../contract/shared-capabilities.ts';
 import { rejected } from '../foundation/async/rejected.ts';
 import { ClusterError, renderError } from '../foundation/errors.ts';
 import type { Logger } from '../foundation/logger.ts';
@@ -19,11 +20,8 @@ import { type InternalHandlers, PeerError } from './peers.ts';
 export interface InternalCallsOptions {
   readonly handlers: () => InternalHandlers;
   readonly logger: Logger;
-  /**
-   * Returns whether results may keep their original MessagePack encoding, which requires that all instances have the
-   * capability `exact-values`. Default: false.
-   */
-  readonly keepsEncodings?: () => boolean;
+  /** Default: none is used. */
+  readonly capabilities?: Capabilities;
   readonly compact?: CompactForm;
 }
 
@@ -57,7 +55,7 @@ export class InternalCalls {
     let why: string;
     try {
       const encoded = encodeInternal(
-        this.#options.keepsEncodings?.() === true ? keepEncodings(answer) : answer,
+        this.#options.capabilities?.has('exact-values') === true ? keepEncodings(answer) : answer,
       );
       if (encoded.length <= mostBytes) return encoded;
       why = `it has ${encoded.length} bytes, and the limit is ${mostBytes}`;

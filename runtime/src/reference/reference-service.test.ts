@@ -4,6 +4,7 @@ import { ClusterError } from '../foundation/errors.ts';
 import { silentLogger } from '../foundation/logger.ts';
 import { callOwn, type PeerMethod } from '../net/peer-method.ts';
 import { StorageService } from '../replication/storage-service.ts';
+import { capableWhile } from '../test-doubles/capabilities.ts';
 import { SimulatedDisk } from '../test-doubles/simulated/simulated-disk.ts';
 import { SeededRandom } from '../testing/seeded-random.ts';
 import { SimulatedClock } from '../testing/simulated-clock.ts';
@@ -48,7 +49,7 @@ class Leader {
       isServing: () => this.state.isServing,
       mayCopy: () => true,
       followsLoss: () => this.state.followsLoss,
-      hasOlderRuntime: () => this.state.hasOlderRuntime,
+      capabilities: capableWhile('reference-spaces', () => !this.state.hasOlderRuntime),
       others: () => group.leaders.flatMap((other) => (other === this ? [] : other.uuid)),
       nameOf: String,
       async ask(to, method, body) {

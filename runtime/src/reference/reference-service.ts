@@ -96,7 +96,7 @@ export class ReferenceService implements ReferenceCopies {
 
   areNeeded(): boolean {
     if (!this.#isUsed) return false;
-    if (!this.#host.hasOlderRuntime()) return true;
+    if (!this.#host.capabilities.isKnownToLack('reference-spaces')) return true;
     throw new ClusterError('NOT_SUPPORTED', {
       message:
         'Buckets do not move while there are reference spaces and an instance runs Tonearm 0.3.0 or earlier. Upgrade it.',

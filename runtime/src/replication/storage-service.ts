@@ -14,6 +14,7 @@
 import type { Naming } from '../config/core/topology/names.ts';
 import type { Issue, Position } from '../contract/instance-status.ts';
 import type { Seat } from '../contract/provider-records.ts';
+import type { Capabilities } from '../contract/shared-capabilities.ts';
 import { afterTick } from '../foundation/async/after-tick.ts';
 import type { Condition } from '../foundation/async/condition.ts';
 import { rejected } from '../foundation/async/rejected.ts';
@@ -68,15 +69,8 @@ export interface StorageServiceOptions extends Naming {
   readonly fatal: (error: unknown) => void;
   /** The memory limit for rows and indexes. Default: no limit. */
   readonly memoryBytes?: number | undefined;
-  /**
-   * Returns whether every instance can tell a UUID from a string with the same text in a `scalar` index. Releases
-   * before 0.3.0 treat the two as the same key. Default: true.
-   */
-  readonly separatesUuids?: () => boolean;
-  /** Returns whether every instance can read an index with a JSON path. Default: true. */
-  readonly supportsPaths?: () => boolean;
-  /** Returns whether an instance has reported that it cannot. Default: false. */
-  readonly lacksPaths?: () => boolean;
+  /** Default: every instance has all. */
+  readonly capabilities?: Capabilities;
   /** Returns whether the cluster is in read-only mode. Default: false. */
   readonly isClusterReadOnly?: () => boolean;
   /** Returns why the cluster rejects even the runtime's own changes, if it does. The result continues "The cluster". */

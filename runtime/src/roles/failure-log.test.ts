@@ -4,6 +4,7 @@ import { BACKUP_CREDENTIALS_SECTION } from '../contract/recovery/backup.ts';
 import { AppError } from '../foundation/app-error.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import { type LogFields, silentLogger } from '../foundation/logger.ts';
+import { systemRandom } from '../foundation/random.ts';
 import { SimulatedClock } from '../testing/simulated-clock.ts';
 import { FailureLog } from './failure-log.ts';
 import { FunctionStats } from './function-stats.ts';
@@ -16,6 +17,7 @@ function setUp(exposesErrors = false) {
   const failures = new FailureLog({
     logger: { ...silentLogger, error: (fields) => entries.push(fields) },
     clock,
+    random: systemRandom,
     exposesErrors,
     sections: () => ({ [BACKUP_CREDENTIALS_SECTION]: { key: 'hunter22' } }),
   });

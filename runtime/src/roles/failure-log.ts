@@ -7,10 +7,10 @@
  */
 import { scrubSecrets } from '../config/core/secret-sections.ts';
 import type { Sections } from '../contract/cluster-config.ts';
-import { type Clock, systemClock } from '../foundation/clock.ts';
+import type { Clock } from '../foundation/clock.ts';
 import type { ClusterError } from '../foundation/errors.ts';
 import type { LogFields, Logger } from '../foundation/logger.ts';
-import { type Random, systemRandom } from '../foundation/random.ts';
+import type { Random } from '../foundation/random.ts';
 import { asClusterError } from '../net/internal-calls.ts';
 import {
   codeOf,
@@ -23,8 +23,8 @@ import {
 
 export interface FailureLogOptions {
   readonly logger: Logger;
-  readonly clock?: Clock;
-  readonly random?: Pick<Random, 'uuid'>;
+  readonly clock: Clock;
+  readonly random: Pick<Random, 'uuid'>;
   /** The cluster config, whose secrets are masked in the entries. */
   readonly sections?: () => Sections | undefined;
   /** Whether anonymous callers get the text of an unexpected error. Default: true. */
@@ -76,7 +76,7 @@ export class FailureLog {
       window.omitted++;
       return standIn.reference;
     }
-    const { logger, random = systemRandom } = this.#options;
+    const { logger, random } = this.#options;
     const reference = random.uuid().slice(-12);
     const omitted = window.omitted > 0 ? window.omitted : undefined;
     const fields = { ...place.fields, reference, omitted, error: this.#loggable(error) };
@@ -117,7 +117,7 @@ export class FailureLog {
   }
 
   #windowOf(name: string): Window {
-    const nowMs = (this.#options.clock ?? systemClock).monotonicMs();
+    const nowMs = this.#options.clock.monotonicMs();
     const key = this.#windows.size < PLACES_MAX || this.#windows.has(name) ? name : '';
     const window = this.#windows.get(key) ?? { startedMs: nowMs, written: [], omitted: 0 };
     this.#windows.set(key, window);

@@ -7,6 +7,7 @@
  * does not fit the new format, is reported by that transaction and not by the build.
  */
 
+import type { Capabilities } from '../contract/shared-capabilities.ts';
 import { inSlices } from '../foundation/async/slices.ts';
 import type { Clock } from '../foundation/clock.ts';
 import { ClusterError } from '../foundation/errors.ts';
@@ -24,8 +25,7 @@ export interface IndexBuildOptions {
   readonly limits: IndexBuildLimits;
   /** Returns the current engine, or throws if the instance is not writable. */
   readonly engine: () => MemoryEngine;
-  readonly supportsPaths?: () => boolean;
-  readonly lacksPaths?: () => boolean;
+  readonly capabilities?: Capabilities;
 }
 
 export interface IndexBuildLimits {
@@ -98,12 +98,9 @@ export function asksForPaths(indexes: readonly IndexOptions[]): boolean {
 }
 
 /** An instance that has just started needs a moment to hear which releases the others run. */
-async function waitForPaths({
-  clock,
-  supportsPaths,
-  lacksPaths,
-}: IndexBuildOptions): Promise<void> {
-  const isUnknown = (): boolean => supportsPaths?.() === false && lacksPaths?.() !== true;
+async function waitForPaths({ clock, capabilities }: IndexBuildOptions): Promise<void> {
+  const isUnknown = (): boolean =>
+    capabilities?.has('index-paths') === false && !capabilities.isKnownToLack('index-paths');
   for (let left = PATHS_WAIT_MS; left > 0 && isUnknown(); left -= PATHS_POLL_MS)
     await clock.sleep(PATHS_POLL_MS);
 }

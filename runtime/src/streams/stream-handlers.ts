@@ -62,7 +62,7 @@ export class StreamHandlers {
     this.#storage.beginTerm();
     this.#trials.beginTerm();
     while (!signal.aborted) {
-      if (this.#storage.missing.length > 0 && this.#host.isSupported())
+      if (this.#storage.missing.length > 0 && this.#host.capabilities.has('jobs-and-streams'))
         await this.#storage.prepare();
       this.#seen = changes.version;
       this.nextAt = this.#startDue(signal);

@@ -40,12 +40,12 @@ export class StreamService {
 
   /** Runs on a leader before it serves calls, so that a new cluster's streams have its first writes. */
   async prepare(): Promise<void> {
-    const { clock, isSupported, signal } = this.#host;
+    const { clock, capabilities, signal } = this.#host;
     await this.storage.prepare();
     if (this.storage.missing.length === 0 || this.#hasWaited) return;
     this.#hasWaited = true;
     const deadlineMs = clock.monotonicMs() + FIRST_GOSSIP_MS;
-    while (!isSupported() && clock.monotonicMs() < deadlineMs)
+    while (!capabilities.has('jobs-and-streams') && clock.monotonicMs() < deadlineMs)
       await clock.sleep(GOSSIP_CHECK_MS, signal());
     await this.storage.prepare();
   }
@@ -95,12 +95,12 @@ export class StreamService {
     const { stored, missing } = this.storage;
     if (stored.length + missing.length === 0 || !this.#host.storage().isWritable) return [];
     const messages = stored.flatMap((stream) => this.#problemOf(stream) ?? []);
-    if (!this.#host.isSupported())
+    if (!this.#host.capabilities.has('jobs-and-streams'))
       for (const name of missing)
         messages.push(
           `Stream "${name}" does not start until every instance has a runtime with streams.`,
         );
-    if (stored.length > 0 && this.#host.hasOlderRuntime())
+    if (stored.length > 0 && this.#host.capabilities.isKnownToLack('jobs-and-streams'))
       messages.push(
         'An instance was rolled back to a runtime without streams, and captures no changes when it leads. Every stream copies its rows again once all instances are upgraded. To stay on the older runtime, drop the streams with "tonearm stream drop".',
       );

@@ -108,7 +108,8 @@ export class StreamStorage {
    * led this replica set, even if all instances were stopped for both changes of release.
    */
   async checkRollback(): Promise<void> {
-    const isRolledBack = this.stored.length > 0 && this.#host.hasOlderRuntime();
+    const isRolledBack =
+      this.stored.length > 0 && this.#host.capabilities.isKnownToLack('jobs-and-streams');
     if (this.#wasRolledBack && !isRolledBack) this.changes.notify();
     this.#wasRolledBack = isRolledBack;
     if (this.stored.length === 0) return;
@@ -292,7 +293,10 @@ export class StreamStorage {
   /** A leader with an older runtime would not capture, so a stream starts only when there is none. */
   #define(rows: MemoryTransaction): void {
     for (const stream of this.wanted) {
-      if (this.#host.isSupported() || storedStream(rows, stream.name) !== undefined)
+      if (
+        this.#host.capabilities.has('jobs-and-streams') ||
+        storedStream(rows, stream.name) !== undefined
+      )
         rows.withReserve(() => storeStream(rows, stream));
     }
   }
@@ -306,7 +310,7 @@ export class StreamStorage {
   #logOf(rows: MemoryTransaction, name: string): StreamLog | undefined {
     const stream = storedStream(rows, name);
     const origin = originOf(this.#host.sections());
-    const defersCopies = this.#host.hasOlderRuntime();
+    const defersCopies = this.#host.capabilities.isKnownToLack('jobs-and-streams');
     return stream && new StreamLog(rows, stream, { now: this.#now(), origin, defersCopies });
   }
 

@@ -1,7 +1,7 @@
 /** Lets a test wait for jobs and streams, and move their clock without sleeping. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Clock, systemClock } from '../foundation/clock.ts';
-import type { JobServices } from '../instance/job-services.ts';
+import type { JobServices } from '../instance/wiring/application/job-services.ts';
 
 export interface JobHelpers {
   /** Resolves when no job is running or due, and each stream's handler has all its events or waits for a retry. */

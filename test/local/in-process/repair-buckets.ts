@@ -15,6 +15,7 @@ import {
   type RebalancerApiOptions,
   rebalancerApi,
 } from '../../../runtime/src/sharding/rebalancer/rebalancer-api.ts';
+import { failureLog } from '../../../runtime/src/test-doubles/failure-log.ts';
 import { adminRoutes } from '../../../runtime/src/test-doubles/protocol/admin-routes.ts';
 import { typedCalls } from '../../../runtime/src/test-doubles/protocol/typed-calls.ts';
 import { MovingBuckets } from '../../../runtime/src/test-doubles/storages/moving-buckets.ts';
@@ -41,6 +42,7 @@ it('tonearm repair buckets saves the rows of a copy, and only then drops it', as
   await changeBuckets(world.b.storage, [7], () => row);
   await world.b.storage.write((changes) => changes.insert('rows', [2n ** 63n, 7, 'only on b']));
   const app = await buildHttpApp({
+    failures: failureLog(),
     logger: silentLogger,
     identify: () => COOKIE_HOLDER,
     guarded: [adminRoutes(adminOf(world))],

@@ -8,9 +8,10 @@ import { TaskRegistry } from '../../../runtime/src/foundation/async/task-registr
 import type { Clock } from '../../../runtime/src/foundation/clock.ts';
 import { silentLogger } from '../../../runtime/src/foundation/logger.ts';
 import type { Random } from '../../../runtime/src/foundation/random.ts';
-import { BackupServices } from '../../../runtime/src/instance/backup-services.ts';
 import { whyNotInSync } from '../../../runtime/src/instance/core/readiness.ts';
+import { BackupServices } from '../../../runtime/src/instance/wiring/backup-services.ts';
 import { type InternalHandlers, mergeHandlers } from '../../../runtime/src/net/peers.ts';
+import { ALL_CAPABILITIES } from '../../../runtime/src/test-doubles/capabilities.ts';
 import type { Machine, MoreServices, ProcessParts } from '../cluster-machine.ts';
 import { PORT, type SimulatedConfig } from './simulated-config.ts';
 
@@ -53,7 +54,7 @@ export class BackupProcess implements MoreServices {
       ...{ identity, disk, logger: { ...silentLogger, warn: log, error: log }, tasks: this.#tasks },
       settings: { clusterName: 'bank', instanceName: name },
       staging: disk,
-      ports: { clock, random, stores },
+      ...{ clock, random, stores },
       peers: { call: (address, ...rest) => peers.call(address.replace(PORT, ''), ...rest) },
       activeConfig: () => config.historyOf(machine).at(-1),
       configHistory: async () => config.historyOf(machine).toReversed(),
@@ -61,7 +62,7 @@ export class BackupProcess implements MoreServices {
       isConfigLocked: () => false,
       leaderOf: (uuid) => failover.leaderOf(uuid)?.uuid,
       storesBuckets: () => true,
-      allInstancesCanBackUp: () => true,
+      capabilities: ALL_CAPABILITIES,
     });
     this.backups = services.backups;
     let ledMs = Number.NEGATIVE_INFINITY;

@@ -9,6 +9,7 @@
  * write is retried only if the failure proves that nothing was written.
  */
 
+import type { Capabilities } from '../../contract/shared-capabilities.ts';
 import { Turns } from '../../foundation/async/turns.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import type { DeclaredSpace } from '../../roles/api/define-space.ts';
@@ -42,13 +43,7 @@ export interface CrudRouterOptions extends StorageInfoOptions {
    * function.
    */
   readonly targets?: FastPathTargets;
-  /**
-   * Whether a select may be sent as a plain IPROTO request. That requires the capability `covered-ranges` on all
-   * instances. Default: false.
-   */
-  readonly hasCoveredRanges?: () => boolean;
-  /** Whether an instance is known to lack the capability `list-conditions`. Default: false. */
-  readonly lacksListConditions?: () => boolean;
+  readonly capabilities?: Capabilities;
   /** Whether the setting `crud.check_bucket_id` is on. Default: false. */
   readonly checksBucket?: () => boolean;
   /** The setting `crud.rollback_rows_max`, if it is set. */
@@ -79,8 +74,8 @@ export class CrudRouter {
   readonly declarationOf: (space: string) => DeclaredSpace | undefined;
 
   constructor(options: CrudRouterOptions) {
-    const { router, clock, targets, isTraced } = options;
-    const calls = new StorageCalls(router, options.checksBucket, options.lacksListConditions);
+    const { router, clock, targets, isTraced, capabilities } = options;
+    const calls = new StorageCalls(router, options.checksBucket, capabilities);
     this.notNullFields = options.notNullFields ?? (() => noNotNullFields);
     this.declarationOf = options.declarationOf ?? (() => undefined);
     const spaces = new SpaceCache(calls, clock);
@@ -95,8 +90,8 @@ export class CrudRouter {
       new ManyOperations(requests, calls, this.turns, options.rollbackRowsMax),
       stats,
     );
-    const { hasCoveredRanges: isSupported = () => false } = options;
-    const ranges = targets && new SelectShortcut({ router, targets, clock, isTraced, isSupported });
+    const ranges =
+      targets && new SelectShortcut({ router, targets, clock, isTraced, capabilities });
     const selects = new SelectOperations({ requests, spaces, calls, stats, shortcut: ranges });
     this.selects = measuredSelects(selects, stats);
     this.whole = measuredSpaceOperations(new SpaceOperations(requests, calls), stats);

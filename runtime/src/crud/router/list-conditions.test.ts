@@ -4,6 +4,7 @@ import { z } from 'zod';
 import { defineSpace } from '../../roles/api/define-space.ts';
 import { typedSpace } from '../../roles/api/typed-space.ts';
 import { operators, parseConditions } from '../../storage/core/conditions.ts';
+import { capableWhile } from '../../test-doubles/capabilities.ts';
 import { ShardedStorages } from '../../test-doubles/storages/sharded-storages.ts';
 import type { SelectRequest, SelectResult } from '../core/storage-messages.ts';
 import { argumentsFromJson } from '../json/crud-json-arguments.ts';
@@ -154,7 +155,11 @@ describe('a cluster with an instance of 0.3.0', () => {
   it('rejects newer conditions before it sends them, and serves an order', async () => {
     const { space, storages, exchanges } = await start();
     const { common, router } = storages;
-    const crud = new CrudRouter({ ...common, router, lacksListConditions: () => true });
+    const crud = new CrudRouter({
+      ...common,
+      router,
+      capabilities: capableWhile('list-conditions', () => false),
+    });
     const orders = typedSpace(crudContext(crud), space);
     const found = await orders.select([], { index: 'by_day', order: 'desc', first: 2, ...slow });
     assert.deepEqual(ids(found), [399, 379]);

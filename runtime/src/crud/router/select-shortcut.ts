@@ -8,6 +8,7 @@
  * therefore takes the general path, and so does the first read after each topology change.
  */
 
+import type { Capabilities } from '../../contract/shared-capabilities.ts';
 import { ANY_BUCKETS, COVERED_RANGE, RANGE_ROWS_MAX } from '../../net/core/iproto/covered-range.ts';
 import type { PeerReply } from '../../net/core/iproto/peer-frames.ts';
 import { key, requestType } from '../../net/core/iproto/protocol.ts';
@@ -34,8 +35,7 @@ const KEY_BYTES_MAX = 64 * 1024;
 type Batch = CoveredAnswer<SelectResult>;
 
 export interface SelectShortcutOptions extends RowShortcutOptions {
-  /** Returns whether all instances can serve a range read as a plain request (the capability `covered-ranges`). */
-  readonly isSupported: () => boolean;
+  readonly capabilities: Capabilities | undefined;
 }
 
 export interface BatchRequest {
@@ -88,9 +88,14 @@ export class SelectShortcut {
   }
 
   #maySend({ request, options }: BatchRequest): boolean {
-    const { isSupported, isTraced } = this.#options;
+    const { capabilities, isTraced } = this.#options;
     // A traced select takes the general path, because a plain request cannot carry a trace context.
-    return isTraced?.() !== true && isSupported() && isShort(request) && isPlainRead(options);
+    return (
+      isTraced?.() !== true &&
+      capabilities?.has('covered-ranges') === true &&
+      isShort(request) &&
+      isPlainRead(options)
+    );
   }
 
   #targetOf({ replicaSet, bucketId = 0, options }: BatchRequest): FastPathTarget | undefined {

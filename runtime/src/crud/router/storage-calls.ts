@@ -1,5 +1,6 @@
 /** Calls the `crud-storage` functions on the owner of a bucket, on one replica set, or on all of them. */
 
+import type { Capabilities } from '../../contract/shared-capabilities.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import { type BucketCall, requireBuckets } from '../../sharding/buckets/bucket-call.ts';
 import type { CallOrder } from '../../sharding/queue/core/queued-call.ts';
@@ -37,14 +38,14 @@ export class StorageCalls {
   /** Whether the setting `crud.check_bucket_id` is on. */
   readonly checksBucket: () => boolean;
 
-  readonly #hasOldStorage: () => boolean;
+  readonly #capabilities: Capabilities | undefined;
 
   constructor(
     router: RouterService,
     checksBucket: () => boolean = () => false,
-    hasOldStorage: () => boolean = () => false,
+    capabilities?: Capabilities,
   ) {
-    this.#hasOldStorage = hasOldStorage;
+    this.#capabilities = capabilities;
     this.#router = router;
     this.checksBucket = checksBucket;
   }
@@ -93,7 +94,7 @@ export class StorageCalls {
 
   /** Throws if an instance runs a release without the capability `list-conditions`. */
   requireListConditions(): void {
-    if (!this.#hasOldStorage()) return;
+    if (this.#capabilities?.isKnownToLack('list-conditions') !== true) return;
     throw new ClusterError('NOT_SUPPORTED', {
       field: 'conditions',
       message:

@@ -4,7 +4,7 @@ import path from 'node:path';
 import { type Application, checkApplication } from '../../evolution/check-application.ts';
 import { CHECK_FILES } from '../../evolution/core/check-report.ts';
 import { systemClock } from '../../foundation/clock.ts';
-import { JobServices } from '../job-services.ts';
+import { JobServices } from '../wiring/application/job-services.ts';
 
 export async function checkAndExit(folder: string, application: Application): Promise<never> {
   JobServices.check(application.roles);

@@ -4,6 +4,7 @@
  * That version ignored YAML merge keys and read `00123` as `123`, so it may have derived a different working directory
  * or cluster cookie from the file.
  */
+import { Buffer } from 'node:buffer';
 import { createHash } from 'node:crypto';
 import path from 'node:path';
 import { parse } from 'yaml';

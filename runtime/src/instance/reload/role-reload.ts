@@ -12,7 +12,7 @@ import type { Logger } from '../../foundation/logger.ts';
 import type { Migration } from '../../roles/api/define-migration.ts';
 import type { AnyRole } from '../../roles/api/define-role.ts';
 import type { RoleHost } from '../../roles/role-host.ts';
-import type { InstanceLifecycle } from '../instance-lifecycle.ts';
+import type { InstanceLifecycle } from '../lifecycle/instance-lifecycle.ts';
 import { changedMigrations } from './core/changed-migrations.ts';
 
 interface Application {

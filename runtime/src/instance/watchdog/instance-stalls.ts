@@ -1,8 +1,10 @@
 /** Wires stall notices into an instance: whom its watchdog tells, and what it makes of the notices of others. */
+import { Buffer } from 'node:buffer';
 import { createDecipheriv, hkdfSync } from 'node:crypto';
 import { enabledServers } from '../../config/core/read-sections.ts';
 import type { Topology } from '../../contract/cluster-config.ts';
 import type { Issue } from '../../contract/instance-status.ts';
+import type { Clock } from '../../foundation/clock.ts';
 import type { Keyring } from '../../foundation/keyring.ts';
 import {
   type Audience,
@@ -11,11 +13,10 @@ import {
   StallNotices,
   stallNoticeSchema,
 } from '../../membership/stall-notices.ts';
-import { type InstanceMembership, STALL_NOTICE_MARKER } from '../instance-membership.ts';
-import type { Platform } from '../platform.ts';
+import { type InstanceMembership, STALL_NOTICE_MARKER } from '../wiring/instance-membership.ts';
 
 export interface InstanceStallsOptions {
-  readonly platform: Platform;
+  readonly clock: Clock;
   readonly uuid: string;
   readonly keyring: Keyring;
   readonly membership: InstanceMembership;
@@ -40,7 +41,7 @@ export class InstanceStalls {
     this.#options = options;
     const own = (): string => this.#serverOf(options.uuid)?.replicaset_uuid ?? '';
     this.#notices = new StallNotices({
-      clock: options.platform.clock,
+      clock: options.clock,
       isMember: (uuid) => this.#serverOf(uuid)?.replicaset_uuid === own(),
       leader: () => options.leaderOf(own()),
     });

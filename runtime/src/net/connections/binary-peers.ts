@@ -3,6 +3,7 @@
  * replica set, because it does not accept binary protocol connections before then.
  */
 
+import type { Capabilities } from '../../contract/shared-capabilities.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import type { CompactForm } from '../core/compact-form.ts';
 import {
@@ -30,21 +31,16 @@ const ANSWER_AT = 7;
 
 export class BinaryPeers implements Peers {
   readonly #connections: PeerConnectionPool;
-  readonly #keepsEncodings: () => boolean;
-  readonly #compact: () => CompactForm | undefined;
+  readonly #capabilities: Capabilities | undefined;
+  readonly #compact: CompactForm | undefined;
 
   /**
-   * Decoding MessagePack loses some distinctions, such as the double 2.0 versus the integer 2. `keepsEncodings` returns
-   * whether to preserve them by sending such values in their original encoding. It must return false unless all
-   * instances have the capability `exact-values`. Likewise, `compact` returns a form only if all instances read it.
+   * Decoding MessagePack loses some distinctions, such as the double 2.0 versus the integer 2. Such values are sent in
+   * their original encoding, and calls in the `compact` form, only while all instances can read those.
    */
-  constructor(
-    connections: PeerConnectionPool,
-    keepsEncodings: () => boolean = () => false,
-    compact: () => CompactForm | undefined = () => undefined,
-  ) {
+  constructor(connections: PeerConnectionPool, capabilities?: Capabilities, compact?: CompactForm) {
     this.#compact = compact;
-    this.#keepsEncodings = keepsEncodings;
+    this.#capabilities = capabilities;
     this.#connections = connections;
   }
 
@@ -79,10 +75,11 @@ export class BinaryPeers implements Peers {
   }
 
   #encode(method: string, body: unknown): Message {
-    const form = this.#compact();
+    const form = this.#capabilities?.has('compact-calls') === true ? this.#compact : undefined;
     const short = form?.method === method ? form.encodeBody(body) : undefined;
     if (short !== undefined) return { method, form, bytes: short };
-    const bytes = encodeInternal(this.#keepsEncodings() ? keepEncodings(body) : body);
+    const isExact = this.#capabilities?.has('exact-values') === true;
+    const bytes = encodeInternal(isExact ? keepEncodings(body) : body);
     return { method, form: undefined, bytes };
   }
 }

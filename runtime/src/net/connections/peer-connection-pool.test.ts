@@ -5,6 +5,7 @@ import { silentLogger } from '../../foundation/logger.ts';
 import type { IprotoLimits } from '../../server/iproto/iproto-context.ts';
 import { IprotoServer } from '../../server/iproto/iproto-server.ts';
 import { usersOf } from '../../server/iproto/iproto-users.ts';
+import { failureLog } from '../../test-doubles/failure-log.ts';
 import { ReferenceIprotoStorage } from '../../test-doubles/reference-engine/reference-iproto-storage.ts';
 import { MemoryNetwork } from '../../test-doubles/simulated/memory-network.ts';
 import { SimulatedClock } from '../../testing/simulated-clock.ts';
@@ -25,6 +26,7 @@ async function start(limits: Partial<IprotoLimits> = {}): Promise<World> {
   const clock = new SimulatedClock();
   const network = new MemoryNetwork();
   const server = new IprotoServer({
+    failures: failureLog(),
     clock,
     limits,
     logger: silentLogger,

@@ -16,6 +16,7 @@ import { MemoryEngine } from '../../storage/core/memory/memory-engine.ts';
 import type { MemoryTransaction } from '../../storage/core/memory/memory-transaction.ts';
 import type { FieldOptions, IndexOptions } from '../../storage/core/spaces/space-definition.ts';
 import type { Batch } from '../../storage/wal/core/log-format.ts';
+import { capableWhile } from '../../test-doubles/capabilities.ts';
 import { SimulatedDisk } from '../../test-doubles/simulated/simulated-disk.ts';
 import { SimulatedNetwork } from '../../test-doubles/simulated/simulated-peers.ts';
 import { SeededRandom } from '../../testing/seeded-random.ts';
@@ -115,7 +116,7 @@ class Fork {
       logger: silentLogger,
       peers: this.network.peersFor(OWN),
       topology: () => this.topology,
-      isSupported: () => this.isSupported,
+      capabilities: capableWhile('wal-merge', () => this.isSupported),
       hasRoles: () => true,
       hook: (conflict) => this.hook(conflict),
       limits: { windowBytes: 1, sliceTransactions: 2 },

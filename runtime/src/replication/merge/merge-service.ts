@@ -10,6 +10,7 @@ import { nameIn } from '../../config/core/topology/names.ts';
 import type { MergeStatus } from '../../contract/admin/merge.ts';
 import type { Topology } from '../../contract/cluster-config.ts';
 import type { Issue } from '../../contract/instance-status.ts';
+import type { Capabilities } from '../../contract/shared-capabilities.ts';
 import { Exclusive } from '../../foundation/async/exclusive.ts';
 import { WakeUp } from '../../foundation/async/wake-up.ts';
 import type { Clock } from '../../foundation/clock.ts';
@@ -48,8 +49,7 @@ export interface MergeServiceOptions {
   readonly logger: Logger;
   readonly peers: Peers;
   readonly topology: () => Topology;
-  /** Whether every instance of the cluster runs a release that can merge. */
-  readonly isSupported: () => boolean;
+  readonly capabilities: Capabilities;
   /** Whether the roles are running, so that their hooks see every conflict. */
   readonly hasRoles: () => boolean;
   readonly hook: ConflictHook;
@@ -202,8 +202,9 @@ export class MergeService {
   }
 
   #whyNotNow(): ClusterError | undefined {
-    const { isSupported, storage, hasRoles } = this.#options;
-    if (!isSupported()) return new ClusterError('NOT_SUPPORTED', { message: CANNOT_MERGE });
+    const { capabilities, storage, hasRoles } = this.#options;
+    if (capabilities.isKnownToLack('wal-merge'))
+      return new ClusterError('NOT_SUPPORTED', { message: CANNOT_MERGE });
     if (storage.isWritable && hasRoles()) return undefined;
     const message = 'The replica set has no leader whose roles are running. Try again.';
     return new ClusterError('NO_LEADER', { message });

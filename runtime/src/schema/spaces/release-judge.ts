@@ -2,6 +2,8 @@
  * Decides whether a release's declarations and migrations can be applied to the spaces of a replica set. It reads no
  * storage, so instances and `tonearm check` both use it, and cannot disagree.
  */
+
+import type { Capabilities } from '../../contract/shared-capabilities.ts';
 import type { Migration } from '../../roles/api/define-migration.ts';
 import type { DeclaredSpace } from '../../roles/api/define-space.ts';
 import { named } from './core/compare-shapes.ts';
@@ -19,14 +21,10 @@ import { type RehearsalOptions, rehearseMigrations } from './rehearse-migrations
 export interface ReleaseJudgeOptions extends RehearsalOptions {
   /** The application's migrations, in order. */
   readonly migrations: readonly Migration[];
-  /** Whether an instance is known to run a release that cannot read indexes with paths. Default: false. */
-  readonly lacksPaths?: () => boolean;
+  /** Default: every instance has all. */
+  readonly capabilities?: Capabilities;
   /** Returns the migration that has failed on this instance. Its record may have been withdrawn since. */
   readonly failure?: () => { readonly name: string; readonly error: string } | undefined;
-  /** Whether an instance is known to lack the capability `missing-values`. Default: false. */
-  readonly lacksMissingValues?: () => boolean;
-  /** Whether an instance is known to lack the capability `reference-spaces`. Default: false. */
-  readonly lacksReferenceSpaces?: () => boolean;
 }
 
 type Rehearsed = ReturnType<typeof rehearseMigrations>;
@@ -44,7 +42,7 @@ export class ReleaseJudge {
   /** Whether a declaration is left aside for now, instead of being rejected beside an instance of 0.3.0. */
   isPostponed({ spaces }: SchemaState, { name, waitsForUpgrade }: DeclaredSpace): boolean {
     if (waitsForUpgrade !== true || named(spaces, name) !== undefined) return false;
-    return this.#options.lacksReferenceSpaces?.() === true;
+    return this.#options.capabilities?.isKnownToLack('reference-spaces') === true;
   }
 
   /**
@@ -57,21 +55,25 @@ export class ReleaseJudge {
     failedHere?: string,
   ): Promise<string | undefined> {
     const tooEarly =
-      this.#options.lacksPaths?.() === true && whyPathsMustWait(state.spaces, shapes);
+      this.#options.capabilities?.isKnownToLack('index-paths') === true &&
+      whyPathsMustWait(state.spaces, shapes);
     if (typeof tooEarly === 'string') return tooEarly;
     const added = shapes.find(({ name, isReference }) => isReference && !named(state.spaces, name));
-    if (added !== undefined && this.#options.lacksReferenceSpaces?.() === true)
+    if (
+      added !== undefined &&
+      this.#options.capabilities?.isKnownToLack('reference-spaces') === true
+    )
       return `Space "${added.name}" is a reference space, but an instance still runs Tonearm 0.3.0 or earlier. Upgrade all instances first, and declare the space in the next release. If the code can do without the space until then, declare it with waitsForUpgrade: true.`;
     const known = this.#known;
-    const hasOlderRuntime = this.#options.lacksMissingValues?.() === true;
+    const lacksMissingValues = this.#options.capabilities?.isKnownToLack('missing-values') === true;
     const refusal = refusalOf(state, await this.addable(state, shapes), {
       known,
       rehearsed: [],
-      hasOlderRuntime,
+      lacksMissingValues,
     });
     const pending = pendingMigrations(state, known);
     if (refusal === undefined || pending.length === 0) return refusal;
-    const terms = { known, rehearsed: pending, hasOlderRuntime };
+    const terms = { known, rehearsed: pending, lacksMissingValues };
     return this.#refusalAfter(state, shapes, terms, failedHere);
   }
 
@@ -162,7 +164,7 @@ export class ReleaseJudge {
 interface RefusalTerms {
   readonly known: readonly string[];
   readonly rehearsed: readonly string[];
-  readonly hasOlderRuntime: boolean;
+  readonly lacksMissingValues: boolean;
 }
 
 function refusalOf(
@@ -174,7 +176,9 @@ function refusalOf(
     const verdict = judgeDeclaration(state, wanted, terms.known);
     if (verdict.kind === 'incompatible') return explainRefusal(wanted, verdict.differences, terms);
     const [field] =
-      verdict.kind === 'extend' && terms.hasOlderRuntime ? defaultedAdditions(state, wanted) : [];
+      verdict.kind === 'extend' && terms.lacksMissingValues
+        ? defaultedAdditions(state, wanted)
+        : [];
     return field === undefined
       ? []
       : `Space "${wanted.name}" cannot get the field "${field}" with its default while an instance runs Tonearm 0.3.0 or earlier, which would read it as null. Upgrade all instances first, or add the field with remakeSpace in a migration.`;

@@ -5,14 +5,15 @@
  * scans the rows while it keeps serving. The work is therefore done before the switchover, and an index that cannot be
  * built stops the rollout early.
  */
+
+import type { Capabilities } from '../../contract/shared-capabilities.ts';
 import { askLeader, type Leaders } from '../../failover/ask-leader.ts';
 import type { Exclusive } from '../../foundation/async/exclusive.ts';
 import { within } from '../../foundation/async/within.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import type { Logger } from '../../foundation/logger.ts';
-import type { PeerReply, PeerRequest } from '../../net/peer-method.ts';
-import { serve } from '../../net/peer-method.ts';
+import { type PeerReply, type PeerRequest, serve } from '../../net/peer-method.ts';
 import type { InternalHandlers } from '../../net/peers.ts';
 import type { BucketStorage } from '../../sharding/buckets/bucket-storage.ts';
 import { schemaMethods } from '../peer-methods.ts';
@@ -32,10 +33,8 @@ export interface SpaceAdditionsOptions {
   readonly isServing: () => boolean;
   /** Whether the cluster changes no spaces, as a standby does not. Default: false. */
   readonly isFrozen?: () => boolean;
-  /** Whether every instance has the capability `missing-values`. Default: true. */
-  readonly hasMissingValues?: () => boolean;
-  /** Whether every instance has the capability `reference-spaces`. Default: true. */
-  readonly hasReferenceSpaces?: () => boolean;
+  /** Default: every instance has all. */
+  readonly capabilities?: Capabilities;
   /** A mutex that is shared with `SchemaPeers`, so that the same index is never built twice at the same time. */
   readonly builds: Exclusive;
   /**
@@ -88,7 +87,7 @@ export class SpaceAdditions {
     if (this.#options.isFrozen?.() === true) return { kind: 'unsupported' };
     if (storage.isWritable) return this.#serve(request);
     // A leader of 0.3.0 would ignore `isReference`, and create an ordinary space.
-    if (request.wanted.isReference && this.#options.hasReferenceSpaces?.() === false)
+    if (request.wanted.isReference && this.#options.capabilities?.has('reference-spaces') === false)
       return { kind: 'unsupported' };
     try {
       return await askLeader(leaders, replicaSetUuid, schemaMethods.add, request);
@@ -139,7 +138,7 @@ export class SpaceAdditions {
     try {
       const state = await storage.read(readSchemaState);
       if (may('fields')(state)) {
-        const isEarly = this.#options.hasMissingValues?.() === false;
+        const isEarly = this.#options.capabilities?.has('missing-values') === false;
         if (isEarly && defaultedAdditions(state, wanted).length > 0) return { kind: 'working' };
         await align();
       }

@@ -132,9 +132,7 @@ class ReplicaSet {
       additions,
       declared: () => spaces,
       hasFollowed: () => true,
-      lacksMissingValues: () => this.hasOlderRuntime,
-      lacksPaths: () => this.hasOlderRuntime,
-      lacksReferenceSpaces: () => this.hasOlderRuntime,
+      capabilities: { has: () => true, isKnownToLack: () => this.hasOlderRuntime },
       onRefusal: () => undefined,
     });
     return {

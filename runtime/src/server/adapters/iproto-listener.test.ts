@@ -9,6 +9,7 @@ import { silentLogger } from '../../foundation/logger.ts';
 import { GREETING_SIZE } from '../../net/core/iproto/greeting.ts';
 import { key, requestType } from '../../net/core/iproto/protocol.ts';
 import { REPLY_HEADER_SIZE } from '../../net/core/iproto/reply.ts';
+import { failureLog } from '../../test-doubles/failure-log.ts';
 import {
   type Fields,
   readReplies,
@@ -35,6 +36,7 @@ async function start(lean: boolean, text = 'x'): Promise<Started> {
     transaction.insert('rows', [1, text]);
   });
   const server = new IprotoServer({
+    failures: failureLog(),
     storage,
     listener: new IprotoListener({ host: '127.0.0.1', port: 0, logger: silentLogger, lean }),
     call: async (_name, args) => args,

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import type { FastifyInstance } from 'fastify';
 import { silentLogger } from '../../foundation/logger.ts';
+import { failureLog } from '../../test-doubles/failure-log.ts';
 import { identifyByHeader } from '../../test-doubles/protocol/identify-by-header.ts';
 import { ShardedStorages } from '../../test-doubles/storages/sharded-storages.ts';
 import { crudRoutes } from './crud-routes.ts';
@@ -197,6 +198,7 @@ describe('crud over HTTP', () => {
     const storages = await ShardedStorages.start([things]);
     const plugin = crudRoutes({ crud: () => storages.crud });
     app = await buildHttpApp({
+      failures: failureLog(),
       logger: silentLogger,
       identify: identifyByHeader('right'),
       guarded: [],

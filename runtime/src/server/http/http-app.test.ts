@@ -7,8 +7,8 @@ import { needs } from '../../auth/route-rights.ts';
 import type { ClusterConfig } from '../../contract/cluster-config.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import { silentLogger } from '../../foundation/logger.ts';
-import { healthRoutes } from '../../instance/health-routes.ts';
-import { FailureLog } from '../../roles/failure-log.ts';
+import { healthRoutes } from '../../instance/status/health-routes.ts';
+import { failureLog } from '../../test-doubles/failure-log.ts';
 import { adminRoutes } from '../../test-doubles/protocol/admin-routes.ts';
 import { identifyByHeader } from '../../test-doubles/protocol/identify-by-header.ts';
 import { buildHttpApp, type HttpAppOptions } from './http-app.ts';
@@ -28,6 +28,7 @@ function appWith(api: Partial<AdminApi>) {
       }),
   }) as AdminApi;
   return buildHttpApp({
+    failures: failureLog(),
     logger: silentLogger,
     identify: identifyByHeader('right'),
     guarded: [adminRoutes(complete)],
@@ -39,7 +40,7 @@ function appWith(api: Partial<AdminApi>) {
           isReady: false,
           reason: 'waits to join',
         }),
-        new FailureLog({ logger: silentLogger }),
+        failureLog(),
       ),
     ],
     application: ofRoles(async (app) => {
@@ -59,6 +60,7 @@ function ofRoles(...plugins: readonly FastifyPluginAsync[]): HttpAppOptions['app
 /** Builds an app with only the roles' routes. */
 function roleApp(...plugins: readonly FastifyPluginAsync[]): ReturnType<typeof buildHttpApp> {
   return buildHttpApp({
+    failures: failureLog(),
     logger: silentLogger,
     identify: identifyByHeader('right'),
     guarded: [],
@@ -89,7 +91,7 @@ describe('buildHttpApp', () => {
     const forgetful: FastifyPluginAsync = async (app) =>
       void app.get('/admin/new', async () => ({}));
     await assert.rejects(
-      buildHttpApp({ ...base, guarded: [forgetful] }),
+      buildHttpApp({ ...base, failures: failureLog(), guarded: [forgetful] }),
       /GET \/admin\/new declares no right/,
     );
     const misspelt = roleApp(
@@ -112,6 +114,7 @@ describe('buildHttpApp', () => {
 
   it('responds with 503 for a route that may be missing only because its role has not started', async () => {
     const app = await buildHttpApp({
+      failures: failureLog(),
       logger: silentLogger,
       identify: identifyByHeader('right'),
       guarded: [],

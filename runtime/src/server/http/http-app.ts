@@ -12,7 +12,7 @@ import { ClusterError, renderError } from '../../foundation/errors.ts';
 import { runNamed } from '../../foundation/guards/running-code.ts';
 import type { Logger } from '../../foundation/logger.ts';
 import { asClusterError } from '../../net/internal-calls.ts';
-import { FailureLog } from '../../roles/failure-log.ts';
+import type { FailureLog } from '../../roles/failure-log.ts';
 import { type DeclaredRoute, enforceRights, requireDeclaredRights } from './enforce-rights.ts';
 import { readJsonBodies } from './json-bodies.ts';
 import { lazyCompilers } from './lazy-compilers.ts';
@@ -23,8 +23,7 @@ import { useZodSchemas } from './zod-schemas.ts';
 
 export interface HttpAppOptions {
   readonly logger: Logger;
-  /** Default: one that writes to `logger`. */
-  readonly failures?: FailureLog;
+  readonly failures: FailureLog;
   readonly identify: Identify;
   /** The admin API and internal calls. Each of these routes must declare its right with `needs`. */
   readonly guarded: readonly FastifyPluginAsync[];
@@ -75,7 +74,7 @@ async function assemble(
   options: HttpAppOptions,
   compilers: FastifyServerOptions,
 ): Promise<{ readonly app: FastifyInstance; readonly checksHeaders: boolean }> {
-  const { failures = new FailureLog(options) } = options;
+  const { failures } = options;
   const app = fastify({
     logger: false,
     routerOptions: { ignoreTrailingSlash: true, maxParamLength: PARAMETER_LENGTH_MAX },

@@ -3,6 +3,7 @@ import { describe, it, type TestContext } from 'node:test';
 import type { FastifyPluginAsync } from 'fastify';
 import { needs } from '../../auth/route-rights.ts';
 import { silentLogger } from '../../foundation/logger.ts';
+import { failureLog } from '../../test-doubles/failure-log.ts';
 import { identifyByHeader } from '../../test-doubles/protocol/identify-by-header.ts';
 import { HttpListener } from '../adapters/http-listener.ts';
 import { declaredRoutes } from './enforce-rights.ts';
@@ -20,6 +21,7 @@ async function serve(t: TestContext) {
   };
   const swap = async (...plugins: FastifyPluginAsync[]) => {
     const app = await buildHttpApp({
+      failures: failureLog(),
       ...{ logger: silentLogger, identify: identifyByHeader('right'), adminPrefix: '/db' },
       ...{ open: [], guarded: [admin], lender: listener.lender },
       application: plugins.map((plugin) => ({ role: 'web', plugin })),

@@ -15,6 +15,7 @@ import type { Transaction } from '../../storage/core/engine.ts';
 import { MemoryEngine } from '../../storage/core/memory/memory-engine.ts';
 import type { MemorySpace } from '../../storage/core/memory/memory-space.ts';
 import type { DataRequest, IprotoStorage, TupleSink } from '../../storage/iproto-storage.ts';
+import { failureLog } from '../../test-doubles/failure-log.ts';
 import {
   type Fields,
   type ReceivedReply,
@@ -109,6 +110,7 @@ class ReadsLate extends RequestStorage {
 async function connect(storage: IprotoStorage): Promise<MemoryConnection> {
   const listener = new MemoryListener();
   const server = new IprotoServer({
+    failures: failureLog(),
     storage,
     listener,
     clock: new SimulatedClock(),

@@ -16,7 +16,7 @@ import { describeError, type ProtocolError } from '../../net/core/iproto/describ
 import { greeting, SALT_SIZE } from '../../net/core/iproto/greeting.ts';
 import { key } from '../../net/core/iproto/protocol.ts';
 import { eventHead } from '../../net/core/iproto/reply.ts';
-import { FailureLog } from '../../roles/failure-log.ts';
+import type { FailureLog } from '../../roles/failure-log.ts';
 import type { HeldReplies, IprotoStorage } from '../../storage/iproto-storage.ts';
 import { boxId, boxSchema, boxStatus, statusKeys } from './box-info.ts';
 import { DataRequests } from './data-requests.ts';
@@ -51,8 +51,7 @@ export interface IprotoServerOptions {
   readonly listener: ByteListener;
   readonly instance: InstanceIdentity;
   readonly logger: Logger;
-  /** Default: one that writes to `logger`. */
-  readonly failures?: FailureLog;
+  readonly failures: FailureLog;
   readonly clock: Clock;
   readonly limits?: Partial<IprotoLimits>;
 }
@@ -103,7 +102,7 @@ export class IprotoServer {
       leaderLink: options.leaderLink ?? (() => undefined),
       users,
       logger,
-      failures: options.failures ?? new FailureLog({ logger, clock }),
+      failures: options.failures,
       clock,
       instance,
       limits: { ...defaultLimits, ...options.limits },

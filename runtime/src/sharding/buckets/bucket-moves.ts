@@ -15,8 +15,7 @@ import { serve } from '../../net/peer-method.ts';
 import { type InternalHandlers, mergeHandlers } from '../../net/peers.ts';
 import type { Intake } from '../core/intake.ts';
 import type { recoverBucket } from '../core/recover-bucket.ts';
-import type { BucketRequest, BucketResult } from '../peer-methods.ts';
-import { bucketMethods } from '../peer-methods.ts';
+import { type BucketRequest, type BucketResult, bucketMethods } from '../peer-methods.ts';
 import { Pace } from '../rebalancer/pace.ts';
 import { BucketCollector } from './bucket-collector.ts';
 import { BucketReceiver } from './bucket-receiver.ts';
@@ -33,7 +32,7 @@ import {
 
 export interface BucketMovesOptions
   extends Naming,
-    Pick<BucketSenderOptions, 'hasWritableTransfers' | 'copyLimits' | 'referenceCopies'> {
+    Pick<BucketSenderOptions, 'capabilities' | 'copyLimits' | 'referenceCopies'> {
   readonly storage: BucketStorage;
   readonly clock: Clock;
   readonly random: Random;

@@ -5,6 +5,7 @@
  * so the rebalancer repeats them to a new leader.
  */
 import type { BucketMove } from '../../contract/sharding.ts';
+import type { Capabilities } from '../../contract/shared-capabilities.ts';
 import { WakeUp } from '../../foundation/async/wake-up.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import type { Logger } from '../../foundation/logger.ts';
@@ -31,8 +32,8 @@ export interface BucketSenderOptions {
   readonly term: () => number;
   /** Returns whether buckets may be sent now. */
   readonly mayMove: () => boolean;
-  /** Returns whether every instance can receive a bucket that stays writable during its copy. Default: false. */
-  readonly hasWritableTransfers?: () => boolean;
+  /** Default: none is used. */
+  readonly capabilities?: Capabilities;
   /** Only tests override these limits. */
   readonly copyLimits?: CopyLimits;
   /**
@@ -230,8 +231,8 @@ export class BucketSender {
 
   /** Returns the limits of a copy that leaves the buckets writable, or undefined if writes stop for the whole copy. */
   async #copyLimits(order: Order, ids: readonly number[]): Promise<CopyLimits | undefined> {
-    const { storage, hasWritableTransfers, copyLimits = COPY_LIMITS } = this.#options;
-    if (hasWritableTransfers?.() !== true) return undefined;
+    const { storage, capabilities, copyLimits = COPY_LIMITS } = this.#options;
+    if (capabilities?.has('writable-transfers') !== true) return undefined;
     if (ids.some((id) => (order.spoiled.get(id) ?? 0) >= SPOILED_MAX)) return undefined;
     const isLarge = await storage.read(({ moving }) => moving.reach(ids, copyLimits.large), {
       consistency: 'local',

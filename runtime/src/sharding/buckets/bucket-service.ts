@@ -68,12 +68,7 @@ export interface BucketServiceOptions
   extends Naming,
     Pick<
       BucketMovesOptions,
-      | 'isFrozen'
-      | 'isUnchangeable'
-      | 'intake'
-      | 'hasWritableTransfers'
-      | 'copyLimits'
-      | 'referenceCopies'
+      'isFrozen' | 'isUnchangeable' | 'intake' | 'capabilities' | 'copyLimits' | 'referenceCopies'
     > {
   /** Returns the CPU time of this thread. */
   readonly cpuMs?: () => number;

@@ -10,6 +10,7 @@ import type { Transaction } from '../../storage/core/engine.ts';
 import { MemoryEngine } from '../../storage/core/memory/memory-engine.ts';
 import type { SeededRandom } from '../../testing/seeded-random.ts';
 import { SimulatedClock } from '../../testing/simulated-clock.ts';
+import { failureLog } from '../failure-log.ts';
 import { type Fields, type ReceivedReply, requestFrame } from '../protocol/iproto-frames.ts';
 import { type MemoryConnection, MemoryListener } from '../simulated/memory-listener.ts';
 import { LeaderAndFollower } from '../storages/leader-and-follower.ts';
@@ -120,6 +121,7 @@ export class World {
 
   constructor() {
     this.server = new IprotoServer({
+      failures: failureLog(),
       storage: new RequestStorage(this.access),
       listener: this.#listener,
       clock: this.#clock,

@@ -2,9 +2,8 @@ import type { FastifyPluginAsync } from 'fastify';
 import type { AdminApi } from '../../admin/admin-service.ts';
 import type { AdminServices } from '../../admin/operations/implementation.ts';
 import { Operations } from '../../admin/operations/operations.ts';
-import { silentLogger } from '../../foundation/logger.ts';
-import { FailureLog } from '../../roles/failure-log.ts';
 import { operationRoutes } from '../../server/http/operations/operation-routes.ts';
+import { failureLog } from '../failure-log.ts';
 
 /** Builds the real admin routes on top of a test's own `AdminApi`, without any other service. */
 export function adminRoutes(api: AdminApi): FastifyPluginAsync {
@@ -13,7 +12,7 @@ export function adminRoutes(api: AdminApi): FastifyPluginAsync {
   return operationRoutes({
     operations,
     handlers: {},
-    failures: new FailureLog({ logger: silentLogger }),
+    failures: failureLog(),
     refreshSession: async () => undefined,
   });
 }

@@ -12,6 +12,7 @@ import type { CallFunction } from '../../server/iproto/iproto-context.ts';
 import { IprotoServer } from '../../server/iproto/iproto-server.ts';
 import { usersOf } from '../../server/iproto/iproto-users.ts';
 import { SimulatedClock } from '../../testing/simulated-clock.ts';
+import { failureLog } from '../failure-log.ts';
 import { ReferenceIprotoStorage } from '../reference-engine/reference-iproto-storage.ts';
 import { MemoryNetwork } from '../simulated/memory-network.ts';
 
@@ -41,6 +42,7 @@ export class ClientWorld {
     run: CallFunction = async () => new ReturnedValues(address, null),
   ): Promise<IprotoServer> {
     const server = new IprotoServer({
+      failures: failureLog(),
       storage: new ReferenceIprotoStorage(),
       listener: this.network.host(address),
       clock: this.clock,

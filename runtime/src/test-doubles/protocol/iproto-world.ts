@@ -8,6 +8,7 @@ import type { CallFunction, IprotoLimits } from '../../server/iproto/iproto-cont
 import { IprotoServer } from '../../server/iproto/iproto-server.ts';
 import { usersOf } from '../../server/iproto/iproto-users.ts';
 import { SimulatedClock } from '../../testing/simulated-clock.ts';
+import { failureLog } from '../failure-log.ts';
 import { ReferenceIprotoStorage } from '../reference-engine/reference-iproto-storage.ts';
 import { type MemoryConnection, MemoryListener } from '../simulated/memory-listener.ts';
 import { type Fields, type ReceivedReply, requestFrame } from './iproto-frames.ts';
@@ -44,6 +45,7 @@ export async function world(options: WorldOptions = {}): Promise<World> {
   const clock = new SimulatedClock();
   const guestAccess = options.guestMay === false ? 'none' : 'write';
   const server = new IprotoServer({
+    failures: failureLog(),
     storage,
     listener,
     clock,

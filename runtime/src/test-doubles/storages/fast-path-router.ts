@@ -20,6 +20,7 @@ import { MsgpackWriter } from '../../net/core/msgpack/encode.ts';
 import { serve } from '../../net/peer-method.ts';
 import { RequestStorage } from '../../replication/access/request-storage.ts';
 import { DataRequests } from '../../server/iproto/data-requests.ts';
+import { capableWhile } from '../capabilities.ts';
 import type { EngineStorage } from './engine-storage.ts';
 import type { ShardedStorages } from './sharded-storages.ts';
 
@@ -60,8 +61,8 @@ export class FastPathRouter {
       inFlight: router.inFlight,
       gateOf: (uuid) => router.gateOf(uuid),
     });
-    const hasCoveredRanges = (): boolean => this.hasCapability;
-    this.crud = new CrudRouter({ ...common, router, targets, hasCoveredRanges });
+    const capabilities = capableWhile('covered-ranges', () => this.hasCapability);
+    this.crud = new CrudRouter({ ...common, router, targets, capabilities });
   }
 
   #storageAt(address: string): EngineStorage {

@@ -77,8 +77,7 @@ class Leader {
       sections: () => world.sections,
       storage: () => this.storage,
       group: () => 'default',
-      isSupported: () => world.isSupported,
-      hasOlderRuntime: () => world.hasOlderRuntime,
+      capabilities: { has: () => world.isSupported, isKnownToLack: () => world.hasOlderRuntime },
       replicaSetUuid: () => SET_UUIDS[world.sets[0] === set ? 0 : 1],
       acknowledged: () => set.history.end,
       terms: () => set.history.runs,
@@ -98,7 +97,7 @@ class Leader {
         groupOf: host.group,
         groupsOf: () => [host.group()],
         bucketCount: () => BUCKETS,
-        dropsCompensations: () => world.hasOlderRuntime,
+        capabilities: host.capabilities,
       }),
       calls: new JobCalls({ clock, call, callHere: () => undefined }),
     });

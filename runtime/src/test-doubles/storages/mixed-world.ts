@@ -13,6 +13,7 @@ import { type DeclaredSpace, defineSpace } from '../../roles/api/define-space.ts
 import type { BucketCall } from '../../sharding/buckets/bucket-call.ts';
 import { createSpace } from '../../sharding/spaces/space-access.ts';
 import { SeededRandom } from '../../testing/seeded-random.ts';
+import { capableWhile } from '../capabilities.ts';
 import { EngineStorage } from './engine-storage.ts';
 
 /** A function, and the spaces of its role. */
@@ -82,7 +83,11 @@ export class World {
       router,
       callHere: () => undefined,
       releases: { add: () => undefined },
-      versions: new StorageVersions({ router, clock, isSupported: () => !this.hasOldRuntime }),
+      versions: new StorageVersions({
+        router,
+        clock,
+        capabilities: capableWhile('function-versions', () => !this.hasOldRuntime),
+      }),
       roles: () => ({ definitions: new Map([['r', role]]), enabled: () => ['r'] }),
       topology: () => ({ replicasets: { set: { roles: ['r'], vshard_group: 'g' } } }) as never,
       clock,

@@ -13,6 +13,7 @@ import type { Intake } from '../../sharding/core/intake.ts';
 import { createSpace, openSpace } from '../../sharding/spaces/space-access.ts';
 import { SeededRandom } from '../../testing/seeded-random.ts';
 import { SimulatedClock } from '../../testing/simulated-clock.ts';
+import { capableWhile } from '../capabilities.ts';
 import { typedCalls } from '../protocol/typed-calls.ts';
 import { SimulatedRowDatabase } from '../simulated/simulated-row-database.ts';
 import { wireCopy } from '../simulated/wire-copy.ts';
@@ -76,7 +77,7 @@ class Leader {
       storage: own,
       replicaSetUuid: uuid,
       roles: () => roles,
-      hasWritableTransfers: () => world.hasWritableTransfers,
+      capabilities: capableWhile('writable-transfers', () => world.hasWritableTransfers),
       isLocked: () => set.isLocked,
       hasWeight: () => set.weight > 0,
       intake: () => set.intake,

@@ -1,6 +1,6 @@
 /** Decides who a browser's user is, and whether that user may make a call. Calls and watches both pass through here. */
 import type { FastifyRequest } from 'fastify';
-import { systemClock } from '../../../foundation/clock.ts';
+import type { Clock } from '../../../foundation/clock.ts';
 import { ClusterError } from '../../../foundation/errors.ts';
 import { userOfEndUser } from '../../../functions/core/end-user.ts';
 import { encodeValue, isPlainObject, readInput } from '../../../functions/core/function-values.ts';
@@ -23,13 +23,13 @@ export interface Admitted {
 export type Admit = (name: string, input: unknown) => Promise<Admitted>;
 
 /** Returns the check for the calls of one request. It authenticates at most once, and only if a function needs it. */
-export function admissionOf(api: BrowserApi, request: FastifyRequest): Admit {
+export function admissionOf(api: BrowserApi, request: FastifyRequest, clock: Clock): Admit {
   let authenticated: Promise<EndUser> | undefined;
   return async (name, given) => {
     const { definition, rule } = api.functions.get(name) ?? notExposed(name);
     const call = { role: api.role, name, definition };
     if (rule === 'public') return { ...call, input: given, user: ANONYMOUS, endUser: undefined };
-    authenticated ??= authenticate(api, request);
+    authenticated ??= authenticate(api, request, clock);
     const endUser = await authenticated;
     const { userField, allow } = rule;
     const input = userField === undefined ? given : withUser(given, userField, endUser.sub);
@@ -51,7 +51,11 @@ function notExposed(name: string): never {
   throw new ClusterError('ROLE_FUNCTION_UNKNOWN', { message });
 }
 
-async function authenticate(api: BrowserApi, request: FastifyRequest): Promise<EndUser> {
+async function authenticate(
+  api: BrowserApi,
+  request: FastifyRequest,
+  clock: Clock,
+): Promise<EndUser> {
   let user: EndUser | undefined;
   try {
     user = await api.authenticate?.(request);
@@ -60,19 +64,18 @@ async function authenticate(api: BrowserApi, request: FastifyRequest): Promise<E
     throw statusCode >= 400 && statusCode < 500 ? unauthorized(message) : error;
   }
   if (user == null) throw unauthorized('Log in to call this function.');
-  requireCurrent(api, user);
+  requireCurrent(api, user, clock.wallMs());
   // The key of this user's calls would be the one that may write to reference spaces.
   if (user.sub === reference()) throw unauthorized('This user ID is reserved.');
   return user;
 }
 
-function requireCurrent(api: BrowserApi, { sub, exp }: EndUser): void {
+function requireCurrent(api: BrowserApi, { sub, exp }: EndUser, nowMs: number): void {
   if (typeof sub !== 'string' || sub === '' || !(exp === undefined || Number.isFinite(exp)))
     throw new ClusterError('ROLE_FAILED', {
       message: `The authenticate of the browser API "${api.name}" must return the user's ID as the non-empty string "sub". Its "exp" is optional, and a number of seconds.`,
     });
-  if (exp !== undefined && 1000 * exp <= systemClock.wallMs())
-    throw unauthorized('The login has expired.');
+  if (exp !== undefined && 1000 * exp <= nowMs) throw unauthorized('The login has expired.');
 }
 
 function unauthorized(message: string): ClusterError {

@@ -9,7 +9,7 @@ import { z } from 'zod';
 import type { BrowserCall, ListedQueries, Verdict } from '../../../contract/browser-protocol.ts';
 import { parseBody } from '../../../contract/parsing/parse-body.ts';
 import { isOwnError } from '../../../foundation/app-error.ts';
-import { systemClock } from '../../../foundation/clock.ts';
+import type { Clock } from '../../../foundation/clock.ts';
 import { ClusterError } from '../../../foundation/errors.ts';
 import { isFresh } from '../../../functions/core/attempt-times.ts';
 import { readCallOptions } from '../../../functions/core/call-options.ts';
@@ -48,6 +48,7 @@ const callSchema = z.strictObject({
 export interface CallServices {
   readonly api: BrowserApi;
   readonly functions: Pick<FunctionRouter, 'call'>;
+  readonly clock: Clock;
 }
 
 export type CallOutcome =
@@ -55,7 +56,7 @@ export type CallOutcome =
   | { readonly thrown: unknown; readonly verdict: Verdict; readonly clock?: number };
 
 export async function runCall(
-  { api, functions }: CallServices,
+  { api, functions, clock }: CallServices,
   admit: Admit,
   name: string,
   body: unknown,
@@ -79,9 +80,9 @@ export async function runCall(
       };
     }
     // An attempt that was delayed on its way could arrive after the receipt of another attempt has expired.
-    const clock = systemClock.wallMs();
-    if (isMutation && given.attempt !== undefined && !isFresh(given.attempt.sentAt, clock))
-      return { thrown: new ClusterError('REQUEST_EXPIRED'), verdict: 'again', clock };
+    const nowMs = clock.wallMs();
+    if (isMutation && given.attempt !== undefined && !isFresh(given.attempt.sentAt, nowMs))
+      return { thrown: new ClusterError('REQUEST_EXPIRED'), verdict: 'again', clock: nowMs };
   } catch (thrown) {
     return { thrown, verdict: maySucceedSoon(asClusterError(thrown)) ? 'again' : 'refused' };
   }

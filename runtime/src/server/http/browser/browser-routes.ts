@@ -2,18 +2,16 @@
 import type { FastifyInstance, FastifyRequest, onRequestHookHandler } from 'fastify';
 import type { BrowserFailure, FailedAttempt } from '../../../contract/browser-protocol.ts';
 import { ClusterError, renderError } from '../../../foundation/errors.ts';
-import type { Watches } from '../../../live/watch.ts';
 import { asClusterError } from '../../../net/internal-calls.ts';
 import type { FailureLog } from '../../../roles/failure-log.ts';
 import { retirementOf } from '../app-retirement.ts';
 import { publicErrorOf } from '../public-error.ts';
 import { admissionOf } from './admission.ts';
 import { type CallServices, runCall } from './browser-calls.ts';
-import { BrowserWatches } from './browser-watches.ts';
+import { BrowserWatches, type WatchServices } from './browser-watches.ts';
 import { resultJson } from './watch-stream.ts';
 
-export interface BrowserRoutesOptions extends CallServices {
-  readonly watches: Watches;
+export interface BrowserRoutesOptions extends CallServices, WatchServices {
   readonly failures: FailureLog;
   /** Aborts when the exposing role stops. */
   readonly signal: AbortSignal;
@@ -28,7 +26,7 @@ const STREAM_HEADERS = {
 };
 
 export function addBrowserRoutes(app: FastifyInstance, options: BrowserRoutesOptions): void {
-  const { api, failures } = options;
+  const { api, failures, clock } = options;
   const route = { bodyLimit: api.limits.bodyBytes, onRequest: requireJson };
   const describe = (request: FastifyRequest, thrown: unknown): BrowserFailure => {
     const error = publicErrorOf(failures, request)(asClusterError(thrown), thrown);
@@ -36,7 +34,7 @@ export function addBrowserRoutes(app: FastifyInstance, options: BrowserRoutesOpt
   };
 
   app.post<{ Params: { name: string } }>('/call/:name', route, async (request, reply) => {
-    const admit = admissionOf(api, request);
+    const admit = admissionOf(api, request, clock);
     const outcome = await runCall(options, admit, request.params.name, request.body);
     void reply.type('application/json; charset=utf-8');
     if ('result' in outcome) {
@@ -49,7 +47,7 @@ export function addBrowserRoutes(app: FastifyInstance, options: BrowserRoutesOpt
     return reply.code(failed.status).send(JSON.stringify(failed));
   });
 
-  const watches = new BrowserWatches(api, options.watches);
+  const watches = new BrowserWatches(options);
   const ends = [options.signal, retirementOf(app).signal];
   const close = (): void => {
     watches.close();
@@ -59,7 +57,7 @@ export function addBrowserRoutes(app: FastifyInstance, options: BrowserRoutesOpt
   app.addHook('onClose', async () => close());
 
   app.post('/watch', route, async (request, reply) => {
-    const stream = await watches.open(admissionOf(api, request), request.body, (thrown) =>
+    const stream = await watches.open(admissionOf(api, request, clock), request.body, (thrown) =>
       describe(request, thrown),
     );
     if (request.raw.socket.destroyed) stream.finish();

@@ -5,9 +5,9 @@
 import { z } from 'zod';
 import type { BrowserFailure, BrowserWatch } from '../../../contract/browser-protocol.ts';
 import { parseBody } from '../../../contract/parsing/parse-body.ts';
-import { systemClock } from '../../../foundation/clock.ts';
+import type { Clock } from '../../../foundation/clock.ts';
 import { ClusterError } from '../../../foundation/errors.ts';
-import { systemRandom } from '../../../foundation/random.ts';
+import type { Random } from '../../../foundation/random.ts';
 import type { Watch, Watches } from '../../../live/watch.ts';
 import type { BrowserApi } from '../../../roles/api/define-browser-api.ts';
 import type { Admit, Admitted } from './admission.ts';
@@ -24,16 +24,21 @@ const watchesSchema = z.object({
     .min(1),
 });
 
+export interface WatchServices {
+  readonly api: BrowserApi;
+  readonly watches: Watches;
+  readonly clock: Clock;
+  readonly random: Random;
+}
+
 export class BrowserWatches {
-  readonly #api: BrowserApi;
-  readonly #watches: Watches;
+  readonly #services: WatchServices;
   readonly #streams = new Set<WatchStream>();
   readonly #countsByUser = new Map<string, number>();
   #isClosed = false;
 
-  constructor(api: BrowserApi, watches: Watches) {
-    this.#api = api;
-    this.#watches = watches;
+  constructor(services: WatchServices) {
+    this.#services = services;
   }
 
   async open(
@@ -41,10 +46,11 @@ export class BrowserWatches {
     body: unknown,
     describe: (thrown: unknown) => BrowserFailure,
   ): Promise<WatchStream> {
-    const { heartbeatMs, connectionMs, watchesPerConnection } = this.#api.limits;
+    const { api, clock, random } = this.#services;
+    const { heartbeatMs, connectionMs, watchesPerConnection } = api.limits;
     const asked = parseBody(watchesSchema, body).watches;
     // The lifetimes vary, so that browsers that have connected together do not all come back together.
-    let endsAtMs = systemClock.wallMs() + connectionMs * (1 - systemRandom.fraction() / 4);
+    let endsAtMs = clock.wallMs() + connectionMs * (1 - random.fraction() / 4);
     const watches: OpenWatch[] = [];
     for (const { name, input } of asked.slice(0, watchesPerConnection)) {
       try {
@@ -64,8 +70,8 @@ export class BrowserWatches {
     }
     if (this.#isClosed)
       throw new ClusterError('NOT_READY', { message: 'This router is stopping or reloading.' });
-    const lifetimeMs = Math.max(1, endsAtMs - systemClock.wallMs());
-    const stream = new WatchStream({ watches, describe, heartbeatMs, lifetimeMs });
+    const lifetimeMs = Math.max(1, endsAtMs - clock.wallMs());
+    const stream = new WatchStream({ clock, watches, describe, heartbeatMs, lifetimeMs });
     this.#streams.add(stream);
     return stream.once('close', () => this.#streams.delete(stream));
   }
@@ -76,7 +82,7 @@ export class BrowserWatches {
   }
 
   #openCounted({ role, name, input, user, endUser }: Admitted, onUpdate: () => void): Watch {
-    const { group, limits } = this.#api;
+    const { group, limits } = this.#services.api;
     // Public watches all have the same user. Their limit leaves room on the router for those who have logged in.
     const limit = endUser === undefined ? 'publicWatches' : 'watchesPerUser';
     if ((this.#countsByUser.get(user) ?? 0) >= limits[limit])
@@ -84,7 +90,10 @@ export class BrowserWatches {
         message: `The limit of ${limits[limit]} watches on this router has been reached. Stop some, or raise limits.${limit}.`,
       });
     const isAnonymous = endUser === undefined;
-    const watch = this.#watches.open({ role, name, input, user, group, isAnonymous }, onUpdate);
+    const watch = this.#services.watches.open(
+      { role, name, input, user, group, isAnonymous },
+      onUpdate,
+    );
     this.#count(user, 1);
     return {
       take: () => watch.take(),

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { describe, it, type TestContext } from 'node:test';
 import { setImmediate as turn } from 'node:timers/promises';
+import { systemClock } from '../../../foundation/clock.ts';
 import { encodeValue } from '../../../functions/core/function-values.ts';
 import type { WatchUpdate } from '../../../live/watch.ts';
 import { WatchStream } from './watch-stream.ts';
@@ -15,6 +16,7 @@ function open(test: TestContext) {
     return latest;
   };
   const stream = new WatchStream({
+    clock: systemClock,
     watches: [
       (onUpdate) => {
         notify = onUpdate;

@@ -7,7 +7,7 @@
 import { Readable } from 'node:stream';
 import type { BrowserFailure, WatchEvent } from '../../../contract/browser-protocol.ts';
 import { valueToJson } from '../../../crud/json/crud-json-values.ts';
-import { systemClock } from '../../../foundation/clock.ts';
+import type { Clock } from '../../../foundation/clock.ts';
 import type { Watch } from '../../../live/watch.ts';
 import { decode } from '../../../net/core/msgpack/decode.ts';
 
@@ -15,6 +15,7 @@ import { decode } from '../../../net/core/msgpack/decode.ts';
 export type OpenWatch = (onUpdate: () => void) => Watch;
 
 export interface WatchStreamOptions {
+  readonly clock: Clock;
   readonly watches: readonly OpenWatch[];
   readonly describe: (thrown: unknown) => BrowserFailure;
   readonly heartbeatMs: number;
@@ -64,7 +65,7 @@ export class WatchStream extends Readable {
     if (this.#finished.signal.aborted) return;
     this.#release();
     this.push(null);
-    void systemClock.sleep(LAST_READ_MS).then(() => this.destroy());
+    void this.#options.clock.sleep(LAST_READ_MS).then(() => this.destroy());
   }
 
   override _read(): void {
@@ -83,7 +84,7 @@ export class WatchStream extends Readable {
   }
 
   #after(delayMs: number, work: () => void): void {
-    systemClock.sleep(delayMs, this.#finished.signal).then(work, () => undefined);
+    this.#options.clock.sleep(delayMs, this.#finished.signal).then(work, () => undefined);
   }
 
   #drop(slot: Slot): void {

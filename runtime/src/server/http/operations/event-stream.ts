@@ -3,7 +3,7 @@ import { PassThrough } from 'node:stream';
 import { eventQueryOf } from '../../../admin/operations/monitoring.ts';
 import type { ClusterEvent } from '../../../contract/admin/events.ts';
 import type { EventFilter, Events } from '../../../events/events.ts';
-import { systemClock } from '../../../foundation/clock.ts';
+import type { Clock } from '../../../foundation/clock.ts';
 import type { HttpHandler } from './http-handler.ts';
 
 /** The interval between heartbeats, which keep the stream open through proxies that close it after a silent minute. */
@@ -13,19 +13,20 @@ const HEARTBEATS_PER_STREAM = 20;
 /** A client is disconnected once this many bytes are waiting for it to read them. */
 const BUFFERED_BYTES_MAX = 4 * 1024 * 1024;
 
-export const eventStream: HttpHandler<'streamEvents'> = {
+export const eventStream = (clock: Clock): HttpHandler<'streamEvents'> => ({
   handle: (call, { admin: { events } }) => {
     const { limit = 0, ...filter } = eventQueryOf(call);
     const after = call.request.headers['last-event-id']?.toString();
-    const stream = openStream(events, filter, events.replay(filter, { after, limit }));
+    const stream = openStream(clock, events, filter, events.replay(filter, { after, limit }));
     void call.reply
       .type('text/event-stream; charset=utf-8')
       .headers({ 'cache-control': 'no-store', 'x-accel-buffering': 'no', connection: 'close' });
     return stream;
   },
-};
+});
 
 function openStream(
+  clock: Clock,
   events: Events,
   filter: EventFilter,
   backlog: readonly ClusterEvent[],
@@ -48,7 +49,7 @@ function openStream(
   });
   const beat = async (): Promise<void> => {
     for (let count = 0; count < HEARTBEATS_PER_STREAM; count++) {
-      await systemClock.sleep(HEARTBEAT_MS, closed.signal);
+      await clock.sleep(HEARTBEAT_MS, closed.signal);
       write(':\n\n');
     }
   };

@@ -8,6 +8,7 @@ import type { ConsoleApi } from '../../../admin/console/console-service.ts';
 import { consoleSessionSchema } from '../../../contract/admin/console.ts';
 import { parseBody } from '../../../contract/parsing/parse-body.ts';
 import type { CrudRouter } from '../../../crud/router/crud-router.ts';
+import type { Clock } from '../../../foundation/clock.ts';
 import { type Auth, sessionHandlers } from '../auth/session-handlers.ts';
 import { type DeclaredRoute, declaredRoutes } from '../enforce-rights.ts';
 import { eventStream } from './event-stream.ts';
@@ -16,6 +17,7 @@ import type { HttpHandlers } from './http-handler.ts';
 import { rowHandlers } from './row-handlers.ts';
 
 export interface HttpHandlersOptions extends GraphqlOptions {
+  readonly clock: Clock;
   readonly auth: Auth;
   readonly crud: () => CrudRouter;
   /** Throws for a caller who may not use the console. */
@@ -35,7 +37,7 @@ export function httpHandlers(options: HttpHandlersOptions): HttpHandlers {
     ...sessionHandlers(options.auth),
     ...rowHandlers(options.crud),
     runGraphql: graphqlHandler(options),
-    streamEvents: eventStream,
+    streamEvents: eventStream(options.clock),
     listRoutes: { handle: ({ request }) => ({ routes: routesFor(request) }) },
     getOpenApi: {
       handle: async ({ request }) => {

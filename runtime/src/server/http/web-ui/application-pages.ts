@@ -1,6 +1,7 @@
 /** Pages that an application adds to the Web UI. */
-import { existsSync } from 'node:fs';
+import { fileURLToPath } from 'node:url';
 import { builtInPages } from '../../../contract/admin/web-ui.ts';
+import type { MountedFiles } from '../../../foundation/mounted-files.ts';
 
 export interface WebUiPage {
   /** The page's address is `/admin#/<name>`. Lowercase letters, digits and `-`. */
@@ -14,7 +15,7 @@ export interface WebUiPage {
   readonly module: URL | string;
 }
 
-export function checkPages(pages: readonly WebUiPage[]): void {
+export function checkPages(pages: readonly WebUiPage[], files: MountedFiles): void {
   // Applications could name a page `jobs` or `functions` before the built-in one existed. Such a page replaces the built-in one.
   const fixed = builtInPages.filter((name) => name !== 'jobs' && name !== 'functions');
   const taken = new Set<string>([...fixed, 'login']);
@@ -23,7 +24,20 @@ export function checkPages(pages: readonly WebUiPage[]): void {
     if (!/^[a-z][a-z0-9-]*$/.test(name))
       throw fault('must be named with lowercase letters, digits and "-"');
     if (taken.has(name)) throw fault('has the name of another page');
-    if (!existsSync(module)) throw fault(`has no module at ${String(module)}`);
+    if (!exists(files, module)) throw fault(`has no module at ${String(module)}`);
     taken.add(name);
+  }
+}
+
+export function pathOfModule(module: WebUiPage['module']): string {
+  return typeof module === 'string' ? module : fileURLToPath(module);
+}
+
+function exists(files: MountedFiles, module: WebUiPage['module']): boolean {
+  try {
+    return files.kindOf(pathOfModule(module)) !== undefined;
+  } catch {
+    // The module is not a file URL, or its folder cannot be read.
+    return false;
   }
 }

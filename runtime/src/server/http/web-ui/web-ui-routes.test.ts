@@ -3,6 +3,7 @@ import { EventEmitter, once } from 'node:events';
 import { after, before, describe, it } from 'node:test';
 import type { BucketMap } from '../../../contract/admin/rebalancer-overview.ts';
 import type { RowsPage, SpacesOverview } from '../../../contract/admin/spaces.ts';
+import { nodeFiles } from '../../../foundation/node/node-files.ts';
 import { defineRole } from '../../../roles/api/define-role.ts';
 import { OneInstance } from '../../../testing/one-instance.ts';
 import { checkPages } from './application-pages.ts';
@@ -97,9 +98,12 @@ it('leaves /admin to an application that serves it', async () => {
 
 it("rejects an application's page with a bad name or without a module", () => {
   const page = { name: 'report', title: 'Report', module: import.meta.filename };
-  assert.throws(() => checkPages([page, page]), /has the name of another page/);
-  assert.throws(() => checkPages([{ ...page, name: 'a/b' }]), /must be named/);
-  assert.throws(() => checkPages([{ ...page, module: '/no/such.js' }]), /has no module/);
-  assert.throws(() => checkPages([{ ...page, name: 'users' }]), /has the name of another page/);
-  assert.doesNotThrow(() => checkPages([{ ...page, name: 'jobs' }]));
+  assert.throws(() => checkPages([page, page], nodeFiles), /has the name of another page/);
+  assert.throws(() => checkPages([{ ...page, name: 'a/b' }], nodeFiles), /must be named/);
+  assert.throws(() => checkPages([{ ...page, module: '/no/such.js' }], nodeFiles), /has no module/);
+  assert.throws(
+    () => checkPages([{ ...page, name: 'users' }], nodeFiles),
+    /has the name of another page/,
+  );
+  assert.doesNotThrow(() => checkPages([{ ...page, name: 'jobs' }], nodeFiles));
 });

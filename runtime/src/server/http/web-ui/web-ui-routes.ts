@@ -1,19 +1,18 @@
 /** Serves the Web UI at `/admin`. Its files are read from disk on each request, so they take no memory in between. */
-import { randomBytes } from 'node:crypto';
-import { readFile } from 'node:fs/promises';
+import { Buffer } from 'node:buffer';
 import path from 'node:path';
 import type { FastifyPluginAsync, FastifyReply, FastifyRequest } from 'fastify';
 import type { WebUiSettings } from '../../../contract/admin/web-ui.ts';
 import { ClusterError } from '../../../foundation/errors.ts';
+import type { MountedFiles } from '../../../foundation/mounted-files.ts';
 import { routeOptionsOf } from '../operations/operation-routes.ts';
-import type { WebUiPage } from './application-pages.ts';
+import { pathOfModule, type WebUiPage } from './application-pages.ts';
 
 export interface WebUiOptions extends Omit<WebUiSettings, 'pages'> {
   readonly pages: readonly WebUiPage[];
   /** A path, without a trailing slash, under which `/admin` is served too. It is empty if there is none. */
   readonly prefix: string;
-  /** The folder of the built UI. Default: `dist/web` of this package. */
-  readonly folder?: string;
+  readonly platform: { readonly files: MountedFiles; randomBytes(size: number): Uint8Array };
 }
 
 interface Named {
@@ -34,15 +33,15 @@ const NOT_BUILT =
 
 /** Serves the Web UI. Register it after the roles, so that a role's route on one of the same paths wins. */
 export function webUiRoutes(options: WebUiOptions): FastifyPluginAsync {
-  const { pages, prefix, folder = FOLDER, ...settings } = options;
+  const { pages, prefix, platform, ...settings } = options;
   const shown = pages.filter(({ name }) => !settings.hiddenPages.includes(name));
   const plugin: FastifyPluginAsync = async (app) => {
     const isFree = (url: string): boolean =>
       (app.findRoute({ method: 'GET', url }) as unknown) === null;
     const paths = ['/admin', '/admin/ui/settings', '/admin/ui/x', '/admin/ui/pages/x'];
     if (!paths.every(isFree)) return;
-    app.get('/admin', (request, reply) => sendPage(folder, request, reply));
-    app.get<Named>('/admin/ui/:name', (request, reply) => sendAsset(folder, request, reply));
+    app.get('/admin', (request, reply) => sendPage(platform, request, reply));
+    app.get<Named>('/admin/ui/:name', (request, reply) => sendAsset(platform, request, reply));
     app.route({
       ...routeOptionsOf('getUiSettings'),
       handler: async (): Promise<WebUiSettings> => ({
@@ -55,7 +54,7 @@ export function webUiRoutes(options: WebUiOptions): FastifyPluginAsync {
       handler: async (request, reply) => {
         const page = shown.find(({ name }) => name === request.params.name);
         if (page === undefined) throw new ClusterError('NOT_FOUND');
-        const text = await readFile(page.module);
+        const text = await platform.files.load(pathOfModule(page.module));
         return reply.type(SCRIPT).header('cache-control', 'no-store').send(text);
       },
     });
@@ -74,15 +73,15 @@ export function webUiRoutes(options: WebUiOptions): FastifyPluginAsync {
 }
 
 async function sendPage(
-  folder: string,
+  platform: WebUiOptions['platform'],
   request: FastifyRequest,
   reply: FastifyReply,
 ): Promise<FastifyReply> {
-  const html = await readIfPresent(path.join(folder, 'index.html'));
+  const html = await readIfPresent(platform.files, path.join(FOLDER, 'index.html'));
   void reply.headers({ 'cache-control': 'no-store', 'x-content-type-options': 'nosniff' });
   if (html === undefined) return reply.code(503).type('text/plain; charset=utf-8').send(NOT_BUILT);
   // The Content Security Policy has a nonce for styles, because the Web UI's code editor adds a style element.
-  const nonce = randomBytes(16).toString('base64');
+  const nonce = Buffer.from(platform.randomBytes(16)).toString('base64');
   const policy = [
     "default-src 'none'",
     "script-src 'self'",
@@ -98,18 +97,18 @@ async function sendPage(
   return reply
     .type('text/html; charset=utf-8')
     .headers({ 'content-security-policy': policy.join('; '), 'referrer-policy': 'same-origin' })
-    .send(html.toString().replaceAll('"./ui/', assets).replace('%NONCE%', nonce));
+    .send(new TextDecoder().decode(html).replaceAll('"./ui/', assets).replace('%NONCE%', nonce));
 }
 
 async function sendAsset(
-  folder: string,
+  platform: WebUiOptions['platform'],
   { params: { name }, headers }: FastifyRequest<Named>,
   reply: FastifyReply,
 ): Promise<FastifyReply> {
   const type = /^[\w-]{1,100}\.\w+$/.test(name) ? TYPES.get(path.extname(name)) : undefined;
   const isGzip = /\bgzip\b(?!;\s*q=0(\.0*)?\s*(,|$))/.test(headers['accept-encoding'] ?? '');
-  const file = path.join(folder, 'ui', isGzip ? `${name}.gz` : name);
-  const bytes = type === undefined ? undefined : await readIfPresent(file);
+  const file = path.join(FOLDER, 'ui', isGzip ? `${name}.gz` : name);
+  const bytes = type === undefined ? undefined : await readIfPresent(platform.files, file);
   if (type === undefined || bytes === undefined)
     throw new ClusterError('NOT_FOUND', { message: 'The Web UI has no such file.' });
   return reply
@@ -124,9 +123,9 @@ async function sendAsset(
     .send(bytes);
 }
 
-async function readIfPresent(file: string): Promise<Buffer | undefined> {
+async function readIfPresent(files: MountedFiles, file: string): Promise<Uint8Array | undefined> {
   try {
-    return await readFile(file);
+    return await files.load(file);
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined;
     throw error;

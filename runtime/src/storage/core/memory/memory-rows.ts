@@ -5,6 +5,8 @@
  * kept until a commit frees it or a rollback restores it. Outside a transaction, a replaced tuple is freed immediately.
  * A tuple's handle (its address) may therefore become invalid with the next write, so callers must not keep handles.
  */
+
+import type { Capabilities } from '../../../contract/shared-capabilities.ts';
 import { assert } from '../../../foundation/assert.ts';
 import { ClusterError } from '../../../foundation/errors.ts';
 import { decode } from '../../../net/core/msgpack/decode.ts';
@@ -69,13 +71,8 @@ export interface MemoryRowsOptions {
   /** The store for disk spaces. */
   readonly store?: OrderedStore | undefined;
   readonly diskLimits?: Partial<DiskRowsLimits> | undefined;
-  /**
-   * Reports whether all instances treat a UUID and its string form as different `scalar` keys. Releases before 0.3.0
-   * treat them as one key, so while this returns false, the engine refuses to store both. Default: always true.
-   */
-  readonly separatesUuids?: (() => boolean) | undefined;
-  /** Reports whether all instances can read an index with paths. Until then, none is created. Default: always true. */
-  readonly supportsPaths?: (() => boolean) | undefined;
+  /** Default: every instance has all. */
+  readonly capabilities?: Capabilities;
   /** Reports whether the cluster is in read-only mode. Replayed rows are applied regardless. Default: always false. */
   readonly isClusterReadOnly?: (() => boolean) | undefined;
   /** Returns the time of a captured change. Default: 0. */
@@ -112,8 +109,7 @@ export class MemoryRows {
       arena,
       budget,
       buckets,
-      separatesUuids: options.separatesUuids ?? (() => true),
-      supportsPaths: options.supportsPaths ?? (() => true),
+      capabilities: options.capabilities,
       isClusterReadOnly: options.isClusterReadOnly ?? (() => false),
       references: new ReferenceGuard(options.wallMs ?? (() => 0)),
     };

@@ -281,7 +281,7 @@ export function requireSupported(
   space: MemorySpace,
   index: IndexDefinition,
 ): void {
-  if (!hasPaths(index) || engine.memory.supportsPaths()) return;
+  if (!hasPaths(index) || engine.memory.capabilities?.has('index-paths') !== false) return;
   throw new ClusterError('NOT_SUPPORTED', {
     message:
       `Index "${space.name}.${index.name}" has a JSON path, which Tonearm 0.3.0 and earlier cannot read. ` +

@@ -5,6 +5,7 @@
  * place. The caller that removes a tuple decides when to free its memory.
  */
 
+import type { Capabilities } from '../../../contract/shared-capabilities.ts';
 import { assert } from '../../../foundation/assert.ts';
 import { errorNumber } from '../../../foundation/error-numbers.ts';
 import { ClusterError } from '../../../foundation/errors.ts';
@@ -35,13 +36,8 @@ import { findOtherSpelling } from './uuid-spellings.ts';
 
 export interface SpaceMemory extends IndexMemory {
   readonly buckets: BucketTable;
-  /**
-   * Whether every instance that may replay this engine's WAL treats a UUID and its string form as different `scalar`
-   * keys. Releases before 0.3.0 do not.
-   */
-  readonly separatesUuids: () => boolean;
-  /** Whether every instance can read an index with paths. Releases up to 0.3.0 cannot. */
-  readonly supportsPaths: () => boolean;
+  /** The capabilities of the instances that may replay this engine's WAL, or undefined if they have all. */
+  readonly capabilities: Capabilities | undefined;
   /** Whether the whole cluster is in read-only mode. */
   readonly isClusterReadOnly: () => boolean;
   readonly references: ReferenceGuard;
@@ -465,7 +461,7 @@ export class MemorySpace {
    * rejects a new row if the other form of its unique key is already stored.
    */
   #requireOneSpelling(bytes: Uint8Array): void {
-    if (this.#memory.separatesUuids()) return;
+    if (this.#memory.capabilities?.has('scalar-uuids') !== false) return;
     const { positions } = this.#check;
     const previous = this.primary().findSame(bytes, positions);
     for (const index of this.#indexes.filter((each) => !(each instanceof PathIndex))) {

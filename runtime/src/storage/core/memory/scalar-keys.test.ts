@@ -4,6 +4,7 @@ import { encode, encodeWith } from '../../../net/core/msgpack/encode.ts';
 import { DateTime } from '../../../net/core/values/datetime.ts';
 import { EncodedValue } from '../../../net/core/values/encoded-value.ts';
 import type { Value } from '../../../net/core/values/values.ts';
+import { capableWhile } from '../../../test-doubles/capabilities.ts';
 import { transact } from '../../../test-doubles/reference-engine/random-steps.ts';
 import { RowWriter } from '../row-writer.ts';
 import { MemoryEngine } from './memory-engine.ts';
@@ -13,7 +14,9 @@ const UUID = new EncodedValue(encodeWith((writer) => writer.uuid(TEXT)));
 const LATIN_1 = new EncodedValue(Uint8Array.of(0xa2, 0x6d, 0xfc));
 
 function emptyEngine(separatesUuids = true): MemoryEngine {
-  const engine = new MemoryEngine({ separatesUuids: () => separatesUuids });
+  const engine = new MemoryEngine({
+    capabilities: capableWhile('scalar-uuids', () => separatesUuids),
+  });
   transact(engine, (tx) => {
     const format = [
       { name: 'id', type: 'scalar' },

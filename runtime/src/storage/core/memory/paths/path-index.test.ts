@@ -4,6 +4,7 @@ import { ClusterError } from '../../../../foundation/errors.ts';
 import { decode } from '../../../../net/core/msgpack/decode.ts';
 import { encode, encodeWith } from '../../../../net/core/msgpack/encode.ts';
 import { compareValues, type Tuple, type Value } from '../../../../net/core/values/values.ts';
+import { capableWhile } from '../../../../test-doubles/capabilities.ts';
 import {
   documentFormat,
   documentIndexes,
@@ -343,7 +344,9 @@ describe('indexes with paths', () => {
 
   it('are not created while an instance of an earlier release runs', () => {
     const cluster = { isUpgraded: false };
-    const engine = newEngine([primary], { supportsPaths: () => cluster.isUpgraded });
+    const engine = newEngine([primary], {
+      capabilities: capableWhile('index-paths', () => cluster.isUpgraded),
+    });
     within(engine, (tx) => tx.insert('s', rowWith(1, ['a'])));
     const refusal = { code: 'NOT_SUPPORTED', message: /0\.3\.0/ };
     assert.throws(() => engine.beginIndex('s', tag, 0), refusal);

@@ -1,0 +1,76 @@
+/**
+ * Moves the data of an expelled instance aside, so that it next starts as a new, empty instance.
+ *
+ * A marker file is written before the first file moves, and removed after the last. If the instance finds the marker
+ * when it starts, it moves the remaining files without reading them.
+ *
+ * Only the files that the instance created are moved. By default its working directory is the application's folder,
+ * which also holds the application's code.
+ */
+import { z } from 'zod';
+import { type Disk, RESERVE_FILE } from '../../storage/disk.ts';
+
+const ARCHIVE = 'expelled';
+const MARKER = 'expelled.json';
+/** The files and folders that an instance creates in its working directory, except those that it deletes at startup. */
+const OWN_NAMES: ReadonlySet<string> = new Set([
+  'aside',
+  'config',
+  'config.backup',
+  'config.decisions.json',
+  'config.fetched',
+  'config.history',
+  'config.prepare',
+  'disk-rows',
+  'events.jsonl',
+  'in-sync.json',
+  'instance-run.json',
+  'instance.json',
+  'join',
+  'join.json',
+  'log',
+  'lost',
+  'peer-lease.json',
+  'promised.json',
+  'raft.json',
+  'reseed.json',
+  'snapshot',
+  'snapshot-writing',
+]);
+const markerSchema = z.strictObject({ uuid: z.uuid() });
+
+export async function archiveData(disk: Disk, uuid: string): Promise<void> {
+  await disk.writeAtomic(MARKER, new TextEncoder().encode(`${JSON.stringify({ uuid })}\n`));
+  await moveAll(disk, uuid);
+}
+
+/** Finishes an interrupted `archiveData`, if there was one. Call it before reading anything else from the disk. */
+export async function finishArchiving(disk: Disk): Promise<void> {
+  const bytes = await disk.read(MARKER);
+  if (bytes === undefined) return;
+  const { uuid } = markerSchema.parse(JSON.parse(new TextDecoder().decode(bytes)));
+  await moveAll(disk, uuid);
+}
+
+async function moveAll(disk: Disk, uuid: string): Promise<void> {
+  const names = (await disk.list('.')).filter((name) => OWN_NAMES.has(name));
+  const folder = `${ARCHIVE}/${uuid}`;
+  const taken = new Set(await disk.list(folder));
+  for (const name of names) {
+    const free = freeName(name, taken);
+    await disk.rename(name, `${folder}/${free}`);
+    taken.add(free);
+  }
+  await disk.remove(RESERVE_FILE);
+  await disk.remove(MARKER);
+}
+
+/**
+ * Returns a name that is not in `taken`. An older version of Tonearm may have left a partial archive in the same
+ * folder, and its files must not be overwritten.
+ */
+function freeName(name: string, taken: ReadonlySet<string>): string {
+  let free = name;
+  for (let copy = 2; taken.has(free); copy++) free = `${name}.${copy}`;
+  return free;
+}

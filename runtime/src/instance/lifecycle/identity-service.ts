@@ -1,0 +1,50 @@
+/**
+ * Reads the instance's identity from `instance.json`, and updates its restart counters. The new identity is on disk
+ * before any other code sees it.
+ */
+import { type InstanceIdentity, instanceIdentitySchema } from '../../contract/identity.ts';
+import type { Disk } from '../../storage/disk.ts';
+import { isReseedMarked, removeUnfinished } from '../../storage/snapshot/snapshot-switch.ts';
+import { syncSegments } from '../../storage/wal/replica-log-recovery.ts';
+import { planIdentity, type StartFacts } from '../core/plan-identity.ts';
+
+const FILE = 'instance.json';
+
+export type OpenedIdentity =
+  | { readonly kind: 'opened'; readonly identity: InstanceIdentity; readonly isNew: boolean }
+  | { readonly kind: 'failed'; readonly reason: string };
+
+export async function openIdentity(
+  disk: Disk,
+  facts: Omit<StartFacts, 'isReseeding'>,
+): Promise<OpenedIdentity> {
+  const bytes = await disk.read(FILE);
+  const found = bytes === undefined ? undefined : parseIdentity(bytes);
+  if (bytes !== undefined && found === undefined) {
+    return {
+      kind: 'failed',
+      reason: `${FILE} is damaged: restore it, or move the data directory away to join as a new instance`,
+    };
+  }
+  const plan = planIdentity(found, { ...facts, isReseeding: await isReseedMarked(disk) });
+  if (plan.kind === 'foreign') return { kind: 'failed', reason: plan.reason };
+  await removeUnfinished(disk);
+  // In WAL mode `fsync`, the WAL is trusted to survive a machine crash. Segments that were written in mode `write` may
+  // not be on disk yet, so they are synced before the new mode is recorded.
+  if (facts.logMode === 'fsync' && found?.logMode !== 'fsync') await syncSegments(disk);
+  await disk.writeAtomic(
+    FILE,
+    new TextEncoder().encode(`${JSON.stringify(plan.identity, null, 2)}\n`),
+  );
+  return { kind: 'opened', identity: plan.identity, isNew: plan.isNew };
+}
+
+function parseIdentity(bytes: Uint8Array): InstanceIdentity | undefined {
+  try {
+    const parsed = instanceIdentitySchema.safeParse(JSON.parse(new TextDecoder().decode(bytes)));
+    return parsed.success ? parsed.data : undefined;
+  } catch {
+    // Invalid JSON is reported in the same way as any other damage.
+    return undefined;
+  }
+}

@@ -1,0 +1,192 @@
+/** Builds the instance's status from its services. */
+
+import type { CookieRotation } from '../../auth/cookie-rotation.ts';
+import type { ConfigService } from '../../config/config-service.ts';
+import { versionOf } from '../../config/core/apply-patch.ts';
+import { topologyOf } from '../../config/core/read-sections.ts';
+import { capabilities } from '../../contract/capabilities.ts';
+import type { Capacity } from '../../contract/capacity/capacity.ts';
+import type { InstanceIdentity } from '../../contract/identity.ts';
+import type {
+  ArchiveView,
+  GossipView,
+  InstanceStatus,
+  Issue,
+  ReplicaSetView,
+  SealBreakView,
+  StandbyView,
+} from '../../contract/instance-status.ts';
+import type { RebalancerView } from '../../contract/sharding.ts';
+import type { FailoverService } from '../../failover/failover-service.ts';
+import type { Keyring } from '../../foundation/keyring.ts';
+import type { ClusterCapabilities } from '../../membership/cluster-capabilities.ts';
+import type { Tls } from '../../net/tls.ts';
+import type { StorageService } from '../../replication/storage-service.ts';
+import type { RoleHost } from '../../roles/role-host.ts';
+import type { BucketService } from '../../sharding/buckets/bucket-service.ts';
+import type { InstanceLifecycle } from '../lifecycle/instance-lifecycle.ts';
+import type { InstanceOptions } from '../options/core/instance-options.ts';
+import { capacityIssues } from './core/capacity-issues.ts';
+import { clusterIssues } from './core/cluster-issues.ts';
+import { defaultCookieIssues } from './core/default-cookie.ts';
+
+export interface DescribedReplicaSet {
+  readonly replicaSetUuid: string;
+  readonly storage: StorageService;
+  readonly failover: FailoverService;
+  readonly buckets: Pick<BucketService, 'count' | 'view'>;
+  readonly changes: { readonly isPaused: boolean; readonly suppressed: readonly string[] };
+  readonly coordinator: { readonly active: boolean };
+  readonly rebalancer: { views(): RebalancerView[] };
+  readonly archiver: { view(): ArchiveView | null };
+  readonly standby: { view(): StandbyView | undefined };
+  readonly site: { sealBreak(): SealBreakView | undefined };
+  readonly stranded: { view(): string[] | null | undefined };
+  readonly schema: { readonly guard: { view(): InstanceStatus['migration'] } };
+  issues(): readonly Issue[];
+}
+
+export interface DescribedInstance {
+  readonly options: InstanceOptions;
+  readonly identity: InstanceIdentity;
+  readonly runtimeVersion: string;
+  readonly lifecycle: InstanceLifecycle;
+  readonly config: ConfigService;
+  readonly roles: RoleHost;
+  /** The issues of the application's code: exceeded budgets and stalls. */
+  readonly moreIssues: readonly Issue[];
+  readonly keyring: Keyring;
+  readonly capacities: readonly Capacity[];
+  readonly tls: Pick<Tls, 'describe' | 'issues'> | undefined;
+  readonly rotation: Pick<CookieRotation, 'isUnderWay' | 'issues'>;
+  readonly replicaSet: DescribedReplicaSet | undefined;
+  readonly membership: {
+    view(): GossipView[];
+    readonly capabilities: Pick<ClusterCapabilities, 'shared'>;
+  };
+}
+
+export async function describeInstance(instance: DescribedInstance): Promise<InstanceStatus> {
+  const { options, identity, lifecycle, config, roles, replicaSet } = instance;
+  const own = replicaSet?.replicaSetUuid ?? options.replicaSetUuid;
+  const membership = instance.membership.view();
+  return {
+    name: options.instanceName,
+    uuid: identity.uuid,
+    incarnation: identity.incarnation,
+    clusterUuid: identity.clusterUuid,
+    replicaSetUuid: own === '' ? null : own,
+    replicaSetName: options.replicaSetName === '' ? null : options.replicaSetName,
+    uri: options.uri,
+    httpUri: options.httpUri,
+    runtimeVersion: instance.runtimeVersion,
+    state: lifecycle.state.name,
+    error: lifecycle.state.error,
+    config: versionOf(config.active),
+    preparedChangeId: config.lock?.change.changeId ?? null,
+    replicaSet: replicaSet === undefined ? null : describeReplicaSet(replicaSet),
+    ...describeFailover(replicaSet),
+    roles: [...roles.runningRoles],
+    issues: [...issuesOf(instance, membership), ...instance.moreIssues],
+    ...describeMemory(replicaSet),
+    ...describeStranded(replicaSet),
+    ...describeMigration(replicaSet),
+    rebalancers: replicaSet?.rebalancer.views() ?? [],
+    membership,
+    ...(instance.tls && { tls: instance.tls.describe() }),
+    isRotatingCookie: instance.rotation.isUnderWay,
+    archive: replicaSet === undefined ? null : replicaSet.archiver.view(),
+    ...describeSite(replicaSet),
+    capabilities: [...capabilities],
+    clusterCapabilities: [...instance.membership.capabilities.shared],
+  };
+}
+
+function describeMemory(
+  replicaSet: DescribedReplicaSet | undefined,
+): Pick<InstanceStatus, 'memory'> {
+  const figures = replicaSet?.storage.figures();
+  if (figures === undefined || !Number.isFinite(figures.memoryLimitBytes)) return {};
+  return {
+    memory: {
+      liveBytes: figures.memoryLiveBytes,
+      usedBytes: figures.memoryUsedBytes,
+      recoveryBytes: figures.recoveryBytes,
+      isCompacting: figures.isCompacting,
+      limitBytes: figures.memoryLimitBytes,
+    },
+  };
+}
+
+function describeSite(
+  replicaSet: DescribedReplicaSet | undefined,
+): Pick<InstanceStatus, 'standby' | 'sealBreak'> {
+  const [standby, sealBreak] = [replicaSet?.standby.view(), replicaSet?.site.sealBreak()];
+  return { ...(standby && { standby }), ...(sealBreak && { sealBreak }) };
+}
+
+function describeStranded(
+  replicaSet: DescribedReplicaSet | undefined,
+): Pick<InstanceStatus, 'strandedSpaces'> {
+  const strandedSpaces = replicaSet?.stranded.view();
+  return strandedSpaces === undefined ? {} : { strandedSpaces };
+}
+
+function describeMigration(
+  replicaSet: DescribedReplicaSet | undefined,
+): Pick<InstanceStatus, 'migration'> {
+  const migration = replicaSet?.schema.guard.view();
+  return migration === undefined ? {} : { migration };
+}
+
+function issuesOf(
+  { options, keyring, config, roles, replicaSet, tls, rotation, capacities }: DescribedInstance,
+  membership: readonly GossipView[],
+): Issue[] {
+  const storage = replicaSet?.storage.figures();
+  return [
+    ...capacityIssues(capacities),
+    ...config.issues(),
+    ...roles.issues(),
+    ...rotation.issues(),
+    ...(tls?.issues() ?? []),
+    ...(replicaSet?.issues() ?? []),
+    ...clusterIssues({ topology: topologyOf(config.active), membership, storage }),
+    ...defaultCookieIssues(keyring.accepted, options.httpHost),
+  ];
+}
+
+function describeFailover(
+  replicaSet: DescribedReplicaSet | undefined,
+): Pick<InstanceStatus, 'isFailoverPaused' | 'isActiveCoordinator' | 'suppressedReplicaSets'> {
+  return {
+    isFailoverPaused: replicaSet?.changes.isPaused ?? false,
+    isActiveCoordinator: replicaSet?.coordinator.active ?? false,
+    suppressedReplicaSets: [...(replicaSet?.changes.suppressed ?? [])],
+  };
+}
+
+function describeReplicaSet(replicaSet: DescribedReplicaSet): ReplicaSetView {
+  const { replicaSetUuid, storage, failover, buckets } = replicaSet;
+  const report = storage.report();
+  const leader = failover.leaderOf(replicaSetUuid);
+  const current = failover.current();
+  // A leader reports the in-sync set that the state provider has stored, if there is one, because only the members of
+  // that set can become the next leader. A follower reports the last set that it received from the leader.
+  const inSyncEntries =
+    current.kind === 'leader' ? (current.storedInSync ?? current.inSync) : report.inSync.seats;
+  return {
+    uuid: replicaSetUuid,
+    leader: leader?.uuid ?? null,
+    term: leader?.term ?? 0,
+    writable: storage.isWritable,
+    peerLeases: current.kind === 'leader' && current.byPeerLeases === true,
+    position: report.position,
+    acknowledged: report.acknowledged,
+    promisedTerm: report.promisedTerm,
+    inSync: inSyncEntries.map((entry) => entry.uuid),
+    bucketCount: buckets.count,
+    buckets: buckets.view(),
+    followers: [...storage.figures().followers],
+  };
+}

@@ -1,0 +1,155 @@
+/** Tests what callers, the log and the statistics get to see of failing code, on a real instance. */
+import assert from 'node:assert/strict';
+import { after, before, describe, it } from 'node:test';
+import { z } from 'zod';
+import { connect } from '../../client/index.ts';
+import { functionStatsSchema } from '../../contract/admin/function-stats.ts';
+import { type LogFields, type Logger, silentLogger } from '../../foundation/logger.ts';
+import {
+  AppError,
+  defineRole,
+  defineSpace,
+  mutation,
+  mutationJob,
+  query,
+  queryAll,
+} from '../../roles/api/index.ts';
+import { jobHelpers } from '../../testing/job-helpers.ts';
+import { COOKIE, OneInstance } from '../../testing/one-instance.ts';
+
+function bug(): never {
+  throw new TypeError('the secret detail');
+}
+
+const rows = defineSpace({
+  name: 'row',
+  fields: { id: 'string' },
+  primaryKey: ['id'],
+  shardingKey: ['id'],
+});
+const keyed = { input: z.string(), by: (id: string) => id };
+const touch = mutationJob({ name: 'touch', ...keyed, run: () => undefined });
+const app = defineRole({
+  name: 'app',
+  jobs: [touch],
+  spaces: [rows],
+  functions: {
+    add: mutation({
+      ...keyed,
+      run(tx, id) {
+        tx(rows).insert({ id });
+        tx.enqueue(touch, id);
+      },
+    }),
+    stray: mutation({ ...keyed, run: (tx) => tx(rows).insert({ id: 'secret' }) }),
+    broken: query({ ...keyed, run: bug }),
+    soldOut: query({
+      ...keyed,
+      run() {
+        throw new AppError('SOLD_OUT', { message: 'Nothing is left.' });
+      },
+    }),
+    all: queryAll({ run: (tx) => tx(rows).select().length, merge: (parts) => parts }),
+  },
+  rpc: { old: async () => bug() },
+  admin: { repair: { usage: 'Fails', call: bug } },
+  graphql: { schema: 'extend type Query { broken: Int }', query: { broken: bug } },
+  init(context) {
+    context.http.register(async (http) => {
+      http.post('/own/:id', async () => bug());
+      http.post('/nested', () => context.rpc.call('app', 'old', []));
+    });
+  },
+});
+
+describe('failing code with expose_errors: false', () => {
+  const entries: LogFields[] = [];
+  const logger: Logger = {
+    ...silentLogger,
+    error: (fields) => entries.push(fields),
+    child: () => logger,
+  };
+  let one: OneInstance;
+  before(async () => {
+    const options = { expose_errors: false, guest_access: 'write' };
+    one = await OneInstance.start({ roles: [app], logger }, ['app'], options);
+    await one.request('PATCH', '/admin/auth/settings', { enabled: false });
+  });
+  after(() => one[Symbol.asyncDispose]());
+
+  async function post(path: string, body: unknown, more = {}): Promise<string> {
+    const headers = { 'content-type': 'application/json', ...more };
+    const init = { method: 'POST', headers, body: JSON.stringify(body) };
+    return (await fetch(one.url + path, init)).text();
+  }
+
+  function assertReferenced(answer: string, route: string): void {
+    assert.doesNotMatch(answer, /secret/);
+    const [, reference] = /under the reference (\w+)/.exec(answer) ?? assert.fail(answer);
+    const entry = entries.find((each) => each['reference'] === reference);
+    assert.equal(entry?.['route'], route);
+    assert.match((entry['error'] as Error).stack ?? '', /secret[^]*\n {4}at /);
+  }
+
+  it('gives an anonymous HTTP caller the reference of a log entry', async () => {
+    for (const path of ['/functions/app/broken', '/functions/app/stray', '/nested'])
+      assertReferenced(await post(path, 'a'), `POST ${path}`);
+    assertReferenced(await post('/own/1', 'a'), 'POST /own/:id');
+    assertReferenced(await post('/admin/api', { query: '{ broken }' }), 'POST /admin/api');
+    for (const accept of ['application/json', 'application/x-ndjson']) {
+      const answer = await post('/admin/functions/repair', {}, { accept });
+      assertReferenced(answer, 'POST /admin/functions/:name');
+    }
+  });
+
+  it('gives the guest of the binary protocol a reference, and a user the message', async () => {
+    const addresses = `127.0.0.1:${one.port}`;
+    await using guest = await connect({ addresses, timeoutMs: 60_000 });
+    await using admin = await connect({ addresses, password: COOKIE, timeoutMs: 60_000 });
+    assertReferenced(
+      await guest.role<typeof app>('app').broken('a').catch(String),
+      'IPROTO CALL app.broken',
+    );
+    await assert.rejects(admin.role<typeof app>('app').broken('a'), /the secret detail/);
+    const { body } = await one.request('POST', '/functions/app/broken', 'a');
+    assert.match(JSON.stringify(body), /the secret detail/);
+  });
+
+  it('keeps the text of application errors and validation errors', async () => {
+    assert.match(await post('/functions/app/soldOut', 'a'), /Nothing is left/);
+    assert.match(await post('/functions/app/soldOut', 1), /input: .*expected string/);
+  });
+
+  it('logs a failure whose outcome is recorded under an idempotency key, once', async () => {
+    const ofStray = (): number => entries.filter(({ fn }) => fn === 'app.stray').length;
+    const earlier = ofStray();
+    await post('/functions/app/stray', 'a', { 'idempotency-key': 'k' });
+    assert.equal(ofStray(), earlier + 1);
+  });
+
+  it('reports the runs in the admin API and as metrics, without messages', async () => {
+    for (const id of ['a', 'b', 'c']) await post('/functions/app/add', id);
+    await post('/functions/app/all', {});
+    await jobHelpers(() => one.work, one.clock).runDueJobs();
+    const { body } = await one.request('GET', '/admin/function-stats');
+    assert.doesNotMatch(JSON.stringify(body), /secret/);
+    const { functions, missing } = functionStatsSchema.parse(body);
+    const totals = functions.map((each) =>
+      [each.name, each.kind, each.calls, each.rejected, each.failed, each.scannedRows].join(' '),
+    );
+    assert.deepEqual(totals.toSorted(), [
+      'app.add mutation 3 0 0 0',
+      'app.all queryAll 1 0 0 3',
+      'app.broken query 4 0 4 0',
+      'app.old rpc 1 0 1 0',
+      'app.soldOut query 1 1 0 0',
+      'app.stray mutation 2 0 2 0',
+      'touch job 3 0 0 0',
+    ]);
+    assert.deepEqual(missing, []);
+    const metrics = await (await fetch(`${one.url}/metrics`)).text();
+    assert.match(metrics, /^tonearm_function_calls_total\{.*"app.add".*"succeeded"\} 3$/m);
+    assert.match(metrics, /^tonearm_function_duration_seconds_bucket\{.*"app.add".*"\+Inf"\} 3$/m);
+    assert.match(metrics, /^tonearm_function_scanned_rows_total\{.*"app.all".*\} 3$/m);
+  });
+});

@@ -1,0 +1,94 @@
+/** Wires mutations, queries and live queries, on the router's side and on the storage's. */
+
+import { FunctionRouter } from '../../../functions/function-router.ts';
+import { FunctionStorage } from '../../../functions/function-storage.ts';
+import { ReceiptReleases } from '../../../functions/receipt-releases.ts';
+import { StorageVersions } from '../../../functions/storage-versions.ts';
+import { ChangeSource } from '../../../live/change-source.ts';
+import { WatchService } from '../../../live/watch-service.ts';
+import type { Tracing } from '../../../metrics/tracing.ts';
+import { CopyWaits } from '../../../reference/copy-waits.ts';
+import { FailureLog } from '../../../roles/failure-log.ts';
+import { FunctionStats } from '../../../roles/function-stats.ts';
+import type { RoleHost } from '../../../roles/role-host.ts';
+import type { InstanceContext } from '../context.ts';
+import { joined, type ReplicaSetServices } from '../replica-set/replica-set-services.ts';
+import type { CodeGuards } from './code-guards.ts';
+import type { JobServices } from './job-services.ts';
+import type { Routers } from './routers.ts';
+
+interface Needs {
+  readonly tracing: Tracing | undefined;
+  readonly guards: CodeGuards;
+  readonly routers: Routers;
+  readonly work: JobServices;
+  readonly roles: RoleHost;
+  readonly replicaSet: ReplicaSetServices | undefined;
+}
+
+export class FunctionServices {
+  readonly failures: FailureLog;
+  readonly stats: FunctionStats;
+  readonly router: FunctionRouter;
+  readonly storage: FunctionStorage;
+  readonly watches: WatchService;
+  readonly changeSource: ChangeSource;
+
+  constructor(context: InstanceContext, instance: Needs) {
+    const { clock, random, settings, config } = context;
+    this.failures = new FailureLog({
+      ...context,
+      exposesErrors: settings.exposesErrors,
+      sections: () => config()?.sections,
+    });
+    this.stats = new FunctionStats({ clock, failures: this.failures });
+    this.router = buildRouter(context, instance);
+    this.watches = new WatchService({
+      functions: this.router,
+      router: instance.routers.buckets,
+      clock,
+      limits: settings.watchLimits,
+      code: () => instance.roles.definitions,
+    });
+    this.changeSource = new ChangeSource({ storage: () => instance.replicaSet?.storage, random });
+    this.storage = new FunctionStorage({
+      failures: this.failures,
+      stats: this.stats,
+      storage: () => joined(instance.replicaSet).storage,
+      roles: () => instance.roles.definitions.values(),
+      clock: context.started.applicationClock ?? clock,
+      limits: settings.receipts,
+      budgets: instance.guards.budgets,
+      isTraced: instance.tracing !== undefined,
+      jobs: () => instance.work.jobs.storage,
+      leftMs: () => joined(instance.replicaSet).buckets.queue.leftMs(),
+    });
+  }
+}
+
+function buildRouter(context: InstanceContext, instance: Needs): FunctionRouter {
+  const { clock, random, topology, capabilities, storesBuckets } = context;
+  const { routers } = instance;
+  const router = routers.buckets;
+  const storagesOf = (group: string): readonly string[] =>
+    Object.entries(topology().replicasets).flatMap(([uuid, set]) =>
+      set.vshard_group === group && storesBuckets(set.roles) ? uuid : [],
+    );
+  return new FunctionRouter({
+    budgets: instance.guards.budgets,
+    router,
+    callHere: (call) => routers.callHere(call),
+    jobWaits: () => instance.work.waiter,
+    copyWaits: new CopyWaits({ clock, router, storagesOf }),
+    versions: new StorageVersions({ router, clock, capabilities }),
+    releases: new ReceiptReleases({
+      ownerOf: (group, bucketId) => router.routes.of(group)?.ownerOf(bucketId),
+      router,
+      capabilities,
+    }),
+    roles: () => instance.roles,
+    topology,
+    clock: context.started.applicationClock ?? clock,
+    random,
+  });
+}

@@ -1,0 +1,150 @@
+/** Wires the routers that take a call to the right instance: those of buckets, crud, RPC, DDL and writes. */
+
+import { CRUD_ROUTER } from '../../../built-in-roles/crud-router.ts';
+import type { ConfigService } from '../../../config/config-service.ts';
+import { vshardGroupsOf } from '../../../config/core/read-sections.ts';
+import { CRUD_SECTION, checksBucketId, rollbackRowsMax } from '../../../crud/core/stats-config.ts';
+import { CrudFastPath } from '../../../crud/fast-path/crud-fast-path.ts';
+import { FastPathTargets } from '../../../crud/fast-path/fast-path-targets.ts';
+import { CrudRouter } from '../../../crud/router/crud-router.ts';
+import type { Leaders } from '../../../failover/ask-leader.ts';
+import { compactCalls } from '../../../functions/core/compact-calls.ts';
+import type { Tracing } from '../../../metrics/tracing.ts';
+import { BinaryPeers } from '../../../net/connections/binary-peers.ts';
+import { appliedHere } from '../../../roles/applied-here.ts';
+import type { RoleHost } from '../../../roles/role-host.ts';
+import { findSpace } from '../../../roles/role-spaces.ts';
+import { RpcService } from '../../../roles/rpc-service.ts';
+import { ClusterSchema } from '../../../schema/ddl/cluster-schema.ts';
+import type { BucketCall } from '../../../sharding/buckets/bucket-call.ts';
+import { RouterService } from '../../../sharding/router/router-service.ts';
+import { WriteForwarder } from '../../../sharding/spaces/write-forwarder.ts';
+import type { InstanceContext } from '../context.ts';
+import type { PeerServices } from '../peer-services.ts';
+import { joined, type ReplicaSetServices } from '../replica-set/replica-set-services.ts';
+
+interface Needs {
+  readonly peers: PeerServices;
+  readonly tracing: Tracing | undefined;
+  readonly roles: RoleHost;
+  readonly config: ConfigService;
+  readonly replicaSet: ReplicaSetServices | undefined;
+}
+
+export class Routers {
+  readonly leaders: Leaders;
+  readonly buckets: RouterService;
+  readonly crud: CrudRouter;
+  readonly fastPath: CrudFastPath;
+  readonly rpc: RpcService;
+  readonly schema: ClusterSchema;
+  readonly forwarder: WriteForwarder;
+  readonly #targets: FastPathTargets;
+  readonly #instance: Needs;
+
+  constructor(context: InstanceContext, instance: Needs) {
+    this.#instance = instance;
+    const { uuid: ownUuid, clock, random, capabilities, config, topology, leaderOf } = context;
+    const links = instance.peers.connections.calls;
+    const untraced = new BinaryPeers(links, capabilities, compactCalls);
+    const leaders = { peers: instance.tracing?.peers(untraced) ?? untraced, topology, leaderOf };
+    this.leaders = leaders;
+    this.buckets = new RouterService({
+      ...leaders,
+      clock,
+      ownUuid,
+      groups: () => vshardGroupsOf(config()),
+      storesBuckets: context.storesBuckets,
+      lacksRole: (of, role) => {
+        const asked = topology().replicasets[of]?.roles;
+        return asked !== undefined && !instance.roles.enabled(asked).includes(role);
+      },
+    });
+    this.#targets = new FastPathTargets({
+      ...leaders,
+      links,
+      inFlight: this.buckets.inFlight,
+      gateOf: (of) => this.buckets.gateOf(of),
+    });
+    this.crud = this.#buildCrud(context);
+    this.fastPath = this.#buildFastPath();
+    this.rpc = new RpcService({ ...leaders, clock, random, ownUuid, roles: () => instance.roles });
+    this.schema = new ClusterSchema({
+      ...leaders,
+      sections: () => config()?.sections,
+      patch: (patch, message, author) => instance.config.patch(patch, { author, message }),
+      applied: () => appliedHere({ clock, config: instance.config, roles: instance.roles }),
+    });
+    this.forwarder = new WriteForwarder({
+      ...leaders,
+      ownUuid,
+      replicaSetUuid: () => instance.replicaSet?.replicaSetUuid,
+      storage: () => joined(instance.replicaSet).buckets.storage,
+    });
+  }
+
+  /** Called when the leader of any replica set may have changed. */
+  leadersChanged(): void {
+    this.buckets.leadersChanged();
+    this.#targets.leadersChanged();
+  }
+
+  /** Runs a call without the network if this instance can serve its bucket now. Returns undefined otherwise. */
+  callHere(call: BucketCall): Promise<unknown> | undefined {
+    const { group, bucketId, mode, role, fn, args, timeoutMs } = call;
+    const own = this.#instance.replicaSet;
+    if (own === undefined) return undefined;
+    const { replicaSetUuid, buckets } = own;
+    if (this.buckets.ownerOf(bucketId, group) !== replicaSetUuid || !own.isWritable)
+      return undefined;
+    // A call that is started inside a transaction's callback must not run until that transaction has ended.
+    if (own.storage.isInTransaction) return undefined;
+    const { sent, queued } = this.buckets.inFlight;
+    if (sent.has(bucketId)) return undefined;
+    const sender = this.buckets.sender();
+    const reply = buckets.call({
+      replicaSetUuid,
+      bucketId,
+      mode,
+      role,
+      fn,
+      args,
+      timeoutMs,
+      sender,
+    });
+    if (buckets.queue.length === 0) return reply;
+    queued.add(bucketId, 1);
+    return reply.finally(() => queued.add(bucketId, -1));
+  }
+
+  #buildCrud({ clock, capabilities, config }: InstanceContext): CrudRouter {
+    return new CrudRouter({
+      ...this.leaders,
+      clock,
+      capabilities,
+      router: this.buckets,
+      targets: this.#targets,
+      checksBucket: () => checksBucketId(config()?.sections[CRUD_SECTION]),
+      rollbackRowsMax: () => rollbackRowsMax(config()?.sections[CRUD_SECTION]),
+      isTraced: this.#instance.tracing?.isSampled,
+      notNullFields: () => this.schema.notNullFields,
+      declarationOf: (space) => findSpace(this.#instance.roles.definitions.values(), space),
+    });
+  }
+
+  #buildFastPath(): CrudFastPath {
+    const instance = this.#instance;
+    const { spaces, notNullFields, stats } = this.crud;
+    return new CrudFastPath({
+      routes: this.buckets.routes,
+      spaces,
+      notNullFields,
+      targets: this.#targets,
+      // The fast path is off while tracing or crud statistics are on, because it neither traces nor measures calls.
+      isServed: () =>
+        instance.tracing === undefined &&
+        instance.roles.isRunning(CRUD_ROUTER) &&
+        !stats.config.stats,
+    });
+  }
+}

@@ -1,0 +1,128 @@
+/** Wires backups, WAL archiving and restore into an instance. */
+
+import { BackupService } from '../../backup/backup-service.ts';
+import type { Stores } from '../../backup/object-store.ts';
+import { LostSetService } from '../../backup/restore/lost-set-service.ts';
+import { RESTORE_FOLDER, RestoreService } from '../../backup/restore/restore-service.ts';
+import { SetCopier } from '../../backup/set-copier.ts';
+import { SiteWatcher } from '../../backup/site-watcher.ts';
+import { StandbyService } from '../../backup/standby/standby-service.ts';
+import { WalArchiving } from '../../backup/wal-archiving.ts';
+import type { ConfigService } from '../../config/config-service.ts';
+import type { ClusterConfig } from '../../contract/cluster-config.ts';
+import type { InstanceIdentity } from '../../contract/identity.ts';
+import type { Capabilities } from '../../contract/shared-capabilities.ts';
+import type { TaskRegistry } from '../../foundation/async/task-registry.ts';
+import type { Clock } from '../../foundation/clock.ts';
+import { ClusterError } from '../../foundation/errors.ts';
+import type { Logger } from '../../foundation/logger.ts';
+import type { Random } from '../../foundation/random.ts';
+import type { Peers } from '../../net/peers.ts';
+import type { StorageService } from '../../replication/storage-service.ts';
+import type { RoleHost } from '../../roles/role-host.ts';
+import type { Disk } from '../../storage/disk.ts';
+import type { InstanceOptions } from '../options/core/instance-options.ts';
+import { RUNTIME_VERSION } from '../runtime-version.ts';
+import type { InstanceContext } from './context.ts';
+import type { PeerServices } from './peer-services.ts';
+
+export interface BackupServicesOptions {
+  readonly settings: Pick<InstanceOptions, 'clusterName' | 'instanceName'>;
+  /** The folder into which a restore downloads. */
+  readonly staging: Disk;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly stores: Stores;
+  readonly identity: InstanceIdentity;
+  readonly disk: Disk;
+  readonly logger: Logger;
+  readonly tasks: TaskRegistry;
+  readonly peers: Peers;
+  readonly activeConfig: () => ClusterConfig | undefined;
+  readonly configHistory: () => Promise<readonly ClusterConfig[]>;
+  readonly patchConfig: ConfigService['patch'];
+  readonly isConfigLocked: () => boolean;
+  readonly leaderOf: (replicaSetUuid: string) => string | undefined;
+  readonly storesBuckets: (roles: readonly string[]) => boolean;
+  readonly hasMutationJobs?: () => boolean;
+  readonly capabilities: Capabilities;
+}
+
+interface Needs {
+  readonly peers: PeerServices;
+  readonly roles: RoleHost;
+  readonly config: ConfigService;
+}
+
+export function buildBackups(
+  context: InstanceContext,
+  { peers, roles, config }: Needs,
+): BackupServices {
+  return new BackupServices({
+    ...context,
+    stores: context.platform.openStores((warning) => context.logger.warn({}, warning)),
+    staging: context.directory.folder(RESTORE_FOLDER),
+    peers: peers.http,
+    activeConfig: context.config,
+    configHistory: () => config.history(),
+    patchConfig: (patch, options) => config.patch(patch, options),
+    isConfigLocked: () => config.lock !== undefined,
+    leaderOf: (uuid) => context.leaderOf(uuid)?.uuid,
+    hasMutationJobs: () =>
+      [...roles.definitions.values()].some(({ jobs = [] }) =>
+        jobs.some(({ kind }) => kind === 'mutation'),
+      ),
+  });
+}
+
+export class BackupServices {
+  readonly backups: BackupService;
+  readonly restore: RestoreService;
+  readonly lostSets: LostSetService;
+  readonly #common: ReturnType<typeof commonOptions>;
+
+  constructor(options: BackupServicesOptions) {
+    const { identity, activeConfig } = options;
+    this.#common = commonOptions(options);
+    this.backups = new BackupService({
+      ...this.#common,
+      runtimeVersion: RUNTIME_VERSION,
+    });
+    this.lostSets = new LostSetService(this.#common);
+    this.restore = new RestoreService({
+      ...this.#common,
+      uuid: identity.uuid,
+      hasConfig: () => activeConfig() !== undefined || options.isConfigLocked(),
+    });
+  }
+
+  forStorage(
+    storage: StorageService,
+    whyNotInSync: () => string | undefined,
+  ): { readonly copier: SetCopier; readonly archiver: WalArchiving } {
+    const common = { ...this.#common, storage, name: this.#common.settings.instanceName };
+    return {
+      copier: new SetCopier({ ...common, whyNotInSync }),
+      archiver: new WalArchiving({ ...common, whyNotInSync, backups: this.backups }),
+    };
+  }
+
+  forSites(storage: StorageService): {
+    readonly standby: StandbyService;
+    readonly site: SiteWatcher;
+  } {
+    const common = { ...this.#common, storage };
+    return { standby: new StandbyService(common), site: new SiteWatcher(common) };
+  }
+}
+
+function commonOptions(options: BackupServicesOptions) {
+  const config = (): ClusterConfig => {
+    const active = options.activeConfig();
+    if (active === undefined) throw new ClusterError('CONFIG_MISSING');
+    return active;
+  };
+  const { clusterUuid } = options.identity;
+  const { clusterName } = options.settings;
+  return { ...options, clusterName, clusterUuid, config };
+}

@@ -1,0 +1,119 @@
+/** Wires the binary protocol server to its users, the storage and the roles' functions. */
+
+import { CRUD_ROUTER } from '../../built-in-roles/crud-router.ts';
+import { ClusterError } from '../../foundation/errors.ts';
+import { QUEUE_API } from '../../jobs/tubes/core/tube-config.ts';
+import type { Tracing } from '../../metrics/tracing.ts';
+import type { RoleHost } from '../../roles/role-host.ts';
+import { callBoxSpace, parseBoxSpaceCall } from '../../server/iproto/box-space-calls.ts';
+import { roleOf } from '../../server/iproto/call-access.ts';
+import { behindFirstCrudCall } from '../../server/iproto/first-crud-call.ts';
+import { withFunctions } from '../../server/iproto/function-calls.ts';
+import type { CallFunction } from '../../server/iproto/iproto-context.ts';
+import { IprotoServer } from '../../server/iproto/iproto-server.ts';
+import { usersOf } from '../../server/iproto/iproto-users.ts';
+import { withStreams } from '../../server/iproto/stream-calls.ts';
+import { isTubePut, withTubes } from '../../server/iproto/tube-calls.ts';
+import { withWatches } from '../../server/iproto/watch-calls.ts';
+import { withEnqueue, withWorkers } from '../../server/iproto/worker-calls.ts';
+import type { FunctionServices } from './application/function-services.ts';
+import type { JobServices } from './application/job-services.ts';
+import type { Routers } from './application/routers.ts';
+import type { AuthServices } from './build-auth.ts';
+import type { InstanceContext } from './context.ts';
+import type { IncomingCalls } from './incoming-calls.ts';
+import type { PeerServices } from './peer-services.ts';
+import { joined, type ReplicaSetServices } from './replica-set/replica-set-services.ts';
+
+interface Needs {
+  readonly peers: PeerServices;
+  readonly tracing: Tracing | undefined;
+  readonly routers: Routers;
+  readonly functions: FunctionServices;
+  readonly work: JobServices;
+  readonly roles: RoleHost;
+  readonly auth: AuthServices;
+  readonly replicaSet: ReplicaSetServices | undefined;
+  readonly incoming: IncomingCalls;
+}
+
+export function buildBinaryPort(context: InstanceContext, instance: Needs): IprotoServer {
+  const { platform, settings, uuid, keyring, tls, clock, logger } = context;
+  const { peers, tracing, functions, work, roles, auth, incoming } = instance;
+  const { crud, fastPath, forwarder } = instance.routers;
+  const replicaSet = joined(instance.replicaSet);
+  const port = Number(settings.uri.slice(settings.uri.lastIndexOf(':') + 1));
+  const others = withWatches(
+    { clock, watches: functions.watches, failures: functions.failures },
+    withStreams(work.streamRouter, callRole(roles)),
+  );
+  const untraced = withApplication(context, instance, others);
+  const traced = tracing?.calls(untraced) ?? untraced;
+  const ofRole = behindFirstCrudCall(() => crud.spaces.firstLoad(), clock, traced);
+  const server = new IprotoServer({
+    storage: replicaSet.storage.requests,
+    takesEncoded: (name) => roleOf(name) === CRUD_ROUTER || isTubePut(name),
+    call: (name, args, caller) => {
+      const ofSpace = parseBoxSpaceCall(name);
+      return ofSpace
+        ? callBoxSpace(replicaSet.storage, ofSpace, args, forwarder)
+        : ofRole(name, args, caller);
+    },
+    queries: () => functions.router.queries(),
+    callInternally: incoming.calls.answer,
+    fastPath,
+    leaderLink: () => {
+      const address = forwarder.target();
+      return address === undefined ? undefined : peers.connections.calls.to(address);
+    },
+    limits: { connections: settings.connectionsLimit },
+    users: usersOf({
+      ...settings,
+      clusterCookie: keyring,
+      databaseUsers: auth.databaseLogins,
+      failures: auth.failedLogins,
+    }),
+    listener: platform.network.listener({
+      host: settings.httpHost,
+      port,
+      logger,
+      tls,
+      tlsPort: settings.tls?.port,
+    }),
+    instance: { uuid, replicaSetUuid: replicaSet.replicaSetUuid, id: 1 },
+    logger,
+    failures: functions.failures,
+    clock,
+  });
+  // Client connection pools find the leader by watching the instance's state, so the server notifies them whenever the
+  // instance becomes writable or read-only.
+  replicaSet.storage.onWritableChange(() => server.stateChanged());
+  return server;
+}
+
+/** Returns a handler for mutations, queries, jobs and tubes, which delegates other names to `next`. */
+function withApplication(
+  { clock, logger }: InstanceContext,
+  instance: Needs,
+  next: CallFunction,
+): CallFunction {
+  const { functions, work, roles } = instance;
+  const isServed = (): boolean => roles.isRunning(QUEUE_API);
+  const tubes = withTubes({ tubes: work.tubes, isServed, logger }, next);
+  const { workers } = work;
+  return withFunctions(withEnqueue(workers, functions.router), clock, withWorkers(workers, tubes));
+}
+
+/** Returns a handler that calls a role's function by its full name, `<role>.<function>`. */
+function callRole(roles: RoleHost): CallFunction {
+  return async (name, args) => {
+    const dot = name.lastIndexOf('.');
+    if (dot === -1) {
+      throw new ClusterError('ROLE_FUNCTION_UNKNOWN', {
+        message: `Procedure '${name}' is not defined: functions of roles are called as <role>.<function>.`,
+      });
+    }
+    const { call, context } = roles.rpcFunction(roleOf(name), name.slice(dot + 1));
+    return call(context, ...(args as never[]));
+  };
+}

@@ -1,0 +1,83 @@
+/** Wires the cluster config: who may reject a change, and who hears of one. */
+
+import { ConfigAdmin } from '../../admin/config/config-admin.ts';
+import { reviewChange } from '../../admin/config/config-guard.ts';
+import { ConfigService } from '../../config/config-service.ts';
+import { rolesAskedOf, topologyOf } from '../../config/core/read-sections.ts';
+import { validateSections } from '../../config/core/validate-sections.ts';
+import type { InstanceStatus } from '../../contract/instance-status.ts';
+import type { EventService } from '../../events/event-service.ts';
+import type { HeldLeadership } from '../../launcher/held-leadership.ts';
+import type { MetricsService } from '../../metrics/metrics-service.ts';
+import type { RoleHost } from '../../roles/role-host.ts';
+import type { InstanceLifecycle } from '../lifecycle/instance-lifecycle.ts';
+import type { BackupServices } from './backup-services.ts';
+import { builtInSections } from './built-in-sections.ts';
+import type { InstanceContext } from './context.ts';
+import type { InstanceMembership } from './instance-membership.ts';
+import type { PeerServices } from './peer-services.ts';
+
+interface Needs {
+  readonly membership: InstanceMembership;
+  readonly peers: PeerServices;
+  readonly held: HeldLeadership;
+  readonly metrics: MetricsService;
+  readonly roles: RoleHost;
+  readonly events: EventService;
+  readonly lifecycle: InstanceLifecycle;
+  readonly config: ConfigService;
+  readonly backups: BackupServices;
+  status(): Promise<InstanceStatus>;
+}
+
+export function buildConfigService(context: InstanceContext, instance: Needs): ConfigService {
+  const { membership, held, roles, events, lifecycle } = instance;
+  const { isManaged, storesBuckets, openProvider } = context;
+  const peers = instance.peers.http;
+  return new ConfigService({
+    ...context,
+    clusterUuid: context.identity.clusterUuid,
+    peers,
+    hooks: {
+      mayPrepare: () => lifecycle.mayPrepare(),
+      async validate(next, previous) {
+        const { sections } = next;
+        const asked = rolesAskedOf(topologyOf(next), context.uuid);
+        const refusal =
+          validateSections(builtInSections(instance.metrics.roles.length > 0), next, previous) ??
+          (previous === undefined ? await instance.backups.restore.validate(sections) : undefined);
+        return refusal ?? roles.validate({ sections, asked }, previous?.sections);
+      },
+      onCommitted(next, previous) {
+        events.configCommitted(next, previous);
+        membership.configure(next);
+        held.report();
+        return lifecycle.committed(next);
+      },
+      amend: (patch, active) => roles.amend(patch, active.sections),
+      review: (change) =>
+        reviewChange(change, { isManaged, peers, storesBuckets, status: () => instance.status() }),
+      downInstances: () => membership.down(context.topology()),
+      knownRoles: () => roles.knownRoles,
+      openProvider,
+      storesBuckets,
+    },
+  });
+}
+
+export function buildConfigAdmin(context: InstanceContext, instance: Needs): ConfigAdmin {
+  const { config, roles, peers, lifecycle } = instance;
+  const error = (): string | null => lifecycle.state.error;
+  return new ConfigAdmin({ ...context, config, roles, peers: peers.http, error });
+}
+
+/** Loads the stored config. Returns why that has failed, which the instance reports instead of exiting. */
+export async function openConfig({ config, membership }: Needs): Promise<string | undefined> {
+  try {
+    await config.open();
+    membership.configure(config.active);
+    return undefined;
+  } catch (error) {
+    return error instanceof Error ? error.message : String(error);
+  }
+}

@@ -1,0 +1,85 @@
+/** Wires the admin operations, which REST, GraphQL, the console and roles share. */
+
+import { AdminFunctions } from '../../admin/admin-functions.ts';
+import { buildAdminApi } from '../../admin/admin-service.ts';
+import { ClusterAdmin } from '../../admin/cluster/cluster-admin.ts';
+import type { ConfigAdmin } from '../../admin/config/config-admin.ts';
+import { Operations } from '../../admin/operations/operations.ts';
+import type { ConfigService } from '../../config/config-service.ts';
+import type { InstanceStatus } from '../../contract/instance-status.ts';
+import type { EventService } from '../../events/event-service.ts';
+import { collectDeployments } from '../../evolution/deployments.ts';
+import type { RoleHost } from '../../roles/role-host.ts';
+import { migrationsOverview } from '../../schema/migrations/migrations-overview.ts';
+import type { InstanceEnd } from '../lifecycle/instance-end.ts';
+import type { InstanceLifecycle } from '../lifecycle/instance-lifecycle.ts';
+import { RoleReload } from '../reload/role-reload.ts';
+import { reportInstance } from '../status/report-instance.ts';
+import type { JobServices } from './application/job-services.ts';
+import type { Routers } from './application/routers.ts';
+import type { BackupServices } from './backup-services.ts';
+import type { AuthServices } from './build-auth.ts';
+import type { InstanceContext } from './context.ts';
+import type { IncomingCalls } from './incoming-calls.ts';
+import type { InstanceMembership } from './instance-membership.ts';
+import type { PeerServices } from './peer-services.ts';
+import type { ReplicaSetServices } from './replica-set/replica-set-services.ts';
+import type { WebUiServices } from './web-ui-services.ts';
+
+interface Needs {
+  readonly membership: InstanceMembership;
+  readonly peers: PeerServices;
+  readonly routers: Routers;
+  readonly work: JobServices;
+  readonly roles: RoleHost;
+  readonly events: EventService;
+  readonly webUi: WebUiServices;
+  readonly lifecycle: InstanceLifecycle;
+  readonly config: ConfigService;
+  readonly configAdmin: ConfigAdmin;
+  readonly backups: BackupServices;
+  readonly auth: AuthServices;
+  readonly replicaSet: ReplicaSetServices | undefined;
+  readonly incoming: IncomingCalls;
+  status(): Promise<InstanceStatus>;
+  readonly end: InstanceEnd;
+}
+
+export function buildOperations(context: InstanceContext, instance: Needs): Operations {
+  const { membership, roles, events, webUi, config, auth } = instance;
+  const { leaders, schema } = instance.routers;
+  const { backups, restore, lostSets } = instance.backups;
+  const peers = instance.peers.http;
+  const admin = buildAdminApi({
+    ...{ ...context, config, events, roles, peers, leaders },
+    configApi: instance.configAdmin,
+    rebalancer: () => instance.replicaSet?.rebalancer,
+    status: () => instance.status(),
+    handlers: () => instance.incoming.handlers(),
+    onExpelled: (last) => instance.end.expelled(last),
+  });
+  const cluster = new ClusterAdmin({
+    ...{ ...context, config, peers },
+    membership: membership.service,
+    roles: { enabled: (asked) => roles.enabled(asked), storesBuckets: context.storesBuckets },
+    report: () => reportInstance(context, instance),
+  });
+  const services = {
+    ...{ admin, cluster, schema, backups, restore, lostSets },
+    auth: auth.api,
+    databaseUsers: auth.databaseUsers,
+    issueLoginCode: () => auth.http.issueCode(),
+    migrations: () => migrationsOverview(leaders, membership.inState('OperationError')),
+    application: () => collectDeployments(leaders),
+    data: webUi.data,
+    jobs: instance.work.admin,
+    activity: webUi.activity,
+    runs: webUi.runs,
+    functions: new AdminFunctions(roles),
+    reload: new RoleReload(context.started, roles, instance.lifecycle),
+    operator: { status: null },
+    pods: context.pods,
+    adoptEvents: events.adopt.bind(events),
+  };
+  return new Operations(services, events);
+}

@@ -1,0 +1,57 @@
+/**
+ * The first steps of a start: locks the working directory, loads the instance's identity, and binds the gossip port.
+ */
+
+import type { InstanceIdentity } from '../../contract/identity.ts';
+import { ClusterKeyring } from '../../foundation/keyring.ts';
+import type { Logger } from '../../foundation/logger.ts';
+import { PodAddresses } from '../../net/pod-addresses.ts';
+import type { Tls } from '../../net/tls.ts';
+import type { DataDirectory } from '../../storage/data-directory.ts';
+import { finishArchiving } from '../lifecycle/archive-data.ts';
+import { openIdentity } from '../lifecycle/identity-service.ts';
+import type { InstanceStartOptions } from '../start-options.ts';
+import { defaultCookieIssues } from '../status/core/default-cookie.ts';
+import { InstanceMembership } from './instance-membership.ts';
+
+export interface OpenedInstance {
+  readonly directory: DataDirectory;
+  readonly disk: DataDirectory['disk'];
+  readonly identity: InstanceIdentity;
+  readonly keyring: ClusterKeyring;
+  readonly tls: Tls | undefined;
+  /** A logger that adds the instance's UUID to each line. */
+  readonly logger: Logger;
+  readonly membership: InstanceMembership;
+  readonly pods: PodAddresses;
+}
+
+export async function openInstance(options: InstanceStartOptions): Promise<OpenedInstance> {
+  const { platform, settings } = options;
+  const tls = settings.tls && platform.network.loadTls(settings.tls, platform.clock);
+  const directory = await platform.openDataDirectory(settings.workdir);
+  const { disk } = directory;
+  await finishArchiving(disk);
+  const opened = await openIdentity(disk, {
+    clusterUuid: settings.clusterUuid,
+    bootId: platform.machine.bootId(),
+    logMode: settings.logMode,
+    newUuid: platform.random.uuid(),
+  });
+  if (opened.kind === 'failed') throw new Error(`${settings.workdir}: ${opened.reason}`);
+  const { identity } = opened;
+  const logger = options.logger.child({ uuid: identity.uuid });
+  const keyring = new ClusterKeyring(settings.clusterCookie, settings.otherCookies);
+  for (const { message } of defaultCookieIssues(keyring.accepted, settings.httpHost))
+    logger.warn({}, message);
+  const pods = new PodAddresses(() => platform.clock.monotonicMs());
+  const membership = await InstanceMembership.open({
+    platform,
+    settings,
+    identity,
+    keyring,
+    logger,
+    pods,
+  });
+  return { directory, disk, identity, keyring, tls, logger, membership, pods };
+}

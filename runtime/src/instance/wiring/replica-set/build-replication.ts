@@ -1,0 +1,80 @@
+/** Wires this instance's copy of the replica set's data, and what it does about lost rows and absent peers. */
+
+import type { SiteWatcher } from '../../../backup/site-watcher.ts';
+import { isReadOnly } from '../../../contract/recovery/read-only.ts';
+import type { FailoverService } from '../../../failover/failover-service.ts';
+import { MergeService } from '../../../replication/merge/merge-service.ts';
+import { PeerAbsence } from '../../../replication/peer-absence.ts';
+import { walBufferLimits } from '../../../replication/storage-limits.ts';
+import type { StorageService } from '../../../replication/storage-service.ts';
+import type { BucketService } from '../../../sharding/buckets/bucket-service.ts';
+import { Replica } from './replica.ts';
+import type { ReplicaSetContext } from './replica-set-context.ts';
+
+interface Needs {
+  readonly storage: StorageService;
+  readonly failover: FailoverService;
+  readonly buckets: BucketService;
+  readonly site: SiteWatcher;
+  whyUnchangeable(): string | undefined;
+}
+
+export function buildReplica(context: ReplicaSetContext, set: Needs): Replica {
+  const { platform, settings, config, topology } = context;
+  const { connections, http, rotation } = context.peerServices;
+  const { snapshots } = settings;
+  return new Replica({
+    ...context,
+    peers: connections.control,
+    pullPeers: connections.pulls,
+    httpPeers: http,
+    cookieHashes: () => rotation.digests(),
+    logMode: settings.logMode,
+    memoryBytes: settings.memoryBytes,
+    rowDatabase: context.directory.openRowDatabase(),
+    defer: platform.defer,
+    openRenewals: (provider) => platform.threads.openRenewals(provider, settings.tls?.dir),
+    isConfigOld: (applied) => context.configAge.mayBeOld || applied !== topology(),
+    configVersion: () => config()?.meta.version ?? 0,
+    isClusterReadOnly: () => isReadOnly(config()?.sections) || set.site.isReplaced,
+    whyUnchangeable: () => set.whyUnchangeable(),
+    comingConfigs: () => [config(), context.configAge.lock?.next],
+    limits: {
+      ...walBufferLimits(settings.memoryLimitBytes, snapshots.segmentBytes),
+      snapshotIntervalMs: snapshots.intervalMs,
+      snapshotCount: snapshots.count,
+      snapshotLogBytes: snapshots.logBytes,
+    },
+    writers: () => set.buckets,
+  });
+}
+
+export function buildMerge(context: ReplicaSetContext, set: Needs): MergeService {
+  const { roles } = context;
+  return new MergeService({
+    ...context,
+    peers: context.peerServices.http,
+    storage: set.storage,
+    hasRoles: () => roles().appliedAsLeader,
+    hook: (conflict) => {
+      for (const { role } of roles().activeRoles) {
+        const resolution = role.resolveConflict?.(conflict);
+        if (resolution !== undefined) return resolution;
+      }
+      return undefined;
+    },
+  });
+}
+
+export function buildAbsence(context: ReplicaSetContext, set: Needs): PeerAbsence {
+  return new PeerAbsence({
+    ...context,
+    peers: context.peerServices.connections.control,
+    selfUuid: context.uuid,
+    inSync: () => {
+      // A leader knows the current in-sync set. A follower knows only the last one that it received.
+      const current = set.failover.current();
+      return current.kind === 'leader' ? current.inSync : set.storage.report().inSync.seats;
+    },
+  });
+}

@@ -1,0 +1,31 @@
+import type { ConfigService } from '../../../config/config-service.ts';
+import type { RebalancerView } from '../../../contract/sharding.ts';
+import type { Leaders } from '../../../failover/ask-leader.ts';
+import type { HeldLeadership } from '../../../launcher/held-leadership.ts';
+import type { Membership } from '../../../membership/membership.ts';
+import type { RoleHost } from '../../../roles/role-host.ts';
+import type { BackupServices } from '../backup-services.ts';
+import type { InstanceContext } from '../context.ts';
+import type { PeerServices } from '../peer-services.ts';
+
+/** What the services of a replica set use of the rest of the instance, and what they report to it. */
+export interface ReplicaSetContext extends InstanceContext {
+  readonly replicaSetUuid: string;
+  readonly peerServices: PeerServices;
+  readonly leaders: Leaders;
+  readonly membership: Membership;
+  readonly roles: () => RoleHost;
+  readonly backups: BackupServices;
+  readonly configAge: Pick<ConfigService, 'mayBeOld' | 'isNewest' | 'lock'>;
+  readonly reporter: HeldLeadership;
+  readonly isDiskFull: (when?: 'now') => boolean;
+  /** Called when the storage is open and rows can be read. */
+  readonly onOpen: () => Promise<void>;
+  readonly onWritableChange: () => void;
+  readonly onSchemaRefusal: () => void;
+  /** Called when the leader of any replica set may have changed. */
+  readonly onLeadersChange: () => void;
+  readonly onRebalancerRound: (view: RebalancerView) => void;
+  /** Whether the instance could serve at once if it became leader. */
+  readonly isReady: () => boolean;
+}

@@ -1,0 +1,298 @@
+/**
+ * Wires the services that an instance runs as a member of a replica set: failover, storage, replication, buckets, the
+ * schema and the coordinator.
+ */
+
+import { hasOpenTransfers } from '../../../backup/core/sites.ts';
+import type { SetCopier } from '../../../backup/set-copier.ts';
+import type { SiteWatcher } from '../../../backup/site-watcher.ts';
+import type { StandbyService } from '../../../backup/standby/standby-service.ts';
+import type { WalArchiving } from '../../../backup/wal-archiving.ts';
+import { topologyOf } from '../../../config/core/read-sections.ts';
+import type { ClusterConfig } from '../../../contract/cluster-config.ts';
+import type { Issue } from '../../../contract/instance-status.ts';
+import { standbyOf, whyFrozen } from '../../../contract/recovery/site.ts';
+import { answerFastPathSpace } from '../../../crud/fast-path/fast-path-space-answer.ts';
+import { crudMethods } from '../../../crud/peer-methods.ts';
+import type { AutomaticChanges } from '../../../failover/automatic-changes.ts';
+import type { CoordinatorService } from '../../../failover/coordinator/coordinator-service.ts';
+import type { FailoverService } from '../../../failover/failover-service.ts';
+import { leadershipMethods } from '../../../failover/peer-methods.ts';
+import { WritableSince } from '../../../failover/writable-since.ts';
+import { Condition } from '../../../foundation/async/condition.ts';
+import { within } from '../../../foundation/async/within.ts';
+import { ClusterError } from '../../../foundation/errors.ts';
+import { serve } from '../../../net/peer-method.ts';
+import { type InternalHandlers, mergeHandlers } from '../../../net/peers.ts';
+import type { ReferenceService } from '../../../reference/reference-service.ts';
+import type { MergeService } from '../../../replication/merge/merge-service.ts';
+import type { PeerAbsence } from '../../../replication/peer-absence.ts';
+import { replicationMethods, type TakenSnapshot } from '../../../replication/peer-methods.ts';
+import type { ReplicationService } from '../../../replication/replication-service.ts';
+import type { StorageService } from '../../../replication/storage-service.ts';
+import type { BucketService } from '../../../sharding/buckets/bucket-service.ts';
+import { BucketSurvey } from '../../../sharding/buckets/bucket-survey.ts';
+import type { ReplicaReads } from '../../../sharding/buckets/replica-reads.ts';
+import { bucketMethods } from '../../../sharding/peer-methods.ts';
+import type { RebalancerService } from '../../../sharding/rebalancer/rebalancer-service.ts';
+import type { StrandedSpaces } from '../../../sharding/spaces/stranded-spaces.ts';
+import type { UniqueIndexWarnings } from '../../../sharding/spaces/unique-index-warnings.ts';
+import { whyNotInSync } from '../../core/readiness.ts';
+import type { JoinedReplicaSet } from '../../lifecycle/instance-lifecycle.ts';
+import { buildAbsence, buildMerge, buildReplica } from './build-replication.ts';
+import {
+  buildBuckets,
+  buildRebalancer,
+  buildReplicaReads,
+  buildStrandedSpaces,
+  buildUniqueIndexWarnings,
+} from './build-sharding.ts';
+import { buildReferenceService } from './reference-services.ts';
+import type { Replica } from './replica.ts';
+import type { ReplicaSetContext } from './replica-set-context.ts';
+import { SchemaServices } from './schema-services.ts';
+
+const SNAPSHOT_PATIENCE_MS = 600_000;
+
+export class ReplicaSetServices implements JoinedReplicaSet {
+  readonly replicaSetUuid: string;
+  readonly storage: StorageService;
+  readonly failover: FailoverService;
+  readonly buckets: BucketService;
+  readonly reference: ReferenceService;
+  readonly schema: SchemaServices;
+  readonly coordinator: CoordinatorService;
+  readonly changes: AutomaticChanges;
+  readonly rebalancer: RebalancerService;
+  readonly uniqueIndexes: UniqueIndexWarnings;
+  readonly stranded: StrandedSpaces;
+  readonly archiver: WalArchiving;
+  readonly standby: StandbyService;
+  readonly site: SiteWatcher;
+  readonly survey: BucketSurvey;
+  readonly replication: ReplicationService;
+  readonly configChanges: Condition;
+  readonly #copier: SetCopier;
+  readonly #replica: Replica;
+  readonly #merge: MergeService;
+  readonly #replicaReads: ReplicaReads;
+  readonly #absence: PeerAbsence;
+  readonly #writable: WritableSince;
+  readonly #context: ReplicaSetContext;
+  #wasWritable = false;
+  /** When this instance last stopped accepting writes. */
+  #ledMs = Number.NEGATIVE_INFINITY;
+
+  constructor(context: ReplicaSetContext) {
+    this.#context = context;
+    const { uuid, name, replicaSetUuid, clock } = context;
+    this.replicaSetUuid = replicaSetUuid;
+    this.configChanges = new Condition(clock);
+    this.#absence = buildAbsence(context, this);
+    const writable = () => ({ writable: this.isWritable, term: this.storage.promisedTerm });
+    this.#writable = new WritableSince(clock, writable);
+    this.#replica = buildReplica(context, this);
+    this.changes = this.#replica.changes;
+    this.failover = this.#replica.failover;
+    this.storage = this.#replica.storage;
+    this.coordinator = this.#replica.coordinator;
+    this.replication = this.#replica.replication;
+    this.#merge = buildMerge(context, this);
+    this.survey = new BucketSurvey({ ...context, peers: context.peerServices.connections.buckets });
+    this.reference = buildReferenceService(context, this);
+    this.buckets = buildBuckets(context, this);
+    this.#replicaReads = buildReplicaReads(context, this);
+    this.uniqueIndexes = buildUniqueIndexWarnings(context, this);
+    this.stranded = buildStrandedSpaces(context, this);
+    this.schema = new SchemaServices({
+      ...context,
+      storage: this.storage,
+      instance: { uuid, name, replicaSetUuid },
+      hasFollowed: () => this.hasFollowed,
+      isFailoverPaused: () => this.changes.isPaused,
+    });
+    this.rebalancer = buildRebalancer(context, this);
+    const backups = context.backups.forStorage(this.storage, () => this.whyNotInSync());
+    this.archiver = backups.archiver;
+    this.#copier = backups.copier;
+    const sites = context.backups.forSites(this.storage);
+    this.standby = sites.standby;
+    this.site = sites.site;
+  }
+
+  /** Returns why this instance's copy of the data is not current, or undefined if it is. */
+  whyNotInSync(): string | undefined {
+    const ledAgoMs = this.#context.clock.monotonicMs() - this.#ledMs;
+    return whyNotInSync({
+      isLeader: this.failover.current().kind === 'leader',
+      confirmedAgoMs: Math.min(ledAgoMs, this.replication.inSyncAgoMs),
+      isListed: this.storage.figures().isInSync,
+      hasLiveLeader: this.isLed(this.replicaSetUuid),
+    });
+  }
+
+  issues(): readonly Issue[] {
+    return [
+      ...this.failover.issues(),
+      ...this.coordinator.issues(),
+      ...this.changes.issues(),
+      ...this.storage.issues(),
+      ...this.#merge.issues(),
+      ...this.schema.issues(),
+      ...this.#absence.issues(),
+      ...this.buckets.issues(),
+      ...this.reference.issues(),
+      ...this.rebalancer.issues(),
+      ...this.stranded.issues(),
+      ...this.archiver.issues(),
+      ...this.standby.issues(),
+      ...this.site.issues(),
+    ];
+  }
+
+  get isWritable(): boolean {
+    return this.storage.isWritable;
+  }
+
+  get hasFollowed(): boolean {
+    return Number.isFinite(this.replication.inSyncAgoMs);
+  }
+
+  /** Tells the peers why this instance is exiting. It returns quickly, whether or not they respond. */
+  lastWord(error: unknown): Promise<void> {
+    return this.#absence.stopped(error);
+  }
+
+  async open(): Promise<void> {
+    await this.#context.backups.restore.adopt(this.#context.config()?.sections ?? {});
+    await this.site.beforeStart(this.#context.tasks.signal);
+    await this.#replica.open();
+    const config = this.#context.config();
+    if (config !== undefined) await this.configure(config);
+    this.#context.reporter.report();
+    await this.#context.onOpen();
+  }
+
+  run(): void {
+    const { tasks } = this.#context;
+    const changed = (isWritable: boolean): void => {
+      this.buckets.leadershipChanged();
+      this.#writable.changed();
+      if (this.#wasWritable) this.#ledMs = this.#context.clock.monotonicMs();
+      this.#wasWritable = isWritable;
+      this.#absence.leads(isWritable);
+      this.#merge.wake();
+      this.#wakeArchives();
+      this.rebalancer.leadersChanged();
+      this.#context.onWritableChange();
+    };
+    this.storage.onWritableChange(changed);
+    this.failover.onLeadersChange(() => {
+      this.buckets.leadershipChanged();
+      this.rebalancer.leadersChanged();
+      this.#context.onLeadersChange();
+    });
+    tasks.run('follow the leader', (signal) => this.replication.run(signal));
+    tasks.run('notify the peers that this instance is running', (signal) =>
+      this.#absence.runs(signal),
+    );
+    tasks.run('merge lost rows', (signal) => this.#merge.run(signal));
+    tasks.run('move buckets', (signal) => this.buckets.run(signal));
+    tasks.run('copy reference spaces', (signal) => this.reference.run(signal));
+    tasks.run('balance buckets', (signal) => this.rebalancer.run(signal));
+    tasks.run('archive the WAL', (signal) => this.archiver.run(signal));
+    tasks.run('follow the source', (signal) => this.standby.run(signal));
+    tasks.run('watch other sites', (signal) => this.site.run(signal));
+    tasks.run('check unique indexes', (signal) => this.uniqueIndexes.run(signal));
+    tasks.run('find stranded spaces', (signal) => this.stranded.run(signal));
+    this.schema.run(tasks);
+    if (this.isWritable) changed(true);
+  }
+
+  async configure(config: ClusterConfig): Promise<void> {
+    const topology = topologyOf(config);
+    this.configChanges.notify();
+    this.storage.changes.notify();
+    await this.failover.configure(topology);
+    await this.coordinator.configure(topology, config.meta.version);
+    this.rebalancer.wake();
+    this.#merge.wake();
+    this.#wakeArchives();
+  }
+
+  #wakeArchives(): void {
+    for (const service of [this.archiver, this.standby, this.site]) service.wake();
+  }
+
+  whyUnchangeable(): string | undefined {
+    const sections = this.#context.config()?.sections;
+    const why = whyFrozen(sections);
+    if (why === undefined || standbyOf(sections) !== undefined) return why;
+    return hasOpenTransfers(this.storage.buckets) ? undefined : why;
+  }
+
+  isLed(uuid: string): boolean {
+    if (uuid === this.replicaSetUuid && this.isWritable) return true;
+    const leader = this.failover.leaderOf(uuid)?.uuid;
+    const heard = this.#context.membership
+      .entries()
+      .find(({ payload }) => payload['uuid'] === leader);
+    return leader !== undefined && heard?.status !== 'dead' && heard?.status !== 'left';
+  }
+
+  handlers(): InternalHandlers {
+    return mergeHandlers(
+      this.#replica.handlers({ onPull: ({ seat }) => this.#absence.heard(seat.uuid) }),
+      this.#absence.handlers(),
+      this.#merge.handlers(),
+      this.buckets.handlers(),
+      this.reference.handlers(),
+      this.schema.handlers(),
+      this.stranded.handlers(),
+      this.rebalancer.handlers(),
+      this.#copier.handlers(),
+      this.standby.handlers(),
+      [
+        serve(bucketMethods.read, (read) => this.buckets.queue.run(read, this.#replicaReads.read)),
+        serve(
+          crudMethods.space,
+          answerFastPathSpace(this.storage, () => this.storage.requests.schemaVersion),
+        ),
+        serve(leadershipMethods.writable, this.#writable.handle),
+        serve(replicationMethods.restart, async () => this.replication.restart()),
+        serve(replicationMethods.takeSnapshot, () => this.#snapshot()),
+        serve(replicationMethods.reseed, async (request) => {
+          await this.replication.reseed(request);
+          return {};
+        }),
+      ],
+    );
+  }
+
+  async #snapshot(): Promise<TakenSnapshot> {
+    const late = new AbortController();
+    const taking = this.storage.copies.snapshot(late.signal);
+    if (!(await within(this.#context.clock, SNAPSHOT_PATIENCE_MS, taking)))
+      late.abort(new DOMException('The snapshot was not taken in time.', 'TimeoutError'));
+    const taken = await taking;
+    if (taken !== undefined) return { name: taken.name, position: taken.end, bytes: taken.bytes };
+    throw new ClusterError('STATE_FORBIDS', {
+      message: 'No snapshot was taken: a new leader rolled back rows in the meantime. Try again.',
+    });
+  }
+
+  async release(): Promise<void> {
+    await this.archiver.flush(this.#context.tasks.signal);
+    await this.#replica.release();
+  }
+
+  async close(): Promise<void> {
+    await this.storage.close();
+  }
+}
+
+/** Returns the replica set, for code that runs only after the instance has joined one. */
+export function joined(replicaSet: ReplicaSetServices | undefined): ReplicaSetServices {
+  if (replicaSet !== undefined) return replicaSet;
+  throw new Error('roles run only in an instance that has joined a replica set');
+}
