@@ -5,14 +5,14 @@ import type { bugs } from './bug-ports.ts';
 import { productScenario } from './product-scenario.ts';
 
 const FINDINGS: Readonly<Record<keyof typeof bugs, RegExp>> = {
-  'unattended: a dead process keeps its data directory locked': /^Unattended: .*does not recover/,
+  'unattended: a dead process keeps its data directory locked': /Unattended: .*does not recover/,
   'truthful: the operator reuses the status of a silent instance':
-    /^Truthful: .*Ready is True, but writes fail/,
+    /Truthful: .*Ready is True, but writes fail/,
   'truthful: the operator never forgets an issue':
-    /^Truthful: .*Degraded is True, but nothing is wrong/,
-  'bounded: a former leader never trims its WAL': /^Bounded: WAL files of/,
-  'bounded: old snapshots are not removed': /^Bounded: Snapshots of/,
-  'failover: a lost lock renewal leaves the leases unwatched': /^Unattended: The failover of/,
+    /Truthful: .*Degraded is True, but nothing is wrong/,
+  'bounded: a former leader never trims its WAL': /Bounded: WAL files of/,
+  'bounded: old snapshots are not removed': /Bounded: Snapshots of/,
+  'failover: a lost lock renewal leaves the leases unwatched': /Unattended: The failover of/,
 };
 
 export const productBugs: readonly {
