@@ -1,6 +1,6 @@
 /** Reads what is really the case from the simulated processes and volumes, whatever the operator or gossip believe. */
 import { LABELS, RESOURCES } from '@tonearm/operator/api';
-import type { InstanceStatus } from '@tonearm/runtime/contract';
+import type { Issue } from '@tonearm/runtime/contract';
 import type { StorageService } from '../../../../runtime/src/replication/storage-service.ts';
 import { CLUSTER } from '../../../lifecycle/manifest.ts';
 import type { Condition } from '../../../lifecycle/operated-cluster.ts';
@@ -12,7 +12,6 @@ export interface Member {
   readonly pod: string;
   readonly container: InstanceProcess;
   readonly storage: StorageService;
-  status(): InstanceStatus;
 }
 
 export interface SetTruth {
@@ -43,10 +42,15 @@ export function setsOf(run: Run): readonly SetTruth[] {
 function memberOf({ kube }: Run, pod: string): Member | undefined {
   const container = kube.processOf(pod);
   if (container?.isRunning !== true || container.isPaused) return undefined;
-  const { instance, process } = container;
-  const storage = instance?.replicaSet?.storage;
-  if (instance === undefined || storage === undefined) return undefined;
-  return { pod, container, storage, status: () => process.run(() => instance.status()) };
+  const storage = container.instance?.replicaSet?.storage;
+  return storage && { pod, container, storage };
+}
+
+/** An instance that hangs or dies meanwhile has no issues. */
+export async function issuesOf({ time }: Run, { container }: Member): Promise<readonly Issue[]> {
+  const status = container.process.run(() => container.instance?.status());
+  const timeout = time.root.clock.sleep(500).then(() => undefined);
+  return (await Promise.race([status, timeout]))?.issues ?? [];
 }
 
 export function membersOf(run: Run): readonly Member[] {

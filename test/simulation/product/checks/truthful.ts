@@ -15,7 +15,7 @@ import { messageOf } from '../../../lifecycle/patience.ts';
 import { HARMLESS_FAULTS } from '../faults/all.ts';
 import type { Check, Run } from '../run.ts';
 import type { Acknowledged } from './acknowledged.ts';
-import { conditionsOf, type Member, missingCopiesOf, setsOf } from './truth.ts';
+import { conditionsOf, issuesOf, type Member, missingCopiesOf, setsOf } from './truth.ts';
 
 const SAMPLE_MS = 3000;
 /** Instances warn of a difference above 5 s, which they can only estimate. */
@@ -100,9 +100,10 @@ async function observe(run: Run, acknowledged: Acknowledged): Promise<Observatio
   const sets = setsOf(run);
   const members = sets.flatMap((set) => set.members);
   const missingCopies = sets.flatMap(missingCopiesOf);
-  const issues = members.flatMap((member) =>
-    member.status().issues.map((issue) => ({ ...issue, member })),
+  const reported = members.map(async (member) =>
+    (await issuesOf(run, member)).map((issue) => ({ ...issue, member })),
   );
+  const issues = (await Promise.all(reported)).flat();
   const conditions = new Map(conditionsOf(run).map((one) => [one.type, one]));
   const [ready, degraded] = [conditions.get('Ready'), conditions.get('Degraded')];
   const isEtcdDown = world.etcd.outage !== undefined;

@@ -10,7 +10,7 @@ import type { Check, Run } from '../run.ts';
 import type { Acknowledged } from './acknowledged.ts';
 import { FailoverTimes } from './failover-times.ts';
 import { commandsIn, runCommand } from './printed-commands.ts';
-import { conditionsOf, membersOf, missingCopiesOf, setsOf } from './truth.ts';
+import { conditionsOf, issuesOf, membersOf, missingCopiesOf, setsOf } from './truth.ts';
 
 const SAMPLE_MS = 200;
 const POLL_MS = 1000;
@@ -75,8 +75,11 @@ async function awaitRedundancy(
 /** The issue of a forced promotion stays until a person has done what it says. */
 async function dismissLoss(run: Run, acknowledged: Acknowledged): Promise<void> {
   acknowledged.forget();
-  for (const { pod, container, status } of membersOf(run)) {
-    const advice = status().issues.map(({ message }) => /Remove (\S+) and restart/.exec(message));
+  for (const member of membersOf(run)) {
+    const { pod, container } = member;
+    const advice = (await issuesOf(run, member)).map(({ message }) =>
+      /Remove (\S+) and restart/.exec(message),
+    );
     const files = advice.flatMap((match) => match?.[1] ?? []);
     if (files.length === 0) continue;
     run.time.trace(`a person removes ${files.join(', ')} and restarts ${pod}`);
