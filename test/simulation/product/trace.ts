@@ -4,6 +4,8 @@ import type { World } from '../world/world.ts';
 import type { Run } from './run.ts';
 
 const WATCH_MS = 500;
+/** These conditions repeat what `UpToDate` says. */
+const REPEATING = ['Progressing', 'Reconciling'];
 
 export function traceConditions({ time, kube }: Run): void {
   const shown = new Map<string, string>();
@@ -16,7 +18,7 @@ export function traceConditions({ time, kube }: Run): void {
       .list(RESOURCES.clusters)
       .flatMap(({ status }) => status?.conditions ?? []);
     for (const { type, status, reason, message } of conditions)
-      show(type, `${status} (${reason})`, `: ${message}`);
+      if (!REPEATING.includes(type)) show(type, `${status} (${reason})`, `: ${message}`);
     for (const { metadata, status } of kube.list(RESOURCES.replicaSets))
       show(`the leader of ${metadata.name}`, status?.leader ?? 'unknown');
   }, WATCH_MS);
