@@ -1,11 +1,17 @@
 /** Writes rows that expire at once and rows that expire next month, and checks that exactly the former are deleted. */
 import assert from 'node:assert/strict';
-import { sessions } from './fixtures/sessions.ts';
+import { MONTH_MS, sessions } from './fixtures/sessions.ts';
 import type { OperatedCluster } from './operated-cluster.ts';
-import { CLIENT_TIMEOUT_MS, SHORT_TIMEOUT_MS, STATUS_LAG_MS, untilPasses } from './patience.ts';
+import {
+  CLIENT_TIMEOUT_MS,
+  isoTime,
+  SHORT_TIMEOUT_MS,
+  STATUS_LAG_MS,
+  untilPasses,
+} from './patience.ts';
 
 const LASTING = Array.from({ length: 12 }, (_, id) => id);
-const MONTH_MS = 30 * 86_400_000;
+const RENEWAL_MS = 60_000 + STATUS_LAG_MS;
 const BRIEF = { ms: 200, ids: 50 };
 
 export class Sessions {
@@ -35,6 +41,17 @@ export class Sessions {
       );
     };
     await untilPasses('exactly the expired sessions to be deleted', areLeft, STATUS_LAG_MS);
+  }
+
+  /** Checks that the recurring job still runs. */
+  async requireRenewal(): Promise<void> {
+    const space = (await this.#cluster.client()).space(sessions);
+    const isRecent = async (): Promise<void> => {
+      const row = await space.get(0, { mode: 'write', timeoutMs: CLIENT_TIMEOUT_MS });
+      const ranMs = (row?.expires_at ?? 0) - MONTH_MS;
+      assert.ok(Math.abs(Date.now() - ranMs) < RENEWAL_MS, `It last ran at ${isoTime(ranMs)}.`);
+    };
+    await untilPasses('the recurring job to run', isRecent, RENEWAL_MS);
   }
 
   async #open(id: number, forMs: number, timeoutMs: number): Promise<void> {

@@ -28,7 +28,9 @@ export async function checkReference({ workload, shape }: World): Promise<void> 
 }
 
 export async function checkExpiry({ workload, shape }: World): Promise<void> {
-  if (!shape.isStalled) await workload.sessions.requireExpiry();
+  if (shape.isStalled) return;
+  await workload.sessions.requireExpiry();
+  await workload.sessions.requireRenewal();
 }
 
 export function requireMatch(subject: string, ledger: Ledger, found: Contents, cut: Cut): void {
