@@ -8,12 +8,10 @@ import { awaitSettled } from './checks/settled.ts';
 import { COUNTER_ROWS, counters } from './fixtures/spaces.ts';
 import { CLIENT_TIMEOUT_MS } from './patience.ts';
 import type { PlannedStep } from './plan.ts';
-import { backup } from './steps/backup.ts';
 import { PRECISION_MS } from './steps/restore.ts';
-import { write } from './steps/write.ts';
 import type { World } from './world.ts';
 
-/** Creates the cluster, with its first rows and a backup. */
+/** Creates the cluster, with its first rows. */
 export async function begin(world: World): Promise<void> {
   const { cluster } = world;
   await cluster.serve(world.manifest);
@@ -25,9 +23,6 @@ export async function begin(world: World): Promise<void> {
   if (world.shape.data === 'full') await world.workload.ballast.add(FULL_CHUNKS);
   await world.workload.sessions.openLasting();
   await world.workload.rates.raise();
-  await write.run(world, '');
-  await backup.run(world, '');
-  await settleAndCheck(world);
 }
 
 /** Runs a step, and then `conclude`, which pauses before an overlapping step or checks the cluster. */

@@ -10,6 +10,8 @@ import { isoTime, messageOf } from './patience.ts';
 import { begin, countsOf, playStep, settleAndCheck } from './phases.ts';
 import { formatPlan, type PlannedStep } from './plan.ts';
 import { firstShape } from './shape.ts';
+import { backup } from './steps/backup.ts';
+import { write } from './steps/write.ts';
 
 export interface PlayOptions {
   /** The seed for the random choice of rows, restore times and pauses. */
@@ -44,6 +46,9 @@ export async function play({ seed, plan, isFull = false, tell }: PlayOptions): P
   try {
     tell(`   0 ${isoTime(Date.now()).slice(11)} start`);
     await begin(world);
+    await write.run(world, '');
+    await backup.run(world, '');
+    await settleAndCheck(world);
     for (const [index, planned] of plan.entries()) {
       place = `Step ${index + 1} (${planned.text})`;
       tell(`${String(index + 1).padStart(4)} ${isoTime(Date.now()).slice(11)} ${planned.text}`);

@@ -44,6 +44,8 @@ const UNUSED_ID = 1_000_000;
 
 const WRITTEN = [...ledgerSpaces.map(({ name }) => name), ACCOUNTS];
 const REPEATS = 30;
+/** Idempotency keys expire, so a long run repeats only the latest ones. */
+const KEYS_KEPT = 300;
 const RECENT_ROWS = 20;
 /** A cluster that returns these errors is still `Ready`, because it serves reads. */
 const ANSWERS: readonly string[] = ['READ_ONLY', 'DISK_FULL'];
@@ -350,6 +352,7 @@ export class Workload {
       `Account ${id} has a wrong sum.`,
     );
     if (isKeyed) this.#keyed.push({ id, amount, value });
+    if (this.#keyed.length > KEYS_KEPT) this.#keyed.shift();
   }
 
   async #functions() {

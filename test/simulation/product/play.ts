@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { DISRUPTIONS, EVOLVING } from '../../lifecycle/expected-errors.ts';
 import { shopOf } from '../../lifecycle/fixtures/shop.ts';
 import { messageOf } from '../../lifecycle/patience.ts';
-import { begin, countsOf, playStep } from '../../lifecycle/phases.ts';
+import { begin, countsOf, playStep, settleAndCheck } from '../../lifecycle/phases.ts';
 import { World as Lifecycle } from '../../lifecycle/world.ts';
 import type { ScenarioRun } from '../scenario.ts';
 import { Kubernetes } from '../world/kubernetes/kubernetes.ts';
@@ -96,7 +96,7 @@ class ProductRun implements Run {
   }
 
   async play(items: readonly Item[]): Promise<void> {
-    await this.#blame('The start', () => begin(this.lifecycle));
+    await this.#blame('The start', () => this.#begin(items[0]));
     this.#checks = [safe(this), ...checksOf(this)];
     for (const check of this.#checks) void this.#blame(check.name, () => check.watch?.());
     for (const [index, item] of items.entries()) {
@@ -105,6 +105,16 @@ class ProductRun implements Run {
     }
     await this.#check('finish');
     this.#ended.abort();
+  }
+
+  async #begin(first: Item | undefined): Promise<void> {
+    const { lifecycle } = this;
+    await begin(lifecycle);
+    await lifecycle.workload.requireWrites();
+    await lifecycle.cluster.awaitConditions({ WalArchived: 'True' });
+    lifecycle.workload.watcher.start();
+    // Edits and faults can start at once, but a procedure relies on what the checks have confirmed.
+    if (first?.step.startsWork !== true) await settleAndCheck(lifecycle);
   }
 
   async #playItem(item: Item): Promise<void> {
