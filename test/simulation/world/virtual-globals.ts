@@ -7,6 +7,7 @@ import crypto from 'node:crypto';
 import { syncBuiltinESMExports } from 'node:module';
 import timerPromises from 'node:timers/promises';
 import { TIMER_MS_MAX } from '../../../runtime/src/foundation/timer-delay.ts';
+import { combineSignals, releaseSignals } from './combined-signals.ts';
 import type { Scheduled, VirtualProcess } from './process.ts';
 
 type Callback = (...args: unknown[]) => unknown;
@@ -130,6 +131,7 @@ const REPLACEMENTS: readonly Replacement[] = [
   during(timerPromises, 'setTimeout', sleep),
   during(timerPromises, 'setImmediate', ({ clock }, value) => clock.sleep(0).then(() => value)),
   during(AbortSignal, 'timeout', timeoutSignal),
+  during(AbortSignal, 'any', combineSignals),
   during(performance, 'now', ({ clock }) => clock.monotonicMs()),
   during(Date, 'now', ({ clock }) => clock.wallMs()),
   [globalThis, 'Date', VirtualDate],
@@ -176,6 +178,7 @@ export function replaceGlobals(owner: () => VirtualProcess): () => void {
   return () => {
     current = undefined;
     assign(real);
+    releaseSignals(() => true);
     for (const end of diversions) end();
   };
 }

@@ -39,9 +39,13 @@ export async function watchEtcd(client: Etcd3, watch: EtcdWatch): Promise<void> 
   if (watch.signal.aborted) return;
   const over = new AbortController();
   const ended = new Promise<void>((resolve, reject) => {
-    const end = { signal: over.signal, once: true };
-    watch.signal.addEventListener('abort', () => resolve(), end);
-    watch.givenUp.addEventListener('abort', () => reject(watch.givenUp.reason as Error), end);
+    // With the `signal` option of `addEventListener`, Node would never collect a watch that a simulation abandons.
+    const onAbort = (signal: AbortSignal, listener: () => void): void => {
+      signal.addEventListener('abort', listener);
+      over.signal.addEventListener('abort', () => signal.removeEventListener('abort', listener));
+    };
+    onAbort(watch.signal, () => resolve());
+    onAbort(watch.givenUp, () => reject(watch.givenUp.reason as Error));
     if (watch.givenUp.aborted) reject(watch.givenUp.reason as Error);
     // If etcd requires authentication, `watch()` first waits for an auth token, which can take long. It is therefore
     // not awaited, so that either signal can end the watch in the meantime.
