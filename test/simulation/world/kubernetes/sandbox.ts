@@ -53,6 +53,7 @@ export class Sandbox implements PodSandbox {
   readonly #kubelet: VirtualProcess;
   /** The files of Secrets and ConfigMaps, by mount path and key. */
   readonly #mounts = new Map<string, Labels>();
+  #wasReady = false;
 
   constructor(parts: NodeParts, kubelet: VirtualProcess, { metadata, spec }: Pod) {
     this.#parts = parts;
@@ -110,11 +111,14 @@ export class Sandbox implements PodSandbox {
     { port, path: route, timeoutMs }: ProbeTarget,
     signal: AbortSignal,
   ): Promise<ProbeAnswer> {
+    if (this.#isStillReady()) return { isOk: true, message: '' };
+    this.#wasReady = false;
     try {
       const { status } = await httpRequest(`http://${this.ip}:${port}${route}`, {
         timeoutMs,
         signal,
       });
+      this.#wasReady = route === '/health/ready' && status === 200;
       return { isOk: status < 400, message: `HTTP probe failed with statuscode: ${status}` };
     } catch (error) {
       return { isOk: false, message: String(error) };
@@ -126,8 +130,19 @@ export class Sandbox implements PodSandbox {
     this.host.remove();
   }
 
+  /** Probes would take a tenth of an idle cluster's CPU time, so an instance that was ready over HTTP is then asked directly. */
+  #isStillReady(): boolean {
+    const { process, instance } = this.instance ?? {};
+    return (
+      this.#wasReady &&
+      process?.isPaused === false &&
+      process.run(() => instance?.readiness().isReady === true)
+    );
+  }
+
   #run(instance: InstanceProcess): RunningContainer {
     this.instance = instance;
+    this.#wasReady = false;
     const exited = instance.exited.then(async (exitCode) => {
       // A kubelet lists its containers once a second.
       await this.#kubelet.clock.sleep(this.#kubelet.random.integer(1000));
