@@ -40,15 +40,19 @@ const subsystems = [
   'test-doubles',
 ];
 
-/** Code that reaches the outside world only through interfaces, so that the simulator can run it. */
-const services = {
-  path: ['^runtime/src/[^/]+/', '^operator/src/controller/'],
-  pathNot: [
-    tests,
-    '/adapters/',
-    '^runtime/src/(foundation|server/http|metrics|stateboard|launcher|client|instance|testing|test-doubles)/',
-  ],
-};
+/** The Node platform, and the programs and libraries that are no part of an instance. Only they reach the real world. */
+const outside = [
+  '^runtime/src/.*/adapters/',
+  // These three helpers only compute or allocate.
+  '^runtime/src/foundation/node/(?!(collect-soon|javascript-parser|native-bytes)\\.ts$)',
+  '^runtime/src/launcher/(?!(held|held-leadership)\\.ts$)',
+  '^runtime/src/(stateboard|client|browser|testing|test-doubles)/',
+  '^runtime/src/instance/run-cluster\\.ts$',
+  '^runtime/src/([^/]+|foundation/index\\.ts)$',
+];
+
+/** Code that gets its world from a `Platform`, so that the simulator can run it. `.oxlintrc.jsonc` checks its globals. */
+const instance = { path: '^runtime/src/', pathNot: [tests, ...outside] };
 
 module.exports = {
   forbidden: [
@@ -94,15 +98,41 @@ module.exports = {
       },
     },
     {
-      name: 'services-know-no-adapter',
+      name: 'instance-knows-no-adapter',
       severity: 'error',
-      from: services,
-      to: { path: ['/adapters/', '^runtime/src/server/http/'], pathNot: 'node_modules' },
+      from: instance,
+      to: { path: [...outside, 'node_modules/(@aws-sdk|@grpc|etcd3|lmdb|undici)/'] },
     },
     {
-      name: 'services-use-no-io',
+      name: 'instance-uses-no-io',
       severity: 'error',
-      from: services,
+      // The version is read from `package.json` while the code loads, and `node:zlib` provides CRC-32.
+      from: {
+        ...instance,
+        pathNot: [...instance.pathNot, '/(runtime-version|native-bytes)\\.ts$'],
+      },
+      to: {
+        dependencyTypes: ['core'],
+        dependencyTypesNot: ['type-only'],
+        pathNot: '^(node:)?(async_hooks|buffer|crypto|module|path|stream|url|util|vm)$',
+      },
+    },
+    {
+      name: 'binary-protocol-knows-no-http',
+      severity: 'error',
+      from: { path: '^runtime/src/server/(?!http/|adapters/)', pathNot: tests },
+      to: { path: '^runtime/src/server/http/' },
+    },
+    {
+      name: 'controller-knows-no-adapter',
+      severity: 'error',
+      from: { path: '^operator/src/controller/', pathNot: tests },
+      to: { path: '^operator/src/adapters/' },
+    },
+    {
+      name: 'controller-uses-no-io',
+      severity: 'error',
+      from: { path: '^operator/src/controller/', pathNot: tests },
       to: { dependencyTypes: ['core'] },
     },
     {
