@@ -1,6 +1,6 @@
 /**
- * Applies a fixed sequence of operations and faults to one cluster. `npm run soak` and `npm run lifecycle` run the same
- * lifecycle test with random sequences.
+ * Takes a real cluster through each feature once. The simulator plays the variants (`product/fixed-scripts.ts`), and
+ * `npm run soak` and `npm run lifecycle` play random sequences.
  */
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
@@ -10,15 +10,13 @@ import { putEtcdOnPath } from '../support/etcd.ts';
 import { reasonAgainstMounting } from '../support/small-disk.ts';
 
 const STEPS = `
-  destination-down sets:3 write config destination-up restore:after-3
-  replicas:1=2 sets:2 bad-function:loop overload merge:1
-  read-only hibernate freeze:2 lose-set:2 switch-site
-  fill:add squeeze:sets squeeze:limit fill-disk:1 delete
+  restore:latest replicas:1=2 bad-function:loop overload merge:1
+  switch-site read-only hibernate lose-set:2 fill-disk:1 fill:add squeeze:limit
 `;
 
 const skip = !putEtcdOnPath() && 'no etcd';
 
-it('restores to a time between two config changes during an outage, and keeps working when it is full', {
+it('restores, changes its site, hibernates, and keeps working when it is full', {
   skip,
 }, async () => {
   const lines: string[] = [];

@@ -1,20 +1,26 @@
-/** Plays one seed of each family of scenarios in `npm test`. `simulation.test.ts` plays more, and all scenarios. */
+/** Plays one seed of each family of scenarios, and three of `product`. `simulation.test.ts` plays more. */
 import assert from 'node:assert/strict';
 import { after, describe, it } from 'node:test';
 import { howToReplay } from './scenario.ts';
 import { scenarios } from './scenarios.ts';
 import { SeedPool } from './seed-pool.ts';
 
-const SEED = 3;
+const SEEDS = [3];
+const PRODUCT_SEEDS = [3, 4, 5];
 
-describe('one seed of the simulation', () => {
+describe('a few seeds of the simulation', () => {
   const pool = new SeedPool({ jobs: 1 });
   after(() => pool.close());
 
   for (const scenario of scenarios.filter(({ name }) => !name.includes('-'))) {
-    it(`finds no violation in the scenario ${scenario.name}`, async () => {
-      const { violations } = await pool.play({ subject: scenario.name, seed: SEED });
-      assert.deepEqual(violations, [], `${violations.join('\n')}\n${howToReplay(scenario, SEED)}`);
-    });
+    for (const seed of scenario.name === 'product' ? PRODUCT_SEEDS : SEEDS)
+      it(`finds no violation in seed ${seed} of the scenario ${scenario.name}`, async () => {
+        const { violations } = await pool.play({ subject: scenario.name, seed });
+        assert.deepEqual(
+          violations,
+          [],
+          `${violations.join('\n')}\n${howToReplay(scenario, seed)}`,
+        );
+      });
   }
 });

@@ -34,6 +34,12 @@ export const sampledSeeds: readonly SampledSeeds[] = [
       histories: 1150,
     },
   },
+  {
+    scenario: 'product',
+    shows: 'real instances under the real operator are safe, unattended, truthful and bounded',
+    seeds: 30,
+    least: { 'acknowledged writes': 9000, 'unknown writes': 5, 'samples with an alarm': 10 },
+  },
   { scenario: 'cluster-forgets', shows: CLUSTER, seeds: 15 },
   { scenario: 'cluster-absence', shows: CLUSTER, seeds: 15 },
   { scenario: 'cluster-suspend', shows: CLUSTER, seeds: 15 },

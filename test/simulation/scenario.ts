@@ -105,7 +105,7 @@ export function explainFailures(scenario: Scenario, failed: readonly FailedSeed[
 export function howToReplay(
   { name, smaller }: Scenario,
   seed: number,
-  options: DrawOptions = {},
+  options: DrawOptions & { readonly script?: string } = {},
 ): string {
   const flags = Object.entries({ scenario: name, seed, ...options }).map(
     ([flag, value]) => `--${flag}=${String(value)}`,

@@ -9,6 +9,7 @@ import { availableParallelism } from 'node:os';
 import { after, describe, it } from 'node:test';
 import { knownSeeds } from './known-seeds.ts';
 import { plantedBugs, SEEDS_FOR_A_BUG } from './planted-bugs.ts';
+import { fixedScripts } from './product/fixed-scripts.ts';
 import { sampledSeeds } from './sampled-seeds.ts';
 import { addCounts, findBug, howToReplay } from './scenario.ts';
 import { scenarioNamed, scenarios } from './scenarios.ts';
@@ -22,9 +23,13 @@ describe('the simulation', { concurrency: 1000 }, () => {
   const pool = new SeedPool({ jobs: JOBS });
   after(() => pool.close());
 
-  async function assertWell(name: string, seed: number): Promise<SeedOutcome> {
-    const outcome = await pool.play({ subject: name, seed });
-    const replay = howToReplay(scenarioNamed(name), seed);
+  async function assertWell(name: string, seed: number, script?: string): Promise<SeedOutcome> {
+    const outcome = await pool.play({ subject: name, seed, script });
+    const replay = howToReplay(
+      scenarioNamed(name),
+      seed,
+      script === undefined ? {} : { script: `'${script}'` },
+    );
     assert.equal(outcome.violations.length, 0, `${outcome.violations[0] ?? ''}\n${replay}`);
     assert.equal(outcome.counts['undecided histories'] ?? 0, 0, replay);
     return outcome;
@@ -50,6 +55,14 @@ describe('the simulation', { concurrency: 1000 }, () => {
   for (const { scenario: name, seed, reason } of knownSeeds()) {
     it(`${name} passes with seed ${seed}: ${reason}`, async () => {
       await assertWell(name, seed);
+    });
+  }
+
+  for (const { shows, script, counts = {} } of fixedScripts) {
+    it(`the product ${shows}`, async () => {
+      const outcome = await assertWell('product', 1, script);
+      for (const [what, count] of Object.entries(counts))
+        assert.equal(outcome.counts[what] ?? 0, count, what);
     });
   }
 

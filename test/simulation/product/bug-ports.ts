@@ -3,6 +3,7 @@ import type { InstanceStatus, Issue } from '@tonearm/runtime/contract';
 import type { PodResponse } from '../../../operator/src/adapters/pod-transport.ts';
 import { CoordinatorLockKeeper } from '../../../runtime/src/failover/coordinator/coordinator-lock.ts';
 import { CoordinatorSession } from '../../../runtime/src/failover/coordinator/coordinator-session.ts';
+import { Receipts } from '../../../runtime/src/functions/receipts.ts';
 import { LeaderTerm } from '../../../runtime/src/replication/acknowledgement/leader-term.ts';
 import type { ProductBug, Run } from './run.ts';
 
@@ -119,6 +120,15 @@ function forgetLeases({ time }: Run): () => void {
 }
 
 export const bugs = {
+  'safe: a leader does not wait for its followers': {
+    plant: () => wrap(LeaderTerm.prototype, 'deliver', () => (value) => Promise.resolve(value)),
+    script:
+      'replicas=2; cut-leader-from-peers 3s +0s; mutate +0s; kill:leader-1 +0s; kill:leader-2',
+  },
+  'safe: a repeated mutation does not find its receipt': {
+    plant: () => wrap(Receipts.prototype, 'find', () => () => undefined),
+    script: 'replicas=2; bad-network 4s +1s; reset-leader-connections 1s; mutate',
+  },
   'unattended: a dead process keeps its data directory locked': {
     plant: keepLocks,
     script: 'replicas=1; crash-router 1s',

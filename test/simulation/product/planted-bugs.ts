@@ -5,6 +5,10 @@ import type { bugs } from './bug-ports.ts';
 import { productScenario } from './product-scenario.ts';
 
 const FINDINGS: Readonly<Record<keyof typeof bugs, RegExp>> = {
+  'safe: a leader does not wait for its followers':
+    /Safe: .*(differs from the ledger|wrong sum|A read at)/,
+  'safe: a repeated mutation does not find its receipt':
+    /wrong sum|A repeat changed|differs from the ledger/,
   'unattended: a dead process keeps its data directory locked': /Unattended: .*does not recover/,
   'truthful: the operator reuses the status of a silent instance':
     /Truthful: .*Ready is True, but writes fail/,

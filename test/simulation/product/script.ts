@@ -1,7 +1,7 @@
 /**
  * Parses a script, which is everything that a run draws in advance:
  *
- *     mode=raft sets=2 replicas=3; sets:3 +0.5s; power-cut 12s #481 +2s; migrate; idle 600s; hibernate
+ *     mode=raft sets=2 replicas=3; sets:3 +0.5s; pause-leader 12s #481 +2s; migrate; idle 600s; hibernate
  *
  * The settings come first. Each further item is a step of the lifecycle test, a time without load, or a fault with its
  * duration and the number that picks its target. After `+2s` the next item starts two seconds later. An item without
@@ -100,7 +100,7 @@ export function formatSettings(settings: Settings): string {
 export function readItem(before: Shape, text: string): Item | string {
   const [, word, seconds, salt, plus = '', gap = '1'] = ITEM.exec(text) ?? [];
   if (word === undefined)
-    return 'write a step like "sets:3 +2s", or a fault like "power-cut 12s #7 +2s"';
+    return 'write a step like "sets:3 +2s", or a fault like "pause-leader 12s #7 +2s"';
   const common = { text, gapMs: 1000 * Number(gap) };
   const kind = faults.find(({ name }) => name === word);
   if (kind === undefined && word !== idle.name) {

@@ -1,0 +1,60 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { drawScript } from './draw.ts';
+import { switchedOff } from './faults/switched-off.ts';
+import { parseScript } from './script.ts';
+import { smallerScripts } from './smaller.ts';
+import { edits, procedures } from './steps.ts';
+
+describe('a script of the scenario product', () => {
+  it('is drawn with every edit and procedure, and with no fault that is switched off', () => {
+    const items = Array.from({ length: 400 }, (_, seed) => parseScript(drawScript(seed, {})).items);
+    const drawn = new Set(items.flat().map(({ fault, step }) => (fault?.kind ?? step).name));
+    for (const { name } of [...edits, ...procedures]) assert.ok(drawn.has(name), name);
+    for (const name of Object.keys(switchedOff)) assert.ok(!drawn.has(name), name);
+  });
+
+  it('has the faults and the length that were asked for', () => {
+    const { items } = parseScript(drawScript(1, { faults: ['crash-router'], minutes: 1440 }));
+    assert.deepEqual(
+      new Set(items.flatMap(({ fault }) => fault?.kind.name ?? [])),
+      new Set(['crash-router']),
+    );
+    const idle = items.filter(({ step }) => step.name === 'idle');
+    assert.equal(
+      idle.reduce((sum, { argument }) => sum + Number(argument), 0),
+      86_400,
+    );
+    assert.throws(() => drawScript(1, { faults: ['flood'] }), /no fault "flood".*crash-router/);
+  });
+
+  it('is rejected with the part that is wrong', () => {
+    for (const [script, message] of [
+      ['write', /starts with settings/],
+      ['replicas=0', /replicas must be one of 1, 2/],
+      ['sets=2; write; fly', /Item 2 of the script, "fly": the steps are sets, .* the faults are/],
+      ['sets=2; sets:2', /write sets:3/],
+      ['sets=2; crash-router', /needs a duration/],
+      ['sets=2; crash-router -1s', /a fault like/],
+      ['sets=2; rollout 5s', /a step has no duration/],
+      ['sets=2; rollout +1s', /last item/],
+      ['sets=2; rollout +1s; hibernate', /not possible/],
+      ['replicas=1; crash-follower 1s', /does not suit/],
+    ] as const)
+      assert.throws(() => parseScript(script), message);
+  });
+
+  it('shrinks by items, sizes, overlaps and durations', () => {
+    assert.deepEqual(
+      [...smallerScripts('replicas=2; rollout +1.5s; pause-leader 9s #4')],
+      [
+        'replicas=2',
+        'replicas=2; rollout',
+        'replicas=2; pause-leader 9s #4',
+        'replicas=1; rollout +1.5s; pause-leader 9s #4',
+        'replicas=2; rollout; pause-leader 9s #4',
+        'replicas=2; rollout +1.5s; pause-leader 4s #4',
+      ],
+    );
+  });
+});
