@@ -21,8 +21,11 @@ const SAMPLE_MS = 3000;
 /** Instances warn of a difference above 5 s, which they can only estimate. */
 const SKEW_MS = 6000;
 const SLOW_DISK_MS = 250;
+const SNAPSHOT_RETRY_MS = 60_000;
 
 interface Observation extends Sample {
+  /** The time since the last fault ended. */
+  readonly calmMs: number;
   readonly members: readonly Member[];
   readonly missingCopies: readonly string[];
   readonly isEtcdDown: boolean;
@@ -58,7 +61,7 @@ const RULES: Disagreements<Observation> = {
   'acknowledged writes are lost, but no issue says so': (seen) =>
     seen.hasLostWrites && !reports(seen, /lost|missing/),
   'an issue is raised, but nothing is wrong': (seen) =>
-    isWell(seen) && seen.issues.some((issue) => !isStandingIssue(issue)),
+    isWell(seen) && seen.issues.some((issue) => !isStandingIssue(issue, seen)),
 };
 
 export function truthful(run: Run, acknowledged: Acknowledged): Check {
@@ -67,14 +70,15 @@ export function truthful(run: Run, acknowledged: Acknowledged): Check {
   return {
     name: 'Truthful',
     async watch() {
-      for (; !run.signal.aborted; await pause()) {
+      for (let faultMs = 0; !run.signal.aborted; await pause()) {
+        if (run.active.length > 0) faultMs = run.time.nowMs;
         const seen = await observe(run, acknowledged);
         if (seen === undefined) {
           agreement.interrupt();
           continue;
         }
         run.time.count(seen.isDegraded ? 'samples with an alarm' : 'samples without an alarm');
-        const disagreement = agreement.add(seen);
+        const disagreement = agreement.add({ ...seen, calmMs: seen.atMs - faultMs });
         assert.ok(disagreement === undefined, `${disagreement}. ${seen.details}`);
       }
     },
@@ -88,7 +92,10 @@ export function truthful(run: Run, acknowledged: Acknowledged): Check {
 }
 
 /** Returns undefined while there is no cluster, or no operator to keep its conditions up to date. */
-async function observe(run: Run, acknowledged: Acknowledged): Promise<Observation | undefined> {
+async function observe(
+  run: Run,
+  acknowledged: Acknowledged,
+): Promise<Omit<Observation, 'calmMs'> | undefined> {
   const { lifecycle, kube, world, settings } = run;
   const isObservable = (): boolean =>
     lifecycle.cluster.isRunning &&
@@ -165,7 +172,11 @@ function skewOf(members: readonly Member[]): number {
 }
 
 /** Whether an issue describes something that is still true after the faults. */
-function isStandingIssue({ topic, member }: Observation['issues'][number]): boolean {
+function isStandingIssue(
+  { topic, member }: Observation['issues'][number],
+  { calmMs }: Observation,
+): boolean {
+  if (topic === 'snapshot-failed') return calmMs < SNAPSHOT_RETRY_MS;
   const files = member.container.volume.files();
   return topic === 'lost-rows' && files.some(({ path }) => path.startsWith('lost/'));
 }
