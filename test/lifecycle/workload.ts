@@ -46,6 +46,7 @@ const WRITTEN = [...ledgerSpaces.map(({ name }) => name), ACCOUNTS];
 const REPEATS = 30;
 /** Idempotency keys expire, so a long run repeats only the latest ones. */
 const KEYS_KEPT = 300;
+const BURST = { rows: 3, accounts: 8 };
 const RECENT_ROWS = 20;
 /** A cluster that returns these errors is still `Ready`, because it serves reads. */
 const ANSWERS: readonly string[] = ['READ_ONLY', 'DISK_FULL'];
@@ -127,6 +128,16 @@ export class Workload {
   async writeMany(count: number, timeoutMs: number, space?: string): Promise<readonly Error[]> {
     const writes = Array.from({ length: count }, () => this.#writeOne(timeoutMs, space));
     return (await Promise.all(writes)).flatMap((error) => error ?? []);
+  }
+
+  /** Sends a few writes of each kind at once. The accounts are new, so their sums do not depend on writes that may be lost. */
+  async burst(): Promise<void> {
+    await Promise.all([
+      ...ledgerSpaces.map(({ name }) => this.writeMany(BURST.rows, SHORT_TIMEOUT_MS, name)),
+      ...Array.from({ length: BURST.accounts }, () =>
+        this.#writeOne(SHORT_TIMEOUT_MS, ACCOUNTS, false, this.nextValue()),
+      ),
+    ]);
   }
 
   /** Changes `count` random accounts at once, with a mutation that keeps its storage busy. Resolves with the errors. */
@@ -363,7 +374,12 @@ export class Workload {
    * Writes or deletes a random row, and resolves with the error if that fails. The router uses its fast path only for
    * requests without options, so omitting `timeoutMs` tests that path.
    */
-  async #writeOne(timeoutMs?: number, name?: string, isSlow = false): Promise<Error | undefined> {
+  async #writeOne(
+    timeoutMs?: number,
+    name?: string,
+    isSlow = false,
+    firstId = this.#random.integer(IDS),
+  ): Promise<Error | undefined> {
     let client: Client;
     try {
       client = await this.#cluster.client();
@@ -373,7 +389,7 @@ export class Workload {
     }
     const { ledger, counts } = this;
     const spaceName = name ?? this.#random.pick(WRITTEN);
-    let id = this.#random.integer(IDS);
+    let id = firstId;
     while (!ledger.isWritable(`${spaceName}/${id}`)) id += 1;
     const key = `${spaceName}/${id}`;
     const value = this.#random.chance(DELETE_CHANCE) ? undefined : this.nextValue();

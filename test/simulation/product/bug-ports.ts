@@ -122,12 +122,12 @@ function forgetLeases({ time }: Run): () => void {
 export const bugs = {
   'safe: a leader does not wait for its followers': {
     plant: () => wrap(LeaderTerm.prototype, 'deliver', () => (value) => Promise.resolve(value)),
-    script:
-      'replicas=2; cut-leader-from-peers 3s +0s; mutate +0s; kill:leader-1 +0s; kill:leader-2',
+    script: 'replicas=2; cut-leader-from-peers 3s +0.4s; kill:leader-1 +0s; kill:leader-2',
   },
   'safe: a repeated mutation does not find its receipt': {
     plant: () => wrap(Receipts.prototype, 'find', () => () => undefined),
-    script: 'replicas=2; bad-network 4s +1s; reset-leader-connections 1s; mutate',
+    script:
+      'replicas=2; crash-leader 1s #1; reset-leader-connections 1s #2; reset-router-connections 1s #3; mutate',
   },
   'unattended: a dead process keeps its data directory locked': {
     plant: keepLocks,

@@ -29,8 +29,10 @@ const FAULT_ERRORS = [
   ...EVOLVING,
   /\b(DISK_FULL|STORAGE_FAILED|PROVIDER_UNAVAILABLE)\b/,
 ];
-/** Requests take no simulated time, but they are much of a run's CPU time. */
-const LOAD_SLOWDOWN = 2;
+/** Requests are much of a run's CPU time, so the load is dense only while items start, and sparse while the run waits. */
+const SLOWDOWN = { dense: 1.5, sparse: 8 };
+const BURST_MS = 14;
+const DENSE_MS = 2000;
 
 export async function play(
   seed: number,
@@ -67,6 +69,7 @@ class ProductRun implements Run {
   readonly #faults: Promise<void>[] = [];
   #checks: readonly Check[] = [];
   #hasAllowedLoss = false;
+  #loadTimer: NodeJS.Timeout | undefined;
 
   constructor(world: World, settings: Settings) {
     const { time } = world;
@@ -119,7 +122,7 @@ class ProductRun implements Run {
 
   async #playItem(item: Item): Promise<void> {
     const { fault, step, shape } = item;
-    this.lifecycle.workload.slowdown = LOAD_SLOWDOWN;
+    this.#raiseLoad();
     // The ledger cannot say what the cluster held at a time when writes may have been lost.
     const argument = step.name === 'restore' && this.#hasAllowedLoss ? 'latest' : item.argument;
     await playStep(this.lifecycle, { ...item, argument }, async () => {
@@ -130,16 +133,29 @@ class ProductRun implements Run {
     });
   }
 
+  #raiseLoad(): void {
+    const { workload } = this.lifecycle;
+    workload.slowdown = SLOWDOWN.dense;
+    clearTimeout(this.#loadTimer);
+    this.#loadTimer = setTimeout(() => {
+      workload.slowdown = SLOWDOWN.sparse;
+    }, DENSE_MS);
+  }
+
   async #inject({ kind, forMs, salt }: PlannedFault): Promise<void> {
     const { time, active } = this;
     const { workload } = this.lifecycle;
     workload.caused = [...workload.caused, ...FAULT_ERRORS];
     active.push(kind.name);
+    // A request takes a few milliseconds, so a fault would rarely meet one by chance.
+    const burst = this.#blame('Safe', () => workload.burst());
+    await time.root.clock.sleep(BURST_MS * time.random(`burst ${salt}`).fraction());
     const heal = await kind.inject(this, time.random(`fault ${kind.name} ${salt}`));
     time.count(heal === undefined ? 'faults without a target' : kind.name);
     if (heal !== undefined) await sleep(forMs).then(heal);
     time.trace(`${kind.name} ${heal === undefined ? 'has no target' : 'has ended'}`);
     active.splice(active.indexOf(kind.name), 1);
+    await burst;
   }
 
   async #endRound(): Promise<void> {
@@ -158,7 +174,7 @@ class ProductRun implements Run {
   }
 
   /** Turns a failure into a violation. That ends the run, so the promise then never settles. */
-  async #blame(name: string, work: () => Promise<void> | undefined): Promise<void> {
+  async #blame(name: string, work: () => Promise<unknown> | undefined): Promise<void> {
     try {
       await work();
     } catch (error) {
