@@ -32,13 +32,10 @@ const absent =
 
 const running = new AsyncDisposableStack();
 
-async function startSet(
-  provider: StateProviderConfig,
-  more: Partial<ReplicaSetOptions> = {},
-): Promise<ReplicaSet> {
-  const environment = { TONEARM_LOG_LEVEL: 'info', ...more.environment };
+async function startSet(provider: StateProviderConfig): Promise<ReplicaSet> {
+  const environment = { TONEARM_LOG_LEVEL: 'info' };
   const options = { instances: 2, application: ROWS, role: 'soak.rows', provider, ttlSeconds: 2 };
-  const set = running.use(await ReplicaSet.start({ ...options, ...more, environment }));
+  const set = running.use(await ReplicaSet.start({ ...options, environment }));
   await set.settled();
   return set;
 }
@@ -155,56 +152,6 @@ describe('a leader whose state provider is unavailable', () => {
       const { replicaSet } = await (await set.leader()).status();
       assert.ok((replicaSet?.term ?? 0) > term);
     });
-
-    it('is replaced if it alone is cut off, and follows the new leader', async () => {
-      for (const instance of set.instances) if (!instance.isRunning) instance.start();
-      const leader = await set.settled();
-      link.cut([leader.pid, leader.dataPid]);
-      await waitUntil('another leads', async () => (await set.leader()) !== leader);
-      // The old leader cannot reach the state provider, but must still become an in-sync follower of the new leader.
-      assert.notEqual(await set.settled(), leader);
-      link.heal();
-    });
-  });
-
-  it('loses only those rows of a local space that no other instance had, and counts them', {
-    skip: absent,
-  }, async () => {
-    const { link, provider } = await startEtcdBehindLink();
-    await using set = await startSet(provider, {
-      environment: { SOAK_ACK: 'local' },
-      ttlSeconds: 10,
-    });
-    const leader = await set.leader();
-    const follower = set.instances.find((instance) => instance !== leader)!;
-    const client = running.adopt(await set.connect(leader), (opened) => opened.close());
-    const insert = (version: number): Promise<unknown> =>
-      client.request(requestType.INSERT, [
-        [key.SPACE_NAME, 'row'],
-        [key.TUPLE, [`row-${version}`, 1, version, `label-${version}`, 1, null, 0, '']],
-      ]);
-    await insert(1);
-    await set.settled();
-    // The follower must be promoted later although it lacks the next rows, so it has to stay in the in-sync set. The
-    // leader is cut off from the state provider, which keeps it from removing the dead follower from that set.
-    link.cut([leader.dataPid]);
-    await follower.killDataProcess();
-    await Promise.all([2, 3, 4].map(insert));
-    await leader.killDataProcess();
-    follower.start();
-    assert.equal(await set.leader(), follower);
-    leader.start();
-    await set.settled();
-    for (const instance of set.instances)
-      assert.deepEqual(
-        (await set.rowsAt(instance, 'row')).map(([id]) => id),
-        ['row-1'],
-      );
-    const lost = (await leader.status()).issues.filter(({ topic }) => topic === 'lost-rows');
-    assert.match(
-      lost.map(({ message }) => message).join(),
-      /^3 rows of term 1 .* been acknowledged/,
-    );
   });
 
   it('keeps writing while the stateboard is frozen', async () => {

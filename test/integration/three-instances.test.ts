@@ -1,11 +1,11 @@
-/** Runs the suites that need a replica set of three. The last one loses data on purpose. */
+/** Runs the suites that need a replica set of three. */
 import { after, before, describe } from 'node:test';
+import { describePromotion } from '../simulation/features/promotion.test.ts';
 import { ROWS } from '../soak/crash-rounds.ts';
 import { SHORT_LEASE_SECONDS } from '../support/first-config.ts';
 import { ReplicaSet } from '../support/replica-set.ts';
 import { describeConnectorPools } from './three-instances/connector-pools.ts';
 import { describeGossip } from './three-instances/gossip.ts';
-import { describePromotion } from './three-instances/promotion.ts';
 
 describe('a replica set of three', () => {
   let set: ReplicaSet;
@@ -18,5 +18,4 @@ describe('a replica set of three', () => {
 
   describeGossip(() => set);
   describeConnectorPools(() => set);
-  describePromotion(() => set);
 });

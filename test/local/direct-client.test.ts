@@ -7,10 +7,10 @@ import { it } from 'node:test';
 import { connect } from '@tonearm/runtime/client';
 import { employees } from '../../examples/employees/roles/employee-space.ts';
 import { COOKIE, type LocalInstance } from '../support/local-instance.ts';
+import { shareCluster } from '../support/shared-cluster.ts';
 import { ignoring, waitUntil } from '../support/wait-until.ts';
 import { readiness } from './steps/readiness.ts';
 import { serving } from './steps/serving-and-stopping.ts';
-import { shareCluster } from './steps/shared-cluster.ts';
 
 /** The errors of a read whose deadline passes while it waits for a frozen instance, or follows a bucket. */
 const TIMED_OUT =

@@ -1,9 +1,9 @@
 /** Tests how the router of one cluster accepts clients and routes their calls. The last two suites end instances. */
 import path from 'node:path';
+import { shareCluster } from '../support/shared-cluster.ts';
 import { CONNECTIONS_LIMIT, connectionsLimit } from './steps/connections-limit.ts';
 import { crudFastPath } from './steps/crud-fast-path.ts';
 import { stopping } from './steps/serving-and-stopping.ts';
-import { shareCluster } from './steps/shared-cluster.ts';
 import { vshardCalls } from './steps/vshard-calls.ts';
 
 const cluster = shareCluster({

@@ -48,10 +48,10 @@ const EMPLOYEES = 'test/kubernetes/fixtures/employees.ts';
 const GUIDE = 'test/kubernetes/fixtures/guide.ts';
 const LOG = 'cli/src/commands/log.test.ts';
 const SNAPSHOT = 'test/local/in-process/snapshot.ts';
-const FAILOVER = 'test/local/failover-command.test.ts';
+const FAILOVER = 'test/simulation/features/failover-command.test.ts';
 const CRUD = 'test/integration/crud-connectors.test.ts';
 const SCHEMA = 'test/local/in-process/schema.ts';
-const REBALANCE = 'test/local/steps/rebalance-command.ts';
+const REBALANCE = 'test/simulation/features/steps/rebalance-command.ts';
 const UP = 'test/support/tonearm-up.ts';
 const SIMULATE = 'test/simulation/main.test.ts';
 
@@ -157,7 +157,7 @@ const tested: readonly TestedCommand[] = [
   { command: 'tonearm rebalance status', test: REBALANCE, words: ["tonearm(['status'])"] },
   {
     command: 'tonearm rebalance status --largest',
-    test: 'test/local/steps/full-storages.ts',
+    test: 'test/simulation/features/steps/full-storages.ts',
     words: ["rebalance('status', '--largest')"],
   },
   {
@@ -212,7 +212,7 @@ const tested: readonly TestedCommand[] = [
   { command: 'tonearm schema get', test: SCHEMA, words: ["tonearm('get')"] },
   {
     command: 'tonearm migrations status',
-    test: 'test/integration/migrations.test.ts',
+    test: 'test/simulation/features/migrations.test.ts',
     words: ["'migrations', 'status'"],
   },
   {
@@ -247,7 +247,7 @@ const tested: readonly TestedCommand[] = [
   },
   ...['disable', 'enable'].map((verb) => ({
     command: `tonearm repair ${verb} employees-storage-1-0`,
-    test: 'test/local/disabled-failover.test.ts',
+    test: 'test/simulation/features/disabled-failover.test.ts',
     words: [`['repair', '${verb}', second.name]`],
   })),
   {

@@ -29,6 +29,9 @@ export const defaultSlots = Math.min(8, availableParallelism());
 const BATCH = { files: 110, cpuSeconds: 75 };
 
 const SIMULATION = /^test\/simulation\/(simulation|main)\.test\.ts$/;
+/** These share a few processes, because loading the runtime and warming it up takes longer than most of them run. */
+const FEATURES = /^test\/simulation\/features\//;
+const FEATURE_JOBS = 2;
 const UNIT = /^(runtime|operator|cli|ui|examples)\/|^test\/(?!local|contract|integration)/;
 /**
  * These tests are pure computation, and wait for nothing. They use the CPU time that other tests leave while they wait,
@@ -43,10 +46,8 @@ const DEMANDING = new RegExp(
     'busy-leader',
     'direct-client',
     'etcd-members',
-    'handover-writes',
     'provider-away',
     'provider-change',
-    'raft',
     'up-employees',
   ].join('|')})\\.test\\.ts$`,
 );
@@ -74,12 +75,15 @@ function inParallel(files: readonly string[]): readonly Planned[] {
   const take = (pattern: RegExp): string[] =>
     [...left].filter((file) => pattern.test(file) && left.delete(file));
   const alone = (pattern: RegExp): string[][] => take(pattern).map((file) => [file]);
+  const dealt = (pattern: RegExp, jobs: number): Iterable<string[]> =>
+    Map.groupBy(take(pattern), (_, at) => at % jobs).values();
   const as = (kind: Kind, groups: Iterable<readonly string[]>): Planned[] =>
     [...groups].map((group) => ({ files: group, kind }));
   // A file belongs to the first pattern that takes it.
   return [
     ...as('background', alone(SIMULATION)),
-    ...as('background', Map.groupBy(take(PURE), (_, at) => at % PURE_JOBS).values()),
+    ...as('background', dealt(FEATURES, FEATURE_JOBS)),
+    ...as('background', dealt(PURE, PURE_JOBS)),
     ...as('computing', inBatches(take(UNIT))),
     ...as('demanding', alone(DEMANDING)),
     ...as('installation', alone(INSTALLATION)),
@@ -97,6 +101,7 @@ function inOneProcess(files: readonly string[]): readonly Planned[] {
 const LOCAL = [
   'test/local/**/!(up-employees).test.ts',
   'test/simulation/{simulation,main}.test.ts',
+  'test/simulation/features/*.test.ts',
   'test/fuzz/*.test.ts',
   'runtime/src/server/iproto/fuzzed-frames.test.ts',
   'runtime/src/instance/tests/{config-guard,job-services,outside-workers,route-rights,standby,users}.test.ts',

@@ -15,6 +15,8 @@ import {
 } from '../../runtime/src/test-doubles/protocol/iproto-frames.ts';
 
 export interface Login {
+  /** Default: loopback. */
+  readonly host?: string;
   readonly user: string;
   readonly password: string;
 }
@@ -56,7 +58,7 @@ export class IprotoClient {
   }
 
   static async connect(port: number, login: Login, timeoutMs = 5000): Promise<IprotoClient> {
-    const socket = connect({ host: '127.0.0.1', port, noDelay: true });
+    const socket = connect({ host: login.host ?? '127.0.0.1', port, noDelay: true });
     // Errors are ignored, because the connection's close reports the failure.
     socket.on('error', () => undefined);
     const timer = setTimeout(() => socket.destroy(), timeoutMs);

@@ -12,11 +12,16 @@ export function readFolder(folder: string): Record<string, string> {
   );
 }
 
-export function unpack(archive: string, folder: string): void {
+export function packedFiles(archive: string): readonly (readonly [name: string, bytes: Buffer])[] {
   const text = brotliDecompressSync(readFileSync(archive)).toString();
-  for (const [name, content] of Object.entries(JSON.parse(text) as Record<string, string>)) {
+  const files = Object.entries(JSON.parse(text) as Record<string, string>);
+  return files.map(([name, content]) => [name, Buffer.from(content, 'base64')]);
+}
+
+export function unpack(archive: string, folder: string): void {
+  for (const [name, bytes] of packedFiles(archive)) {
     const file = path.join(folder, name);
     mkdirSync(path.dirname(file), { recursive: true, mode: 0o700 });
-    writeFileSync(file, Buffer.from(content, 'base64'), { mode: 0o600 });
+    writeFileSync(file, bytes, { mode: 0o600 });
   }
 }

@@ -18,8 +18,8 @@ export const NO_METADATA = { AWS_EC2_METADATA_DISABLED: 'true' };
 
 export interface S3Server extends AsyncDisposable {
   readonly endpoint: string;
-  /** Sets the proxy's state: `up` forwards requests, `held` makes them wait, and `down` closes connections. */
-  set(state: 'up' | 'held' | 'down'): void;
+  /** Sets the proxy's state: `up` forwards requests, and `down` closes connections. */
+  set(state: 'up' | 'down'): void;
 }
 
 const PREFIX = path.join(homedir(), '.cache/tonearm/seaweedfs-4');
@@ -104,8 +104,6 @@ async function startProxy(host: string, port: number): Promise<S3Server> {
   const clients = new Set<Socket>();
   const apply = (client: Socket): void => {
     if (state === 'down') client.destroy();
-    else if (state === 'held') client.pause();
-    else client.resume();
   };
   const server = createServer((client) => {
     const upstream = connect(port, '127.0.0.1');

@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { it } from 'node:test';
 import { IprotoClient } from '../../support/iproto-client.ts';
 import { COOKIE } from '../../support/local-instance.ts';
+import type { SharedCluster } from '../../support/shared-cluster.ts';
 import { ignoring, waitUntil } from '../../support/wait-until.ts';
-import type { SharedCluster } from './shared-cluster.ts';
 
 export const CONNECTIONS_LIMIT = 10;
 const TURNED_AWAY = /there is no greeting|the connection has ended without an answer/;

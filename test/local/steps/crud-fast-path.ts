@@ -9,8 +9,8 @@ import type { Value } from '../../../runtime/src/net/core/values/values.ts';
 import type { Fields } from '../../../runtime/src/test-doubles/protocol/iproto-frames.ts';
 import { IprotoClient } from '../../support/iproto-client.ts';
 import { COOKIE } from '../../support/local-instance.ts';
+import type { SharedCluster } from '../../support/shared-cluster.ts';
 import { NO_SPACE_YET, UNROUTED, untilAccepted } from '../../support/until-accepted.ts';
-import type { SharedCluster } from './shared-cluster.ts';
 
 type Call = readonly [name: string, ...args: readonly Value[]];
 

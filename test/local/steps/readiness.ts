@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { LocalInstance, NOT_SERVING } from '../../support/local-instance.ts';
+import type { SharedCluster } from '../../support/shared-cluster.ts';
 import { despite, waitUntil } from '../../support/wait-until.ts';
-import type { SharedCluster } from './shared-cluster.ts';
 
 export function readiness(shared: SharedCluster): void {
   describe('the readiness of a storage follower', () => {

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { before, describe, it } from 'node:test';
 import type { LocalCluster } from '../../support/local-cluster.ts';
+import type { SharedCluster } from '../../support/shared-cluster.ts';
 import { waitUntil } from '../../support/wait-until.ts';
-import type { SharedCluster } from './shared-cluster.ts';
 
 const JANE = {
   employee_id: 'jane',

@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import { before, describe, it } from 'node:test';
 import { setUuid } from '../../support/first-config.ts';
 import type { LocalCluster } from '../../support/local-cluster.ts';
+import type { SharedCluster } from '../../support/shared-cluster.ts';
 import { waitUntil } from '../../support/wait-until.ts';
-import type { SharedCluster } from './shared-cluster.ts';
 
 const LEADER = 'storage-1-0';
 const FOLLOWER = 'storage-1-1';

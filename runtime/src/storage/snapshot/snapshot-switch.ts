@@ -40,7 +40,10 @@ const reseedSchema = z.strictObject({ v: z.literal(1), reason: z.string() });
  * Writes the marker that commits this instance to replacing its data with the snapshot `join/<name>`, which must be
  * complete and durable.
  */
-export async function commitJoin(disk: Disk, marker: Omit<JoinMarker, 'v'>): Promise<void> {
+export async function commitJoin(
+  disk: Pick<Disk, 'writeAtomic'>,
+  marker: Omit<JoinMarker, 'v'>,
+): Promise<void> {
   await disk.writeAtomic(JOIN_MARKER, encoded({ v: 1, ...marker }));
 }
 

@@ -55,6 +55,7 @@ export function describeSimulated(title: string, body: () => void): void {
       after(async () => {
         over.resolve();
         await ended;
+        running?.time.root.kill();
         running = undefined;
         failure.signal.throwIfAborted();
       });

@@ -1,0 +1,31 @@
+/** Tests config changes on one cluster. The last suite adds a replica set and kills a leader. */
+import { MEDIUM_LEASE_SECONDS } from '../../support/first-config.ts';
+import { shareCluster } from '../../support/shared-cluster.ts';
+import { employees, writeEmployees } from './fixtures/employees.ts';
+import { configCommand } from './steps/config-command.ts';
+import { configRefusals } from './steps/config-refusals.ts';
+import {
+  type SimulatedCluster,
+  type SimulatedSet,
+  simulated,
+  startCluster,
+  startLocalCluster,
+  startReplicaSet,
+  stateboard,
+} from './support/clusters.ts';
+import { type SimulatedInstance } from './support/simulated-instance.ts';
+import { describeSimulated, world } from './support/simulated-suite.ts';
+import { runTonearm } from './support/tonearm-command.ts';
+
+describeSimulated('a cluster whose config changes', () => {
+  const cluster = shareCluster(
+    {
+      storages: [2],
+      bucketCount: 30,
+      fencingTtlSeconds: MEDIUM_LEASE_SECONDS,
+    },
+    simulated(employees),
+  );
+  configRefusals(cluster);
+  configCommand(cluster);
+});
