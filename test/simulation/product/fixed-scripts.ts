@@ -15,4 +15,9 @@ export const fixedScripts: readonly {
     shows: 'is edited while it is read-only and hibernated, and reports a frozen replica set',
     script: 'replicas=1; read-only:sets; hibernate:migrate; freeze:2',
   },
+  {
+    shows: 'raises no lasting alarm for a rebooted router, which has no writes to lose',
+    script: 'routers=1; reboot-all-nodes 1s',
+    counts: { 'reboot-all-nodes': 1 },
+  },
 ];

@@ -34,6 +34,7 @@ import type { StateProvider } from '../../state-provider/state-provider.ts';
 import { isProviderTrouble } from '../../state-provider/stored-records.ts';
 import { renewalPeriodMs } from '../core/lease/local-lease.ts';
 import { type GivenGrant, type GrantRequest, writeDeadline } from '../core/lease/peer-lease.ts';
+import { lostTailIssue } from '../core/lost-tail.ts';
 import type { AnnouncedAppointment, KnownLeader, LeadershipEngine } from '../leadership-engine.ts';
 import type { HeldLease } from '../lease/held-report.ts';
 import { LeaseKeeper, type PreparedLease } from '../lease/lease-keeper.ts';
@@ -279,8 +280,8 @@ export class StatefulLeadership implements LeadershipEngine {
       issues.push({ level: 'warning', topic: 'failover', message });
     }
     if (stored?.appointment.reason === 'all-seats-lost') {
-      const message = `In term ${stored.appointment.term}, every in-sync member had lost the end of its WAL. The instance with the longest WAL leads; the most recent writes may be missing.`;
-      issues.push({ level: 'critical', topic: 'failover', message });
+      const cause = `In term ${stored.appointment.term}, every in-sync member had lost the end of its WAL.`;
+      issues.push(lostTailIssue(cause));
     }
     return issues;
   }

@@ -1,4 +1,5 @@
 import type { Issue } from '../../../contract/instance-status.ts';
+import { lostTailIssue } from '../lost-tail.ts';
 
 export interface RaftTrouble {
   /** The enabled instances of the replica set. */
@@ -25,10 +26,11 @@ export function raftIssues({ voters, silent, termAfterLoss }: RaftTrouble): read
     issues.push({ level: 'critical', topic: 'failover', message });
   }
   if (termAfterLoss !== undefined) {
-    const message =
-      `Before term ${termAfterLoss}, too many instances had lost the end of their WAL. The instance with the longest WAL leads; ` +
-      'the most recent writes may be missing.';
-    issues.push({ level: 'critical', topic: 'failover', message });
+    issues.push(
+      lostTailIssue(
+        `Before term ${termAfterLoss}, too many instances had lost the end of their WAL.`,
+      ),
+    );
   }
   return issues;
 }

@@ -16,6 +16,7 @@ import { answerFastPathSpace } from '../../../crud/fast-path/fast-path-space-ans
 import { crudMethods } from '../../../crud/peer-methods.ts';
 import type { AutomaticChanges } from '../../../failover/automatic-changes.ts';
 import type { CoordinatorService } from '../../../failover/coordinator/coordinator-service.ts';
+import { isLostTailIssue } from '../../../failover/core/lost-tail.ts';
 import type { FailoverService } from '../../../failover/failover-service.ts';
 import { leadershipMethods } from '../../../failover/peer-methods.ts';
 import { WritableSince } from '../../../failover/writable-since.ts';
@@ -37,6 +38,8 @@ import { bucketMethods } from '../../../sharding/peer-methods.ts';
 import type { RebalancerService } from '../../../sharding/rebalancer/rebalancer-service.ts';
 import type { StrandedSpaces } from '../../../sharding/spaces/stranded-spaces.ts';
 import type { UniqueIndexWarnings } from '../../../sharding/spaces/unique-index-warnings.ts';
+import { isSharded } from '../../../storage/core/buckets/sharding-metadata.ts';
+import { isOwnSpace } from '../../../storage/core/spaces/own-spaces.ts';
 import { whyNotInSync } from '../../core/readiness.ts';
 import type { JoinedReplicaSet } from '../../lifecycle/instance-lifecycle.ts';
 import { buildAbsence, buildMerge, buildReplica } from './build-replication.ts';
@@ -131,9 +134,17 @@ export class ReplicaSetServices implements JoinedReplicaSet {
     });
   }
 
+  /** A plain router has no writes to lose. Migrations create their sharded spaces there too, but those stay empty. */
+  #storesData(): boolean {
+    const { roles = [] } = this.#context.topology().replicasets[this.replicaSetUuid] ?? {};
+    if (this.#context.storesBuckets(roles)) return true;
+    const spaces = this.storage.copies.store.engine.catalog.definitions();
+    return spaces.some((space) => !isOwnSpace(space.name) && !isSharded(space));
+  }
+
   issues(): readonly Issue[] {
     return [
-      ...this.failover.issues(),
+      ...this.failover.issues().filter((issue) => !isLostTailIssue(issue) || this.#storesData()),
       ...this.coordinator.issues(),
       ...this.changes.issues(),
       ...this.storage.issues(),
