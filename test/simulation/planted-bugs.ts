@@ -21,6 +21,7 @@ import { type MembershipBug } from './membership-bugs.ts';
 import { membershipScenario } from './membership-scenario.ts';
 import { mergeScenario } from './merge-scenario.ts';
 import { MODE_NOT_REPORTED, modesScenario } from './modes-scenario.ts';
+import { productBugs } from './product/planted-bugs.ts';
 import { raftBugs } from './raft-bugs.ts';
 import { replicationScenario } from './replication.ts';
 import type { ReplicationBug } from './replication-bugs.ts';
@@ -139,4 +140,5 @@ export const plantedBugs: readonly PlantedBug[] = [
     from: bug.from,
     finding: bug.finding,
   })),
+  ...productBugs,
 ];

@@ -21,7 +21,8 @@ const LIMITS_MS: Readonly<Record<Run['settings']['mode'], number>> = {
 };
 
 interface Led {
-  readonly atMs: number;
+  /** When the leader was first seen to have stopped. */
+  stoppedMs?: number;
   readonly leader: Member;
   /** The instances that a prompt failover depends on: the followers and the coordinators. */
   readonly needed: readonly Member[];
@@ -36,7 +37,7 @@ export class FailoverTimes {
   }
 
   observe(sets: readonly SetTruth[]): void {
-    const { active, world, time, settings } = this.#run;
+    const { active, world, settings } = this.#run;
     const routers = sets.find(({ isStorage }) => !isStorage);
     const isClear = active.length <= 1 && active.every((fault) => LEADER_LOSSES.has(fault));
     if (!isClear || world.etcd.outage !== undefined || routers?.leader === undefined) {
@@ -50,7 +51,7 @@ export class FailoverTimes {
       const successors = successorsOf(set);
       const needed = [...successors, ...routers.members];
       if (successors.length < (settings.mode === 'raft' ? 2 : 1)) this.#led.delete(name);
-      else this.#led.set(name, { atMs: time.nowMs, leader, needed });
+      else this.#led.set(name, { leader, needed });
     }
   }
 
@@ -62,10 +63,11 @@ export class FailoverTimes {
       this.#led.delete(name);
       return;
     }
-    const tookMs = Math.round(time.nowMs - led.atMs);
+    led.stoppedMs ??= time.nowMs;
+    const tookMs = Math.round(time.nowMs - led.stoppedMs);
     const limitMs = Math.round(LIMITS_MS[settings.mode]);
     assert.ok(
-      tookMs <= limitMs,
+      leader !== undefined || tookMs <= limitMs,
       `The failover of ${name} takes over ${limitMs} ms, although a follower is in sync.`,
     );
     if (leader === undefined) return;

@@ -12,6 +12,8 @@ export interface Member {
   readonly pod: string;
   readonly container: InstanceProcess;
   readonly storage: StorageService;
+  /** Whether its pod is terminating, or its node is shutting down. */
+  readonly isStopping: boolean;
 }
 
 export interface SetTruth {
@@ -43,7 +45,8 @@ function memberOf({ kube }: Run, pod: string): Member | undefined {
   const container = kube.processOf(pod);
   if (container?.isRunning !== true || container.isPaused) return undefined;
   const storage = container.instance?.replicaSet?.storage;
-  return storage && { pod, container, storage };
+  const isDeleted = kube.get(RESOURCES.pods, pod)?.metadata.deletionTimestamp !== undefined;
+  return storage && { pod, container, storage, isStopping: isDeleted || !container.machine.isUp };
 }
 
 /** An instance that hangs or dies meanwhile has no issues. */
@@ -62,9 +65,9 @@ export function successorsOf({ leader, members }: SetTruth): readonly Member[] {
   if (leader === undefined) return [];
   const { inSyncMembers = '', inSyncEnd } = leader.storage.copies;
   return members.filter(
-    ({ pod, container, storage }) =>
+    ({ pod, container, storage, isStopping }) =>
       pod !== leader.pod &&
-      container.machine.isUp &&
+      !isStopping &&
       inSyncMembers.includes(container.instance?.identity.uuid ?? pod) &&
       storage.position.term === leader.storage.position.term &&
       storage.position.sequence >= inSyncEnd,
@@ -77,8 +80,11 @@ export function missingCopiesOf(set: SetTruth): readonly string[] {
   if (pods.length > 0 && leader === undefined) return [`${name} has no leader`];
   const copies = [leader, ...successorsOf(set)];
   return pods
-    .filter((pod) => !copies.some((copy) => copy?.pod === pod))
-    .map((pod) => `${pod} is ${members.some((one) => one.pod === pod) ? 'not in sync' : 'down'}`);
+    .filter((pod) => !copies.some((copy) => copy?.pod === pod && !copy.isStopping))
+    .map(
+      (pod) =>
+        `${pod} is ${members.some((one) => one.pod === pod && !one.isStopping) ? 'not in sync' : 'down'}`,
+    );
 }
 
 export function conditionsOf({ kube }: Run): readonly Condition[] {

@@ -28,6 +28,8 @@ interface Observation extends Sample {
   readonly calmMs: number;
   readonly members: readonly Member[];
   readonly missingCopies: readonly string[];
+  /** Whether every replica set has a leader that is not stopping. */
+  readonly hasLeaders: boolean;
   readonly isEtcdDown: boolean;
   readonly isDestinationDown: boolean;
   readonly hasLostWrites: boolean;
@@ -41,6 +43,9 @@ interface Observation extends Sample {
 
 const RULES: Disagreements<Observation> = {
   ...DISAGREEMENTS,
+  // A terminating leader still serves its open connections, and the probe waits out a short restart.
+  'Ready is not True, but writes succeed': (seen) =>
+    !seen.isReady && seen.isServed && seen.hasLeaders,
   'Degraded is not True, but a copy is missing': (seen) =>
     seen.missingCopies.length > 0 && !seen.isDegraded && !seen.isChanging,
   'Degraded is not True, but etcd is down': (seen) =>
@@ -133,6 +138,7 @@ async function observe(
     isChanging: conditions.get('Progressing')?.status === 'True' || conditions.has('Hibernated'),
     members,
     missingCopies,
+    hasLeaders: sets.every(({ leader }) => leader?.isStopping === false),
     isEtcdDown: isEtcdDown && settings.mode === 'stateful',
     isDestinationDown: ['refused', 'silent'].includes(world.objectStores.outage ?? ''),
     hasLostWrites,
@@ -173,9 +179,10 @@ function skewOf(members: readonly Member[]): number {
 
 /** Whether an issue describes something that is still true after the faults. */
 function isStandingIssue(
-  { topic, member }: Observation['issues'][number],
+  { topic, message, member }: Observation['issues'][number],
   { calmMs }: Observation,
 ): boolean {
+  if (message.startsWith('With failover mode eventual')) return true;
   if (topic === 'snapshot-failed') return calmMs < SNAPSHOT_RETRY_MS;
   const files = member.container.volume.files();
   return topic === 'lost-rows' && files.some(({ path }) => path.startsWith('lost/'));

@@ -68,8 +68,7 @@ function roleOf({ set, pod }: Target): Role {
 /** Whether the replica set is whole, and would still have a leader and every write without the given members. */
 function canSpare({ settings }: Run, set: SetTruth, lost: number): boolean {
   const { pods, members } = set;
-  const isIntact = ({ container }: Member): boolean =>
-    container.machine.isUp && container.volume.damage().length === 0;
+  const isIntact = ({ container }: Member): boolean => container.volume.damage().length === 0;
   const isWhole = members.length === pods.length && missingCopiesOf(set).length === 0;
   const needed = settings.mode === 'raft' ? pods.length / 2 : 0;
   return isWhole && members.every(isIntact) && pods.length - lost > needed;
