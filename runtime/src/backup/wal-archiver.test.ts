@@ -29,7 +29,7 @@ const SET = '00000000-0000-4000-8000-000000000002';
 const stores = new NodeStores();
 
 /** Sets up an archiver on a real WAL and a real directory. The test decides how far the WAL is acknowledged. */
-async function open(t: TestContext) {
+async function open(t: TestContext, isStorage = true) {
   const folder = mkdtempSync(path.join(tmpdir(), 'tonearm-archiver-'));
   const destination = { kind: 'directory', path: path.join(folder, 'archive') } as const;
   const log = new ReplicaLog({
@@ -97,7 +97,11 @@ async function open(t: TestContext) {
       const storage = { copies, promisedTerm, isWritable: true, replicaSetUuid: SET };
       const archiver = new WalArchiver({
         ...{ clusterUuid: CLUSTER, clusterName: 'shop', clock, logger: silentLogger, stores },
-        ...{ config: () => configs[0]!, storesBuckets: () => true, whyNotInSync: () => undefined },
+        ...{
+          config: () => configs[0]!,
+          storesBuckets: () => isStorage,
+          whyNotInSync: () => undefined,
+        },
         configHistory: async () => configs.slice(0, historyKept),
         onChange: () => changes.push(time.nowMs),
         storage: storage as unknown as StorageService,
@@ -139,6 +143,17 @@ describe('the WAL archiver', () => {
     set.copies.inSyncEnd = 4;
     assert.deepEqual(await set.lead(2)(), []);
     assert.deepEqual(await set.archived(), ['1.1', '2.1', '3.1', '4.2']);
+  });
+
+  it('archives the whole WAL of a replaced router, even if its term is lower', async (t) => {
+    const set = await open(t, false);
+    set.copies.inSyncEnd = 2;
+    await set.append(9, 2);
+    await set.lead(9)();
+    await set.takeBack(0);
+    await set.append(5, 2);
+    await set.lead(5)();
+    assert.deepEqual((await set.archived()).toSorted(), ['1.5', '1.9', '2.5', '2.9']);
   });
 
   it('asks to keep the WAL while the store is down, and announces a gap if it was deleted', async (t) => {

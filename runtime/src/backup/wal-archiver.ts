@@ -399,8 +399,10 @@ export class WalArchiver {
     if (isBehind && history.has(start) && start.sequence >= log.first - 1)
       return { ...head, position: start, last: null };
     if (history.has(position) && position.sequence >= log.first - 1) return head;
-    const shared = history.lastNotAbove(position).sequence;
-    const from = history.at(Math.max(shared, log.first - 1));
+    const shared = history.lastNotAbove(position);
+    // Without a state provider, a replaced router's term can be lower than its predecessor's, with which it shares no row.
+    const isNewWal = !this.#isStorage && shared.term !== position.term;
+    const from = history.at(Math.max(isNewWal ? 0 : shared.sequence, log.first - 1));
     if (from.sequence === 0) session.supersedes = head.last ?? undefined;
     return { ...head, position: from, last: null };
   }
