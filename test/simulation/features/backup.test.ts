@@ -47,7 +47,7 @@ const credentials = { access_key_id: 'tester', secret_access_key: 'test-secret' 
 
 describeSimulated('backups of a cluster under load', () => {
   let areUploadsHeld = false;
-  let kube: Kubernetes | undefined;
+  let kube: Kubernetes;
   let cluster: LocalCluster;
   let load: Load;
   let first: { readonly id: string; readonly rows: readonly string[] };
@@ -85,7 +85,6 @@ describeSimulated('backups of a cluster under load', () => {
     wanted: readonly string[],
     target: object = {},
   ): Promise<void> {
-    kube ??= Kubernetes.start({ world: world(), nodes: 1, images: () => employees });
     const restored = await restore(kube, name, target);
     const router = `http://${name}-router.default.svc:8081`;
     const isBalanced = async (): Promise<boolean> => {
@@ -209,10 +208,16 @@ describeSimulated('backups of a cluster under load', () => {
   });
 
   it('restores the backup with one owner per bucket, and every earlier row once', async () => {
+    kube = Kubernetes.start({ world: world(), nodes: 1, images: () => employees });
     await assertRestores('first', first.rows, { backup: first.id });
   });
 
-  it('restores every acknowledged row from the WAL of both leaders', async () => {
+  it('does not begin a restore into storages that have no volume', async () => {
+    applyRestore(kube, 'latest', {}, { name: 'bare' });
+    await awaitReady(kube, 'latest', { status: 'False', reason: 'StorageWithoutVolume' });
+  });
+
+  it('restores every acknowledged row from the WAL of both leaders, once the manifest is corrected', async () => {
     await assertRestores(
       'latest',
       load.acknowledged.map(({ id }) => id),
@@ -243,8 +248,9 @@ interface Restored {
   readonly storages: readonly string[];
 }
 
-/** Lets the operator restore a new cluster, and resolves once that is ready. */
-async function restore(kube: Kubernetes, name: string, target: object): Promise<Restored> {
+const STORAGE = { name: 'storage', volume: { size: '1Gi' } };
+
+function applyRestore(kube: Kubernetes, name: string, target: object, storage: object): void {
   const source = { s3: { bucket: destination.bucket, path: destination.path } };
   kube.apply({
     apiVersion: 'tonearm.dev/v1alpha1',
@@ -257,24 +263,30 @@ async function restore(kube: Kubernetes, name: string, target: object): Promise<
       replicaSets: [
         { name: 'router', initialReplicas: 1, roles: ['failover-coordinator', 'app.roles.api'] },
         {
-          name: 'storage',
+          ...storage,
           count: 2,
           initialReplicas: 1,
           roles: ['app.roles.storage'],
           weight: 1,
-          volume: { size: '1Gi' },
         },
       ],
     },
   });
-  await eventually(
-    `${name} is ready`,
-    () => {
-      const { conditions } = kube.get(RESOURCES.clusters, name)?.status ?? {};
-      assert.partialDeepStrictEqual(conditions, [{ type: 'Ready', status: 'True' }]);
-    },
-    PATIENCE_MS,
-  );
+}
+
+function awaitReady(kube: Kubernetes, name: string, wanted: object): Promise<void> {
+  return eventually(`${name} has the condition`, () => {
+    const conditions = kube.get(RESOURCES.clusters, name)?.status?.conditions;
+    assert.partialDeepStrictEqual(
+      conditions?.find(({ type }) => type === 'Ready'),
+      wanted,
+    );
+  });
+}
+
+async function restore(kube: Kubernetes, name: string, target: object): Promise<Restored> {
+  applyRestore(kube, name, target, STORAGE);
+  await awaitReady(kube, name, { status: 'True' });
   const secret = kube.get(RESOURCES.secrets, `${name}-cookie`);
   return {
     cookie: atob(secret?.data?.['cookie'] ?? ''),

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { RestoredSet, RestorePlan, RestoreProgress } from '@tonearm/runtime/contract';
 import { usersSchema } from '../../api/v1alpha1/users.ts';
-import { buildCluster } from '../../testing/cluster-objects.ts';
+import { buildCluster, EMPLOYEES } from '../../testing/cluster-objects.ts';
 import { blankWorld, settledWorld } from '../../testing/snapshots.ts';
 import { planCluster } from '../plan-cluster.ts';
 import { type ClusterSnapshot, statusOf } from '../snapshot.ts';
@@ -25,8 +25,11 @@ function restoring(snapshot: ClusterSnapshot): ClusterSnapshot {
 }
 
 /** Runs the restore rule on a new cluster. `states` are the download states of its four storage instances. */
-function plan(states: readonly RestoreProgress['state'][], { sets = 2, buckets = 100 } = {}) {
-  const snapshot = restoring(blankWorld().snapshot());
+function plan(
+  states: readonly RestoreProgress['state'][],
+  { sets = 2, buckets = 100, cluster = buildCluster() } = {},
+) {
+  const snapshot = restoring(blankWorld(cluster).snapshot());
   const setOf = (name: string) => ({
     name,
     group: 'default',
@@ -114,6 +117,16 @@ describe('bootstrap mode Restore', () => {
       assert.deepEqual(actions, []);
       assert.match(ready, reason);
     }
+  });
+
+  it('commits no config while a restored replica set could not join', () => {
+    const [router, storage] = EMPLOYEES;
+    const cluster = buildCluster({
+      replicaSets: [router, { ...storage, roles: ['app.roles.storage', 'typo'] }],
+    });
+    const { actions, ready } = plan(['complete', 'complete', 'complete', 'complete'], { cluster });
+    assert.deepEqual(actions, []);
+    assert.match(ready, /^RoleUnknown: .* typo/);
   });
 
   it('leaves a running cluster alone, and refuses to start over its PVCs', () => {

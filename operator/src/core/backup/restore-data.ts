@@ -16,6 +16,7 @@ import {
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
 import type { Edit } from '../config-draft.ts';
 import { podSlotsOf } from '../pods/pod-slots.ts';
+import { refuseRoles } from '../rules/join-instances.ts';
 import { withoutVolume } from '../site/standby.ts';
 import type { ClusterSnapshot, RestoreFacts } from '../snapshot.ts';
 import { storesBuckets } from '../spec/roles.ts';
@@ -76,6 +77,9 @@ function download(
   const pairs = pairSets(snapshot, plan);
   const mismatch = checkGroups(snapshot, plan) ?? checkPairs(snapshot, plan, pairs);
   if (mismatch !== undefined) return fail('RestoreMismatch', mismatch);
+  // A rejected replica set would be missing from the first config, and its buckets would then seem lost.
+  const [rejected] = [...pairs.values()].flatMap((replicaSet) => refuseRoles(snapshot, replicaSet));
+  if (rejected !== undefined) return fail(rejected.reason, rejected.message);
   const downloads = downloadsOf(snapshot, restore, pairs);
   const failed = downloads.find(({ progress }) => progress?.state === 'failed');
   if (failed !== undefined && !restore.mayRetry) {

@@ -125,7 +125,7 @@ function joinSlots(
   ];
 }
 
-function refuseRoles(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): Verdict[] {
+export function refuseRoles(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): Verdict[] {
   const unsafe = refuseStorageWithoutVolume(snapshot, replicaSet);
   return [...refuseUnknownRoles(snapshot, replicaSet), ...(unsafe === undefined ? [] : [unsafe])];
 }
