@@ -9,7 +9,6 @@ import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { StateProviderConfig } from '@tonearm/runtime/contract';
-import { key, requestType } from '../../runtime/src/net/core/iproto/protocol.ts';
 import { SeededRandom } from '../../runtime/src/testing/seeded-random.ts';
 import { ROWS } from '../soak/crash-rounds.ts';
 import { type Loads, RowWriters } from '../soak/row-writers.ts';
@@ -22,7 +21,7 @@ import {
 } from '../support/etcd.ts';
 import type { LocalInstance } from '../support/local-instance.ts';
 import { ProcessLink } from '../support/process-link.ts';
-import { ReplicaSet, type ReplicaSetOptions } from '../support/replica-set.ts';
+import { ReplicaSet } from '../support/replica-set.ts';
 import { startStateboardIn } from '../support/stateboard.ts';
 import { waitUntil } from '../support/wait-until.ts';
 

@@ -1,6 +1,5 @@
 /** Runs the suites that need a replica set of three. */
 import { after, before, describe } from 'node:test';
-import { describePromotion } from '../simulation/features/promotion.test.ts';
 import { ROWS } from '../soak/crash-rounds.ts';
 import { SHORT_LEASE_SECONDS } from '../support/first-config.ts';
 import { ReplicaSet } from '../support/replica-set.ts';

@@ -114,7 +114,7 @@ export class LocalCluster<
     );
   }
 
-  async ready(instances = this.instances): Promise<void> {
+  async ready(instances: readonly LocalInstance[] = this.instances): Promise<void> {
     const areReady = async (): Promise<boolean> => {
       const answers = await Promise.all(
         instances.map((instance) => instance.request('GET', '/health/ready')),
@@ -218,7 +218,7 @@ export class LocalCluster<
     await Promise.all(this.storages.map((_, set) => this.leaderOf(set)));
   }
 
-  #joining(instances: readonly Instance[]): JoinOptions<Instance> {
+  #joining(instances: readonly LocalInstance[]): JoinOptions<LocalInstance> {
     return { instances, timeoutMs: this.patienceMs, reachedAt: this.#options.reachedAt };
   }
 

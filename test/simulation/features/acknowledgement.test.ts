@@ -1,25 +1,13 @@
 import assert from 'node:assert/strict';
-import path from 'node:path';
-import { after, before, describe, it } from 'node:test';
+import { after, before, it } from 'node:test';
 import { key, requestType } from '../../../runtime/src/net/core/iproto/protocol.ts';
 import type { IprotoClient, IprotoReply } from '../../support/iproto-client.ts';
 import type { LocalInstance } from '../../support/local-instance.ts';
 import { ReplicaSet } from '../../support/replica-set.ts';
 import { waitUntil } from '../../support/wait-until.ts';
 import { application } from './fixtures/acknowledgement-application.ts';
-import { employees, writeEmployees } from './fixtures/employees.ts';
-import {
-  type SimulatedCluster,
-  type SimulatedSet,
-  simulated,
-  startCluster,
-  startLocalCluster,
-  startReplicaSet,
-  stateboard,
-} from './support/clusters.ts';
-import { type SimulatedInstance } from './support/simulated-instance.ts';
-import { describeSimulated, world } from './support/simulated-suite.ts';
-import { runTonearm } from './support/tonearm-command.ts';
+import { startReplicaSet } from './support/clusters.ts';
+import { describeSimulated } from './support/simulated-suite.ts';
 
 function insert(client: IprotoClient, space: string, id: number): Promise<IprotoReply> {
   return new Promise((resolve) => {

@@ -1,8 +1,6 @@
 /** Tests backups under load, while buckets move, a leader dies and the store goes down. */
 import assert from 'node:assert/strict';
-import { globSync, readFileSync, writeFileSync } from 'node:fs';
-import path from 'node:path';
-import { after, before, describe, it } from 'node:test';
+import { after, before, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RESOURCES } from '@tonearm/operator/api';
 import {
@@ -13,23 +11,12 @@ import {
   type BackupOverview,
   rebalancerOverviewSchema,
 } from '@tonearm/runtime/contract';
-import { NodeStores } from '@tonearm/runtime/data';
-import { type ObjectStore } from '../../../runtime/src/backup/object-store.ts';
+import type { ObjectStore } from '../../../runtime/src/backup/object-store.ts';
 import { key, requestType } from '../../../runtime/src/net/core/iproto/protocol.ts';
 import { bodyOf, sendAsAdmin } from '../../../runtime/src/testing/admin-request.ts';
 import type { Load } from '../../bench/failover/write-load.ts';
-import { Shop } from '../../local/fixtures/releases/shop.ts';
 import { IprotoClient } from '../../support/iproto-client.ts';
 import { LocalCluster } from '../../support/local-cluster.ts';
-import {
-  hasS3,
-  NO_METADATA,
-  S3_BUCKET,
-  S3_KEYS,
-  type S3Server,
-  startS3,
-} from '../../support/s3.ts';
-import { type Stateboard, startStateboard } from '../../support/stateboard.ts';
 import { despite, eventually, UNANSWERED, waitUntil } from '../../support/wait-until.ts';
 import { Kubernetes } from '../world/kubernetes/kubernetes.ts';
 import { employees, writeEmployees } from './fixtures/employees.ts';

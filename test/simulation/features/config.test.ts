@@ -1,21 +1,11 @@
 /** Tests config changes on one cluster. The last suite adds a replica set and kills a leader. */
 import { MEDIUM_LEASE_SECONDS } from '../../support/first-config.ts';
 import { shareCluster } from '../../support/shared-cluster.ts';
-import { employees, writeEmployees } from './fixtures/employees.ts';
+import { employees } from './fixtures/employees.ts';
 import { configCommand } from './steps/config-command.ts';
 import { configRefusals } from './steps/config-refusals.ts';
-import {
-  type SimulatedCluster,
-  type SimulatedSet,
-  simulated,
-  startCluster,
-  startLocalCluster,
-  startReplicaSet,
-  stateboard,
-} from './support/clusters.ts';
-import { type SimulatedInstance } from './support/simulated-instance.ts';
-import { describeSimulated, world } from './support/simulated-suite.ts';
-import { runTonearm } from './support/tonearm-command.ts';
+import { simulated } from './support/clusters.ts';
+import { describeSimulated } from './support/simulated-suite.ts';
 
 describeSimulated('a cluster whose config changes', () => {
   const cluster = shareCluster(

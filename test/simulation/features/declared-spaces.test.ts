@@ -3,7 +3,7 @@
  * two instances each, and is under load.
  */
 import assert from 'node:assert/strict';
-import { after, before, describe, it } from 'node:test';
+import { after, before, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
   type DeclaredSpace,
@@ -14,20 +14,8 @@ import {
 } from '@tonearm/runtime/role';
 import { onlyInSoak } from '../../support/soak.ts';
 import { eventually, waitUntil } from '../../support/wait-until.ts';
-import { employees, writeEmployees } from './fixtures/employees.ts';
-import {
-  type SimulatedCluster,
-  type SimulatedSet,
-  simulated,
-  startCluster,
-  startLocalCluster,
-  startReplicaSet,
-  stateboard,
-} from './support/clusters.ts';
 import { type Release, ReleaseCluster } from './support/release-cluster.ts';
-import { type SimulatedInstance } from './support/simulated-instance.ts';
-import { describeSimulated, world } from './support/simulated-suite.ts';
-import { runTonearm } from './support/tonearm-command.ts';
+import { describeSimulated } from './support/simulated-suite.ts';
 
 const base = { name: 'wallet', primaryKey: ['id'], shardingKey: ['id'] } as const;
 const first = defineSpace({

@@ -3,27 +3,15 @@
  * of the leader's rows.
  */
 import assert from 'node:assert/strict';
-import path from 'node:path';
-import { after, before, describe, it } from 'node:test';
+import { after, before, it } from 'node:test';
 import { key, requestType } from '../../../runtime/src/net/core/iproto/protocol.ts';
 import { application } from '../../local/fixtures/rows.ts';
 import { SHORT_LEASE_SECONDS, setUuid } from '../../support/first-config.ts';
 import type { LocalInstance } from '../../support/local-instance.ts';
 import { ReplicaSet } from '../../support/replica-set.ts';
-import { type Stateboard, startStateboard } from '../../support/stateboard.ts';
 import { waitUntil } from '../../support/wait-until.ts';
-import { employees, writeEmployees } from './fixtures/employees.ts';
-import {
-  type SimulatedCluster,
-  type SimulatedSet,
-  simulated,
-  startCluster,
-  startLocalCluster,
-  startReplicaSet,
-  stateboard,
-} from './support/clusters.ts';
-import { type SimulatedInstance } from './support/simulated-instance.ts';
-import { describeSimulated, world } from './support/simulated-suite.ts';
+import { startReplicaSet, stateboard } from './support/clusters.ts';
+import { describeSimulated } from './support/simulated-suite.ts';
 import { runTonearm } from './support/tonearm-command.ts';
 
 const SPACE = 'rows';

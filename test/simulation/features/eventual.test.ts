@@ -3,8 +3,7 @@
  * killed, restarted, and then stopped gracefully.
  */
 import assert from 'node:assert/strict';
-import path from 'node:path';
-import { after, before, describe, it } from 'node:test';
+import { after, before, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { failoverSchema } from '../../../runtime/src/contract/cluster-config.ts';
 import { key, requestType } from '../../../runtime/src/net/core/iproto/protocol.ts';
@@ -12,18 +11,8 @@ import type { LocalInstance } from '../../support/local-instance.ts';
 import { ReplicaSet } from '../../support/replica-set.ts';
 import { waitUntil } from '../../support/wait-until.ts';
 import { application } from './fixtures/acknowledgement-application.ts';
-import { employees, writeEmployees } from './fixtures/employees.ts';
-import {
-  type SimulatedCluster,
-  type SimulatedSet,
-  simulated,
-  startCluster,
-  startLocalCluster,
-  startReplicaSet,
-  stateboard,
-} from './support/clusters.ts';
-import { type SimulatedInstance } from './support/simulated-instance.ts';
-import { describeSimulated, world } from './support/simulated-suite.ts';
+import { startReplicaSet } from './support/clusters.ts';
+import { describeSimulated } from './support/simulated-suite.ts';
 import { runTonearm } from './support/tonearm-command.ts';
 
 const SPACE = 'usual';

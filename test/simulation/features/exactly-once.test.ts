@@ -3,7 +3,7 @@
  * leaders, and a run with `--soak` kills twenty. Meanwhile, other clients wait for the jobs of their mutations.
  */
 import assert from 'node:assert/strict';
-import { after, before, describe, it } from 'node:test';
+import { after, before, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ClusterError, connect } from '@tonearm/runtime/client';
 import type { RebalancerOverview } from '@tonearm/runtime/contract';
@@ -16,20 +16,9 @@ import { isSoak } from '../../support/soak.ts';
 import { CONFIG_BUSY } from '../../support/until-accepted.ts';
 import { despite, UNANSWERED, waitUntil } from '../../support/wait-until.ts';
 import { counting } from './fixtures/counters-role.ts';
-import { employees, writeEmployees } from './fixtures/employees.ts';
 import { relaying } from './fixtures/relays-role.ts';
-import {
-  type SimulatedCluster,
-  type SimulatedSet,
-  simulated,
-  startCluster,
-  startLocalCluster,
-  startReplicaSet,
-  stateboard,
-} from './support/clusters.ts';
-import { type SimulatedInstance } from './support/simulated-instance.ts';
+import { type SimulatedCluster, startCluster } from './support/clusters.ts';
 import { describeSimulated, world } from './support/simulated-suite.ts';
-import { runTonearm } from './support/tonearm-command.ts';
 
 const CLIENTS = 16;
 const WAITING_CLIENTS = 4;

@@ -1,6 +1,6 @@
 /** Tests rollouts whose migration does not fit or fails, in two storage replica sets of two instances each. */
 import assert from 'node:assert/strict';
-import { after, before, describe, it } from 'node:test';
+import { after, before, it } from 'node:test';
 import { type InstanceStatus, migrationsOverviewSchema } from '@tonearm/runtime/contract';
 import {
   type DeclaredSpace,
@@ -9,22 +9,9 @@ import {
   defineSpace,
   type Migration,
 } from '@tonearm/runtime/role';
-import { onlyInSoak } from '../../support/soak.ts';
 import { eventually, waitUntil } from '../../support/wait-until.ts';
-import { employees, writeEmployees } from './fixtures/employees.ts';
-import {
-  type SimulatedCluster,
-  type SimulatedSet,
-  simulated,
-  startCluster,
-  startLocalCluster,
-  startReplicaSet,
-  stateboard,
-} from './support/clusters.ts';
 import { type Release, ReleaseCluster } from './support/release-cluster.ts';
-import { type SimulatedInstance } from './support/simulated-instance.ts';
-import { describeSimulated, world } from './support/simulated-suite.ts';
-import { runTonearm } from './support/tonearm-command.ts';
+import { describeSimulated } from './support/simulated-suite.ts';
 
 const base = { name: 'note', primaryKey: ['id'], shardingKey: ['id'] } as const;
 const notes = defineSpace({ ...base, fields: { id: 'unsigned', text: 'string' } });

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { before, describe, it } from 'node:test';
+import { before, it } from 'node:test';
 import { failoverOverviewSchema, type LedReplicaSet } from '@tonearm/runtime/contract';
 import { application } from '../../local/fixtures/calls.ts';
 import { SHORT_LEASE_SECONDS, setUuid } from '../../support/first-config.ts';
@@ -11,19 +11,9 @@ import { COOKIE } from '../../support/local-instance.ts';
 import { shareCluster } from '../../support/shared-cluster.ts';
 import { type CommandAnswer, outputOf } from '../../support/tonearm-command.ts';
 import { eventually } from '../../support/wait-until.ts';
-import { employees, writeEmployees } from './fixtures/employees.ts';
 import { expelInSync } from './steps/expel-in-sync.ts';
-import {
-  type SimulatedCluster,
-  type SimulatedSet,
-  simulated,
-  startCluster,
-  startLocalCluster,
-  startReplicaSet,
-  stateboard,
-} from './support/clusters.ts';
-import { type SimulatedInstance } from './support/simulated-instance.ts';
-import { describeSimulated, world } from './support/simulated-suite.ts';
+import { simulated } from './support/clusters.ts';
+import { describeSimulated } from './support/simulated-suite.ts';
 import { runTonearm } from './support/tonearm-command.ts';
 
 describeSimulated('tonearm failover', () => {

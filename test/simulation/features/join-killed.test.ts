@@ -1,33 +1,13 @@
 import assert from 'node:assert/strict';
-import { cpSync, existsSync, mkdirSync } from 'node:fs';
-import path from 'node:path';
-import { after, before, describe, it } from 'node:test';
+import { after, before, it } from 'node:test';
 import type { Position } from '@tonearm/runtime/contract';
-import { NodeDisk } from '../../../runtime/src/storage/adapters/node-disk.ts';
 import { commitJoin, JOIN_FOLDER } from '../../../runtime/src/storage/snapshot/snapshot-switch.ts';
-import { SeededRandom } from '../../../runtime/src/testing/seeded-random.ts';
-import { ROWS } from '../../soak/crash-rounds.ts';
 import { rowsApplication } from '../../soak/fixtures/rows.ts';
-import { type Pace } from '../../soak/row-load.ts';
+import type { Pace } from '../../soak/row-load.ts';
 import { type Loads, RowWriters } from '../../soak/row-writers.ts';
 import { SHORT_LEASE_SECONDS } from '../../support/first-config.ts';
-import type { LocalInstance } from '../../support/local-instance.ts';
-import { NOT_SERVING } from '../../support/local-instance.ts';
-import { ReplicaSet } from '../../support/replica-set.ts';
-import { despite, waitUntil } from '../../support/wait-until.ts';
-import { employees, writeEmployees } from './fixtures/employees.ts';
-import {
-  type SimulatedCluster,
-  type SimulatedSet,
-  simulated,
-  startCluster,
-  startLocalCluster,
-  startReplicaSet,
-  stateboard,
-} from './support/clusters.ts';
-import { type SimulatedInstance } from './support/simulated-instance.ts';
+import { type SimulatedSet, startReplicaSet } from './support/clusters.ts';
 import { describeSimulated, world } from './support/simulated-suite.ts';
-import { runTonearm } from './support/tonearm-command.ts';
 
 interface Snapshot {
   readonly name: string;

@@ -1,28 +1,17 @@
 /** Tests migrations and schema changes on instances that are killed in the middle of them. */
 import assert from 'node:assert/strict';
-import path from 'node:path';
-import { after, before, describe, it } from 'node:test';
+import { after, before, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { MigrationView } from '@tonearm/runtime/contract';
 import { key, requestType } from '../../../runtime/src/net/core/iproto/protocol.ts';
 import type { Value } from '../../../runtime/src/net/core/values/values.ts';
 import { bodyOf } from '../../../runtime/src/testing/admin-request.ts';
 import { LEADER_PENDING } from '../../support/crud-calls.ts';
-import { type LocalInstance, NOT_SERVING } from '../../support/local-instance.ts';
-import { ReplicaSet } from '../../support/replica-set.ts';
+import { NOT_SERVING } from '../../support/local-instance.ts';
 import { despite, ignoring, UNANSWERED, UNREACHABLE, waitUntil } from '../../support/wait-until.ts';
-import { employees, writeEmployees } from './fixtures/employees.ts';
 import { releases } from './fixtures/migrated-application.ts';
-import {
-  type SimulatedCluster,
-  type SimulatedSet,
-  simulated,
-  startCluster,
-  startLocalCluster,
-  startReplicaSet,
-  stateboard,
-} from './support/clusters.ts';
-import { type SimulatedInstance } from './support/simulated-instance.ts';
+import { type SimulatedSet, startReplicaSet } from './support/clusters.ts';
+import type { SimulatedInstance } from './support/simulated-instance.ts';
 import { describeSimulated, world } from './support/simulated-suite.ts';
 import { runTonearm } from './support/tonearm-command.ts';
 

@@ -1,6 +1,6 @@
 /** Tests that every replica set ends up with the same spaces, however they were created and whenever the set joined. */
 import assert from 'node:assert/strict';
-import { after, before, describe, it } from 'node:test';
+import { after, before, it } from 'node:test';
 import {
   defineMigration,
   defineRole,
@@ -9,20 +9,8 @@ import {
   type SpaceDefinition,
 } from '@tonearm/runtime/role';
 import { eventually, waitUntil } from '../../support/wait-until.ts';
-import { employees, writeEmployees } from './fixtures/employees.ts';
-import {
-  type SimulatedCluster,
-  type SimulatedSet,
-  simulated,
-  startCluster,
-  startLocalCluster,
-  startReplicaSet,
-  stateboard,
-} from './support/clusters.ts';
 import { type Release, ReleaseCluster } from './support/release-cluster.ts';
-import { type SimulatedInstance } from './support/simulated-instance.ts';
-import { describeSimulated, world } from './support/simulated-suite.ts';
-import { runTonearm } from './support/tonearm-command.ts';
+import { describeSimulated } from './support/simulated-suite.ts';
 
 const id = { name: 'id', type: 'string' } as const;
 const phone = { name: 'phone', type: 'string', isNullable: true } as const;

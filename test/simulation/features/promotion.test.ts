@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
-import { after, before, describe, it } from 'node:test';
+import { after, before, it } from 'node:test';
 import { mergeStatusSchema } from '../../../runtime/src/contract/admin/merge.ts';
-import { SeededRandom } from '../../../runtime/src/testing/seeded-random.ts';
 import { rowsApplication } from '../../soak/fixtures/rows.ts';
 import { RowWriters } from '../../soak/row-writers.ts';
 import { SHORT_LEASE_SECONDS, setUuid } from '../../support/first-config.ts';
@@ -9,17 +8,7 @@ import type { LocalInstance } from '../../support/local-instance.ts';
 import { NOT_SERVING } from '../../support/local-instance.ts';
 import type { ReplicaSet } from '../../support/replica-set.ts';
 import { despite, eventually, waitUntil } from '../../support/wait-until.ts';
-import { employees, writeEmployees } from './fixtures/employees.ts';
-import {
-  type SimulatedCluster,
-  type SimulatedSet,
-  simulated,
-  startCluster,
-  startLocalCluster,
-  startReplicaSet,
-  stateboard,
-} from './support/clusters.ts';
-import { type SimulatedInstance } from './support/simulated-instance.ts';
+import { startReplicaSet } from './support/clusters.ts';
 import { describeSimulated, world } from './support/simulated-suite.ts';
 import { runTonearm } from './support/tonearm-command.ts';
 

@@ -4,19 +4,8 @@ import { it } from 'node:test';
 import { key, requestType } from '../../../runtime/src/net/core/iproto/protocol.ts';
 import { rowsApplication } from '../../soak/fixtures/rows.ts';
 import { waitUntil } from '../../support/wait-until.ts';
-import { employees, writeEmployees } from './fixtures/employees.ts';
-import {
-  type SimulatedCluster,
-  type SimulatedSet,
-  simulated,
-  startCluster,
-  startLocalCluster,
-  startReplicaSet,
-  stateboard,
-} from './support/clusters.ts';
-import { type SimulatedInstance } from './support/simulated-instance.ts';
+import { startReplicaSet } from './support/clusters.ts';
 import { describeSimulated, world } from './support/simulated-suite.ts';
-import { runTonearm } from './support/tonearm-command.ts';
 
 const options = { instances: 2, role: 'soak.rows' };
 

@@ -3,8 +3,7 @@
  * frozen, and writes must continue.
  */
 import assert from 'node:assert/strict';
-import path from 'node:path';
-import { after, before, describe, it } from 'node:test';
+import { after, before, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Topology } from '@tonearm/runtime/contract';
 import { key, requestType } from '../../../runtime/src/net/core/iproto/protocol.ts';
@@ -14,19 +13,8 @@ import { NOT_SERVING } from '../../support/local-instance.ts';
 import { ReplicaSet } from '../../support/replica-set.ts';
 import { ignoring, isOneOf, waitUntil } from '../../support/wait-until.ts';
 import { application } from './fixtures/acknowledgement-application.ts';
-import { employees, writeEmployees } from './fixtures/employees.ts';
-import {
-  type SimulatedCluster,
-  type SimulatedSet,
-  simulated,
-  startCluster,
-  startLocalCluster,
-  startReplicaSet,
-  stateboard,
-} from './support/clusters.ts';
-import { type SimulatedInstance } from './support/simulated-instance.ts';
-import { describeSimulated, world } from './support/simulated-suite.ts';
-import { runTonearm } from './support/tonearm-command.ts';
+import { startReplicaSet } from './support/clusters.ts';
+import { describeSimulated } from './support/simulated-suite.ts';
 
 const SPACE = 'usual';
 const PATIENCE_MS = 2000;

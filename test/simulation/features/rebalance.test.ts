@@ -1,23 +1,13 @@
 /** Tests moving and losing buckets on one cluster. The last suite expels a replica set. */
 
 import { shareCluster } from '../../support/shared-cluster.ts';
-import { employees, writeEmployees } from './fixtures/employees.ts';
+import { employees } from './fixtures/employees.ts';
 import { expelLostStorage } from './steps/expel-lost-storage.ts';
 import { fullStorages } from './steps/full-storages.ts';
 import { rebalanceCommand } from './steps/rebalance-command.ts';
 import { rebalanceUnderLoad } from './steps/rebalance-under-load.ts';
-import {
-  type SimulatedCluster,
-  type SimulatedSet,
-  simulated,
-  startCluster,
-  startLocalCluster,
-  startReplicaSet,
-  stateboard,
-} from './support/clusters.ts';
-import { type SimulatedInstance } from './support/simulated-instance.ts';
-import { describeSimulated, world } from './support/simulated-suite.ts';
-import { runTonearm } from './support/tonearm-command.ts';
+import { simulated } from './support/clusters.ts';
+import { describeSimulated } from './support/simulated-suite.ts';
 
 describeSimulated('a cluster whose buckets move', () => {
   const cluster = shareCluster(

@@ -1,6 +1,6 @@
 /** Tests a reference space on several replica sets, through outages, rollouts and bucket moves. */
 import assert from 'node:assert/strict';
-import { after, before, describe, it } from 'node:test';
+import { after, before, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
   defineMigration,
@@ -16,20 +16,8 @@ import { key as keys, requestType } from '../../../runtime/src/net/core/iproto/p
 import { COOKIE } from '../../../runtime/src/testing/admin-request.ts';
 import { IprotoClient } from '../../support/iproto-client.ts';
 import { eventually } from '../../support/wait-until.ts';
-import { employees, writeEmployees } from './fixtures/employees.ts';
-import {
-  type SimulatedCluster,
-  type SimulatedSet,
-  simulated,
-  startCluster,
-  startLocalCluster,
-  startReplicaSet,
-  stateboard,
-} from './support/clusters.ts';
 import { type Release, ReleaseCluster } from './support/release-cluster.ts';
-import { type SimulatedInstance } from './support/simulated-instance.ts';
-import { describeSimulated, world } from './support/simulated-suite.ts';
-import { runTonearm } from './support/tonearm-command.ts';
+import { describeSimulated } from './support/simulated-suite.ts';
 
 const declaration = {
   name: 'rate',

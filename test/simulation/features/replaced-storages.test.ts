@@ -3,7 +3,6 @@
  * entirely out of date, because all buckets have since moved.
  */
 import assert from 'node:assert/strict';
-import path from 'node:path';
 import { after, before, beforeEach, describe, it } from 'node:test';
 import { isDeepStrictEqual } from 'node:util';
 import { rebalancerOverviewSchema } from '@tonearm/runtime/contract';
@@ -21,19 +20,8 @@ import {
   untilAccepted,
 } from '../../support/until-accepted.ts';
 import { waitUntil } from '../../support/wait-until.ts';
-import { employees, writeEmployees } from './fixtures/employees.ts';
-import {
-  type SimulatedCluster,
-  type SimulatedSet,
-  simulated,
-  startCluster,
-  startLocalCluster,
-  startReplicaSet,
-  stateboard,
-} from './support/clusters.ts';
-import { type SimulatedInstance } from './support/simulated-instance.ts';
-import { describeSimulated, world } from './support/simulated-suite.ts';
-import { runTonearm } from './support/tonearm-command.ts';
+import { startLocalCluster } from './support/clusters.ts';
+import { describeSimulated } from './support/simulated-suite.ts';
 
 const BUCKETS = 10;
 const PATIENT = { timeout: 20 };

@@ -1,8 +1,5 @@
 /** Tests restoring lost replica sets without an operator. */
 import assert from 'node:assert/strict';
-import { globSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import path from 'node:path';
 import { it, type TestContext } from 'node:test';
 import { connect } from '@tonearm/runtime/client';
 import {
@@ -15,23 +12,12 @@ import {
 } from '@tonearm/runtime/contract';
 import { bodyOf } from '../../../runtime/src/testing/admin-request.ts';
 import { bucketsOf, idsIn, LedgerWriter, readIds } from '../../support/ledger-writer.ts';
-import { NOT_SERVING } from '../../support/local-instance.ts';
 import { insertParcels, ParcelPages } from '../../support/parcel-pages.ts';
-import { onlyInSoak, sampleOf } from '../../support/soak.ts';
+import { sampleOf } from '../../support/soak.ts';
 import { CONFIG_BUSY, untilAccepted } from '../../support/until-accepted.ts';
-import { despite, eventually, waitUntil } from '../../support/wait-until.ts';
-import { employees, writeEmployees } from './fixtures/employees.ts';
+import { eventually, waitUntil } from '../../support/wait-until.ts';
 import { application } from './fixtures/parcels-application.ts';
-import {
-  type SimulatedCluster,
-  type SimulatedSet,
-  simulated,
-  startCluster,
-  startLocalCluster,
-  startReplicaSet,
-  stateboard,
-} from './support/clusters.ts';
-import { type SimulatedInstance } from './support/simulated-instance.ts';
+import { startCluster } from './support/clusters.ts';
 import { describeSimulated, world } from './support/simulated-suite.ts';
 import { runTonearm } from './support/tonearm-command.ts';
 

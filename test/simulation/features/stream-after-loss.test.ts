@@ -4,20 +4,9 @@ import { it } from 'node:test';
 import { connect } from '@tonearm/runtime/client';
 import { defineRole, defineSpace, stream } from '@tonearm/runtime/role';
 import { CONFIG_BUSY, FAILING_OVER } from '../../lifecycle/expected-errors.ts';
-import { onlyInSoak } from '../../support/soak.ts';
 import { despite, eventually, UNREACHABLE, waitUntil } from '../../support/wait-until.ts';
-import { employees, writeEmployees } from './fixtures/employees.ts';
-import {
-  type SimulatedCluster,
-  type SimulatedSet,
-  simulated,
-  startCluster,
-  startLocalCluster,
-  startReplicaSet,
-  stateboard,
-} from './support/clusters.ts';
-import { type SimulatedInstance } from './support/simulated-instance.ts';
-import { describeSimulated, world } from './support/simulated-suite.ts';
+import { startCluster } from './support/clusters.ts';
+import { describeSimulated } from './support/simulated-suite.ts';
 import { runTonearm } from './support/tonearm-command.ts';
 
 const items = defineSpace({

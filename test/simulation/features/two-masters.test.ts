@@ -1,9 +1,6 @@
 /** Partitions two instances in mode `eventual`, writes to both, and merges their rows. */
 import assert from 'node:assert/strict';
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import path from 'node:path';
-import { after, before, describe, it } from 'node:test';
+import { after, before, it } from 'node:test';
 import {
   conflictPageSchema,
   type ListedConflict,
@@ -12,22 +9,11 @@ import {
 import { key, requestType } from '../../../runtime/src/net/core/iproto/protocol.ts';
 import { spaceIdOf } from '../../soak/row-checker.ts';
 import { setUuid } from '../../support/first-config.ts';
-import type { LocalInstance } from '../../support/local-instance.ts';
-import { ReplicaSet } from '../../support/replica-set.ts';
 import { outputOf } from '../../support/tonearm-command.ts';
 import { eventually, waitUntil } from '../../support/wait-until.ts';
-import { employees, writeEmployees } from './fixtures/employees.ts';
 import { notesApplication } from './fixtures/two-masters-application.ts';
-import {
-  type SimulatedCluster,
-  type SimulatedSet,
-  simulated,
-  startCluster,
-  startLocalCluster,
-  startReplicaSet,
-  stateboard,
-} from './support/clusters.ts';
-import { type SimulatedInstance } from './support/simulated-instance.ts';
+import { type SimulatedSet, startReplicaSet } from './support/clusters.ts';
+import type { SimulatedInstance } from './support/simulated-instance.ts';
 import { describeSimulated, world } from './support/simulated-suite.ts';
 import { runTonearm } from './support/tonearm-command.ts';
 

@@ -8,18 +8,6 @@ import type { LocalCluster } from '../../../support/local-cluster.ts';
 import type { LocalInstance } from '../../../support/local-instance.ts';
 import type { SharedCluster } from '../../../support/shared-cluster.ts';
 import { waitUntil } from '../../../support/wait-until.ts';
-import { employees, writeEmployees } from '../fixtures/employees.ts';
-import {
-  type SimulatedCluster,
-  type SimulatedSet,
-  simulated,
-  startCluster,
-  startLocalCluster,
-  startReplicaSet,
-  stateboard,
-} from '../support/clusters.ts';
-import { type SimulatedInstance } from '../support/simulated-instance.ts';
-import { describeSimulated, world } from '../support/simulated-suite.ts';
 import { runTonearm } from '../support/tonearm-command.ts';
 
 export function configCommand(shared: SharedCluster): void {

@@ -4,19 +4,6 @@ import type { ClusterConfig } from '@tonearm/runtime/contract';
 import { setUuid } from '../../../support/first-config.ts';
 import type { LocalCluster } from '../../../support/local-cluster.ts';
 import type { SharedCluster } from '../../../support/shared-cluster.ts';
-import { employees, writeEmployees } from '../fixtures/employees.ts';
-import {
-  type SimulatedCluster,
-  type SimulatedSet,
-  simulated,
-  startCluster,
-  startLocalCluster,
-  startReplicaSet,
-  stateboard,
-} from '../support/clusters.ts';
-import { type SimulatedInstance } from '../support/simulated-instance.ts';
-import { describeSimulated, world } from '../support/simulated-suite.ts';
-import { runTonearm } from '../support/tonearm-command.ts';
 
 const STORAGE = setUuid(1);
 const STRANGER = '00000000-0000-4000-8000-0000000000ff';

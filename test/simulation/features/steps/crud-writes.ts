@@ -10,19 +10,6 @@ import { SHORT_LEASE_SECONDS } from '../../../support/first-config.ts';
 import { IprotoClient } from '../../../support/iproto-client.ts';
 import type { LocalCluster } from '../../../support/local-cluster.ts';
 import { COOKIE } from '../../../support/local-instance.ts';
-import { employees, writeEmployees } from '../fixtures/employees.ts';
-import {
-  type SimulatedCluster,
-  type SimulatedSet,
-  simulated,
-  startCluster,
-  startLocalCluster,
-  startReplicaSet,
-  stateboard,
-} from '../support/clusters.ts';
-import { type SimulatedInstance } from '../support/simulated-instance.ts';
-import { describeSimulated, world } from '../support/simulated-suite.ts';
-import { runTonearm } from '../support/tonearm-command.ts';
 import { replaceableLeader, switchOver } from './leader-changes.ts';
 
 const AT_ONCE = 16;

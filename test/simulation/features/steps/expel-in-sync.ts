@@ -12,19 +12,6 @@ import {
   untilAccepted,
 } from '../../../support/until-accepted.ts';
 import { despite, waitUntil } from '../../../support/wait-until.ts';
-import { employees, writeEmployees } from '../fixtures/employees.ts';
-import {
-  type SimulatedCluster,
-  type SimulatedSet,
-  simulated,
-  startCluster,
-  startLocalCluster,
-  startReplicaSet,
-  stateboard,
-} from '../support/clusters.ts';
-import { type SimulatedInstance } from '../support/simulated-instance.ts';
-import { describeSimulated, world } from '../support/simulated-suite.ts';
-import { runTonearm } from '../support/tonearm-command.ts';
 
 /** Needs the application of `calls.ts`, a short lease, and one storage of two instances whose first leads. */
 export function expelInSync(shared: SharedCluster): void {

@@ -7,18 +7,6 @@ import type { LocalInstance } from '../../../support/local-instance.ts';
 import type { SharedCluster } from '../../../support/shared-cluster.ts';
 import { CONFIG_BUSY, UNROUTED, untilAccepted } from '../../../support/until-accepted.ts';
 import { waitUntil } from '../../../support/wait-until.ts';
-import { employees, writeEmployees } from '../fixtures/employees.ts';
-import {
-  type SimulatedCluster,
-  type SimulatedSet,
-  simulated,
-  startCluster,
-  startLocalCluster,
-  startReplicaSet,
-  stateboard,
-} from '../support/clusters.ts';
-import { type SimulatedInstance } from '../support/simulated-instance.ts';
-import { describeSimulated, world } from '../support/simulated-suite.ts';
 import { runTonearm } from '../support/tonearm-command.ts';
 
 /** Needs a cluster whose first two storages have the weights 1 and 2, and all buckets. */

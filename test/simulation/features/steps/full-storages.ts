@@ -7,18 +7,6 @@ import type { LocalCluster } from '../../../support/local-cluster.ts';
 import type { SharedCluster } from '../../../support/shared-cluster.ts';
 import { outputOf } from '../../../support/tonearm-command.ts';
 import { eventually } from '../../../support/wait-until.ts';
-import { employees, writeEmployees } from '../fixtures/employees.ts';
-import {
-  type SimulatedCluster,
-  type SimulatedSet,
-  simulated,
-  startCluster,
-  startLocalCluster,
-  startReplicaSet,
-  stateboard,
-} from '../support/clusters.ts';
-import { type SimulatedInstance } from '../support/simulated-instance.ts';
-import { describeSimulated, world } from '../support/simulated-suite.ts';
 import { runTonearm } from '../support/tonearm-command.ts';
 
 /** The rows take about 30 MiB, which fits two storages but not one. */

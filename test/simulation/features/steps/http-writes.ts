@@ -2,23 +2,9 @@
 import assert from 'node:assert/strict';
 import { before, describe, it } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
-import { faults } from '../../../bench/failover/faults.ts';
 import { missingOf } from '../../../bench/failover/rounds.ts';
-import { WriteLoad } from '../../../bench/failover/write-load.ts';
 import type { LocalCluster } from '../../../support/local-cluster.ts';
-import { employees, writeEmployees } from '../fixtures/employees.ts';
-import {
-  type SimulatedCluster,
-  type SimulatedSet,
-  simulated,
-  startCluster,
-  startLocalCluster,
-  startReplicaSet,
-  stateboard,
-} from '../support/clusters.ts';
-import { type SimulatedInstance } from '../support/simulated-instance.ts';
-import { describeSimulated, world } from '../support/simulated-suite.ts';
-import { runTonearm } from '../support/tonearm-command.ts';
+import { writeEmployees } from '../fixtures/employees.ts';
 import { replaceableLeader, switchOver } from './leader-changes.ts';
 
 const PER_SECOND = 100;

@@ -4,19 +4,6 @@ import { setUuid } from '../../../support/first-config.ts';
 import type { LocalCluster } from '../../../support/local-cluster.ts';
 import type { LocalInstance } from '../../../support/local-instance.ts';
 import { despite } from '../../../support/wait-until.ts';
-import { employees, writeEmployees } from '../fixtures/employees.ts';
-import {
-  type SimulatedCluster,
-  type SimulatedSet,
-  simulated,
-  startCluster,
-  startLocalCluster,
-  startReplicaSet,
-  stateboard,
-} from '../support/clusters.ts';
-import { type SimulatedInstance } from '../support/simulated-instance.ts';
-import { describeSimulated, world } from '../support/simulated-suite.ts';
-import { runTonearm } from '../support/tonearm-command.ts';
 
 /** On a busy machine, the follower can fall behind for a moment. It cannot be promoted until it has caught up. */
 const FOLLOWER_BEHIND = /\b(STATE_FORBIDS|NOT_IN_SYNC)\b/;

@@ -10,19 +10,7 @@ import { OwnerWatch } from '../../../bench/rebalance/owner-watch.ts';
 import type { LocalCluster } from '../../../support/local-cluster.ts';
 import type { SharedCluster } from '../../../support/shared-cluster.ts';
 import { waitUntil } from '../../../support/wait-until.ts';
-import { employees, writeEmployees } from '../fixtures/employees.ts';
-import {
-  type SimulatedCluster,
-  type SimulatedSet,
-  simulated,
-  startCluster,
-  startLocalCluster,
-  startReplicaSet,
-  stateboard,
-} from '../support/clusters.ts';
-import { type SimulatedInstance } from '../support/simulated-instance.ts';
-import { describeSimulated, world } from '../support/simulated-suite.ts';
-import { runTonearm } from '../support/tonearm-command.ts';
+import { writeEmployees } from '../fixtures/employees.ts';
 
 const BUCKETS = 300;
 const PER_SECOND = 100;

@@ -13,19 +13,6 @@ import { setUuid } from '../../../support/first-config.ts';
 import type { LocalCluster } from '../../../support/local-cluster.ts';
 import type { LocalInstance } from '../../../support/local-instance.ts';
 import { waitUntil } from '../../../support/wait-until.ts';
-import { employees, writeEmployees } from '../fixtures/employees.ts';
-import {
-  type SimulatedCluster,
-  type SimulatedSet,
-  simulated,
-  startCluster,
-  startLocalCluster,
-  startReplicaSet,
-  stateboard,
-} from '../support/clusters.ts';
-import { type SimulatedInstance } from '../support/simulated-instance.ts';
-import { describeSimulated, world } from '../support/simulated-suite.ts';
-import { runTonearm } from '../support/tonearm-command.ts';
 
 /** Watches `box.status` as connectors do: it acknowledges each event, so that the server sends the next one. */
 class Watcher {

@@ -34,7 +34,7 @@ export function world(): World {
 export function describeSimulated(title: string, body: () => void): void {
   for (const seed of seeds) {
     const failure = new AbortController();
-    const over = Promise.withResolvers<void>();
+    const over = Promise.withResolvers<undefined>();
     let ended: Promise<void> | undefined;
     // The world has a suite of its own, because Node skips the remaining hooks of a suite once one has failed.
     describe(`SEEDS=${seed}`, { signal: failure.signal }, () => {
@@ -53,7 +53,7 @@ export function describeSimulated(title: string, body: () => void): void {
         running = await started.promise;
       });
       after(async () => {
-        over.resolve();
+        over.resolve(undefined);
         await ended;
         running?.time.root.kill();
         running = undefined;
