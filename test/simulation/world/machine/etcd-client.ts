@@ -177,7 +177,7 @@ export class EtcdClient {
       else next = store.revision + 1;
     };
     server.watches++;
-    cleanUp.defer(() => void server.watches--);
+    cleanUp.defer(() => server.watches--);
     cleanUp.defer(store.subscribe(changed));
     return respond;
   }

@@ -77,7 +77,7 @@ export class InstanceProcess {
   readonly #world: Surroundings;
   readonly #log: ProcessLog;
   readonly #threads = new Set<VirtualProcess>();
-  readonly #started = Promise.withResolvers<void>();
+  readonly #started: PromiseWithResolvers<void> = Promise.withResolvers();
   readonly #exited = Promise.withResolvers<number>();
   readonly #giveUp = new AbortController();
   #logger: Logger;
