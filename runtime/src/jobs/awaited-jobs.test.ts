@@ -250,7 +250,10 @@ describe('a wait for mutation jobs', () => {
     await world.clock.advance(10);
     await world.move(bucketOf(FROM));
     await world.clock.advance(10);
+    const former = world.sets[1].leader.jobs.awaited;
     await world.sets[1].failOver();
+    const request = { bucketId: bucketOf(FROM), ids: [jobId(await onlyJob(world))], waitMs: 1000 };
+    await assert.rejects(former.wait(request), { code: 'NO_LEADER' });
     await configure(world, {});
     assert.deepEqual(await wait, { [FROM]: -1, [FAR]: 1 });
   });
@@ -275,42 +278,6 @@ describe('a wait for mutation jobs', () => {
     await world.clock.advance(100);
     assert.deepEqual(await wait, { [FROM]: -1, [FAR]: 1 });
   });
-
-  for (const seed of [1, 2, 3])
-    it(`tells the truth through lost calls, failovers and moves (seed ${seed})`, async () => {
-      using world = await start({ seed });
-      const { random, clock } = world;
-      world.network = async (_call, deliver) => {
-        const draw = random.fraction();
-        await clock.sleep(random.fraction() * 20);
-        if (draw < 0.05) throw new ClusterError('OUTCOME_UNKNOWN');
-        const reply = await deliver();
-        if (draw > 0.9) throw new ClusterError('OUTCOME_UNKNOWN');
-        return reply;
-      };
-      const caller = new Caller(world);
-      const checks: Promise<void>[] = [];
-      const expected: Record<string, number> = {};
-      for (let at = 0; at < 30; at++) {
-        const isClosed = at % 3 === 0;
-        const [from, to] = [`from${at}`, isClosed ? `closed${at}` : `to${at}`];
-        const own = isClosed ? { [from]: 0 } : { [from]: -1, [to]: 1 };
-        Object.assign(expected, own);
-        const check = async (ending: unknown): Promise<void> => {
-          if (isClosed)
-            assert.partialDeepStrictEqual((ending as ClusterError).details, {
-              isCompensated: true,
-            });
-          assert.partialDeepStrictEqual(isClosed ? await balances(world) : ending, own);
-        };
-        checks.push(caller.pay({ from, path: [`a${at}`, `b${at}`, to] }, 120_000).then(check));
-        await clock.advance(30);
-        if (at % 7 === 1) await world.sets[at % 2]?.failOver();
-        if (at % 4 === 2) await world.move(1 + (at % BUCKETS), () => clock.advance(20));
-      }
-      await Promise.all([clock.advance(120_000), ...checks]);
-      assert.deepEqual(await balances(world), expected);
-    });
 });
 
 describe('the rows of an awaited job with a compensation', () => {

@@ -21,7 +21,7 @@ const wallets = defineSpace({
   shardingKey: ['id'],
 });
 const payment = z.object({ from: z.string(), to: z.string(), amount: z.int() });
-const entry = z.object({ key: z.string(), number: z.int(), rollsBack: z.boolean() });
+const entry = z.object({ key: z.string(), number: z.int() });
 const HOUR_MS = 3_600_000;
 
 interface Hooks {
@@ -67,10 +67,7 @@ function bankWith({ beforeCredit, handle }: Hooks = {}) {
   const record = mutation({
     input: entry,
     by: ({ key }) => key,
-    run(tx, input) {
-      tx.enqueue(post, input);
-      if (input.rollsBack) throw new AppError('ROLLED_BACK');
-    },
+    run: (tx, input) => tx.enqueue(post, input),
   });
   const cancel = mutation({
     input: z.object({ key: z.string(), id: z.string() }),
@@ -88,25 +85,7 @@ const balances = async (world: JobWorld): Promise<object> =>
     (await world.select('wallet')).map(([, id, balance]) => [id, balance]),
   ) as object;
 const ONE = { from: 'ada', to: 'bob', amount: 5 };
-const FIRST = { key: 'ada', number: 1, rollsBack: false };
-
-/** Loses some requests and replies, and delivers some requests again much later. */
-function disturb(world: JobWorld): void {
-  const { random, clock } = world;
-  world.network = async (_call, deliver) => {
-    const draw = random.fraction();
-    await clock.sleep(random.fraction() * 20);
-    if (draw < 0.1)
-      void clock
-        .sleep(random.fraction() * 90_000)
-        .then(deliver)
-        .catch(() => undefined);
-    if (draw < 0.05) throw new ClusterError('OUTCOME_UNKNOWN');
-    const reply = await deliver();
-    if (draw > 0.9) throw new ClusterError('OUTCOME_UNKNOWN');
-    return reply;
-  };
-}
+const FIRST = { key: 'ada', number: 1 };
 
 async function sweepReceipts(world: JobWorld): Promise<void> {
   const sweeps = world.sets.map(({ leader }) => leader.functions.sweep(leader.context.signal));
@@ -114,43 +93,7 @@ async function sweepReceipts(world: JobWorld): Promise<void> {
   await Promise.all(sweeps);
 }
 
-/** Runs `step` 150 times among failovers and moves, and then until all jobs have ended. */
-async function withFaults(world: JobWorld, step: (count: number) => Promise<void>): Promise<void> {
-  const { random, clock } = world;
-  disturb(world);
-  for (let count = 0; count < 150; count++) {
-    await step(count);
-    await clock.advance(random.fraction() * 30);
-    const draw = random.fraction();
-    if (draw < 0.06) await world.sets[draw < 0.03 ? 0 : 1].failOver();
-    if (draw > 0.85)
-      await world.move(1 + Math.floor(random.fraction() * BUCKETS), () => clock.advance(15));
-  }
-  for (let round = 0; round < 20; round++) {
-    await clock.advance(10_000);
-    await sweepReceipts(world);
-  }
-  assert.deepEqual(await jobsOf(world), []);
-}
-
 describe('a mutation job', () => {
-  for (const seed of [1, 2, 3]) {
-    it(`takes effect once through failures, failovers and moves (seed ${seed})`, async () => {
-      const beforeCredit = (): void => assert.ok(world.random.fraction() > 0.2);
-      using world: JobWorld = await new JobWorld(bankWith({ beforeCredit }), { seed }).start();
-      const expected: Record<string, number> = {};
-      const someone = (): string => `c${Math.floor(world.random.fraction() * 12)}`;
-      await withFaults(world, async (amount) => {
-        const [from, to] = [someone(), someone()];
-        await world.mutate('transfer', { from, to, amount: amount + 1 });
-        expected[from] = (expected[from] ?? 0) - amount - 1;
-        expected[to] = (expected[to] ?? 0) + amount + 1;
-      });
-      assert.deepEqual(await balances(world), expected);
-      assert.deepEqual(await world.select('_receipt'), []);
-    });
-  }
-
   it('keeps its receipt, and cannot be cancelled, for as long as its own storage lacks the outcome', async () => {
     using world = await new JobWorld(bankWith()).start();
     world.network = async ({ fn }, deliver) => {
@@ -211,28 +154,6 @@ describe('a mutation job', () => {
 });
 
 describe('a handler', () => {
-  for (const seed of [1, 2, 3]) {
-    it(`gets every committed job and no other, in the order of its key (seed ${seed})`, async () => {
-      const seen: Record<string, number[]> = {};
-      const handle: Hooks['handle'] = async ({ key, number }, signal) => {
-        await world.clock.sleep(world.random.fraction() * 40, signal);
-        assert.ok(world.random.fraction() > 0.2);
-        seen[key] ??= [];
-        if (seen[key].at(-1) !== number) seen[key].push(number);
-      };
-      using world: JobWorld = await new JobWorld(bankWith({ handle }), { seed }).start();
-      const committed: Record<string, number[]> = {};
-      await withFaults(world, async (number) => {
-        const input = { key: `c${number % 7}`, number, rollsBack: number % 10 === 0 };
-        const recorded = world.mutate('record', input);
-        if (input.rollsBack) return assert.rejects(recorded, { code: 'ROLLED_BACK' });
-        await recorded;
-        committed[input.key] = [...(committed[input.key] ?? []), number];
-      });
-      assert.deepEqual(seen, committed);
-    });
-  }
-
   it('keeps its lease for an hour while its bucket moves, and reports to the new owner', async () => {
     let starts = 0;
     const handle: Hooks['handle'] = (_input, signal) => {

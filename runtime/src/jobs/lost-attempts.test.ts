@@ -323,7 +323,7 @@ describe('a stream', () => {
     assert.equal(await scene.set.leader.streams.trials.current('feed'), null);
   });
 
-  it('is not held back by switchovers during a slow batch', async () => {
+  it('is not held back by switchovers during a slow batch, or by its timeout', async () => {
     using scene = await new Scene().start();
     await scene.add('row', 'stuck');
     for (let count = 0; count < 5; count++) {
@@ -332,5 +332,8 @@ describe('a stream', () => {
     }
     await scene.pass(5000);
     assert.equal((await scene.set.leader.streams.trials.current('feed'))?.lost ?? 0, 0);
+    scene.isFixed = true;
+    await scene.pass(2 * MINUTE_MS);
+    assert.deepEqual(scene.done, ['stuck']);
   });
 });

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { z } from 'zod';
+import { decode } from '../net/core/msgpack/decode.ts';
 import { mutation } from '../roles/api/define-function.ts';
 import { defineRole } from '../roles/api/define-role.ts';
 import { defineSpace } from '../roles/api/define-space.ts';
@@ -10,6 +11,7 @@ import { bucketIdStrCrc32 } from '../sharding/core/bucket-id.ts';
 import { createSpaceIn } from '../sharding/spaces/space-access.ts';
 import type { MemoryTransaction } from '../storage/core/memory/memory-transaction.ts';
 import { BUCKETS, JobWorld } from '../test-doubles/storages/job-world.ts';
+import { Mirror } from '../test-doubles/storages/stream-mirror.ts';
 import { type AnyChange, changeEvents } from './change-events.ts';
 
 const items = defineSpace({
@@ -75,35 +77,6 @@ const shown = (events: readonly AnyChange[]): string[] =>
       .join(' '),
   );
 
-/** A sink that follows the manual: it skips repeats, and insists that no event is missing. */
-class Mirror {
-  readonly #rows = new Map<number, { readonly bucket: number; readonly text: unknown }>();
-  readonly #last = new Map<number, readonly [epoch: number, number: number]>();
-  readonly gaps: string[] = [];
-
-  apply(events: readonly AnyChange[]): void {
-    for (const event of events) {
-      const [epoch, number] = this.#last.get(event.bucket) ?? [0, 0];
-      if (event.epoch < epoch || (event.epoch === epoch && event.number <= number)) continue;
-      if (event.epoch === epoch && event.number !== number + 1) this.gaps.push(event.id);
-      this.#last.set(event.bucket, [event.epoch, event.number]);
-      this.#change(event);
-    }
-  }
-
-  async check(world: JobWorld): Promise<void> {
-    const stored = (await world.select('item')).map(([, id, text]) => [id, text] as const);
-    const mirrored = [...this.#rows].map(([id, { text }]) => [id, text] as const);
-    assert.deepEqual([new Map(mirrored), this.gaps], [new Map(stored), []]);
-  }
-
-  #change({ operation, bucket, key, after }: AnyChange): void {
-    if (after !== null) this.#rows.set(key[0] as number, { bucket, text: after['text'] });
-    else if (operation === 'delete') this.#rows.delete(key[0] as number);
-    else for (const [id, row] of this.#rows) if (row.bucket === bucket) this.#rows.delete(id);
-  }
-}
-
 describe('a stream', () => {
   it('has one event for each committed change of its spaces', async () => {
     using world = await new JobWorld(appWith({ from: 'now' })).start();
@@ -145,35 +118,32 @@ describe('a stream', () => {
     ]);
   });
 
-  for (const seed of [1, 2, 3]) {
-    it(`keeps a mirror exact from existing rows, through failures, failovers and moves (seed ${seed})`, async () => {
-      const mirror = new Mirror();
-      const app = appWith({
-        batchSize: 7,
-        async run(_context, events, { signal }) {
-          await world.clock.sleep(world.random.fraction() * 10, signal);
-          mirror.apply(events);
-          assert.ok(world.random.fraction() > 0.2);
-        },
-      });
-      using world: JobWorld = await new JobWorld({ ...app, streams: [] }, { seed }).start();
-      const { random, clock } = world;
-      for (let id = 0; id < 600; id++) await put(world, id, 'old');
-      for (const set of world.sets) await set.failOver(app);
-      for (let count = 0; count < 300; count++) {
-        const [id, draw] = [Math.floor(random.fraction() * 700), random.fraction()];
-        await (count % 4 === 0
-          ? write(world, id, (rows) => rows.delete('item', [id]))
-          : put(world, id, `v${count}`));
-        await clock.advance(random.fraction() * 10);
-        if (draw < 0.04) await world.sets[draw < 0.02 ? 0 : 1].failOver();
-        if (draw > 0.9) await world.move(bucketOf(id), () => clock.advance(5));
-      }
-      await clock.advance(120_000);
-      await mirror.check(world);
-      assert.deepEqual(await world.select('_stream_log:feed'), []);
-    });
-  }
+  it('keeps a mirror exact while rows change on both sides of the first copy', async () => {
+    using world = await new JobWorld({ ...appWith(), streams: [] }).start();
+    const mirror = new Mirror();
+    const someId = (): number => BUCKETS * world.random.integer(200);
+    for (let count = 0; count < 200; count++) await put(world, someId(), 'old');
+    for (const set of world.sets) await set.failOver(appWith());
+    for (let count = 0; count < 200; count++) {
+      const id = someId();
+      await (count % 4 === 0
+        ? write(world, id, (rows) => rows.delete('item', [id]))
+        : put(world, id, `v${count}`));
+      if (count % 50 === 49) await world.move(1);
+      const { storage } = world.ownerOf(1).leader.streams;
+      const batch = count < 80 ? null : await storage.read('feed', 7, 1000);
+      if (batch === null) continue;
+      mirror.apply(changeEvents(batch));
+      await storage.acknowledge(batch.receipt);
+      // The only binary field of a cursor is the row that the copy has reached.
+      const reached = (await world.select('_stream_cursor:feed'))
+        .flat()
+        .find((field) => field instanceof Uint8Array);
+      if (reached !== undefined) await put(world, (decode(reached) as number[])[1]!, 'just copied');
+    }
+    mirror.apply(await drain(world));
+    await mirror.check(world);
+  });
 
   it('has no events for a rebalance, and repeats unacknowledged ones with the same IDs', async () => {
     using world = await new JobWorld(appWith()).start();

@@ -8,7 +8,6 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { ClusterError, connect } from '@tonearm/runtime/client';
 import type { RebalancerOverview } from '@tonearm/runtime/contract';
 import { Receipts } from '../../../runtime/src/functions/receipts.ts';
-import { BucketService } from '../../../runtime/src/sharding/buckets/bucket-service.ts';
 import { bodyOf } from '../../../runtime/src/testing/admin-request.ts';
 import { SeededRandom } from '../../../runtime/src/testing/seeded-random.ts';
 import { BadWire, GOOD_WIRE } from '../../support/bad-wire.ts';
@@ -17,6 +16,7 @@ import { CONFIG_BUSY } from '../../support/until-accepted.ts';
 import { despite, UNANSWERED, waitUntil } from '../../support/wait-until.ts';
 import { counting } from './fixtures/counters-role.ts';
 import { relaying } from './fixtures/relays-role.ts';
+import { interceptBucketCalls } from './support/bucket-calls.ts';
 import { type SimulatedCluster, startCluster } from './support/clusters.ts';
 import { describeSimulated, world } from './support/simulated-suite.ts';
 
@@ -32,22 +32,15 @@ function isCompensatedDeath(error: unknown): boolean {
   return error.details?.['isCompensated'] === true;
 }
 
-/** Makes the storages occasionally drop the reply to a mutation that they have run. Returns a function that ends that. */
-function dropReplies(): () => void {
-  // eslint-disable-next-line @typescript-eslint/unbound-method -- It is called with its receiver below.
-  const { handlers } = BucketService.prototype;
+/** Makes the storages occasionally drop the reply to a mutation that they have run. */
+function dropReplies(): void {
   let writes = 0;
-  BucketService.prototype.handlers = function () {
-    const served = handlers.call(this);
-    return new Map(served).set('bucket.call', async (body) => {
-      const reply = await served.get('bucket.call')?.(body);
-      if ((body as { readonly mode: string }).mode !== 'write' || ++writes % DROP_EVERY !== 0)
-        return reply;
-      world().time.count('dropped replies');
-      return new Promise(() => undefined);
-    });
-  };
-  return () => void Object.assign(BucketService.prototype, { handlers });
+  interceptBucketCalls(async ({ mode }, deliver) => {
+    const reply = await deliver();
+    if (mode !== 'write' || ++writes % DROP_EVERY !== 0) return reply;
+    world().time.count('dropped replies');
+    return new Promise(() => undefined);
+  });
 }
 
 class Load {
@@ -110,7 +103,7 @@ class Load {
 describeSimulated('sixteen clients that increment counters', () => {
   let cluster: SimulatedCluster;
   before(async () => {
-    world().time.root.onKill(dropReplies());
+    dropReplies();
     cluster = await startCluster(
       { appName: 'counters', roles: [counting, relaying] },
       {
