@@ -1,6 +1,5 @@
 /** Plants bugs from outside the product: in the ports of an instance or of the operator, or by undoing a fix. */
-import type { InstanceStatus, Issue } from '@tonearm/runtime/contract';
-import type { PodResponse } from '../../../operator/src/adapters/pod-transport.ts';
+import type { InstanceStatus } from '@tonearm/runtime/contract';
 import { CoordinatorLockKeeper } from '../../../runtime/src/failover/coordinator/coordinator-lock.ts';
 import { CoordinatorSession } from '../../../runtime/src/failover/coordinator/coordinator-session.ts';
 import { Receipts } from '../../../runtime/src/functions/receipts.ts';
@@ -31,27 +30,29 @@ function keepSnapshots({ world }: Run): void {
   });
 }
 
-/** `change` gets each status that the operator asks for, and the one that it got before from that pod. */
+/** `change` gets each status on its way to the operator, and the one that the operator got before from that pod. */
 function changeStatuses(
   { kube }: Run,
-  change: (next: Promise<PodResponse>, last: PodResponse) => Promise<PodResponse>,
+  change: (status: InstanceStatus, last: InstanceStatus) => InstanceStatus,
 ): void {
   const { pods } = kube.operator.transports;
   const send = pods.send.bind(pods);
-  const responses = new Map<string, PodResponse>();
+  const statuses = new Map<string, InstanceStatus>();
   pods.send = async (url, request) => {
-    const last = responses.get(url);
-    const response = await (last ? change(send(url, request), last) : send(url, request));
-    if (url.includes('/admin/status') && response.status === 200) responses.set(url, response);
-    return response;
+    const response = await send(url, request);
+    if (!url.includes('/admin/status') || response.status !== 200) return response;
+    const status = JSON.parse(response.text) as InstanceStatus;
+    statuses.set(url, change(status, statuses.get(url) ?? status));
+    return { ...response, text: JSON.stringify(statuses.get(url)) };
   };
 }
 
-async function keepIssues(next: Promise<PodResponse>, last: PodResponse): Promise<PodResponse> {
-  const status = JSON.parse((await next).text) as InstanceStatus;
-  const old = (JSON.parse(last.text) as { issues: Issue[] }).issues;
-  const issues = old.some(({ level }) => level === 'critical') ? old : status.issues;
-  return { status: 200, text: JSON.stringify({ ...status, issues }) };
+function hideTrouble({ replicaSet, ...status }: InstanceStatus): InstanceStatus {
+  return { ...status, issues: [], replicaSet: replicaSet && { ...replicaSet, peerLeases: false } };
+}
+
+function keepIssues(status: InstanceStatus, { issues }: InstanceStatus): InstanceStatus {
+  return issues.some(({ level }) => level === 'critical') ? { ...status, issues } : status;
 }
 
 /** Wraps a method for all objects of a class, and returns what restores it. */
@@ -133,9 +134,9 @@ export const bugs = {
     plant: keepLocks,
     script: 'replicas=1; crash-router 1s',
   },
-  'truthful: the operator reuses the status of a silent instance': {
-    plant: (run) => changeStatuses(run, (next, last) => next.catch(() => last)),
-    script: 'replicas=1; pause-leader 35s',
+  'truthful: the operator misses what instances report': {
+    plant: (run) => changeStatuses(run, hideTrouble),
+    script: 'replicas=1; etcd-silent 30s',
   },
   'truthful: the operator never forgets an issue': {
     plant: (run) => changeStatuses(run, keepIssues),
@@ -148,6 +149,7 @@ export const bugs = {
   'bounded: old snapshots are not removed': { plant: keepSnapshots, script: 'replicas=1; write' },
   'failover: a lost lock renewal leaves the leases unwatched': {
     plant: forgetLeases,
-    script: 'replicas=2; lose-lock-renewal-and-leader 8s',
+    script:
+      'replicas=2; idle 4s; lose-lock-renewal-and-leader 8s; lose-lock-renewal-and-leader 8s #1',
   },
 } satisfies Record<string, ProductBug>;

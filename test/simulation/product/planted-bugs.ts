@@ -10,8 +10,8 @@ const FINDINGS: Readonly<Record<keyof typeof bugs, RegExp>> = {
   'safe: a repeated mutation does not find its receipt':
     /wrong sum|A repeat changed|differs from the ledger/,
   'unattended: a dead process keeps its data directory locked': /Unattended: .*does not recover/,
-  'truthful: the operator reuses the status of a silent instance':
-    /Truthful: .*Ready is True, but writes fail/,
+  'truthful: the operator misses what instances report':
+    /Truthful: .*Degraded is not True, but etcd is down/,
   'truthful: the operator never forgets an issue':
     /Truthful: .*Degraded is True, but nothing is wrong/,
   'bounded: a former leader never trims its WAL': /Bounded: WAL files of/,

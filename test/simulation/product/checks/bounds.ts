@@ -85,10 +85,10 @@ function objectsOf(run: Run): readonly Usage[] {
     [RESOURCES.replicaSets, 1 + run.lifecycle.shape.sets],
     [RESOURCES.statefulSets, sets.length],
     [RESOURCES.disruptionBudgets, sets.length],
-    [RESOURCES.services, sets.length + templates + 1],
+    [RESOURCES.services, templates + 2],
     [RESOURCES.pods, sets.flatMap(({ pods }) => pods).length],
     [RESOURCES.secrets, 3],
-    [RESOURCES.configMaps, 1],
+    [RESOURCES.configMaps, 0],
   ] as const;
   return bounds.map(([{ plural }, bound]) => [
     `Kubernetes ${plural}`,
