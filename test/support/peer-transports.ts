@@ -39,7 +39,6 @@ export const overHttp: PeersSetUp = {
     listener.swap(
       await buildHttpApp({
         failures: failureLog(logger),
-        logger,
         open: [],
         application: [],
         identify: identifyByHeader('same'),

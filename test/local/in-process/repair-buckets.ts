@@ -7,7 +7,6 @@ import { it } from 'node:test';
 import { type BucketsOptions, repairBuckets } from '../../../cli/src/commands/repair.ts';
 import type { AdminApi } from '../../../runtime/src/admin/admin-service.ts';
 import { COOKIE_HOLDER } from '../../../runtime/src/auth/core/identity.ts';
-import { silentLogger } from '../../../runtime/src/foundation/logger.ts';
 import { buildHttpApp } from '../../../runtime/src/server/http/http-app.ts';
 import { changeBuckets } from '../../../runtime/src/sharding/buckets/bucket-storage.ts';
 import {
@@ -43,7 +42,6 @@ it('tonearm repair buckets saves the rows of a copy, and only then drops it', as
   await world.b.storage.write((changes) => changes.insert('rows', [2n ** 63n, 7, 'only on b']));
   const app = await buildHttpApp({
     failures: failureLog(),
-    logger: silentLogger,
     identify: () => COOKIE_HOLDER,
     guarded: [adminRoutes(adminOf(world))],
     open: [],

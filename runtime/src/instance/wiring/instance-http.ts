@@ -80,7 +80,6 @@ export class InstanceHttp {
     const isCurrent = (): boolean =>
       sameRoutes(routes, roles.httpPlugins()) && ofFunctions === this.#functionRoutes();
     const app = await buildHttpApp({
-      logger: this.#context.logger,
       failures,
       identify: this.#instance.console.identifyOwner(auth.http.identify),
       guarded: this.#guardedRoutes(),

@@ -2,7 +2,6 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import type { FastifyInstance } from 'fastify';
-import { silentLogger } from '../../foundation/logger.ts';
 import { failureLog } from '../../test-doubles/failure-log.ts';
 import { identifyByHeader } from '../../test-doubles/protocol/identify-by-header.ts';
 import { ShardedStorages } from '../../test-doubles/storages/sharded-storages.ts';
@@ -199,7 +198,6 @@ describe('crud over HTTP', () => {
     const plugin = crudRoutes({ crud: () => storages.crud });
     app = await buildHttpApp({
       failures: failureLog(),
-      logger: silentLogger,
       identify: identifyByHeader('right'),
       guarded: [],
       open: [],

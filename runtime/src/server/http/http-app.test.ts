@@ -6,7 +6,6 @@ import type { Right } from '../../auth/core/identity.ts';
 import { needs } from '../../auth/route-rights.ts';
 import type { ClusterConfig } from '../../contract/cluster-config.ts';
 import { ClusterError } from '../../foundation/errors.ts';
-import { silentLogger } from '../../foundation/logger.ts';
 import { healthRoutes } from '../../instance/status/health-routes.ts';
 import { failureLog } from '../../test-doubles/failure-log.ts';
 import { adminRoutes } from '../../test-doubles/protocol/admin-routes.ts';
@@ -29,7 +28,6 @@ function appWith(api: Partial<AdminApi>) {
   }) as AdminApi;
   return buildHttpApp({
     failures: failureLog(),
-    logger: silentLogger,
     identify: identifyByHeader('right'),
     guarded: [adminRoutes(complete)],
     open: [
@@ -61,7 +59,6 @@ function ofRoles(...plugins: readonly FastifyPluginAsync[]): HttpAppOptions['app
 function roleApp(...plugins: readonly FastifyPluginAsync[]): ReturnType<typeof buildHttpApp> {
   return buildHttpApp({
     failures: failureLog(),
-    logger: silentLogger,
     identify: identifyByHeader('right'),
     guarded: [],
     open: [],
@@ -83,7 +80,7 @@ describe('buildHttpApp', () => {
 
   it('does not start with a system route that declares no right, or a misspelt right', async () => {
     const base = {
-      logger: silentLogger,
+      failures: failureLog(),
       identify: identifyByHeader('right'),
       open: [],
       application: [],
@@ -91,7 +88,7 @@ describe('buildHttpApp', () => {
     const forgetful: FastifyPluginAsync = async (app) =>
       void app.get('/admin/new', async () => ({}));
     await assert.rejects(
-      buildHttpApp({ ...base, failures: failureLog(), guarded: [forgetful] }),
+      buildHttpApp({ ...base, guarded: [forgetful] }),
       /GET \/admin\/new declares no right/,
     );
     const misspelt = roleApp(
@@ -115,7 +112,6 @@ describe('buildHttpApp', () => {
   it('responds with 503 for a route that may be missing only because its role has not started', async () => {
     const app = await buildHttpApp({
       failures: failureLog(),
-      logger: silentLogger,
       identify: identifyByHeader('right'),
       guarded: [],
       open: [],

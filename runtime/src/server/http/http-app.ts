@@ -10,7 +10,6 @@ import fastify, {
 import type { Identify } from '../../auth/route-rights.ts';
 import { ClusterError, renderError } from '../../foundation/errors.ts';
 import { runNamed } from '../../foundation/guards/running-code.ts';
-import type { Logger } from '../../foundation/logger.ts';
 import { asClusterError } from '../../net/internal-calls.ts';
 import type { FailureLog } from '../../roles/failure-log.ts';
 import { type DeclaredRoute, enforceRights, requireDeclaredRights } from './enforce-rights.ts';
@@ -22,7 +21,6 @@ import { writeValuesAsJson } from './response-json.ts';
 import { useZodSchemas } from './zod-schemas.ts';
 
 export interface HttpAppOptions {
-  readonly logger: Logger;
   readonly failures: FailureLog;
   readonly identify: Identify;
   /** The admin API and internal calls. Each of these routes must declare its right with `needs`. */

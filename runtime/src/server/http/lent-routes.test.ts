@@ -22,7 +22,7 @@ async function serve(t: TestContext) {
   const swap = async (...plugins: FastifyPluginAsync[]) => {
     const app = await buildHttpApp({
       failures: failureLog(),
-      ...{ logger: silentLogger, identify: identifyByHeader('right'), adminPrefix: '/db' },
+      ...{ identify: identifyByHeader('right'), adminPrefix: '/db' },
       ...{ open: [], guarded: [admin], lender: listener.lender },
       application: plugins.map((plugin) => ({ role: 'web', plugin })),
     });
