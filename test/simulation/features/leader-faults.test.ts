@@ -1,24 +1,19 @@
 /**
- * Tests the core guarantees with real processes and a real etcd. Leaders are killed, frozen, stopped and cut off under
+ * Tests the core guarantees on the employees example. Leaders are killed, frozen, stopped and cut off under
  * write load. No acknowledged write may be lost or duplicated, and a replica set may never have two leaders.
  */
 import assert from 'node:assert/strict';
-import { existsSync, rmSync } from 'node:fs';
-import path from 'node:path';
-import { after, before, describe, it, type TestContext } from 'node:test';
+import { after, before, it, type TestContext } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { InstanceStatus } from '@tonearm/runtime/contract';
-import { EmployeeWriter } from '../support/employee-writer.ts';
-import { findEtcd, type RealEtcd, startEtcd } from '../support/etcd.ts';
-import { LeaderWatch } from '../support/leader-watch.ts';
-import { LocalCluster } from '../support/local-cluster.ts';
-import type { LocalInstance } from '../support/local-instance.ts';
-import { NOT_SERVING } from '../support/local-instance.ts';
-import { despite, waitUntil } from '../support/wait-until.ts';
-
-const binary = findEtcd();
-const absent =
-  binary === undefined && 'no etcd: install etcd-server, or set ETCD_BIN to its binary';
+import { EmployeeWriter } from '../../support/employee-writer.ts';
+import { LeaderWatch } from '../../support/leader-watch.ts';
+import { NOT_SERVING } from '../../support/local-instance.ts';
+import { despite, waitUntil } from '../../support/wait-until.ts';
+import { employees } from './fixtures/employees.ts';
+import { type SimulatedLocalCluster, startLocalCluster } from './support/clusters.ts';
+import type { SimulatedInstance } from './support/simulated-instance.ts';
+import { describeSimulated, world } from './support/simulated-suite.ts';
 
 const JANE = {
   employee_id: 'jane',
@@ -30,17 +25,14 @@ const JANE = {
 const SECTION = 'app.roles.storage';
 const TTL_MS = 1000;
 
-describe('a cluster of real processes with a real etcd', { skip: absent }, () => {
+describeSimulated('a cluster with etcd', () => {
   const running = new AsyncDisposableStack();
-  let etcd: RealEtcd;
-  let cluster: LocalCluster;
-  let router: LocalInstance;
+  let cluster: SimulatedLocalCluster;
+  let router: SimulatedInstance;
   let salaryFrom = 100_000;
 
   before(async () => {
-    etcd = running.adopt(await startEtcd(binary!), (started) => started.stop());
-    const starting = LocalCluster.start({
-      provider: { kind: 'etcd', endpoints: [etcd.endpoint], prefix: '/cluster/' },
+    const starting = startLocalCluster(employees, {
       routers: 2,
       storages: [2, 1],
       fencingTtlSeconds: TTL_MS / 1000,
@@ -62,7 +54,7 @@ describe('a cluster of real processes with a real etcd', { skip: absent }, () =>
     return running.adopt(new LeaderWatch(cluster), (watch) => watch.stop());
   }
 
-  async function followerOf(set: number, leader: LocalInstance): Promise<LocalInstance> {
+  async function followerOf(set: number, leader: SimulatedInstance): Promise<SimulatedInstance> {
     await cluster.settled(set);
     const follower = cluster.storages[set]?.find((instance) => instance !== leader);
     assert.ok(follower !== undefined);
@@ -72,7 +64,7 @@ describe('a cluster of real processes with a real etcd', { skip: absent }, () =>
   /** Injects `fault` into the first storage's leader under write load, and checks that no write is lost. */
   async function underWrites(
     test: TestContext,
-    fault: (leader: LocalInstance, writer: EmployeeWriter) => Promise<void>,
+    fault: (leader: SimulatedInstance, writer: EmployeeWriter) => Promise<void>,
   ): Promise<void> {
     const leader = await cluster.settled(0);
     const watch = startWatch();
@@ -100,19 +92,19 @@ describe('a cluster of real processes with a real etcd', { skip: absent }, () =>
    * Crashes the first storage's leader while it has a row that no follower has received, and lets the follower take
    * over. Returns the former leader, once it has restarted as a follower.
    */
-  async function leaveTail(employee: typeof JANE): Promise<LocalInstance> {
+  async function leaveTail(employee: typeof JANE): Promise<SimulatedInstance> {
     for (;;) {
       const leader = await cluster.settled(0);
       const follower = await followerOf(0, leader);
       // The leader must write the row but never acknowledge it. With etcd paused, it cannot remove its dead follower
       // from the in-sync set, and so keeps waiting for that follower to confirm the row.
-      etcd.pause();
+      world().etcd.outage = 'silent';
       await follower.crash();
       const [{ status }] = await Promise.all([
         router.request('POST', '/employee', employee),
         sleep(200).then(() => leader.crash()),
       ]);
-      etcd.resume();
+      world().etcd.outage = undefined;
       follower.start();
       await waitUntil(
         'the follower leads',
@@ -123,7 +115,7 @@ describe('a cluster of real processes with a real etcd', { skip: absent }, () =>
       );
       leader.start();
       await assertFollows(leader);
-      // The write should end with 504 (outcome unknown). On a slow machine, the leader's lease can expire before the
+      // The write should end with 504 (outcome unknown). The leader's lease can expire before the
       // write arrives. The status is then 503 and no row was written, so the loop starts over.
       if (status !== 503) {
         assert.equal(status, 504);
@@ -133,7 +125,7 @@ describe('a cluster of real processes with a real etcd', { skip: absent }, () =>
   }
 
   /** Asserts that the former leader now follows another instance, and has caught up. */
-  async function assertFollows(former: LocalInstance): Promise<void> {
+  async function assertFollows(former: SimulatedInstance): Promise<void> {
     const leader = await cluster.settled(0);
     assert.notEqual(leader.name, former.name);
   }
@@ -195,7 +187,7 @@ describe('a cluster of real processes with a real etcd', { skip: absent }, () =>
 
   it('switches over when a leader is told to stop', (test) =>
     underWrites(test, async (leader, writer) => {
-      await leader.stop('SIGTERM');
+      await leader.stop();
       await writer.acknowledges(20);
       leader.start();
       await assertFollows(leader);
@@ -225,14 +217,14 @@ describe('a cluster of real processes with a real etcd', { skip: absent }, () =>
 
   it('keeps writing with the same leader while etcd is frozen, and afterwards', (test) =>
     underWrites(test, async (leader, writer) => {
-      etcd.pause();
+      world().etcd.outage = 'silent';
       try {
         // No event signals that the leader has survived the etcd outage, so the test simply waits for several lease
         // TTLs.
         await sleep(6 * TTL_MS);
         await writer.acknowledges(20);
       } finally {
-        etcd.resume();
+        world().etcd.outage = undefined;
       }
       await writer.acknowledges(20);
       assert.equal(await cluster.leaderOf(0), leader);
@@ -243,7 +235,7 @@ describe('a cluster of real processes with a real etcd', { skip: absent }, () =>
     const other = startWriter(1);
     const instances = cluster.storages[0] ?? [];
     await cluster.settled(0);
-    await Promise.all(instances.map((instance) => instance.stop('SIGTERM')));
+    await Promise.all(instances.map((instance) => instance.stop()));
     const id = ['a', 'b', 'c', 'd', 'e', 'f'].find((one) => cluster.setOf(one) === 0);
     const { status, body } = await router.request('POST', '/employee', {
       ...JANE,
@@ -275,8 +267,8 @@ describe('a cluster of real processes with a real etcd', { skip: absent }, () =>
     assert.equal(lost.length, 1, JSON.stringify(lost));
     assert.match(lost[0]?.message ?? '', /^1 rows of term \d+ are not in the data/);
     const file = /kept in (lost\/\d+\.xlog)/.exec(lost[0]?.message ?? '')?.[1] ?? '';
-    assert.ok(existsSync(path.join(leader.workdir, 'data', file)));
-    rmSync(path.join(leader.workdir, 'data', file));
+    assert.ok(leader.volume.read(file));
+    leader.volume.remove(file);
     await cluster.wait('the issue of the deleted file has ended', async () =>
       (await lostRows(leader)).every(({ message }) => !message.includes(file)),
     );
@@ -304,13 +296,13 @@ describe('a cluster of real processes with a real etcd', { skip: absent }, () =>
   });
 });
 
-async function lostRows(instance: LocalInstance): Promise<InstanceStatus['issues']> {
+async function lostRows(instance: SimulatedInstance): Promise<InstanceStatus['issues']> {
   const { issues } = await instance.status();
   return issues.filter(({ topic }) => topic === 'lost-rows');
 }
 
 /** Returns an employee ID that starts with `prefix` and is sharded to the first storage replica set. */
-function idOf(cluster: LocalCluster, prefix: string): string {
+function idOf(cluster: SimulatedLocalCluster, prefix: string): string {
   for (let number = 0; ; number++) {
     if (cluster.setOf(`${prefix}-${number}`) === 0) return `${prefix}-${number}`;
   }
