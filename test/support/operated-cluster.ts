@@ -47,13 +47,13 @@ export function addressOf({ metadata }: Pod): string {
 
 export class OperatedCluster extends TonearmUp {
   protected override patienceMs = 300_000;
-  readonly #name: string;
+  protected readonly name: string;
   #application = EXAMPLE;
   #conditions: readonly string[] = [];
 
   constructor(name = 'employees') {
     super();
-    this.#name = name;
+    this.name = name;
   }
 
   /** Starts the cluster, and waits until it serves and the operator has nothing left to do. */
@@ -68,7 +68,7 @@ export class OperatedCluster extends TonearmUp {
   /** Sends a request without credentials to the routers' Service. */
   async request(method: string, route: string, body?: unknown): Promise<Answer> {
     const json = { body: JSON.stringify(body), headers: { 'content-type': 'application/json' } };
-    const response = await fetch(`${await this.address(`${this.#name}-router`)}${route}`, {
+    const response = await fetch(`${await this.address(`${this.name}-router`)}${route}`, {
       method,
       ...(body !== undefined && json),
     });
@@ -81,11 +81,11 @@ export class OperatedCluster extends TonearmUp {
   }
 
   resource(): Promise<Cluster> {
-    return this.get(`tcl/${this.#name}`);
+    return this.get(`tcl/${this.name}`);
   }
 
   editSpec(spec: object): Promise<void> {
-    return this.api.patch(`tcl/${this.#name}`, { spec });
+    return this.api.patch(`tcl/${this.name}`, { spec });
   }
 
   async editTemplate(name: string, fields: object): Promise<void> {
@@ -121,7 +121,7 @@ export class OperatedCluster extends TonearmUp {
   }
 
   async cookie(): Promise<string> {
-    const { data } = await this.get<{ data: { cookie: string } }>(`secret/${this.#name}-cookie`);
+    const { data } = await this.get<{ data: { cookie: string } }>(`secret/${this.name}-cookie`);
     return atob(data.cookie);
   }
 
@@ -142,7 +142,7 @@ export class OperatedCluster extends TonearmUp {
   /** Returns the bucket count of each ReplicaSet, by its name without that of the cluster. */
   async buckets(): Promise<ReadonlyMap<string, number | undefined>> {
     const sets = await this.api.list<ReplicaSet>('trs');
-    const from = this.#name.length + 1;
+    const from = this.name.length + 1;
     return new Map(sets.map((one) => [one.metadata.name.slice(from), one.status?.bucketCount]));
   }
 

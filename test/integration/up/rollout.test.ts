@@ -2,13 +2,13 @@
 import { after, before, describe } from 'node:test';
 import { exampleWithOneStorage, OperatedCluster } from '../../support/operated-cluster.ts';
 import { itChangesCredentials } from './steps/credentials.ts';
-import { itRollsOutImages } from './steps/image-rollout.ts';
+import { itRollsBack } from './steps/image-rollout.ts';
 
 describe('a cluster under load', () => {
   const up = new OperatedCluster();
   before(() => up.launch(exampleWithOneStorage().replace('Replicas: 1', 'Replicas: 2')));
   after(() => up.remove());
 
-  describe('a rolling update', () => itRollsOutImages(up));
+  describe('a rolling update', () => itRollsBack(up));
   describe('credentials of a running cluster', () => itChangesCredentials(up));
 });

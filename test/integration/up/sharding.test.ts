@@ -1,28 +1,41 @@
-/** Adds, loses and fills storages of the cluster in `docs/guides/rebalancing.md`. Each step builds on the one before. */
+/** Locks, adds, loses and fills the storages of two vshard groups, with as few processes as that takes. */
 import assert from 'node:assert/strict';
-import { readFileSync } from 'node:fs';
-import path from 'node:path';
-import { after, before, describe } from 'node:test';
+import { after, before, describe, it } from 'node:test';
 import { LONG_LEASE, OperatedCluster } from '../../support/operated-cluster.ts';
-import { itAutoscales } from './steps/autoscaling.ts';
+import { AUTOSCALED, itAutoscales } from './steps/autoscaling.ts';
 import { itAcceptsDataLoss } from './steps/data-loss.ts';
-import { itKeepsGroupsApart } from './steps/vshard-groups.ts';
 
-const GUIDE = path.resolve(import.meta.dirname, '../../../docs/guides/rebalancing.md');
+const MANIFEST = `
+apiVersion: tonearm.dev/v1alpha1
+kind: Cluster
+metadata: { name: employees }
+spec:
+  image: localhost/tonearm/employees:dev
+  bucketCount: 100
+  failover: ${JSON.stringify(LONG_LEASE)}
+  vshardGroups: [{ name: hot, bucketCount: 20 }]
+  replicaSets:
+    - { name: router, initialReplicas: 1, roles: [failover-coordinator, app.roles.api] }
+    - { name: hot, initialReplicas: 1, vshardGroup: hot, roles: [app.roles.storage], volume: { size: 1Gi } }
+    - ${JSON.stringify(AUTOSCALED)}
+`;
 
 describe('sharding under the operator', () => {
   const up = new OperatedCluster();
-  before(async () => {
-    const page = readFileSync(GUIDE, 'utf8');
-    const manifest = /^```yaml\n([\s\S]*?)^```/m.exec(page)?.[1] ?? assert.fail('no manifest');
-    // The guide's 3000 buckets would only take longer to move.
-    const small = manifest.replace('bucketCount: 3000', 'bucketCount: 600');
-    // `bucketCount` is for the group `default`, which has no storage until the last step.
-    await up.launch(`${small}  bucketCount: 100\n  failover: ${JSON.stringify(LONG_LEASE)}\n`);
-  });
+  before(() => up.launch(MANIFEST));
   after(() => up.remove());
 
-  describe('groups of replica sets', () => itKeepsGroupsApart(up));
-  describe('storages that are added and removed', () => itAcceptsDataLoss(up));
-  describe('a storage template with autoscaling', () => itAutoscales(up));
+  describe('storages that are added and removed', () =>
+    itAcceptsDataLoss(up, { 'hot-1': 10, spare: 10 }, { 'hot-1': 20, 'storage-1': 100 }));
+  describe('a storage template with autoscaling', () => {
+    before(() => up.api.patch('trs/employees-hot-1', { spec: { locked: true } }));
+    itAutoscales(up);
+
+    it('has left the locked replica set of another group alone', async () => {
+      assert.match(
+        await up.tonearm('rebalance', 'status'),
+        /employees-hot-1 \(locked\) +1 +20 +20/,
+      );
+    });
+  });
 });

@@ -1,16 +1,16 @@
 /**
  * Tests autoscaling with real instances under a small memory limit. Storage replica sets are added automatically. Once
- * their number reaches the maximum, they must fill up safely. The group `default` must have 100 buckets and no storage.
+ * their number reaches the maximum, they must fill up safely. `AUTOSCALED` must be alone in a group of 100 buckets.
  */
 import assert from 'node:assert/strict';
-import { before, it } from 'node:test';
+import { it } from 'node:test';
 import type { Answer } from '../../../../runtime/src/testing/admin-request.ts';
 import type { OperatedCluster } from '../../../support/operated-cluster.ts';
 
 /** The name is so long that a row takes 40 KB. The memory limit leaves only 32 MiB for rows, so storages fill fast. */
 const ROW = { name: 'n'.repeat(40_000), department: 'd', position: 'p', salary: 1 };
 const WRITERS = 10;
-const TEMPLATE = {
+export const AUTOSCALED = {
   name: 'storage',
   initialReplicas: 1,
   roles: ['app.roles.storage'],
@@ -38,12 +38,6 @@ export function itAutoscales(up: OperatedCluster): void {
     const storages = [...(await up.buckets())].filter(([name]) => name.startsWith('storage-'));
     return storages.map(([, count]) => count).join();
   }
-
-  before(async () => {
-    const { spec } = await up.resource();
-    await up.editSpec({ replicaSets: [...spec.replicaSets, TEMPLATE] });
-    await up.hasBuckets({ 'storage-1': 100 });
-  });
 
   it('adds one replica set above the threshold, which then relieves the first', async () => {
     assert.equal(await buckets(), '100');

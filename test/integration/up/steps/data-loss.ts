@@ -1,4 +1,4 @@
-/** Tests the annotation `accept-data-loss` on a third storage of the group `hot`, which has 600 buckets. */
+/** Tests the annotation `accept-data-loss` on a storage that it adds to the group `hot`. */
 import assert from 'node:assert/strict';
 import { before, it } from 'node:test';
 import type { ReplicaSet } from '@tonearm/operator/api';
@@ -8,7 +8,13 @@ const NAME = 'employees-spare';
 const TARGET = `trs/${NAME}`;
 const ANNOTATION = 'tonearm.dev/accept-data-loss';
 
-export function itAcceptsDataLoss(up: OperatedCluster): void {
+type Buckets = Readonly<Record<string, number>>;
+
+export function itAcceptsDataLoss(
+  up: OperatedCluster,
+  withSpare: Buckets,
+  withoutSpare: Buckets,
+): void {
   async function acceptLoss(): Promise<void> {
     const { status } = await up.get<ReplicaSet>(TARGET);
     assert.ok(status?.uuid !== undefined);
@@ -28,7 +34,7 @@ export function itAcceptsDataLoss(up: OperatedCluster): void {
         volume: { size: '1Gi' },
       },
     });
-    await up.hasBuckets({ 'hot-1': 200, 'hot-2': 200, spare: 200 });
+    await up.hasBuckets(withSpare);
   });
 
   it('ignore accept-data-loss while they still have their rows', async () => {
@@ -41,14 +47,15 @@ export function itAcceptsDataLoss(up: OperatedCluster): void {
   });
 
   it('are removed with their lost rows after accept-data-loss, and their buckets are recreated', async () => {
-    await up.loseDisks(`${NAME}-0`);
+    await up.api.delete(`pvc/data-${NAME}-0`);
+    await up.api.delete(`pods/${NAME}-0`);
     await up.reaches('InstanceLostData', 'Degraded');
     await up.api.delete(TARGET);
     await up.reaches('BucketsUnknown');
     await acceptLoss();
     await up.wait('the ReplicaSet is deleted', async () => !(await up.buckets()).has('spare'));
     const made = await up.remakeBuckets('rebalance remake --group hot');
-    assert.match(made, /^Recreated 200 buckets of hot as empty/);
-    await up.hasBuckets({ 'hot-1': 300, 'hot-2': 300, 'cold-1': 300 });
+    assert.match(made, new RegExp(`^Recreated ${withSpare['spare']} buckets of hot as empty`));
+    await up.hasBuckets(withoutSpare);
   });
 }

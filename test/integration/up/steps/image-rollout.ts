@@ -1,4 +1,4 @@
-/** Rolls out a broken image under `tonearm up`, and rolls it back, while writes flow through the Service. */
+/** Rolls out a broken image, and rolls it back, while writes flow through the Service. */
 import assert from 'node:assert/strict';
 import { after, before, it } from 'node:test';
 import { kstatusOf } from '../../../../operator/src/testing/kstatus.ts';
@@ -6,30 +6,21 @@ import type { EmployeeWriter } from '../../../support/employee-writer.ts';
 import type { OperatedCluster } from '../../../support/operated-cluster.ts';
 
 /** The image in the example's manifest. */
-const IMAGE = 'localhost/tonearm/employees:dev';
-const BROKEN_IMAGE = 'localhost/tonearm/missing:1';
+export const IMAGE = 'localhost/tonearm/employees:dev';
+export const BROKEN_IMAGE = 'localhost/tonearm/missing:1';
 
-export function itRollsOutImages(up: OperatedCluster): void {
+export async function imagesOf(up: OperatedCluster): Promise<readonly (string | undefined)[]> {
+  return (await up.pods()).map(({ spec }) => spec.containers[0]?.image).toSorted();
+}
+
+export function itRollsBack(up: OperatedCluster): void {
   let writer: EmployeeWriter;
-  before(() => {
+  before(async () => {
     writer = up.startWriter('rolling', 1000);
-  });
-  after(() => writer.stop());
-
-  async function images(): Promise<readonly (string | undefined)[]> {
-    return (await up.pods()).map(({ spec }) => spec.containers[0]?.image).toSorted();
-  }
-
-  it('stops at one pod when the image is broken, and recovers when the spec is reverted', async () => {
     await up.reaches('Healthy', 'Degraded');
     await writer.acknowledges(20);
-    await up.editSpec({ image: BROKEN_IMAGE });
-    assert.match(await up.reaches('RolloutFailed'), /Pod employees-storage-1-\d .*ErrImagePull/);
-    assert.deepEqual(await images(), [IMAGE, IMAGE, IMAGE, BROKEN_IMAGE]);
-    await up.editSpec({ image: IMAGE });
-    await up.reaches('Realised');
-    assert.deepEqual(await images(), [IMAGE, IMAGE, IMAGE, IMAGE]);
   });
+  after(() => writer.stop());
 
   it('returns the failed pod to the last working image with autoRollback, and keeps the spec', async () => {
     const uids = new Set((await up.pods()).map(({ metadata }) => metadata.uid));
@@ -43,7 +34,7 @@ export function itRollsOutImages(up: OperatedCluster): void {
     assert.equal(spec.image, BROKEN_IMAGE);
     assert.equal(status?.rollout?.rolledBack?.replicaSet, 'employees-storage-1');
     assert.match(await up.reaches('RolledBack'), /Pod employees-storage-1-\d .*ErrImagePull/);
-    assert.deepEqual(await images(), [IMAGE, IMAGE, IMAGE, IMAGE]);
+    assert.deepEqual(await imagesOf(up), [IMAGE, IMAGE, IMAGE, IMAGE]);
     assert.equal((await up.pods()).filter(({ metadata }) => !uids.has(metadata.uid)).length, 1);
     await up.editSpec({ image: IMAGE, rollout: null });
     await up.reaches('Realised');
