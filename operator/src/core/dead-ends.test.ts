@@ -1,14 +1,13 @@
 /**
  * From any state that edits and deletions lead to, a valid spec must settle, or `Stalled` must name a decision after
- * which it does. The named cases are ones that once did not.
+ * which it does. These cases once did not. The simulator plays random ones with real instances.
  */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
 import type { Pod } from '../api/kube-object.ts';
 import { buildCluster, CLUSTER_UID } from '../testing/cluster-objects.ts';
 import { LEADER_FAILING_IMAGE } from '../testing/coordinated-world.ts';
-import { type Mishap, mishaps, productionWorld, recover, suffer } from '../testing/mishaps.ts';
+import { type Mishap, productionWorld, recover, suffer } from '../testing/mishaps.ts';
 import { ModelEtcdWorld } from '../testing/model-etcd.ts';
 import { BROKEN_IMAGE } from '../testing/rollout-world.ts';
 import { silence, tell } from '../testing/snapshots.ts';
@@ -81,14 +80,6 @@ describe('a cluster', () => {
   for (const [title, steps, decisions] of cases) {
     it(`recovers when it ${title}`, () => assert.deepEqual(decisionsAfter(steps), decisions));
   }
-
-  it('recovers from random edits and deletions', () => {
-    const steps = fc.array(mishaps, { minLength: 3, maxLength: 8 });
-    fc.assert(
-      fc.property(steps, (some) => void decisionsAfter(some)),
-      { seed: 45, numRuns: 12, endOnFailure: true },
-    );
-  });
 
   it('expels a surplus router that cannot start, although its replica set has no leader', () => {
     const world = productionWorld();

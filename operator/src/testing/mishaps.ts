@@ -1,16 +1,12 @@
 /** Edits and deletions that a user can make in the model, and a user who then does what the condition `Stalled` says. */
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
 import type { ReplicaSetTemplate } from '../api/v1alpha1/cluster.ts';
 import { REFERENCE_GRACE_MS } from '../core/references/grace.ts';
 import { timeOf } from '../core/status/conditions.ts';
 import { buildCluster, EMPLOYEES } from './cluster-objects.ts';
-import { CoordinatedWorld, LEADER_FAILING_IMAGE } from './coordinated-world.ts';
+import { CoordinatedWorld } from './coordinated-world.ts';
 import { kstatusOf } from './kstatus.ts';
-import { BROKEN_IMAGE } from './rollout-world.ts';
 
-const SETS = ['employees-router-1', 'employees-storage-1', 'employees-storage-2'];
-const PODS = SETS.flatMap((set) => [`${set}-0`, `${set}-1`]);
 const BUCKETS = 18;
 const ROUNDS_MAX = 250;
 /** A stall counts once it has outlasted the start of a pod and an election. */
@@ -18,34 +14,9 @@ const PATIENCE_ROUNDS = 5;
 
 export type Mishap =
   | readonly ['scale', string, number]
-  | readonly ['count' | 'reconcile', number]
-  | readonly ['image' | 'delete pod' | 'delete PVC' | 'delete PVCs' | 'delete ReplicaSet', string]
+  | readonly ['reconcile', number]
+  | readonly ['image' | 'delete PVC' | 'delete PVCs' | 'delete ReplicaSet', string]
   | readonly ['delete Cluster' | 'delete cookie' | 'delete etcd PVCs'];
-
-export const mishaps: fc.Arbitrary<Mishap> = fc.oneof(
-  fc.tuple(fc.constant('scale' as const), fc.constantFrom(...SETS), fc.constantFrom(1, 2, 3)),
-  fc.tuple(fc.constant('count' as const), fc.constantFrom(1, 2, 3)),
-  fc.tuple(
-    fc.constant('image' as const),
-    fc.constantFrom('employees:2', BROKEN_IMAGE, LEADER_FAILING_IMAGE),
-  ),
-  fc.tuple(fc.constantFrom('delete pod' as const, 'delete PVC' as const), fc.constantFrom(...PODS)),
-  fc.tuple(
-    fc.constantFrom('delete PVCs' as const, 'delete ReplicaSet' as const),
-    fc.constantFrom(...SETS),
-  ),
-  fc.tuple(
-    fc.constantFrom(
-      'delete Cluster' as const,
-      'delete cookie' as const,
-      'delete etcd PVCs' as const,
-    ),
-  ),
-  {
-    weight: 3,
-    arbitrary: fc.tuple(fc.constant('reconcile' as const), fc.constantFrom(1, 2, 4, 8)),
-  },
-);
 
 export function productionWorld(image = 'employees:1'): CoordinatedWorld {
   const replicaSets = EMPLOYEES.map((template) => ({ ...template, initialReplicas: 2 }));
@@ -58,14 +29,10 @@ export function suffer(world: CoordinatedWorld, mishap: Mishap): void {
   switch (mishap[0]) {
     case 'scale':
       return world.scale(mishap[1], mishap[2]);
-    case 'count':
-      return countStorages(world, () => mishap[1]);
     case 'reconcile':
       return reconcile(world, mishap[1]);
     case 'image':
       return void world.declare({ image: mishap[1] });
-    case 'delete pod':
-      return world.deletePod(mishap[1]);
     case 'delete PVC':
     case 'delete PVCs':
       return deletePvcs(world, mishap[1]);
