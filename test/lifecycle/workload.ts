@@ -366,6 +366,13 @@ export class Workload {
     if (this.#keyed.length > KEYS_KEPT) this.#keyed.shift();
   }
 
+  #chooseRow(name: string, firstId: number): number {
+    let id = firstId;
+    while (!this.ledger.isWritable(`${name}/${id}`)) id += 1;
+    if (name !== ACCOUNTS) this.#recent = [...this.#recent, { name, id }].slice(-RECENT_ROWS);
+    return id;
+  }
+
   async #functions() {
     return (await this.#cluster.client()).role<Storage>('storage');
   }
@@ -389,12 +396,9 @@ export class Workload {
     }
     const { ledger, counts } = this;
     const spaceName = name ?? this.#random.pick(WRITTEN);
-    let id = firstId;
-    while (!ledger.isWritable(`${spaceName}/${id}`)) id += 1;
+    const id = this.#chooseRow(spaceName, firstId);
     const key = `${spaceName}/${id}`;
     const value = this.#random.chance(DELETE_CHANCE) ? undefined : this.nextValue();
-    if (spaceName !== ACCOUNTS)
-      this.#recent = [...this.#recent, { name: spaceName, id }].slice(-RECENT_ROWS);
     const before = ledger.heldBy(key) ?? 0;
     const write = ledger.send(key, value, Date.now());
     try {

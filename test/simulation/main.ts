@@ -107,12 +107,16 @@ async function shrinkRun(scenario: Scenario, seed: number, given?: string): Prom
   return false;
 }
 
-function readDrawOptions(chosen: readonly Scenario[]): DrawOptions | undefined {
+function rejectUnusedFlags(chosen: readonly Scenario[]): void {
   const { faults, minutes, logs, script, seed } = values;
   if ((faults ?? minutes ?? logs) !== undefined && chosen.some(({ draw }) => draw === undefined))
     throw new UsageError('--faults, --minutes and --logs need --scenario=product.');
   if (seed === undefined && ((script ?? logs) !== undefined || values.shrink))
     throw new UsageError('--script, --logs and --shrink need --seed.');
+}
+
+function readDrawOptions(): DrawOptions | undefined {
+  const { faults, minutes, script } = values;
   if ((faults ?? minutes) === undefined) return undefined;
   if (script !== undefined)
     throw new UsageError('--script cannot be combined with --faults or --minutes.');
@@ -125,7 +129,8 @@ function readDrawOptions(chosen: readonly Scenario[]): DrawOptions | undefined {
 async function main(): Promise<boolean> {
   const chosen = chooseScenarios(values.scenario);
   const [first] = chosen;
-  const drawn = readDrawOptions(chosen);
+  rejectUnusedFlags(chosen);
+  const drawn = readDrawOptions();
   const scriptOf = async (name: string, seed: number): Promise<string | undefined> =>
     drawn === undefined ? values.script : scenarioNamed(name).draw?.(seed, drawn);
   if (values.seed !== undefined && first !== undefined) {

@@ -2,7 +2,7 @@
  * Reduces the script of a failing run to the faults and settings that the failure needs.
  *
  * It tries each smaller script that the scenario proposes, and continues from the first that still fails in the same
- * way. Two failures count as the same if their messages differ only in numbers.
+ * way. Two failures count as the same if their messages differ only in numbers, up to the first full stop or parenthesis.
  */
 import { type Scenario, type ScenarioRun, UsageError } from './scenario.ts';
 
@@ -59,7 +59,7 @@ function skipInvalid(error: unknown): undefined {
 }
 
 function kindOf({ violations: [violation = ''] }: ScenarioRun): string {
-  return (violation.split('\n')[0] ?? '')
+  return (violation.split(/\n|\. [A-Z]| \(/)[0] ?? '')
     .replaceAll(/[a-c]?\d[\d.]*/g, '#')
     .replaceAll(/".*"/g, '');
 }

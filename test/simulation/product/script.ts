@@ -106,7 +106,7 @@ export function readItem(before: Shape, text: string): Item | string {
   if (kind === undefined && word !== idle.name) {
     const planned = readKnownStep(before, word, plus);
     if (typeof planned === 'string') return planned;
-    return (seconds ?? salt) === undefined
+    return [seconds, salt].every((part) => part === undefined)
       ? { ...planned, ...common }
       : 'a step has no duration or number';
   }
