@@ -62,7 +62,7 @@ export interface Check {
 
 export interface ProductBug {
   /** Runs before the Cluster is created, and may return what removes the bug again. */
-  plant(run: Run): (() => void) | void;
+  readonly plant: ((run: Run) => void) | ((run: Run) => () => void);
   /** Replaces the script that the seed would draw. */
   readonly script?: string;
   /** The only faults that seeds draw. */
