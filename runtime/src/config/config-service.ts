@@ -511,6 +511,8 @@ export class ConfigService {
   }
 
   async #onGet(): Promise<ClusterConfig> {
+    // The caller may be restoring the head, and must not miss a commit that this instance is still installing.
+    if (this.lock !== undefined) await this.#participant.settled();
     if (this.active === undefined) throw new ClusterError('CONFIG_MISSING');
     return this.active;
   }

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { disableStopped, enableInstances } from '../../../runtime/src/admin/repair-instances.ts';
 import type { PatchOptions, PatchResult } from '../../../runtime/src/config/config-service.ts';
+import { ConfigStore } from '../../../runtime/src/config/config-store.ts';
 import { topologyOf, toSection } from '../../../runtime/src/config/core/read-sections.ts';
 import {
   editInstance,
@@ -11,7 +12,11 @@ import {
   type TopologyEdit,
 } from '../../../runtime/src/config/core/topology/edit-topology.ts';
 import { SAFE_RULES } from '../../../runtime/src/config/core/two-phase/participant-state.ts';
-import { type Topology, topologySchema } from '../../../runtime/src/contract/cluster-config.ts';
+import {
+  type ClusterConfig,
+  type Topology,
+  topologySchema,
+} from '../../../runtime/src/contract/cluster-config.ts';
 import type { Json } from '../../../runtime/src/contract/json.ts';
 import { decisionSchema } from '../../../runtime/src/contract/provider-records.ts';
 import type { ConfigPatch } from '../../../runtime/src/contract/two-phase.ts';
@@ -451,6 +456,36 @@ describe('ConfigService and its state provider', () => {
     await story.world.clock.advance(20_000);
     assert.ok(story.world.store.get(key) !== undefined);
     assert.equal((await story.patch(0, { a: { x: 1 } })).config.version, 2);
+  });
+
+  it('commits a change that locks all instances just after the provider has lost its data', async () => {
+    const story = await Story.bootstrapped();
+    await story.world.clock.advance(2000);
+    story.world.store.forget();
+    assert.equal((await story.patch(0, { a: { x: 1 } })).config.version, 2);
+  });
+
+  it('keeps a commit that one instance is still installing when the provider loses its data', async (t) => {
+    const story = await Story.bootstrapped();
+    const { clock, store } = story.world;
+    const slow = t.mock.method(
+      ConfigStore.prototype,
+      'installLock',
+      async function (this: ConfigStore, config: ClusterConfig) {
+        slow.mock.restore();
+        store.forget();
+        await clock.sleep(90_000);
+        await this.installLock(config);
+      },
+    );
+    void story
+      .at(0)
+      .service?.patch({ a: 1 }, { author: 'test', message: 'story' })
+      .catch(() => undefined);
+    await clock.advance(80_000);
+    assert.equal(store.get(`${story.world.providerConfig.prefix}config/head`), undefined);
+    await clock.advance(40_000);
+    assert.deepEqual(story.versions(), [2, 2, 2, 2, 0]);
   });
 
   it('reports an unreadable config head written by another program, and keeps serving', async () => {

@@ -22,6 +22,7 @@ import { checksumSections, sameVersion, versionOf } from '../core/apply-patch.ts
 import { changesProvider } from '../core/provider-change.ts';
 import { enabledParticipants, topologyOf } from '../core/read-sections.ts';
 import { nameIn } from '../core/topology/names.ts';
+import type { Lock } from '../core/two-phase/participant-state.ts';
 import { configMethods } from '../peer-methods.ts';
 import { type ConfigDecisions, DECISIONS_KEPT, type StoredHead } from './config-decisions.ts';
 import type { ConfigParticipant } from './config-participant.ts';
@@ -35,6 +36,13 @@ export interface ConfigCatchUpOptions {
   readonly call: CallParticipant;
   readonly everyMs: number;
   readonly decisionsOf: (config: ClusterConfig) => ConfigDecisions | undefined;
+}
+
+interface LostHead {
+  readonly decisions: ConfigDecisions;
+  readonly found: StoredHead;
+  /** The instances that may have a newer config. */
+  readonly peers: readonly Participant[];
 }
 
 const LOOK_EVERY_MS = 1000;
@@ -153,7 +161,8 @@ export class ConfigCatchUp {
   async #look(isNotified: boolean, signal: AbortSignal): Promise<void> {
     this.#isSettled = false;
     const { active, lock } = this.#options.participant.state;
-    if (active === undefined || lock !== undefined) return;
+    if (active === undefined) return;
+    if (lock !== undefined) return this.#lookWhileLocked(active, lock, signal);
     const decisions = this.#options.decisionsOf(active);
     if (decisions === undefined) {
       this.#isSettled = await this.#askPeers(active, this.#peers(active), signal);
@@ -179,6 +188,30 @@ export class ConfigCatchUp {
       // a hint. It takes no part in changes, so the cluster may have switched to another provider without telling it.
       if (isNotified || this.#isDisabled(active))
         await this.#askPeers(active, this.#somePeers(active), signal);
+    }
+  }
+
+  /**
+   * A prepared change cannot be decided without the head, and it may have locked every instance. So a locked instance
+   * restores a missing head too. It also asks the instances that the change adds, because one may have installed it.
+   */
+  async #lookWhileLocked(
+    active: ClusterConfig,
+    { change }: Lock,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const decisions =
+      change.authority === 'provider' ? this.#options.decisionsOf(active) : undefined;
+    if (decisions === undefined) return;
+    try {
+      const found = await decisions.readHead();
+      if (found.head !== undefined) return;
+      const all = [...this.#peers(active), ...change.participants];
+      const peers = [...new Map(all.map((peer) => [peer.uuid, peer])).values()];
+      await this.#restore(active, { decisions, found, peers }, signal);
+    } catch (error) {
+      // The resolver reports why the change stays prepared.
+      if (!isProviderTrouble(error)) throw error;
     }
   }
 
@@ -221,7 +254,9 @@ export class ConfigCatchUp {
     const own = versionOf(active);
     this.#isOld = head !== undefined && head.config.version > own.version;
     if (head === undefined || head.config.version < own.version) {
-      await this.#restore(active, { decisions, found }, signal);
+      const isKnownNewest = this.#unrecorded === active.meta.version;
+      const peers = isKnownNewest ? [] : this.#peers(active);
+      await this.#restore(active, { decisions, found, peers }, signal);
     } else if (head.config.version > own.version) {
       await this.#fetch(active, head, signal);
     } else {
@@ -257,12 +292,11 @@ export class ConfigCatchUp {
 
   async #restore(
     active: ClusterConfig,
-    { decisions, found }: { readonly decisions: ConfigDecisions; readonly found: StoredHead },
+    { decisions, found, peers }: LostHead,
     signal: AbortSignal,
   ): Promise<void> {
     let newest = active;
-    const isKnownNewest = this.#unrecorded === active.meta.version;
-    for (const peer of isKnownNewest ? [] : this.#peers(active)) {
+    for (const peer of peers) {
       const answer = await this.#ask(peer, signal);
       if (answer.kind === 'silent') {
         this.#behind =

@@ -90,10 +90,20 @@ export class ConfigParticipant {
     return running;
   }
 
-  async #run(request: ParticipantRequest): Promise<ParticipantOutcome> {
+  /** Waits for the queued requests, and throws if one has left the state of the disk unknown. */
+  async settled(): Promise<void> {
+    await this.#queue;
+    this.#requireDisk();
+  }
+
+  #requireDisk(): void {
     if (this.#failure !== undefined) {
       throw new ClusterError('STORAGE_FAILED', { cause: this.#failure.error });
     }
+  }
+
+  async #run(request: ParticipantRequest): Promise<ParticipantOutcome> {
+    this.#requireDisk();
     let event: ParticipantEvent = request;
     for (;;) {
       const before = this.state.active;
