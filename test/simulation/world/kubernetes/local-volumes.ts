@@ -67,6 +67,8 @@ export class LocalVolumes {
 
   #provision(pvc: Pvc, node: string): void {
     const { namespace, name, uid, finalizers = [] } = pvc.metadata;
+    // A shared PVC holds backups, which the world's object stores keep. It must not pin its pods to one node.
+    if (pvc.spec.accessModes?.includes('ReadWriteMany') === true) return;
     const volumeName = `pvc-${uid}`;
     this.#volumes.set(volumeName, { node, volume: new Volume(this.#time, name) });
     const matchExpressions = [{ key: HOSTNAME_LABEL, operator: 'In', values: [node] }];

@@ -164,14 +164,22 @@ export class Sandbox implements PodSandbox {
     const sources = sourcesOf(this.#parts.plane.api, pod);
     let missing: string | undefined;
     for (const mount of pod.spec.containers[0]?.volumeMounts ?? []) {
-      const { secret, configMap } = pod.spec.volumes?.find(({ name }) => name === mount.name) ?? {};
-      const name = secret?.secretName ?? configMap?.name;
-      if (name === undefined) continue;
-      const kind = secret === undefined ? 'configMap' : 'secret';
+      const source = sourceOf(pod, mount.name);
+      if (source === undefined) continue;
+      const { kind, name, optional } = source;
       const data = sources[kind](name);
       if (data !== undefined) this.#mounts.set(mount.mountPath, data);
-      else if ((secret ?? configMap)?.optional !== true) missing = `${kind} "${name}"`;
+      else if (optional !== true) missing = `${kind} "${name}"`;
     }
     return missing;
   }
+}
+
+function sourceOf(
+  { spec }: Pod,
+  volume: string,
+): { kind: 'secret' | 'configMap'; name: string; optional?: boolean | undefined } | undefined {
+  const { secret, configMap } = spec.volumes?.find(({ name }) => name === volume) ?? {};
+  if (secret !== undefined) return { ...secret, kind: 'secret', name: secret.secretName };
+  return configMap && { ...configMap, kind: 'configMap' };
 }

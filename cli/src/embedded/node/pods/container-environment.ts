@@ -122,14 +122,15 @@ function fieldOf(pod: Pod, path: string): Resolved {
     const entries = keyed[1] === 'labels' ? metadata.labels : metadata.annotations;
     return { value: entries?.[keyed[2] ?? ''] ?? '' };
   }
+  const podIp = pod.status?.podIP ?? '127.0.0.1';
   const fields: Record<string, string | undefined> = {
     'metadata.name': metadata.name,
     'metadata.namespace': metadata.namespace,
     'metadata.uid': metadata.uid,
     'spec.nodeName': spec.nodeName ?? '',
     'spec.serviceAccountName': spec.serviceAccountName ?? 'default',
-    'status.podIP': pod.status?.podIP ?? '127.0.0.1',
-    'status.podIPs': pod.status?.podIP ?? '127.0.0.1',
+    'status.podIP': podIp,
+    'status.podIPs': podIp,
     'status.hostIP': '127.0.0.1',
   };
   const value = fields[path];
