@@ -5,6 +5,8 @@
 import assert from 'node:assert/strict';
 import { randomInt } from 'node:crypto';
 import { after, before, describe } from 'node:test';
+import { type CallSiteObject, getCallSites } from 'node:util';
+import { runInThisContext } from 'node:vm';
 import { isSoak } from '../../../support/soak.ts';
 import { inWorld, type World } from '../../world/world.ts';
 
@@ -30,14 +32,24 @@ export function world(): World {
   return running ?? assert.fail('This code must run in a hook or a test of describeSimulated.');
 }
 
+/** Node attributes a suite to the code that calls `describe`, and the runner reports times and failures by that file. */
+function describeAt({ scriptName: filename, lineNumber }: CallSiteObject): typeof describe {
+  const forward = runInThisContext('(describe) => (...args) => describe(...args)', {
+    filename,
+    lineOffset: lineNumber - 1,
+  }) as (real: typeof describe) => typeof describe;
+  return forward(describe);
+}
+
 /** A violation, such as an uncaught error in an instance, fails the suite at once. */
 export function describeSimulated(title: string, body: () => void): void {
+  const suite = describeAt(getCallSites(2)[1]!);
   for (const seed of seeds) {
     const failure = new AbortController();
     const over = Promise.withResolvers<undefined>();
     let ended: Promise<void> | undefined;
     // The world has a suite of its own, because Node skips the remaining hooks of a suite once one has failed.
-    describe(`SEEDS=${seed}`, { signal: failure.signal }, () => {
+    void suite(`SEEDS=${seed}`, { signal: failure.signal }, () => {
       before(async () => {
         const started = Promise.withResolvers<World>();
         ended = inWorld(seed, (created) => {
@@ -59,7 +71,7 @@ export function describeSimulated(title: string, body: () => void): void {
         running = undefined;
         failure.signal.throwIfAborted();
       });
-      describe(title, body);
+      void suite(title, body);
     });
   }
 }
