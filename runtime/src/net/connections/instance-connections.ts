@@ -14,6 +14,11 @@ export interface InstanceConnectionsOptions extends Omit<PeerConnectionPoolOptio
 
 /** Connections for bucket calls are closed after this idle time, because most are needed only while buckets move. */
 const BUCKETS_IDLE_MS = 30_000;
+/**
+ * A follower pulls at least once a second, so an idle connection leads to a former leader. If that one has lost power, the
+ * connection still looks open, and a pull would wait for its whole timeout when the instance leads again.
+ */
+const PULLS_IDLE_MS = 3000;
 
 export class InstanceConnections {
   /** The connections for role and router calls. */
@@ -30,7 +35,8 @@ export class InstanceConnections {
     this.calls = new PeerConnectionPool(options);
     this.#all = [this.calls];
     this.control = this.#peers(options, new PeerConnectionPool(options));
-    this.pulls = this.#peers(options, new PeerConnectionPool(options));
+    const pulls = new PeerConnectionPool({ ...options, limits: { idleMs: PULLS_IDLE_MS } });
+    this.pulls = this.#peers(options, pulls);
     const limits = { idleMs: BUCKETS_IDLE_MS };
     // At bootstrap, every storage leader calls every other once.
     this.buckets = this.#peers(options, new PeerConnectionPool({ ...options, limits }), true);

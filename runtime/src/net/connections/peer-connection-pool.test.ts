@@ -1,6 +1,7 @@
 /** Tests peer connections against a real binary protocol server. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import type { Topology } from '../../contract/cluster-config.ts';
 import { silentLogger } from '../../foundation/logger.ts';
 import type { IprotoLimits } from '../../server/iproto/iproto-context.ts';
 import { IprotoServer } from '../../server/iproto/iproto-server.ts';
@@ -12,6 +13,7 @@ import { SimulatedClock } from '../../testing/simulated-clock.ts';
 import { encodeInternal } from '../core/internal-codec.ts';
 import { PeerError } from '../peers.ts';
 import { BinaryPeers } from './binary-peers.ts';
+import { InstanceConnections } from './instance-connections.ts';
 import { PeerConnectionPool } from './peer-connection-pool.ts';
 
 interface World {
@@ -66,6 +68,24 @@ describe('a peer connection', () => {
     network.dial('a', client);
     await clock.advance(10);
     assert.equal(server.connections, 1, 'a link that has gone makes no room');
+  });
+
+  it('is closed when a follower no longer pulls over it', async () => {
+    const { clock, network, server } = await start();
+    const topology = { servers: { a: { uri: 'a', http_uri: 'a' } } } as unknown as Topology;
+    const http = { call: () => Promise.resolve('answered') };
+    const { pulls } = new InstanceConnections({
+      dialer: network,
+      cookie: 'c',
+      clock,
+      http,
+      topology: () => topology,
+    });
+    await pulls.call('a', 'quick', {}, { timeoutMs: 500 });
+    for (let step = 0; step < 20; step++) await clock.advance(1);
+    assert.equal(server.connections, 1);
+    for (let step = 0; step < 40; step++) await clock.advance(100);
+    assert.equal(server.connections, 0);
   });
 
   it('writes an urgent call before it returns, and others at the end of the tick', async (t) => {
