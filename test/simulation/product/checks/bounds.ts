@@ -43,7 +43,10 @@ function connectionsOf({ world }: Run, host: Host): number {
 }
 
 function filesOf({ pod, container: { volume } }: Member): readonly Usage[] {
-  const paths = volume.files().map(({ path }) => path);
+  const paths = volume
+    .files()
+    .map(({ path }) => path)
+    .filter((path) => !path.endsWith('.damaged'));
   const numbersIn = (folder: string): number[] => [
     ...new Set(
       paths

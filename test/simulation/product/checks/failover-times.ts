@@ -14,7 +14,7 @@ const LIMITS_MS: Readonly<Record<Run['settings']['mode'], number>> = {
   // A renewal of the coordinator's lock fails after a third of the TTL, and restarts the wait.
   stateful: TIMEOUT_MS / 3 + 1.1 * TIMEOUT_MS + SLACK_MS,
   // A split vote takes a second election.
-  raft: 2 * TIMEOUT_MS + SLACK_MS,
+  raft: 1.5 * TIMEOUT_MS + SLACK_MS,
   // Gossip probes members in a random order, so it can take several periods to suspect the leader.
   eventual: TIMEOUT_MS + 6000 + SLACK_MS,
   disabled: Number.POSITIVE_INFINITY,

@@ -5,7 +5,11 @@ import type { StorageService } from '../../../../runtime/src/replication/storage
 import { CLUSTER } from '../../../lifecycle/manifest.ts';
 import type { Condition } from '../../../lifecycle/operated-cluster.ts';
 import type { InstanceProcess } from '../../world/machine/instance-process.ts';
+import type { Damage } from '../../world/machine/volume.ts';
 import type { Run } from '../run.ts';
+
+export const HISTORY_FILES =
+  /^(events\.jsonl|(aside|expelled|lost|config\.history|config\.backup)\/)|\.damaged$/;
 
 /** An instance that has opened its data, and is neither dead nor paused. */
 export interface Member {
@@ -85,6 +89,11 @@ export function missingCopiesOf(set: SetTruth): readonly string[] {
       (pod) =>
         `${pod} is ${members.some((one) => one.pod === pod && !one.isStopping) ? 'not in sync' : 'down'}`,
     );
+}
+
+/** Returns the damage that a restart or a copy would meet. A damaged entry of a history is only skipped. */
+export function damageOf({ container }: Member): readonly Damage[] {
+  return container.volume.damage().filter(({ path }) => !HISTORY_FILES.test(path));
 }
 
 export function conditionsOf({ kube }: Run): readonly Condition[] {

@@ -10,7 +10,7 @@ import type { Check, Run } from '../run.ts';
 import type { Acknowledged } from './acknowledged.ts';
 import { FailoverTimes } from './failover-times.ts';
 import { commandsIn, runCommand } from './printed-commands.ts';
-import { conditionsOf, issuesOf, membersOf, missingCopiesOf, setsOf } from './truth.ts';
+import { conditionsOf, damageOf, issuesOf, membersOf, missingCopiesOf, setsOf } from './truth.ts';
 
 const SAMPLE_MS = 200;
 const POLL_MS = 1000;
@@ -19,8 +19,6 @@ const STUCK_MS = 120_000;
 /** A person reads the conditions only when nothing has changed for this long. */
 const PERSON_MS = 20_000;
 const WRITES_MAY_BE_LOST = 'writes may be lost';
-/** The files that are read again. A damaged line of the event timeline is only skipped. */
-const NEEDED_FILES = /^(?!aside\/|expelled\/|lost\/|config\.history\/|events\.jsonl)/;
 
 export function unattended(run: Run, acknowledged: Acknowledged): Check {
   return {
@@ -91,11 +89,8 @@ async function dismissLoss(run: Run, acknowledged: Acknowledged): Promise<void> 
 }
 
 function lacksOf(run: Run): string {
-  const damage = membersOf(run).flatMap(({ pod, container }) =>
-    container.volume
-      .damage()
-      .filter(({ path }) => NEEDED_FILES.test(path))
-      .map(({ path }) => `${path} of ${pod} is damaged`),
+  const damage = membersOf(run).flatMap((member) =>
+    damageOf(member).map(({ path }) => `${path} of ${member.pod} is damaged`),
   );
   return [...setsOf(run).flatMap(missingCopiesOf), ...damage].join(', ');
 }
@@ -106,7 +101,7 @@ function* exceptionsOf(run: Run, acknowledged: Acknowledged): Generator<[string,
   if (kube.nodes.some(({ name, isUp }) => !isUp && kube.get(RESOURCES.nodes, name) !== undefined))
     yield ['a node stays NotReady', /^kubectl delete .* (node |pvc\/)/];
   for (const { members, leader } of setsOf(run)) {
-    const damage = members.flatMap(({ container }) => container.volume.damage());
+    const damage = members.flatMap(damageOf);
     if (members.length === 2 && damage.some(({ kind }) => kind === 'flipped-row'))
       yield ['two members differ', /./];
     if (
@@ -124,7 +119,9 @@ async function followAdvice(
   exceptions: ReadonlyMap<string, RegExp>,
   done: Set<string>,
 ): Promise<void> {
-  const printed = conditionsOf(run).flatMap(({ message }) => commandsIn(message));
+  const printed = conditionsOf(run)
+    .filter(({ type }) => ['Ready', 'Degraded', 'Stalled'].includes(type))
+    .flatMap(({ message }) => commandsIn(message));
   for (const [exception, justified] of exceptions) {
     const command = printed.find((one) => justified.test(one) && !done.has(one));
     if (command === undefined) continue;

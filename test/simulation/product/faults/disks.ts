@@ -1,7 +1,7 @@
 /** Faults of volumes: those that pass, and damage that stays. */
 import type { SeededRandom } from '@tonearm/runtime/testing';
 import type { Volume } from '../../world/machine/volume.ts';
-import { setsOf } from '../checks/truth.ts';
+import { HISTORY_FILES, setsOf } from '../checks/truth.ts';
 import type { Fault, Heal, Run } from '../run.ts';
 import {
   aimed,
@@ -31,12 +31,12 @@ const PASSING: Readonly<Record<string, (volume: Volume) => unknown>> = {
 /** Every file of a volume belongs to the first kind that matches it. */
 const FILES: Readonly<Record<string, RegExp>> = {
   wal: /^log\//,
-  snapshot: /^snapshot\//,
+  snapshot: /^snapshot\/.*\.snap$/,
   config: /^config\//,
   identity: /^instance\.json$/,
   promises: /^promised\.json$/,
-  history: /^(events\.jsonl|config\.history\/)/,
-  'other-file': /^(?!disk-r)/,
+  history: HISTORY_FILES,
+  'other-file': /^(?!snapshot\/)/,
 };
 
 /** Damages a volume, and returns what it did, or undefined if there was nothing to damage. */
@@ -46,7 +46,9 @@ function inFile(kind: string, harm: 'flipBit' | 'makeUnreadable'): Harm {
   return (volume, random) => {
     const kindOf = (path: string) => Object.keys(FILES).find((one) => FILES[one]?.test(path));
     const files = volume.files().filter(({ path, bytes }) => bytes > 0 && kindOf(path) === kind);
-    return files.length === 0 ? undefined : volume[harm](random, random.pick(files).path);
+    // The loss of the last snapshot is a fault of its own.
+    const least = kind === 'snapshot' ? 2 : 1;
+    return files.length < least ? undefined : volume[harm](random, random.pick(files).path);
   };
 }
 
@@ -54,6 +56,10 @@ const HARMS: Readonly<Record<string, Harm>> = {
   ...Object.fromEntries(
     Object.keys(FILES).map((kind) => [`flip-*-${kind}`, inFile(kind, 'flipBit')]),
   ),
+  'flip-*-all-snapshots': (volume, random) => {
+    const files = volume.files().filter(({ path }) => path.endsWith('.snap'));
+    return files.map(({ path }) => volume.flipBit(random, path)).at(-1);
+  },
   'flip-*-disk-row': (volume, random) => volume.flipRowBit(random),
   'bad-sector-in-*-wal': inFile('wal', 'makeUnreadable'),
   'bad-sector-in-*-snapshot': inFile('snapshot', 'makeUnreadable'),

@@ -60,7 +60,14 @@ export const nodeFaults: readonly Fault[] = [
   }),
   ...aimed('reboot-*-node', STORAGES, spare, ({ node }) => reboot([node])),
   ...aimed('power-cut-*-node', STORAGES, spare, ({ node }) => cutPower([node])),
-  ...aimed('reboot-all-nodes', ['leader'], whole, (_, run) => reboot(running(run))),
+  ...[false, true].flatMap((isRaft) =>
+    aimed(
+      isRaft ? 'reboot-all-raft-nodes' : 'reboot-all-nodes',
+      ['leader'],
+      { ...whole, suits: ({ mode, replicas }) => replicas > 1 && (mode === 'raft') === isRaft },
+      (_, run) => reboot(running(run)),
+    ),
+  ),
   ...aimed('power-cut-all-nodes', ['leader'], whole, (_, run) => {
     run.allowLoss(UNSYNCED);
     return cutPower(running(run));

@@ -1,11 +1,132 @@
-/** Lists the faults that the product does not survive yet. */
-import { faults } from './all.ts';
+/**
+ * Lists the faults that the product does not survive yet. Seeds do not draw them, but a script or `--faults` can. Once a
+ * fault is survived, delete its entry. To see a failure:
+ *
+ *     npm run simulate -- --scenario=product --seed=1 --script='SCRIPT'
+ */
 
-const UNPROVEN =
-  /^(flip|bad-sector|slow|hang|clock-(seconds|hour|year)|lose-(and|last|\w+-node)|power-cut-all)|only-copy|lose-one|while-alone|(leader|router)-from-(operator|routers)$/;
+interface Unsurvived {
+  readonly faults: readonly string[];
+  readonly what: string;
+  /** Shows the failure with one of the faults. The others have the same cause. */
+  readonly script: string;
+}
+
+/** Damage to a running instance's file shows at its next start, so it counts with the damage at rest. */
+function damage(...names: readonly string[]): readonly string[] {
+  return names
+    .flatMap((name) => [name.replace('*', 'leader'), name.replace('*', 'follower')])
+    .flatMap((name) => [name, `${name}-at-rest`]);
+}
+
+export const unsurvived: readonly Unsurvived[] = [
+  {
+    faults: damage('flip-*-wal'),
+    what: 'The instance stays in BootError, and nothing rebuilds its copy.',
+    script: 'routers=1; flip-follower-wal-at-rest 1s #1; flip-follower-wal-at-rest 1s #2',
+  },
+  {
+    faults: damage('bad-sector-in-*-wal'),
+    what: 'A read error ends the recovery, and nothing rebuilds the copy.',
+    script: 'routers=1; bad-sector-in-follower-wal-at-rest 1s',
+  },
+  {
+    faults: damage('bad-sector-in-*-snapshot'),
+    what: 'A read error ends the recovery, although the older snapshot is intact.',
+    script: 'routers=1; write; bad-sector-in-follower-snapshot-at-rest 1s #1',
+  },
+  {
+    faults: damage('flip-*-all-snapshots'),
+    what: 'The instance stays in BootError, and nothing rebuilds its copy.',
+    script: 'routers=1; write; write; flip-follower-all-snapshots-at-rest 1s',
+  },
+  {
+    faults: damage('flip-*-config'),
+    what: 'The instance stays in InitError, although its peers have the config.',
+    script: 'routers=1; flip-follower-config-at-rest 1s',
+  },
+  {
+    faults: damage('flip-*-identity'),
+    what: 'The instance does not start, and nothing replaces it.',
+    script: 'routers=1; flip-follower-identity-at-rest 1s',
+  },
+  {
+    faults: damage('flip-*-promises'),
+    what: 'The instance stays in BootError, and nothing rebuilds its copy.',
+    script: 'routers=1; flip-follower-promises-at-rest 1s',
+  },
+  {
+    faults: damage('flip-*-other-file'),
+    what: 'The small JSON files have no checksum, so their damage stays, or ends the start.',
+    script: 'routers=1; flip-leader-other-file-at-rest 1s',
+  },
+  {
+    faults: damage('flip-*-disk-row'),
+    what: 'Rows of disk spaces have no checksum, so the damage stays and nothing reports it.',
+    script: 'routers=1; flip-leader-disk-row 1s',
+  },
+  {
+    faults: ['slow-leader-disk'],
+    what: 'The leader stays and calls are slow, under "No problems were found".',
+    script: 'routers=1; slow-leader-disk 28s',
+  },
+  {
+    faults: ['hang-leader-syncs'],
+    what: 'The leader keeps its lease while writes fail, under "No problems were found".',
+    script: 'routers=1; hang-leader-syncs 28s',
+  },
+  {
+    faults: ['rewind-leader-volume-while-alone'],
+    what: 'The leader leads again with its old rows, and the follower gives up acknowledged ones.',
+    script: 'routers=1; rewind-leader-volume-while-alone 12s',
+  },
+  {
+    faults: ['cut-leader-from-routers'],
+    what: 'The leader stays and all writes fail, while Ready is True.',
+    script: 'routers=1; cut-leader-from-routers 30s',
+  },
+  {
+    faults: ['cut-leader-from-operator', 'cut-router-from-operator'],
+    what: 'Ready says NoLeader while clients are served, because the operator asks only the leader itself.',
+    script: 'routers=1; cut-leader-from-operator 28s',
+  },
+  {
+    faults: ['reboot-only-copy', 'reboot-all-raft-nodes'],
+    what: 'An orderly reboot counts as a power cut, and Degraded goes on saying that writes may be missing.',
+    script: 'replicas=1; reboot-only-copy 1s',
+  },
+  {
+    faults: ['power-cut-only-copy'],
+    what: 'Degraded rightly says that writes may be missing, but prints no command that clears it.',
+    script: 'replicas=1; power-cut-only-copy 1s',
+  },
+  {
+    faults: ['power-cut-all-nodes'],
+    what: 'Acknowledged writes are lost, as documented, but the warning ends when a follower joins.',
+    script: 'routers=2; power-cut-all-nodes 1s',
+  },
+  {
+    faults: ['reboot-all-nodes-and-lose-one'],
+    what: 'A member with every write does not lead until a person forces it to.',
+    script: 'routers=2; reboot-all-nodes-and-lose-one 1s',
+  },
+  {
+    faults: ['lose-and-delete-leader-node', 'lose-and-delete-follower-node'],
+    what: 'The pod stays Pending until a person deletes its PVC.',
+    script: 'routers=2; lose-and-delete-leader-node 1s',
+  },
+  {
+    faults: ['clock-hour-ahead', 'clock-hour-behind', 'clock-year-behind'],
+    what: "The instance rejects the operator's token, so the conditions call it silent and its set leaderless.",
+    script: 'routers=1; clock-hour-behind 28s',
+  },
+  {
+    faults: ['clock-year-ahead'],
+    what: 'Expiry deletes rows that are not due.',
+    script: 'routers=1; clock-year-ahead 12s',
+  },
+];
 
 export const switchedOff: Readonly<Record<string, string>> = Object.fromEntries(
-  faults
-    .filter(({ name }) => UNPROVEN.test(name))
-    .map(({ name }) => [name, 'It has not passed yet.']),
+  unsurvived.flatMap(({ faults, what }) => faults.map((name) => [name, what])),
 );

@@ -1,7 +1,7 @@
 /** Aims an effect at an instance. Each kind of target makes a fault of its own, which can be switched off alone. */
 import type { SeededRandom } from '@tonearm/runtime/testing';
 import type { KubeNode } from '../../world/kubernetes/kube-node.ts';
-import { type Member, missingCopiesOf, type SetTruth, setsOf } from '../checks/truth.ts';
+import { damageOf, type Member, missingCopiesOf, type SetTruth, setsOf } from '../checks/truth.ts';
 import type { Fault, Run } from '../run.ts';
 
 export interface Target extends Member {
@@ -68,10 +68,9 @@ function roleOf({ set, pod }: Target): Role {
 /** Whether the replica set is whole, and would still have a leader and every write without the given members. */
 function canSpare({ settings }: Run, set: SetTruth, lost: number): boolean {
   const { pods, members } = set;
-  const isIntact = ({ container }: Member): boolean => container.volume.damage().length === 0;
   const isWhole = members.length === pods.length && missingCopiesOf(set).length === 0;
   const needed = settings.mode === 'raft' ? pods.length / 2 : 0;
-  return isWhole && members.every(isIntact) && pods.length - lost > needed;
+  return isWhole && members.flatMap(damageOf).length === 0 && pods.length - lost > needed;
 }
 
 export function hasSpareCopy({ set }: Target, run: Run): boolean {
