@@ -1,6 +1,6 @@
 /** Times each failover from the moment at which the leader stops, for as long as nothing else is in its way. */
 import assert from 'node:assert/strict';
-import { LEADER_LOSSES } from '../faults/all.ts';
+import { LEADER_LOSSES, UNRELATED_TO_FAILOVER } from '../faults/all.ts';
 import type { Run } from '../run.ts';
 import { type Member, type SetTruth, successorsOf } from './truth.ts';
 
@@ -37,7 +37,8 @@ export class FailoverTimes {
   }
 
   observe(sets: readonly SetTruth[]): void {
-    const { active, world, settings } = this.#run;
+    const { world, settings } = this.#run;
+    const active = this.#run.active.filter((fault) => !UNRELATED_TO_FAILOVER.has(fault));
     const routers = sets.find(({ isStorage }) => !isStorage);
     const isClear = active.length <= 1 && active.every((fault) => LEADER_LOSSES.has(fault));
     if (!isClear || world.etcd.outage !== undefined || routers?.leader === undefined) {

@@ -22,6 +22,9 @@ export const LEADER_LOSSES = named(
   /^(crash|kill|pause|power-cut|lose|lose-lock-renewal-and)-leader/,
 );
 
+/** A failover does not depend on what these faults affect. */
+export const UNRELATED_TO_FAILOVER = named(/^(destination|clock|api-server)-|-operator/);
+
 const KEEP_LEADERS = named(/^(destination|clock|delete|evict|drain)-/).union(HARMLESS_FAULTS);
 
 export const faults: readonly Fault[] = kinds.map((kind) => ({

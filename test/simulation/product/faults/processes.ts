@@ -59,7 +59,12 @@ export const processFaults: readonly Fault[] = [
   ...aimed(
     'lose-lock-renewal-and-*',
     ['leader'],
-    { weight: 8, forMs: [5000, 10_000], suits: isStateful, where: hasSpareCopy },
+    {
+      weight: 16,
+      forMs: [5000, 10_000],
+      suits: (one) => isStateful(one) && one.replicas > 1,
+      where: hasSpareCopy,
+    },
     async ({ container }, run, random) => {
       const renewal = run.world.etcd.loseNext(isLockRenewal, random.pick(['request', 'reply']));
       await comesTrue(run, () => renewal.isLost);
