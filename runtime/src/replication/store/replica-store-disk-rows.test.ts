@@ -237,14 +237,21 @@ function meddler(fixture: Fixture): {
 }
 
 /** Runs the loop that moves rows to disk, one turn at a time, with all rows acknowledged. */
-function mover(store: ReplicaStore): { turn(): Promise<void>; stop(): Promise<unknown> } {
+function mover(store: ReplicaStore): {
+  sleeps: number[];
+  turn(): Promise<void>;
+  stop(): Promise<unknown>;
+} {
   const stopped = new AbortController();
+  const sleeps: number[] = [];
   let wake: (() => void) | undefined;
   const clock: Clock = {
     ...systemClock,
-    sleep: (_ms, signal) =>
+    sleep: (ms, signal) =>
       new Promise((resolve, reject) => {
         signal?.addEventListener('abort', () => reject(new Error('stopped')));
+        signal?.throwIfAborted();
+        sleeps.push(ms);
         wake = resolve;
       }),
   };
@@ -252,16 +259,33 @@ function mover(store: ReplicaStore): { turn(): Promise<void>; stop(): Promise<un
   const options = { store, clock, limits, acknowledged: () => store.end.sequence };
   const ended = moveDiskRows(options, stopped.signal).catch((error: unknown) => error);
   return {
+    sleeps,
     turn: async () => {
+      await afterPending();
       wake?.();
       await afterPending();
     },
     stop: () => {
-      stopped.abort();
+      stopped.abort(new Error('stopped'));
       return ended;
     },
   };
 }
+
+describe('the loop that moves rows to disk', () => {
+  it('rests while it has no work, and wakes for a write or a cached row', async () => {
+    const leader = await (await new Fixture().open()).lead();
+    const loop = mover(leader.store);
+    const read = async (): Promise<unknown> => leader.ids();
+    for (const work of [() => leader.insert(1, 1), read]) {
+      await loop.turn();
+      await work();
+    }
+    await loop.turn();
+    assert.deepEqual(loop.sleeps, [1, 1000, 1, 1000, 1, 1000]);
+    await loop.stop();
+  });
+});
 
 describe('rows of disk spaces while the engine is replaced', () => {
   /** Creates a lagging follower whose leader has deleted rows that the follower has not moved to disk yet. */

@@ -298,6 +298,7 @@ export class DiskOverlay implements SpaceOverlay {
   #warmRow(key: Uint8Array, tuple: Uint8Array): void {
     const { space } = this;
     space.check.locate(tuple, 0);
+    this.context.needsFlush();
     this.#warm.set(textOf(key), space.put(tuple, 0, tuple.length, applied));
   }
 

@@ -47,6 +47,8 @@ type WaitingBatch = Pick<Batch, 'term' | 'firstSequence' | 'rowCount' | 'payload
 export class DiskRows implements DiskContext {
   readonly stored: StoredSpaces;
   readonly arena: Arena;
+  /** Called when `isIdle` becomes false, possibly inside a transaction. */
+  onWork: () => void = () => undefined;
   readonly #engine: EngineOfDiskRows;
   readonly #limits: DiskRowsLimits;
   #waiting: WaitingBatch[] = [];
@@ -54,6 +56,7 @@ export class DiskRows implements DiskContext {
   /** The highest WAL sequence number that is known to be acknowledged. */
   #acknowledged = 0;
   #isUsed: boolean;
+  #isIdle = false;
   #isFilling = false;
   #loadingFrom: SnapshotRange | undefined;
   #isCatchingUp = false;
@@ -129,6 +132,7 @@ export class DiskRows implements DiskContext {
   /** Queues a WAL batch to be flushed to the on-disk store. Call it after the engine has applied the batch. */
   note(batch: WaitingBatch): void {
     if (!this.#isUsed || this.#isRetired || this.#isStored(batch)) return;
+    this.needsFlush();
     this.#waiting.push(batch);
     this.#waitingBytes += batch.payload.length;
     if (this.#loadingFrom === undefined) return;
@@ -144,6 +148,7 @@ export class DiskRows implements DiskContext {
 
   /** Called when a new engine takes over the on-disk store. Drops the queued batches and stops all writes to disk. */
   retire(): void {
+    this.needsFlush();
     this.#isRetired = true;
     this.#waiting = [];
     this.#waitingBytes = 0;
@@ -159,6 +164,17 @@ export class DiskRows implements DiskContext {
   /** Whether this engine has ever had a disk space. */
   get isUsed(): boolean {
     return this.#isUsed;
+  }
+
+  /** Whether `flush` and `collectGarbage` have nothing to do. */
+  get isIdle(): boolean {
+    return this.#isIdle;
+  }
+
+  needsFlush(): void {
+    if (!this.#isIdle) return;
+    this.#isIdle = false;
+    this.onWork();
   }
 
   get hasWaitingRows(): boolean {
@@ -182,9 +198,9 @@ export class DiskRows implements DiskContext {
     return false;
   }
 
-  /** Removes some of the entries that dropped spaces and indexes have left in the store. */
+  /** Removes some of the entries that dropped spaces and indexes have left in the store. Call it right after `flush`. */
   collectGarbage(): void {
-    if (!this.#isRetired) this.stored.collectGarbage();
+    if (!this.#isRetired) this.#isIdle = !this.stored.collectGarbage() && !this.hasWaitingRows;
   }
 
   /** Applies backpressure. A writer calls this before it writes, and flushes some batches if too many are queued. */

@@ -24,6 +24,8 @@ export interface DiskContext {
    * then skips the writes to disk spaces, and applies only their schema changes.
    */
   readonly isCatchingUp: boolean;
+  /** Reports work for the next flush, such as a cached row to evict. */
+  needsFlush(): void;
 }
 
 export interface SpaceOverlay {
