@@ -284,11 +284,15 @@ export class StorageService {
     };
   }
 
-  figures(): StorageFigures {
-    const { isWritable, acknowledged } = this;
+  /** Whether the in-sync set lists this instance. */
+  get isInSync(): boolean {
     const current = this.#options.leadership.current();
     const inSync = current.kind === 'leader' ? current.inSync : this.#store.promise.inSync.seats;
-    const isInSync = inSync.some((seat) => sameInSyncEntry(seat, this.seat));
+    return inSync.some((seat) => sameInSyncEntry(seat, this.seat));
+  }
+
+  figures(): StorageFigures {
+    const { isWritable, acknowledged, isInSync } = this;
     const rest = { isWritable, acknowledged, isInSync, recoveryBytes: this.copies.recoveryBytes };
     return storageFigures(this.#store, this.#leader, rest);
   }

@@ -73,7 +73,7 @@ export class BackupProcess implements MoreServices {
       whyNotInSync({
         isLeader: failover.current().kind === 'leader',
         confirmedAgoMs: Math.min(clock.monotonicMs() - ledMs, replication.inSyncAgoMs),
-        isListed: storage.figures().isInSync,
+        isListed: storage.isInSync,
         hasLiveLeader: failover.leaderOf(machine.replicaSetUuid) !== undefined,
       }),
     );

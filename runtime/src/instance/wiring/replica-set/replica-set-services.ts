@@ -129,7 +129,7 @@ export class ReplicaSetServices implements JoinedReplicaSet {
     return whyNotInSync({
       isLeader: this.failover.current().kind === 'leader',
       confirmedAgoMs: Math.min(ledAgoMs, this.replication.inSyncAgoMs),
-      isListed: this.storage.figures().isInSync,
+      isListed: this.storage.isInSync,
       hasLiveLeader: this.isLed(this.replicaSetUuid),
     });
   }
