@@ -21,7 +21,12 @@ const SHARE = 0.08;
 
 describe('the simulation', { concurrency: 1000 }, () => {
   const pool = new SeedPool({ jobs: JOBS });
-  after(() => pool.close());
+  // This process plays one seed of each scenario, which the others have played after further seeds.
+  const replays = new SeedPool({ jobs: 1 });
+  after(() => {
+    pool.close();
+    replays.close();
+  });
 
   async function assertWell(name: string, seed: number, script?: string): Promise<SeedOutcome> {
     const outcome = await pool.play({ subject: name, seed, script });
@@ -37,12 +42,15 @@ describe('the simulation', { concurrency: 1000 }, () => {
 
   for (const { scenario: name, shows, seeds, least = {} } of sampledSeeds) {
     it(`${name}: ${shows}; and a seed produces the same run in any process`, async () => {
-      const [first, again] = await Promise.all([assertWell(name, 1), assertWell(name, 1)]);
-      assert.deepEqual(first, again);
-      const counts = { ...first.counts };
+      let seed = 1;
+      let last = await assertWell(name, seed);
+      const counts = { ...last.counts };
       const unseen = (): string[] => Object.keys(least).filter((what) => !counts[what]);
-      for (let seed = 2; seed <= seeds && (seed <= seeds * SHARE || unseen().length > 0); seed++)
-        addCounts(counts, (await assertWell(name, seed)).counts);
+      while (seed < seeds && (seed + 1 <= seeds * SHARE || unseen().length > 0)) {
+        last = await assertWell(name, ++seed);
+        addCounts(counts, last.counts);
+      }
+      assert.deepEqual(await replays.play({ subject: name, seed }), last, `seed ${seed}`);
       assert.deepEqual(unseen(), [], JSON.stringify(counts));
     });
   }
