@@ -22,7 +22,8 @@ const SHARE = 0.08;
 describe('the simulation', { concurrency: 1000 }, () => {
   const pool = new SeedPool({ jobs: JOBS });
   // This process plays one seed of each scenario, which the others have played after further seeds.
-  const replays = new SeedPool({ jobs: 1 });
+  const program = new URL('fixtures/replay-worker.ts', import.meta.url);
+  const replays = new SeedPool({ jobs: 1, program });
   after(() => {
     pool.close();
     replays.close();

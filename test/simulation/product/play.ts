@@ -41,6 +41,9 @@ export async function play(
 ): Promise<ScenarioRun> {
   const { settings, items } = parseScript(script);
   using planted = new DisposableStack();
+  // A failed job stores its stack in the WAL, so a run with stacks depends on the paths and lines of the source files.
+  planted.adopt(Error.stackTraceLimit, (limit) => (Error.stackTraceLimit = limit));
+  Error.stackTraceLimit = process.env['SIM_STACKS'] === undefined ? 0 : 20;
   let run = undefined as ProductRun | undefined;
   await inWorld(seed, async (world) => {
     world.time.trace(`script: ${script}`);
