@@ -10,6 +10,7 @@ import { processTable } from '../support/process-table.ts';
 import { isSoak } from '../support/soak.ts';
 import { boundDiffs } from './bounded-diffs.ts';
 import { CpuMeter, SAMPLE_EVERY_MS } from './cpu-meter.ts';
+import { withTrackingSwitch } from './promise-tracking.ts';
 import { emptyResult, type FileResult } from './results.ts';
 
 const root = process.cwd();
@@ -57,7 +58,10 @@ setInterval(charge, SAMPLE_EVERY_MS).unref();
 if (!isSoak) fc.configureGlobal({ seed: 1 });
 boundDiffs();
 
-const stream = run({ files, isolation: 'none', concurrency: 1 });
+const [stream, stopTracking] = withTrackingSwitch(() =>
+  run({ files, isolation: 'none', concurrency: 1 }),
+);
+if (process.env['TONEARM_TRACK_PROMISES'] === 'false') stream.once('test:dequeue', stopTracking);
 stream.on('test:dequeue', enter);
 stream.on('test:pass', ({ name, skip = false, details }) => {
   const reason = typeof skip === 'string' ? skip : 'no reason was given';
