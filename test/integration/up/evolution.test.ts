@@ -1,136 +1,20 @@
-/**
- * Rolls out the everyday changes of code under load, rolls them back halfway, and rolls them out again. A thousand
- * watchers go through that, and then through kills. A soak has a million rows.
- */
+/** Checks a release that renames a field and a job, and rolls it out. The simulator does that under load, and with faults. */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
-import { setTimeout as sleep } from 'node:timers/promises';
-import type { ReplicaSet } from '@tonearm/operator/api';
-import { SeededRandom } from '@tonearm/runtime/testing';
 import { checkReportSchema } from '../../../runtime/src/evolution/core/check-report.ts';
-import { API_VERSION, CLUSTER, ROUTER_POD, storageName } from '../../lifecycle/manifest.ts';
-import { untilPasses } from '../../lifecycle/patience.ts';
 import { RunningCluster } from '../../lifecycle/running-cluster.ts';
-import { LONG_LEASE } from '../../support/operated-cluster.ts';
-import { childrenOf } from '../../support/processes.ts';
 import { bareEnvironment, TONEARM } from '../../support/programs.ts';
-import { isSoak } from '../../support/soak.ts';
-import {
-  firings,
-  newWallets,
-  type oldBank,
-  oldWallets,
-  type Visit,
-} from '../fixtures/evolving/bank.ts';
-import { Watchers } from './steps/watchers.ts';
+import { type oldBank, oldWallets } from '../fixtures/evolving/bank.ts';
+import { manifest } from '../fixtures/evolving/manifest.ts';
 
 const application = path.join(import.meta.dirname, '../fixtures/evolving');
-const ROWS = isSoak ? 1_000_000 : 10_000;
-const [WRITERS, PAUSE_MS] = isSoak ? [16, 5] : [4, 100];
-const VISITED = 16;
-const BATCH = 5000;
-const OPENING = 100;
-const LONGEST_TIMER_MS = 8000;
-const ROLLOUT_MS = 400_000;
-const patient = { timeoutMs: 120_000 };
+const DONE = { UpToDate: 'True', Ready: 'True' };
 
-function manifest(release: string, rollout: object = {}): object {
-  return {
-    apiVersion: API_VERSION,
-    kind: 'Cluster',
-    metadata: { name: CLUSTER },
-    spec: {
-      image: `localhost/bank:${release}`,
-      env: [{ name: 'RELEASE', value: release }],
-      bucketCount: 300,
-      failover: LONG_LEASE,
-      rollout: { minLeaderSeconds: 0, ...rollout },
-      replicaSets: [
-        {
-          name: 'router',
-          initialReplicas: 1,
-          roles: ['failover-coordinator', 'crud-router', 'teller', 'dashboard'],
-        },
-        {
-          name: 'storage',
-          count: 2,
-          initialReplicas: 2,
-          roles: ['bank', 'gauges'],
-          volume: { size: '1Gi' },
-        },
-      ],
-    },
-  };
-}
-
-describe('a rollout that renames a field and a job, and adds and retires a field', () => {
-  const cluster = new RunningCluster({ application, provider: 'stateboard', ...patient });
-  const deposits = new Map<number, number>();
-  const gold = new Set<number>();
-  const failures: string[] = [];
-  const served = { 1: 0, 2: 0 } as Record<number, number>;
-  let watchers: Watchers;
-  let tickets = 0;
-  let isLoading = true;
-  let load: Promise<unknown> = Promise.resolve();
-
+describe('a release that renames a field and a job, and adds and retires a field', () => {
+  const cluster = new RunningCluster({ application, provider: 'stateboard', timeoutMs: 120_000 });
   const bank = async () => (await cluster.client()).role<typeof oldBank>('bank');
-
-  function count(id: number, { balance, release }: Visit['receipt']): void {
-    deposits.set(id, (deposits.get(id) ?? 0) + 1);
-    served[release]! += 1;
-    if (release === 2) gold.add(id);
-    assert.equal(balance, OPENING + deposits.get(id)!);
-  }
-
-  function walletOf(id: number, release: number): object {
-    const balance = OPENING + (deposits.get(id) ?? 0);
-    if (release === 1) return { id, credit: balance, branch: 'Ulm' };
-    return { id, balance, tier: gold.has(id) ? 'gold' : 'basic' };
-  }
-
-  /** Calls from the storages, until each release has got rows from the other. It uses wallets that no writer has. */
-  async function visitBothWays(): Promise<void> {
-    const ways = new Set<string>();
-    for (let at = 0; !(ways.has('1 2') && ways.has('2 1')); at++) {
-      assert.ok(at < 200, `Only these callers and storages met: ${[...ways].join(', ')}`);
-      const id = ROWS - 1 - (at % VISITED);
-      const input = { id, ticket: tickets++, delayMs: 0 };
-      const seen = (await (await cluster.client()).call('teller.visit', [input])) as Visit;
-      count(id, seen.receipt);
-      const expected = walletOf(id, seen.caller);
-      assert.deepEqual([seen.receipt.wallet, seen.wallet], [expected, expected]);
-      const keys = Object.keys(expected);
-      assert.deepEqual(seen.firstWallets.map(Object.keys), [keys, keys]);
-      ways.add(`${seen.caller} ${seen.receipt.release}`);
-    }
-  }
-
-  async function depositOnce(id: number, delayMs: number): Promise<void> {
-    const receipt = await (await bank()).deposit({ id, ticket: tickets++, delayMs });
-    const { balance } = receipt;
-    count(id, receipt);
-    // A client gets the rows of its router's release.
-    for (const wallet of [receipt.wallet, await (await bank()).wallet(id)])
-      assert.deepEqual(wallet, walletOf(id, 'credit' in wallet ? 1 : 2));
-    const row = await (await cluster.client()).space(oldWallets).get(id, { mode: 'write' });
-    assert.deepEqual(row, { id, credit: balance, branch: 'Ulm' });
-  }
-
-  /** Each writer has its own wallets, so it knows their balances. */
-  async function keepDepositing(writer: number): Promise<void> {
-    const random = new SeededRandom(writer);
-    while (isLoading) {
-      const id =
-        random.integer(random.chance(0.5) ? 20 : (ROWS - VISITED) / WRITERS) * WRITERS + writer;
-      await depositOnce(id, random.integer(LONGEST_TIMER_MS)).catch((error: unknown) =>
-        failures.push(String(error)),
-      );
-      await sleep(PAUSE_MS);
-    }
-  }
 
   function check(release: string, ...flags: readonly string[]) {
     const [program, ...args] = [...TONEARM, 'check', application, '--state', cluster.state];
@@ -138,32 +22,14 @@ describe('a rollout that renames a field and a job, and adds and retires a field
     return spawnSync(program, [...args, ...flags], { env, encoding: 'utf8' });
   }
 
-  async function reaches(upToDate: string): Promise<void> {
-    const wanted = { UpToDate: upToDate, Ready: 'True' };
-    await untilPasses(upToDate, () => cluster.requireConditions(wanted), ROLLOUT_MS);
-    assert.deepEqual(failures, []);
-  }
-
   before(async () => {
-    await cluster.serve(manifest('old'));
-    await reaches('True');
-    const wallets = (await cluster.client()).space(oldWallets);
-    for (let first = 0; first < ROWS; first += BATCH) {
-      const rows = Array.from({ length: BATCH }, (_, at) => ({
-        ...{ id: first + at, credit: OPENING, branch: 'Ulm' },
-      }));
-      assert.deepEqual((await wallets.insertMany(rows)).errors, []);
-    }
-    // These timers are still pending at the checks, and are cancelled by neither rollout.
-    for (let id = 0; id < 20; id++) await depositOnce(id, 30_000);
-    watchers = new Watchers(await cluster.client(), cluster.fetchFromRouter);
+    await cluster.serve(manifest('old', {}, 1));
+    await cluster.awaitConditions(DONE);
+    await (await cluster.client()).space(oldWallets).insert({ id: 1, credit: 100, branch: 'Ulm' });
+    // This timer is still pending at the checks.
+    await (await bank()).deposit({ id: 1, ticket: 1, delayMs: 600_000 });
   });
-  after(async () => {
-    isLoading = false;
-    await load;
-    await cluster[Symbol.asyncDispose]();
-    watchers.stop();
-  });
+  after(() => cluster[Symbol.asyncDispose]());
 
   it('is online according to "tonearm check", unless the former names are left out', () => {
     const careless = check('careless');
@@ -188,85 +54,9 @@ describe('a rollout that renames a field and a job, and adds and retires a field
     assert.match(broken.stderr, /main\.ts could not be loaded/);
   });
 
-  it('fails no request on the way to the first replica set and back', async () => {
-    load = Promise.all(Array.from({ length: WRITERS }, (_, writer) => keepDepositing(writer)));
-    await cluster.api.apply(manifest('new', { canary: `${CLUSTER}-storage-1` }));
-    await reaches('False AwaitingCanaryApproval');
-    await untilPasses('the new code to serve', async () => assert.ok(served[2]! > 20));
-    assert.ok((await (await bank()).total()) > ROWS * OPENING);
-    await visitBothWays();
-    await cluster.api.apply(manifest('old'));
-    await reaches('True');
-  });
-
-  it('fails no request on the way to all instances', async () => {
-    await watchers.through(async () => {
-      await cluster.api.apply(manifest('new'));
-      await reaches('True');
-    });
-    isLoading = false;
-    await load;
-    assert.deepEqual(failures, []);
-  });
-
-  it('has kept every value, and fires every timer once', async (t) => {
-    const client = await cluster.client();
-    assert.equal(await (await bank()).total(), ROWS * OPENING + tickets);
-    let id = 0;
-    for await (const row of client.space(newWallets).pairs([], { mode: 'write' }))
-      assert.deepEqual(row, walletOf(id++, 2));
-    assert.equal(id, ROWS);
-    await untilPasses('the timers', async () => {
-      const { jobs } = (await cluster.admin('GET', '/admin/jobs')) as {
-        jobs: { counts: Record<string, number> }[];
-      };
-      assert.deepEqual(jobs.flatMap(({ counts }) => Object.values(counts)).filter(Boolean), []);
-    });
-    const times = [];
-    for await (const row of client.space(firings).pairs([], { mode: 'write' })) times.push(row);
-    assert.deepEqual([times.length, times.filter((row) => row.times !== 1)], [tickets, []]);
-    t.diagnostic(`${ROWS} rows, ${served[1]} deposits by old code and ${served[2]} by new code`);
-  });
-
-  /** Returns the pods of a storage replica set, the leader first. */
-  async function podsOf(set: number): Promise<readonly [string, string]> {
-    const name = storageName(set);
-    const { status } = await cluster.get<ReplicaSet>(`replicasets/${name}`);
-    const [first, second] = [`${name}-0`, `${name}-1`];
-    return status?.leader === first ? [first, second] : [second, first];
-  }
-
-  function signal(pod: string, name: NodeJS.Signals): void {
-    process.kill(childrenOf(cluster.pidOf(pod))[0]!, name);
-  }
-
-  async function recovers(): Promise<void> {
-    const hasBuckets = async (): Promise<void> => {
-      const sets = await cluster.api.list<ReplicaSet>('replicasets');
-      const storages = sets.filter(({ metadata }) => metadata.name.includes('-storage-'));
-      assert.deepEqual(
-        storages.map(({ status }) => [status?.bucketCount, status?.readyReplicas]),
-        Array.from({ length: 2 }, () => [150, 2]),
-      );
-    };
-    await untilPasses('both replica sets', hasBuckets, ROLLOUT_MS);
-  }
-
-  it('shows watchers no unacknowledged write of a killed leader, and follows a restarted router', async () => {
-    await watchers.through(async () => {
-      const pairs = await Promise.all([1, 2].map(podsOf));
-      const victims = [...pairs.map(([leader]) => leader), ROUTER_POD];
-      const pids = victims.map((pod) => cluster.pidOf(pod));
-      // The leaders apply writes that their frozen followers never get.
-      for (const [, follower] of pairs) signal(follower, 'SIGSTOP');
-      const raises = watchers.raiseAll();
-      await sleep(200);
-      for (const [leader] of pairs) signal(leader, 'SIGKILL');
-      for (const [, follower] of pairs) signal(follower, 'SIGCONT');
-      await raises;
-      signal(ROUTER_POD, 'SIGKILL');
-      for (const [at, pod] of victims.entries()) await cluster.awaitRestart(pod, pids[at]!);
-      await recovers();
-    });
+  it('returns the stored row under its new names after the rollout', async () => {
+    await cluster.api.apply(manifest('new', {}, 1));
+    await cluster.awaitConditions(DONE);
+    assert.deepEqual(await (await bank()).wallet(1), { id: 1, balance: 101, tier: 'basic' });
   });
 });

@@ -25,8 +25,8 @@ export class ProductCluster extends OperatedCluster {
   readonly #pids = new WeakMap<InstanceProcess, number>();
   #lastPid = 0;
 
-  constructor(world: World, kube: Kubernetes) {
-    super();
+  constructor(world: World, kube: Kubernetes, timeoutMs?: number) {
+    super(timeoutMs);
     this.#world = world;
     this.#kube = kube;
     this.api = apiOf(kube);

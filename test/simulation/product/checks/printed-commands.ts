@@ -21,13 +21,13 @@ export async function runCommand(run: Run, command: string): Promise<void> {
   else await tonearm(run, without(words, '--kubernetes', `default/${CLUSTER}`));
 }
 
-function without(words: readonly string[], flag: string, value: string): readonly string[] {
+export function without(words: readonly string[], flag: string, value: string): readonly string[] {
   const at = words.indexOf(flag);
   assert.ok(at >= 0 && words[at + 1] === value, `The command lacks ${flag} ${value}.`);
   return words.toSpliced(at, 2);
 }
 
-function kubectl({ kube }: Run, [verb, ...words]: readonly string[]): void {
+export function kubectl({ kube }: Pick<Run, 'kube'>, [verb, ...words]: readonly string[]): void {
   assert.ok(verb === 'delete' || verb === 'annotate', `The simulator has no kubectl ${verb}.`);
   const pairs = words.filter((word) => word.includes('='));
   const annotations: unknown = Object.fromEntries(pairs.map((pair) => pair.split('=')));

@@ -1,29 +1,28 @@
 /**
- * Tests that the operator rolls out changed space declarations to real processes, while a client keeps writing. The
+ * Tests that the operator rolls out changed space declarations, while a client keeps writing. The
  * first rollout has a canary and is supervised, and the test continues it with the commands that the operator suggests.
  */
 import assert from 'node:assert/strict';
-import path from 'node:path';
-import { after, before, describe, it } from 'node:test';
+import { after, before, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ReplicaSet } from '@tonearm/operator/api';
-import { LONG_LEASE, OperatedCluster } from '../../support/operated-cluster.ts';
-import { needsKubectl } from '../../support/tonearm-up.ts';
+import { kubectl, without } from '../product/checks/printed-commands.ts';
+import { walletsApplication } from './fixtures/wallets-application.ts';
+import { operatedCluster } from './support/operated-cluster.ts';
+import { describeSimulated, world } from './support/simulated-suite.ts';
 
-const APPLICATION = path.join(import.meta.dirname, '../../local/fixtures/declared');
 /** Without a canary, the rollout begins with `FIRST`. */
 const CANARY = 'wallets-storage-2';
 const FIRST = 'wallets-storage-1';
 
-const release = (value: string): object => ({ env: [{ name: 'RELEASE', value }] });
+const release = (value: string): object => ({ image: `localhost/wallets:${value}` });
 const manifest = {
   apiVersion: 'tonearm.dev/v1alpha1',
   kind: 'Cluster',
   metadata: { name: 'wallets' },
   spec: {
-    image: 'localhost/wallets',
+    image: 'localhost/wallets:1',
     bucketCount: 30,
-    failover: LONG_LEASE,
     replicaSets: [
       { name: 'router', initialReplicas: 2, roles: ['failover-coordinator', 'api'] },
       { name: 'storage', count: 2, initialReplicas: 2, roles: ['store'], volume: { size: '1Gi' } },
@@ -31,8 +30,8 @@ const manifest = {
   },
 };
 
-describe('the operator with declared spaces', needsKubectl, () => {
-  const up = new OperatedCluster('wallets');
+describeSimulated('the operator with declared spaces', () => {
+  const up = operatedCluster((image) => walletsApplication(Number(image.at(-1))), 'wallets');
   const failures: string[] = [];
   let written = 0;
   let isLoading = true;
@@ -45,7 +44,7 @@ describe('the operator with declared spaces', needsKubectl, () => {
         (error: unknown) => `${String(error)}: ${String((error as Error).cause)}`,
       );
       if (!outcome.startsWith('200 ')) failures.push(outcome);
-      await sleep(50);
+      await sleep(100);
     }
   }
 
@@ -68,7 +67,7 @@ describe('the operator with declared spaces', needsKubectl, () => {
 
   async function podsOf(wanted: string): Promise<readonly string[]> {
     const pods = (await up.pods()).filter(({ spec }) =>
-      spec.containers[0]?.env.some(({ name, value }) => name === 'RELEASE' && value === wanted),
+      spec.containers[0]?.image.endsWith(`:${wanted}`),
     );
     return pods.map(({ metadata }) => metadata.name).toSorted();
   }
@@ -79,16 +78,18 @@ describe('the operator with declared spaces', needsKubectl, () => {
 
   async function obey(program: 'kubectl' | 'tonearm', message: string): Promise<void> {
     const command = new RegExp(`${program} ([^,]+)`).exec(message)?.[1] ?? assert.fail(message);
-    await up[program](...command.split(' '));
+    const words = command.split(' ');
+    if (program === 'tonearm')
+      await up.tonearm(...without(words, '--kubernetes', 'default/wallets'));
+    else kubectl(up, without(words, '-n', 'default'));
   }
 
   before(async () => {
-    await up.launch(JSON.stringify(manifest), APPLICATION);
+    await up.launch(JSON.stringify(manifest));
     load = keepWriting();
   });
   after(() => {
     isLoading = false;
-    up.remove();
   });
 
   it('updates only the follower in the mode Supervised, until it is promoted', async () => {
@@ -137,10 +138,14 @@ describe('the operator with declared spaces', needsKubectl, () => {
   it('rolls back without a trace, and has served every write', async (t) => {
     await up.editSpec(release('2'));
     await up.reaches('Realised');
+    const statuses = () =>
+      Promise.all(
+        [...world().instances].flatMap(({ process, instance }) =>
+          instance ? [process.run(() => instance.status())] : [],
+        ),
+      );
     await up.wait('no migration is reported', async () =>
-      (await up.statuses()).every(({ issues }) =>
-        issues.every(({ topic }) => topic !== 'migrations'),
-      ),
+      (await statuses()).every(({ issues }) => issues.every(({ topic }) => topic !== 'migrations')),
     );
     isLoading = false;
     await load;

@@ -4,10 +4,10 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { type BrowserClient, connect } from '@tonearm/runtime/browser';
 import type { Client, ClientRole } from '@tonearm/runtime/client';
 import { SeededRandom } from '@tonearm/runtime/testing';
+import type { gaugeApi, gauges } from '../../../integration/fixtures/evolving/gauges.ts';
 import { OVERLOADED } from '../../../lifecycle/expected-errors.ts';
 import { messageOf, untilPasses } from '../../../lifecycle/patience.ts';
 import { despite, isOneOf } from '../../../support/wait-until.ts';
-import type { gaugeApi, gauges } from '../../fixtures/evolving/gauges.ts';
 
 const WATCHERS = 1000;
 /** The first watchers use the browser client, as do the writes to every other key. */
@@ -15,7 +15,7 @@ const IN_BROWSER = 100;
 /** Each key has four equal watches. */
 const KEYS = 250;
 const WRITERS = 4;
-const PAUSE_MS = 80;
+const PAUSE_MS = 250;
 
 interface Gauge {
   readonly level: number;
