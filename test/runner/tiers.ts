@@ -30,7 +30,7 @@ const BATCH = { files: 110, cpuSeconds: 75 };
 
 const SIMULATION = /^test\/simulation\/(simulation|main)\.test\.ts$/;
 /** These share a few processes, because loading the runtime and warming it up takes longer than most of them run. */
-const FEATURES = /^test\/simulation\/features\//;
+const FEATURES = /^test\/simulation\/(features|world\/machine)\//;
 const FEATURE_JOBS = 2;
 const UNIT = /^(runtime|operator|cli|ui|examples)\/|^test\/(?!local|contract|integration)/;
 /**
@@ -101,7 +101,7 @@ function inOneProcess(files: readonly string[]): readonly Planned[] {
 const LOCAL = [
   'test/local/**/!(up-employees).test.ts',
   'test/simulation/{simulation,main}.test.ts',
-  'test/simulation/features/*.test.ts',
+  'test/simulation/{features,world/machine}/*.test.ts',
   'test/fuzz/*.test.ts',
   'runtime/src/server/iproto/fuzzed-frames.test.ts',
   'runtime/src/instance/tests/{config-guard,job-services,outside-workers,route-rights,standby,users}.test.ts',
