@@ -46,8 +46,9 @@ function inFile(kind: string, harm: 'flipBit' | 'makeUnreadable'): Harm {
   return (volume, random) => {
     const kindOf = (path: string) => Object.keys(FILES).find((one) => FILES[one]?.test(path));
     const files = volume.files().filter(({ path, bytes }) => bytes > 0 && kindOf(path) === kind);
-    // The loss of the last snapshot is a fault of its own.
-    const least = kind === 'snapshot' ? 2 : 1;
+    // Without an older snapshot or the whole WAL to fall back on, this would be the fault for all snapshots.
+    const hasWholeWal = volume.files().some(({ path }) => /^log\/0*1\.xlog$/.test(path));
+    const least = kind === 'snapshot' && !hasWholeWal ? 2 : 1;
     return files.length < least ? undefined : volume[harm](random, random.pick(files).path);
   };
 }

@@ -32,13 +32,13 @@ export const unsurvived: readonly Unsurvived[] = [
   },
   {
     faults: damage('bad-sector-in-*-snapshot'),
-    what: 'A read error ends the recovery, although the older snapshot is intact.',
-    script: 'routers=1; write; bad-sector-in-follower-snapshot-at-rest 1s #1',
+    what: 'A read error ends the recovery, although an older snapshot or the WAL has the rows.',
+    script: 'routers=1; bad-sector-in-follower-snapshot-at-rest 1s',
   },
   {
     faults: damage('flip-*-all-snapshots'),
     what: 'The instance stays in BootError, and nothing rebuilds its copy.',
-    script: 'routers=1; write; write; flip-follower-all-snapshots-at-rest 1s',
+    script: 'routers=1; write; idle 15s; flip-follower-all-snapshots-at-rest 1s',
   },
   {
     faults: damage('flip-*-config'),
