@@ -11,9 +11,9 @@ export const kill: Step = {
   causes: () => RESTARTING,
   weight: 7,
   startsWork: true,
-  choices: ({ replicated, isStalled, isBusy }) =>
+  choices: ({ replicated, isStalled, isBusy, sets }) =>
     onlyIf(!isStalled, [
-      ...['router', 'leader-1', 'leader-2'],
+      ...['router', 'leader-1', 'leader-2'].slice(0, 1 + sets),
       ...(isBusy ? [] : replicated.flatMap((set) => [`leader-${set}`, `follower-${set}`])),
     ]),
   async run(world, target) {

@@ -31,7 +31,10 @@ export const loseSet: Step = {
   weight: 3,
   isQuiet: true,
   choices: ({ sets, isDestinationDown, isEtcdDown, isBusy }) =>
-    onlyIf(!isDestinationDown && !isEtcdDown && !isBusy, ['1', '2', '3'].slice(0, sets)),
+    onlyIf(
+      sets > 1 && !isDestinationDown && !isEtcdDown && !isBusy,
+      ['1', '2', '3'].slice(0, sets),
+    ),
   async run(world, set) {
     const { cluster, workload, shape } = world;
     const name = storageName(Number(set));

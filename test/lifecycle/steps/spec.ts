@@ -17,7 +17,9 @@ export const sets: Step = {
   weight: 7,
   startsWork: true,
   choices: (shape) =>
-    [2, 3].filter((sets) => sets !== shape.sets && fits({ ...shape, sets })).map(String),
+    [2, 3]
+      .filter((sets) => Math.abs(sets - shape.sets) === 1 && fits({ ...shape, sets }))
+      .map(String),
   next: (_, count) => ({ sets: Number(count) }),
   run: applyManifest,
 };
@@ -28,8 +30,8 @@ export const replicas: Step = {
   causes: () => SCALING,
   weight: 6,
   startsWork: true,
-  choices: ({ replicated, replicas }) =>
-    [1, 2].map((set) => `${set}=${replicas + (replicated.includes(set) ? 0 : 1)}`),
+  choices: ({ replicated, replicas, sets }) =>
+    [1, 2].slice(0, sets).map((set) => `${set}=${replicas + (replicated.includes(set) ? 0 : 1)}`),
   next({ replicated, replicas }, argument) {
     const [set = 0, count] = argument.split('=').map(Number);
     return {

@@ -16,6 +16,15 @@ const MODES = [
   { mode: 'eventual', weight: 2 },
   { mode: 'disabled', weight: 1 },
 ] as const;
+/** The CPU time of a rollout grows with the square of the instances, so most clusters start small. */
+const SIZES = [
+  { sets: 1, replicas: 2, weight: 12 },
+  { sets: 2, replicas: 2, weight: 8 },
+  { sets: 2, replicas: 1, weight: 3 },
+  { sets: 3, replicas: 2, weight: 1 },
+  { sets: 1, replicas: 3, weight: 3 },
+  { sets: 2, replicas: 3, weight: 0.5 },
+];
 const FAULT_MS = [1000, 20_000] as const;
 const GAP_MS = 4000;
 /** A long run has a round of faults after each such time without load. */
@@ -73,15 +82,16 @@ class Draft {
       const text = isFault ? this.#fault() : this.#step(edits);
       this.add(left === 1 ? text : `${text} +${this.#seconds([0, GAP_MS])}`);
     }
-    if (random.chance(0.4)) this.add(this.#step(procedures));
+    if (random.chance(0.3)) this.add(this.#step(procedures));
   }
 
   #settings(): Settings {
     const random = this.#random;
     const { mode } = this.#pick(MODES);
-    const replicas = mode === 'raft' ? 3 : random.pick([1, 2, 2, 2, 2, 2, 3]);
-    const sets = replicas === 3 ? 2 : random.pick([2, 2, 3]);
-    const routers = mode === 'stateful' ? random.pick([1, 2, 2]) : 1;
+    const { sets, replicas } = this.#pick(
+      SIZES.filter((size) => mode !== 'raft' || size.replicas === 3),
+    );
+    const routers = mode === 'stateful' ? random.pick([1, 2]) : 1;
     return { mode, sets, replicas, routers, nodes: replicas + 2 };
   }
 
@@ -96,8 +106,9 @@ class Draft {
     return argument === '' ? step.name : `${step.name}:${argument}`;
   }
 
+  /** Short times are more likely, because they cost less and cause more races. */
   #seconds([minMs, maxMs]: readonly [number, number]): string {
-    return `${Math.round((minMs + this.#random.integer(maxMs - minMs)) / 100) / 10}s`;
+    return `${Math.round((minMs + (maxMs - minMs) * this.#random.fraction() ** 2) / 100) / 10}s`;
   }
 
   #pick<T extends { readonly weight: number }>(all: readonly T[]): T {

@@ -35,7 +35,7 @@ export interface Script {
 const DEFAULTS: Settings = { mode: 'stateful', sets: 2, replicas: 2, routers: 1, nodes: 4 };
 const ALLOWED: Readonly<Record<string, readonly (string | number)[]>> = {
   mode: ['stateful', 'raft', 'eventual', 'disabled'],
-  sets: [2, 3],
+  sets: [1, 2, 3],
   replicas: [1, 2, 3, 4, 5],
   routers: [1, 2, 3],
   nodes: [1, 2, 3, 4, 5, 6, 7, 8],

@@ -47,8 +47,10 @@ const nap: Step = {
 
 /** These steps may overlap with faults and with each other. */
 export const edits: readonly Step[] = [
-  ...[sets, replicas, rollout, migrate, declare, evolve, nap],
-  ...[setting, config, resize, mutate].map((step) => ({ ...step, weight: 2 })),
+  { ...sets, weight: 12 },
+  replicas,
+  ...[rollout, declare, resize].map((step) => ({ ...step, weight: 1 })),
+  ...[migrate, evolve, nap, setting, config, mutate].map((step) => ({ ...step, weight: 2 })),
   { ...backup, weight: 4 },
 ].map((step) => ({ ...step, startsWork: true }));
 
