@@ -1,7 +1,7 @@
 /**
  * `node:test` follows every promise with an async hook, to learn which test declares another one or throws an uncaught
- * error. That multiplies the cost of a promise, so a worker that only computes ends it once all tests are declared. An
- * uncaught error still fails the run, but is not attributed to a test.
+ * error. That multiplies the cost of a promise, so a worker ends it once all tests are declared. An
+ * uncaught error still fails the run, but is not attributed to a test. A running test must use `t.after` and `t.test`.
  */
 import { type AsyncHook, createHook } from 'node:async_hooks';
 import { mock } from 'node:test';

@@ -30,11 +30,7 @@ export async function runJob(
   const startedMs = performance.now();
   const files = job.files.map((file) => path.resolve(root, file));
   const stdio = isLive ? 'inherit' : 'pipe';
-  const env = {
-    ...process.env,
-    TONEARM_FORCE_EXIT: String(job.isForcedToExit === true),
-    TONEARM_TRACK_PROMISES: String(job.kind !== 'background' && job.kind !== 'computing'),
-  };
+  const env = { ...process.env, TONEARM_FORCE_EXIT: String(job.isForcedToExit === true) };
   const detached = job.kind === 'background';
   const child = fork(WORKER, files, {
     ...{ cwd: root, env, detached },

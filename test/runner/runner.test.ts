@@ -15,7 +15,7 @@ import { planStep, STEPS } from './steps.ts';
 import { filesOf, tiers } from './tiers.ts';
 import { withResults } from './times.ts';
 
-async function run(sources: readonly string[], isForcedToExit = false, kind: Kind = 'cluster') {
+async function run(sources: readonly string[], isForcedToExit = false) {
   const root = realpathSync(mkdtempSync(path.join(tmpdir(), 'tonearm-runner-')));
   const files = sources.map((source, at) => {
     const imports = "import { after, describe, it } from 'node:test';";
@@ -23,7 +23,7 @@ async function run(sources: readonly string[], isForcedToExit = false, kind: Kin
     return `${at}.mjs`;
   });
   try {
-    return await runJob({ files, isForcedToExit, kind }, { root, limitMs: 60_000, isLive: false });
+    return await runJob({ files, isForcedToExit }, { root, limitMs: 60_000, isLive: false });
   } finally {
     rmSync(root, { recursive: true });
   }
@@ -68,21 +68,17 @@ describe('the test runner', () => {
     assert.match(output, /cleaned up.*the cause/s);
   });
 
-  it('runs a computing job without tracking promises, and still fails it for an unhandled rejection', async () => {
-    const { results, output } = await run(
-      [
-        `import { executionAsyncId } from 'node:async_hooks';
+  it('runs a job without tracking promises, and still fails it for an unhandled rejection', async () => {
+    const { results, output } = await run([
+      `import { executionAsyncId } from 'node:async_hooks';
          it('a', async () => {
            await new Promise((resolve) => setTimeout(resolve, 1));
            const first = executionAsyncId();
            await null;
            if (executionAsyncId() === first) Promise.reject(new Error('the cause'));
          });`,
-        "describe('b', async () => { await new Promise(setImmediate); it('c', () => {}); });",
-      ],
-      false,
-      'computing',
-    );
+      "describe('b', async () => { await new Promise(setImmediate); it('c', () => {}); });",
+    ]);
     assert.deepEqual(
       results.map(({ passed, failures }) => [passed, failures.length]),
       [

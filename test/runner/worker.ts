@@ -61,7 +61,7 @@ boundDiffs();
 const [stream, stopTracking] = withTrackingSwitch(() =>
   run({ files, isolation: 'none', concurrency: 1 }),
 );
-if (process.env['TONEARM_TRACK_PROMISES'] === 'false') stream.once('test:dequeue', stopTracking);
+stream.once('test:dequeue', stopTracking);
 stream.on('test:dequeue', enter);
 stream.on('test:pass', ({ name, skip = false, details }) => {
   const reason = typeof skip === 'string' ? skip : 'no reason was given';
