@@ -4,6 +4,7 @@
  */
 import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks';
 import type { Clock } from '../../../runtime/src/foundation/clock.ts';
+import { ownerOfError } from '../../../runtime/src/foundation/guards/stray-errors.ts';
 import type { SeededRandom } from '../../../runtime/src/testing/seeded-random.ts';
 import type { QueuedEvent } from './event-queue.ts';
 
@@ -27,10 +28,11 @@ export interface Scheduler {
 
 const running = new AsyncLocalStorage<VirtualProcess>();
 const inEmptyContext = AsyncLocalStorage.snapshot();
+const last: { woken?: VirtualProcess } = {};
 
-/** Returns the process whose code runs. */
+/** Returns the process whose code runs. A mutation or query runs in a context of its own, so the last event decides there. */
 export function runningProcess(): VirtualProcess | undefined {
-  return running.getStore();
+  return running.getStore() ?? (ownerOfError(undefined) && last.woken);
 }
 
 export class VirtualProcess {
@@ -120,6 +122,7 @@ export class VirtualProcess {
 
   /** Node has left the asynchronous context when it reports an uncaught exception, so the error is caught here. */
   #wake(work: () => void): void {
+    last.woken = this;
     try {
       this.run(work);
     } catch (error) {

@@ -4,6 +4,7 @@ import { readFile } from 'node:fs/promises';
 import { it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { systemClock } from '../../../runtime/src/foundation/clock.ts';
+import { ownedScope } from '../../../runtime/src/foundation/guards/stray-errors.ts';
 import { inVirtualTime } from './virtual-time.ts';
 
 it('fires timers in order, except the cancelled ones', () =>
@@ -58,6 +59,14 @@ it('gives an uncaught error to its process', () =>
     other.after(2, () => void Promise.reject(new Error('rejected')));
     await sleep(3);
     assert.deepEqual(errors, ['Error: thrown', 'Error: rejected']);
+  }));
+
+it("gives a mutation its machine's wall clock", () =>
+  inVirtualTime(1, async (time) => {
+    const inMutation = ownedScope(() => undefined);
+    const other = time.spawn({ name: 'other', wallMs: () => 7 });
+    const seen = new Promise((resolve) => other.after(1, () => resolve(inMutation(Date.now))));
+    assert.equal(await seen, 7);
   }));
 
 it('stands still while a real file is read or imported', () =>
