@@ -8,7 +8,7 @@ import { buildCluster, EMPLOYEES } from '../../testing/cluster-objects.ts';
 import { ETCD } from '../../testing/etcd-world.ts';
 import { ModelEtcdWorld } from '../../testing/model-etcd.ts';
 import { HANGING_IMAGE, RolloutWorld } from '../../testing/rollout-world.ts';
-import { editStatus } from '../../testing/snapshots.ts';
+import { editStatus, silence } from '../../testing/snapshots.ts';
 import { planCluster } from '../plan-cluster.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 
@@ -40,6 +40,22 @@ function staysGreen(world: RolloutWorld): string {
   } while (world.condition('UpToDate')?.status !== 'True');
   return messages.join('\n');
 }
+
+describe('routers whose pods are ready but unreachable', () => {
+  it('make Ready false once gossip has lost them too', () => {
+    const silent = silence(
+      silence(running().snapshot(), 'employees-router-1-0'),
+      'employees-router-1-1',
+    );
+    assert.equal(conditionIn(silent, 'Ready')?.status, 'True');
+    const message = 'No instance of replica set employees-router-1 is healthy according to gossip.';
+    const confirmed = editStatus(silent, `${SET}-0`, (status) => ({
+      ...status,
+      issues: [{ level: 'critical', topic: 'unhealthy_replicasets', message }],
+    }));
+    assert.equal(conditionIn(confirmed, 'Ready')?.reason, 'ReplicaSetNotReady');
+  });
+});
 
 describe('a resource that is nearly full', () => {
   it('is shown in Degraded, which stays false', () => {

@@ -5,7 +5,7 @@ import type { Pod } from '../../api/kube-object.ts';
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
 import { mayHaveBuckets } from '../buckets/buckets.ts';
 import { replicaSetUuidOf } from '../identity.ts';
-import { ofReplicaSet } from '../lookup.ts';
+import { instancesOf, ofReplicaSet } from '../lookup.ts';
 import { BROKEN_STATES } from '../pods/pod-slots.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import { statusOf } from '../snapshot.ts';
@@ -110,7 +110,27 @@ function findProblem(
       message: `ReplicaSet ${name} has no leader that accepts writes; see kubectl describe ${teller}.`,
     };
   }
+  if (replicaSet.spec.replicas > 0 && isCutOff(snapshot, name)) {
+    return {
+      reason: 'ReplicaSetNotReady',
+      message: `Neither the operator nor the other instances reach ReplicaSet ${name}; see kubectl describe ${teller}.`,
+    };
+  }
   return findLeaderProblem(snapshot, replicaSet, teller);
+}
+
+/**
+ * A pod stays ready when only its kubelet reaches it, and for a while after its node is lost. Gossip must confirm the
+ * silence, because the operator itself may be the one that is cut off.
+ */
+function isCutOff({ instances }: ClusterSnapshot, name: string): boolean {
+  if (instancesOf(instances, name).some((one) => statusOf(one) !== undefined)) return false;
+  return instances
+    .flatMap((one) => statusOf(one)?.issues ?? [])
+    .some(
+      ({ topic, message }) =>
+        topic === 'unhealthy_replicasets' && message.includes(` set ${name} `),
+    );
 }
 
 /**

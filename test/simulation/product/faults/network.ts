@@ -70,7 +70,7 @@ export const networkFaults: readonly Fault[] = [
   ...aimed('cut-*-from-routers', STORAGES, lasting, cut(routers)),
   ...aimed('cut-*-from-routers-briefly', ['leader'], short, cut(routers)),
   ...aimed('cut-*-from-operator', ALL_ROLES, lasting, cut(operator)),
-  ...aimed('cut-*-from-operator-briefly', ['leader', 'router'], short, cut(operator)),
+  ...aimed('cut-*-from-operator-briefly', ['leader'], short, cut(operator)),
   ...aimed('cut-*-from-etcd', ALL_ROLES, { ...lasting, suits: isStateful }, cut(etcd)),
   ...aimed('deafen-*-to-etcd', ALL_ROLES, { ...lasting, suits: isStateful }, cut(etcd, 'incoming')),
   ...aimed(

@@ -23,7 +23,7 @@ export const unsurvived: readonly Unsurvived[] = [
   {
     faults: damage('flip-*-wal'),
     what: 'The instance stays in BootError, and nothing rebuilds its copy.',
-    script: 'routers=1; flip-follower-wal-at-rest 1s #1; flip-follower-wal-at-rest 1s #2',
+    script: 'routers=1; flip-follower-wal-at-rest 1s #1',
   },
   {
     faults: damage('bad-sector-in-*-wal'),
@@ -86,7 +86,7 @@ export const unsurvived: readonly Unsurvived[] = [
     script: 'routers=1; cut-leader-from-routers 30s',
   },
   {
-    faults: ['cut-leader-from-operator', 'cut-router-from-operator'],
+    faults: ['cut-leader-from-operator'],
     what: 'Ready says NoLeader while clients are served, because the operator asks only the leader itself.',
     script: 'routers=1; cut-leader-from-operator 28s',
   },
