@@ -67,9 +67,9 @@ describe('the simulation', { concurrency: 1000 }, () => {
     });
   }
 
-  for (const { shows, script, counts = {} } of fixedScripts) {
+  for (const { shows, script, seed = 1, counts = {} } of fixedScripts) {
     it(`the product ${shows}`, async () => {
-      const outcome = await assertWell('product', 1, script);
+      const outcome = await assertWell('product', seed, script);
       for (const [what, count] of Object.entries(counts))
         assert.equal(outcome.counts[what] ?? 0, count, what);
     });

@@ -20,6 +20,12 @@ type ForcedRecord = z.infer<typeof recordSchema>;
 const FOLDER = 'lost';
 const NAME = /^forced-\d+\.json$/;
 
+const BY_EXPULSION = 'because all in-sync members were expelled';
+
+export function isExpulsionIssue({ topic, message }: Issue): boolean {
+  return topic === 'forced-promotion' && message.includes(BY_EXPULSION);
+}
+
 export class ForcedPromotions {
   readonly #disk: Disk;
   /**
@@ -72,7 +78,7 @@ export class ForcedPromotions {
       const missing = forced.missing.map(nameOf).join(', ');
       const how =
         forced.command === EXPULSION
-          ? `because all in-sync members were expelled: ${missing}. The lost rows exist only in their data directories`
+          ? `${BY_EXPULSION}: ${missing}. The lost rows exist only in their data directories`
           : `by force (${forced.command}), without ${missing}. If these return, their rows are saved in ${FOLDER}/`;
       const message =
         `${lossOf(forced)} given up when ${nameOf(leader)} was made the leader of term ${forced.term} ${how}. ` +

@@ -8,6 +8,7 @@
 import type { Issue } from '../contract/instance-status.ts';
 import { WakeUp } from '../foundation/async/wake-up.ts';
 import type { Clock } from '../foundation/clock.ts';
+import { ClusterError } from '../foundation/errors.ts';
 import type { Logger } from '../foundation/logger.ts';
 import type { RoleContext, Space } from './api/role-context.ts';
 import type { RoleTask } from './api/role-task.ts';
@@ -25,6 +26,8 @@ export interface LeaderTasksOptions {
 
 const RETRY_MS = 500;
 const RETRY_MS_MAX = 30_000;
+/** An error of the cluster, such as a full disk, is no fault of the task, so the task is soon trusted again. */
+const CLUSTER_ERROR_MS = 4000;
 
 interface Slot {
   readonly name: string;
@@ -32,6 +35,8 @@ interface Slot {
   readonly wakeUp: WakeUp;
   ended: Promise<void>;
   failure: string | undefined;
+  /** How long a run must last to clear the failure. */
+  probationMs: number;
 }
 
 export class LeaderTasks {
@@ -48,6 +53,7 @@ export class LeaderTasks {
       wakeUp: new WakeUp(options.clock),
       ended: Promise.resolve(),
       failure: undefined,
+      probationMs: RETRY_MS_MAX,
     }));
     if (this.#slots.length > 0)
       options.context.signal.addEventListener('abort', () => this.update(), { once: true });
@@ -96,7 +102,10 @@ export class LeaderTasks {
         if (slot.task.everyMs === undefined) return;
         await this.#pause(slot, () => this.#intervalMs(slot.task), signal);
       } catch (error) {
-        const delayMs = Math.min(RETRY_MS * 2 ** failures++, RETRY_MS_MAX);
+        const code = error instanceof ClusterError ? error.code : undefined;
+        const maxMs = code === 'DISK_FULL' ? CLUSTER_ERROR_MS : RETRY_MS_MAX;
+        const delayMs = Math.min(RETRY_MS * 2 ** failures++, maxMs);
+        slot.probationMs = code === undefined ? RETRY_MS_MAX : CLUSTER_ERROR_MS;
         this.#failed(slot, error, signal);
         await slot.wakeUp.sleep(delayMs, signal);
       }
@@ -108,10 +117,10 @@ export class LeaderTasks {
     const { context, clock } = this.#options;
     const config = (): unknown => this.#applied.config;
     // A task's previous failure is normally cleared when a run returns. But a task without an interval may not return
-    // for as long as this instance leads. Its failure is therefore also cleared once it has run for `RETRY_MS_MAX`.
+    // for as long as this instance leads. Its failure is therefore also cleared once it has run for `probationMs`.
     const recovered = new AbortController();
     if (slot.failure !== undefined && slot.task.everyMs === undefined) {
-      clock.sleep(RETRY_MS_MAX, recovered.signal).then(
+      clock.sleep(slot.probationMs, recovered.signal).then(
         () => (slot.failure = undefined),
         () => undefined,
       );

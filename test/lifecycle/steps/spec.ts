@@ -1,7 +1,9 @@
 /** Steps that only edit the Cluster or ReplicaSet resources. The operator then carries out the change. */
 
+import { despite, NOT_FOUND } from '../../support/wait-until.ts';
 import { EVOLVING, RESTARTING, SCALING } from '../expected-errors.ts';
 import { storageName } from '../manifest.ts';
+import { untilPasses } from '../patience.ts';
 import { fits } from '../shape.ts';
 import { onlyIf, type Step } from '../step.ts';
 import type { World } from '../world.ts';
@@ -41,7 +43,10 @@ export const replicas: Step = {
   },
   async run(world, argument) {
     const [set = 0, count] = argument.split('=').map(Number);
-    await world.cluster.api.patch(`replicasets/${storageName(set)}`, { spec: { replicas: count } });
+    const scale = (): Promise<void> =>
+      world.cluster.api.patch(`replicasets/${storageName(set)}`, { spec: { replicas: count } });
+    // The previous step may have only just asked for this replica set.
+    await untilPasses(storageName(set), despite([NOT_FOUND], scale));
   },
 };
 

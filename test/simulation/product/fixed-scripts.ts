@@ -2,6 +2,8 @@
 export const fixedScripts: readonly {
   readonly shows: string;
   readonly script: string;
+  /** It picks the targets of the faults. Default: 1. */
+  readonly seed?: number;
   /** Events that must occur exactly this often. */
   readonly counts?: Readonly<Record<string, number>>;
 }[] = [
@@ -19,5 +21,11 @@ export const fixedScripts: readonly {
     shows: 'raises no lasting alarm for a rebooted router, which has no writes to lose',
     script: 'routers=1; reboot-all-nodes 1s',
     counts: { 'reboot-all-nodes': 1 },
+  },
+  {
+    shows: 'reports no lost rows when the only in-sync router is replaced',
+    script:
+      'sets=2 replicas=1 routers=2 nodes=3; isolate-router 7.9s #335 +0.3s; crash-router 1.5s #172 +2.2s; delete-router 1.1s #456',
+    seed: 25,
   },
 ];

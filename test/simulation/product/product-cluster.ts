@@ -117,14 +117,11 @@ function enoughSets(manifest: object, plan: RestorePlan): readonly object[] {
 function apiOf(kube: Kubernetes): KubernetesApi {
   const locate = (target: string) => {
     const [kind = '', name = ''] = target.split('/');
+    if (kube.get(kube.resource(kind), name) === undefined) throw new Error(`NotFound: ${target}`);
     return [kube.resource(kind), name] as const;
   };
   return {
-    async get<T>(target: string) {
-      const found = kube.get(...locate(target));
-      if (found === undefined) throw new Error(`NotFound: ${target}`);
-      return found as T;
-    },
+    get: async <T>(target: string) => kube.get(...locate(target)) as T,
     list: async <T>(kind: string) => kube.list(kube.resource(kind)) as readonly T[],
     apply: async (manifest) => kube.apply(manifest),
     patch: async (target, patch) => kube.patch(...locate(target), patch),

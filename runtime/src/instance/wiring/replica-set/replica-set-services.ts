@@ -26,6 +26,7 @@ import { ClusterError } from '../../../foundation/errors.ts';
 import { serve } from '../../../net/peer-method.ts';
 import { type InternalHandlers, mergeHandlers } from '../../../net/peers.ts';
 import type { ReferenceService } from '../../../reference/reference-service.ts';
+import { isExpulsionIssue } from '../../../replication/forced-promotions.ts';
 import type { MergeService } from '../../../replication/merge/merge-service.ts';
 import type { PeerAbsence } from '../../../replication/peer-absence.ts';
 import { replicationMethods, type TakenSnapshot } from '../../../replication/peer-methods.ts';
@@ -144,7 +145,11 @@ export class ReplicaSetServices implements JoinedReplicaSet {
 
   issues(): readonly Issue[] {
     return [
-      ...this.failover.issues().filter((issue) => !isLostTailIssue(issue) || this.#storesData()),
+      ...this.failover
+        .issues()
+        .filter(
+          (issue) => !(isLostTailIssue(issue) || isExpulsionIssue(issue)) || this.#storesData(),
+        ),
       ...this.coordinator.issues(),
       ...this.changes.issues(),
       ...this.storage.issues(),
