@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { ClusterError } from '../foundation/errors.ts';
 import { silentLogger } from '../foundation/logger.ts';
 import { SimulatedClock } from '../testing/simulated-clock.ts';
 import { defineRole, type RoleDefinition } from './api/define-role.ts';
@@ -49,6 +50,24 @@ describe('tasks of a role', () => {
     setWritable(false);
     await clock.advance(1000);
     assert.deepEqual(runs, [1000, 2000, 2100, 2200]);
+  });
+
+  it('resume and end their issue soon after a full disk has room again', async () => {
+    let isFull = true;
+    const { clock, host, apply } = world({
+      tasks: {
+        t: {
+          run: (_, { sleep }) =>
+            isFull ? Promise.reject(new ClusterError('DISK_FULL')) : sleep(1e9),
+        },
+      },
+    });
+    await apply(true);
+    await clock.advance(32_000);
+    assert.equal((await host.issues()).length, 1);
+    isFull = false;
+    await clock.advance(8000);
+    assert.deepEqual(await host.issues(), []);
   });
 
   it('never overlap, and end before the role stops', async () => {
