@@ -17,7 +17,7 @@ import {
 } from '../../../runtime/src/testing/cluster/first-config.ts';
 import { freePorts } from '../../../runtime/src/testing/free-ports.ts';
 import { employeesLayout, numberedSet, STORAGE_ROLE } from '../../support/first-config.ts';
-import { LaunchedCluster } from '../../support/launched-cluster.ts';
+import { LaunchedCluster, realProcesses } from '../../support/launched-cluster.ts';
 import type { EditedTopology } from '../../support/local-cluster.ts';
 import { LocalInstance, NOT_SERVING } from '../../support/local-instance.ts';
 import { isOneOf } from '../../support/wait-until.ts';
@@ -47,7 +47,7 @@ const RETRY_MS = 5000;
 const REPEATED = [409, 503, 504];
 const REQUESTS_AT_ONCE = 4;
 
-export class LargeCluster extends LaunchedCluster {
+export class LargeCluster extends LaunchedCluster<LocalInstance> {
   readonly routers: LocalInstance[] = [];
   readonly storages: LocalInstance[][] = [];
   readonly #session: Session;
@@ -57,7 +57,7 @@ export class LargeCluster extends LaunchedCluster {
   #isStopped = false;
 
   constructor(session: Session) {
-    super();
+    super(realProcesses);
     this.#session = session;
     this.#folder = session.newFolder();
   }

@@ -11,7 +11,7 @@ import {
 import { formCluster } from '../../../runtime/src/testing/cluster/form-cluster.ts';
 import { whyUnhealthy } from '../../../runtime/src/testing/cluster/judge-health.ts';
 import { numberedSet } from '../../support/first-config.ts';
-import { LaunchedCluster } from '../../support/launched-cluster.ts';
+import { LaunchedCluster, realProcesses } from '../../support/launched-cluster.ts';
 import { type LocalInstance, NOT_SERVING } from '../../support/local-instance.ts';
 import { despite } from '../../support/wait-until.ts';
 import { root } from './release.ts';
@@ -24,14 +24,14 @@ interface ExampleOptions {
   readonly config: Readonly<Record<string, unknown>>;
 }
 
-export class ExampleCluster extends LaunchedCluster {
+export class ExampleCluster extends LaunchedCluster<LocalInstance> {
   /** The first one is the leader. */
   readonly instances: LocalInstance[] = [];
   readonly #upgraded = new Set<string>();
   #layout: ClusterLayout | undefined;
 
   static start(options: ExampleOptions): Promise<ExampleCluster> {
-    const cluster = new ExampleCluster();
+    const cluster = new ExampleCluster(realProcesses);
     return cluster.launch(() => cluster.#bootstrap(options));
   }
 
