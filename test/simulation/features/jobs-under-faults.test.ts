@@ -42,8 +42,9 @@ const entry = z.object({ key: z.string(), number: z.int(), rollsBack: z.boolean(
 const retries = { attempts: 1000, backoff: { firstMs: 50, maxMs: 50 } };
 
 const below = (limit: number): number => Math.floor(Math.random() * limit);
-const add = (tx: Transaction, id: string, amount: number): unknown =>
+const add = (tx: Transaction, id: string, amount: number): void => {
   tx(wallets).upsert({ id, balance: amount }, [['+', 'balance', amount]]);
+};
 
 function sometimesFail(): void {
   if (below(5) === 0) throw new Error('This attempt fails.');
