@@ -1,17 +1,19 @@
 /** Runs a fuzzer in its own process, so that a crash, a hang or a runaway allocation cannot end the test run. */
+
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import path from 'node:path';
 import { createInterface } from 'node:readline';
 import { text } from 'node:stream/consumers';
+import { hangLimitMs } from '../support/hang-limit.ts';
 import { killAtExit } from '../support/processes.ts';
 
 export const PARSERS = ['iproto', 'msgpack', 'gossip', 'wal', 'snapshot'] as const;
 
 const FLAGS = ['--conditions=source', '--max-old-space-size=128'];
 /** A fuzzer counts as hung after this long without progress. It normally reports several times a second. */
-const HANG_MS = 120_000;
+const HANG_MS = hangLimitMs(120_000);
 
 /**
  * Fuzzes one parser. `inputs` is the number of inputs, and must be a multiple of 1000. If the fuzzer fails, the error

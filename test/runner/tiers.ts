@@ -1,6 +1,8 @@
 /** Defines the test tiers: which files each has, and how the files are divided among worker processes (jobs). */
+
 import { globSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
+import { BACKGROUND_LIMIT_MINUTES } from '../support/hang-limit.ts';
 import { installKubectlInCi, installServersAndConnectors } from './install-tools.ts';
 import { cpuSecondsOf, type Job, type Kind } from './schedule.ts';
 import { readTimes } from './times.ts';
@@ -147,7 +149,10 @@ export function filesOf({ patterns, exclude = [] }: Tier, root: string): readonl
 }
 
 export function jobsOf({ plan, limitMinutes }: Tier, files: readonly string[]): readonly Job[] {
-  return plan(files).map((job) => ({ ...job, limitMinutes }));
+  return plan(files).map((job) => ({
+    ...job,
+    limitMinutes: job.kind === 'background' ? BACKGROUND_LIMIT_MINUTES : limitMinutes,
+  }));
 }
 
 type TierName = 'fast' | 'local' | 'integration' | 'kubernetes' | 'containers';

@@ -1,12 +1,12 @@
 /**
  * A pool of worker processes that each play one seed at a time. Runs are isolated from each other: if a worker exits or
  * hangs, its seed fails and a new worker takes over.
- *
- * Tests use the pool too, because the test runner's async hooks would make an in-process run almost twice as slow.
  */
+
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
+import { hangLimitMs } from '../support/hang-limit.ts';
 
 export interface SeedTask {
   /** The name of a scenario or of a planted bug. */
@@ -32,7 +32,7 @@ export interface SeedPoolOptions {
 
 /** A worker is replaced after this many seeds, so that leaks cannot accumulate during a long run. */
 const SEEDS_OF_A_PROCESS = 2000;
-export const RUN_LIMIT_MS = 300_000;
+export const RUN_LIMIT_MS = hangLimitMs(300_000);
 const PROGRAM = new URL('seed-worker.ts', import.meta.url);
 
 export class SeedPool {
