@@ -64,10 +64,10 @@ describe('tasks of a role', () => {
     });
     await apply(true);
     await clock.advance(32_000);
-    assert.equal((await host.issues()).length, 1);
+    assert.equal(host.issues().length, 1);
     isFull = false;
     await clock.advance(8000);
-    assert.deepEqual(await host.issues(), []);
+    assert.deepEqual(host.issues(), []);
   });
 
   it('never overlap, and end before the role stops', async () => {
