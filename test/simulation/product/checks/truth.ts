@@ -99,3 +99,11 @@ export function damageOf({ container }: Member): readonly Damage[] {
 export function conditionsOf({ kube }: Run): readonly Condition[] {
   return kube.get(RESOURCES.clusters, CLUSTER)?.status?.conditions ?? [];
 }
+
+/** Whether a condition warns of lost writes after a fault that may have lost some. Only a person can end that warning. */
+export function warnsOfPossibleLoss(run: Run): boolean {
+  return (
+    run.lifecycle.workload.mayLoseWrites &&
+    conditionsOf(run).some(({ message }) => message.includes('writes may be missing'))
+  );
+}

@@ -15,7 +15,14 @@ import { messageOf } from '../../../lifecycle/patience.ts';
 import { HARMLESS_FAULTS } from '../faults/all.ts';
 import type { Check, Run } from '../run.ts';
 import type { Acknowledged } from './acknowledged.ts';
-import { conditionsOf, issuesOf, type Member, missingCopiesOf, setsOf } from './truth.ts';
+import {
+  conditionsOf,
+  issuesOf,
+  type Member,
+  missingCopiesOf,
+  setsOf,
+  warnsOfPossibleLoss,
+} from './truth.ts';
 
 const SAMPLE_MS = 3000;
 /** Instances warn of a difference above 5 s, which they can only estimate. */
@@ -72,19 +79,21 @@ const RULES: Disagreements<Observation> = {
 export function truthful(run: Run, acknowledged: Acknowledged): Check {
   const agreement = new Agreement(RULES);
   const pause = (): Promise<void> => run.time.root.clock.sleep(SAMPLE_MS);
+  const judge = (seen: Observation): void => {
+    run.time.count(seen.isDegraded ? 'samples with an alarm' : 'samples without an alarm');
+    const disagreement = agreement.add(seen);
+    assert.ok(disagreement === undefined, `${disagreement}. ${seen.details}`);
+  };
   return {
     name: 'Truthful',
     async watch() {
-      for (let faultMs = 0; !run.signal.aborted; await pause()) {
+      let faultMs = 0;
+      while (!run.signal.aborted) {
         if (run.active.length > 0) faultMs = run.time.nowMs;
         const seen = await observe(run, acknowledged);
-        if (seen === undefined) {
-          agreement.interrupt();
-          continue;
-        }
-        run.time.count(seen.isDegraded ? 'samples with an alarm' : 'samples without an alarm');
-        const disagreement = agreement.add({ ...seen, calmMs: seen.atMs - faultMs });
-        assert.ok(disagreement === undefined, `${disagreement}. ${seen.details}`);
+        if (seen === undefined) agreement.interrupt();
+        else judge({ ...seen, calmMs: seen.atMs - faultMs });
+        await pause();
       }
     },
     // The next fault would excuse an alarm that never ends, so the round waits for the verdict.
@@ -128,6 +137,7 @@ async function observe(
     isServed: error === undefined,
     hasFault: [
       isHarmed,
+      warnsOfPossibleLoss(run),
       lifecycle.hasFault,
       isEtcdDown,
       hasLostWrites,
@@ -142,7 +152,7 @@ async function observe(
     isEtcdDown: isEtcdDown && settings.mode === 'stateful',
     isDestinationDown: ['refused', 'silent'].includes(world.objectStores.outage ?? ''),
     hasLostWrites,
-    degraded: degraded?.message ?? '',
+    degraded: describeCondition(degraded),
     archived: conditions.get('WalArchived'),
     issues,
     reachable: members.filter((member) => isReachable(run, member)).map(({ pod }) => pod),

@@ -10,7 +10,15 @@ import type { Check, Run } from '../run.ts';
 import type { Acknowledged } from './acknowledged.ts';
 import { FailoverTimes } from './failover-times.ts';
 import { commandsIn, runCommand } from './printed-commands.ts';
-import { conditionsOf, damageOf, issuesOf, membersOf, missingCopiesOf, setsOf } from './truth.ts';
+import {
+  conditionsOf,
+  damageOf,
+  issuesOf,
+  membersOf,
+  missingCopiesOf,
+  setsOf,
+  warnsOfPossibleLoss,
+} from './truth.ts';
 
 const SAMPLE_MS = 200;
 const POLL_MS = 1000;
@@ -92,7 +100,8 @@ function lacksOf(run: Run): string {
   const damage = membersOf(run).flatMap((member) =>
     damageOf(member).map(({ path }) => `${path} of ${member.pod} is damaged`),
   );
-  return [...setsOf(run).flatMap(missingCopiesOf), ...damage].join(', ');
+  const warning = warnsOfPossibleLoss(run) ? ['the warning of lost writes stays'] : [];
+  return [...setsOf(run).flatMap(missingCopiesOf), ...damage, ...warning].join(', ');
 }
 
 /** Yields the cases that need a person's decision, each with the commands that it justifies. */
@@ -100,6 +109,7 @@ function* exceptionsOf(run: Run, acknowledged: Acknowledged): Generator<[string,
   const { kube } = run;
   if (kube.nodes.some(({ name, isUp }) => !isUp && kube.get(RESOURCES.nodes, name) !== undefined))
     yield ['a node stays NotReady', /^kubectl delete .* (node |pvc\/)/];
+  if (warnsOfPossibleLoss(run)) yield [WRITES_MAY_BE_LOST, /./];
   for (const { members, leader } of setsOf(run)) {
     const damage = members.flatMap(damageOf);
     if (members.length === 2 && damage.some(({ kind }) => kind === 'flipped-row'))

@@ -25,7 +25,10 @@ export const LEADER_LOSSES = named(
 /** A failover does not depend on what these faults affect. */
 export const UNRELATED_TO_FAILOVER = named(/^(destination|clock|api-server)-|-operator/);
 
-const KEEP_LEADERS = named(/^(destination|clock|delete|evict|drain)-/).union(HARMLESS_FAULTS);
+const KEEP_LEADERS = new Set([
+  ...named(/^(destination|clock|delete|evict|drain)-/),
+  ...HARMLESS_FAULTS,
+]);
 
 export const faults: readonly Fault[] = kinds.map((kind) => ({
   ...kind,

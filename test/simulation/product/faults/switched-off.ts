@@ -98,7 +98,7 @@ export const unsurvived: readonly Unsurvived[] = [
   {
     faults: ['power-cut-only-copy'],
     what: 'Degraded rightly says that writes may be missing, but prints no command that clears it.',
-    script: 'replicas=1; power-cut-only-copy 1s',
+    script: 'replicas=1; power-cut-only-copy 1s +10s; mutate',
   },
   {
     faults: ['power-cut-all-nodes'],
