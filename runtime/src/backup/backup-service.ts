@@ -137,9 +137,11 @@ export class BackupService {
   ): Promise<{ readonly job: BackupJob; readonly ended?: Promise<void> }> {
     const { clock, random, tasks, capabilities } = this.#options;
     if (!capabilities.has('backup')) {
+      const advice = capabilities.isKnownToLack('backup')
+        ? 'Finish the upgrade.'
+        : 'This instance has not heard from all of them yet. Try again, or disable those that are down.';
       throw new ClusterError('STATE_FORBIDS', {
-        message:
-          'A backup needs every enabled instance to run a release that supports it. Finish the upgrade, or disable instances that have been down since this one started.',
+        message: `A backup needs every enabled instance to run a release that supports it. ${advice}`,
       });
     }
     const id = wantedId ?? backupIdOf(clock.wallMs(), random.uuid());

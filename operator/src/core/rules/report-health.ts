@@ -77,7 +77,7 @@ function* reportSlot(slot: PodSlot, slots: readonly PodSlot[]): Generator<Verdic
     const names = alike.map((one) => one.name).join(', ');
     const who = alike.length === 1 ? `Instance ${names} is` : `Instances ${names} are`;
     const why = `${status.state}: ${status.error ?? 'no reason given'}`;
-    yield complain('InstanceBroken', `${who} in ${why}.`);
+    yield complain('InstanceBroken', `${who} in ${why.replace(/\.$/, '')}.`);
   } else {
     const critical = criticalIssueOf(slot);
     // A critical issue that several instances share, such as a missing leader, is reported only for the first of them.
