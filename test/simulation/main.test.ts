@@ -48,6 +48,11 @@ describe('npm run simulate', { concurrency: 4 }, () => {
     assert.match(lines.at(-1) ?? '', /^\d+ seeds, 0 failed$/);
   });
 
+  it('does not pass without playing what was asked for', async () => {
+    await assert.rejects(simulate('--seed=1', '--script=sets=2'), { actual: 2 });
+    await assert.rejects(simulate('--runs=0'), { actual: 2 });
+  });
+
   it('has nothing to shrink if the seed passes', async () => {
     const lines = await simulate('--scenario=cluster', '--seed=17', '--shrink');
     assert.deepEqual(lines, [

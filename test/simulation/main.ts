@@ -43,8 +43,8 @@ const parse = () =>
       seed: { type: 'string' },
       script: { type: 'string' },
       shrink: { type: 'boolean', default: false },
-      from: { type: 'string', default: '1' },
-      runs: { type: 'string', default: '200' },
+      from: { type: 'string' },
+      runs: { type: 'string' },
       faults: { type: 'string' },
       minutes: { type: 'string' },
       logs: { type: 'string' },
@@ -83,8 +83,11 @@ async function replay(scenario: Scenario, seed: number, script?: string): Promis
   const run = await scenario.run(seed, script, values.logs);
   for (const line of run.trace) print(line);
   for (const violation of run.violations) print(`VIOLATION ${violation}`);
-  print(`${scenario.name} seed ${seed}: ${run.violations.length} violations`);
-  return run.violations.length === 0;
+  // Drawn faults may overlap so that one has no target. But whoever writes a script expects all of it to happen.
+  const missed = run.counts['faults without a target'] ?? 0;
+  const note = missed === 0 ? '' : `, and ${missed} of its faults had no target and did not happen`;
+  print(`${scenario.name} seed ${seed}: ${run.violations.length} violations${note}`);
+  return run.violations.length === 0 && (missed === 0 || values.script === undefined);
 }
 
 async function shrinkRun(scenario: Scenario, seed: number, given?: string): Promise<boolean> {
@@ -113,6 +116,8 @@ function rejectUnusedFlags(chosen: readonly Scenario[]): void {
     throw new UsageError('--faults, --minutes and --logs need --scenario=product.');
   if (seed === undefined && ((script ?? logs) !== undefined || values.shrink))
     throw new UsageError('--script, --logs and --shrink need --seed.');
+  if (script !== undefined && chosen[0]?.smaller === undefined)
+    throw new UsageError('--script needs a scenario that has scripts, such as --scenario=product.');
 }
 
 function readDrawOptions(): DrawOptions | undefined {
@@ -126,10 +131,29 @@ function readDrawOptions(): DrawOptions | undefined {
   };
 }
 
+function readBounds(): { from: number; seeds?: number; forMs?: number } {
+  const { from = '1', runs = '200', hours } = values;
+  const name = hours === undefined ? 'runs' : 'hours';
+  const amount = readNumber(name, hours ?? runs);
+  if (amount === 0) throw new UsageError(`--${name} must be more than 0.`);
+  return hours === undefined
+    ? { from: readNumber('from', from), seeds: amount }
+    : { from: Date.now() % 1_000_000_000, forMs: 3_600_000 * amount };
+}
+
+function warnOfIgnoredFlags(): void {
+  const [used, ...others] = (['seed', 'hours', 'runs', 'from'] as const).filter(
+    (name) => name in values,
+  );
+  if (used === 'runs') return;
+  for (const name of others) process.stderr.write(`--${name} is ignored beside --${used}.\n`);
+}
+
 async function main(): Promise<boolean> {
   const chosen = chooseScenarios(values.scenario);
   const [first] = chosen;
   rejectUnusedFlags(chosen);
+  warnOfIgnoredFlags();
   const drawn = readDrawOptions();
   const scriptOf = async (name: string, seed: number): Promise<string | undefined> =>
     drawn === undefined ? values.script : scenarioNamed(name).draw?.(seed, drawn);
@@ -137,10 +161,7 @@ async function main(): Promise<boolean> {
     const seed = readNumber('seed', values.seed);
     return (values.shrink ? shrinkRun : replay)(first, seed, await scriptOf(first.name, seed));
   }
-  const bounds =
-    values.hours === undefined
-      ? { from: readNumber('from', values.from), seeds: readNumber('runs', values.runs) }
-      : { from: Date.now() % 1_000_000_000, forMs: 3_600_000 * readNumber('hours', values.hours) };
+  const bounds = readBounds();
   const jobs = Math.max(1, Math.floor(readNumber('jobs', values.jobs)));
   const pool = new SeedPool({ jobs, limitMs: RUN_LIMIT_MS * (1 + (drawn?.minutes ?? 0) / 30) });
   const stopped = new AbortController();
@@ -155,6 +176,8 @@ async function main(): Promise<boolean> {
     nowMs: () => performance.now(),
   });
   pool.close();
+  if (stopped.signal.aborted)
+    print('The search was interrupted before it had played all its seeds.');
   return isWell;
 }
 

@@ -70,7 +70,7 @@ describe('the simulation', { concurrency: 1000 }, () => {
   for (const { shows, script, seed = 1, counts = {} } of fixedScripts) {
     it(`the product ${shows}`, async () => {
       const outcome = await assertWell('product', seed, script);
-      for (const [what, count] of Object.entries(counts))
+      for (const [what, count] of Object.entries({ 'faults without a target': 0, ...counts }))
         assert.equal(outcome.counts[what] ?? 0, count, what);
     });
   }

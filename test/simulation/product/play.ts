@@ -128,6 +128,8 @@ class ProductRun implements Run {
     this.#raiseLoad();
     // The ledger cannot say what the cluster held at a time when writes may have been lost.
     const argument = step.name === 'restore' && this.#hasAllowedLoss ? 'latest' : item.argument;
+    if (argument !== item.argument)
+      this.time.trace('writes may have been lost, so this restores the latest point instead');
     await playStep(this.lifecycle, { ...item, argument }, async () => {
       if (fault === undefined) this.time.count(step.name);
       else

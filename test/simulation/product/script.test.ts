@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
 import { describe, it } from 'node:test';
 import { drawScript } from './draw.ts';
-import { switchedOff } from './faults/switched-off.ts';
+import { switchedOff, unsurvived } from './faults/switched-off.ts';
 import { parseScript } from './script.ts';
 import { smallerScripts } from './smaller.ts';
 import { edits, procedures } from './steps.ts';
@@ -28,11 +29,28 @@ describe('a script of the scenario product', () => {
     assert.throws(() => drawScript(1, { faults: ['flood'] }), /no fault "flood".*crash-router/);
   });
 
+  it('is valid in the manual, and in the list of faults that are switched off', () => {
+    const page = readFileSync(
+      new URL('../../../docs/internals/product-scenario.md', import.meta.url),
+      'utf8',
+    );
+    const documented = /--script='(.*)'/.exec(page)![1]!;
+    for (const script of [documented, ...unsurvived.map((one) => one.script)])
+      assert.ok(
+        parseScript(script).items.some(({ fault }) => fault !== undefined),
+        script,
+      );
+    assert.ok(drawScript(1, { faults: /--faults=(\S+)/.exec(page)![1]!.split(',') }));
+  });
+
   it('is rejected with the part that is wrong', () => {
     for (const [script, message] of [
       ['write', /starts with settings/],
       ['replicas=0', /replicas must be one of 1, 2/],
-      ['sets=2; write; fly', /Item 2 of the script, "fly": the steps are sets, .* the faults are/],
+      [
+        'sets=2; write; fly',
+        /Item 2 of the script, "fly": no step or fault.*steps are sets, .*faults are/s,
+      ],
       ['sets=2; sets:2', /write sets:3/],
       ['sets=2; crash-router', /needs a duration/],
       ['sets=2; crash-router -1s', /a fault like/],

@@ -64,7 +64,10 @@ export function parseScript(script: string): Script {
   for (const text of texts.filter(Boolean)) {
     const item = readItem(items.at(-1)?.shape ?? shapeOf(settings), text);
     if (typeof item === 'string' || item.fault?.kind.suits?.(settings) === false) {
-      const reason = typeof item === 'string' ? item : 'the fault does not suit the settings';
+      const reason =
+        typeof item === 'string'
+          ? item
+          : `the fault does not suit the mode or the sizes of "${formatSettings(settings)}"`;
       throw new UsageError(`Item ${items.length + 1} of the script, "${text}": ${reason}.`);
     }
     items.push(item);
@@ -119,7 +122,7 @@ export function readItem(before: Shape, text: string): Item | string {
 function readKnownStep(before: Shape, word: string, plus: string): PlannedStep | string {
   if (steps.some(({ name }) => name === word.split(':')[0]))
     return readStep(before, word + plus, steps);
-  return `the steps are ${namesOf([...steps, idle])}, and the faults are ${namesOf(faults)}`;
+  return `no step or fault has this name.\n\nThe steps are ${namesOf([...steps, idle])}.\n\nThe faults are ${namesOf(faults)}`;
 }
 
 export function namesOf(all: readonly { readonly name: string }[]): string {
