@@ -78,12 +78,20 @@ it('knows the damage of a file until the damaged byte is gone', () =>
     assert.deepEqual(volume.damage(), []);
   }));
 
+it('ends the process that cannot read a row of a disk space', () =>
+  inWorld(1, async (world) => {
+    const { volume, rows } = await written(world);
+    const { user } = volume;
+    volume.faults.failReads = true;
+    assert.throws(() => rows.get(KEY), { code: 'EIO' });
+    assert.equal(user?.isAlive, false);
+  }));
+
 it('fails reads, syncs and writes, and is full once the reserve is used up', () =>
   inWorld(1, async (world) => {
     const { volume, disk, wal, rows } = await written(world);
     Object.assign(volume.faults, { failReads: true, failSyncs: true });
     await assert.rejects(disk.read('wal'), { code: 'EIO' });
-    assert.throws(() => rows.get(KEY), { code: 'EIO' });
     wal.write(BYTES);
     await assert.rejects(wal.sync(), { code: 'STORAGE_FAILED' });
     volume.faults.failWrites = true;

@@ -66,6 +66,8 @@ export class MountedVolume implements DataDirectory, DiskDriver {
     const mark = (text: string): void => volume.write(ROWS_MARKER, Buffer.from(text));
     const use = <T>(kind: 'read' | 'append', effect: () => T): T => {
       assert(isOpen, 'a closed database must not be used');
+      // LMDB reads through a memory map, so a read error ends the process with SIGBUS.
+      if (kind === 'read' && volume.faults.failReads) this.#user.process.kill();
       return this.now({ kind, file }, () => {
         if (!isMarked) mark(bootId);
         [isMarked, hasData] = [true, true];
