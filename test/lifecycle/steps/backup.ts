@@ -39,7 +39,16 @@ export const backup: Step = {
     // and older ones are counted. The list is sorted newest first.
     const older = kept.slice(kept.indexOf(outcome.id));
     assert.ok(kept.includes(outcome.id) && older.length <= (keep ?? older.length), message);
-    assert.deepEqual(await destination.verify(), []);
+    const problems = await untilPasses('the first upload of every replica set', async () => {
+      const found = await destination.verify();
+      // The previous step may have added a replica set, whose later times cannot be restored until it has uploaded.
+      assert.ok(
+        !world.wasBusy || !found.some((one) => one.includes('/head is missing')),
+        found.join(' '),
+      );
+      return found;
+    });
+    assert.deepEqual(problems, []);
     world.count('backups');
   },
 };
