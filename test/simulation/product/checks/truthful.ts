@@ -35,7 +35,7 @@ interface Observation extends Sample {
   readonly calmMs: number;
   readonly members: readonly Member[];
   readonly missingCopies: readonly string[];
-  /** Whether every replica set has a leader that is not stopping. */
+  /** Whether every replica set has a leader that has applied its roles, and is not stopping. */
   readonly hasLeaders: boolean;
   readonly isEtcdDown: boolean;
   readonly isDestinationDown: boolean;
@@ -148,7 +148,11 @@ async function observe(
     isChanging: conditions.get('Progressing')?.status === 'True' || conditions.has('Hibernated'),
     members,
     missingCopies,
-    hasLeaders: sets.every(({ leader }) => leader?.isStopping === false),
+    hasLeaders: sets.every(
+      ({ leader }) =>
+        leader?.isStopping === false &&
+        leader.container.instance?.lifecycle.state.name === 'RolesConfigured',
+    ),
     isEtcdDown: isEtcdDown && settings.mode === 'stateful',
     isDestinationDown: ['refused', 'silent'].includes(world.objectStores.outage ?? ''),
     hasLostWrites,
