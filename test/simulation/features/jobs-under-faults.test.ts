@@ -87,7 +87,10 @@ function bankOf(posted: Record<string, number[]>, mirror: Mirror) {
     pay: mutation({
       input: coin,
       by: ({ from }) => from,
-      run: (tx, input) => [add(tx, input.from, -1), tx.enqueue(pass, input)],
+      run(tx, input) {
+        add(tx, input.from, -1);
+        tx.enqueue(pass, input);
+      },
     }),
     balance: query({
       input: z.string(),
