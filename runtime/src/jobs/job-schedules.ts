@@ -65,16 +65,23 @@ export function advanceSchedule(rows: Transaction, table: JobTable, schedule: Sc
   const stored = rows.get(scheduleSpace.name, [bucketId, name]) as ScheduleRow | undefined;
   let lastJob = stored?.[4] ?? null;
   let lastAt = stored?.[5] ?? null;
+  let from = table.now;
   if (stored?.[2] === expression) {
     if (stored[3] > table.now) return stored[3];
     // The end of the pending job wakes the runner.
     if (mustWait(table, lastJob, schedule)) return Number.POSITIVE_INFINITY;
     lastJob = enqueue();
-    lastAt = table.now;
+    // The job has a later time than the pass. If the next match lies between the two, this job stands for it too.
+    from = enqueuedAtOf(table, lastJob);
+    lastAt = from;
   }
-  const nextAt = nextTime(cron, timeZone, table.now) ?? Number.MAX_SAFE_INTEGER;
+  const nextAt = nextTime(cron, timeZone, from) ?? Number.MAX_SAFE_INTEGER;
   rows.replace(scheduleSpace.name, [bucketId, name, expression, nextAt, lastJob, lastAt]);
   return nextAt;
+}
+
+function enqueuedAtOf(table: JobTable, id: string): number {
+  return Math.max(table.now, table.get(readJobId(id))?.enqueuedAt ?? 0);
 }
 
 /** Returns when each stored schedule last enqueued its job, and when it is due next. */
