@@ -232,6 +232,16 @@ const extendedFields = {
   strandedSpaces: z.array(z.string()).nullable().optional(),
   /** Absent if all migrations are done, in a read-only cluster or a standby, and before version 0.4.0. */
   migration: unfinishedMigrationSchema.optional(),
+  /** Present from when this instance finds its copy of the data damaged until a new copy is in sync. */
+  repair: z
+    .object({
+      /** `waiting` (for something that may pass by itself), `rebuilding`, or `stalled` (until a person acts). */
+      state: z.string(),
+      /** The cause of the state in one word, such as `NoRoom`. */
+      reason: z.string(),
+      message: z.string(),
+    })
+    .optional(),
   /** The capabilities of this instance's runtime. */
   capabilities: z.array(z.string()).optional(),
   /** The capabilities that every instance of the cluster has, as far as this one knows. */

@@ -26,6 +26,7 @@ import {
 } from '../../contract/recovery/backup.ts';
 import { readOnlySectionSchema } from '../../contract/recovery/read-only.ts';
 import { setRestoreRecordsOf } from '../../contract/recovery/replica-set-restore.ts';
+import { REPAIR_SECTION, repairSectionSchema } from '../../contract/recovery/self-repair.ts';
 import { siteSectionSchema, standbySectionSchema } from '../../contract/recovery/site.ts';
 import { checkSectionChange, METRICS_SECTION } from '../../metrics/core/metrics-section.ts';
 import { frozenSection } from '../../roles/validate-role.ts';
@@ -48,6 +49,7 @@ const RULES: readonly SectionRule[] = [
   ),
   schemaRule(PAUSED_SECTION, pausedSectionSchema),
   schemaRule(READ_ONLY_SECTION, readOnlySectionSchema),
+  schemaRule(REPAIR_SECTION, repairSectionSchema),
   schemaRule(STANDBY_SECTION, standbySectionSchema),
   schemaRule(SITE_SECTION, siteSectionSchema),
   schemaRule(RESTORED_SECTION, z.object({ id: z.string() })),
