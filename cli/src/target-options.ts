@@ -33,7 +33,7 @@ export function addTargetOptions(
     .addOption(stateOption());
 }
 
-/** Adds the option with which the operator's conditions print a command. The command must use `findTarget`. */
+/** Adds `--kubernetes`, and so makes this a command of the kubectl plugin too. The command must use `findTarget`. */
 export function addKubernetesOption(command: Command): Command {
   return command.addOption(
     new Option(

@@ -33,3 +33,4 @@ export {
 export { timerMs } from './foundation/timer-delay.ts';
 export { hasPaths, keysOf } from './storage/core/spaces/index-paths.ts';
 export { filledLength, withMissingValues } from './storage/core/spaces/missing-values.ts';
+export { withPluginCommands } from './contract/admin/printed-commands.ts';

@@ -20,6 +20,7 @@ export interface TargetOptions extends ProjectOptions {
   readonly kubernetes?: string;
   /** The kubeconfig context of `kubernetes`. Default: the current one. */
   readonly context?: string;
+  readonly kubeconfig?: string;
   readonly state: string;
   /** The names of instances in `instances.yml` that must not receive the request, such as those being expelled. */
   readonly avoid?: readonly string[];
@@ -55,7 +56,7 @@ export async function findTarget(
 ): Promise<AdminTarget> {
   if (options.kubernetes !== undefined) {
     const { findKubernetesTarget } = await import('../kubectl/kubernetes-target.ts');
-    return findKubernetesTarget(options.kubernetes, options.context);
+    return findKubernetesTarget(options.kubernetes, options);
   }
   if (options.context !== undefined) throw new CommandError('--context needs --kubernetes', USAGE);
   if (options.url !== undefined) {

@@ -1,7 +1,7 @@
 /** The `kubectl tonearm` plugin. It reaches Kubernetes through kubectl, and so with the user's kubeconfig and rights. */
 import { openConsole } from '../console.ts';
 import { runProgram } from '../run-program.ts';
-import { buildPlugin } from './program.ts';
+import { openPlugin } from './admin-commands.ts';
 
-const console = openConsole();
-await runProgram(buildPlugin(console), console);
+const { program, console } = openPlugin(openConsole());
+await runProgram(program, console);

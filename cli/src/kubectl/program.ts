@@ -24,16 +24,18 @@ function add(
   const lines = examples.map(([purpose, args]) =>
     `\n  # ${purpose}\n  kubectl tonearm ${name} ${args}`.trimEnd(),
   );
-  return program
-    .command(name)
-    .description(description)
+  const command = addKubectlOptions(program.command(name).description(description));
+  return command.addHelpText('after', `\nExamples:${lines.join('')}`);
+}
+
+export function addKubectlOptions(command: Command): Command {
+  return command
     .option(
       '-n, --namespace <name>',
       'the namespace; default: the namespace of the kubeconfig context',
     )
     .option('--context <name>', 'the kubeconfig context to use')
-    .option('--kubeconfig <file>', 'the kubeconfig file; default: the one that kubectl uses')
-    .addHelpText('after', `\nExamples:${lines.join('')}`);
+    .option('--kubeconfig <file>', 'the kubeconfig file; default: the one that kubectl uses');
 }
 
 const CLUSTER = [

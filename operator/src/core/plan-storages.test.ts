@@ -92,7 +92,7 @@ describe('planCluster, more storages', () => {
     goOn(world, 2);
     assert.match(
       condition(world, 'UpToDate'),
-      /left; rebalancing is paused until you run tonearm rebalance resume --kubernetes data\/employees\.$/,
+      /left; rebalancing is paused until you run kubectl tonearm rebalance resume -n data --cluster employees\.$/,
     );
     world.buckets.isPaused = false;
     settle(world);
@@ -131,7 +131,7 @@ describe('planCluster, more storages', () => {
     const leaving = world.replicaSets.get('employees-storage-2')?.status;
     assert.match(
       leaving?.conditions?.find(({ type }) => type === 'Draining')?.message ?? '',
-      /^\d+ of 1500 buckets left; rebalancing is paused until you run tonearm rebalance resume --kubernetes data\/employees\. /,
+      /^\d+ of 1500 buckets left; rebalancing is paused until you run kubectl tonearm rebalance resume -n data --cluster employees\. /,
     );
   });
 

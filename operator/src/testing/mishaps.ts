@@ -91,7 +91,7 @@ function followAdvice(world: CoordinatedWorld, reason: string, message: string):
     if (message.includes(`kubectl delete -n data trs/${set} `)) world.deleteReplicaSet(set);
   } else if (message.includes('kubectl delete -n data pods -l ')) {
     for (const pod of [...world.pods]) world.deletePod(pod);
-  } else if (message.includes('run: tonearm rebalance remake')) {
+  } else if (message.includes('run: kubectl tonearm rebalance remake')) {
     world.buckets.remake(BUCKETS);
   } else if (/raise the count/i.test(message)) {
     countStorages(world, (count) => count + 1);

@@ -6,7 +6,8 @@ import assert from 'node:assert/strict';
 import { after, before, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ReplicaSet } from '@tonearm/operator/api';
-import { kubectl, without } from '../product/checks/printed-commands.ts';
+import { commandsIn } from '../product/checks/printed-commands.ts';
+import { runKubectl } from '../world/kubernetes/kubectl.ts';
 import { walletsApplication } from './fixtures/wallets-application.ts';
 import { operatedCluster } from './support/operated-cluster.ts';
 import { describeSimulated, world } from './support/simulated-suite.ts';
@@ -76,12 +77,9 @@ describeSimulated('the operator with declared spaces', () => {
     return (await up.get<ReplicaSet>(`trs/${set}`)).status?.leader;
   }
 
-  async function obey(program: 'kubectl' | 'tonearm', message: string): Promise<void> {
-    const command = new RegExp(`${program} ([^,]+)`).exec(message)?.[1] ?? assert.fail(message);
-    const words = command.split(' ');
-    if (program === 'tonearm')
-      await up.tonearm(...without(words, '--kubernetes', 'default/wallets'));
-    else kubectl(up, without(words, '-n', 'default'));
+  async function obey(verb: 'annotate' | 'tonearm', message: string): Promise<void> {
+    const command = commandsIn(message).find((one) => one.startsWith(`kubectl ${verb} `));
+    await runKubectl({ world: world(), kube: up.kube }, command ?? assert.fail(message));
   }
 
   before(async () => {
@@ -106,13 +104,13 @@ describeSimulated('the operator with declared spaces', () => {
   it('updates only the canary, until it is approved', async () => {
     const message = await stopsWith('AwaitingCanaryApproval');
     assert.deepEqual(await podsOf('2'), [`${CANARY}-0`, `${CANARY}-1`]);
-    await obey('kubectl', message);
+    await obey('annotate', message);
     assert.match(await up.reaches('AwaitingSwitchover'), /ReplicaSet wallets-storage-1 /);
     assert.equal((await podsOf('2')).length, 3);
   });
 
   it('switches over by itself once all switchovers are approved', async () => {
-    await obey('kubectl', await up.reaches('AwaitingSwitchover'));
+    await obey('annotate', await up.reaches('AwaitingSwitchover'));
     await up.reaches('Realised');
     assert.equal((await podsOf('2')).length, 6);
   });

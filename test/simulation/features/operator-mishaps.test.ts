@@ -61,7 +61,7 @@ describeSimulated('a cluster', () => {
       if (advice.includes(`kubectl delete -n default ${set} `)) await up.api.delete(set);
     } else if (advice.includes(`kubectl delete -n default pods -l ${LABELS.cluster}`)) {
       deleteAll(RESOURCES.pods, 'employees');
-    } else if (advice.includes('run: tonearm rebalance remake')) {
+    } else if (advice.includes('run: kubectl tonearm rebalance remake')) {
       await up.remakeBuckets('rebalance remake');
     } else if (/raise the count/i.test(advice)) {
       await up.editTemplate('storage', {

@@ -28,6 +28,7 @@ export function reportHealth(snapshot: ClusterSnapshot): readonly Verdict[] {
       .filter(({ template }) => template === undefined)
       .map(({ name }) => complain('ReplicaSetMissing', tellLostSet(name))),
     ...slots.flatMap((slot) => [...reportSlot(slot, slots)]),
+    ...reportCriticalIssues(slots),
     ...sets
       .flatMap(outOfSync)
       .filter(isExpectedUp)
@@ -78,18 +79,19 @@ function* reportSlot(slot: PodSlot, slots: readonly PodSlot[]): Generator<Verdic
     const who = alike.length === 1 ? `Instance ${names} is` : `Instances ${names} are`;
     const why = `${status.state}: ${status.error ?? 'no reason given'}`;
     yield complain('InstanceBroken', `${who} in ${why.replace(/\.$/, '')}.`);
-  } else {
-    const critical = criticalIssueOf(slot);
-    // A critical issue that several instances share, such as a missing leader, is reported only for the first of them.
-    const first = slots.find((other) => criticalIssueOf(other) === critical);
-    if (critical !== undefined && first === slot)
-      yield complain('CriticalIssue', `Instance ${name}: ${critical}`);
   }
 }
 
-function criticalIssueOf(slot: PodSlot): string | undefined {
-  if (!isPresent(slot) || BROKEN_STATES.includes(slot.status?.state ?? '')) return undefined;
-  return slot.status?.issues.find(({ level }) => level === 'critical')?.message;
+/** An issue that several instances share, such as a missing leader, is reported only for the first of them. */
+function reportCriticalIssues(slots: readonly PodSlot[]): readonly Verdict[] {
+  const reported = new Map<string, Verdict>();
+  for (const { name, status } of slots.filter(isPresent)) {
+    for (const { level, message } of status?.issues ?? []) {
+      if (level === 'critical' && !reported.has(message))
+        reported.set(message, complain('CriticalIssue', `Instance ${name}: ${message}`));
+    }
+  }
+  return [...reported.values()];
 }
 
 function complain(reason: string, message: string): Verdict {

@@ -24,6 +24,7 @@ import type { Reason, Verdict } from '../verdict.ts';
 import { buildConditions, type Fact } from './conditions.ts';
 import { withWarnings } from './instance-warnings.ts';
 import { clusterKstatus, isUnapplied } from './kstatus.ts';
+import { listProblems } from './list-problems.ts';
 import { readiness } from './readiness.ts';
 import { summarize } from './replica-set-facts.ts';
 import { singlePointOfFailure } from './single-points-of-failure.ts';
@@ -116,7 +117,7 @@ function factsOf(snapshot: ClusterSnapshot, verdicts: readonly Verdict[]): reado
     serving,
     upToDate(verdicts, outage),
     progressing(verdicts, missing),
-    withWarnings(degraded(verdicts, hibernated ?? serving), snapshot),
+    withWarnings(degraded(snapshot, verdicts, hibernated ?? serving), snapshot),
     specValid(verdicts),
     bootstrapped(snapshot),
     singlePointOfFailure(snapshot),
@@ -168,11 +169,8 @@ function progressing(verdicts: readonly Verdict[], missing: MissingReferences | 
   return { type: 'Progressing', status: 'False', reason: 'Settled', message };
 }
 
-/** The number of problems that the `Degraded` message shows. Further ones appear as the first are fixed. */
-const COMPLAINTS_SHOWN = 3;
-
-function degraded(verdicts: readonly Verdict[], serving: Fact): Fact {
-  // Issues that instances report go last, because they often follow from what the operator has found.
+function degraded({ cluster }: ClusterSnapshot, verdicts: readonly Verdict[], serving: Fact): Fact {
+  // An issue that an instance reports seldom gives the reason, because it often follows from what the operator has found.
   const complaints = lastly('CriticalIssue', verdicts)
     .filter(({ kind }) => kind === 'complain')
     .toSorted(
@@ -188,14 +186,7 @@ function degraded(verdicts: readonly Verdict[], serving: Fact): Fact {
         : 'Nothing has failed, but the cluster is not ready. The condition Ready says why.';
     return { type: 'Degraded', status: 'False', reason: 'Healthy', message };
   }
-  // During an outage, an instance's issue often has the way out, so other problems do not displace it.
-  const issues = complaints.filter(({ reason }) => reason === 'CriticalIssue');
-  const urgent = serving.status === 'True' ? [] : issues.slice(0, COMPLAINTS_SHOWN);
-  const shown = complaints
-    .filter((complaint, at) => at < COMPLAINTS_SHOWN || urgent.includes(complaint))
-    .map(({ message }) => message);
-  const more = complaints.length - shown.length;
-  const message = more > 0 ? `${shown.join(' ')} And ${more} more.` : shown.join(' ');
+  const message = listProblems(complaints, cluster);
   return { type: 'Degraded', status: 'True', reason: first.reason, message };
 }
 

@@ -13,14 +13,17 @@ describe('completeCommands', () => {
     ['kubectl annotate --overwrite -n data trs/a b=c'],
     [
       '"tonearm rebalance remake --group hot" recreates them',
-      '"tonearm rebalance remake --kubernetes data/shop --group hot" recreates them',
+      '"kubectl tonearm rebalance remake -n data --cluster shop --group hot" recreates them',
     ],
-    ['run tonearm failover resume.', 'run tonearm failover resume --kubernetes data/shop.'],
+    ['run tonearm failover resume.', 'run kubectl tonearm failover resume -n data --cluster shop.'],
     [
       `etcdctl --endpoints ${managed} del /key`,
       'kubectl exec -n data shop-etcd-0 -- etcdctl del /key',
     ],
     ['etcdctl --endpoints http://own:2379 del /key'],
+    ['"tonearm verify a"', '"kubectl tonearm verify -n data --cluster shop a"'],
+    ['kubectl tonearm replace a', 'kubectl tonearm replace -n data a'],
+    ['tonearm backup verify ./folder'],
     ['it is for development with "tonearm up"'],
   ];
   for (const [message, want = message] of cases) {

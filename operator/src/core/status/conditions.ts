@@ -21,8 +21,15 @@ export interface ConditionContext {
   readonly nowMs: number;
 }
 
-/** This is the limit of the CRD. A command at the end of a long message must not be cut off. */
-const MESSAGE_LENGTH_MAX = 4096;
+/** This is the limit of the CRD. */
+export const MESSAGE_LENGTH_MAX = 4096;
+
+/** Cuts out the middle of a long message, because its advice is at the end. */
+export function shorten(message: string, length = MESSAGE_LENGTH_MAX): string {
+  if (message.length <= length) return message;
+  const half = Math.floor((length - ' ... '.length) / 2);
+  return `${message.slice(0, half)} ... ${message.slice(-half)}`;
+}
 
 export function buildConditions(facts: readonly Fact[], context: ConditionContext): Condition[] {
   const { owner } = context;
@@ -37,10 +44,7 @@ export function buildConditions(facts: readonly Fact[], context: ConditionContex
       type: fact.type,
       status: fact.status,
       reason: fact.reason,
-      message: completeCommands(fact.message, namespaceOf(owner), cluster).slice(
-        0,
-        MESSAGE_LENGTH_MAX,
-      ),
+      message: shorten(completeCommands(fact.message, namespaceOf(owner), cluster)),
       lastTransitionTime,
       observedGeneration: owner.metadata.generation ?? 0,
     };

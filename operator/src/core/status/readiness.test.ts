@@ -160,7 +160,7 @@ describe('a storage that has lost all its volumes', () => {
     for (const type of ['Ready', 'Degraded', 'Stalled']) {
       assert.match(
         world.condition(type)?.message ?? '',
-        /^50 buckets of group default have no owner.* tonearm rebalance remake --kubernetes data\/employees --group default$/,
+        /^50 buckets of group default have no owner.* kubectl tonearm rebalance remake -n data --cluster employees --group default$/,
       );
     }
   });

@@ -7,6 +7,7 @@
  * is writing. If nobody leads, the configured leader begins a term, but only if no other member can have rows that the
  * configured leader lacks. If a member does have more rows, that member is asked to lead until they have been copied.
  */
+import { disableCommand } from '../../config/core/topology/names.ts';
 import type { Position } from '../../contract/instance-status.ts';
 import type { Appointment, Seat } from '../../contract/provider-records.ts';
 import { comparePositions, sameInSyncEntry } from '../../replication/core/in-sync-entries.ts';
@@ -167,5 +168,5 @@ export function whyNotLeading(
   const missing = step.kind === 'wait' ? step.missing : asked;
   if (missing.length === 0) return undefined;
   const names = missing.map(nameOf).join(', ');
-  return `This instance should lead, but is waiting: ${names} may have rows that it lacks, and has not sent them. Start the missing instance. To continue without its rows, run "tonearm repair disable" for it, or expel it if it is already disabled.`;
+  return `This instance should lead, but is waiting: ${names} may have rows that it lacks, and has not sent them. Start the missing instance. To continue without its rows, run ${disableCommand(missing.map(nameOf))}, or expel it if it is already disabled.`;
 }

@@ -24,7 +24,7 @@ export function explainVacancy(
     .filter((uuid) => set.round?.reports.has(uuid) !== true);
   const silent = awaited.map(nameOf).join(', ');
   if (needsAll && silent !== '') {
-    return `It is not known which instance has all acknowledged rows, so all its instances must respond, including disabled ones. The coordinator waits for ${silent}. Start them, or expel those that are permanently lost, which discards the rows that only they have.`;
+    return `It is not known which instance has all acknowledged rows, so all its instances must respond, including disabled ones. The coordinator waits for ${silent}. Start them. If they are permanently lost, make sure that they are stopped, and expel them or run ${forceCommand(topology, set.uuid, awaited)}, which discards the rows that only they have.`;
   }
   const barred = (silent === '' ? set.members : inSyncMembers)
     .filter(({ electable, disabled }) => disabled || !electable)

@@ -6,6 +6,7 @@
  * `stateful` and `raft` get that from their first appointment or election, which needs every member. In modes `disabled`
  * and `eventual` an instance appoints itself, so it must ask the others which mode they run.
  */
+import { disableCommand } from '../../config/core/topology/names.ts';
 import type { FailoverMode } from '../../config/core/topology/effective-mode.ts';
 
 export interface ReportingMember {
@@ -26,5 +27,5 @@ export function inOtherMode(
 }
 
 export function describeModeWait(names: readonly string[]): string {
-  return `No leader is chosen until the new failover mode runs on ${names.join(', ')}. Start or restart that instance. If it is permanently lost, run "tonearm repair disable" for it, which gives up the rows that only it has.`;
+  return `No leader is chosen until the new failover mode runs on ${names.join(', ')}. Start or restart that instance. If it is permanently lost, run ${disableCommand(names)}, which gives up the rows that only it has.`;
 }

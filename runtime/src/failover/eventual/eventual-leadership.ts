@@ -8,6 +8,7 @@
  * that cannot see a majority of its replica set stops accepting writes after `fencing_timeout`.
  */
 
+import { disableCommand } from '../../config/core/topology/names.ts';
 import { nextTermOf } from '../../config/core/topology/eventual-term.ts';
 import { addressOf } from '../../config/core/topology/leader-order.ts';
 import { nameIn } from '../../config/core/topology/names.ts';
@@ -209,7 +210,7 @@ export class EventualLeadership implements LeadershipEngine {
     const hasRows = this.#options.storage.report().position.sequence > 0;
     if (this.#topology === undefined || awaited.length === 0 || !hasRows) return [];
     const names = awaited.map(({ uuid }) => uuid).map(nameIn(this.#topology));
-    const message = `This instance has only a partial copy of its replica set's rows, so it waits for ${names.join(', ')}. Start that instance. To give up the missing rows, run "tonearm repair disable" for it.`;
+    const message = `This instance has only a partial copy of its replica set's rows, so it waits for ${names.join(', ')}. Start that instance. To give up the missing rows, run ${disableCommand(names)}.`;
     return [{ level: 'critical', topic: 'failover', message }];
   }
 

@@ -6,10 +6,11 @@ import assert from 'node:assert/strict';
 import { RESOURCES } from '@tonearm/operator/api';
 import { describeCondition } from '../../../lifecycle/operated-cluster.ts';
 import { messageOf } from '../../../lifecycle/patience.ts';
+import { runKubectl } from '../../world/kubernetes/kubectl.ts';
 import type { Check, Run } from '../run.ts';
 import type { Acknowledged } from './acknowledged.ts';
 import { FailoverTimes } from './failover-times.ts';
-import { commandsIn, runCommand } from './printed-commands.ts';
+import { commandsIn } from './printed-commands.ts';
 import {
   conditionsOf,
   damageOf,
@@ -139,7 +140,7 @@ async function followAdvice(
     run.time.trace(`${exception}, so a person runs: ${command}`);
     run.time.count('printed commands');
     if (exception === WRITES_MAY_BE_LOST) run.allowLoss(command);
-    return runCommand(run, command).catch((error: unknown) =>
+    return runKubectl(run, command).catch((error: unknown) =>
       assert.fail(`The printed command "${command}" fails: ${messageOf(error)}`),
     );
   }

@@ -77,3 +77,12 @@ export function aliasIn(topology: Topology | undefined, uuid: string): string | 
   const found = topology?.servers[uuid] ?? topology?.replicasets[uuid];
   return typeof found === 'object' && found.alias !== '' ? found.alias : undefined;
 }
+
+/** Returns the command that disables the instances with these names, which are results of `nameIn`. */
+export function disableCommand(names: readonly string[]): string {
+  const words = names.map((name) => {
+    const word = new RegExp(`\\((${UUID})\\)$`).exec(name)?.[1] ?? name;
+    return /^[\w.-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
+  });
+  return `"tonearm repair disable ${words.join(' ')}"`;
+}

@@ -1,4 +1,5 @@
 /** Explains why a change of the cluster config cannot proceed while some of its participants are down. */
+import { disableCommand } from '../topology/names.ts';
 import type { PrepareRequest, Refusal } from '../../../contract/two-phase.ts';
 import type { PlannedChange } from '../plan-change.ts';
 
@@ -16,6 +17,6 @@ export function refuseDown(
   if (change.authority === 'participants')
     return without.kind === 'refused' ? without.refusal : undefined;
   const [is, it] = down.length === 1 ? ['is', 'it'] : ['are', 'them'];
-  const message = `The change cannot begin: ${down.join(', ')} ${is} down. Start ${it}, or run "tonearm repair disable" for ${it}, and try again. Nothing was changed.`;
+  const message = `The change cannot begin: ${down.join(', ')} ${is} down. Start ${it}, or run ${disableCommand(down)}, and try again. Nothing was changed.`;
   return { code: 'CONFIG_ABORTED', message };
 }

@@ -1,0 +1,44 @@
+/** Chooses the problems that the condition `Degraded` shows, and their order. */
+import type { Cluster } from '../../api/v1alpha1/cluster.ts';
+import { namespaceOf } from '../resources/names.ts';
+import type { Reason } from '../verdict.ts';
+import { completeCommands, hasRemedy } from './commands.ts';
+import { MESSAGE_LENGTH_MAX, shorten } from './conditions.ts';
+
+/** The number of ordinary problems that are shown. Further ones appear as the first are fixed. */
+const ORDINARY_SHOWN = 3;
+/** No single problem, such as a role's long error, takes the room of all others. */
+const PROBLEM_LENGTH_MAX = 1800;
+/** The room for the last sentence, which counts the hidden problems. */
+const COUNT_LENGTH_MAX = 200;
+
+/**
+ * Critical issues come first. They and the problems with a remedy are hidden only if they alone overflow the condition,
+ * and then as a whole, because a command must not lose its warning. The first problem gives the condition its reason,
+ * so it is always shown.
+ */
+export function listProblems(problems: readonly Reason[], cluster: Cluster): string {
+  const { name } = cluster.metadata;
+  const all = problems.map(({ reason, message }, at) => {
+    const text = shorten(completeCommands(message, namespaceOf(cluster), name), PROBLEM_LENGTH_MAX);
+    const isCritical = reason === 'CriticalIssue';
+    return { text, at, isCritical, urgency: 2 * Number(hasRemedy(text)) + Number(isCritical) };
+  });
+  const wanted = all
+    .filter(({ at, urgency }) => at < ORDINARY_SHOWN || urgency > 0)
+    .toSorted((a, b) => Number(b.at === 0) - Number(a.at === 0) || b.urgency - a.urgency);
+  const shown: typeof all = [];
+  let room = MESSAGE_LENGTH_MAX - COUNT_LENGTH_MAX;
+  for (const problem of wanted) {
+    room -= problem.text.length + 1;
+    if (room >= 0) shown.push(problem);
+  }
+  const texts = [
+    ...shown.filter(({ isCritical }) => isCritical).toSorted((a, b) => b.urgency - a.urgency),
+    ...shown.filter(({ isCritical }) => !isCritical).toSorted((a, b) => a.at - b.at),
+  ].map(({ text }) => text);
+  const where = shown.length < wanted.length ? `; see kubectl tonearm status ${name}` : '';
+  if (shown.length < all.length) texts.push(`And ${all.length - shown.length} more${where}.`);
+  // A problem may end with a command, which the next sentence must not seem to continue.
+  return texts.reduce((list, text) => `${list}${/[.!?]$/.test(list) ? '' : ';'} ${text}`);
+}
