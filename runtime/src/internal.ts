@@ -12,6 +12,7 @@ export type {
   MergeStatus,
   ResolvedConflicts,
 } from './contract/admin/merge.ts';
+export { withPluginCommands } from './contract/admin/printed-commands.ts';
 export {
   BUCKETS_DO_NOT_FIT,
   COPIES_TO_RECEIVE,
@@ -33,4 +34,3 @@ export {
 export { timerMs } from './foundation/timer-delay.ts';
 export { hasPaths, keysOf } from './storage/core/spaces/index-paths.ts';
 export { filledLength, withMissingValues } from './storage/core/spaces/missing-values.ts';
-export { withPluginCommands } from './contract/admin/printed-commands.ts';

@@ -14,7 +14,8 @@ interface Options extends KubectlOptions {
 }
 
 /** These options are the other ways to find a cluster. */
-const REPLACED = /^--(url|cookie-file|ca-file|cluster|state|kubernetes|cfg|run.dir)\b|<application>/;
+const REPLACED =
+  /^--(url|cookie-file|ca-file|cluster|state|kubernetes|cfg|run.dir)\b|<application>/;
 /** `check` runs the project in the current folder, and `status` is the plugin's own. */
 const LEFT_OUT = ['check', 'status'];
 

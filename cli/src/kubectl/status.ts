@@ -2,6 +2,7 @@
  * Implements `kubectl tonearm status`, which combines a cluster's Kubernetes status with the reports of its instances.
  */
 import { adminRequest, type FailoverOverview } from '@tonearm/runtime/contract';
+import { withPluginCommands } from '@tonearm/runtime/internal';
 import { renderOverview } from '../commands/failover/failover-table.ts';
 import { callAdmin } from '../connection/admin-client.ts';
 import type { Console } from '../console.ts';
@@ -74,7 +75,7 @@ export async function printStatus(
       : ['', console.bold('Problems'), ...problems.map((one) => `  ${printable(one)}`)]),
     ...(warning === null ? [] : ['', console.bold('Warnings'), `  ${printable(warning)}`]),
   ];
-  for (const line of lines) console.line(line);
+  for (const line of lines) console.line(withPluginCommands(line, summary.namespace, summary.name));
 }
 
 async function readOverview(kubectl: Kubectl, scope: Scope): Promise<FailoverOverview> {

@@ -36,6 +36,7 @@ import { callOwn, callPeer, type PeerRequest, serve } from '../net/peer-method.t
 import type { InternalHandlers, Peers } from '../net/peers.ts';
 import type { StateProvider } from '../state-provider/state-provider.ts';
 import type { Disk } from '../storage/disk.ts';
+import type { AskPeers, ConfigRepair } from './config-repair.ts';
 import { ConfigStore } from './config-store.ts';
 import { patchSections, sameVersion, versionOf } from './core/apply-patch.ts';
 import { type PlannedChange, planChange } from './core/plan-change.ts';
@@ -133,6 +134,8 @@ export interface ConfigServiceOptions {
   /** Default: every instance has all. */
   readonly capabilities?: Capabilities;
   readonly hooks: ConfigHooks;
+  /** Default: damaged files are not repaired. */
+  readonly repair?: ConfigRepair;
   readonly timings?: ConfigTimings;
   /** The safety rules of the two-phase commit. Only simulations override them, to break one on purpose. */
   readonly rules?: ParticipantRules;
@@ -234,10 +237,20 @@ export class ConfigService {
   }
 
   /** Loads the config from disk and starts the loops. The caller is responsible for applying the active config. */
-  async open(): Promise<void> {
+  async open(askPeers?: AskPeers): Promise<void> {
+    await this.#options.repair?.recover(askPeers);
     await this.#participant.load();
     this.#options.tasks.run('resolve config locks', (signal) => this.#resolver.run(signal));
     this.#options.tasks.run('catch up with the config', (signal) => this.#catchUp.run(signal));
+  }
+
+  /** Rewrites the config files that no longer match what is in memory. */
+  async checkFiles(): Promise<void> {
+    const participant = this.#participant;
+    if (participant.isLoaded)
+      await participant.betweenRequests(async () =>
+        this.#options.repair?.restore(participant.state),
+      );
   }
 
   /** Closes the state provider clients. It must be called after the task registry has been closed. */

@@ -2,7 +2,7 @@
  * Stores the cluster config in the working directory.
  *
  *     config/                 the active config, one file per section
- *     config.prepare/         the lock: change.json, and the proposed config in config/
+ *     config.prepare/         the lock: change.json, the proposed config in config/, and both again in copy.json
  *     config.backup/          the config before the active one
  *     config.fetched/         a config fetched from a peer, about to become active
  *     config.decisions.json   the outcomes of the most recent changes
@@ -17,7 +17,10 @@ import { z } from 'zod';
 import { type ClusterConfig, clusterConfigSchema } from '../contract/cluster-config.ts';
 import { changeSchema } from '../contract/two-phase.ts';
 import { ClusterError } from '../foundation/errors.ts';
+import { checkJson, withChecksum } from '../storage/core/json-checksum.ts';
 import type { Disk } from '../storage/disk.ts';
+import { findFile } from '../storage/small-files/file-repairs.ts';
+import { checksumSections } from './core/apply-patch.ts';
 import { META_FILE, parseConfigFiles, renderConfigFiles } from './core/config-files.ts';
 import { type KnownDecision, rememberDecision } from './core/two-phase/decisions.ts';
 import type { Holdings, Lock } from './core/two-phase/participant-state.ts';
@@ -27,12 +30,25 @@ const BACKUP = 'config.backup';
 const PREPARE = 'config.prepare';
 const PREPARED_CONFIG = `${PREPARE}/config`;
 const CHANGE_FILE = 'change.json';
+const LOCK_COPY = 'copy.json';
 const FETCHED = 'config.fetched';
 const TRASH = 'config.trash';
 const DECISIONS = 'config.decisions.json';
 const HISTORY = 'config.history';
 export const HISTORY_KEPT = 20;
 const UNFINISHED = '.tmp';
+
+export const CONFIG_PATHS = {
+  active: ACTIVE,
+  backup: BACKUP,
+  history: HISTORY,
+  prepared: PREPARED_CONFIG,
+  change: `${PREPARE}/${CHANGE_FILE}`,
+  lockCopy: `${PREPARE}/${LOCK_COPY}`,
+} as const;
+
+export const REPAIR_ADVICE =
+  ' Repair the file, or remove the instance from the cluster and let it join as a new one.';
 
 const decisionsSchema = z.strictObject({
   v: z.literal(1),
@@ -61,7 +77,7 @@ export class ConfigStore {
       await this.#disk.remove(folder);
     }
     await this.#finishInstall();
-    const active = await this.#readConfig(ACTIVE);
+    const active = await this.readConfig(ACTIVE);
     const decisions = await this.#loadDecisions(active);
     if (active !== undefined) await this.#writeHistory(active);
     const lock = await this.#loadLock(active, decisions);
@@ -70,14 +86,15 @@ export class ConfigStore {
 
   /** Reads the active config. It writes nothing, so a tool may call it while the instance runs. */
   readActive(): Promise<ClusterConfig | undefined> {
-    return this.#readConfig(ACTIVE);
+    return this.readConfig(ACTIVE);
   }
 
   async storeLock(lock: Lock): Promise<void> {
     const staged = `${PREPARE}${UNFINISHED}`;
     await this.#disk.remove(staged);
     await this.#writeConfig(`${staged}/config`, lock.next);
-    await this.#disk.writeAtomic(`${staged}/${CHANGE_FILE}`, encodeJson(lock.change));
+    await this.#disk.writeAtomic(`${staged}/${CHANGE_FILE}`, encodeChecked(lock.change));
+    await this.#disk.writeAtomic(`${staged}/${LOCK_COPY}`, encodeChecked(lock));
     await this.#disk.rename(staged, PREPARE);
   }
 
@@ -86,7 +103,7 @@ export class ConfigStore {
    * first, so a crash leaves either all of it or none.
    */
   async releaseLock(): Promise<void> {
-    if (await this.#exists(`${PREPARE}/${CHANGE_FILE}`)) await this.#disk.rename(PREPARE, TRASH);
+    if ((await this.#disk.list(PREPARE)).length > 0) await this.#disk.rename(PREPARE, TRASH);
     await this.#disk.remove(TRASH);
   }
 
@@ -110,20 +127,29 @@ export class ConfigStore {
     await this.#disk.writeAtomic(DECISIONS, encodeJson({ v: 1, decisions }));
   }
 
-  /** Returns the most recent configs, newest first. */
+  /** Returns the most recent configs, newest first, without the damaged ones. */
   async history(): Promise<readonly ClusterConfig[]> {
     const configs: ClusterConfig[] = [];
     for (const name of (await this.#disk.list(HISTORY)).toReversed()) {
-      const file = `${HISTORY}/${name}`;
-      const parsed = clusterConfigSchema.safeParse(await this.#readJson(file));
-      if (!parsed.success) throw corrupt(file, 'it is not a config that this release can read');
-      configs.push(parsed.data);
+      const config = await this.readVersion(Number.parseInt(name, 10));
+      if (config !== undefined) configs.push(config);
     }
     return configs;
   }
 
+  /** Returns an entry of the history, or undefined if it is missing or damaged. */
+  async readVersion(version: number): Promise<ClusterConfig | undefined> {
+    const { bytes } = await findFile(this.#disk, historyFileOf(version));
+    if (bytes === undefined || checkJson(bytes).kind === 'damaged') return undefined;
+    const config = clusterConfigSchema.safeParse(JSON.parse(new TextDecoder().decode(bytes))).data;
+    const isSound =
+      config?.meta.version === version &&
+      config.meta.checksum === checksumSections(config.sections);
+    return isSound ? config : undefined;
+  }
+
   async #install(staged: string): Promise<void> {
-    if (await this.#exists(`${ACTIVE}/${META_FILE}`)) {
+    if ((await this.#disk.list(ACTIVE)).length > 0) {
       await this.#disk.remove(BACKUP);
       await this.#disk.rename(ACTIVE, BACKUP);
     }
@@ -148,12 +174,16 @@ export class ConfigStore {
     throw corrupt(ACTIVE, `it is missing, and only ${BACKUP} is left; copy that to ${ACTIVE}`);
   }
 
-  async #loadDecisions(active: ClusterConfig | undefined): Promise<readonly KnownDecision[]> {
+  async readDecisions(): Promise<readonly KnownDecision[]> {
     const raw = await this.#readJson(DECISIONS);
     const parsed = decisionsSchema.safeParse(raw ?? { v: 1, decisions: [] });
     if (!parsed.success)
       throw corrupt(DECISIONS, 'it is not a list of decisions that this release can read');
-    const { decisions } = parsed.data;
+    return parsed.data.decisions;
+  }
+
+  async #loadDecisions(active: ClusterConfig | undefined): Promise<readonly KnownDecision[]> {
+    const decisions = await this.readDecisions();
     if (active === undefined) return decisions;
     const { changeId, version } = active.meta;
     if (decisions.some((known) => known.changeId === changeId)) return decisions;
@@ -181,12 +211,12 @@ export class ConfigStore {
       await this.releaseLock();
       return undefined;
     }
-    const next = await this.#readConfig(PREPARED_CONFIG);
+    const next = await this.readConfig(PREPARED_CONFIG);
     if (next === undefined) throw corrupt(PREPARED_CONFIG, 'it is missing');
     return { change: change.data, next };
   }
 
-  async #readConfig(folder: string): Promise<ClusterConfig | undefined> {
+  async readConfig(folder: string): Promise<ClusterConfig | undefined> {
     const files = new Map<string, string>();
     for (const name of await this.#disk.list(folder)) {
       files.set(name, decodeText(`${folder}/${name}`, await this.#disk.read(`${folder}/${name}`)));
@@ -204,9 +234,9 @@ export class ConfigStore {
   }
 
   async #writeHistory(config: ClusterConfig): Promise<void> {
-    const file = `${HISTORY}/${String(config.meta.version).padStart(10, '0')}.json`;
+    const file = historyFileOf(config.meta.version);
     if (await this.#exists(file)) return;
-    await this.#disk.writeAtomic(file, encodeJson(config));
+    await this.#disk.writeAtomic(file, encodeChecked(config));
     const names = await this.#disk.list(HISTORY);
     for (const name of names.slice(0, -HISTORY_KEPT)) await this.#disk.remove(`${HISTORY}/${name}`);
   }
@@ -214,17 +244,21 @@ export class ConfigStore {
   async #readJson(file: string): Promise<unknown> {
     const bytes = await this.#disk.read(file);
     if (bytes === undefined) return undefined;
-    try {
-      return JSON.parse(decodeText(file, bytes)) as unknown;
-    } catch (error) {
-      // The error is wrapped, because the parser's own message does not name the file.
-      throw corrupt(file, 'it is not JSON', error);
-    }
+    if (checkJson(bytes).kind === 'damaged') throw corrupt(file, 'it is damaged');
+    return JSON.parse(new TextDecoder().decode(bytes)) as unknown;
   }
 
   async #exists(file: string): Promise<boolean> {
-    return (await this.#disk.read(file)) !== undefined;
+    return (await this.#disk.size(file)) !== undefined;
   }
+}
+
+export function historyFileOf(version: number): string {
+  return `${HISTORY}/${String(version).padStart(10, '0')}.json`;
+}
+
+export function encodeChecked(value: unknown): Uint8Array {
+  return withChecksum(encodeJson(value));
 }
 
 function encodeJson(value: unknown): Uint8Array {
@@ -243,9 +277,7 @@ function decodeText(file: string, bytes: Uint8Array | undefined): string {
 function corrupt(file: string, reason: string, cause?: unknown): ClusterError {
   const name = file.split('/').at(-1) ?? file;
   return new ClusterError('CONFIG_INVALID', {
-    message:
-      `The cluster config cannot be loaded: ${file}: ${reason}. ` +
-      'Repair the file, or remove the instance from the cluster and let it join as a new one.',
+    message: `The cluster config cannot be loaded: ${file}: ${reason}.${REPAIR_ADVICE}`,
     field: `sections.${name.replace(/\.yml$/, '')}`,
     cause,
   });

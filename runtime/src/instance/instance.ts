@@ -46,6 +46,7 @@ import { IncomingCalls } from './wiring/incoming-calls.ts';
 import { InstanceConsole } from './wiring/instance-console.ts';
 import { InstanceHttp } from './wiring/instance-http.ts';
 import type { InstanceMembership } from './wiring/instance-membership.ts';
+import { awaitConfig, keepSmallFiles } from './wiring/keep-small-files.ts';
 import { type OpenedInstance, openInstance } from './wiring/open-instance.ts';
 import { PeerServices } from './wiring/peer-services.ts';
 import type { ReplicaSetServices } from './wiring/replica-set/replica-set-services.ts';
@@ -141,12 +142,13 @@ export class Instance {
     tasks.run('count failed logins', (signal) => this.auth.failedLogins.run(signal));
     await this.events.open();
     const fault = await openConfig(this);
+    keepSmallFiles(this.#context, this);
     recordFailures(this.#context, this);
     await this.runRecord.started();
     await this.http.listen();
     // The lifecycle joins the replica set, recovers its data, opens the binary port, and then starts the roles.
     if (fault === undefined) tasks.run('start', () => this.lifecycle.start());
-    else this.lifecycle.fail(fault);
+    else awaitConfig(this.#context, this, fault);
   }
 
   async openBinaryPort(): Promise<void> {

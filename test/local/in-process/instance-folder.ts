@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { appendFileSync, readdirSync, statSync } from 'node:fs';
+import { appendFileSync, readdirSync, rmSync, statSync, truncateSync } from 'node:fs';
 import path from 'node:path';
 import { describe, it } from 'node:test';
 import type { ClusterConfig } from '@tonearm/runtime/contract';
@@ -34,9 +34,17 @@ describe('the folder of an instance', () => {
     assert.notEqual((await instance.comesTo('Unconfigured')).uuid, uuid);
   });
 
-  it('has its damaged config file named by an instance that still responds', async () => {
+  it('has its damaged files restored, or else named by an instance that still responds', async () => {
     await using instance = await OneInstance.start([], []);
+    const { uuid } = await instance.comesTo('RolesConfigured');
     await instance.stop();
+    for (const file of ['instance.json', 'config/topology.yml', 'config.decisions.json'])
+      truncateSync(path.join(instance.workdir, file));
+    await instance.run();
+    assert.equal((await instance.comesTo('RolesConfigured')).uuid, uuid);
+
+    await instance.stop();
+    rmSync(path.join(instance.workdir, 'config.history'), { recursive: true });
     appendFileSync(path.join(instance.workdir, 'config/topology.yml'), 'other: 1\n');
     await instance.run();
 

@@ -23,11 +23,11 @@ describe('listProblems', () => {
     const long = `${'word '.repeat(2000)}end.`;
     const message = list(ordinary(long), critical(long), critical(`${long} ${ADVICE}`));
     assert.ok(message.length <= 4096 && message.includes(PRINTED));
-    assert.match(message, /And 1 more; see kubectl tonearm status employees\.$/);
+    assert.match(message, /And 1 more\.$/);
   });
 
   it('prints no part of a command that does not fit', () => {
     const message = list(...Array.from({ length: 100 }, () => critical(ADVICE)));
-    assert.match(message.replaceAll(`${PRINTED} `, ''), /^And \d+ more; /);
+    assert.match(message.replaceAll(`${PRINTED} `, ''), /^And \d+ more\.$/);
   });
 });

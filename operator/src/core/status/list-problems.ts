@@ -10,7 +10,7 @@ const ORDINARY_SHOWN = 3;
 /** No single problem, such as a role's long error, takes the room of all others. */
 const PROBLEM_LENGTH_MAX = 1800;
 /** The room for the last sentence, which counts the hidden problems. */
-const COUNT_LENGTH_MAX = 200;
+const COUNT_LENGTH_MAX = 20;
 
 /**
  * Critical issues come first. They and the problems with a remedy are hidden only if they alone overflow the condition,
@@ -30,15 +30,14 @@ export function listProblems(problems: readonly Reason[], cluster: Cluster): str
   const shown: typeof all = [];
   let room = MESSAGE_LENGTH_MAX - COUNT_LENGTH_MAX;
   for (const problem of wanted) {
-    room -= problem.text.length + 1;
+    room -= problem.text.length + 2;
     if (room >= 0) shown.push(problem);
   }
   const texts = [
     ...shown.filter(({ isCritical }) => isCritical).toSorted((a, b) => b.urgency - a.urgency),
     ...shown.filter(({ isCritical }) => !isCritical).toSorted((a, b) => a.at - b.at),
   ].map(({ text }) => text);
-  const where = shown.length < wanted.length ? `; see kubectl tonearm status ${name}` : '';
-  if (shown.length < all.length) texts.push(`And ${all.length - shown.length} more${where}.`);
+  if (shown.length < all.length) texts.push(`And ${all.length - shown.length} more.`);
   // A problem may end with a command, which the next sentence must not seem to continue.
   return texts.reduce((list, text) => `${list}${/[.!?]$/.test(list) ? '' : ';'} ${text}`);
 }

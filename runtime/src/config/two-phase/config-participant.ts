@@ -84,7 +84,15 @@ export class ConfigParticipant {
 
   /** Runs a request through the state machine. Requests are queued, so that each ends before the next begins. */
   request(request: ParticipantRequest): Promise<ParticipantOutcome> {
-    const running = this.#queue.then(() => this.#run(request));
+    return this.betweenRequests(() => this.#run(request));
+  }
+
+  /** Runs `work` while no request runs, and so while the state and the disk agree. */
+  betweenRequests<T>(work: () => Promise<T>): Promise<T> {
+    const running = this.#queue.then(() => {
+      this.#requireDisk();
+      return work();
+    });
     // Only this request's caller sees its failure. The next request runs regardless.
     this.#queue = running.catch(() => undefined);
     return running;
@@ -103,7 +111,6 @@ export class ConfigParticipant {
   }
 
   async #run(request: ParticipantRequest): Promise<ParticipantOutcome> {
-    this.#requireDisk();
     let event: ParticipantEvent = request;
     for (;;) {
       const before = this.state.active;

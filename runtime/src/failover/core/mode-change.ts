@@ -6,8 +6,9 @@
  * `stateful` and `raft` get that from their first appointment or election, which needs every member. In modes `disabled`
  * and `eventual` an instance appoints itself, so it must ask the others which mode they run.
  */
-import { disableCommand } from '../../config/core/topology/names.ts';
+
 import type { FailoverMode } from '../../config/core/topology/effective-mode.ts';
+import { disableCommand } from '../../config/core/topology/names.ts';
 
 export interface ReportingMember {
   readonly uuid: string;

@@ -8,10 +8,9 @@
  * that cannot see a majority of its replica set stops accepting writes after `fencing_timeout`.
  */
 
-import { disableCommand } from '../../config/core/topology/names.ts';
 import { nextTermOf } from '../../config/core/topology/eventual-term.ts';
 import { addressOf } from '../../config/core/topology/leader-order.ts';
-import { nameIn } from '../../config/core/topology/names.ts';
+import { disableCommand, nameIn } from '../../config/core/topology/names.ts';
 import type { Topology } from '../../contract/cluster-config.ts';
 import type { InstanceIdentity } from '../../contract/identity.ts';
 import type { Issue, Position } from '../../contract/instance-status.ts';

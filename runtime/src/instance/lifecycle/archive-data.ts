@@ -36,6 +36,7 @@ const OWN_NAMES: ReadonlySet<string> = new Set([
   'reseed.json',
   'snapshot',
   'snapshot-writing',
+  'spare',
 ]);
 const markerSchema = z.strictObject({ uuid: z.uuid() });
 

@@ -136,6 +136,13 @@ export class InstanceLifecycle {
     this.#transit('InitError', error);
   }
 
+  /** Starts an instance that `fail` has kept from starting, once the cause is gone. */
+  async startAfterFailure(): Promise<void> {
+    if (this.#isStopping) return;
+    this.#state = INITIAL_STATE;
+    await this.start();
+  }
+
   start(): Promise<void> {
     return this.#work.run(async () => {
       const config = this.#options.activeConfig();

@@ -10,6 +10,8 @@ import path from 'node:path';
 import { parse } from 'yaml';
 import { instanceIdentitySchema } from '../../contract/identity.ts';
 import type { MountedFiles } from '../../foundation/mounted-files.ts';
+import { checkJson } from '../../storage/core/json-checksum.ts';
+import { IDENTITY_FILE, spareOf } from '../../storage/small-files/small-files.ts';
 
 /** Derives a cluster UUID from the cookie, for clusters that have no operator to assign one. */
 export function uuidOfCookie(cookie: string): string {
@@ -19,13 +21,17 @@ export function uuidOfCookie(cookie: string): string {
 
 /** Returns the UUID of the cluster whose data is in `workdir`, or undefined if there is no data. */
 export function clusterUuidIn(files: MountedFiles, workdir: string): string | undefined {
-  try {
-    const text = Buffer.from(files.read(path.join(workdir, 'instance.json'))).toString();
-    return instanceIdentitySchema.parse(JSON.parse(text)).clusterUuid;
-  } catch {
-    // A damaged file is reported when the instance opens the directory.
-    return undefined;
-  }
+  const read = (file: string): string | undefined => {
+    try {
+      const { content } = checkJson(files.read(path.join(workdir, file)));
+      return instanceIdentitySchema.parse(JSON.parse(new TextDecoder().decode(content)))
+        .clusterUuid;
+    } catch {
+      // A damaged file is restored or reported when the instance opens the directory.
+      return undefined;
+    }
+  };
+  return read(IDENTITY_FILE) ?? read(spareOf(IDENTITY_FILE));
 }
 
 /** Reads the sections of `instances.yml` files as version 0.1.0 did, and skips files that it could not have parsed. */

@@ -2,6 +2,7 @@
 
 import { ConfigAdmin } from '../../admin/config/config-admin.ts';
 import { reviewChange } from '../../admin/config/config-guard.ts';
+import { ConfigRepair } from '../../config/config-repair.ts';
 import { ConfigService } from '../../config/config-service.ts';
 import { rolesAskedOf, topologyOf } from '../../config/core/read-sections.ts';
 import { validateSections } from '../../config/core/validate-sections.ts';
@@ -34,9 +35,11 @@ export function buildConfigService(context: InstanceContext, instance: Needs): C
   const { membership, held, roles, events, lifecycle } = instance;
   const { isManaged, storesBuckets, openProvider } = context;
   const peers = instance.peers.http;
+  const { clusterUuid } = context.identity;
   return new ConfigService({
     ...context,
-    clusterUuid: context.identity.clusterUuid,
+    clusterUuid,
+    repair: new ConfigRepair({ ...context, clusterUuid, repairs: context.smallFiles.repairs }),
     peers,
     hooks: {
       mayPrepare: () => lifecycle.mayPrepare(),

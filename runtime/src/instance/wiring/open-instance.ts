@@ -8,6 +8,7 @@ import type { Logger } from '../../foundation/logger.ts';
 import { PodAddresses } from '../../net/pod-addresses.ts';
 import type { Tls } from '../../net/tls.ts';
 import type { DataDirectory } from '../../storage/data-directory.ts';
+import { SmallFiles } from '../../storage/small-files/small-files.ts';
 import { finishArchiving } from '../lifecycle/archive-data.ts';
 import { openIdentity } from '../lifecycle/identity-service.ts';
 import type { InstanceStartOptions } from '../start-options.ts';
@@ -17,6 +18,7 @@ import { InstanceMembership } from './instance-membership.ts';
 export interface OpenedInstance {
   readonly directory: DataDirectory;
   readonly disk: DataDirectory['disk'];
+  readonly smallFiles: SmallFiles;
   readonly identity: InstanceIdentity;
   readonly keyring: ClusterKeyring;
   readonly tls: Tls | undefined;
@@ -30,8 +32,13 @@ export async function openInstance(options: InstanceStartOptions): Promise<Opene
   const { platform, settings } = options;
   const tls = settings.tls && platform.network.loadTls(settings.tls, platform.clock);
   const directory = await platform.openDataDirectory(settings.workdir);
-  const { disk } = directory;
-  await finishArchiving(disk);
+  await finishArchiving(directory.disk);
+  const smallFiles = new SmallFiles(directory.disk, options.logger);
+  await smallFiles.open();
+  const disk = {
+    ...smallFiles.disk,
+    growReserve: (bytes: number) => directory.disk.growReserve(bytes),
+  };
   const opened = await openIdentity(disk, {
     clusterUuid: settings.clusterUuid,
     bootId: platform.machine.bootId(),
@@ -53,5 +60,5 @@ export async function openInstance(options: InstanceStartOptions): Promise<Opene
     logger,
     pods,
   });
-  return { directory, disk, identity, keyring, tls, logger, membership, pods };
+  return { directory, disk, smallFiles, identity, keyring, tls, logger, membership, pods };
 }

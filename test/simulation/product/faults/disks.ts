@@ -61,6 +61,21 @@ const HARMS: Readonly<Record<string, Harm>> = {
     const files = volume.files().filter(({ path }) => path.endsWith('.snap'));
     return files.map(({ path }) => volume.flipBit(random, path)).at(-1);
   },
+  'empty-*-small-files': (volume) => {
+    const paths = volume
+      .files()
+      .map(({ path }) => path)
+      .filter((path) => /^(config\/|[^/]+\.json$)/.test(path));
+    // A spare that an earlier fault has damaged would leave no copy.
+    if (volume.damage().length > 0) return undefined;
+    for (const path of paths) volume.write(path, new Uint8Array());
+    return paths;
+  },
+  'remove-*-configs': (volume) => {
+    const paths = ['config', 'config.backup', 'config.history'];
+    for (const path of paths) volume.remove(path);
+    return paths;
+  },
   'flip-*-disk-row': (volume, random) => volume.flipRowBit(random),
   'bad-sector-in-*-wal': inFile('wal', 'makeUnreadable'),
   'bad-sector-in-*-snapshot': inFile('snapshot', 'makeUnreadable'),

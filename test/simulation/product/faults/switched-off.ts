@@ -41,24 +41,9 @@ export const unsurvived: readonly Unsurvived[] = [
     script: 'routers=1; write; idle 15s; flip-follower-all-snapshots-at-rest 1s',
   },
   {
-    faults: damage('flip-*-config'),
-    what: 'The instance stays in InitError, although its peers have the config.',
-    script: 'routers=1; flip-follower-config-at-rest 1s',
-  },
-  {
-    faults: damage('flip-*-identity'),
-    what: 'The instance does not start, and nothing replaces it.',
-    script: 'routers=1; flip-follower-identity-at-rest 1s',
-  },
-  {
     faults: damage('flip-*-promises'),
     what: 'The instance stays in BootError, and nothing rebuilds its copy.',
     script: 'routers=1; flip-follower-promises-at-rest 1s',
-  },
-  {
-    faults: damage('flip-*-other-file'),
-    what: 'The small JSON files have no checksum, so their damage stays, or ends the start.',
-    script: 'routers=1; flip-leader-other-file-at-rest 1s',
   },
   {
     faults: damage('flip-*-disk-row'),

@@ -1,7 +1,8 @@
 /** Explains why a change of the cluster config cannot proceed while some of its participants are down. */
-import { disableCommand } from '../topology/names.ts';
+
 import type { PrepareRequest, Refusal } from '../../../contract/two-phase.ts';
 import type { PlannedChange } from '../plan-change.ts';
+import { disableCommand } from '../topology/names.ts';
 
 /**
  * Returns the refusal for a change that needs the instances in `down`, or undefined if the change may leave them out,
