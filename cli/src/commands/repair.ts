@@ -16,6 +16,10 @@ export interface InstancesOptions extends RepairOptions {
   readonly yes?: boolean;
 }
 
+export interface RebuildOptions extends RepairOptions {
+  readonly force?: boolean;
+}
+
 export interface BucketsOptions extends RepairOptions {
   readonly group: string;
   readonly keep?: string;
@@ -60,6 +64,19 @@ export async function enableInstances(
     adminRequest('enableInstances', { instances }),
   );
   print(answer, [`Enabled ${answer.instances.join(', ')}.`], options, console);
+}
+
+export async function rebuildInstance(
+  instance: string,
+  options: RebuildOptions,
+  console: Console,
+): Promise<void> {
+  const answer = await callAdmin(
+    await findTarget(options, process.env),
+    adminRequest('rebuildInstance', { instance, force: options.force === true }),
+  );
+  const line = `${answer.instance} is restarting to copy its leader's data. "tonearm failover status" shows when it is in sync.`;
+  print(answer, [line], options, console);
 }
 
 export async function repairBuckets(options: BucketsOptions, console: Console): Promise<void> {

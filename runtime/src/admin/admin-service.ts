@@ -49,7 +49,12 @@ import type { ConfigApi } from './config/config-api.ts';
 import { configFor } from './config/config-for.ts';
 import { changeBy } from './config/config-guard.ts';
 import { type MergeApi, mergeApi } from './merge-api.ts';
-import { disableStopped, enableInstances } from './repair-instances.ts';
+import {
+  disableStopped,
+  enableInstances,
+  type RebuildRequest,
+  rebuildInstance,
+} from './repair-instances.ts';
 
 export interface AdminApi {
   /**
@@ -100,6 +105,7 @@ export interface AdminApi {
    */
   disableStopped(instances: readonly string[]): Promise<RepairedInstances>;
   enableInstances(instances: readonly string[]): Promise<RepairedInstances>;
+  rebuildInstance(request: RebuildRequest): Promise<{ instance: string }>;
   /** Takes a snapshot of this instance's data now. */
   snapshot(): Promise<unknown>;
   /** Moves this instance's data files to `aside/`, and makes the instance copy its data from the leader again. */
@@ -213,6 +219,7 @@ function apiFor(
     expelled: async (wanted) => acceptExpulsion(options, wanted),
     disableStopped: (instances) => disableStopped(options, instances),
     enableInstances: (instances) => enableInstances(options, instances),
+    rebuildInstance: (request) => rebuildInstance(options, request),
     snapshot: () => ofReplicaSet(replicationMethods.takeSnapshot, {}),
     reseed: (request) => ofReplicaSet(replicationMethods.reseed, request),
   };

@@ -1,5 +1,5 @@
 /**
- * Lets the cluster continue without instances that an administrator declares stopped.
+ * Lets the cluster continue without instances that an administrator declares stopped, and rebuilds a copy on request.
  *
  * An unresponsive instance may still be running. Unless a state provider such as etcd records the config, that instance
  * may also be the only one that knows whether a config change was committed. The cluster therefore cannot safely give
@@ -12,12 +12,22 @@ import type { RepairedInstances } from '../contract/admin/repair.ts';
 import type { ConfigVersion, Server, Topology } from '../contract/cluster-config.ts';
 import { askStatus } from '../failover/failover-overview.ts';
 import { ClusterError } from '../foundation/errors.ts';
-import type { Peers } from '../net/peers.ts';
+import { callPeer } from '../net/peer-method.ts';
+import { PeerError, type Peers } from '../net/peers.ts';
+import { replicationMethods } from '../replication/peer-methods.ts';
 
 export interface RepairOptions {
   readonly config: Pick<ConfigService, 'active' | 'lock' | 'patch' | 'settleWithout'>;
   readonly peers: Peers;
 }
+
+export interface RebuildRequest {
+  readonly instance: string;
+  readonly force: boolean;
+}
+
+/** This is longer than a follower tries to leave the in-sync set. */
+const REBUILD_TIMEOUT_MS = 15_000;
 
 type Named = Server & { readonly uuid: string };
 
@@ -49,6 +59,35 @@ export async function enableInstances(
   const found = findInstances(config, names);
   const version = await setDisabled(config, found, false);
   return { instances: found.map(({ alias }) => alias), lockedChange: null, config: version };
+}
+
+/** Makes an instance set its data aside and copy its leader's. It resolves when that has begun. */
+export async function rebuildInstance(
+  { config, peers }: RepairOptions,
+  { instance, force }: RebuildRequest,
+): Promise<{ instance: string }> {
+  const [{ alias, http_uri: address }] = findInstances(config, [instance], 'instance') as [Named];
+  try {
+    await callPeer(
+      peers,
+      address,
+      replicationMethods.rebuild,
+      { force },
+      { timeoutMs: REBUILD_TIMEOUT_MS },
+    );
+    return { instance: alias };
+  } catch (cause) {
+    if (cause instanceof PeerError) {
+      const message = `${alias} did not respond. If it is running, its status says whether the rebuild has begun.`;
+      throw new ClusterError(cause.kind === 'not-sent' ? 'STATE_FORBIDS' : 'OUTCOME_UNKNOWN', {
+        message,
+        cause,
+      });
+    }
+    if (!(cause instanceof ClusterError) || cause.code !== 'NOT_FOUND') throw cause;
+    const message = `${alias} has not joined its replica set, or runs version 0.4.0 or older. For an older version, send POST /admin/reseed to the instance itself.`;
+    throw new ClusterError('STATE_FORBIDS', { field: 'instance', message, cause });
+  }
 }
 
 async function setDisabled(
@@ -88,6 +127,7 @@ async function requireSilent(peers: Peers, { uuid, alias, http_uri }: Named): Pr
 function findInstances(
   { active, lock }: RepairOptions['config'],
   names: readonly string[],
+  field = 'instances',
 ): readonly Named[] {
   if (active === undefined && lock === undefined) throw new ClusterError('CONFIG_MISSING');
   const all = [active, lock?.next].flatMap((one) => Object.entries(topologyOf(one).servers));
@@ -102,7 +142,7 @@ function findInstances(
       .map(({ uuid, alias }) => (only === undefined ? alias : uuid))
       .join(', ');
     throw new ClusterError(only === undefined ? 'NOT_FOUND' : 'REQUEST_INVALID', {
-      field: 'instances',
+      field,
       message: `"${name}" does not name one instance of this cluster. Choose from ${choices}.`,
     });
   });

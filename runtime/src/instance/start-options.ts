@@ -23,7 +23,7 @@ export interface InstanceStartOptions {
   /** The clock of functions, jobs and streams, which the test helpers move forward. Default: the platform's. */
   readonly applicationClock?: Clock;
   readonly logger: Logger;
-  /** Called with an exit code when the instance ends on its own: 0 after it was expelled, and 1 after a failure. */
+  /** Called with an exit code when the instance ends on its own: 0 if expelled, 1 after a failure, or `RESTART_CODE`. */
   readonly onEnd: (code: number) => void;
   /** Called once, when the roles have been applied and the instance is about to report that it is ready. */
   readonly beforeReady?: () => void;

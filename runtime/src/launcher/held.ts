@@ -1,6 +1,9 @@
 /** The report that an instance process sends to its launcher. Each report is complete and replaces the previous one. */
 import type { StateProviderConfig } from '../contract/cluster-config.ts';
 
+/** An instance that exits with this code is about to rebuild its copy of the data, and its launcher starts it again. */
+export const RESTART_CODE = 117;
+
 export interface Held {
   /** The state provider's settings, or null while the cluster has none. */
   readonly provider: StateProviderConfig | null;

@@ -5,7 +5,8 @@ as the entry point of a container or a systemd unit.
 
 The instance is a child process, which receives this command's SIGTERM, SIGINT and SIGHUP. If it dies while it is the
 leader of its replica set, this command tells the cluster at once, so that failover need not wait for a timeout.
-The command exits with the instance's exit code, and never restarts the instance.
+The command exits with the instance's exit code. It restarts the instance only when that exits with code 117, which it
+does to replace a damaged copy of the data.
 
 Arguments:
   ENTRY       the application's entry file, such as main.ts or dist/main.js

@@ -3,7 +3,7 @@
  * coordinator lock that the child still held in the state provider.
  *
  * The kernel reports the exit, so the child is certainly dead, and failover need not wait for the lease to expire. The
- * launcher never restarts the child. That is left to whatever started the launcher.
+ * launcher restarts only a child that exits to rebuild its data. Other restarts are left to whatever started the launcher.
  *
  * If the state provider is unavailable, the launcher retries for up to ten minutes, since no new leader can be
  * appointed during the outage anyway. Signals shorten that time:
@@ -22,7 +22,7 @@ import { providerKeys } from '../contract/provider-keys.ts';
 import { systemClock } from '../foundation/clock.ts';
 import { compileCacheVariables } from './compile-cache.ts';
 import { compiledArguments } from './compiled-application.ts';
-import { type Held, readHeld } from './held.ts';
+import { type Held, RESTART_CODE, readHeld } from './held.ts';
 import { openRecords } from './open-records.ts';
 import type { Records } from './records.ts';
 import { releaseHeld, releaseLimitMs } from './release.ts';
@@ -47,6 +47,16 @@ const FORWARDED = ['SIGTERM', 'SIGINT', 'SIGHUP'] as const;
 
 /** Runs the application's entry file with its arguments. Resolves to the exit code that this process should have. */
 export async function launch(command: readonly string[]): Promise<number> {
+  for (;;) {
+    const { code, isSignalled } = await runChild(command);
+    if (code !== RESTART_CODE || isSignalled) return code;
+    log('info', {}, 'starting the instance again, to rebuild its copy of the data');
+  }
+}
+
+async function runChild(
+  command: readonly string[],
+): Promise<{ code: number; isSignalled: boolean }> {
   const { execArgv, execPath, env } = process;
   const limit = effectiveMemoryLimit(
     Number(env['TONEARM_MEMORY_LIMIT']),
@@ -89,7 +99,8 @@ export async function launch(command: readonly string[]): Promise<number> {
   const held = lastReport();
   if (held !== undefined) await release(held, limitMs, giveUp.signal);
   for (const signal of FORWARDED) process.off(signal, end);
-  return code;
+  const isStopped = told.some((signal) => signal !== 'SIGHUP');
+  return { code, isSignalled: isStopped || giveUp.signal.aborted };
 }
 
 /** Tracks the child's latest report, and calls `onProvider` when the state provider changes. */

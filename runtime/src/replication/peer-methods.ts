@@ -40,5 +40,6 @@ export const replicationMethods = {
   runs: { name: 'replication.runs', input: runsSchema, output: EMPTY },
   restart: { name: 'replication.restart', input: EMPTY, output: NO_RESULT },
   takeSnapshot: { name: 'storage.snapshot', input: EMPTY, output: unchecked<TakenSnapshot>() },
+  rebuild: { name: 'storage.rebuild', input: reseedSchema, output: EMPTY },
   reseed: { name: 'storage.reseed', input: reseedSchema, output: EMPTY },
 } satisfies PeerMethods;

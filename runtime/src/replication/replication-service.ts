@@ -18,7 +18,7 @@ import { type PullAnswer, type PullRequest, type SnapshotAnswer } from './core/m
 import type { Leadership, LeadershipPort } from './leadership.ts';
 import { replicationMethods } from './peer-methods.ts';
 import type { FetchPiece } from './snapshot-join.ts';
-import { reseedInstance, tellLeader } from './snapshot-reseed.ts';
+import { type ReseedRequest, reseedInstance, tellLeader } from './snapshot-reseed.ts';
 import type { StorageService } from './storage-service.ts';
 
 export interface ReplicationServiceOptions {
@@ -110,7 +110,7 @@ export class ReplicationService {
   }
 
   /** Sets all local data aside and ends the process. The next start copies the data from the leader. */
-  reseed(how: { readonly force: boolean }): Promise<void> {
+  reseed(how: ReseedRequest): Promise<void> {
     const { storage } = this.#options;
     const { seat, replicaSetUuid, copies } = storage;
     return reseedInstance({ ...this.#options, seat, replicaSetUuid, copies }, how);

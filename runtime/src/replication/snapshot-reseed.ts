@@ -27,6 +27,11 @@ export interface ReseedOptions {
   readonly addressOf: (uuid: string) => string | undefined;
 }
 
+export interface ReseedRequest {
+  readonly force: boolean;
+  readonly reason?: string | undefined;
+}
+
 const LEAVE_LIMIT_MS = 10_000;
 const LEAVE_EVERY_MS = 100;
 const LEAVE_TIMEOUT_MS = 1000;
@@ -39,7 +44,7 @@ const STOP_TIMEOUT_MS = 300;
  */
 export async function reseedInstance(
   options: ReseedOptions,
-  { force }: { readonly force: boolean },
+  { force, reason = 'a reseed was requested' }: ReseedRequest,
 ): Promise<void> {
   const { copies, leadership } = options;
   if (leadership.current().kind === 'leader') {
@@ -56,7 +61,7 @@ export async function reseedInstance(
         'the replica set has a leader, or force it if these rows are not needed.',
     });
   }
-  await copies.reseed('a reseed was requested');
+  await copies.reseed(reason);
 }
 
 async function leave(options: ReseedOptions): Promise<boolean> {

@@ -11,7 +11,7 @@ import {
   groupOption,
   outputOption,
 } from '../../target-options.ts';
-import type { BucketsOptions, InstancesOptions } from '../repair.ts';
+import type { BucketsOptions, InstancesOptions, RebuildOptions } from '../repair.ts';
 import { addMergeCommands } from './merge-commands.ts';
 
 export function addRepairCommands(
@@ -52,6 +52,23 @@ export function addRepairCommands(
     .action(async (names: readonly string[], options: InstancesOptions) => {
       const { enableInstances } = await import('../repair.ts');
       await enableInstances(names, options, console);
+    });
+  add(
+    'rebuild',
+    "replace an instance's data with a copy from its leader; the instance restarts, and keeps the old files in aside/",
+  )
+    .argument('<instance>', 'the name or UUID of an instance that is not the leader')
+    .option(
+      '--force',
+      'continue even if no leader confirms that it has all rows; writes that only this instance has will be missing',
+    )
+    .addHelpText(
+      'after',
+      '\nExample:\n  # Replace the damaged copy on this follower.\n  tonearm repair rebuild shop-storage-1-1',
+    )
+    .action(async (name: string, options: RebuildOptions) => {
+      const { rebuildInstance } = await import('../repair.ts');
+      await rebuildInstance(name, options, console);
     });
   add(
     'buckets',

@@ -38,6 +38,7 @@ export const topologyImplementations: Implementations<typeof topologyOperations>
     return {};
   },
   disableStoppedInstances: ({ input }, { admin }) => admin.disableStopped(input.instances),
+  rebuildInstance: ({ input }, { admin }) => admin.rebuildInstance(input),
   enableInstances: ({ input }, { admin }) => admin.enableInstances(input.instances),
 };
 

@@ -154,6 +154,14 @@ export const topologyOperations = {
     output: repairedInstancesSchema,
     audit: ['instances'],
   },
+  rebuildInstance: {
+    summary: "Replace an instance's data with its leader's",
+    route: 'POST /admin/repair/rebuild',
+    right: 'admin',
+    input: z.strictObject({ instance: z.string().min(1), force: z.boolean().default(false) }),
+    output: z.object({ instance: z.string() }),
+    audit: ['instance', 'force'],
+  },
   enableInstances: {
     summary: 'Enable instances again',
     route: 'POST /admin/repair/enable',

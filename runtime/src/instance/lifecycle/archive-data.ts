@@ -33,6 +33,7 @@ const OWN_NAMES: ReadonlySet<string> = new Set([
   'peer-lease.json',
   'promised.json',
   'raft.json',
+  'repair.json',
   'reseed.json',
   'snapshot',
   'snapshot-writing',

@@ -3,6 +3,7 @@
 import type { ClusterConfig } from '../../contract/cluster-config.ts';
 import type { RunRecord } from '../../events/run-record.ts';
 import { within } from '../../foundation/async/within.ts';
+import { RESTART_CODE } from '../../launcher/held.ts';
 import type { InstanceHealth } from '../status/instance-health.ts';
 import type { InstanceContext } from '../wiring/context.ts';
 import type { ReplicaSetServices } from '../wiring/replica-set/replica-set-services.ts';
@@ -75,7 +76,13 @@ export class InstanceEnd {
     const { clock, logger, started } = this.#context;
     const { runRecord, replicaSet } = this.#instance;
     logger.error({ error }, 'the instance cannot go on');
-    const noted = within(clock, LAST_WRITE_MS, runRecord.failed(error));
-    void Promise.all([replicaSet?.lastWord(error), noted]).then(() => started.onEnd(1));
+    const restarts = replicaSet?.repair.isRestarting === true;
+    const code = restarts ? RESTART_CODE : 1;
+    const noted = within(
+      clock,
+      LAST_WRITE_MS,
+      restarts ? runRecord.stopped() : runRecord.failed(error),
+    );
+    void Promise.all([replicaSet?.lastWord(error), noted]).then(() => started.onEnd(code));
   }
 }

@@ -43,6 +43,7 @@ export interface DescribedReplicaSet {
   readonly site: { sealBreak(): SealBreakView | undefined };
   readonly stranded: { view(): string[] | null | undefined };
   readonly schema: { readonly guard: { view(): InstanceStatus['migration'] } };
+  readonly repair: { view(): InstanceStatus['repair'] };
   issues(): readonly Issue[];
 }
 
@@ -91,6 +92,7 @@ export async function describeInstance(instance: DescribedInstance): Promise<Ins
     ...describeMemory(replicaSet),
     ...describeStranded(replicaSet),
     ...describeMigration(replicaSet),
+    ...describeRepair(replicaSet),
     rebalancers: replicaSet?.rebalancer.views() ?? [],
     membership,
     ...(instance.tls && { tls: instance.tls.describe() }),
@@ -137,6 +139,13 @@ function describeMigration(
 ): Pick<InstanceStatus, 'migration'> {
   const migration = replicaSet?.schema.guard.view();
   return migration === undefined ? {} : { migration };
+}
+
+function describeRepair(
+  replicaSet: DescribedReplicaSet | undefined,
+): Pick<InstanceStatus, 'repair'> {
+  const repair = replicaSet?.repair.view();
+  return repair === undefined ? {} : { repair };
 }
 
 function issuesOf(

@@ -36,7 +36,7 @@ const SERVED_BY_0_2_0 = `
   leadership.stand leadership.take leadership.vote leadership.writable migrations.status
   rebalancer.bytes rebalancer.view replication.leave replication.pull replication.restart
   replication.runs replication.snapshot replication.stopped rpc.call schema.check space.write status
-  storage.reseed storage.snapshot twophase.abort twophase.commit twophase.prepare twophase.state
+  storage.rebuild storage.reseed storage.snapshot twophase.abort twophase.commit twophase.prepare twophase.state
 `
   .trim()
   .split(/\s+/);

@@ -78,6 +78,7 @@ function join(
   const replicaSet: ReplicaSetServices = new ReplicaSetServices({
     ...context,
     replicaSetUuid,
+    events,
     peerServices: instance.peers,
     leaders: routers.leaders,
     membership: instance.membership.service,

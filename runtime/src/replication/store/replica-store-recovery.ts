@@ -25,6 +25,7 @@ import { readSnapshot } from '../../storage/snapshot/snapshot-reader.ts';
 import {
   completeJoin,
   finishSwitch,
+  isReseedMarked,
   type JoinMarker,
 } from '../../storage/snapshot/snapshot-switch.ts';
 import type { Batch } from '../../storage/wal/core/log-format.ts';
@@ -64,6 +65,7 @@ export interface RecoveredStore {
 export async function recoverStore(options: RecoverStoreOptions): Promise<RecoveredStore> {
   const { disk, logger, snapshots, createLog, sameBoot } = options;
   await options.rowDatabase?.open();
+  if (await isReseedMarked(disk)) await options.rowDatabase?.wipe();
   const join = await finishSwitch(disk);
   for (const name of await snapshots.load())
     logDamaged(logger, name, 'its start or end position is wrong');

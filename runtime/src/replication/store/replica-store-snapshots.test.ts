@@ -193,7 +193,7 @@ describe('a store with snapshots', () => {
     await fixture.store.log.trim(newest.start.sequence);
     const copy = fixture.copy();
     copy.disk.plant(newest.path, new Uint8Array(9));
-    await assert.rejects(copy.open(), refuses(/begins with row .*`tonearm log reseed DIR`/));
+    await assert.rejects(copy.open(), refuses(/begins with row .* is not readable any more/));
     const { problems } = await verifyData(copy.disk.mount());
     assert.ok(problems.length > 0);
   });
@@ -413,9 +413,9 @@ describe('a store that joins', () => {
     assert.deepEqual(again.store.end, newest!.start);
   });
 
-  it('keeps only the data that was set aside most recently', async () => {
+  it('keeps the data of each reseed in a folder of its own', async () => {
     const disk = newDisk();
-    const kept: (readonly string[])[] = [];
+    const kept: (Uint8Array | undefined)[] = [];
     for (let time = 1; time <= 3; time++) {
       const fixture = await new Fixture(disk).open();
       fixture.term = time;
@@ -424,11 +424,14 @@ describe('a store that joins', () => {
       await fixture.store.reseed('a test');
       const before = disk.peek(`log/${disk.names('log').at(-1)}`);
       await (await new Fixture(disk).open()).store.close();
-      kept.push(disk.names('aside'), disk.names('aside/log'));
-      assert.deepEqual(disk.peek(`aside/log/${disk.names('aside/log').at(-1)}`), before);
+      kept.push(before);
     }
-    const one = [['log'], ['0000000000000001.xlog']];
-    assert.deepEqual(kept, [...one, ...one, ...one]);
+    const folders = disk.names('aside');
+    assert.deepEqual(folders, ['0001-rebuild', '0002-rebuild', '0003-rebuild']);
+    assert.deepEqual(
+      folders.map((name) => disk.peek(`aside/${name}/log/0000000000000001.xlog`)),
+      kept,
+    );
   });
 
   it('sets its data aside at the next start after a reseed request', async () => {
@@ -437,7 +440,7 @@ describe('a store that joins', () => {
     assert.match(String(fixture.fatal[0]), /is restarting/);
     const again = await new Fixture(fixture.disk).open();
     assert.deepEqual(again.store.end, nothing);
-    assert.deepEqual(again.disk.names('aside'), ['log', 'snapshot']);
+    assert.deepEqual(again.disk.names('aside/0001-rebuild'), ['log', 'snapshot']);
     assert.equal(again.disk.peek('reseed.json'), undefined);
   });
 });

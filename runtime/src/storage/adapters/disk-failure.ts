@@ -23,7 +23,7 @@ export function diskFailure({ file, number, isFull, cause }: DiskFailure): Clust
       'room or grow the volume, then start the instance again. Nothing acknowledged is lost.'
     : `The disk has failed (${code}): ${file} in the working directory may be only partly ` +
       'written. Check the disk and the kernel log, then start the instance again. It recovers ' +
-      'what it can read. If that is damaged, `tonearm log reseed DIR` gets a copy from its leader.';
+      'what it can read. If that is damaged, it gets a copy from its leader or reports why it cannot.';
   return new ClusterError('STORAGE_FAILED', { cause, message, details: { file, code } });
 }
 

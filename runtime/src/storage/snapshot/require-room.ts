@@ -12,9 +12,15 @@ const RESERVE_SHARE = 1 / 8;
 
 /** Throws if the disk's free space is below the reserve for the WAL. Call it before writing each part of a snapshot. */
 export function requireRoom(disk: Disk): void {
-  const { freeBytes, totalBytes } = disk.space();
-  if (freeBytes >= Math.min(RESERVE_BYTES, totalBytes * RESERVE_SHARE)) return;
+  if (roomForSnapshots(disk) >= 0) return;
+  const { freeBytes } = disk.space();
   throw new ClusterError('STORAGE_FAILED', {
     message: `The disk is nearly full: the last ${Math.ceil(freeBytes / 1024 ** 2)} MiB are reserved for the WAL`,
   });
+}
+
+/** Returns the free bytes above the reserve for the WAL. The result is negative if the reserve is in use. */
+export function roomForSnapshots(disk: Disk): number {
+  const { freeBytes, totalBytes } = disk.space();
+  return freeBytes - Math.min(RESERVE_BYTES, totalBytes * RESERVE_SHARE);
 }

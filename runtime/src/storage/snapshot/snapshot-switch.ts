@@ -5,18 +5,23 @@
  * A marker file commits the replacement. For a join, the marker is written only when the new snapshot is durable. At
  * every startup, the instance finishes a replacement that was interrupted.
  *
- * The old data is moved to `aside/`, where it overwrites whatever was moved there before. There is one exception: if
- * the old data comes from an earlier join that never completed, it is inconsistent, so a new join simply deletes it.
+ * A reseed moves the old data to a new folder in `aside/`. A join is routine for a follower that has fallen behind, so it
+ * overwrites `aside/log` and `aside/snapshot` instead. If the old data comes from an earlier join that never completed,
+ * it is inconsistent, and a new join simply deletes it.
  */
 import { z } from 'zod';
 import { positionSchema } from '../../contract/instance-status.ts';
 import { ClusterError } from '../../foundation/errors.ts';
+import { ASIDE_FOLDER, newAsideFolder } from '../aside.ts';
+import { DamageError } from '../core/damage.ts';
 import type { Disk } from '../disk.ts';
 import { LOG_FOLDER } from '../wal/replica-log-recovery.ts';
 import { SNAPSHOT_FOLDER, WRITING_FOLDER } from './snapshot-files.ts';
 
 export const JOIN_FOLDER = 'join';
-const ASIDE_FOLDER = 'aside';
+/** A reseed gathers the old data here first, so that a crash does not spread it over two folders. */
+const GATHERED = `${ASIDE_FOLDER}/moving`;
+const RESEED_LABEL = 'rebuild';
 const JOIN_MARKER = 'join.json';
 const RESEED_MARKER = 'reseed.json';
 
@@ -60,7 +65,7 @@ export async function markReseed(disk: Disk, reason: string): Promise<void> {
  */
 export function startsAgain(reason: string): ClusterError {
   return new ClusterError('STORAGE_FAILED', {
-    message: `This instance is restarting to get a copy of the data from its leader: ${reason}.`,
+    message: `This instance is restarting to get a copy of the data from its leader: ${reason.replace(/\.$/, '')}.`,
   });
 }
 
@@ -79,6 +84,15 @@ export async function isReseedMarked(disk: Disk): Promise<boolean> {
   return (await disk.size(RESEED_MARKER)) !== undefined;
 }
 
+/** Returns why the data is about to be set aside, and where to. A damaged marker counts too. */
+export async function pendingReseed(
+  disk: Disk,
+): Promise<{ reason: string; folder: string } | undefined> {
+  if (!(await isReseedMarked(disk))) return undefined;
+  const marker = await readMarker(disk, RESEED_MARKER, reseedSchema).catch(() => undefined);
+  return { reason: marker?.reason ?? 'unknown', folder: await newAsideFolder(disk, RESEED_LABEL) };
+}
+
 /**
  * Removes the snapshots that the previous process was still writing or downloading. Call it at startup before writing
  * any file: those snapshots may have filled the disk, and every write would then fail.
@@ -94,9 +108,10 @@ export async function removeUnfinished(disk: Disk): Promise<void> {
  * the WAL reaches the marker's `end` position.
  */
 export async function finishSwitch(disk: Disk): Promise<JoinMarker | undefined> {
-  const reseed = await readMarker(disk, RESEED_MARKER, reseedSchema);
+  const reseed = await pendingReseed(disk);
   if (reseed !== undefined) {
-    await layAside(disk);
+    await layAside(disk, GATHERED);
+    if ((await disk.list(GATHERED)).length > 0) await disk.rename(GATHERED, reseed.folder);
     await disk.remove(JOIN_MARKER);
     await disk.remove(JOIN_FOLDER);
     await disk.remove(RESEED_MARKER);
@@ -109,7 +124,7 @@ export async function finishSwitch(disk: Disk): Promise<JoinMarker | undefined> 
   }
   const path = `${JOIN_FOLDER}/${join.name}`;
   if ((await disk.size(path)) !== undefined) {
-    if (join.keepsOld) await layAside(disk);
+    if (join.keepsOld) await layAside(disk, ASIDE_FOLDER);
     else await removeData(disk);
     await disk.rename(path, `${SNAPSHOT_FOLDER}/${join.name}`);
   }
@@ -122,12 +137,12 @@ export async function completeJoin(disk: Disk): Promise<void> {
   await disk.remove(JOIN_MARKER);
 }
 
-/** Moves the current data to `aside/`, where it replaces any older data. */
-async function layAside(disk: Disk): Promise<void> {
+/** Moves the current data to `folder`, where it replaces any older data. */
+async function layAside(disk: Disk, folder: string): Promise<void> {
   for (const name of [LOG_FOLDER, SNAPSHOT_FOLDER]) {
     if ((await disk.list(name)).length === 0) continue;
-    await disk.remove(`${ASIDE_FOLDER}/${name}`);
-    await disk.rename(name, `${ASIDE_FOLDER}/${name}`);
+    await disk.remove(`${folder}/${name}`);
+    await disk.rename(name, `${folder}/${name}`);
   }
 }
 
@@ -150,11 +165,9 @@ async function readMarker<T>(
   try {
     return schema.parse(JSON.parse(new TextDecoder().decode(bytes)));
   } catch (error) {
-    throw new ClusterError('STORAGE_FAILED', {
+    throw new DamageError({
       cause: error,
-      message:
-        `${file} is damaged: it records an unfinished replacement of this instance's data. Run ` +
-        '`tonearm log reseed DIR`, so that this instance gets a copy from another one.',
+      message: `${file} is damaged: it records an unfinished replacement of this instance's data.`,
     });
   }
 }

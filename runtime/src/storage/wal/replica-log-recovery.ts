@@ -9,6 +9,7 @@
 
 import { inSlices, type SliceOptions } from '../../foundation/async/slices.ts';
 import { ClusterError } from '../../foundation/errors.ts';
+import { DamageError } from '../core/damage.ts';
 import type { Disk } from '../disk.ts';
 import {
   type Batch,
@@ -240,14 +241,10 @@ export interface DamageDetails extends Record<string, unknown> {
   readonly missingSequence: number;
 }
 
-/** Builds the error for a WAL that has lost rows. `what` describes the damage, and the message adds recovery steps. */
+/** Builds the error for a WAL that has lost rows. `what` describes the damage. */
 export function damaged(what: string, details: DamageDetails): ClusterError {
-  return new ClusterError('STORAGE_FAILED', {
-    message:
-      `The log is damaged: ${what}. Row ${details.missingSequence} was on this disk and is not ` +
-      'readable any more. `tonearm log verify DIR` lists every problem. Restore the file, ' +
-      'or run `tonearm log reseed DIR`, so that this instance moves its data aside at its next start ' +
-      'and gets a copy from another one.',
+  return new DamageError({
+    message: `The log is damaged: ${what}. Row ${details.missingSequence} was on this disk and is not readable any more.`,
     details,
   });
 }

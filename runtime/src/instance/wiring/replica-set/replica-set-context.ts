@@ -1,5 +1,6 @@
 import type { ConfigService } from '../../../config/config-service.ts';
 import type { RebalancerView } from '../../../contract/sharding.ts';
+import type { Events } from '../../../events/events.ts';
 import type { Leaders } from '../../../failover/ask-leader.ts';
 import type { HeldLeadership } from '../../../launcher/held-leadership.ts';
 import type { Membership } from '../../../membership/membership.ts';
@@ -12,6 +13,7 @@ import type { PeerServices } from '../peer-services.ts';
 export interface ReplicaSetContext extends InstanceContext {
   readonly replicaSetUuid: string;
   readonly peerServices: PeerServices;
+  readonly events: Pick<Events, 'record'>;
   readonly leaders: Leaders;
   readonly membership: Membership;
   readonly roles: () => RoleHost;

@@ -43,6 +43,7 @@ import { isSharded } from '../../../storage/core/buckets/sharding-metadata.ts';
 import { isOwnSpace } from '../../../storage/core/spaces/own-spaces.ts';
 import { whyNotInSync } from '../../core/readiness.ts';
 import type { JoinedReplicaSet } from '../../lifecycle/instance-lifecycle.ts';
+import { CopyRepair } from '../../repair/copy-repair.ts';
 import { buildAbsence, buildMerge, buildReplica } from './build-replication.ts';
 import {
   buildBuckets,
@@ -75,6 +76,7 @@ export class ReplicaSetServices implements JoinedReplicaSet {
   readonly site: SiteWatcher;
   readonly survey: BucketSurvey;
   readonly replication: ReplicationService;
+  readonly repair: CopyRepair;
   readonly configChanges: Condition;
   readonly #copier: SetCopier;
   readonly #replica: Replica;
@@ -101,6 +103,13 @@ export class ReplicaSetServices implements JoinedReplicaSet {
     this.storage = this.#replica.storage;
     this.coordinator = this.#replica.coordinator;
     this.replication = this.#replica.replication;
+    this.repair = new CopyRepair({
+      ...context,
+      peers: context.peerServices.http,
+      storage: this.storage,
+      replication: this.replication,
+      leadership: this.failover,
+    });
     this.#merge = buildMerge(context, this);
     this.survey = new BucketSurvey({ ...context, peers: context.peerServices.connections.buckets });
     this.reference = buildReferenceService(context, this);
@@ -152,6 +161,7 @@ export class ReplicaSetServices implements JoinedReplicaSet {
         ),
       ...this.coordinator.issues(),
       ...this.changes.issues(),
+      ...this.repair.issues(),
       ...this.storage.issues(),
       ...this.#merge.issues(),
       ...this.schema.issues(),
@@ -182,7 +192,7 @@ export class ReplicaSetServices implements JoinedReplicaSet {
   async open(): Promise<void> {
     await this.#context.backups.restore.adopt(this.#context.config()?.sections ?? {});
     await this.site.beforeStart(this.#context.tasks.signal);
-    await this.#replica.open();
+    await this.repair.open(() => this.#replica.open());
     const config = this.#context.config();
     if (config !== undefined) await this.configure(config);
     this.#context.reporter.report();
@@ -277,10 +287,8 @@ export class ReplicaSetServices implements JoinedReplicaSet {
         serve(leadershipMethods.writable, this.#writable.handle),
         serve(replicationMethods.restart, async () => this.replication.restart()),
         serve(replicationMethods.takeSnapshot, () => this.#snapshot()),
-        serve(replicationMethods.reseed, async (request) => {
-          await this.replication.reseed(request);
-          return {};
-        }),
+        serve(replicationMethods.reseed, (how) => this.repair.reseed(how).then(() => ({}))),
+        serve(replicationMethods.rebuild, (how) => this.repair.rebuildNow(how).then(() => ({}))),
       ],
     );
   }
