@@ -28,8 +28,8 @@ const NO_ROUTE = /\bNO_ROUTE_TO_BUCKET\b/;
 /** A busy machine can hold any call of the load past its short deadline, so every step allows what a late write or read gets. */
 export const TIMED_OUT = [
   /\b(OUTCOME_UNKNOWN|REQUEST_EXPIRED|PEER_UNREACHABLE)\b/,
-  // A read gets this code when its leader, or a follower that must confirm its rows, responds too late.
-  /\bNO_LEADER\b.*(no answer in time|required instances in time|may be what blocks the instance)/,
+  // A call gets this code when its leader is too late with the greeting, the login or the response, or a follower with its confirmation.
+  /\bNO_LEADER\b.*( in time\b|may be what blocks the instance)/,
   OVERLOADED,
 ] as const;
 /** What the load can get while replica sets or their members are added or removed. */
