@@ -2,7 +2,8 @@
  * Computes an instance's identity (its UUID and restart counters) at startup, from the one in its data directory.
  *
  * The counter `logIncarnation` increases whenever the end of the WAL may have been lost. There are two such cases:
- * - The machine has rebooted, and the WAL mode was `write`, so the last records may have been only in the page cache.
+ * - The machine has rebooted without an orderly stop of the instance, and the WAL mode was `write`. The last records
+ *   may then have been only in the page cache.
  * - The instance is setting its data aside in order to copy it from the leader again.
  *
  * After an increase, the instance may lack acknowledged writes, so it no longer counts as in sync with its leader.
@@ -16,6 +17,8 @@ export interface StartFacts {
   readonly logMode: 'write' | 'fsync';
   /** True if this start sets the existing data aside, to copy it from the leader again. */
   readonly isReseeding: boolean;
+  /** True if the previous process synced its whole WAL when it stopped. */
+  readonly hasStoppedInOrder?: boolean;
   /** The UUID to use if the directory is empty. */
   readonly newUuid: string;
 }
@@ -45,7 +48,8 @@ export function planIdentity(found: InstanceIdentity | undefined, facts: StartFa
     return { kind: 'foreign', reason };
   }
   const isSameBoot = bootId !== '' && bootId === found.bootId;
-  const keepsInSyncEntry = (isSameBoot || found.logMode === 'fsync') && !isReseeding;
+  const isSynced = found.logMode === 'fsync' || facts.hasStoppedInOrder === true;
+  const keepsInSyncEntry = (isSameBoot || isSynced) && !isReseeding;
   return {
     kind: 'identity',
     identity: {

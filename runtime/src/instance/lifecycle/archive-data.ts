@@ -31,6 +31,7 @@ const OWN_NAMES: ReadonlySet<string> = new Set([
   'log',
   'lost',
   'peer-lease.json',
+  'possible-loss.json',
   'promised.json',
   'raft.json',
   'repair.json',
@@ -38,6 +39,7 @@ const OWN_NAMES: ReadonlySet<string> = new Set([
   'snapshot',
   'snapshot-writing',
   'spare',
+  'wal-end.json',
 ]);
 const markerSchema = z.strictObject({ uuid: z.uuid() });
 

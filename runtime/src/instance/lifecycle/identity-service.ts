@@ -6,6 +6,7 @@ import { type InstanceIdentity, instanceIdentitySchema } from '../../contract/id
 import type { Disk } from '../../storage/disk.ts';
 import { isReseedMarked, removeUnfinished } from '../../storage/snapshot/snapshot-switch.ts';
 import { syncSegments } from '../../storage/wal/replica-log-recovery.ts';
+import { readWalEnd, writeWalEnd } from '../../storage/wal/wal-end.ts';
 import { planIdentity, type StartFacts } from '../core/plan-identity.ts';
 
 const FILE = 'instance.json';
@@ -26,7 +27,8 @@ export async function openIdentity(
       reason: `${FILE} is damaged: restore it, or move the data directory away to join as a new instance`,
     };
   }
-  const plan = planIdentity(found, { ...facts, isReseeding: await isReseedMarked(disk) });
+  const walEnd = await readWalEnd(disk, found);
+  const plan = planIdentity(found, { ...facts, hasStoppedInOrder: walEnd.isFinal, isReseeding: await isReseedMarked(disk) });
   if (plan.kind === 'foreign') return { kind: 'failed', reason: plan.reason };
   await removeUnfinished(disk);
   // In WAL mode `fsync`, the WAL is trusted to survive a machine crash. Segments that were written in mode `write` may
@@ -36,6 +38,8 @@ export async function openIdentity(
     FILE,
     new TextEncoder().encode(`${JSON.stringify(plan.identity, null, 2)}\n`),
   );
+  // The record passes to this process only after its identity is stored, so that no other process can get that name.
+  if (found !== undefined) await writeWalEnd(disk, plan.identity, walEnd);
   return { kind: 'opened', identity: plan.identity, isNew: plan.isNew };
 }
 

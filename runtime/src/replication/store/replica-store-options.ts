@@ -14,6 +14,7 @@ export interface ReplicaStoreOptions {
   readonly logger: Logger;
   readonly logMode: LogMode;
   readonly identity: {
+    readonly uuid?: string;
     readonly logIncarnation: number;
     readonly incarnation?: number;
     /** Identifies the machine's current boot. It is empty if the system provides no such id. */

@@ -32,6 +32,7 @@ import type { Batch } from '../../storage/wal/core/log-format.ts';
 import { BEFORE_ALL, TermHistory } from '../../storage/wal/core/term-history.ts';
 import type { ReplicaLog } from '../../storage/wal/replica-log.ts';
 import {
+  type Downtime,
   damaged,
   firstOf,
   LOG_FOLDER,
@@ -48,8 +49,7 @@ export interface RecoverStoreOptions extends EngineSliceOptions {
   readonly createEngine: () => MemoryEngine;
   readonly rowDatabase?: RowDatabase | undefined;
   readonly createLog: (base: TermHistory) => ReplicaLog;
-  /** True if the machine has not rebooted since the WAL was written, so that unsynced writes have survived. */
-  readonly sameBoot: boolean;
+  readonly downtime: Downtime;
 }
 
 export interface RecoveredStore {
@@ -63,7 +63,7 @@ export interface RecoveredStore {
 }
 
 export async function recoverStore(options: RecoverStoreOptions): Promise<RecoveredStore> {
-  const { disk, logger, snapshots, createLog, sameBoot } = options;
+  const { disk, logger, snapshots, createLog, downtime } = options;
   await options.rowDatabase?.open();
   if (await isReseedMarked(disk)) await options.rowDatabase?.wipe();
   const join = await finishSwitch(disk);
@@ -74,7 +74,7 @@ export async function recoverStore(options: RecoverStoreOptions): Promise<Recove
   const log = createLog(new TermHistory(snapshot?.runs));
   const { clock, limits } = options;
   const slices = { clock, sliceMs: limits.indexSliceMs, pauseRatio: 0 };
-  const cutBytes = await log.open(sameBoot, replayInto(loaded.engine), slices);
+  const cutBytes = await log.open(downtime, replayInto(loaded.engine), slices);
   const isFitting = fits(loaded.engine, log, snapshot);
   if (!isFitting) await makeRoomForReload(loaded.engine, options);
   const engine = isFitting ? loaded.engine : await load(options, log, snapshot);

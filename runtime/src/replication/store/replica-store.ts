@@ -33,6 +33,8 @@ import type { LostFile } from '../../storage/wal/core/lost-file.ts';
 import { BEFORE_ALL, TermHistory } from '../../storage/wal/core/term-history.ts';
 import { LostRows } from '../../storage/wal/lost-rows.ts';
 import { ReplicaLog } from '../../storage/wal/replica-log.ts';
+import type { Downtime } from '../../storage/wal/replica-log-recovery.ts';
+import { WalSyncer } from '../../storage/wal/wal-syncer.ts';
 import type { RowsAnswer } from '../core/messages.ts';
 import { isMerged, readProgress } from '../merge/core/merge-spaces.ts';
 import { describeSpaces, migrationsDigest } from '../merge/core/row-schema.ts';
@@ -84,6 +86,8 @@ export class ReplicaStore {
   /** Increases whenever rows are truncated or replaced by a snapshot. */
   generation = 0;
   #isLeaving = false;
+  #isClosing = false;
+  readonly #syncer: WalSyncer;
   readonly #options: ReplicaStoreOptions;
   readonly #promise: TermPromise;
   readonly #queue = new Exclusive();
@@ -115,6 +119,11 @@ export class ReplicaStore {
     this.#log = this.#createLog(new TermHistory());
     this.snapshots = new SnapshotFiles(options.disk);
     this.#promise = new TermPromise(options, (error) => this.fail(error));
+    this.#syncer = new WalSyncer({
+      ...options,
+      log: () => this.#log,
+      onFailure: (error) => this.fail(error),
+    });
     this.lost = new LostRows(options.disk, new RowCodec());
   }
 
@@ -161,13 +170,19 @@ export class ReplicaStore {
     const { logIncarnation, bootId } = this.#options.identity;
     await this.#promise.load();
     await this.lost.load();
-    await this.#recover(this.#promise.isOfBoot(logIncarnation, bootId));
+    await this.#recover({
+      sameBoot: this.#promise.isOfBoot(logIncarnation, bootId),
+      mayBeShort: this.promise.logIncarnation !== logIncarnation,
+    });
     this.#promise.expect(this.end.term);
     await this.#promise.save({ logIncarnation, bootId });
+    this.#syncer.start();
   }
 
   async close(): Promise<void> {
+    this.#isClosing = true;
     if (!this.hasFailed) await this.drained();
+    await this.#syncer.finish();
     await this.#promise.close();
     await this.#log.close();
     await this.#options.rowDatabase?.close();
@@ -285,7 +300,7 @@ export class ReplicaStore {
   ): Promise<number | undefined> {
     return this.exclusively(async () => {
       const isOver = !this.#promise.mayLead(term) || this.end.term >= term;
-      if (isOver || !this.isComplete || !isWanted()) return undefined;
+      if (isOver || this.#isClosing || !this.isComplete || !isWanted()) return undefined;
       this.#promise.lead(term);
       this.#probe = undefined;
       this.#engine.rows.row({ kind: 'begin-term', leader });
@@ -301,7 +316,7 @@ export class ReplicaStore {
   probe(term: number): Position | undefined {
     const { promisedTerm, ledTerm } = this.promise;
     if (promisedTerm !== term || ledTerm === term || this.#isLeaving) return undefined;
-    return this.#probe ?? this.end;
+    return this.#isClosing ? undefined : (this.#probe ?? this.end);
   }
 
   /**
@@ -350,7 +365,7 @@ export class ReplicaStore {
       await this.#log.close();
       await commitJoin(disk, { name, end, keepsOld: this.isComplete });
       logger.info({ position, start, end }, 'replacing the data with a snapshot of the leader');
-      await this.#recover(true);
+      await this.#recover({ sameBoot: true });
       return true;
     });
   }
@@ -383,6 +398,7 @@ export class ReplicaStore {
       } catch (error) {
         throw this.fail(error);
       } finally {
+        this.#syncer.appended();
         this.changes.notify();
       }
     });
@@ -392,6 +408,7 @@ export class ReplicaStore {
   fail(error: unknown): ClusterError {
     if (!this.hasFailed) {
       this.#failure = error;
+      this.#syncer.stop();
       this.#options.logger.error({ error }, 'the storage failed');
       this.#options.fatal(error);
     }
@@ -401,13 +418,13 @@ export class ReplicaStore {
   readonly #reseed = (reason: string): Promise<never> => endToReseed(this.#options.disk, reason);
 
   readonly #createLog = (base: TermHistory): ReplicaLog => {
-    const { disk, logMode: mode, limits } = this.#options;
-    return new ReplicaLog({ disk, mode, ...limits, base });
+    const { disk, logMode: mode, limits, identity: writer } = this.#options;
+    return new ReplicaLog({ disk, mode, ...limits, base, writer });
   };
 
-  async #recover(sameBoot: boolean): Promise<void> {
+  async #recover(downtime: Downtime): Promise<void> {
     await this.#retireEngine();
-    const own = { snapshots: this.snapshots, createLog: this.#createLog, sameBoot };
+    const own = { snapshots: this.snapshots, createLog: this.#createLog, downtime };
     const recovered = await recoverStore({ ...this.#options, ...own });
     this.#exchangeEngine(recovered.engine);
     this.#log = recovered.log;
@@ -458,6 +475,7 @@ export class ReplicaStore {
   }
 
   #appended(): void {
+    this.#syncer.appended();
     this.#options.onAppended(this.end);
     this.rowSignal.notify();
     this.changes.notify();

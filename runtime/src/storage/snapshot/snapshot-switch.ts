@@ -16,6 +16,7 @@ import { ASIDE_FOLDER, newAsideFolder } from '../aside.ts';
 import { DamageError } from '../core/damage.ts';
 import type { Disk } from '../disk.ts';
 import { LOG_FOLDER } from '../wal/replica-log-recovery.ts';
+import { WAL_END_FILE } from '../wal/wal-end.ts';
 import { SNAPSHOT_FOLDER, WRITING_FOLDER } from './snapshot-files.ts';
 
 export const JOIN_FOLDER = 'join';
@@ -110,6 +111,7 @@ export async function removeUnfinished(disk: Disk): Promise<void> {
 export async function finishSwitch(disk: Disk): Promise<JoinMarker | undefined> {
   const reseed = await pendingReseed(disk);
   if (reseed !== undefined) {
+    await disk.remove(WAL_END_FILE);
     await layAside(disk, GATHERED);
     if ((await disk.list(GATHERED)).length > 0) await disk.rename(GATHERED, reseed.folder);
     await disk.remove(JOIN_MARKER);
@@ -124,6 +126,7 @@ export async function finishSwitch(disk: Disk): Promise<JoinMarker | undefined> 
   }
   const path = `${JOIN_FOLDER}/${join.name}`;
   if ((await disk.size(path)) !== undefined) {
+    await disk.remove(WAL_END_FILE);
     if (join.keepsOld) await layAside(disk, ASIDE_FOLDER);
     else await removeData(disk);
     await disk.rename(path, `${SNAPSHOT_FOLDER}/${join.name}`);

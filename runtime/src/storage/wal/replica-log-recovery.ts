@@ -4,12 +4,13 @@
  * The end is truncated only if a crash can explain the damage, so that no row known to be synced is lost. Otherwise the
  * instance refuses to start and names the file, rather than serve a WAL with a gap. A segment written by a later
  * release also stops the start and is left untouched, because it may be entirely valid. If the snapshot already has all
- * rows of a segment, only the segment's header is read.
+ * rows of a segment, only the segment's header is read. Whatever is cut from the WAL is kept in `aside/`.
  */
 
 import { inSlices, type SliceOptions } from '../../foundation/async/slices.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import { DamageError } from '../core/damage.ts';
+import { newAsideFolder } from '../aside.ts';
 import type { Disk } from '../disk.ts';
 import {
   type Batch,
@@ -17,6 +18,7 @@ import {
   type FoundBatch,
   faultAt,
   HEADER,
+  isCutShort,
   lastSequence,
   readHeader,
   readSegment,
@@ -35,13 +37,24 @@ export interface Segment {
   bytes: number;
 }
 
-export interface RecoverLogOptions {
-  readonly disk: Disk;
+/** What is known about the time since the WAL was last written. */
+export interface Downtime {
   /**
    * True if the machine has not rebooted since the WAL was written. The operating system then still has every write,
    * synced or not, so a process crash can have damaged only the last one. Damage before a valid batch is corruption.
    */
   readonly sameBoot: boolean;
+  /**
+   * True if the instance has left the in-sync set, as after a power cut. Some disks then lose writes that they have
+   * reported as synced. A WAL that is merely too short is accepted, or else no copy might start on such disks.
+   */
+  readonly mayBeShort?: boolean;
+}
+
+export interface RecoverLogOptions extends Downtime {
+  readonly disk: Disk;
+  /** The last row that is recorded as durable. */
+  readonly syncedSequence: number;
   /** The leader terms of the rows that the snapshot already has. Recovery extends it with each replayed batch. */
   readonly history: TermHistory;
   /** Called with each batch to replay, which is every batch after the position at which `history` initially ends. */
@@ -109,6 +122,7 @@ class Recovery {
   }
 
   #recovered(cutBytes: number): RecoveredLog {
+    this.#refuseShort();
     const segments = this.#segments;
     return { segments, checksum: this.#next.checksum, cutBytes, readBytes: this.#readBytes };
   }
@@ -141,7 +155,7 @@ class Recovery {
 
   /**
    * Replays a segment, and returns undefined if it is intact. If a crash damaged it, truncates the WAL at the damage,
-   * removes the `later` segments, and returns the number of bytes removed. Any other damage throws.
+   * moves the `later` segments aside, and returns the number of bytes removed. Any other damage throws.
    */
   async #read(path: string, later: readonly string[]): Promise<number | undefined> {
     const bytes = (await this.#readAhead(path, later[0])) ?? new Uint8Array();
@@ -156,8 +170,9 @@ class Recovery {
     if (content.fault === undefined && content.batches.length > 0) return undefined;
     const fault = content.fault ?? faultAt(bytes, content.end, 'it has no rows');
     await this.#refuseDamage(path, fault, later);
+    this.#refuseSynced(path, fault, isCutShort(bytes, fault.offset));
     const cut = content.batches.length > 0 ? content.end : 0;
-    return bytes.length - cut + (await this.#cut(path, cut, later));
+    return bytes.length - cut + (await this.#cut(path, bytes, cut, later));
   }
 
   async #use(batches: readonly FoundBatch[]): Promise<void> {
@@ -202,12 +217,26 @@ class Recovery {
       syncedBehind = Math.max(syncedBehind, found.syncedBehind);
     }
     const missing = this.#next.sequence;
+    if (validBehind > 0) syncedBehind = Math.max(syncedBehind, this.#options.syncedSequence);
     if (syncedBehind < missing && !(sameBoot && validBehind > 0)) return;
     throw damaged(`${path} at byte ${fault.offset}: ${fault.reason}, but valid rows follow`, {
       path,
       offset: fault.offset,
       missingSequence: missing,
     });
+  }
+
+  #refuseSynced(path: string, { offset, reason }: Pick<SegmentFault, 'offset' | 'reason'>, isShort: boolean): void {
+    const { syncedSequence, mayBeShort = false } = this.#options;
+    const missingSequence = this.#next.sequence;
+    if (missingSequence > syncedSequence || (isShort && mayBeShort)) return;
+    const what = `${path} at byte ${offset}: ${reason}, but the WAL was synced up to row ${syncedSequence}`;
+    throw damaged(what, { path, offset, missingSequence });
+  }
+
+  #refuseShort(): void {
+    const { path = LOG_FOLDER, bytes = 0 } = this.#segments.at(-1) ?? {};
+    this.#refuseSynced(path, { offset: bytes, reason: 'the WAL ends here' }, true);
   }
 
   #refuseGap(name: string): never {
@@ -223,15 +252,20 @@ class Recovery {
     );
   }
 
-  async #cut(path: string, size: number, later: readonly string[]): Promise<number> {
+  /** Cuts a segment to `size` bytes. The name of the file with the rest ends in that offset. */
+  async #cut(path: string, bytes: Uint8Array, size: number, later: readonly string[]): Promise<number> {
     const { disk } = this.#options;
+    const aside = await newAsideFolder(disk, 'torn-wal');
     let removed = 0;
     for (const other of later.toReversed()) {
       removed += (await disk.size(other)) ?? 0;
-      await disk.remove(other);
+      await disk.rename(other, `${aside}/${other}`);
     }
-    if (size === 0) await disk.remove(path);
-    else await disk.truncate(path, size);
+    if (size > 0) {
+      await disk.writeAtomic(`${aside}/${path}.from-${size}`, bytes.subarray(size));
+      await disk.truncate(path, size);
+    } else if (bytes.length > HEADER) await disk.rename(path, `${aside}/${path}`);
+    else await disk.remove(path);
     return removed;
   }
 }

@@ -4,6 +4,7 @@
  * It finds the problems that the instance would hit at startup, but checks all files instead of stopping at the first
  * problem. It changes nothing on disk.
  */
+import { instanceIdentitySchema } from '../../contract/identity.ts';
 import type { Position } from '../../contract/instance-status.ts';
 import { type Row, RowCodec } from '../core/rows.ts';
 import type { Disk } from '../disk.ts';
@@ -19,6 +20,7 @@ import {
 } from './core/log-format.ts';
 import { TermHistory } from './core/term-history.ts';
 import { firstOf, LOG_FOLDER, segmentNames } from './replica-log-recovery.ts';
+import { readWalEnd } from './wal-end.ts';
 
 export interface VerifiedFile {
   readonly path: string;
@@ -88,6 +90,17 @@ export async function dumpLog(
 
 const FROM_THE_START: Expected = { sequence: 1, checksum: 0 };
 
+/** Returns the last row that the instance has recorded as durable, or 0 if that is unknown. */
+async function readSyncedSequence(disk: Disk): Promise<number> {
+  try {
+    const text = new TextDecoder().decode(await disk.read('instance.json'));
+    return (await readWalEnd(disk, instanceIdentitySchema.parse(JSON.parse(text)))).sequence;
+  } catch {
+    // Without the identity, the record may be that of an earlier process.
+    return 0;
+  }
+}
+
 class Verification {
   readonly #disk: Disk;
   readonly #codec = new RowCodec();
@@ -96,18 +109,27 @@ class Verification {
   readonly #problems: string[] = [];
   /** The sequence number of the first row in the WAL. */
   #first: number | undefined;
+  #syncedSequence = 0;
 
   constructor(disk: Disk) {
     this.#disk = disk;
   }
 
   async run(): Promise<VerifiedData> {
+    this.#syncedSequence = await readSyncedSequence(this.#disk);
     const snapshots = await this.#readSnapshots();
     await this.#readLog(snapshots);
     for (const [path, snapshot] of snapshots) this.#compare(path, snapshot);
     if (snapshots.size === 0 && this.#first !== undefined && this.#first > 1) {
       this.#problems.push(
         `the WAL begins with row ${this.#first}, but there is no snapshot of the earlier rows`,
+      );
+    }
+    const starts = [...snapshots.values()].map(({ start }) => start.sequence);
+    const end = Math.max(this.#history.end.sequence, ...starts);
+    if (end < this.#syncedSequence && this.#problems.length === 0) {
+      this.#problems.push(
+        `the WAL ends with row ${end}, but it was synced up to row ${this.#syncedSequence}`,
       );
     }
     return { files: this.#files, problems: this.#problems };
@@ -163,7 +185,7 @@ class Verification {
           : {
               offset: content.fault.offset,
               reason: content.fault.reason,
-              isTornEnd: index === names.length - 1 && content.fault.validBehind === 0,
+              isTornEnd: index === names.length - 1 && content.fault.validBehind === 0 && next.sequence + rows > this.#syncedSequence,
             };
       for (const batch of content.batches) this.#extend(batch);
       const last = content.batches.at(-1);

@@ -28,7 +28,7 @@ async function openLog(
   const found: Batch[] = [];
   const log = new ReplicaLog({ disk: disk.mount(), mode, segmentBytes: 200, recentBytes: 2100 });
   const slices = { clock: new SimulatedClock(), sliceMs: 5, pauseRatio: 0 };
-  await log.open(sameBoot, (batch) => found.push(plain(batch)), slices);
+  await log.open({ sameBoot }, (batch) => found.push(plain(batch)), slices);
   return { log, found };
 }
 

@@ -6,7 +6,7 @@
  * terms of those rows stay in `history`, so that WAL positions can still be compared with other instances.
  *
  * In mode `write`, an append is complete when the write returns, and the WAL is made durable only when `sync` is
- * called, for example when a snapshot is taken. In mode `fsync`, an append is complete once it is durable.
+ * called, as `WalSyncer` does every few seconds. In mode `fsync`, an append is complete once it is durable.
  */
 
 import type { Position } from '../../contract/instance-status.ts';
@@ -25,7 +25,8 @@ import {
 } from './core/log-format.ts';
 import { batchesBehind, RecentBatches } from './core/recent-batches.ts';
 import { TermHistory } from './core/term-history.ts';
-import { recoverLog, type Segment, segmentPath } from './replica-log-recovery.ts';
+import { type Downtime, recoverLog, type Segment, segmentPath } from './replica-log-recovery.ts';
+import { readWalEnd, type WalEnd, type WalWriter, writeWalEnd } from './wal-end.ts';
 
 /** How durable an append is. With `write` it survives a process crash, and with `fsync` also a machine crash. */
 export type LogMode = 'write' | 'fsync';
@@ -42,6 +43,8 @@ export interface ReplicaLogOptions {
    * has the effects of those rows, so the WAL need not contain them any more.
    */
   readonly base?: TermHistory;
+  /** The process in whose name the WAL's end is recorded. Without it, there is no record. */
+  readonly writer?: WalWriter;
 }
 
 /** The most recently read WAL segment. It is cached because a lagging follower fetches one segment in many requests. */
@@ -60,6 +63,9 @@ export class ReplicaLog {
   #file: AppendFile | undefined;
   #checksum = 0;
   #syncedSequence = 0;
+  #recordedSequence = 0;
+  #isClosed = false;
+  #failedSync: { readonly error: unknown } | undefined;
   /** Closed segments that have not been synced yet. */
   #unsynced: string[] = [];
   /** Serializes syncing, truncating and removing segments. */
@@ -104,20 +110,19 @@ export class ReplicaLog {
   /**
    * Opens the WAL and calls `onBatch` for every batch after `options.base`. An incomplete write at the end is
    * truncated, and the number of truncated bytes is returned.
-   *
-   * `sameBoot` means that the machine has not rebooted since the WAL was written. A machine crash can lose an unsynced
-   * write and keep a later one, so after a reboot, damage in unsynced rows counts as an incomplete write. Without a
-   * reboot no write can have been lost, so any damage that is followed by valid batches is treated as corruption.
    */
   async open(
-    sameBoot: boolean,
+    { sameBoot, mayBeShort = false }: Downtime,
     onBatch: (batch: Batch) => void,
     slices: SliceOptions,
   ): Promise<number> {
-    const { disk, mode } = this.#options;
+    const { disk, mode, writer } = this.#options;
+    const recorded = await readWalEnd(disk, writer);
     const recovered = await recoverLog({
       disk,
       sameBoot,
+      mayBeShort: mayBeShort && !recorded.isFinal,
+      syncedSequence: recorded.sequence,
       history: this.history,
       slices,
       onBatch: (batch) => {
@@ -129,6 +134,9 @@ export class ReplicaLog {
     this.#checksum = recovered.checksum;
     this.#writtenBytes = recovered.readBytes;
     this.#unsynced = this.#segments.map(({ path }) => path);
+    this.#recordedSequence = Math.min(recorded.sequence, this.end.sequence);
+    if (recorded.isFinal || recorded.sequence > this.end.sequence)
+      await this.#record({ sequence: this.#recordedSequence, isFinal: false });
     // In `fsync` mode, every row in the WAL counts as durable. The previous process may have been killed between a
     // write and its fsync, so the recovered rows are synced now.
     if (mode === 'fsync') await this.sync();
@@ -188,19 +196,30 @@ export class ReplicaLog {
 
   /** Makes every row that was appended before the call durable. Appends can continue meanwhile. */
   async sync(): Promise<void> {
-    const { sequence } = this.end;
-    if (this.#syncedSequence >= sequence && this.#unsynced.length === 0) return;
+    if (this.#syncedSequence >= this.end.sequence && this.#unsynced.length === 0) return;
     await this.#segmentWork.run(async () => {
-      const open = this.#file === undefined ? [] : this.#segments.slice(-1);
-      const paths = [...this.#unsynced, ...open.map(({ path }) => path)];
-      this.#unsynced = [];
-      // Each segment is opened again by path for the sync, because an append may close the current file meanwhile.
-      for (const path of paths) {
-        const file = await this.#options.disk.openAppend(path);
-        await file.sync();
-        await file.close();
+      // After a failed fsync, the next one can succeed although the kernel has dropped the data.
+      if (this.#failedSync !== undefined) throw this.#failedSync.error;
+      if (this.#isClosed) return;
+      try {
+        await this.#sync();
+      } catch (error) {
+        this.#failedSync = { error };
+        throw error;
       }
-      this.#syncedSequence = Math.max(this.#syncedSequence, sequence);
+    });
+  }
+
+  get isEndRecorded(): boolean {
+    return this.#recordedSequence >= this.end.sequence;
+  }
+
+  /** Records how far the WAL is synced. With `isFinal`, the caller guarantees that it appends nothing more. */
+  recordEnd(isFinal: boolean): Promise<void> {
+    return this.#segmentWork.run(async () => {
+      if (this.#isClosed) return;
+      const sequence = this.#syncedSequence;
+      await this.#record({ sequence, isFinal: isFinal && sequence === this.end.sequence });
     });
   }
 
@@ -251,12 +270,38 @@ export class ReplicaLog {
     return this.#segmentWork.run(() => this.#trim(sequence));
   }
 
-  async close(): Promise<void> {
-    await this.#closeFile();
+  /** Waits for a sync in progress, which would otherwise recreate segments that the caller has moved. */
+  close(): Promise<void> {
+    return this.#segmentWork.run(async () => {
+      this.#isClosed = true;
+      await this.#closeFile();
+    });
+  }
+
+  async #sync(): Promise<void> {
+    const { sequence } = this.end;
+    const open = this.#file === undefined ? [] : this.#segments.slice(-1);
+    const paths = [...this.#unsynced, ...open.map(({ path }) => path)];
+    this.#unsynced = [];
+    // Each segment is opened again by path for the sync, because an append may close the current file meanwhile.
+    for (const path of paths) {
+      const file = await this.#options.disk.openAppend(path);
+      await file.sync();
+      await file.close();
+    }
+    this.#syncedSequence = Math.max(this.#syncedSequence, sequence);
+  }
+
+  async #record(end: WalEnd): Promise<void> {
+    const { disk, writer } = this.#options;
+    if (writer !== undefined) await writeWalEnd(disk, writer, end);
+    this.#recordedSequence = end.sequence;
   }
 
   async #truncate(sequence: number): Promise<void> {
     const { disk } = this.#options;
+    // The record goes back first, so that the removed rows do not count as lost after a crash.
+    await this.#record({ sequence: Math.min(this.#recordedSequence, sequence), isFinal: false });
     await this.#closeFile();
     for (const segment of this.#segments.filter(({ first }) => first > sequence).toReversed()) {
       await disk.remove(segment.path);

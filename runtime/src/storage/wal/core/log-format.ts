@@ -179,6 +179,16 @@ export function faultAt(bytes: Uint8Array, offset: number, reason: string): Segm
   return { offset, reason, otherVersion, validBehind: behind.length, syncedBehind };
 }
 
+/**
+ * Returns whether the header or batch at `offset` is incomplete because the file ends in it, or continues only with
+ * zeros. Lost writes leave such a file, and flipped bits in a row do not.
+ */
+export function isCutShort(bytes: Uint8Array, offset: number): boolean {
+  const written = bytes.findLastIndex((byte) => byte !== 0) + 1 - offset;
+  if (offset === 0) return written < HEADER;
+  return written < FRAME || written < FRAME + viewOf(bytes).getUint32(offset + 4);
+}
+
 /** Finds every valid batch from `offset` on, skipping any damage between them. */
 export function validBatches(bytes: Uint8Array, offset = 0): readonly FoundBatch[] {
   const found: FoundBatch[] = [];

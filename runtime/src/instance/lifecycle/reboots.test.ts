@@ -1,0 +1,147 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { setImmediate } from 'node:timers/promises';
+import type { ReplicaStore } from '../../replication/store/replica-store.ts';
+import { markReseed } from '../../storage/snapshot/snapshot-switch.ts';
+import { verifyData } from '../../storage/wal/replica-log-verify.ts';
+import { readWalEnd } from '../../storage/wal/wal-end.ts';
+import { SimulatedDisk } from '../../test-doubles/simulated/simulated-disk.ts';
+import { openReplicaStore } from '../../test-doubles/storages/open-replica-store.ts';
+import { SeededRandom } from '../../testing/seeded-random.ts';
+import { SimulatedClock } from '../../testing/simulated-clock.ts';
+import { openIdentity } from './identity-service.ts';
+
+const FACTS = {
+  clusterUuid: '11111111-1111-4111-a111-111111111111',
+  newUuid: 'aaaaaaaa-aaaa-4aaa-aaaa-aaaaaaaaaaaa',
+  logMode: 'write',
+} as const;
+const SEGMENT = 'log/0000000000000001.xlog';
+const RECORD = 'wal-end.json';
+
+class Machine {
+  readonly clock = new SimulatedClock();
+  readonly disk = new SimulatedDisk({ clock: this.clock, random: new SeededRandom(1), latencyMs: 0 });
+  #boots = 0;
+
+  /** Starts the instance under a new boot ID, and appends one batch for each of `terms`. */
+  async boot(...terms: readonly number[]): Promise<ReplicaStore> {
+    this.disk.unmount();
+    const disk = this.disk.mount();
+    const opened = await openIdentity(disk, { ...FACTS, bootId: `boot-${this.#boots++}` });
+    assert.ok(opened.kind === 'opened');
+    const store = await openReplicaStore(disk, { identity: opened.identity, clock: this.clock });
+    for (const term of terms) await store.beginTerm(term, 'leader', () => true);
+    return store;
+  }
+
+  async awaitSync(): Promise<void> {
+    await this.clock.advance(3000);
+    await setImmediate();
+  }
+
+  flip(file: string, offset: number): Uint8Array {
+    const bytes = this.disk.peek(file)!.slice();
+    bytes[offset < 0 ? bytes.length + offset : offset]! ^= 1;
+    this.disk.plant(file, bytes);
+    return bytes;
+  }
+}
+
+async function stoppedInOrder(): Promise<Machine> {
+  const machine = new Machine();
+  await (await machine.boot(1, 2, 3)).close();
+  machine.disk.crash();
+  return machine;
+}
+
+async function synced(): Promise<Machine> {
+  const machine = new Machine();
+  await machine.boot(1, 2, 3);
+  await machine.awaitSync();
+  machine.disk.crash();
+  return machine;
+}
+
+function stateOf({ end, promise }: ReplicaStore): string {
+  return `${end.sequence} rows, incarnation ${promise.logIncarnation}`;
+}
+
+describe('a reboot', () => {
+  it('keeps the WAL incarnation after an orderly stop, but not after the next power cut', async () => {
+    const machine = await stoppedInOrder();
+    assert.equal(stateOf(await machine.boot()), '3 rows, incarnation 1');
+    assert.equal(stateOf(await machine.boot()), '3 rows, incarnation 2');
+  });
+
+  it('keeps the rows that are a few seconds old after a power cut', async () => {
+    assert.equal(stateOf(await (await synced()).boot()), '3 rows, incarnation 2');
+  });
+
+  it('fails at every start, and cuts nothing, if a synced row is damaged', async () => {
+    for (const prepare of [stoppedInOrder, synced]) {
+      for (const offset of [3, 40, -2]) {
+        const machine = await prepare();
+        const bytes = machine.flip(SEGMENT, offset);
+        await assert.rejects(machine.boot(), /is damaged/);
+        await assert.rejects(machine.boot(), /is damaged/);
+        assert.deepEqual(machine.disk.peek(SEGMENT), bytes);
+        assert.equal((await verifyData(machine.disk.mount())).problems.length, 1);
+      }
+    }
+  });
+
+  it('fails if the WAL is missing after an orderly stop, until the copy is reseeded', async () => {
+    const machine = await stoppedInOrder();
+    machine.disk.remove('log');
+    await assert.rejects(machine.boot(), /synced up to row 3/);
+    assert.match((await verifyData(machine.disk.mount())).problems.join(), /synced up to row 3/);
+    await markReseed(machine.disk.mount(), 'its WAL is missing');
+    assert.equal(stateOf(await machine.boot()), '0 rows, incarnation 2');
+  });
+
+  it('starts out of sync if the disk has lost synced writes in a power cut', async () => {
+    const machine = await synced();
+    machine.disk.plant(SEGMENT, machine.disk.peek(SEGMENT)!.slice().fill(0, -5));
+    assert.equal(stateOf(await machine.boot()), '2 rows, incarnation 2');
+  });
+
+  it('moves a torn tail aside, with the segments after it', async () => {
+    const machine = new Machine();
+    const store = await machine.boot(1);
+    await machine.awaitSync();
+    const size = store.log.bytes;
+    for (let term = 2; term < 9; term++) await store.beginTerm(term, 'leader', () => true);
+    const [, later] = machine.disk.names('log');
+    const bytes = machine.flip(SEGMENT, size + 20);
+    assert.equal(stateOf(await machine.boot()), '1 rows, incarnation 2');
+    const aside = 'aside/0001-torn-wal';
+    assert.deepEqual(machine.disk.peek(`${aside}/${SEGMENT}.from-${size}`), bytes.slice(size));
+    assert.ok(machine.disk.peek(`${aside}/log/${later}`));
+  });
+
+  it('does not miss the rows that a new leader had truncated', async () => {
+    const machine = await stoppedInOrder();
+    await (await machine.boot()).log.truncate(1);
+    const writer = { uuid: FACTS.newUuid, incarnation: 2 };
+    assert.deepEqual(await readWalEnd(machine.disk.mount(), writer), { sequence: 1, isFinal: false });
+  });
+
+  it('ignores the record after a release that does not update it has run', async () => {
+    const machine = await stoppedInOrder();
+    const record = machine.disk.peek(RECORD)!;
+    await (await machine.boot()).log.truncate(1);
+    machine.disk.plant(RECORD, record);
+    assert.equal(stateOf(await machine.boot()), '1 rows, incarnation 2');
+  });
+
+  it('reads version 1 of the record, and ignores a damaged one', async () => {
+    const machine = new Machine();
+    const text = '{"v":1,"writer":"a/2","sequence":70,"isFinal":true,"crc":692271557}\n';
+    machine.disk.plant(RECORD, new TextEncoder().encode(text));
+    const read = () => readWalEnd(machine.disk.mount(), { uuid: 'a', incarnation: 2 });
+    assert.deepEqual(await read(), { sequence: 70, isFinal: true });
+    machine.flip(RECORD, text.indexOf('70'));
+    assert.deepEqual(await read(), { sequence: 0, isFinal: false });
+  });
+});
