@@ -1,6 +1,7 @@
 /** An instance's admin API. It delegates to the instance's services, and the admin operations are built on it. */
 
 import { keepingUsers } from '../auth/core/hide-users.ts';
+import { type Dismissal, dismissLoss } from '../failover/losses/dismiss-loss.ts';
 import { COOKIE_HOLDER, hasRight, type Identity } from '../auth/core/identity.ts';
 import type { ConfigService, PatchResult } from '../config/config-service.ts';
 import { topologyOf } from '../config/core/read-sections.ts';
@@ -98,6 +99,7 @@ export interface AdminApi {
   promote(request: PromoteRequest): Promise<readonly Promotion[]>;
   /** Pauses or resumes failover on every reachable instance. */
   pauseFailover(isPaused: boolean): Promise<PauseAnswer>;
+  dismissLoss(replicaSetUuid: string): Promise<Dismissal>;
   expelled(config: ClusterConfig): Promise<void>;
   /**
    * Disables stopped instances, given by name or UUID. If an unfinished two-phase config change is waiting for their
@@ -215,6 +217,10 @@ function apiFor(
     pauseFailover: async (isPaused) => {
       if (config.active === undefined) throw new ClusterError('CONFIG_MISSING');
       return pauseFailover(options.peers, topology(), isPaused);
+    },
+    dismissLoss: async (replicaSetUuid) => {
+      if (config.active === undefined) throw new ClusterError('CONFIG_MISSING');
+      return dismissLoss(options.peers, topology(), replicaSetUuid);
     },
     expelled: async (wanted) => acceptExpulsion(options, wanted),
     disableStopped: (instances) => disableStopped(options, instances),

@@ -9,6 +9,7 @@
  * lifetime from when it *sent* the renewal, so a slow response cannot make the lease seem to last longer.
  */
 import { z } from 'zod';
+import { positionSchema } from './instance-status.ts';
 import { configVersionSchema, uuidSchema } from './cluster-config.ts';
 
 export { providerKeys } from './provider-keys.ts';
@@ -63,6 +64,11 @@ export const leaseSchema = z.object({
    * instance that waits for the lease to expire may have a config with a different TTL.
    */
   ttlMs: z.number().positive().optional(),
+  /**
+   * A WAL position that every in-sync member has acknowledged. A member that is behind it has lost writes. Versions up to
+   * 0.4.0 do not write it.
+   */
+  acknowledged: positionSchema.optional(),
 });
 export type Lease = z.infer<typeof leaseSchema>;
 

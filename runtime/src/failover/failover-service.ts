@@ -13,6 +13,8 @@
  * `core/mode-change.ts` explains why a change of the mode loses no write.
  */
 import { isSameStore } from '../config/core/provider-change.ts';
+import { LossWarning } from './losses/loss-warning.ts';
+import type { Capabilities } from '../contract/shared-capabilities.ts';
 import { failoverModeOf, stateProviderOf } from '../config/core/read-sections.ts';
 import type { PromiseReport } from '../config/core/topology/candidate.ts';
 import {
@@ -76,6 +78,9 @@ export interface FailoverServiceOptions extends Naming {
   readonly disk: Disk;
   readonly peers: Peers;
   readonly storage: ReplicaSetStorage;
+  readonly capabilities?: Capabilities | undefined;
+  /** Whether the replica set has writes to lose. Default: true. */
+  readonly storesData?: (() => boolean) | undefined;
   /** Whether the instance could serve at once if it became leader. Default: true. */
   readonly isReady?: () => boolean;
   /** Tracks whether automatic failover is paused or suppressed. If omitted, failover cannot be paused from outside. */
@@ -126,6 +131,7 @@ export class FailoverService implements LeadershipPort {
   readonly #listeners = new Set<() => void>();
   readonly #leadersListeners = new Set<() => void>();
   readonly #grants: PeerLeaseGrants;
+  readonly #losses: LossWarning;
   #file: InSyncFile | undefined;
   #forced: ForcedPromotions | undefined;
   #raft: RaftFile | undefined;
@@ -145,12 +151,14 @@ export class FailoverService implements LeadershipPort {
     this.#options = options;
     this.#changes = options.changes ?? new AutomaticChanges(options);
     this.#grants = new PeerLeaseGrants(options);
+    this.#losses = new LossWarning(options);
   }
 
   async open(): Promise<void> {
     this.#file = await InSyncFile.open(this.#options.disk);
     this.#termStarts = new TermStarts(this.#options.identity.uuid, this.#file.last?.leader);
     this.#forced = await ForcedPromotions.open(this.#options.disk, this.#file.last);
+    await this.#losses.open(this.#forced);
     this.#raft = await RaftFile.open(this.#options.disk);
     await this.#grants.open();
   }
@@ -158,6 +166,7 @@ export class FailoverService implements LeadershipPort {
   /** Applies a new topology, and resolves when the engine has adopted it. */
   configure(topology: Topology): Promise<void> {
     this.#forced?.configure(topology);
+    this.#losses.configure(topology);
     return this.#configuring.run(async () => {
       const server = topology.servers[this.#options.identity.uuid];
       const own = server === undefined || server === 'expelled' ? undefined : server;
@@ -228,7 +237,7 @@ export class FailoverService implements LeadershipPort {
   }
 
   issues(): readonly Issue[] {
-    return [...(this.#running?.engine.issues() ?? []), ...(this.#forced?.issues() ?? [])];
+    return [...(this.#running?.engine.issues() ?? []), ...this.#losses.issues()];
   }
 
   handlers(): InternalHandlers {
@@ -241,6 +250,10 @@ export class FailoverService implements LeadershipPort {
       serve(leadershipMethods.switchOver, (body) => this.#switchover(body)),
       serve(leadershipMethods.take, (body) => this.#take(body)),
       serve(leadershipMethods.appointed, (body) => this.#appointed(body)),
+      serve(leadershipMethods.losses, async (body) => {
+        this.#assertOwn(body.replicaSetUuid);
+        return this.#losses.merge(body);
+      }),
       ...Object.values(raftMethods).map(({ name }): [string, InternalHandler] => [
         name,
         (body) => this.#delegate(name, body),
@@ -278,6 +291,7 @@ export class FailoverService implements LeadershipPort {
       file,
       changes: this.#changes,
       forced,
+      losses: this.#losses,
       grants: this.#grants,
       isAfterModeChange: (this.#mode ?? mode) !== mode,
       isModeChanging: () => this.#isModeChanging(topology.failover.mode),
@@ -294,6 +308,7 @@ export class FailoverService implements LeadershipPort {
     this.#running = { key, engine, tasks, provider, access, ttlMs };
     this.#mode = mode;
     tasks.run('leadership', (signal) => engine.run(signal));
+    tasks.run('warn of lost writes', (signal) => this.#losses.run(signal));
     tasks.run('granted peer leases', (signal) => this.#grants.run(signal));
   }
 

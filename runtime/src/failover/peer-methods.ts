@@ -131,7 +131,16 @@ const takesCallsSchema = z.object({
   isBusy: z.boolean().optional(),
 });
 
+export const lossTermsSchema = z.object({ lossTerm: z.int().min(0), dismissedTerm: z.int().min(0) });
+export type LossTerms = Readonly<z.infer<typeof lossTermsSchema>>;
+
 export const leadershipMethods = {
+  /** Merges what two members know of lost writes. Versions up to 0.4.0 reject it. */
+  losses: {
+    name: 'leadership.losses',
+    input: lossTermsSchema.extend({ replicaSetUuid: uuidSchema }),
+    output: lossTermsSchema.extend({ shownTerm: z.int().min(0) }),
+  },
   promise: { name: 'leadership.promise', input: promiseRequestSchema, output: promiseReportSchema },
   grant: { name: 'leadership.grant', input: grantRequestSchema, output: grantAnswerSchema },
   endGrant: { name: 'leadership.endGrant', input: grantEndSchema, output: EMPTY },

@@ -1,7 +1,7 @@
 /**
  * `lost/forced-<term>.json` records that acknowledged rows were given up, by a forced promotion or by expelling the
  * last in-sync members. Every instance of the replica set that learns of it keeps the file, and reports an issue until
- * an administrator removes it.
+ * an administrator dismisses the loss or removes the file.
  */
 import { z } from 'zod';
 import { nameAndUuidIn } from '../config/core/topology/names.ts';
@@ -27,6 +27,7 @@ export function isExpulsionIssue({ topic, message }: Issue): boolean {
 }
 
 export class ForcedPromotions {
+  onLearn: () => void = () => undefined;
   readonly #disk: Disk;
   /**
    * The term of the last forced promotion that this instance knew of before this process started. If that term's file
@@ -58,13 +59,19 @@ export class ForcedPromotions {
     if (this.#records.some((record) => record.forced.term === forced.term)) return;
     const record: ForcedRecord = { v: 1, leader, forced };
     this.#records = [...this.#records, record];
+    this.onLearn();
     const bytes = new TextEncoder().encode(JSON.stringify(record));
     await this.#disk.writeAtomic(`${FOLDER}/forced-${forced.term}.json`, bytes);
   }
 
   /** The term of the last forced promotion that this instance knows of, or 0. */
   get lastTerm(): number {
-    return Math.max(this.#knownTerm ?? 0, ...this.#records.map(({ forced }) => forced.term));
+    return Math.max(this.#knownTerm ?? 0, this.recordedTerm);
+  }
+
+  /** The term of the last forced promotion that still has its file, or 0. */
+  get recordedTerm(): number {
+    return Math.max(0, ...this.#records.map(({ forced }) => forced.term));
   }
 
   /** Sets the topology that is used to show instance names in issues. */
@@ -72,9 +79,10 @@ export class ForcedPromotions {
     this.#nameOf = nameAndUuidIn(topology);
   }
 
-  issues(): readonly Issue[] {
+  issues(dismissedTerm = 0): readonly Issue[] {
     const nameOf = this.#nameOf;
-    return this.#records.map(({ leader, forced }) => {
+    const shown = this.#records.filter(({ forced }) => forced.term > dismissedTerm);
+    return shown.map(({ leader, forced }) => {
       const missing = forced.missing.map(nameOf).join(', ');
       const how =
         forced.command === EXPULSION
@@ -82,7 +90,7 @@ export class ForcedPromotions {
           : `by force (${forced.command}), without ${missing}. If these return, their rows are saved in ${FOLDER}/`;
       const message =
         `${lossOf(forced)} given up when ${nameOf(leader)} was made the leader of term ${forced.term} ${how}. ` +
-        `Remove ${FOLDER}/forced-${forced.term}.json and restart once this is resolved.`;
+        `This is recorded in ${FOLDER}/forced-${forced.term}.json.`;
       return { level: 'critical', topic: 'forced-promotion', message };
     });
   }

@@ -73,6 +73,16 @@ export function addFailoverCommands(
       await pause(isPaused, options, console);
     });
   }
+  add(
+    'dismiss-loss',
+    'clear the issues which say that a replica set has or may have lost writes, as after a power cut or a forced promotion; changes no data',
+  )
+    .argument('<replica-set>', 'the name or UUID of the replica set')
+    .addHelpText('after', DISMISS_EXAMPLE)
+    .action(async (replicaSet: string, options: FailoverOptions) => {
+      const { dismissLoss } = await import('../failover/failover.ts');
+      await dismissLoss(replicaSet, options, console);
+    });
   addSettingCommands(add, console);
 }
 
@@ -182,6 +192,11 @@ Examples:
   tonearm failover promote shop-storage-1-1 --force --stopped shop-storage-1-0
   # Show the leaders on Kubernetes. The cluster is shop, in the namespace default.
   tonearm failover status --kubernetes default/shop`;
+
+const DISMISS_EXAMPLE = `
+Example:
+  # Clear the issue of shop-storage-1, after you have checked its most recent writes.
+  tonearm failover dismiss-loss shop-storage-1`;
 
 const SETUP_EXAMPLES = `
 Keys of the file, whose values are explained in "tonearm failover set --help":

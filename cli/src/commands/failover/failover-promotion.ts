@@ -55,7 +55,7 @@ function usage(message: string): CommandError {
   return new CommandError(message, 2);
 }
 
-function find<T extends { readonly uuid: string; readonly name: string }>(
+export function find<T extends { readonly uuid: string; readonly name: string }>(
   known: readonly T[],
   wanted: string,
   what: string,

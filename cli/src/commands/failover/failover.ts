@@ -1,6 +1,6 @@
 /**
- * Implements `tonearm failover status`, `promote`, `pause` and `resume`. They call the admin API of any instance to
- * show or change which instance leads each replica set.
+ * Implements `tonearm failover status`, `promote`, `pause`, `resume` and `dismiss-loss`. They call the admin API of any
+ * instance to show or change which instance leads each replica set.
  */
 import { adminRequest, promotionsSchema } from '@tonearm/runtime/contract';
 import { CommandError } from '../../command-error.ts';
@@ -8,7 +8,7 @@ import { callAdmin } from '../../connection/admin-client.ts';
 import { type AdminTarget, findTarget, type TargetOptions } from '../../connection/admin-target.ts';
 import { type Console, renderTable } from '../../console.ts';
 import { confirm } from '../../terminal/confirm.ts';
-import { planPromotion } from './failover-promotion.ts';
+import { find, planPromotion } from './failover-promotion.ts';
 import { renderOverview } from './failover-table.ts';
 
 export interface FailoverOptions extends TargetOptions {
@@ -98,6 +98,25 @@ export async function pause(
     console.line(`Failover is paused ${where}. A leader that fails is not replaced until you run`);
     console.line('"tonearm failover resume", or "tonearm failover promote" for its replica set.');
   }
+}
+
+export async function dismissLoss(replicaSet: string, options: FailoverOptions, console: Console): Promise<void> {
+  const target = await findTarget(options, process.env);
+  const { replicaSets } = await callAdmin(target, overviewCall);
+  const { uuid, name } = find(replicaSets, replicaSet, 'replica set');
+  const answer = await callAdmin(target, adminRequest('dismissLoss', { replicaSetUuid: uuid }));
+  if (options.output === 'json') {
+    console.line(JSON.stringify(answer, undefined, 2));
+    return;
+  }
+  const { term, missed } = answer;
+  console.line(
+    term === null
+      ? `No member of ${name} that responded reports lost writes. Nothing was changed.`
+      : `The issues of ${name} about lost writes up to term ${term} are cleared.`,
+  );
+  if (missed.length > 0)
+    console.line(`${missed.join(', ')} did not respond, or must be upgraded, and may still report them.`);
 }
 
 /**

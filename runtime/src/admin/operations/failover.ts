@@ -17,6 +17,7 @@ export const failoverImplementations: Implementations<typeof failoverOperations>
   getStateProviderStatus: async (_, { cluster }) => ({ endpoints: await cluster.providerStatus() }),
   pauseFailover: (_, { admin }) => admin.pauseFailover(true),
   resumeFailover: (_, { admin }) => admin.pauseFailover(false),
+  dismissLoss: ({ input }, { admin }) => admin.dismissLoss(input.replicaSetUuid),
   /**
    * Promotes new leaders. The response to a request with a list of `leaders` is `{ promoted: […] }`. The response to a
    * request for one replica set is the result of that promotion alone.

@@ -77,6 +77,14 @@ export const failoverOperations = {
     output: pausedSchema,
     audit: [],
   },
+  dismissLoss: {
+    summary: "Clear a replica set's issues about writes that were or may have been lost",
+    route: 'POST /admin/failover/dismiss-loss',
+    right: 'write',
+    input: z.strictObject({ replicaSetUuid: uuidSchema }),
+    output: z.object({ term: z.int().nullable(), missed: z.array(z.string()) }),
+    audit: ['replicaSetUuid'],
+  },
   promote: {
     summary: 'Change the leader of one or more replica sets',
     route: 'POST /admin/promote',

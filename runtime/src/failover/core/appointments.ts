@@ -4,7 +4,7 @@
  *
  * No acknowledged write is lost, because a new leader must meet three conditions:
  * - It is in the in-sync set, whose members have every acknowledged row.
- * - It cannot have lost WAL rows in a reboot since it joined that set (its `logIncarnation` is unchanged).
+ * - It has lost no WAL rows since it joined that set, in a power cut or with its volume (`intact-members.ts`).
  * - It has promised to reject every lower term.
  * The exceptions, in which no member meets these conditions, have their own `AppointReason`.
  *
@@ -13,6 +13,7 @@
  */
 
 import type { Candidate, LastInSync, PromiseReport } from '../../config/core/topology/candidate.ts';
+import { isIntact, neededMembers } from './intact-members.ts';
 import type { Position } from '../../contract/instance-status.ts';
 import type { Appointment, Lease, Seat } from '../../contract/provider-records.ts';
 import { RESTORE_TERM_STEP } from '../../contract/recovery/restore-term.ts';
@@ -161,7 +162,7 @@ function forceWhereStuck(
   if (decision.reason === 'lease-not-expired') return decision;
   const appointment = decision.reason === 'waiting-for-all-members' ? undefined : set.appointment;
   const entries = appointment === undefined ? [] : appointment.inSync;
-  if (entries.some((entry) => isPresent(entry, promised))) return keep(set, 'force-not-needed');
+  if (entries.some((entry) => isIntact(entry, promised, set.lease))) return keep(set, 'force-not-needed');
   const { members, acknowledged } = set;
   const judged = judgeForce(
     { ...set.wish, force },
@@ -172,6 +173,7 @@ function forceWhereStuck(
       verdict,
       appointment,
       holder: set.lease?.holder,
+      lease: set.lease,
       acknowledged,
     },
   );
@@ -251,7 +253,7 @@ function fromInSyncSet(
   inSync: readonly Seat[],
   reason: AppointReason,
 ): Decision | undefined {
-  const present = inSync.filter((entry) => isPresent(entry, promised));
+  const present = inSync.filter((entry) => isIntact(entry, promised, set.lease));
   if (present.length > 0) {
     const desiredLeader = eligible(set, present, promised).find(
       ({ seat }) => seat.uuid === set.wish?.to,
@@ -272,8 +274,7 @@ function fromInSyncSet(
   // the only pod of a replica set restarts without a volume: it returns as a new instance, and the old one is expelled.
   const members = set.members.map(({ uuid }) => uuid);
   const former = members.filter((uuid) => inSync.some((entry) => entry.uuid === uuid));
-  const asked = former.length > 0 ? former : members;
-  if (asked.some((uuid) => !promised.has(uuid))) return undefined;
+  if (neededMembers(set, inSync, promised).some(({ uuid }) => !promised.has(uuid))) return undefined;
   // Every responding member is a candidate. The former in-sync members have lost rows or were expelled, so a member
   // that had fallen behind may now have the longest WAL.
   const entries = members.flatMap((uuid) => inSyncEntryOf(uuid, promised) ?? []);
@@ -297,10 +298,6 @@ function afterExpulsion(
     acknowledged: set.acknowledged,
   });
   return appoint(set, [leader], 'all-seats-expelled', givenUp);
-}
-
-function isPresent(entry: Seat, promised: Reports): boolean {
-  return promised.get(entry.uuid)?.logIncarnation === entry.incarnation;
 }
 
 interface Eligible {
@@ -367,7 +364,7 @@ function byPosition(a: Eligible, b: Eligible): number {
  * since fallen behind. So a listed member stays in the set only if its WAL position equals the new leader's.
  */
 function afterForgetting(set: ReplicaSetSnapshot, promised: Reports): Decision | undefined {
-  const present = newestInSync(promised).filter((entry) => isPresent(entry, promised));
+  const present = newestInSync(promised).filter((entry) => isIntact(entry, promised, set.lease));
   // If in-sync members responded but none of them is allowed to lead, nobody is appointed, because any other instance
   // may lack acknowledged rows.
   if (present.length > 0 && longestLog(set, present, promised) === undefined) return undefined;

@@ -1,5 +1,6 @@
 /** Explains why a requested promotion failed, and what to do about it. */
 import type { ErrorCode } from '../../foundation/errors.ts';
+import { isIntact } from './intact-members.ts';
 import type { KeepReason, ReplicaSetSnapshot } from './appointments.ts';
 
 export interface Refusal {
@@ -78,7 +79,7 @@ function explainMissing(set: ReplicaSetSnapshot, nameOf: (uuid: string) => strin
   const missing = inSyncEntries.map(({ uuid, incarnation }) => {
     const report = set.round?.reports.get(uuid);
     if (report === undefined) return `${nameOf(uuid)} (does not answer)`;
-    if (report.logIncarnation !== incarnation)
+    if (!isIntact({ uuid, incarnation }, set.round?.reports, set.lease))
       return `${nameOf(uuid)} (has lost the end of its WAL)`;
     return `${nameOf(uuid)} (may not lead)`;
   });
@@ -95,7 +96,7 @@ function explainMissing(set: ReplicaSetSnapshot, nameOf: (uuid: string) => strin
 function presentInSyncMembers(set: ReplicaSetSnapshot): readonly string[] {
   const inSyncEntries = set.appointment?.inSync ?? [];
   return inSyncEntries
-    .filter(({ uuid, incarnation }) => set.round?.reports.get(uuid)?.logIncarnation === incarnation)
+    .filter((entry) => isIntact(entry, set.round?.reports, set.lease))
     .map(({ uuid }) => uuid);
 }
 

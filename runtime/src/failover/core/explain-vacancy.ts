@@ -1,5 +1,6 @@
 /** Explains which instances a replica set without a leader is waiting for, and what to do about it. */
 import { nameAndUuidIn, nameIn } from '../../config/core/topology/names.ts';
+import { neededMembers } from './intact-members.ts';
 import type { Topology } from '../../contract/cluster-config.ts';
 import type { Decision, ReplicaSetSnapshot } from './appointments.ts';
 
@@ -19,7 +20,8 @@ export function explainVacancy(
   );
   const needsAll = reason === 'waiting-for-all-members' || inSyncMembers.length === 0;
   const nameOf = nameAndUuidIn(topology);
-  const awaited = (needsAll ? set.members : inSyncMembers)
+  const needed = neededMembers(set, set.appointment?.inSync ?? [], set.round?.reports);
+  const awaited = (needsAll ? set.members : needed)
     .map(({ uuid }) => uuid)
     .filter((uuid) => set.round?.reports.has(uuid) !== true);
   const silent = awaited.map(nameOf).join(', ');

@@ -14,8 +14,9 @@
  */
 
 import type { Candidate, PromiseReport } from '../../config/core/topology/candidate.ts';
+import { isIntact } from './intact-members.ts';
 import type { Position } from '../../contract/instance-status.ts';
-import type { Appointment, Seat } from '../../contract/provider-records.ts';
+import type { Appointment, Lease, Seat } from '../../contract/provider-records.ts';
 import { EXPULSION } from '../../contract/provider-records.ts';
 import { comparePositions } from '../../replication/core/in-sync-entries.ts';
 import type { RecordVerdict } from './lease/lease-observer.ts';
@@ -40,6 +41,7 @@ export interface ForceSituation {
   /** Undefined if the state provider has no appointment, or has lost the latest one. */
   readonly appointment: Appointment | undefined;
   readonly holder: string | undefined;
+  readonly lease?: Lease | undefined;
   readonly verdict: RecordVerdict;
   readonly promised: ReadonlyMap<string, PromiseReport>;
   /** The highest acknowledged position that the coordinator has heard of. */
@@ -117,10 +119,10 @@ export function possibleWriters(situation: ForceSituation): readonly string[] {
 
 /**
  * Returns the entries of the in-sync set whose instance did not respond, or may have lost the tail of its WAL since it
- * joined the set. A changed `logIncarnation` indicates such a loss.
+ * joined the set.
  */
-export function missingInSyncEntries({ appointment, promised }: ForceSituation): readonly Seat[] {
+export function missingInSyncEntries({ appointment, promised, lease }: ForceSituation): readonly Seat[] {
   return (appointment?.inSync ?? []).filter(
-    (entry) => promised.get(entry.uuid)?.logIncarnation !== entry.incarnation,
+    (entry) => !isIntact(entry, promised, lease),
   );
 }

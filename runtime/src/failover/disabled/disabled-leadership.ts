@@ -8,6 +8,7 @@
  * on the leader's disk.
  */
 import { nextTermOf } from '../../config/core/topology/eventual-term.ts';
+import type { LossWarning } from '../losses/loss-warning.ts';
 import { addressOf, configuredLeader } from '../../config/core/topology/leader-order.ts';
 import { nameIn } from '../../config/core/topology/names.ts';
 import type { Topology } from '../../contract/cluster-config.ts';
@@ -23,7 +24,7 @@ import type { Membership } from '../../membership/membership.ts';
 import { callPeer } from '../../net/peer-method.ts';
 import type { Peers } from '../../net/peers.ts';
 import type { InSyncFile } from '../../replication/acknowledgement/in-sync-file.ts';
-import { comparePositions, unionOfInSyncSets } from '../../replication/core/in-sync-entries.ts';
+import { comparePositions, sameInSyncEntry, unionOfInSyncSets } from '../../replication/core/in-sync-entries.ts';
 import type { InSyncOutcome, Leadership } from '../../replication/leadership.ts';
 import { BEFORE_ALL } from '../../storage/wal/core/term-history.ts';
 import {
@@ -50,6 +51,7 @@ export interface DisabledLeadershipOptions {
   readonly replicaSetUuid: string;
   readonly storage: ReplicaSetStorage;
   readonly file: InSyncFile;
+  readonly losses: LossWarning;
   /**
    * The gossip service, through which this instance tells other replica sets who leads its own. If omitted, other
    * replica sets rely on the config alone to find the leader.
@@ -245,10 +247,20 @@ export class DisabledLeadership implements LeadershipEngine {
     if (step.kind === 'stay' || step.kind === 'lead' || step.kind === 'follow') {
       this.#ledMs = this.#options.clock.monotonicMs();
     }
+    if ((step.kind === 'lead' || step.kind === 'ask') && this.#mayHaveLostWrites(others))
+      await this.#options.losses.raise(step.above + 1);
     await this.#do(step, others);
     this.#tell();
     if (step.kind === 'follow') return step.uuid === wanted;
     return step.kind === 'stay' && wanted === this.#options.identity.uuid;
+  }
+
+  /** Returns whether this instance led last, and every member of its in-sync set may have lost the end of its WAL. */
+  #mayHaveLostWrites(others: readonly AskedMember[]): boolean {
+    const present = [this.#own.ownEntry, ...others.flatMap(({ report }) => report?.seat ?? [])];
+    const { inSync = [] } = this.#options.file.last ?? {};
+    const isPresent = (entry: Seat): boolean => present.some((one) => sameInSyncEntry(one, entry));
+    return this.#view.wasLast && !inSync.some(isPresent);
   }
 
   async #do(step: ConfiguredStep, others: readonly AskedMember[]): Promise<void> {

@@ -11,6 +11,7 @@
  * the worker's last state.
  */
 import type { InstanceIdentity } from '../../contract/identity.ts';
+import type { AcknowledgedMark } from './acknowledged-mark.ts';
 import type { Lease } from '../../contract/provider-records.ts';
 import { Exclusive } from '../../foundation/async/exclusive.ts';
 import type { Clock } from '../../foundation/clock.ts';
@@ -69,6 +70,8 @@ export interface LeaseKeeperOptions {
   readonly ttlMs: number;
   /** Renews the lease off the main loop. If omitted, the keeper sends every renewal itself. */
   readonly renewals?: LeaseRenewals | undefined;
+  /** The acknowledged position that the lease stores. If omitted, it stores none. */
+  readonly mark?: AcknowledgedMark;
   /** Called when the worker has failed, so that the main loop renews the lease promptly. */
   readonly onRenewalsFailed: () => void;
   /** Called whenever the result of `deadlineMs` changes for a reason other than the passing of time. */
@@ -126,7 +129,7 @@ export class LeaseKeeper {
 
   constructor(options: LeaseKeeperOptions) {
     this.#options = options;
-    this.#record = new LeaseRecord({ ...options, holder: options.identity.uuid });
+    this.#record = new LeaseRecord({ ...options, holder: options.identity.uuid, acknowledged: () => options.mark?.current() });
     this.#report = new HeldReport(options);
   }
 
@@ -298,7 +301,7 @@ export class LeaseKeeper {
     const place = await provider.placeOf(hold.revision);
     if (this.#lease !== hold || this.#started !== started) return;
     this.#permittedUntilMs = permittedUntilMs(nowMs, ttlMs);
-    const task = { state: { hold, place }, permittedUntilMs: this.#permittedUntilMs };
+    const task = { state: { hold, place }, permittedUntilMs: this.#permittedUntilMs, acknowledged: this.#options.mark?.current() };
     const delegated = started.begin(task, () => this.#heard(delegated));
     this.#started = undefined;
     this.#delegated = delegated;
@@ -345,7 +348,7 @@ export class LeaseKeeper {
     if (delegated === undefined || delegated.end !== undefined || this.term !== term) return false;
     if (nowMs >= this.lateAtMs) return false;
     this.#permittedUntilMs = permittedUntilMs(nowMs, ttlMs);
-    delegated.permit(this.#permittedUntilMs);
+    delegated.permit(this.#permittedUntilMs, this.#options.mark?.current());
     return true;
   }
 
@@ -374,6 +377,8 @@ export class LeaseKeeper {
     return this.exclusive(async () => {
       const hold = this.#lease;
       if (hold === undefined) return;
+      // The mark reads the final position now, because the storage forgets it when the term ends.
+      this.#options.mark?.current();
       this.drop('released');
       for (let attempt = 0; attempt < RELEASE_ATTEMPTS && !signal.aborted; attempt++) {
         if (!(await this.#released(hold.term, signal))) continue;
@@ -405,12 +410,14 @@ export class LeaseKeeper {
   /**
    * Returns whether this process may take the lease. A lease left by this instance's earlier process is released
    * instead. That process is dead, because only one process at a time can lock the instance's working directory.
+   * A lease is also released if this WAL lacks acknowledged writes: on an older volume, the incarnation can repeat.
    */
   async #isOurs(entry: LeaseEntry, signal: AbortSignal): Promise<boolean> {
     const { identity, logger } = this.#options;
     const { lease, revision } = entry;
     if (lease.holder !== identity.uuid || lease.released) return false;
-    if (lease.incarnation === 0 || lease.incarnation === identity.incarnation) return true;
+    const isForThisProcess = lease.incarnation === 0 || lease.incarnation === identity.incarnation;
+    if (isForThisProcess && this.#options.mark?.adopt(lease) !== false) return true;
     logger.info({ term: lease.term }, 'released the lease of the previous process');
     await this.#record.put(revision, { ...lease, released: true }, signal);
     return false;

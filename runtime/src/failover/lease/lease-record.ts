@@ -1,5 +1,6 @@
 /** Reads the lease record of one replica set, and writes it by compare-and-set on its revision. */
 import { type Lease, leaseSchema, providerKeys } from '../../contract/provider-records.ts';
+import type { Position } from '../../contract/instance-status.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import type { Random } from '../../foundation/random.ts';
 import {
@@ -25,6 +26,8 @@ export interface LeaseRecordOptions {
   readonly replicaSetUuid: string;
   readonly holder: string;
   readonly ttlMs: number;
+  /** Returns the acknowledged position to store in the record, if any. */
+  readonly acknowledged: () => Position | undefined;
 }
 
 /** Gives `renew` access to the caller's own view of its lease (the local lease). */
@@ -97,7 +100,8 @@ export class LeaseRecord {
   lease(record: Pick<Lease, 'term' | 'incarnation' | 'nonce' | 'released'>): Lease {
     const { term, incarnation, nonce, released } = record;
     const { holder, ttlMs } = this.#options;
-    return { v: 1, term, holder, incarnation, nonce, released, ttlMs };
+    const acknowledged = this.#options.acknowledged();
+    return { v: 1, term, holder, incarnation, nonce, released, ttlMs, acknowledged };
   }
 
   now(): Moment {

@@ -10,6 +10,7 @@
  */
 
 import type { ProviderPlace } from '../../state-provider/state-provider.ts';
+import type { Position } from '../../contract/instance-status.ts';
 import type { LocalLease } from '../core/lease/local-lease.ts';
 
 export interface RenewalState {
@@ -35,6 +36,7 @@ export interface RenewalTask {
   /** The lease state from which the worker starts. It contains no renewal whose outcome is unknown. */
   readonly state: RenewalState;
   readonly permittedUntilMs: number;
+  readonly acknowledged?: Position | undefined;
 }
 
 /**
@@ -52,8 +54,8 @@ export interface RunningRenewals {
    */
   readonly state: RenewalState;
   readonly end: RenewalEnd | undefined;
-  /** Allows renewals to be sent until this time on the main loop's clock. */
-  permit(untilMs: number): void;
+  /** Allows renewals to be sent until this time on the main loop's clock, and sets the position that they store. */
+  permit(untilMs: number, acknowledged?: Position): void;
   /**
    * Stops the worker from sending renewals at once. The promise resolves soon afterwards, when `state` can no longer
    * change.

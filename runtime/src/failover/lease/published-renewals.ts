@@ -3,6 +3,7 @@
  * another thread or as a task on this thread's event loop.
  */
 import { assert } from '../../foundation/assert.ts';
+import type { Position } from '../../contract/instance-status.ts';
 import type {
   RenewalEnd,
   RenewalState,
@@ -38,12 +39,12 @@ export abstract class PublishedRenewals implements StartedRenewals, RunningRenew
   begin(task: RenewalTask, onNews: () => void): RunningRenewals {
     this.#state = task.state;
     this.#onNews = onNews;
-    this.permit(task.permittedUntilMs);
+    this.permit(task.permittedUntilMs, task.acknowledged);
     this.give(task);
     return this;
   }
 
-  abstract permit(untilMs: number): void;
+  abstract permit(untilMs: number, acknowledged?: Position): void;
   abstract stop(): Promise<void>;
   protected abstract give(task: RenewalTask): void;
   /** Receives the updates that were published but have not been delivered yet. */

@@ -8,6 +8,7 @@
  */
 
 import type { Clock } from '../../foundation/clock.ts';
+import type { Position } from '../../contract/instance-status.ts';
 import type { Random } from '../../foundation/random.ts';
 import type { StateProvider } from '../../state-provider/state-provider.ts';
 import { isProviderTrouble } from '../../state-provider/stored-records.ts';
@@ -33,6 +34,7 @@ export interface RenewalLoopOptions {
    */
   readonly given: Promise<RenewalTask | undefined>;
   readonly permittedUntilMs: () => number;
+  readonly acknowledged: () => Position | undefined;
   readonly publish: (news: RenewalNews) => void;
 }
 

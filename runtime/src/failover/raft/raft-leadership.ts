@@ -9,6 +9,7 @@
  */
 
 import { addressOf, leaderOrder } from '../../config/core/topology/leader-order.ts';
+import type { LossWarning } from '../losses/loss-warning.ts';
 import { nameIn } from '../../config/core/topology/names.ts';
 import type { Topology } from '../../contract/cluster-config.ts';
 import type { InstanceIdentity } from '../../contract/identity.ts';
@@ -49,6 +50,7 @@ export interface RaftLeadershipOptions {
   readonly replicaSetUuid: string;
   readonly storage: ReplicaSetStorage;
   readonly raft: RaftFile;
+  readonly losses: LossWarning;
   /**
    * The gossip service, through which this instance learns the leaders of other replica sets and advertises its own
    * leader. If omitted, it does neither.
@@ -178,7 +180,7 @@ export class RaftLeadership implements LeadershipEngine {
     const leaderlessMs = this.#options.clock.monotonicMs() - this.#leaderlessSinceMs;
     const isLeaderless = leaderlessMs > 2 * this.#timing.longestMs;
     const silent = isLeaderless ? this.#election.silent().map(nameIn(this.#topology)) : undefined;
-    return raftIssues({ voters, silent, termAfterLoss: this.#termAfterLoss });
+    return raftIssues({ voters, silent });
   }
 
   handlers(): InternalHandlers {
@@ -228,6 +230,8 @@ export class RaftLeadership implements LeadershipEngine {
       return;
     }
     this.#beat();
+    // The warning is stored before this WAL counts as sound, after which no election would raise it again.
+    if (this.#termAfterLoss !== undefined) await this.#options.losses.raise(this.#termAfterLoss);
     if (storage.progress().acknowledged.term === term) await this.#member.becomeSound();
     if (voters.includes(identity.uuid) || this.#leaving) return;
     await this.release();
@@ -256,7 +260,7 @@ export class RaftLeadership implements LeadershipEngine {
 
   #ask(request: VoteRequest): void {
     const { identity, replicaSetUuid, peers } = this.#options;
-    this.#count(request, identity.uuid, this.#member.ballot());
+    this.#count(request, identity.uuid, this.#member.ballot(request));
     const options = { timeoutMs: this.#timing.shortestMs, signal: this.#closing.signal };
     for (const { uuid, address } of this.#peers()) {
       if (!this.#election.voters.includes(uuid)) continue;

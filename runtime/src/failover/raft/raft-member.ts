@@ -8,6 +8,8 @@
  * 4. It saves the vote on disk.
  */
 import type { InstanceIdentity } from '../../contract/identity.ts';
+import { isBehind } from '../core/intact-members.ts';
+import { BEFORE_ALL } from '../../storage/wal/core/term-history.ts';
 import type { Position } from '../../contract/instance-status.ts';
 import type { Seat } from '../../contract/provider-records.ts';
 import { Exclusive } from '../../foundation/async/exclusive.ts';
@@ -34,6 +36,8 @@ export interface RaftMemberOptions {
 export class RaftMember {
   readonly #options: RaftMemberOptions;
   readonly #votes = new Exclusive();
+  /** The highest acknowledged position that a heartbeat has carried. */
+  #acknowledged = BEFORE_ALL;
 
   constructor(options: RaftMemberOptions) {
     this.#options = options;
@@ -44,10 +48,13 @@ export class RaftMember {
     return { uuid, incarnation: logIncarnation };
   }
 
-  /** Returns this instance's vote for itself. */
-  ballot(): Ballot {
+  /**
+   * Returns this instance's vote for a candidate. A candidate that is behind an acknowledged position could find a
+   * majority only if a voter's volume had gone back, so the vote then counts only if all instances vote.
+   */
+  ballot({ position }: VoteRequest): Ballot {
     const { soundIncarnation } = this.#options.raft.record;
-    const isSound = soundIncarnation === this.seat.incarnation;
+    const isSound = soundIncarnation === this.seat.incarnation && !isBehind(position, this.#acknowledged);
     const hasLostEnd = !isSound && soundIncarnation > 0;
     return { isGranted: true, isSound, hasLostEnd, seat: this.seat };
   }
@@ -58,8 +65,8 @@ export class RaftMember {
   }
 
   vote(request: VoteRequest): Promise<VoteAnswer> {
-    if (request.kind === 'pre-vote') return Promise.resolve(this.#answer(this.#isFit(request)));
-    return this.#votes.run(async () => this.#answer(await this.#grant(request)));
+    if (request.kind === 'pre-vote') return Promise.resolve(this.#answer(request, this.#isFit(request)));
+    return this.#votes.run(async () => this.#answer(request, await this.#grant(request)));
   }
 
   async heartbeat(request: HeartbeatRequest): Promise<HeartbeatAnswer> {
@@ -68,6 +75,7 @@ export class RaftMember {
     if (!election.heard(request, clock.monotonicMs(), random.fraction())) {
       return { term: election.term, isHeard: false, seat: this.seat };
     }
+    if (isBehind(this.#acknowledged, request.acknowledged)) this.#acknowledged = request.acknowledged;
     onChange();
     if (storage.report().promisedTerm < term) await storage.promise(term);
     if (raft.record.quietMs !== quietMs) await raft.save({ quietMs });
@@ -138,8 +146,8 @@ export class RaftMember {
     return !isOver && election.judge(request, voter, this.now()).isGranted;
   }
 
-  #answer(isGranted: boolean): VoteAnswer {
-    return { ...this.ballot(), isGranted, term: this.#options.election.term };
+  #answer(request: VoteRequest, isGranted: boolean): VoteAnswer {
+    return { ...this.ballot(request), isGranted, term: this.#options.election.term };
   }
 
   /**

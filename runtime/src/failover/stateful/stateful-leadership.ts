@@ -34,7 +34,9 @@ import type { StateProvider } from '../../state-provider/state-provider.ts';
 import { isProviderTrouble } from '../../state-provider/stored-records.ts';
 import { renewalPeriodMs } from '../core/lease/local-lease.ts';
 import { type GivenGrant, type GrantRequest, writeDeadline } from '../core/lease/peer-lease.ts';
-import { lostTailIssue } from '../core/lost-tail.ts';
+import type { LossWarning } from '../losses/loss-warning.ts';
+import { AcknowledgedMark } from '../lease/acknowledged-mark.ts';
+import type { Capabilities } from '../../contract/shared-capabilities.ts';
 import type { AnnouncedAppointment, KnownLeader, LeadershipEngine } from '../leadership-engine.ts';
 import type { HeldLease } from '../lease/held-report.ts';
 import { LeaseKeeper, type PreparedLease } from '../lease/lease-keeper.ts';
@@ -60,6 +62,8 @@ export interface StatefulLeadershipOptions {
   readonly storage: ReplicaSetStorage;
   readonly file: InSyncFile;
   readonly forced: ForcedPromotions;
+  readonly losses: LossWarning;
+  readonly capabilities?: Capabilities | undefined;
   readonly grants: PeerLeaseGrants;
   /** Renews the lease off the main loop. If omitted, the main loop renews it. */
   readonly renewals?: LeaseRenewals | undefined;
@@ -103,8 +107,10 @@ export class StatefulLeadership implements LeadershipEngine {
       topology: () => this.#topology,
       hasReadAppointments: () => this.#leaders.wasRead,
     });
+    const mark = new AcknowledgedMark(options);
     this.#lease = new LeaseKeeper({
       ...options,
+      mark,
       onChange: () => this.#leaseChanged(),
       onAttempt: () => this.#peerLeases.wake(),
       onRenewalsFailed: () => this.#wakeUp.wake(),
@@ -138,6 +144,7 @@ export class StatefulLeadership implements LeadershipEngine {
       ...options,
       leaders: this.#leaders,
       lease: this.#lease,
+      mark,
       inSync: this.#inSync,
     });
   }
@@ -270,7 +277,6 @@ export class StatefulLeadership implements LeadershipEngine {
   issues(): readonly Issue[] {
     const issues: Issue[] = [];
     const { trouble } = this.#leaders;
-    const stored = this.#leaders.get(this.#options.replicaSetUuid);
     if (trouble !== undefined) {
       const message = `The appointments cannot be read: ${trouble}`;
       issues.push({ level: 'warning', topic: 'failover', message });
@@ -278,10 +284,6 @@ export class StatefulLeadership implements LeadershipEngine {
     if (this.#standsOnPeers()) {
       const message = `The state provider does not answer; writes of replica set ${nameIn(this.#topology)(this.#options.replicaSetUuid)} continue under peer leases. Until it is available again, writes stop if an in-sync member fails.`;
       issues.push({ level: 'warning', topic: 'failover', message });
-    }
-    if (stored?.appointment.reason === 'all-seats-lost') {
-      const cause = `In term ${stored.appointment.term}, every in-sync member had lost the end of its WAL.`;
-      issues.push(lostTailIssue(cause));
     }
     return issues;
   }
@@ -329,6 +331,8 @@ export class StatefulLeadership implements LeadershipEngine {
 
   async #takeOrRenew(signal: AbortSignal): Promise<void> {
     const stored = this.#ownAppointment();
+    // The warning must be durable before this instance leads, because a change of the in-sync set replaces the reason.
+    if (this.lossyTerm() > 0) await this.#options.losses.raise(this.lossyTerm());
     if (stored === undefined) return this.#lease.recall();
     const { term } = stored.appointment;
     // An instance that is giving up leadership acquires no new lease, but keeps renewing the one that it holds.

@@ -8,6 +8,8 @@
  * which the transaction compares, so the transaction can no longer apply.
  */
 import type { Candidate } from '../../config/core/topology/candidate.ts';
+import { isBehind } from '../core/intact-members.ts';
+import type { AcknowledgedMark } from '../lease/acknowledged-mark.ts';
 import { addressOf, leaderOrder } from '../../config/core/topology/leader-order.ts';
 import type { Naming } from '../../config/core/topology/names.ts';
 import { nameIn } from '../../config/core/topology/names.ts';
@@ -52,6 +54,7 @@ export interface SwitchoverOptions extends Naming {
   readonly storage: ReplicaSetStorage;
   readonly leaders: LeaderMap;
   readonly lease: LeaseKeeper;
+  readonly mark?: AcknowledgedMark;
   readonly inSync: InSyncKeeper;
 }
 
@@ -191,8 +194,11 @@ export class SwitchoverProtocol {
     const { clock, ttlMs, storage } = this.#options;
     const term = this.#nextTerm(promisedTerm);
     const askedMs = clock.monotonicMs();
+    const acknowledged = this.#options.mark?.current();
     const report = await this.#askToPrepare(address, { term, position: NO_ROWS }, signal);
     if (report?.lease === undefined || !sameInSyncEntry(report.seat, seat)) return undefined;
+    // A successor on an older volume is behind what it has acknowledged, so it must first show that it has caught up.
+    if (isBehind(report.position, acknowledged)) return () => undefined;
     const { lease } = report;
     return (position) => {
       const isFresh = clock.monotonicMs() - askedMs < ttlMs / 4;
@@ -290,6 +296,7 @@ export class SwitchoverProtocol {
       holder: leader,
       released: false,
       ttlMs,
+      acknowledged: this.#options.mark?.current(),
       ...successor.lease,
     };
     const keys = {

@@ -9,6 +9,7 @@ import type {
   RenewalTask,
   StartedRenewals,
 } from '../../failover/lease/lease-renewals.ts';
+import type { Position } from '../../contract/instance-status.ts';
 import { PublishedRenewals } from '../../failover/lease/published-renewals.ts';
 import { runRenewals } from '../../failover/lease/renewal-loop.ts';
 import type { Clock } from '../../foundation/clock.ts';
@@ -38,6 +39,7 @@ class RenewalsOnLoop extends PublishedRenewals {
   readonly #stopping = new AbortController();
   #give: (task: RenewalTask | undefined) => void = () => undefined;
   #permittedUntilMs = 0;
+  #acknowledged: Position | undefined;
 
   constructor(options: LoopRenewalsOptions, target: RenewalTarget) {
     super();
@@ -52,6 +54,7 @@ class RenewalsOnLoop extends PublishedRenewals {
         target,
         given,
         permittedUntilMs: () => this.#permittedUntilMs,
+        acknowledged: () => this.#acknowledged,
         publish: (news) => this.receive(news),
       },
       this.#stopping.signal,
@@ -59,7 +62,8 @@ class RenewalsOnLoop extends PublishedRenewals {
     this.#ended = running.finally(() => provider.close());
   }
 
-  permit(untilMs: number): void {
+  permit(untilMs: number, acknowledged?: Position): void {
+    this.#acknowledged = acknowledged;
     this.#permittedUntilMs = untilMs;
   }
 

@@ -61,11 +61,6 @@ export const unsurvived: readonly Unsurvived[] = [
     script: 'routers=1; hang-leader-syncs 28s',
   },
   {
-    faults: ['rewind-leader-volume-while-alone'],
-    what: 'The leader leads again with its old rows, and the follower gives up acknowledged ones.',
-    script: 'routers=1; rewind-leader-volume-while-alone 12s',
-  },
-  {
     faults: ['cut-leader-from-routers'],
     what: 'The leader stays and all writes fail, while Ready is True.',
     script: 'routers=1; cut-leader-from-routers 30s',
@@ -74,26 +69,6 @@ export const unsurvived: readonly Unsurvived[] = [
     faults: ['cut-leader-from-operator'],
     what: 'Ready says NoLeader while clients are served, because the operator asks only the leader itself.',
     script: 'routers=1; cut-leader-from-operator 28s',
-  },
-  {
-    faults: ['reboot-only-copy', 'reboot-all-raft-nodes'],
-    what: 'An orderly reboot counts as a power cut, and Degraded goes on saying that writes may be missing.',
-    script: 'replicas=1; reboot-only-copy 1s',
-  },
-  {
-    faults: ['power-cut-only-copy'],
-    what: 'Degraded rightly says that writes may be missing, but prints no command that clears it.',
-    script: 'replicas=1; power-cut-only-copy 1s +10s; mutate',
-  },
-  {
-    faults: ['power-cut-all-nodes'],
-    what: 'Acknowledged writes are lost, as documented, but the warning ends when a follower joins.',
-    script: 'routers=2; power-cut-all-nodes 1s',
-  },
-  {
-    faults: ['reboot-all-nodes-and-lose-one'],
-    what: 'A member with every write does not lead until a person forces it to.',
-    script: 'routers=2; reboot-all-nodes-and-lose-one 1s',
   },
   {
     faults: ['lose-and-delete-leader-node', 'lose-and-delete-follower-node'],

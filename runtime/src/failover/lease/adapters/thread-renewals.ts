@@ -7,6 +7,7 @@
  * or a message afterwards.
  */
 import path from 'node:path';
+import type { Position } from '../../../contract/instance-status.ts';
 import {
   MessageChannel,
   type MessagePort,
@@ -84,7 +85,8 @@ class RenewalsInThread extends PublishedRenewals {
     });
   }
 
-  permit(untilMs: number): void {
+  permit(untilMs: number, acknowledged?: Position): void {
+    this.#memory.acknowledged = acknowledged;
     this.#memory.permit(untilMs);
   }
 

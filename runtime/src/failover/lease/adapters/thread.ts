@@ -27,6 +27,7 @@ await runRenewals(
     given: new Promise<RenewalTask>((resolve) => port.once('message', resolve)),
     permittedUntilMs: () =>
       shared.permittedUntilMs + (isRunStarved(words) ? STARVED_TTLS * target.ttlMs : 0),
+    acknowledged: () => shared.acknowledged,
     publish: (news) => {
       // The heap is shrunk before the thread reports that it is ready. The main loop renews the lease until that
       // report, so the garbage collection pause delays no renewal.

@@ -17,6 +17,7 @@ interface Needs {
   readonly buckets: BucketService;
   readonly site: SiteWatcher;
   whyUnchangeable(): string | undefined;
+  storesData(): boolean;
 }
 
 export function buildReplica(context: ReplicaSetContext, set: Needs): Replica {
@@ -45,6 +46,7 @@ export function buildReplica(context: ReplicaSetContext, set: Needs): Replica {
       snapshotCount: snapshots.count,
       snapshotLogBytes: snapshots.logBytes,
     },
+    storesData: () => set.storesData(),
     writers: () => set.buckets,
   });
 }

@@ -16,7 +16,6 @@ import { answerFastPathSpace } from '../../../crud/fast-path/fast-path-space-ans
 import { crudMethods } from '../../../crud/peer-methods.ts';
 import type { AutomaticChanges } from '../../../failover/automatic-changes.ts';
 import type { CoordinatorService } from '../../../failover/coordinator/coordinator-service.ts';
-import { isLostTailIssue } from '../../../failover/core/lost-tail.ts';
 import type { FailoverService } from '../../../failover/failover-service.ts';
 import { leadershipMethods } from '../../../failover/peer-methods.ts';
 import { WritableSince } from '../../../failover/writable-since.ts';
@@ -145,7 +144,7 @@ export class ReplicaSetServices implements JoinedReplicaSet {
   }
 
   /** A plain router has no writes to lose. Migrations create their sharded spaces there too, but those stay empty. */
-  #storesData(): boolean {
+  storesData(): boolean {
     const { roles = [] } = this.#context.topology().replicasets[this.replicaSetUuid] ?? {};
     if (this.#context.storesBuckets(roles)) return true;
     const spaces = this.storage.copies.store.engine.catalog.definitions();
@@ -157,7 +156,7 @@ export class ReplicaSetServices implements JoinedReplicaSet {
       ...this.failover
         .issues()
         .filter(
-          (issue) => !(isLostTailIssue(issue) || isExpulsionIssue(issue)) || this.#storesData(),
+          (issue) => !isExpulsionIssue(issue) || this.storesData(),
         ),
       ...this.coordinator.issues(),
       ...this.changes.issues(),

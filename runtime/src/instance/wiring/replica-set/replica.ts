@@ -34,7 +34,7 @@ import type { Disk } from '../../../storage/disk.ts';
 export interface ReplicaOptions
   extends Pick<
       FailoverServiceOptions,
-      'membership' | 'isReady' | 'isConfigOld' | 'configVersion' | 'comingConfigs' | 'openRenewals'
+      'membership' | 'isReady' | 'isConfigOld' | 'configVersion' | 'comingConfigs' | 'openRenewals' | 'storesData'
     >,
     Pick<
       StorageServiceOptions,
@@ -110,6 +110,8 @@ export class Replica {
         configVersion: options.configVersion,
         ...(options.comingConfigs && { comingConfigs: options.comingConfigs }),
         openRenewals: options.openRenewals,
+        capabilities: options.capabilities,
+        storesData: options.storesData,
         storage: this.#storageForFailover(),
         openProvider: (config) => options.openProvider(config, 'failover'),
         onHeld: (held) => reporter.leases(held),
