@@ -1,7 +1,6 @@
 /** An instance's admin API. It delegates to the instance's services, and the admin operations are built on it. */
 
 import { keepingUsers } from '../auth/core/hide-users.ts';
-import { type Dismissal, dismissLoss } from '../failover/losses/dismiss-loss.ts';
 import { COOKIE_HOLDER, hasRight, type Identity } from '../auth/core/identity.ts';
 import type { ConfigService, PatchResult } from '../config/config-service.ts';
 import { topologyOf } from '../config/core/read-sections.ts';
@@ -31,6 +30,7 @@ import type { Events } from '../events/events.ts';
 import type { Leaders } from '../failover/ask-leader.ts';
 import { failoverOverview } from '../failover/failover-overview.ts';
 import { type PauseAnswer, pauseFailover } from '../failover/failover-pause.ts';
+import { type Dismissal, dismissLoss } from '../failover/losses/dismiss-loss.ts';
 import {
   type PromoteRequest,
   type Promotion,

@@ -9,8 +9,8 @@
  * lifetime from when it *sent* the renewal, so a slow response cannot make the lease seem to last longer.
  */
 import { z } from 'zod';
-import { positionSchema } from './instance-status.ts';
 import { configVersionSchema, uuidSchema } from './cluster-config.ts';
+import { positionSchema } from './instance-status.ts';
 
 export { providerKeys } from './provider-keys.ts';
 

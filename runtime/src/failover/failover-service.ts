@@ -13,8 +13,6 @@
  * `core/mode-change.ts` explains why a change of the mode loses no write.
  */
 import { isSameStore } from '../config/core/provider-change.ts';
-import { LossWarning } from './losses/loss-warning.ts';
-import type { Capabilities } from '../contract/shared-capabilities.ts';
 import { failoverModeOf, stateProviderOf } from '../config/core/read-sections.ts';
 import type { PromiseReport } from '../config/core/topology/candidate.ts';
 import {
@@ -32,6 +30,7 @@ import {
 import type { InstanceIdentity } from '../contract/identity.ts';
 import { type Issue } from '../contract/instance-status.ts';
 import type { Seat } from '../contract/provider-records.ts';
+import type { Capabilities } from '../contract/shared-capabilities.ts';
 import { Exclusive } from '../foundation/async/exclusive.ts';
 import { TaskRegistry } from '../foundation/async/task-registry.ts';
 import type { Clock } from '../foundation/clock.ts';
@@ -62,6 +61,7 @@ import type { KnownLeader, LeadershipEngine } from './leadership-engine.ts';
 import type { HeldLease } from './lease/held-report.ts';
 import type { LeaseRenewals } from './lease/lease-renewals.ts';
 import { PeerLeaseGrants } from './lease/peer-lease-grants.ts';
+import { LossWarning } from './losses/loss-warning.ts';
 import type { GrantAnswer, PositionReport, PrepareReport } from './peer-methods.ts';
 import { leadershipMethods, raftMethods } from './peer-methods.ts';
 import { RaftFile } from './raft/raft-file.ts';

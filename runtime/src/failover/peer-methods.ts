@@ -131,7 +131,10 @@ const takesCallsSchema = z.object({
   isBusy: z.boolean().optional(),
 });
 
-export const lossTermsSchema = z.object({ lossTerm: z.int().min(0), dismissedTerm: z.int().min(0) });
+export const lossTermsSchema = z.object({
+  lossTerm: z.int().min(0),
+  dismissedTerm: z.int().min(0),
+});
 export type LossTerms = Readonly<z.infer<typeof lossTermsSchema>>;
 
 export const leadershipMethods = {

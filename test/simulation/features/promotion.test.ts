@@ -91,4 +91,18 @@ describeSimulated('promotion in a replica set of three', () => {
     assert.equal(merged.unresolved, 0);
     assert.deepEqual(await set.rowsAt(await set.settled(), 'row'), written);
   });
+
+  it('clears the issue of the forced promotion on request', async () => {
+    const leader = await set.settled();
+    const { output, problems } = await runTonearm(leader, ['failover', 'dismiss-loss', 'rows']);
+    assert.match(
+      output,
+      /^The issues of rows about lost writes up to term \d+ are cleared\.\s*$/,
+      problems,
+    );
+    for (const instance of [leader, ...away]) {
+      const { issues } = await instance.status();
+      assert.ok(issues.every(({ topic }) => topic !== 'forced-promotion'));
+    }
+  });
 });

@@ -18,9 +18,11 @@ export const fixedScripts: readonly {
     script: 'replicas=1; read-only:sets; hibernate:migrate; freeze:2',
   },
   {
-    shows: 'raises no lasting alarm for a rebooted router, which has no writes to lose',
-    script: 'routers=1; reboot-all-nodes 1s',
-    counts: { 'reboot-all-nodes': 1 },
+    shows:
+      'loses nothing to reboots or an older volume, and warns of a power cut only for the storage',
+    script:
+      'sets=1 routers=1; reboot-all-nodes 1s; rewind-leader-volume-while-alone 8s; power-cut-all-nodes 1s',
+    counts: { 'reboot-all-nodes': 1, 'rewind-leader-volume-while-alone': 1, 'printed commands': 1 },
   },
   {
     shows: 'reports no lost rows when the only in-sync router is replaced',

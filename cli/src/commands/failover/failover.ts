@@ -100,7 +100,11 @@ export async function pause(
   }
 }
 
-export async function dismissLoss(replicaSet: string, options: FailoverOptions, console: Console): Promise<void> {
+export async function dismissLoss(
+  replicaSet: string,
+  options: FailoverOptions,
+  console: Console,
+): Promise<void> {
   const target = await findTarget(options, process.env);
   const { replicaSets } = await callAdmin(target, overviewCall);
   const { uuid, name } = find(replicaSets, replicaSet, 'replica set');
@@ -116,7 +120,9 @@ export async function dismissLoss(replicaSet: string, options: FailoverOptions, 
       : `The issues of ${name} about lost writes up to term ${term} are cleared.`,
   );
   if (missed.length > 0)
-    console.line(`${missed.join(', ')} did not respond, or must be upgraded, and may still report them.`);
+    console.line(
+      `${missed.join(', ')} did not respond, or must be upgraded, and may still report them.`,
+    );
 }
 
 /**

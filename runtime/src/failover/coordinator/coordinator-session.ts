@@ -385,7 +385,9 @@ export class CoordinatorSession {
       released: false,
       ttlMs: this.#options.ttlMs,
       // Only an intact in-sync member is known to have reached the old position.
-      acknowledged: reliesOnMembers(decision.reason) ? undefined : view.leases.get(uuid)?.record.acknowledged,
+      acknowledged: reliesOnMembers(decision.reason)
+        ? undefined
+        : view.leases.get(uuid)?.record.acknowledged,
     };
     const compare = [
       { key: providerKeys.leader(uuid), revision: view.leaders.get(uuid)?.revision ?? 0 },

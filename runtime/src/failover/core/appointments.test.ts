@@ -24,6 +24,15 @@ function report(
   return { promisedTerm, position: { term, sequence }, logIncarnation: 1, ...more };
 }
 
+function acknowledgedUpTo9(
+  inSync: readonly string[],
+  ends: Readonly<Record<string, number>>,
+): ReplicaSetSnapshot {
+  const reports = new Map(Object.entries(ends).map(([uuid, end]) => [uuid, report(4, [3, end])]));
+  const set = expired({ appointment: appointed(3, A, inSync), round: { term: 4, reports } });
+  return { ...set, lease: { ...set.lease!, acknowledged: { term: 3, sequence: 9 } } };
+}
+
 function appointed(term: number, leader: string, inSync: readonly string[]): Appointment {
   return { v: 1, term, leader, inSync: inSync.map((uuid) => entry(uuid)), reason: '' };
 }
@@ -201,6 +210,26 @@ const table: readonly [string, ReplicaSetSnapshot, string][] = [
       }),
     }),
     'no-healthy-candidates',
+  ],
+  [
+    'does not appoint an in-sync member that is behind what it acknowledged',
+    acknowledgedUpTo9([A, B], { a: 8 }),
+    'no-healthy-candidates',
+  ],
+  [
+    'drops an in-sync member that is behind what it acknowledged',
+    acknowledgedUpTo9([A, B], { a: 8, b: 9 }),
+    'term 4: b1 (new-leader-selected)',
+  ],
+  [
+    'waits for every member if all in-sync members are behind what they acknowledged',
+    acknowledgedUpTo9([A, B], { a: 5, b: 6 }),
+    'no-healthy-candidates',
+  ],
+  [
+    'appoints the longest WAL if all members are behind what was acknowledged',
+    acknowledgedUpTo9([A, B], { a: 5, b: 6, c: 7 }),
+    'term 4: c1 (all-seats-lost)',
   ],
   [
     'does not wait for an in-sync member that was expelled',

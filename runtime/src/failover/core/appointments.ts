@@ -13,7 +13,6 @@
  */
 
 import type { Candidate, LastInSync, PromiseReport } from '../../config/core/topology/candidate.ts';
-import { isIntact, neededMembers } from './intact-members.ts';
 import type { Position } from '../../contract/instance-status.ts';
 import type { Appointment, Lease, Seat } from '../../contract/provider-records.ts';
 import { RESTORE_TERM_STEP } from '../../contract/recovery/restore-term.ts';
@@ -29,6 +28,7 @@ import {
   givenUpByExpulsion,
   judgeForce,
 } from './forced-appointment.ts';
+import { isIntact, neededMembers } from './intact-members.ts';
 import { type LeaseExpiries, NO_LEASE_EXPIRIES } from './lease/lease-expiries.ts';
 import { judgeRecord, type Observation, type RecordVerdict } from './lease/lease-observer.ts';
 
@@ -162,7 +162,8 @@ function forceWhereStuck(
   if (decision.reason === 'lease-not-expired') return decision;
   const appointment = decision.reason === 'waiting-for-all-members' ? undefined : set.appointment;
   const entries = appointment === undefined ? [] : appointment.inSync;
-  if (entries.some((entry) => isIntact(entry, promised, set.lease))) return keep(set, 'force-not-needed');
+  if (entries.some((entry) => isIntact(entry, promised, set.lease)))
+    return keep(set, 'force-not-needed');
   const { members, acknowledged } = set;
   const judged = judgeForce(
     { ...set.wish, force },
@@ -274,7 +275,8 @@ function fromInSyncSet(
   // the only pod of a replica set restarts without a volume: it returns as a new instance, and the old one is expelled.
   const members = set.members.map(({ uuid }) => uuid);
   const former = members.filter((uuid) => inSync.some((entry) => entry.uuid === uuid));
-  if (neededMembers(set, inSync, promised).some(({ uuid }) => !promised.has(uuid))) return undefined;
+  if (neededMembers(set, inSync, promised).some(({ uuid }) => !promised.has(uuid)))
+    return undefined;
   // Every responding member is a candidate. The former in-sync members have lost rows or were expelled, so a member
   // that had fallen behind may now have the longest WAL.
   const entries = members.flatMap((uuid) => inSyncEntryOf(uuid, promised) ?? []);

@@ -1,7 +1,7 @@
 /** Explains why a requested promotion failed, and what to do about it. */
 import type { ErrorCode } from '../../foundation/errors.ts';
-import { isIntact } from './intact-members.ts';
 import type { KeepReason, ReplicaSetSnapshot } from './appointments.ts';
+import { isIntact } from './intact-members.ts';
 
 export interface Refusal {
   readonly code: ErrorCode;

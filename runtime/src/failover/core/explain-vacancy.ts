@@ -1,8 +1,8 @@
 /** Explains which instances a replica set without a leader is waiting for, and what to do about it. */
 import { nameAndUuidIn, nameIn } from '../../config/core/topology/names.ts';
-import { neededMembers } from './intact-members.ts';
 import type { Topology } from '../../contract/cluster-config.ts';
 import type { Decision, ReplicaSetSnapshot } from './appointments.ts';
+import { neededMembers } from './intact-members.ts';
 
 /**
  * Explains why the replica set has no leader. Returns undefined if it has one, is about to get one, or has only
@@ -20,7 +20,7 @@ export function explainVacancy(
   );
   const needsAll = reason === 'waiting-for-all-members' || inSyncMembers.length === 0;
   const nameOf = nameAndUuidIn(topology);
-  const needed = neededMembers(set, set.appointment?.inSync ?? [], set.round?.reports);
+  const needed = neededMembers(set, inSyncMembers, set.round?.reports);
   const awaited = (needsAll ? set.members : needed)
     .map(({ uuid }) => uuid)
     .filter((uuid) => set.round?.reports.has(uuid) !== true);

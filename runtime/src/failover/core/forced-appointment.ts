@@ -14,11 +14,11 @@
  */
 
 import type { Candidate, PromiseReport } from '../../config/core/topology/candidate.ts';
-import { isIntact } from './intact-members.ts';
 import type { Position } from '../../contract/instance-status.ts';
 import type { Appointment, Lease, Seat } from '../../contract/provider-records.ts';
 import { EXPULSION } from '../../contract/provider-records.ts';
 import { comparePositions } from '../../replication/core/in-sync-entries.ts';
+import { isIntact } from './intact-members.ts';
 import type { RecordVerdict } from './lease/lease-observer.ts';
 
 /** A requested promotion. */
@@ -121,8 +121,10 @@ export function possibleWriters(situation: ForceSituation): readonly string[] {
  * Returns the entries of the in-sync set whose instance did not respond, or may have lost the tail of its WAL since it
  * joined the set.
  */
-export function missingInSyncEntries({ appointment, promised, lease }: ForceSituation): readonly Seat[] {
-  return (appointment?.inSync ?? []).filter(
-    (entry) => !isIntact(entry, promised, lease),
-  );
+export function missingInSyncEntries({
+  appointment,
+  promised,
+  lease,
+}: ForceSituation): readonly Seat[] {
+  return (appointment?.inSync ?? []).filter((entry) => !isIntact(entry, promised, lease));
 }

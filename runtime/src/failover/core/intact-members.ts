@@ -15,9 +15,15 @@ export function isBehind(position: Position, acknowledged: Position | undefined)
 }
 
 /** Returns whether the member of an in-sync set entry has responded, and has lost no acknowledged write. */
-export function isIntact(entry: Seat, reports: Reports | undefined, lease: Lease | undefined): boolean {
+export function isIntact(
+  entry: Seat,
+  reports: Reports | undefined,
+  lease: Lease | undefined,
+): boolean {
   const report = reports?.get(entry.uuid);
-  return report?.logIncarnation === entry.incarnation && !isBehind(report.position, lease?.acknowledged);
+  return (
+    report?.logIncarnation === entry.incarnation && !isBehind(report.position, lease?.acknowledged)
+  );
 }
 
 /**
@@ -28,7 +34,7 @@ export function isIntact(entry: Seat, reports: Reports | undefined, lease: Lease
  */
 export function neededMembers(
   { members, lease }: { readonly members: readonly Candidate[]; readonly lease: Lease | undefined },
-  inSync: readonly Seat[],
+  inSync: readonly Pick<Seat, 'uuid'>[],
   reports: Reports = new Map(),
 ): readonly Candidate[] {
   const former = members.filter(({ uuid }) => inSync.some((entry) => entry.uuid === uuid));

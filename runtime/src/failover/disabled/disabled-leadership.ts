@@ -8,7 +8,6 @@
  * on the leader's disk.
  */
 import { nextTermOf } from '../../config/core/topology/eventual-term.ts';
-import type { LossWarning } from '../losses/loss-warning.ts';
 import { addressOf, configuredLeader } from '../../config/core/topology/leader-order.ts';
 import { nameIn } from '../../config/core/topology/names.ts';
 import type { Topology } from '../../contract/cluster-config.ts';
@@ -24,7 +23,11 @@ import type { Membership } from '../../membership/membership.ts';
 import { callPeer } from '../../net/peer-method.ts';
 import type { Peers } from '../../net/peers.ts';
 import type { InSyncFile } from '../../replication/acknowledgement/in-sync-file.ts';
-import { comparePositions, sameInSyncEntry, unionOfInSyncSets } from '../../replication/core/in-sync-entries.ts';
+import {
+  comparePositions,
+  sameInSyncEntry,
+  unionOfInSyncSets,
+} from '../../replication/core/in-sync-entries.ts';
 import type { InSyncOutcome, Leadership } from '../../replication/leadership.ts';
 import { BEFORE_ALL } from '../../storage/wal/core/term-history.ts';
 import {
@@ -39,6 +42,7 @@ import { gossipedLeader } from '../core/eventual/gossiped-leader.ts';
 import { EventualSwitchover } from '../eventual/eventual-switchover.ts';
 import type { KnownLeader, LeadershipEngine, TakeRequest } from '../leadership-engine.ts';
 import { LocalTerm } from '../local-term.ts';
+import type { LossWarning } from '../losses/loss-warning.ts';
 import { type AskedMember, MemberReports, otherMembers } from '../member-reports.ts';
 import { leadershipMethods } from '../peer-methods.ts';
 import type { ReplicaSetStorage } from '../replica-set-storage.ts';
@@ -247,20 +251,18 @@ export class DisabledLeadership implements LeadershipEngine {
     if (step.kind === 'stay' || step.kind === 'lead' || step.kind === 'follow') {
       this.#ledMs = this.#options.clock.monotonicMs();
     }
-    if ((step.kind === 'lead' || step.kind === 'ask') && this.#mayHaveLostWrites(others))
-      await this.#options.losses.raise(step.above + 1);
     await this.#do(step, others);
     this.#tell();
     if (step.kind === 'follow') return step.uuid === wanted;
     return step.kind === 'stay' && wanted === this.#options.identity.uuid;
   }
 
-  /** Returns whether this instance led last, and every member of its in-sync set may have lost the end of its WAL. */
-  #mayHaveLostWrites(others: readonly AskedMember[]): boolean {
+  /** Warns if this instance led last, and every member of its in-sync set may have lost the end of its WAL. */
+  async #warnOfLoss(above: number, others: readonly AskedMember[]): Promise<void> {
     const present = [this.#own.ownEntry, ...others.flatMap(({ report }) => report?.seat ?? [])];
     const { inSync = [] } = this.#options.file.last ?? {};
     const isPresent = (entry: Seat): boolean => present.some((one) => sameInSyncEntry(one, entry));
-    return this.#view.wasLast && !inSync.some(isPresent);
+    if (this.#view.wasLast && !inSync.some(isPresent)) await this.#options.losses.raise(above + 1);
   }
 
   async #do(step: ConfiguredStep, others: readonly AskedMember[]): Promise<void> {
@@ -268,10 +270,12 @@ export class DisabledLeadership implements LeadershipEngine {
       case 'stay':
         return this.#switchOver(others);
       case 'lead':
+        await this.#warnOfLoss(step.above, others);
         return this.#lead(step.above, others);
       case 'follow':
         return this.#follow(step);
       case 'ask':
+        await this.#warnOfLoss(step.above, others);
         return this.#askToLead(step);
       case 'dispute':
         this.#followed = undefined;

@@ -25,7 +25,8 @@ export class AcknowledgedMark {
   current(): Position | undefined {
     const { storage, capabilities } = this.#options;
     this.#raise(storage.progress().acknowledged);
-    if (capabilities === undefined || capabilities.isKnownToLack('tolerant-readers')) return undefined;
+    if (capabilities === undefined || capabilities.isKnownToLack('tolerant-readers'))
+      return undefined;
     return this.#wasStored || capabilities.has('tolerant-readers') ? this.#highest : undefined;
   }
 

@@ -11,7 +11,6 @@
  * the worker's last state.
  */
 import type { InstanceIdentity } from '../../contract/identity.ts';
-import type { AcknowledgedMark } from './acknowledged-mark.ts';
 import type { Lease } from '../../contract/provider-records.ts';
 import { Exclusive } from '../../foundation/async/exclusive.ts';
 import type { Clock } from '../../foundation/clock.ts';
@@ -33,6 +32,7 @@ import {
   stopWindowWithoutThread,
   stopWindowWithThread,
 } from '../core/lease/renewal-permission.ts';
+import type { AcknowledgedMark } from './acknowledged-mark.ts';
 import { type HeldLease, HeldReport } from './held-report.ts';
 import { LeaseRecord } from './lease-record.ts';
 import type { LeaseRenewals, RunningRenewals, StartedRenewals } from './lease-renewals.ts';
@@ -129,7 +129,11 @@ export class LeaseKeeper {
 
   constructor(options: LeaseKeeperOptions) {
     this.#options = options;
-    this.#record = new LeaseRecord({ ...options, holder: options.identity.uuid, acknowledged: () => options.mark?.current() });
+    this.#record = new LeaseRecord({
+      ...options,
+      holder: options.identity.uuid,
+      acknowledged: () => options.mark?.current(),
+    });
     this.#report = new HeldReport(options);
   }
 
@@ -301,7 +305,11 @@ export class LeaseKeeper {
     const place = await provider.placeOf(hold.revision);
     if (this.#lease !== hold || this.#started !== started) return;
     this.#permittedUntilMs = permittedUntilMs(nowMs, ttlMs);
-    const task = { state: { hold, place }, permittedUntilMs: this.#permittedUntilMs, acknowledged: this.#options.mark?.current() };
+    const task = {
+      state: { hold, place },
+      permittedUntilMs: this.#permittedUntilMs,
+      acknowledged: this.#options.mark?.current(),
+    };
     const delegated = started.begin(task, () => this.#heard(delegated));
     this.#started = undefined;
     this.#delegated = delegated;

@@ -1,6 +1,7 @@
 /** Reads the lease record of one replica set, and writes it by compare-and-set on its revision. */
-import { type Lease, leaseSchema, providerKeys } from '../../contract/provider-records.ts';
+
 import type { Position } from '../../contract/instance-status.ts';
+import { type Lease, leaseSchema, providerKeys } from '../../contract/provider-records.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import type { Random } from '../../foundation/random.ts';
 import {

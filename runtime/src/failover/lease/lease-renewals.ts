@@ -9,8 +9,8 @@
  * over the lease, no late update from the worker can make the lease valid again.
  */
 
-import type { ProviderPlace } from '../../state-provider/state-provider.ts';
 import type { Position } from '../../contract/instance-status.ts';
+import type { ProviderPlace } from '../../state-provider/state-provider.ts';
 import type { LocalLease } from '../core/lease/local-lease.ts';
 
 export interface RenewalState {

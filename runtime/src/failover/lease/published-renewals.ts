@@ -2,8 +2,9 @@
  * Tracks the state of a lease renewal worker from the updates that the worker publishes. The worker runs either in
  * another thread or as a task on this thread's event loop.
  */
-import { assert } from '../../foundation/assert.ts';
+
 import type { Position } from '../../contract/instance-status.ts';
+import { assert } from '../../foundation/assert.ts';
 import type {
   RenewalEnd,
   RenewalState,

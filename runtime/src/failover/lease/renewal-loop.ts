@@ -7,8 +7,8 @@
  * instance's own renewal, and not a sign that the lease was lost.
  */
 
-import type { Clock } from '../../foundation/clock.ts';
 import type { Position } from '../../contract/instance-status.ts';
+import type { Clock } from '../../foundation/clock.ts';
 import type { Random } from '../../foundation/random.ts';
 import type { StateProvider } from '../../state-provider/state-provider.ts';
 import { isProviderTrouble } from '../../state-provider/stored-records.ts';

@@ -22,7 +22,11 @@ interface Exchanged {
   readonly reply: PeerReply<typeof leadershipMethods.losses> | undefined;
 }
 
-export async function dismissLoss(peers: Peers, topology: Topology, replicaSetUuid: string): Promise<Dismissal> {
+export async function dismissLoss(
+  peers: Peers,
+  topology: Topology,
+  replicaSetUuid: string,
+): Promise<Dismissal> {
   if (topology.replicasets[replicaSetUuid] === undefined) {
     const message = `replicaSetUuid: there is no replica set ${replicaSetUuid}`;
     throw new ClusterError('NOT_FOUND', { field: 'replicaSetUuid', message });

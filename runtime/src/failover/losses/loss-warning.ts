@@ -63,7 +63,8 @@ export class LossWarning {
 
   /** Durably records that `term` may have begun without some acknowledged writes. */
   async raise(term: number): Promise<void> {
-    if (term > this.#terms.lossTerm && this.#storesData) await this.merge({ ...NO_LOSS, lossTerm: term });
+    if (term > this.#terms.lossTerm && this.#storesData)
+      await this.merge({ ...NO_LOSS, lossTerm: term });
   }
 
   /** Merges another member's terms. In the result, `shownTerm` is the term of the newest loss with an issue, or 0. */

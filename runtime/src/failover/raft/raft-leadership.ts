@@ -9,7 +9,6 @@
  */
 
 import { addressOf, leaderOrder } from '../../config/core/topology/leader-order.ts';
-import type { LossWarning } from '../losses/loss-warning.ts';
 import { nameIn } from '../../config/core/topology/names.ts';
 import type { Topology } from '../../contract/cluster-config.ts';
 import type { InstanceIdentity } from '../../contract/identity.ts';
@@ -35,6 +34,7 @@ import {
 } from '../core/raft/raft-election.ts';
 import { raftIssues } from '../core/raft/raft-issues.ts';
 import type { KnownLeader, LeadershipEngine } from '../leadership-engine.ts';
+import type { LossWarning } from '../losses/loss-warning.ts';
 import { raftMethods } from '../peer-methods.ts';
 import type { ReplicaSetStorage } from '../replica-set-storage.ts';
 import type { RaftFile } from './raft-file.ts';

@@ -8,14 +8,14 @@
  * 4. It saves the vote on disk.
  */
 import type { InstanceIdentity } from '../../contract/identity.ts';
-import { isBehind } from '../core/intact-members.ts';
-import { BEFORE_ALL } from '../../storage/wal/core/term-history.ts';
 import type { Position } from '../../contract/instance-status.ts';
 import type { Seat } from '../../contract/provider-records.ts';
 import { Exclusive } from '../../foundation/async/exclusive.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import type { Random } from '../../foundation/random.ts';
 import { comparePositions, sameInSyncEntry } from '../../replication/core/in-sync-entries.ts';
+import { BEFORE_ALL } from '../../storage/wal/core/term-history.ts';
+import { isBehind } from '../core/intact-members.ts';
 import type { Moment } from '../core/lease/local-lease.ts';
 import type { Ballot, RaftElection, VoteRequest } from '../core/raft/raft-election.ts';
 import type { HeartbeatAnswer, HeartbeatRequest, VoteAnswer } from '../core/raft/raft-messages.ts';
@@ -54,7 +54,8 @@ export class RaftMember {
    */
   ballot({ position }: VoteRequest): Ballot {
     const { soundIncarnation } = this.#options.raft.record;
-    const isSound = soundIncarnation === this.seat.incarnation && !isBehind(position, this.#acknowledged);
+    const isSound =
+      soundIncarnation === this.seat.incarnation && !isBehind(position, this.#acknowledged);
     const hasLostEnd = !isSound && soundIncarnation > 0;
     return { isGranted: true, isSound, hasLostEnd, seat: this.seat };
   }
@@ -65,7 +66,8 @@ export class RaftMember {
   }
 
   vote(request: VoteRequest): Promise<VoteAnswer> {
-    if (request.kind === 'pre-vote') return Promise.resolve(this.#answer(request, this.#isFit(request)));
+    if (request.kind === 'pre-vote')
+      return Promise.resolve(this.#answer(request, this.#isFit(request)));
     return this.#votes.run(async () => this.#answer(request, await this.#grant(request)));
   }
 
@@ -75,7 +77,8 @@ export class RaftMember {
     if (!election.heard(request, clock.monotonicMs(), random.fraction())) {
       return { term: election.term, isHeard: false, seat: this.seat };
     }
-    if (isBehind(this.#acknowledged, request.acknowledged)) this.#acknowledged = request.acknowledged;
+    if (isBehind(this.#acknowledged, request.acknowledged))
+      this.#acknowledged = request.acknowledged;
     onChange();
     if (storage.report().promisedTerm < term) await storage.promise(term);
     if (raft.record.quietMs !== quietMs) await raft.save({ quietMs });

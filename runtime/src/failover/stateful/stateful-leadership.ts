@@ -18,6 +18,7 @@ import {
   type Seat,
   type StoredAppointment,
 } from '../../contract/provider-records.ts';
+import type { Capabilities } from '../../contract/shared-capabilities.ts';
 import { WakeUp } from '../../foundation/async/wake-up.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import { ClusterError } from '../../foundation/errors.ts';
@@ -34,16 +35,15 @@ import type { StateProvider } from '../../state-provider/state-provider.ts';
 import { isProviderTrouble } from '../../state-provider/stored-records.ts';
 import { renewalPeriodMs } from '../core/lease/local-lease.ts';
 import { type GivenGrant, type GrantRequest, writeDeadline } from '../core/lease/peer-lease.ts';
-import type { LossWarning } from '../losses/loss-warning.ts';
-import { AcknowledgedMark } from '../lease/acknowledged-mark.ts';
-import type { Capabilities } from '../../contract/shared-capabilities.ts';
 import type { AnnouncedAppointment, KnownLeader, LeadershipEngine } from '../leadership-engine.ts';
+import { AcknowledgedMark } from '../lease/acknowledged-mark.ts';
 import type { HeldLease } from '../lease/held-report.ts';
 import { LeaseKeeper, type PreparedLease } from '../lease/lease-keeper.ts';
 import type { LeaseRenewals } from '../lease/lease-renewals.ts';
 import { PeerLeaseGrantor } from '../lease/peer-lease-grantor.ts';
 import type { PeerLeaseGrants } from '../lease/peer-lease-grants.ts';
 import { PeerLeaseHolder } from '../lease/peer-lease-holder.ts';
+import type { LossWarning } from '../losses/loss-warning.ts';
 import type { GrantAnswer } from '../peer-methods.ts';
 import type { ReplicaSetStorage } from '../replica-set-storage.ts';
 import { AskedLeaders } from './asked-leaders.ts';

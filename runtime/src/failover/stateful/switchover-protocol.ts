@@ -8,8 +8,6 @@
  * which the transaction compares, so the transaction can no longer apply.
  */
 import type { Candidate } from '../../config/core/topology/candidate.ts';
-import { isBehind } from '../core/intact-members.ts';
-import type { AcknowledgedMark } from '../lease/acknowledged-mark.ts';
 import { addressOf, leaderOrder } from '../../config/core/topology/leader-order.ts';
 import type { Naming } from '../../config/core/topology/names.ts';
 import { nameIn } from '../../config/core/topology/names.ts';
@@ -35,7 +33,9 @@ import { comparePositions, sameInSyncEntry } from '../../replication/core/in-syn
 import type { StateProvider } from '../../state-provider/state-provider.ts';
 import { isProviderTrouble, parseRecord } from '../../state-provider/stored-records.ts';
 import { tellAppointment } from '../coordinator/tell-appointment.ts';
+import { isBehind } from '../core/intact-members.ts';
 import type { KnownLeader } from '../leadership-engine.ts';
+import type { AcknowledgedMark } from '../lease/acknowledged-mark.ts';
 import type { LeaseKeeper, PreparedLease } from '../lease/lease-keeper.ts';
 import type { PositionReport, PrepareReport } from '../peer-methods.ts';
 import { leadershipMethods, positionReportSchema } from '../peer-methods.ts';

@@ -28,7 +28,11 @@ export async function openIdentity(
     };
   }
   const walEnd = await readWalEnd(disk, found);
-  const plan = planIdentity(found, { ...facts, hasStoppedInOrder: walEnd.isFinal, isReseeding: await isReseedMarked(disk) });
+  const plan = planIdentity(found, {
+    ...facts,
+    hasStoppedInOrder: walEnd.isFinal,
+    isReseeding: await isReseedMarked(disk),
+  });
   if (plan.kind === 'foreign') return { kind: 'failed', reason: plan.reason };
   await removeUnfinished(disk);
   // In WAL mode `fsync`, the WAL is trusted to survive a machine crash. Segments that were written in mode `write` may

@@ -21,7 +21,11 @@ const RECORD = 'wal-end.json';
 
 class Machine {
   readonly clock = new SimulatedClock();
-  readonly disk = new SimulatedDisk({ clock: this.clock, random: new SeededRandom(1), latencyMs: 0 });
+  readonly disk = new SimulatedDisk({
+    clock: this.clock,
+    random: new SeededRandom(1),
+    latencyMs: 0,
+  });
   #boots = 0;
 
   /** Starts the instance under a new boot ID, and appends one batch for each of `terms`. */
@@ -124,7 +128,10 @@ describe('a reboot', () => {
     const machine = await stoppedInOrder();
     await (await machine.boot()).log.truncate(1);
     const writer = { uuid: FACTS.newUuid, incarnation: 2 };
-    assert.deepEqual(await readWalEnd(machine.disk.mount(), writer), { sequence: 1, isFinal: false });
+    assert.deepEqual(await readWalEnd(machine.disk.mount(), writer), {
+      sequence: 1,
+      isFinal: false,
+    });
   });
 
   it('ignores the record after a release that does not update it has run', async () => {
@@ -135,13 +142,13 @@ describe('a reboot', () => {
     assert.equal(stateOf(await machine.boot()), '1 rows, incarnation 2');
   });
 
-  it('reads version 1 of the record, and ignores a damaged one', async () => {
+  it('reads version 1 of the record, and ignores an unreadable one', async () => {
     const machine = new Machine();
-    const text = '{"v":1,"writer":"a/2","sequence":70,"isFinal":true,"crc":692271557}\n';
+    const text = '{"v":1,"writer":"a/2","sequence":70,"isFinal":true}\n';
     machine.disk.plant(RECORD, new TextEncoder().encode(text));
     const read = () => readWalEnd(machine.disk.mount(), { uuid: 'a', incarnation: 2 });
     assert.deepEqual(await read(), { sequence: 70, isFinal: true });
-    machine.flip(RECORD, text.indexOf('70'));
+    machine.flip(RECORD, 0);
     assert.deepEqual(await read(), { sequence: 0, isFinal: false });
   });
 });

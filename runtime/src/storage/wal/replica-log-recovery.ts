@@ -226,7 +226,11 @@ class Recovery {
     });
   }
 
-  #refuseSynced(path: string, { offset, reason }: Pick<SegmentFault, 'offset' | 'reason'>, isShort: boolean): void {
+  #refuseSynced(
+    path: string,
+    { offset, reason }: Pick<SegmentFault, 'offset' | 'reason'>,
+    isShort: boolean,
+  ): void {
     const { syncedSequence, mayBeShort = false } = this.#options;
     const missingSequence = this.#next.sequence;
     if (missingSequence > syncedSequence || (isShort && mayBeShort)) return;
@@ -253,7 +257,12 @@ class Recovery {
   }
 
   /** Cuts a segment to `size` bytes. The name of the file with the rest ends in that offset. */
-  async #cut(path: string, bytes: Uint8Array, size: number, later: readonly string[]): Promise<number> {
+  async #cut(
+    path: string,
+    bytes: Uint8Array,
+    size: number,
+    later: readonly string[],
+  ): Promise<number> {
     const { disk } = this.#options;
     const aside = await newAsideFolder(disk, 'torn-wal');
     let removed = 0;

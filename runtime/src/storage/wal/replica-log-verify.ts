@@ -185,7 +185,9 @@ class Verification {
           : {
               offset: content.fault.offset,
               reason: content.fault.reason,
-              isTornEnd: index === names.length - 1 && content.fault.validBehind === 0 && next.sequence + rows > this.#syncedSequence,
+              isTornEnd:
+                index === names.length - 1 &&
+                this.#mayBeTorn(content.fault.validBehind, next.sequence + rows),
             };
       for (const batch of content.batches) this.#extend(batch);
       const last = content.batches.at(-1);
@@ -219,6 +221,10 @@ class Verification {
       const last = Math.min(run.last, first - 1);
       if (run.first <= last) this.#history.extend(run.term, last);
     }
+  }
+
+  #mayBeTorn(validBehind: number, missingSequence: number): boolean {
+    return validBehind === 0 && missingSequence > this.#syncedSequence;
   }
 
   #extend(batch: Batch): void {

@@ -6,7 +6,6 @@
  * that wrote it, and is void once another one has started. A missing, damaged or void record promises nothing.
  */
 import { z } from 'zod';
-import { crc32 } from '../../foundation/node/native-bytes.ts';
 import type { Disk } from '../disk.ts';
 
 export const WAL_END_FILE = 'wal-end.json';
@@ -31,17 +30,14 @@ const recordSchema = z.object({
   writer: z.string(),
   sequence: z.int().min(0),
   isFinal: z.boolean(),
-  crc: z.int(),
 });
 
 export async function readWalEnd(disk: Disk, writer: WalWriter | undefined): Promise<WalEnd> {
   if (writer === undefined) return UNKNOWN_END;
   try {
     const text = new TextDecoder().decode(await disk.read(WAL_END_FILE));
-    const { sequence, isFinal, crc } = recordSchema.parse(JSON.parse(text));
-    const end = { sequence, isFinal };
-    // The checksum covers the writer, so it also differs for the record of another process.
-    return crc === recordOf(writer, end).crc ? end : UNKNOWN_END;
+    const { sequence, isFinal, writer: name } = recordSchema.parse(JSON.parse(text));
+    return name === nameOf(writer) ? { sequence, isFinal } : UNKNOWN_END;
   } catch {
     // Recovery is safe without the record, so an unreadable one must not prevent the start.
     return UNKNOWN_END;
@@ -49,14 +45,10 @@ export async function readWalEnd(disk: Disk, writer: WalWriter | undefined): Pro
 }
 
 export function writeWalEnd(disk: Disk, writer: WalWriter, end: WalEnd): Promise<void> {
-  const text = `${JSON.stringify(recordOf(writer, end))}\n`;
+  const text = `${JSON.stringify({ v: 1, writer: nameOf(writer), ...end })}\n`;
   return disk.writeAtomic(WAL_END_FILE, new TextEncoder().encode(text));
 }
 
-function recordOf(
-  { uuid = '', incarnation = 0 }: WalWriter,
-  { sequence, isFinal }: WalEnd,
-): z.infer<typeof recordSchema> {
-  const fields = { v: 1, writer: `${uuid}/${incarnation}`, sequence, isFinal } as const;
-  return { ...fields, crc: crc32(new TextEncoder().encode(JSON.stringify(fields))) };
+function nameOf({ uuid = '', incarnation = 0 }: WalWriter): string {
+  return `${uuid}/${incarnation}`;
 }

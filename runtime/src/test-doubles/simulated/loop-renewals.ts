@@ -3,13 +3,13 @@
  * and simulations use it.
  */
 
+import type { Position } from '../../contract/instance-status.ts';
 import type {
   LeaseRenewals,
   RenewalTarget,
   RenewalTask,
   StartedRenewals,
 } from '../../failover/lease/lease-renewals.ts';
-import type { Position } from '../../contract/instance-status.ts';
 import { PublishedRenewals } from '../../failover/lease/published-renewals.ts';
 import { runRenewals } from '../../failover/lease/renewal-loop.ts';
 import type { Clock } from '../../foundation/clock.ts';

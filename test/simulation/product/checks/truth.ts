@@ -100,10 +100,12 @@ export function conditionsOf({ kube }: Run): readonly Condition[] {
   return kube.get(RESOURCES.clusters, CLUSTER)?.status?.conditions ?? [];
 }
 
-/** Whether a condition warns of lost writes after a fault that may have lost some. Only a person can end that warning. */
+/** Whether an instance warns of lost writes after a fault that may have lost some. Only a person can end that warning. */
 export function warnsOfPossibleLoss(run: Run): boolean {
   return (
     run.lifecycle.workload.mayLoseWrites &&
-    conditionsOf(run).some(({ message }) => message.includes('writes may be missing'))
+    membersOf(run)
+      .flatMap(({ container }) => container.instance?.replicaSet?.issues() ?? [])
+      .some(({ message }) => message.includes(' dismiss-loss '))
   );
 }

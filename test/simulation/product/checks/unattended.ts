@@ -14,7 +14,6 @@ import { commandsIn } from './printed-commands.ts';
 import {
   conditionsOf,
   damageOf,
-  issuesOf,
   membersOf,
   missingCopiesOf,
   setsOf,
@@ -28,6 +27,7 @@ const STUCK_MS = 120_000;
 /** A person reads the conditions only when nothing has changed for this long. */
 const PERSON_MS = 20_000;
 const WRITES_MAY_BE_LOST = 'writes may be lost';
+const LOSS_IS_REPORTED = 'a loss of writes is reported';
 
 export function unattended(run: Run, acknowledged: Acknowledged): Check {
   return {
@@ -41,18 +41,11 @@ export function unattended(run: Run, acknowledged: Acknowledged): Check {
         await run.time.root.clock.sleep(run.active.length > 0 ? SAMPLE_MS : POLL_MS);
       }
     },
-    async recover() {
-      const exceptions = await awaitRedundancy(run, acknowledged);
-      if (exceptions.has(WRITES_MAY_BE_LOST)) await dismissLoss(run, acknowledged);
-    },
+    recover: () => awaitRedundancy(run, acknowledged),
   };
 }
 
-/** Returns the exceptions that it has met. */
-async function awaitRedundancy(
-  run: Run,
-  acknowledged: Acknowledged,
-): Promise<ReadonlyMap<string, RegExp>> {
+async function awaitRedundancy(run: Run, acknowledged: Acknowledged): Promise<void> {
   const { time } = run;
   const states = new Set<string>();
   const exceptions = new Map<string, RegExp>();
@@ -74,26 +67,8 @@ async function awaitRedundancy(
       );
       assert.fail(`The cluster does not recover: ${lacks}.${help.join('')} ${degraded}`);
     }
+    if (exceptions.has(LOSS_IS_REPORTED) && !warnsOfPossibleLoss(run)) acknowledged.forget();
     await time.root.clock.sleep(POLL_MS);
-  }
-  return exceptions;
-}
-
-/** The issue of a forced promotion stays until a person has done what it says. */
-async function dismissLoss(run: Run, acknowledged: Acknowledged): Promise<void> {
-  acknowledged.forget();
-  for (const member of membersOf(run)) {
-    const { pod, container } = member;
-    const advice = (await issuesOf(run, member)).map(({ message }) =>
-      /Remove (\S+) and restart/.exec(message),
-    );
-    const files = advice.flatMap((match) => match?.[1] ?? []);
-    if (files.length === 0) continue;
-    run.time.trace(`a person removes ${files.join(', ')} and restarts ${pod}`);
-    for (const file of files) container.volume.remove(file);
-    run.kube.delete(RESOURCES.pods, pod);
-    await container.exited;
-    await awaitRedundancy(run, acknowledged);
   }
 }
 
@@ -110,7 +85,7 @@ function* exceptionsOf(run: Run, acknowledged: Acknowledged): Generator<[string,
   const { kube } = run;
   if (kube.nodes.some(({ name, isUp }) => !isUp && kube.get(RESOURCES.nodes, name) !== undefined))
     yield ['a node stays NotReady', /^kubectl delete .* (node |pvc\/)/];
-  if (warnsOfPossibleLoss(run)) yield [WRITES_MAY_BE_LOST, /./];
+  if (warnsOfPossibleLoss(run)) yield [LOSS_IS_REPORTED, / dismiss-loss /];
   for (const { members, leader } of setsOf(run)) {
     const damage = members.flatMap(damageOf);
     if (members.length === 2 && damage.some(({ kind }) => kind === 'flipped-row'))

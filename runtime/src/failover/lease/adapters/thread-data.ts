@@ -1,7 +1,7 @@
 /** The data that the main loop shares with the thread that renews a lease. */
 import type { MessagePort } from 'node:worker_threads';
-import type { Position } from '../../../contract/instance-status.ts';
 import type { StateProviderConfig } from '../../../contract/cluster-config.ts';
+import type { Position } from '../../../contract/instance-status.ts';
 import type { RenewalTarget } from '../lease-renewals.ts';
 
 export interface ThreadData {

@@ -7,7 +7,6 @@
  * or a message afterwards.
  */
 import path from 'node:path';
-import type { Position } from '../../../contract/instance-status.ts';
 import {
   MessageChannel,
   type MessagePort,
@@ -15,6 +14,7 @@ import {
   type Worker,
 } from 'node:worker_threads';
 import type { StateProviderConfig } from '../../../contract/cluster-config.ts';
+import type { Position } from '../../../contract/instance-status.ts';
 import { watchWords } from '../../../foundation/guards/watch-words.ts';
 import { startSmallThread } from '../../../foundation/node/small-thread.ts';
 import type {

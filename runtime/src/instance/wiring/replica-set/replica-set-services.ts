@@ -153,11 +153,7 @@ export class ReplicaSetServices implements JoinedReplicaSet {
 
   issues(): readonly Issue[] {
     return [
-      ...this.failover
-        .issues()
-        .filter(
-          (issue) => !isExpulsionIssue(issue) || this.storesData(),
-        ),
+      ...this.failover.issues().filter((issue) => !isExpulsionIssue(issue) || this.storesData()),
       ...this.coordinator.issues(),
       ...this.changes.issues(),
       ...this.repair.issues(),

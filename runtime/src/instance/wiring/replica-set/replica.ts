@@ -34,7 +34,13 @@ import type { Disk } from '../../../storage/disk.ts';
 export interface ReplicaOptions
   extends Pick<
       FailoverServiceOptions,
-      'membership' | 'isReady' | 'isConfigOld' | 'configVersion' | 'comingConfigs' | 'openRenewals' | 'storesData'
+      | 'membership'
+      | 'isReady'
+      | 'isConfigOld'
+      | 'configVersion'
+      | 'comingConfigs'
+      | 'openRenewals'
+      | 'storesData'
     >,
     Pick<
       StorageServiceOptions,
