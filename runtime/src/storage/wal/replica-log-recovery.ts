@@ -9,8 +9,8 @@
 
 import { inSlices, type SliceOptions } from '../../foundation/async/slices.ts';
 import { ClusterError } from '../../foundation/errors.ts';
-import { DamageError } from '../core/damage.ts';
 import { newAsideFolder } from '../aside.ts';
+import { DamageError } from '../core/damage.ts';
 import type { Disk } from '../disk.ts';
 import {
   type Batch,
