@@ -15,6 +15,7 @@ import type { Clock } from '../../foundation/clock.ts';
 import type { Peers } from '../../net/peers.ts';
 import type { ForcedPromotions } from '../../replication/forced-promotions.ts';
 import type { Disk } from '../../storage/disk.ts';
+import { lostTailIssue } from '../core/lost-tail.ts';
 import { type LossTerms, lossTermsSchema } from '../peer-methods.ts';
 import { exchangeLosses, NO_LOSS } from './dismiss-loss.ts';
 
@@ -91,10 +92,8 @@ export class LossWarning {
     const advice = `Check the data, then run "tonearm failover dismiss-loss ${name}" to clear this issue.`;
     const issues = [...(this.#forced?.issues(dismissedTerm) ?? [])];
     if (lossTerm > dismissedTerm) {
-      const message =
-        `Before term ${lossTerm}, no member of replica set ${name} was certain to have its whole WAL, as after a power cut or a restore of older volumes. ` +
-        'The instance with the longest WAL became the leader; the most recent writes may be missing.';
-      issues.push({ level: 'critical', topic: 'failover', message });
+      const cause = `Before term ${lossTerm}, no member of replica set ${name} was certain to have its whole WAL, as after a power cut or a restore of older volumes.`;
+      issues.push(lostTailIssue(cause));
     }
     return issues.map((issue) => ({ ...issue, message: `${issue.message} ${advice}` }));
   }
