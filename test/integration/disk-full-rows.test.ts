@@ -1,4 +1,6 @@
 import assert from 'node:assert/strict';
+import { readFileSync, truncateSync } from 'node:fs';
+import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { readLog } from '../soak/row-checker.ts';
 import type { LocalInstance } from '../support/local-instance.ts';
@@ -63,6 +65,18 @@ describe('a full disk for disk spaces', { skip: reasonAgainstMounting() }, () =>
     await waitUntil('writes are accepted', () => load.acknowledgements > 1000);
     await load.finish();
     assert.deepEqual(load.surprises, []);
+    assert.deepEqual((await world.writers.check()).violations, []);
+  });
+
+  it('rebuilds a database whose pages can no longer be read', async () => {
+    const database = path.join(instance.workdir, small.below, 'checked');
+    const load = await world.writers.load(instance);
+    // A mapped page beyond the end of its file raises SIGBUS, as a bad sector does.
+    truncateSync(`${database}.mdb`);
+    await ends();
+    await load.ended();
+    assert.equal(readFileSync(`${database}.txt`, 'utf8'), 'damaged');
+    instance.start();
     assert.deepEqual((await world.writers.check()).violations, []);
   });
 });

@@ -140,7 +140,7 @@ class CrashRounds {
   }
 
   /**
-   * Sometimes deletes `opened.txt`, from which the disk engine learns that the machine has not rebooted. The next start
+   * Sometimes deletes `checked.txt`, from which the disk engine learns that the machine has not rebooted. The next start
    * then behaves as after a machine crash, and rebuilds the disk-engine spaces from the snapshot and the WAL.
    */
   #mayForgetBoot(): void {

@@ -14,6 +14,7 @@
  * The launcher is mostly idle for the life of the instance, so it is kept small. It loads all the code for a release at
  * startup, because the child may die of a broken disk, from which nothing could be loaded then.
  */
+
 import { type ChildProcess, spawn } from 'node:child_process';
 import { constants } from 'node:os';
 import path from 'node:path';
@@ -23,6 +24,7 @@ import { systemClock } from '../foundation/clock.ts';
 import { compileCacheVariables } from './compile-cache.ts';
 import { compiledArguments } from './compiled-application.ts';
 import { type Held, RESTART_CODE, readHeld } from './held.ts';
+import { markDatabaseAfterFault } from './mapped-database.ts';
 import { openRecords } from './open-records.ts';
 import type { Records } from './records.ts';
 import { releaseHeld, releaseLimitMs } from './release.ts';
@@ -81,6 +83,9 @@ async function runChild(
   });
   const died = new AbortController();
   const lastReport = reportsOf(child, (records) => void rehearse(records, died.signal));
+  const markDatabase = markDatabaseAfterFault(child, (error) =>
+    log('warn', { error: String(error) }, 'the row database was not marked as damaged'),
+  );
   const told: NodeJS.Signals[] = [];
   const forward = (signal: NodeJS.Signals): void => {
     told.push(signal);
@@ -98,6 +103,8 @@ async function runChild(
   const limitMs = releaseLimitMs(told.length > 0);
   const held = lastReport();
   if (held !== undefined) await release(held, limitMs, giveUp.signal);
+  // A broken disk may block this write, so the leases are released first.
+  markDatabase();
   for (const signal of FORWARDED) process.off(signal, end);
   const isStopped = told.some((signal) => signal !== 'SIGHUP');
   return { code, isSignalled: isStopped || giveUp.signal.aborted };

@@ -17,6 +17,7 @@ export interface JoinSources extends Pick<PullSources, 'store' | 'leader' | 'lim
   readonly disk: Disk;
   readonly clock: Clock;
   readonly replicaSnapshots: ReplicaSnapshots;
+  readonly suspect: (path: string) => void;
 }
 
 /** A snapshot is protected from removal for this long after each request for a chunk. */
@@ -42,7 +43,15 @@ export async function answerSnapshot(
   if (snapshot === undefined) return { kind: 'later' };
   const { name, path, bytes: total } = snapshot;
   store.snapshots.hold(name, clock.monotonicMs() + KEEP_SNAPSHOT_MS);
-  const bytes = await disk.readPart(path, request.offset, limits.pullBytes);
+  const bytes = await disk
+    .readPart(path, request.offset, limits.pullBytes)
+    .catch((error: unknown) => {
+      sources.suspect(path);
+      throw error;
+    });
+  // A follower discards a damaged download without saying so. The leader therefore checks each file that it has sent.
+  const sent = bytes?.length ?? 0;
+  if (sent === 0 || request.offset + sent >= total) sources.suspect(path);
   return bytes === undefined ? { kind: 'later' } : { kind: 'part', name, total, bytes };
 }
 

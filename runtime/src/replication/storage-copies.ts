@@ -25,6 +25,7 @@ import {
 } from './core/messages.ts';
 import type { LeadershipPort } from './leadership.ts';
 import { replicationMethods } from './peer-methods.ts';
+import { Scrubber, type ScrubberOptions } from './scrub/scrubber.ts';
 import { answerSnapshot } from './serve-join.ts';
 import { answerPull, type PullSources, requireLeader } from './serve-pull.ts';
 import { downloadSnapshot, type FetchPiece, type JoinedSnapshot } from './snapshot-join.ts';
@@ -33,7 +34,9 @@ import { moveDiskRows } from './store/move-disk-rows.ts';
 import { ReplicaSnapshots } from './store/replica-snapshots.ts';
 import type { ReplicaStore } from './store/replica-store.ts';
 
-export interface StorageCopiesOptions extends Naming {
+export interface StorageCopiesOptions
+  extends Naming,
+    Pick<ScrubberOptions, 'borrowWal' | 'onFileReplaced'> {
   readonly replicaSetUuid: string;
   readonly store: ReplicaStore;
   readonly disk: Disk;
@@ -56,6 +59,7 @@ export interface StorageCopiesOptions extends Naming {
 const BEGIN_MS = 500;
 
 export class StorageCopies {
+  readonly scrubber: Scrubber;
   readonly #options: StorageCopiesOptions;
   readonly #snapshots: ReplicaSnapshots;
   #joinFailure: string | undefined;
@@ -71,6 +75,15 @@ export class StorageCopies {
       return needed.length === 0 ? undefined : Math.min(...needed);
     };
     this.#snapshots = new ReplicaSnapshots({ ...options, slowestFollower });
+    this.scrubber = new Scrubber({
+      ...options,
+      takeSnapshot: (signal) => this.#snapshots.take('a file is damaged', signal),
+      neededAfter: () =>
+        Math.min(...[this.#archived(), this.#merged()].flatMap((row) => row ?? [])),
+      // Only a leader borrows, so that two members with the same damage do not ask each other in turn.
+      borrowWal: async (term, after) =>
+        options.leader()?.ended === false ? (options.borrowWal?.(term, after) ?? []) : [],
+    });
   }
 
   /** The store from which backups read snapshots and the WAL. */
@@ -134,7 +147,7 @@ export class StorageCopies {
   }
 
   issues(): readonly Issue[] {
-    const issues = this.#snapshots.issues();
+    const issues = [...this.#snapshots.issues(), ...this.scrubber.issues()];
     if (this.#joinFailure === undefined) return issues;
     const message =
       `The snapshot of the leader could not be stored: ${this.#joinFailure}. Without it this ` +
@@ -210,7 +223,7 @@ export class StorageCopies {
     const { disk, replicaSetUuid } = this.#options;
     requireReplicaSet(replicaSetUuid, request, this.#options);
     const sources = { ...this.#sources(), disk, replicaSnapshots: this.#snapshots };
-    return answerSnapshot(request, sources);
+    return answerSnapshot(request, { ...sources, suspect: (path) => this.scrubber.suspect(path) });
   }
 
   /** Handles a follower's announcement that it is about to stop or to discard its data (see `LeaderTerm.leave`). */

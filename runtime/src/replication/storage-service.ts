@@ -26,6 +26,7 @@ import type { Logger } from '../foundation/logger.ts';
 import { type AwaitedRow, inOwnWal, onInSyncMembers } from '../net/core/iproto/awaited-row.ts';
 import { serve } from '../net/peer-method.ts';
 import { type InternalHandlers, mergeHandlers } from '../net/peers.ts';
+import { CheckedRowDatabase } from '../storage/checked-row-database.ts';
 import type { BucketTable } from '../storage/core/memory/bucket-table.ts';
 import { type EngineStats, engineStats } from '../storage/core/memory/engine-stats.ts';
 import { MemoryEngine } from '../storage/core/memory/memory-engine.ts';
@@ -45,12 +46,15 @@ import { type PromiseAnswer, type PullAnswer, type PullRequest } from './core/me
 import type { LeadershipPort } from './leadership.ts';
 import { missingBefore } from './merge/core/lineage.ts';
 import { replicationMethods } from './peer-methods.ts';
+import type { ScrubberOptions } from './scrub/scrubber.ts';
 import { requireReplicaSet, StorageCopies } from './storage-copies.ts';
 import { type StorageFigures, storageFigures } from './storage-figures.ts';
 import { defaultStorageLimits, type StorageLimits } from './storage-limits.ts';
 import { ReplicaStore } from './store/replica-store.ts';
 
-export interface StorageServiceOptions extends Naming {
+export interface StorageServiceOptions
+  extends Naming,
+    Pick<ScrubberOptions, 'borrowWal' | 'onFileReplaced'> {
   readonly disk: Disk;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -129,6 +133,7 @@ export class StorageService {
   readonly #options: StorageServiceOptions;
   readonly #limits: StorageLimits;
   readonly #store: ReplicaStore;
+  readonly #rowDatabase: CheckedRowDatabase | undefined;
   readonly #rows: StorageRowAccess;
   readonly #tasks: TaskRegistry;
   readonly #synchronous = new SynchronousSpaces();
@@ -151,12 +156,14 @@ export class StorageService {
       this.#checkWritable();
       options.fatal(error);
     };
+    this.#rowDatabase = options.rowDatabase && new CheckedRowDatabase(options.rowDatabase);
     this.#store = new ReplicaStore({
       ...options,
+      rowDatabase: this.#rowDatabase,
       createEngine: () =>
         new MemoryEngine({
           ...options,
-          store: options.rowDatabase,
+          store: this.#rowDatabase,
           wallMs: () => options.clock.wallMs(),
         }),
       onCommitted: (spaces) => this.#commitWatcher?.(spaces),
@@ -187,12 +194,15 @@ export class StorageService {
   /** Recovers the data from disk. Afterwards, the instance can serve reads, follow a leader or lead. */
   async open(): Promise<void> {
     await this.#store.open();
+    const { defer = afterTick } = this.#options;
+    this.#rowDatabase?.onDamage((error) => defer(() => void this.#store.fail(error)));
     this.#seenTerm = this.#store.promise.promisedTerm;
     this.#stopListening = this.#options.leadership.onChange(() => this.#onLeadership());
     this.#tasks.run('free the memory of dropped spaces', (signal) =>
       this.copies.freeMemory(signal),
     );
     this.#tasks.run('snapshots', (signal) => this.copies.run(signal));
+    this.#tasks.run('reread files', (signal) => this.copies.scrubber.run(signal));
     this.#tasks.run('flush rows to disk', (signal) => this.copies.moveRows(signal));
     this.#onLeadership();
   }

@@ -4,6 +4,7 @@ import type { ClusterConfig } from '../../contract/cluster-config.ts';
 import type { RunRecord } from '../../events/run-record.ts';
 import { within } from '../../foundation/async/within.ts';
 import { RESTART_CODE } from '../../launcher/held.ts';
+import { isRowDamage } from '../../storage/core/disk/entry-checksum.ts';
 import type { InstanceHealth } from '../status/instance-health.ts';
 import type { InstanceContext } from '../wiring/context.ts';
 import type { ReplicaSetServices } from '../wiring/replica-set/replica-set-services.ts';
@@ -77,7 +78,7 @@ export class InstanceEnd {
     const { runRecord, replicaSet } = this.#instance;
     logger.error({ error }, 'the instance cannot go on');
     const restarts = replicaSet?.repair.isRestarting === true;
-    const code = restarts ? RESTART_CODE : 1;
+    const code = restarts || isRowDamage(error) ? RESTART_CODE : 1;
     const noted = within(
       clock,
       LAST_WRITE_MS,

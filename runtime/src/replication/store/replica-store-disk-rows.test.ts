@@ -198,6 +198,10 @@ function stepping(disk: Disk, onStep: () => Promise<void>): Disk {
     ...disk,
     read: (file) => stepped(() => disk.read(file)),
     readPart: (file, offset, length) => stepped(() => disk.readPart(file, offset, length)),
+    writeAtomic: (file, bytes) =>
+      file === 'join.json'
+        ? stepped(() => disk.writeAtomic(file, bytes))
+        : disk.writeAtomic(file, bytes),
     rename: (from, to) => stepped(() => disk.rename(from, to)),
     remove: (target) => stepped(() => disk.remove(target)),
     list: (folder) => stepped(() => disk.list(folder)),

@@ -9,8 +9,10 @@
  *   there, so such a WAL must have lost rows. The exception is a snapshot that was copied from the leader. In that case
  *   the missing rows have simply not been pulled yet.
  */
+
 import type { Position } from '../../contract/instance-status.ts';
 import type { Logger } from '../../foundation/logger.ts';
+import { RowDamageError } from '../../storage/core/disk/entry-checksum.ts';
 import type { MemoryEngine } from '../../storage/core/memory/memory-engine.ts';
 import type { Disk } from '../../storage/disk.ts';
 import { type EngineSliceOptions, endLoad } from '../../storage/engine-slices.ts';
@@ -38,6 +40,7 @@ import {
   LOG_FOLDER,
   segmentNames,
 } from '../../storage/wal/replica-log-recovery.ts';
+import { verifyData } from '../../storage/wal/replica-log-verify.ts';
 
 /** An engine that takes up to this share of the memory limit keeps serving reads while its replacement loads. */
 const KEPT_SHARE_MAX = 1 / 8;
@@ -63,12 +66,23 @@ export interface RecoveredStore {
 }
 
 export async function recoverStore(options: RecoverStoreOptions): Promise<RecoveredStore> {
+  try {
+    return await recoverOnce(options);
+  } catch (error) {
+    if (!(error instanceof RowDamageError)) throw error;
+    options.logger.warn({ reason: error.reason }, 'the row database is damaged; rebuilding it');
+    await options.rowDatabase?.close();
+    return recoverOnce(options);
+  }
+}
+
+async function recoverOnce(options: RecoverStoreOptions): Promise<RecoveredStore> {
   const { disk, logger, snapshots, createLog, downtime } = options;
-  await options.rowDatabase?.open();
+  await options.rowDatabase?.open(async () => (await verifyData(disk)).problems.length === 0);
   if (await isReseedMarked(disk)) await options.rowDatabase?.wipe();
   const join = await finishSwitch(disk);
-  for (const name of await snapshots.load())
-    logDamaged(logger, name, 'its start or end position is wrong');
+  await snapshots.load();
+  for (const [path, reason] of snapshots.damaged) logDamaged(logger, path, reason);
   const loaded = await loadNewest(options);
   const { snapshot } = loaded;
   const log = createLog(new TermHistory(snapshot?.runs));
@@ -188,8 +202,8 @@ async function loadNewest(
     const onBlock = (payload: Uint8Array): void => engine.apply(payload);
     const reading = await readSnapshot(disk, snapshot.path, { onBlock });
     if (reading.kind === 'whole') return { engine, snapshot };
-    logDamaged(logger, snapshot.name, reading.fault.reason);
-    await snapshots.setAside(snapshot);
+    logDamaged(logger, snapshot.path, reading.fault.reason);
+    snapshots.condemn(snapshot.path, reading.fault.reason);
   }
   await requireFirstRow(disk);
   return { engine: await beginLoad(options, undefined), snapshot: undefined };
@@ -198,7 +212,9 @@ async function loadNewest(
 /** Recovery without a snapshot needs the whole WAL. Throws unless the WAL starts at row 1 or there is no data yet. */
 async function requireFirstRow(disk: Disk): Promise<void> {
   const [name] = await segmentNames(disk);
-  const others = (await disk.list(SNAPSHOT_FOLDER)).filter((other) => other.endsWith('.damaged'));
+  const others = (await disk.list(SNAPSHOT_FOLDER)).filter((other) =>
+    /\.(snap|damaged)$/.test(other),
+  );
   if (name === undefined && others.length === 0) return;
   if (name !== undefined && firstOf(name) === 1) return;
   const which = others.at(-1);

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { crc32 } from 'node:zlib';
 import { systemClock } from '../../foundation/clock.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import { silentLogger } from '../../foundation/logger.ts';
@@ -166,8 +167,6 @@ describe('a store with snapshots', () => {
       const copy = fixture.copy();
       const damaged = bytes.slice();
       damaged[at]! ^= 1;
-      // Bytes 8 to 11 are skipped, because they hold the format version, which has its own test.
-      if (at >= 8 && at < 12) continue;
       copy.disk.plant(newest.path, damaged);
       await copy.open();
       assert.deepEqual(copy.ids(), upTo(40), `byte ${at}`);
@@ -214,7 +213,10 @@ describe('a store with snapshots', () => {
     const fixture = await withTwoSnapshots();
     const { path } = fixture.store.snapshots.newest!;
     const bytes = fixture.disk.peek(path)!.slice();
-    new DataView(bytes.buffer).setUint32(8, 2);
+    const view = new DataView(bytes.buffer);
+    const checksumAt = view.getUint32(12) - 4;
+    view.setUint32(8, 2);
+    view.setUint32(checksumAt, crc32(bytes.subarray(0, checksumAt)));
     fixture.disk.plant(path, bytes);
     await assert.rejects(fixture.copy().open(), refuses(/version 2, .*later release/));
   });

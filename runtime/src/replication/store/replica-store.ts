@@ -32,7 +32,7 @@ import { continuesLog, nextProbe } from '../../storage/wal/core/log-matching.ts'
 import type { LostFile } from '../../storage/wal/core/lost-file.ts';
 import { BEFORE_ALL, TermHistory } from '../../storage/wal/core/term-history.ts';
 import { LostRows } from '../../storage/wal/lost-rows.ts';
-import { ReplicaLog } from '../../storage/wal/replica-log.ts';
+import { ReplicaLog, type ReplicaLogOptions } from '../../storage/wal/replica-log.ts';
 import type { Downtime } from '../../storage/wal/replica-log-recovery.ts';
 import { WalSyncer } from '../../storage/wal/wal-syncer.ts';
 import type { RowsAnswer } from '../core/messages.ts';
@@ -77,6 +77,7 @@ export class ReplicaStore {
   readonly lost: LostRows;
   /** Called after each append of the leader's rows, once all other listeners have run. */
   onFlushed: () => void = () => undefined;
+  onUnreadableWal: NonNullable<ReplicaLogOptions['onUnreadable']> = async () => undefined;
   /**
    * A counter that is sent with every request for rows. It increases at each restart, and whenever this instance
    * resumes following. If this instance has told the leader that it is leaving, a higher value tells the leader that
@@ -419,7 +420,14 @@ export class ReplicaStore {
 
   readonly #createLog = (base: TermHistory): ReplicaLog => {
     const { disk, logMode: mode, limits, identity: writer } = this.#options;
-    return new ReplicaLog({ disk, mode, ...limits, base, writer });
+    return new ReplicaLog({
+      disk,
+      mode,
+      ...limits,
+      base,
+      writer,
+      onUnreadable: this.onUnreadableWal,
+    });
   };
 
   async #recover(downtime: Downtime): Promise<void> {

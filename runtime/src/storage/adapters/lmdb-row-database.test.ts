@@ -1,10 +1,11 @@
 import assert from 'node:assert/strict';
-import { mkdtemp, readdir, rm } from 'node:fs/promises';
+import { mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { afterEach, beforeEach, describe, it } from 'node:test';
 import fc from 'fast-check';
 import { SimulatedRowDatabase } from '../../test-doubles/simulated/simulated-row-database.ts';
+import { CheckedRowDatabase } from '../checked-row-database.ts';
 import type { OrderedRange, OrderedStore } from '../core/disk/ordered-store.ts';
 import { LmdbRowDatabase } from './lmdb-row-database.ts';
 
@@ -98,6 +99,45 @@ describe('LmdbRowDatabase', () => {
     assert.deepEqual(entries(database, everything), []);
     database.change(() => database.put(bytes(3), bytes(4)));
     assert.deepEqual(entries(database, everything), [[[3], [4]]]);
+  });
+
+  it('passes the checks of neighbours and ends while it is intact', async () => {
+    const property = fc.asyncProperty(fc.array(key), fc.array(range), async (keys, ranges) => {
+      await database.wipe();
+      const [checked, plain] = [new CheckedRowDatabase(database), new SimulatedRowDatabase()].map(
+        (store) => {
+          const read = () => ranges.map((one) => [entries(store, one), store.get(one.to)?.length]);
+          let inside: unknown;
+          store.change(() => {
+            for (const one of keys) store.put(one, one);
+            inside = read();
+          });
+          return [inside, read()];
+        },
+      );
+      assert.deepEqual(checked, plain);
+    });
+    await fc.assert(property, { numRuns: 30 });
+  });
+
+  it('sets a damaged database aside, also after a close', async () => {
+    database.change(() => database.put(bytes(1), bytes(2)));
+    database.markDamaged();
+    await database.close();
+    await reopen('first');
+    assert.deepEqual(entries(database, everything), []);
+    assert.deepEqual(await readdir(path.join(workdir, 'disk-rows')), ['checked.mdb.damaged']);
+  });
+
+  it('uses no file of 0.4.0, and starts empty after that release has run', async () => {
+    const folder = path.join(workdir, 'disk-rows');
+    database.change(() => database.put(bytes(1), bytes(2)));
+    await database.close();
+    for (const file of ['data.mdb', 'lock.mdb', 'opened.txt'])
+      await writeFile(path.join(folder, file), 'closed', { flag: 'wx' });
+    await reopen('first');
+    assert.deepEqual(entries(database, everything), []);
+    assert.deepEqual(await readdir(folder), []);
   });
 
   it('creates no folder until the first write', async () => {

@@ -6,8 +6,13 @@
  *
  * A marker file detects such a crash. While the database is open, the file holds the kernel's boot id. After a clean
  * close and sync, it holds `closed`. Any other content means that the machine may have crashed with the database open.
- * The database is then deleted without being read, and is rebuilt from a snapshot and the WAL.
+ * The database is then deleted without being read, and is rebuilt from a snapshot and the WAL. The same happens
+ * if the marker holds `damaged`, except that the old file is kept.
+ *
+ * Releases up to 0.4.0 store entries without checksums, in other files. Each side ignores the other's database and builds
+ * its own. Both are in one folder, because that may be a volume's mount point.
  */
+
 import {
   closeSync,
   existsSync,
@@ -16,15 +21,17 @@ import {
   openSync,
   readFileSync,
   statfsSync,
+  statSync,
   writeFileSync,
 } from 'node:fs';
-import { rm } from 'node:fs/promises';
+import { rename, rm } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { constants } from 'node:os';
 import path from 'node:path';
 import type * as lmdb from 'lmdb';
 import { assert } from '../../foundation/assert.ts';
 import { ClusterError } from '../../foundation/errors.ts';
+import { RowDamageError } from '../core/disk/entry-checksum.ts';
 import type { OrderedRange } from '../core/disk/ordered-store.ts';
 import type { RowDatabase } from '../row-database.ts';
 import { diskFailure, isNoRoom } from './disk-failure.ts';
@@ -32,10 +39,15 @@ import { diskFailure, isNoRoom } from './disk-failure.ts';
 type Database = lmdb.RootDatabase<Uint8Array, Uint8Array>;
 
 const FOLDER = 'disk-rows';
-const DATA = 'data.mdb';
-const LOCK = 'lock.mdb';
-const OPENED = 'opened.txt';
+const DATA = 'checked.mdb';
+const LOCK = `${DATA}-lock`;
+const OPENED = 'checked.txt';
+const UNCHECKED_FILES = ['data.mdb', 'lock.mdb', 'opened.txt'];
 const CLOSED = 'closed';
+const DAMAGED = 'damaged';
+/** The errors with which LMDB and its binding reject a malformed page. */
+const MALFORMED =
+  /^(MDB_(PAGE_NOTFOUND|CORRUPTED|VERSION_MISMATCH|INVALID|CURSOR_FULL)|Invalid key size)/;
 /**
  * LMDB reports a write to a full disk as EIO. If less than this much space is free, EIO is taken to mean a full disk.
  */
@@ -45,6 +57,8 @@ export interface LmdbRowDatabaseOptions {
   readonly workdir: string;
   /** The kernel's boot id, or an empty string if it is unknown. */
   readonly bootId: string;
+  /** Called with the path of the marker file, before the database is mapped into memory. */
+  readonly onMap?: (marker: string) => void;
 }
 
 export class LmdbRowDatabase implements RowDatabase {
@@ -52,22 +66,34 @@ export class LmdbRowDatabase implements RowDatabase {
   readonly keyBytesMax = 1978;
   readonly #folder: string;
   readonly #bootId: string;
+  readonly #onMap: LmdbRowDatabaseOptions['onMap'];
   #database: Database | undefined;
   #isOpen = false;
   #hasData = false;
+  #isDamaged = false;
 
-  constructor({ workdir, bootId }: LmdbRowDatabaseOptions) {
+  constructor({ workdir, bootId, onMap }: LmdbRowDatabaseOptions) {
     this.#folder = path.join(workdir, FOLDER);
     this.#bootId = bootId;
+    this.#onMap = onMap;
   }
 
-  async open(): Promise<void> {
+  async open(canRebuild = async () => false): Promise<void> {
     if (this.#isOpen) return;
     const opened = existsSync(this.#path(OPENED)) ? readFileSync(this.#path(OPENED), 'utf8') : '';
     const isWhole = opened === CLOSED || (opened !== '' && opened === this.#bootId);
-    if (!isWhole) await this.#remove([DATA, LOCK, OPENED]);
+    if (opened === DAMAGED) await this.#setAside(canRebuild);
+    // An earlier release that has run meanwhile may have replaced the WAL from which this database was built.
+    const isOutdated = UNCHECKED_FILES.some((file) => existsSync(this.#path(file)));
+    if (!isWhole || isOutdated) await this.#remove([DATA, LOCK, OPENED, ...UNCHECKED_FILES]);
+    this.#isDamaged = false;
     this.#hasData = existsSync(this.#path(DATA));
     this.#isOpen = true;
+  }
+
+  markDamaged(): void {
+    this.#isDamaged = true;
+    this.#mark(DAMAGED);
   }
 
   async wipe(): Promise<void> {
@@ -82,13 +108,17 @@ export class LmdbRowDatabase implements RowDatabase {
     this.#isOpen = false;
     await this.#database?.close();
     this.#database = undefined;
-    if (!existsSync(this.#path(DATA))) return;
+    if (this.#isDamaged || !existsSync(this.#path(DATA))) return;
     syncFile(this.#path(DATA));
     this.#mark(CLOSED);
   }
 
   get(key: Uint8Array): Uint8Array | undefined {
-    return this.#hasData ? this.#opened().getBinary(key) : undefined;
+    try {
+      return this.#hasData ? this.#opened().getBinary(key) : undefined;
+    } catch (error) {
+      throw asDamage(error) ?? error;
+    }
   }
 
   walk(
@@ -101,8 +131,12 @@ export class LmdbRowDatabase implements RowDatabase {
     const range = isDownward
       ? { start: to, end: from, reverse: true, exclusiveStart: true, inclusiveEnd: true }
       : { start: from, end: to };
-    for (const { key, value } of this.#opened().getRange(range)) {
-      if (!visit(key, value)) return;
+    try {
+      for (const { key, value } of this.#opened().getRange(range)) {
+        if (!visit(key, value)) return;
+      }
+    } catch (error) {
+      throw asDamage(error) ?? error;
     }
   }
 
@@ -138,10 +172,11 @@ export class LmdbRowDatabase implements RowDatabase {
   #openLibrary(): Database {
     mkdirSync(this.#folder, { recursive: true });
     this.#mark(this.#bootId);
+    this.#onMap?.(path.resolve(this.#path(OPENED)));
     const library = createRequire(import.meta.url)('lmdb') as typeof lmdb;
     return library.open<Uint8Array, Uint8Array>({
-      path: this.#folder,
-      noSubdir: false,
+      path: this.#path(DATA),
+      noSubdir: true,
       noSync: true,
       cache: false,
       keyEncoding: 'binary',
@@ -150,13 +185,22 @@ export class LmdbRowDatabase implements RowDatabase {
   }
 
   /**
-   * Durably writes the marker file, which holds the current boot id or the word `closed`. The boot id must be on disk
+   * Durably writes the marker file, which holds the current boot id or one word. The boot id must be on disk
    * before the database is modified, so that a machine crash can be detected.
    */
   #mark(content: string): void {
     writeFileSync(this.#path(OPENED), content);
     syncFile(this.#path(OPENED));
     syncFile(this.#folder);
+  }
+
+  /** Keeps only the latest damaged database, because each is as large as the data and has no row of its own. */
+  async #setAside(canRebuild: () => Promise<boolean>): Promise<void> {
+    const size = statSync(this.#path(DATA), { throwIfNoEntry: false })?.size;
+    if (size === undefined) return;
+    // The volume needs room for the new database and for the next snapshot.
+    if (!this.#hasRoom(2 * size) && (await canRebuild())) return;
+    await rename(this.#path(DATA), this.#path(`${DATA}.${DAMAGED}`));
   }
 
   /** Removes these files from the database folder. The folder stays, because it may be a volume's mount point. */
@@ -169,6 +213,8 @@ export class LmdbRowDatabase implements RowDatabase {
    * and is returned unchanged.
    */
   #explained(error: unknown): unknown {
+    const damage = asDamage(error);
+    if (damage !== undefined) return damage;
     const { code, errno } = error as { readonly code?: unknown; readonly errno?: number };
     const number = typeof code === 'number' ? code : -(errno ?? 0);
     if (error instanceof ClusterError || number === 0) return error;
@@ -177,11 +223,11 @@ export class LmdbRowDatabase implements RowDatabase {
     return diskFailure({ file: FOLDER, number, isFull, cause: error });
   }
 
-  #hasRoom(): boolean {
+  #hasRoom(bytes = NO_ROOM_BYTES): boolean {
     const folder = existsSync(this.#folder) ? this.#folder : path.dirname(this.#folder);
     try {
       const { bavail, bsize } = statfsSync(folder);
-      return bavail * bsize >= NO_ROOM_BYTES;
+      return bavail * bsize >= bytes;
     } catch {
       // If the free space is unknown, the disk is assumed not to be full, so the error is reported as a disk failure.
       return true;
@@ -191,6 +237,11 @@ export class LmdbRowDatabase implements RowDatabase {
   #path(file: string): string {
     return path.join(this.#folder, file);
   }
+}
+
+function asDamage(error: unknown): RowDamageError | undefined {
+  const isMalformed = error instanceof Error && MALFORMED.test(error.message);
+  return isMalformed ? new RowDamageError('a page is malformed', error) : undefined;
 }
 
 function syncFile(file: string): void {

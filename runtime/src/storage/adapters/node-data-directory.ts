@@ -6,6 +6,12 @@ import { lockDirectory } from './directory-lock.ts';
 import { LmdbRowDatabase } from './lmdb-row-database.ts';
 import { NodeDisk } from './node-disk.ts';
 
+/** See `launcher/mapped-database.ts`. The callback ignores the error of a launcher that has gone. */
+function tellLauncher(rowDatabaseMarker: string): void {
+  if (process.env['TONEARM_LAUNCHER'] === '1')
+    process.send?.({ rowDatabaseMarker }, () => undefined);
+}
+
 export async function openDataDirectory(workdir: string): Promise<DataDirectory> {
   // Only the owner may read the directory, because it contains the rows and the passwords in the config.
   mkdirSync(workdir, { recursive: true, mode: 0o700 });
@@ -13,7 +19,8 @@ export async function openDataDirectory(workdir: string): Promise<DataDirectory>
   return {
     disk: new NodeDisk(workdir),
     folder: (name) => new NodeDisk(path.join(workdir, name)),
-    openRowDatabase: () => new LmdbRowDatabase({ workdir, bootId: readBootId() }),
+    openRowDatabase: () =>
+      new LmdbRowDatabase({ workdir, bootId: readBootId(), onMap: tellLauncher }),
     release: () => lock.release(),
   };
 }

@@ -11,10 +11,14 @@ export class DamageError extends ClusterError {
 /** Linux reports a bad sector as EIO, and a file system's failed checksum or structure as EBADMSG (74) or EUCLEAN (117). */
 const UNREADABLE: readonly unknown[] = [-5, -74, -117];
 
+export function isReadError(error: unknown): error is Error {
+  return error instanceof Error && 'errno' in error && UNREADABLE.includes(error.errno);
+}
+
 /** Returns the damage that a failed recovery shows, in full sentences, or undefined if it failed for another reason. */
 export function describeDamage(error: unknown): string | undefined {
   if (error instanceof DamageError) return error.message;
-  const isUnreadable =
-    error instanceof Error && 'errno' in error && UNREADABLE.includes(error.errno);
-  return isUnreadable ? `The disk has failed during the recovery (${error.message}).` : undefined;
+  return isReadError(error)
+    ? `The disk has failed during the recovery (${error.message}).`
+    : undefined;
 }

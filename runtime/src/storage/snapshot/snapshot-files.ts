@@ -2,11 +2,13 @@
  * Manages this instance's snapshot files, `snapshot/<start sequence>.snap`.
  *
  * A snapshot is written in another folder and moved to `snapshot/` once it is complete and durable, so every file in
- * `snapshot/` was valid at some point. A file that has become unreadable gets the suffix `.damaged` and is kept for
- * inspection.
+ * `snapshot/` was valid at some point. A damaged file is *condemned*, and no longer used. Once another snapshot has
+ * replaced it, it gets the suffix `.damaged` and is kept for inspection.
  */
+
 import type { Position } from '../../contract/instance-status.ts';
 import { ClusterError } from '../../foundation/errors.ts';
+import { BadSectorError, readSectors, renameDamaged, UNREADABLE } from '../damaged-files.ts';
 import type { AppendFile, Disk } from '../disk.ts';
 import type { TermRun } from '../wal/core/term-history.ts';
 import {
@@ -22,6 +24,7 @@ import {
   SNAPSHOT_VERSION,
   type SnapshotPart,
   snapshotHeaderLength,
+  withOwnVersion,
 } from './core/snapshot-format.ts';
 import { requireRoom } from './require-room.ts';
 
@@ -32,7 +35,6 @@ const SUFFIX = '.snap';
  * `SNAPSHOT_FOLDER` away. That can happen while a snapshot is being written, so the two folders are separate.
  */
 export const WRITING_FOLDER = 'snapshot-writing';
-const DAMAGED_SUFFIX = '.damaged';
 
 export interface SnapshotInfo {
   readonly name: string;
@@ -53,6 +55,7 @@ export class SnapshotFiles {
   #all: readonly SnapshotInfo[] = [];
   /** By snapshot name, the time until which the snapshot must not be removed because a reader is still using it. */
   readonly #heldUntilMs = new Map<string, number>();
+  readonly #damaged = new Map<string, string>();
   readonly #pins = new Set<{ readonly name: string }>();
 
   constructor(disk: Disk) {
@@ -78,21 +81,29 @@ export class SnapshotFiles {
     return this.#all.at(-1);
   }
 
-  /** Reads the snapshot folder. Damaged files are renamed, and their names are returned. */
-  async load(): Promise<readonly string[]> {
+  /** By path, what is wrong with each condemned snapshot that has not been set aside yet. */
+  get damaged(): ReadonlyMap<string, string> {
+    return this.#damaged;
+  }
+
+  /** Reads the snapshot folder, and condemns the files whose header or end block is damaged. */
+  async load(): Promise<void> {
     await this.#disk.remove(WRITING_FOLDER);
-    const damaged: string[] = [];
+    this.#damaged.clear();
     const all: SnapshotInfo[] = [];
     for (const name of await this.#disk.list(SNAPSHOT_FOLDER)) {
       const path = `${SNAPSHOT_FOLDER}/${name}`;
       if (!name.endsWith(SUFFIX)) continue;
-      const info = await describeSnapshot(this.#disk, path);
-      if (info === undefined) damaged.push(name);
-      else all.push(info);
+      try {
+        const info = await describeSnapshot(this.#disk, path);
+        if (info === undefined) this.condemn(path, 'its start or end position is wrong');
+        else all.push(info);
+      } catch (error) {
+        if (!(error instanceof BadSectorError)) throw error;
+        this.condemn(path, UNREADABLE);
+      }
     }
-    for (const name of damaged) await this.#rename(name);
     this.#all = all.toSorted((a, b) => a.start.sequence - b.start.sequence);
-    return damaged;
   }
 
   async begin(start: Position, runs: readonly TermRun[]): Promise<SnapshotWriting> {
@@ -108,6 +119,7 @@ export class SnapshotFiles {
     const { start, runs, end, bytes } = writing;
     const name = snapshotName(start);
     const path = `${SNAPSHOT_FOLDER}/${name}`;
+    if (this.#damaged.has(path)) await this.#setAside(path);
     await this.#disk.rename(writing.path, path);
     const info: SnapshotInfo = { name, path, start, runs, end, bytes };
     this.#all = [...this.#all.filter((other) => other.name !== name), info].toSorted(
@@ -121,9 +133,13 @@ export class SnapshotFiles {
     await this.#disk.remove(writing.path);
   }
 
-  async setAside({ name }: SnapshotInfo): Promise<void> {
-    this.#all = this.#all.filter((other) => other.name !== name);
-    await this.#rename(name);
+  condemn(path: string, reason: string): void {
+    this.#all = this.#all.filter((other) => other.path !== path);
+    this.#damaged.set(path, reason);
+  }
+
+  async setDamagedAside(): Promise<void> {
+    for (const path of this.#damaged.keys()) await this.#setAside(path);
   }
 
   async remove({ name, path }: SnapshotInfo): Promise<void> {
@@ -134,6 +150,8 @@ export class SnapshotFiles {
 
   /** Removes the snapshots that may contain changes after the WAL row `sequence`. */
   async removeBehind(sequence: number): Promise<void> {
+    // A condemned snapshot may have such changes too, and an unreadable one could become readable again.
+    await this.setDamagedAside();
     const removed = this.#all.filter(({ end }) => end.sequence > sequence);
     for (const snapshot of removed.toReversed()) await this.remove(snapshot);
   }
@@ -154,9 +172,9 @@ export class SnapshotFiles {
     return (this.#heldUntilMs.get(name) ?? Number.NEGATIVE_INFINITY) > nowMs;
   }
 
-  #rename(name: string): Promise<void> {
-    const path = `${SNAPSHOT_FOLDER}/${name}`;
-    return this.#disk.rename(path, `${path}${DAMAGED_SUFFIX}`);
+  async #setAside(path: string): Promise<void> {
+    await renameDamaged(this.#disk, path);
+    this.#damaged.delete(path);
   }
 }
 
@@ -239,10 +257,11 @@ export async function describeSnapshot(
 
 async function headerOf(disk: Disk, path: string, size: number): Promise<SnapshotPart | undefined> {
   const beginning = await bytesAt(disk, path, 0, SNAPSHOT_HEADER_START);
-  refuseOtherVersion(path, beginning);
-  const length = snapshotHeaderLength(beginning);
-  if (length === undefined || length > size) return undefined;
-  return readSnapshotHeader(await bytesAt(disk, path, 0, length))?.part;
+  const length = snapshotHeaderLength(withOwnVersion(beginning)) ?? Number.POSITIVE_INFINITY;
+  const header = length > size ? beginning : await bytesAt(disk, path, 0, length);
+  // If the checksum fits this release's version, another number in that field is damage.
+  if (readSnapshotHeader(withOwnVersion(header)) === undefined) refuseOtherVersion(path, beginning);
+  return readSnapshotHeader(header)?.part;
 }
 
 async function bytesAt(
@@ -251,7 +270,7 @@ async function bytesAt(
   offset: number,
   length = SNAPSHOT_END_BYTES,
 ): Promise<Uint8Array> {
-  return (await disk.readPart(path, offset, length)) ?? new Uint8Array();
+  return (await readSectors(disk, path, offset, length)) ?? new Uint8Array();
 }
 
 /**

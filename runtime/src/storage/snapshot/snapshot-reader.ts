@@ -1,5 +1,7 @@
 /** Reads and verifies a whole snapshot in chunks, and reports the offset of the first fault. */
+
 import type { Position } from '../../contract/instance-status.ts';
+import { BadSectorError, readSectors, UNREADABLE } from '../damaged-files.ts';
 import type { Disk } from '../disk.ts';
 import type { TermRun } from '../wal/core/term-history.ts';
 import {
@@ -69,10 +71,17 @@ class Reading {
     this.#chunkBytes = chunkBytes ?? CHUNK_BYTES;
   }
 
-  async run(): Promise<SnapshotReading> {
+  run(): Promise<SnapshotReading> {
+    return this.#read().catch((error: unknown) => {
+      if (error instanceof BadSectorError) return this.#fault(UNREADABLE);
+      throw error;
+    });
+  }
+
+  async #read(): Promise<SnapshotReading> {
     this.#size = (await this.#disk.size(this.#path)) ?? 0;
     await this.#fill(16);
-    await this.#fill(snapshotHeaderLength(this.#bytes) ?? 0);
+    await this.#fillPart(snapshotHeaderLength(this.#bytes));
     const header = readSnapshotHeader(this.#bytes);
     if (header?.part.kind !== 'header') return this.#fault('the header is damaged');
     const { start, runs } = header.part;
@@ -80,7 +89,7 @@ class Reading {
     let { checksum } = header;
     for (;;) {
       await this.#fill(24);
-      await this.#fill(partLength(this.#bytes, 0) ?? 0);
+      await this.#fillPart(partLength(this.#bytes, 0));
       const found = readPart(this.#bytes, 0, checksum);
       if (found === undefined) return this.#fault('a block is incomplete or damaged');
       ({ checksum } = found);
@@ -106,6 +115,15 @@ class Reading {
     if (this.#bytes.length > 0) return this.#fault('there is data after the end block');
     const counts = { blocks: this.#blocks, rowCount: this.#rowCount, bytes: this.#offset };
     return { kind: 'whole', snapshot: { ...found, ...counts } };
+  }
+
+  /** A damaged length field could ask for gigabytes, so a long part is read only if another one starts after it. */
+  async #fillPart(length = 0): Promise<void> {
+    if (length > CHUNK_BYTES) {
+      const next = await readSectors(this.#disk, this.#path, this.#offset + length, 24);
+      if (next === undefined || partLength(next, 0) === undefined) return;
+    }
+    await this.#fill(length);
   }
 
   /** Reads until `wanted` bytes are buffered or the file ends. */
@@ -136,7 +154,7 @@ class Reading {
   async #readChunk(at: number, wanted: number): Promise<Uint8Array | undefined> {
     // The read is capped at the file size, because a damaged length field could ask for far more bytes.
     const length = Math.min(Math.max(this.#chunkBytes, wanted), this.#size - at);
-    return length <= 0 ? undefined : this.#disk.readPart(this.#path, at, length);
+    return length <= 0 ? undefined : readSectors(this.#disk, this.#path, at, length);
   }
 
   #use(length: number): void {

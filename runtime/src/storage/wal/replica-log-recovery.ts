@@ -35,6 +35,8 @@ export interface Segment {
   /** The checksum of the batch that precedes this segment. */
   readonly checksum: number;
   bytes: number;
+  /** What is wrong with the file, if it was found damaged after recovery. */
+  damage?: string;
 }
 
 /** What is known about the time since the WAL was last written. */

@@ -137,8 +137,11 @@ class Verification {
 
   async #readSnapshots(): Promise<ReadonlyMap<string, WholeSnapshot>> {
     const whole = new Map<string, WholeSnapshot>();
-    for (const name of await this.#disk.list(SNAPSHOT_FOLDER)) {
+    const names = await this.#disk.list(SNAPSHOT_FOLDER);
+    for (const name of names) {
       const path = `${SNAPSHOT_FOLDER}/${name}`;
+      // A file that was set aside is no problem once another snapshot has replaced it.
+      if (name.endsWith('.damaged') && names.some((other) => other.endsWith('.snap'))) continue;
       if (!name.endsWith('.snap')) {
         this.#problems.push(`${path} is not a snapshot and is ignored`);
         continue;

@@ -13,6 +13,8 @@ import type { Position } from '../../contract/instance-status.ts';
 import { assert } from '../../foundation/assert.ts';
 import { Exclusive } from '../../foundation/async/exclusive.ts';
 import type { SliceOptions } from '../../foundation/async/slices.ts';
+import { isReadError } from '../core/damage.ts';
+import { renameDamaged } from '../damaged-files.ts';
 import type { AppendFile, Disk } from '../disk.ts';
 import {
   type Batch,
@@ -25,7 +27,13 @@ import {
 } from './core/log-format.ts';
 import { batchesBehind, RecentBatches } from './core/recent-batches.ts';
 import { TermHistory } from './core/term-history.ts';
-import { type Downtime, recoverLog, type Segment, segmentPath } from './replica-log-recovery.ts';
+import {
+  type Downtime,
+  damaged,
+  recoverLog,
+  type Segment,
+  segmentPath,
+} from './replica-log-recovery.ts';
 import { readWalEnd, type WalEnd, type WalWriter, writeWalEnd } from './wal-end.ts';
 
 /** How durable an append is. With `write` it survives a process crash, and with `fsync` also a machine crash. */
@@ -45,6 +53,13 @@ export interface ReplicaLogOptions {
   readonly base?: TermHistory;
   /** The process in whose name the WAL's end is recorded. Without it, there is no record. */
   readonly writer?: WalWriter;
+  /** Called when a segment does not yield the batches after a row. It may return them from another source. */
+  readonly onUnreadable?: (path: string, after: number) => Promise<readonly Batch[] | undefined>;
+}
+
+export interface SegmentSpan extends Readonly<Segment> {
+  /** The sequence number of the segment's last row. */
+  readonly last: number;
 }
 
 /** The most recently read WAL segment. It is cached because a lagging follower fetches one segment in many requests. */
@@ -87,6 +102,13 @@ export class ReplicaLog {
   /** The sequence number of the first row in the WAL, or of the next row if the WAL is empty. */
   get first(): number {
     return this.#segments[0]?.first ?? this.end.sequence + 1;
+  }
+
+  get segments(): readonly SegmentSpan[] {
+    return this.#segments.map((segment, at, all) => {
+      const next = all[at + 1]?.first ?? this.end.sequence + 1;
+      return { ...segment, last: next - 1 };
+    });
   }
 
   /** The total size of all segments. */
@@ -225,7 +247,7 @@ export class ReplicaLog {
 
   /**
    * Returns the batches after `sequence`, up to `maxBytes` but at least one. Returns undefined if the segments that
-   * held them have been removed.
+   * held them have been removed, or are damaged.
    */
   async behind(sequence: number, maxBytes: number): Promise<readonly Batch[] | undefined> {
     if (sequence >= this.end.sequence) return [];
@@ -233,8 +255,13 @@ export class ReplicaLog {
     if (recent !== undefined) return recent;
     const segment = this.#segments.findLast(({ first }) => first <= sequence + 1);
     if (segment === undefined) return undefined;
-    const found = await this.#readBehind(segment, sequence, maxBytes);
-    return found[0] !== undefined && found[0].firstSequence <= sequence + 1 ? found : undefined;
+    const found = await this.#readBehind(segment, sequence, maxBytes).catch((error: unknown) => {
+      if (isReadError(error)) return [];
+      throw error;
+    });
+    if (found[0] !== undefined && found[0].firstSequence <= sequence + 1) return found;
+    const isKept = this.#segments.includes(segment);
+    return isKept ? this.#options.onUnreadable?.(segment.path, sequence) : undefined;
   }
 
   /** Returns all retained batches after `sequence`. */
@@ -244,11 +271,14 @@ export class ReplicaLog {
     return found;
   }
 
-  /** Reads all retained batches after `sequence` from disk, in order. */
+  /** Reads all retained batches after `sequence` from disk, in order. Throws if one is damaged. */
   async replay(sequence: number, onBatch: (batch: Batch) => void): Promise<void> {
-    const start = this.#segments.findLastIndex(({ first }) => first <= sequence + 1);
-    for (const segment of this.#segments.slice(Math.max(0, start))) {
-      for (const batch of await this.#read(segment)) {
+    for (const segment of this.segments.filter(({ last }) => last > sequence)) {
+      const { path, first, last } = segment;
+      const batches = await this.#read(segment);
+      const missingSequence = Math.max(first, endOf(batches) + 1);
+      if (missingSequence <= last) throw damaged(`${path} lacks rows`, { path, missingSequence });
+      for (const batch of batches) {
         if (batch.firstSequence > sequence) onBatch(batch);
       }
     }
@@ -267,7 +297,29 @@ export class ReplicaLog {
    * last segment is always kept.
    */
   trim(sequence: number): Promise<number> {
-    return this.#segmentWork.run(() => this.#trim(sequence));
+    return this.#segmentWork.run(() => {
+      const next = this.#segments.findLastIndex(({ first }) => first <= sequence + 1);
+      return this.#removeOldest(Math.max(0, next));
+    });
+  }
+
+  /**
+   * Marks a segment as damaged, so that it gets no more rows, and is set aside instead of deleted. Returns false if it is
+   * gone or already marked. No append may be in progress.
+   */
+  async condemn(path: string, damage: string): Promise<boolean> {
+    const segment = this.#segments.find((one) => one.path === path);
+    if (segment === undefined || segment.damage !== undefined) return false;
+    segment.damage = damage;
+    if (segment === this.#segments.at(-1)) await this.#closeFile();
+    return true;
+  }
+
+  /** Removes the condemned segment that ends with the row `last`, even if it is the newest, and all segments before it. */
+  async dropThrough(last: number): Promise<void> {
+    await this.#segmentWork.run(() =>
+      this.#removeOldest(this.#segments.filter(({ first }) => first <= last).length),
+    );
   }
 
   /** Waits for a sync in progress, which would otherwise recreate segments that the caller has moved. */
@@ -331,15 +383,15 @@ export class ReplicaLog {
     this.#syncedSequence = Math.min(this.#syncedSequence, sequence);
   }
 
-  async #trim(sequence: number): Promise<number> {
-    const next = this.#segments.findLastIndex(({ first }) => first <= sequence + 1);
-    const removed = this.#segments.slice(0, Math.max(0, next));
-    for (const { path, first } of removed) {
+  async #removeOldest(count: number): Promise<number> {
+    const removed = this.#segments.slice(0, count);
+    for (const { path, first, damage } of removed) {
       // The segment is dropped from the list before its file is deleted, so that no new reader tries to open the file.
       this.#keepSegments((segment) => segment.first > first);
       this.#unsynced = this.#unsynced.filter((other) => other !== path);
       if (this.#lastRead?.path === path) this.#lastRead = undefined;
-      await this.#options.disk.remove(path);
+      if (damage === undefined) await this.#options.disk.remove(path);
+      else await renameDamaged(this.#options.disk, path);
     }
     return removed.length;
   }

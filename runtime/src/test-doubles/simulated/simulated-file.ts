@@ -22,7 +22,7 @@ export class SimulatedFile {
     if (
       this.flaws.some(({ kind, offset }) => kind === 'unreadable' && from <= offset && offset < to)
     )
-      throw new Error('EIO: i/o error, read');
+      throw Object.assign(new Error('EIO: i/o error, read'), { errno: -5 });
     return this.bytes.slice(from, to);
   }
 

@@ -18,6 +18,7 @@ export class SimulatedRowDatabase implements RowDatabase {
   /** The keys of `#entries`, in order. */
   #sorted: string[] = [];
   #bytes = 0;
+  #isDamaged = false;
   /** While `change` runs, this holds the old value of each modified entry, to be restored if the work throws. */
   #before: Map<string, Entry | undefined> | undefined;
 
@@ -52,7 +53,12 @@ export class SimulatedRowDatabase implements RowDatabase {
   }
 
   async open(): Promise<void> {
-    // There is nothing to load, because the rows are already in memory.
+    if (this.#isDamaged) this.crash();
+    this.#isDamaged = false;
+  }
+
+  markDamaged(): void {
+    this.#isDamaged = true;
   }
 
   async wipe(): Promise<void> {

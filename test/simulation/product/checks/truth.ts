@@ -1,10 +1,12 @@
 /** Reads what is really the case from the simulated processes and volumes, whatever the operator or gossip believe. */
+
 import { LABELS, RESOURCES } from '@tonearm/operator/api';
 import type { Issue } from '@tonearm/runtime/contract';
 import type { StorageService } from '../../../../runtime/src/replication/storage-service.ts';
 import { CLUSTER } from '../../../lifecycle/manifest.ts';
 import type { Condition } from '../../../lifecycle/operated-cluster.ts';
 import type { InstanceProcess } from '../../world/machine/instance-process.ts';
+import { ROWS_MARKER } from '../../world/machine/mounted-volume.ts';
 import type { Damage } from '../../world/machine/volume.ts';
 import type { Run } from '../run.ts';
 
@@ -93,7 +95,10 @@ export function missingCopiesOf(set: SetTruth): readonly string[] {
 
 /** Returns the damage that a restart or a copy would meet. A damaged entry of a history is only skipped. */
 export function damageOf({ container }: Member): readonly Damage[] {
-  return container.volume.damage().filter(({ path }) => !HISTORY_FILES.test(path));
+  // A stop rewrites the marker of the row database. After a crash, a damaged one only makes the start refill that database.
+  return container.volume
+    .damage()
+    .filter(({ path }) => !HISTORY_FILES.test(path) && path !== ROWS_MARKER);
 }
 
 export function conditionsOf({ kube }: Run): readonly Condition[] {

@@ -31,11 +31,6 @@ export const unsurvived: readonly Unsurvived[] = [
     script: 'routers=1; bad-sector-in-follower-wal-at-rest 1s',
   },
   {
-    faults: damage('bad-sector-in-*-snapshot'),
-    what: 'A read error ends the recovery, although an older snapshot or the WAL has the rows.',
-    script: 'routers=1; bad-sector-in-follower-snapshot-at-rest 1s',
-  },
-  {
     faults: damage('flip-*-all-snapshots'),
     what: 'The instance stays in BootError, and nothing rebuilds its copy.',
     script: 'routers=1; write; idle 15s; flip-follower-all-snapshots-at-rest 1s',
@@ -44,11 +39,6 @@ export const unsurvived: readonly Unsurvived[] = [
     faults: damage('flip-*-promises'),
     what: 'The instance stays in BootError, and nothing rebuilds its copy.',
     script: 'routers=1; flip-follower-promises-at-rest 1s',
-  },
-  {
-    faults: damage('flip-*-disk-row'),
-    what: 'Rows of disk spaces have no checksum, so the damage stays and nothing reports it.',
-    script: 'routers=1; flip-leader-disk-row 1s',
   },
   {
     faults: ['slow-leader-disk'],

@@ -24,7 +24,7 @@ export interface VolumeUser {
 }
 
 /** As with LMDB, the rows count only if this file says that they were closed, or opened since the last boot. */
-const ROWS_MARKER = `${ROWS_FOLDER}/opened.txt`;
+export const ROWS_MARKER = `${ROWS_FOLDER}/checked.txt`;
 const CLOSED = 'closed';
 const CACHED_MS = 0.2;
 const SYNC_MS = 2;
@@ -63,6 +63,7 @@ export class MountedVolume implements DataDirectory, DiskDriver {
     let isOpen = false;
     let isMarked = false;
     let hasData = false;
+    let isDamaged = false;
     const mark = (text: string): void => volume.write(ROWS_MARKER, Buffer.from(text));
     const use = <T>(kind: 'read' | 'append', effect: () => T): T => {
       assert(isOpen, 'a closed database must not be used');
@@ -80,13 +81,19 @@ export class MountedVolume implements DataDirectory, DiskDriver {
         this.later({ kind: 'lookup', file }, () => {
           const marker = new TextDecoder().decode(volume.read(ROWS_MARKER));
           if (!isOpen && marker !== CLOSED && marker !== bootId) rows.crash();
+          isDamaged &&= isOpen;
           [isOpen, hasData] = [true, rows.size > 0];
         }),
+      markDamaged: () => {
+        isDamaged = true;
+        mark('damaged');
+      },
       wipe: () => this.later({ kind: 'change', file }, () => rows.crash()),
       close: async () => {
         if (!isOpen) return;
         [isOpen, isMarked] = [false, false];
-        if (rows.size > 0) await this.later({ kind: 'sync', file }, () => mark(CLOSED));
+        if (rows.size > 0 && !isDamaged)
+          await this.later({ kind: 'sync', file }, () => mark(CLOSED));
       },
       get: (key) => (hasData ? use('read', () => rows.get(key)) : undefined),
       walk: (range, visit) => (hasData ? use('read', () => rows.walk(range, visit)) : undefined),

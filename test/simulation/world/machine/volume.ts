@@ -2,6 +2,7 @@
  * A data volume, as a test sees it: the files and the row database of one instance, and what can go wrong with them.
  * Faults last until `heal`. Damage lasts until the damaged bytes are deleted or replaced.
  */
+import { checkedValue } from '../../../../runtime/src/storage/core/disk/entry-checksum.ts';
 import { loadState } from '../../../../runtime/src/storage/core/disk/stored-state.ts';
 import {
   type DiskAccess,
@@ -214,7 +215,14 @@ export class Volume {
 
   /** Returns the entries of the primary indexes. The others hold only keys and metadata. */
   #storedRows(): VolumeCopy['rows'] {
-    const indexes = [...loadState(this.rows).spaces.values()].flatMap((space) => space.indexes);
+    const { spaces } = loadState({
+      get: (key) => {
+        const stored = this.rows.get(key);
+        return stored && checkedValue(key, stored);
+      },
+      walk: (range, visit) => this.rows.walk(range, visit),
+    });
+    const indexes = [...spaces.values()].flatMap((space) => space.indexes);
     const primary = indexes.filter(({ definition }) => definition.id === 0);
     return this.rows
       .entries()

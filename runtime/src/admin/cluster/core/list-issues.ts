@@ -29,6 +29,7 @@ const TOPICS = new Map([
   ['roles', 'state_stuck'],
   ['state-provider', 'failover'],
   ['buckets', 'vshard'],
+  ['damaged-file', 'disk_failure'],
   ['snapshot-failed', 'disk_failure'],
 ]);
 /** Issues with these topics concern the whole cluster, and every instance reports them, so one report is enough. */

@@ -1,10 +1,12 @@
 /** Wires this instance's copy of the replica set's data, and what it does about lost rows and absent peers. */
 
 import type { SiteWatcher } from '../../../backup/site-watcher.ts';
+import { addressOf, leaderOrder } from '../../../config/core/topology/leader-order.ts';
 import { isReadOnly } from '../../../contract/recovery/read-only.ts';
 import type { FailoverService } from '../../../failover/failover-service.ts';
 import { MergeService } from '../../../replication/merge/merge-service.ts';
 import { PeerAbsence } from '../../../replication/peer-absence.ts';
+import { borrowWal } from '../../../replication/scrub/borrow-wal.ts';
 import { walBufferLimits } from '../../../replication/storage-limits.ts';
 import type { StorageService } from '../../../replication/storage-service.ts';
 import type { BucketService } from '../../../sharding/buckets/bucket-service.ts';
@@ -33,6 +35,19 @@ export function buildReplica(context: ReplicaSetContext, set: Needs): Replica {
     logMode: settings.logMode,
     memoryBytes: settings.memoryBytes,
     rowDatabase: context.directory.openRowDatabase(),
+    borrowWal: (term, after) => {
+      const { replicaSetUuid } = context;
+      const others = leaderOrder(topology(), replicaSetUuid)
+        .filter(({ uuid, disabled }) => uuid !== context.uuid && !disabled)
+        .flatMap(({ uuid }) => addressOf(topology(), uuid) ?? []);
+      return borrowWal(http, others, { replicaSetUuid, term, after });
+    },
+    onFileReplaced: ({ file, reason }) =>
+      context.events.record({
+        kind: 'repair.file',
+        level: 'warning',
+        message: `The file ${file} was damaged: ${reason}. A new snapshot has replaced it.`,
+      }),
     defer: platform.defer,
     openRenewals: (provider) => platform.threads.openRenewals(provider, settings.tls?.dir),
     isConfigOld: (applied) => context.configAge.mayBeOld || applied !== topology(),

@@ -47,6 +47,8 @@ export interface ReplicaOptions
       | 'logMode'
       | 'memoryBytes'
       | 'rowDatabase'
+      | 'borrowWal'
+      | 'onFileReplaced'
       | 'limits'
       | 'defer'
       | 'capabilities'

@@ -7,6 +7,9 @@ export interface OrderedRange {
   readonly isDownward?: boolean;
 }
 
+/** A key starts with four bytes, the number of its index. */
+export const ALL_KEYS: OrderedRange = { from: Uint8Array.of(0), to: new Uint8Array(8).fill(0xff) };
+
 export interface OrderedStore {
   /** The length of the longest key that `put` accepts. */
   readonly keyBytesMax: number;

@@ -68,7 +68,7 @@ export function storedIndex(
   return { definition, keys, prefix: prefixOf(number), number, isEarly };
 }
 
-export function loadState(store: OrderedStore): StoredState {
+export function loadState(store: Pick<OrderedStore, 'get' | 'walk'>): StoredState {
   const bytes = store.get(STATE_KEY);
   if (bytes === undefined) {
     const position = { term: 0, sequence: 0 };
@@ -134,7 +134,7 @@ export function saveState(store: OrderedStore, state: StoredState): void {
  * Finds the numbers of indexes that have entries in the store but are missing from the metadata record, because a
  * previous process died between building them and saving the record.
  */
-function unknownNumbers(store: OrderedStore, first: number): readonly number[] {
+function unknownNumbers(store: Pick<OrderedStore, 'walk'>, first: number): readonly number[] {
   const found: number[] = [];
   let from = prefixOf(first);
   const to = prefixOf(0xffff_ffff);

@@ -119,6 +119,13 @@ export function otherSnapshotVersion(bytes: Uint8Array): number | undefined {
   return version === SNAPSHOT_VERSION ? undefined : version;
 }
 
+/** Returns a copy of a file's first bytes, with the version field set to the supported version. */
+export function withOwnVersion(bytes: Uint8Array): Uint8Array {
+  const copy = new Uint8Array(bytes);
+  if (copy.length >= SNAPSHOT_HEADER_START) viewOf(copy).setUint32(8, SNAPSHOT_VERSION);
+  return copy;
+}
+
 export function readSnapshotHeader(bytes: Uint8Array): FoundPart | undefined {
   const length = snapshotHeaderLength(bytes);
   if (length === undefined || length > bytes.length || length < FIXED_HEADER + 4) return undefined;

@@ -1,0 +1,172 @@
+/**
+ * Adds a checksum to every entry of a row database, and throws instead of returning damage.
+ *
+ * A damaged key hides its entry, and can mislead the search for other keys. A misled search ends either beside the
+ * damaged key, or between two keys that do not enclose the wanted one. So a read also checks the entries on both sides of
+ * a range, and of a key that it has not found.
+ */
+import { checkedValue, RowDamageError, withChecksum } from './core/disk/entry-checksum.ts';
+import { compareKeys } from './core/disk/index-keys.ts';
+import { ALL_KEYS, type OrderedRange } from './core/disk/ordered-store.ts';
+import type { RowDatabase } from './row-database.ts';
+
+const DISORDER = 'its keys are out of order';
+
+export class CheckedRowDatabase implements RowDatabase {
+  readonly keyBytesMax: number;
+  readonly #stored: RowDatabase;
+  #onDamage: ((error: RowDamageError) => void) | undefined;
+  /**
+   * The keys that the current `change` has not found. A cursor costs several writes there, so a key that the change then
+   * inserts is not checked. A leader has checked it before it accepted the row.
+   */
+  #missed: Set<Uint8Array> | undefined;
+  #damage: RowDamageError | undefined;
+
+  constructor(stored: RowDatabase) {
+    this.#stored = stored;
+    this.keyBytesMax = stored.keyBytesMax;
+  }
+
+  /** The listener is called at the first damage, possibly inside a transaction. Every later access throws, until `close`. */
+  onDamage(listener: (error: RowDamageError) => void): void {
+    this.#onDamage = listener;
+  }
+
+  open(canRebuild?: () => Promise<boolean>): Promise<void> {
+    return this.#stored.open(canRebuild);
+  }
+
+  wipe(): Promise<void> {
+    return this.#stored.wipe();
+  }
+
+  markDamaged(): void {
+    this.#stored.markDamaged();
+  }
+
+  async close(): Promise<void> {
+    await this.#stored.close();
+    this.#damage = undefined;
+  }
+
+  get(key: Uint8Array): Uint8Array | undefined {
+    return this.#watched(() => {
+      const stored = this.#stored.get(key);
+      if (stored !== undefined) return checkedValue(key, stored);
+      if (this.#missed === undefined) this.#checkMissing(key);
+      else this.#missed.add(key);
+      return undefined;
+    });
+  }
+
+  walk(
+    { from, to, isDownward = false }: OrderedRange,
+    visit: (key: Uint8Array, value: Uint8Array) => boolean,
+  ): void {
+    const [start, end] = isDownward ? [to, from] : [from, to];
+    this.#watched(() => {
+      this.#checkBeside(start, !isDownward);
+      this.#walkFrom(
+        start,
+        isDownward,
+        (key, value) => isBelow(key, end) !== isDownward && visit(key, value),
+      );
+    });
+  }
+
+  change(work: () => void): void {
+    const missed = new Set<Uint8Array>();
+    this.#missed = missed;
+    try {
+      this.#watched(() => {
+        this.#stored.change(work);
+        for (const key of missed) if (this.#stored.get(key) === undefined) this.#checkMissing(key);
+      });
+    } finally {
+      this.#missed = undefined;
+    }
+  }
+
+  put(key: Uint8Array, value: Uint8Array): void {
+    this.#missed?.delete(key);
+    this.#stored.put(key, withChecksum(key, value));
+  }
+
+  remove(key: Uint8Array): void {
+    // A removal that missed a hidden entry would let that entry reappear later.
+    if (this.get(key) !== undefined) this.#stored.remove(key);
+  }
+
+  #checkMissing(key: Uint8Array): void {
+    this.#checkBeside(key, true);
+    this.#walkFrom(key, false, (next) => {
+      if (compareKeys(next, key) === 0) throw new RowDamageError(DISORDER);
+      return false;
+    });
+  }
+
+  #checkBeside(key: Uint8Array, isDownward: boolean): void {
+    this.#walkFrom(key, isDownward, () => false);
+  }
+
+  #walkFrom(
+    start: Uint8Array,
+    isDownward: boolean,
+    visit: (key: Uint8Array, value: Uint8Array) => boolean,
+  ): void {
+    const range = isDownward
+      ? { from: ALL_KEYS.from, to: start, isDownward }
+      : { from: start, to: ALL_KEYS.to, isDownward };
+    const walked = { key: start, isStopped: false };
+    this.#stored.walk(range, (key, stored) => {
+      const value = checkedValue(key, stored);
+      if (isBelow(key, walked.key) !== isDownward) throw new RowDamageError(DISORDER);
+      walked.key = key;
+      walked.isStopped = !visit(key, value);
+      return !walked.isStopped;
+    });
+    if (!walked.isStopped) this.#checkEnd(walked.key, isDownward);
+  }
+
+  /** LMDB can end a scan at a malformed page without an error, so the end is also sought from the other side. */
+  #checkEnd(reached: Uint8Array, isDownward: boolean): void {
+    const end = this.#firstKey(!isDownward);
+    const isEarly =
+      end === undefined
+        ? this.#firstKey(isDownward) !== undefined
+        : compareKeys(reached, end) * (isDownward ? -1 : 1) < 0;
+    if (isEarly) throw new RowDamageError('a page is malformed');
+  }
+
+  #firstKey(isDownward: boolean): Uint8Array | undefined {
+    let first: Uint8Array | undefined;
+    this.#stored.walk({ from: ALL_KEYS.from, to: ALL_KEYS.to, isDownward }, (key, stored) => {
+      checkedValue(key, stored);
+      first = key;
+      return false;
+    });
+    return first;
+  }
+
+  #watched<T>(work: () => T): T {
+    if (this.#damage !== undefined) throw this.#damage;
+    try {
+      return work();
+    } catch (error) {
+      if (error instanceof RowDamageError) this.#note(error);
+      throw error;
+    }
+  }
+
+  #note(damage: RowDamageError): void {
+    if (this.#damage !== undefined) return;
+    this.#damage = damage;
+    this.#onDamage?.(damage);
+    this.markDamaged();
+  }
+}
+
+function isBelow(key: Uint8Array, other: Uint8Array): boolean {
+  return compareKeys(key, other) < 0;
+}
