@@ -82,9 +82,9 @@ export class HttpAdminApi implements AdminApi, BackupApi, AccessRegistry {
     await this.#transport.close();
   }
 
-  status(target: AdminTarget): Promise<InstanceStatus> {
+  status(target: AdminTarget, of?: string): Promise<InstanceStatus> {
     // The gossip membership list is left out, because every instance's response would otherwise list all instances.
-    const query = { extended: true, membership: false };
+    const query = { extended: true, membership: false, ...(of && { of }) };
     return this.#call(target, adminRequest('getStatus', query), STATUS_TIMEOUT_MS);
   }
 

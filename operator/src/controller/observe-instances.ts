@@ -1,4 +1,5 @@
 /** Fetches the status of every instance of a cluster, and the config from an instance that has the newest one. */
+
 import type { ClusterConfig } from '@tonearm/runtime/contract';
 import type { Pod } from '../api/kube-object.ts';
 import { ANNOTATIONS, LABELS } from '../api/names.ts';
@@ -9,6 +10,7 @@ import { isPodReady } from '../core/status/replica-set-facts.ts';
 import { type AdminApi, AdminApiError, type AdminTarget } from '../ports/admin-api.ts';
 import { mapBounded } from './bounded.ts';
 import { keyOfCluster } from './cluster-caches.ts';
+import { relayStatuses } from './relay-statuses.ts';
 
 /** The limit on concurrent status requests to one cluster, which leaves sockets for the operator's other clusters. */
 const CALLS_MAX = 8;
@@ -37,9 +39,12 @@ export class InstanceObserver {
     const sorted = pods.filter(isInstance).toSorted(byPlace);
     const audience = { cluster: clusterOf(sorted[0]), clusterUuid };
     const instances = await mapBounded(sorted, CALLS_MAX, (pod) => this.#ask(pod, audience));
+    const config = await this.#newestConfig(instances, audience);
     return {
-      instances,
-      config: await this.#newestConfig(instances, audience),
+      instances: await relayStatuses(instances, config, (address, uuid) =>
+        this.#try(() => this.#admin.status({ address, ...audience }, uuid)),
+      ),
+      config,
       roles: await this.#roles(instances, sorted, audience),
     };
   }

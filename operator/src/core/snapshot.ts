@@ -71,7 +71,7 @@ export interface InstanceFacts {
   /** The instance's status, or why there is none. A response from an instance of another cluster counts as `silent`. */
   readonly answer:
     | { readonly kind: 'status'; readonly status: InstanceStatus }
-    | { readonly kind: 'silent'; readonly reason: string };
+    | { readonly kind: 'silent'; readonly reason: string; readonly relayed?: InstanceStatus };
 }
 
 /** A role of the application, as its instances report it. */

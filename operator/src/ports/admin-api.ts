@@ -56,7 +56,8 @@ export interface Promotion {
 
 /** The admin API of instances. Every method reports any failure as an AdminApiError. */
 export interface AdminApi {
-  status(target: AdminTarget): Promise<InstanceStatus>;
+  /** With `of`, the target relays the status of the instance with that UUID. */
+  status(target: AdminTarget, of?: string): Promise<InstanceStatus>;
   /** Returns the application's roles, with their direct dependencies. */
   roles(target: AdminTarget): Promise<readonly KnownRole[]>;
   config(target: AdminTarget): Promise<ClusterConfig>;

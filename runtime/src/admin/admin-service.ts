@@ -50,6 +50,7 @@ import type { ConfigApi } from './config/config-api.ts';
 import { configFor } from './config/config-for.ts';
 import { changeBy } from './config/config-guard.ts';
 import { type MergeApi, mergeApi } from './merge-api.ts';
+import { relayedStatus } from './relayed-status.ts';
 import {
   disableStopped,
   enableInstances,
@@ -68,7 +69,8 @@ export interface AdminApi {
   readonly vshardGroups: VshardGroupsApi;
   readonly rebalancer: RebalancerApi;
   readonly merges: MergeApi;
-  status(): Promise<InstanceStatus>;
+  /** Returns the status of this instance, or of the one with the UUID `of`. */
+  status(of?: string): Promise<InstanceStatus>;
   /** Returns the roles that a user may enable, with their direct dependencies. */
   roles(): readonly { readonly name: string; readonly dependencies: readonly string[] }[];
   prepare(request: PrepareRequest): Promise<PrepareAnswer>;
@@ -173,7 +175,8 @@ function apiFor(
     vshardGroups,
     rebalancer: rebalancerApi({ rebalancer: options.rebalancer, groups: vshardGroups }),
     merges: mergeApi(options.leaders, options.capabilities),
-    status: options.status,
+    status: (of) =>
+      of === undefined ? options.status() : relayedStatus(options.peers, topology(), of),
     roles: () => roles.listedRoles,
     prepare: (request) => callOwn(options.handlers(), configMethods.prepare, request),
     commit: (request) => callOwn(options.handlers(), configMethods.commit, request),

@@ -242,6 +242,12 @@ const extendedFields = {
       message: z.string(),
     })
     .optional(),
+  /** Why this instance should not lead: `hung-disk`, `slow-disk`, `cut-off`, `damaged`, or `recovering` from one of them. */
+  unfitToLead: z.string().optional(),
+  /** True while writes wait for a disk that does not respond, and otherwise absent. */
+  isWalStuck: z.boolean().optional(),
+  /** The UUIDs of the leaders that neither this router nor most others can reach. Absent if there are none. */
+  unreachableLeaders: z.array(z.string()).optional(),
   /** The capabilities of this instance's runtime. */
   capabilities: z.array(z.string()).optional(),
   /** The capabilities that every instance of the cluster has, as far as this one knows. */

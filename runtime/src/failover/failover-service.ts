@@ -83,6 +83,8 @@ export interface FailoverServiceOptions extends Naming {
   readonly storesData?: (() => boolean) | undefined;
   /** Whether the instance could serve at once if it became leader. Default: true. */
   readonly isReady?: () => boolean;
+  /** Rejects if a peer's request for a switchover must not be carried out. */
+  readonly checkSuccessor?: ((to: string, reason: string) => Promise<void>) | undefined;
   /** Tracks whether automatic failover is paused or suppressed. If omitted, failover cannot be paused from outside. */
   readonly changes?: AutomaticChanges;
   /**
@@ -234,6 +236,10 @@ export class FailoverService implements LeadershipPort {
     const engine = this.#running?.engine;
     if (engine === undefined) throw new ClusterError('CONFIG_MISSING');
     return engine.switchOver(target, reason);
+  }
+
+  async giveWay(target: string, reason: string): Promise<void> {
+    await (this.#running?.engine.giveWay?.(target) ?? this.switchOver(target, reason));
   }
 
   issues(): readonly Issue[] {
@@ -486,6 +492,7 @@ export class FailoverService implements LeadershipPort {
   async #switchover(body: Request<'switchOver'>): Promise<KnownLeader> {
     const { replicaSetUuid, to, reason } = body;
     this.#assertOwn(replicaSetUuid);
+    if (to !== undefined) await this.#options.checkSuccessor?.(to, reason);
     try {
       return await this.switchOver(to, reason);
     } catch (error) {

@@ -58,6 +58,8 @@ export interface LeadershipEngine {
    */
   promising(term: number): void;
   switchOver(target: string | undefined, reason: string): Promise<KnownLeader>;
+  /** Switches over because this leader cannot do its job. Only a mode that rejects `switchOver` needs this method. */
+  giveWay?(target: string): Promise<void>;
   /** Takes over leadership at a peer's request. Modes that require an appointment or an election omit this method. */
   take?(request: TakeRequest): Promise<KnownLeader>;
   /** Rejects if the state provider does not respond to this instance. */

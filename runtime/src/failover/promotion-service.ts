@@ -5,6 +5,7 @@
  *
  * A request can cover several replica sets, and all of it is checked against the config before anything is changed.
  */
+
 import { addressOf } from '../config/core/topology/leader-order.ts';
 import { nameIn } from '../config/core/topology/names.ts';
 import type { Topology } from '../contract/cluster-config.ts';
@@ -17,6 +18,7 @@ import { callPeer } from '../net/peer-method.ts';
 import { PeerError, type Peers } from '../net/peers.ts';
 import { CoordinatorSearch } from './coordinator/coordinator-search.ts';
 import { checkPromotion, type WantedLeader } from './core/check-promotion.ts';
+import { findRelay } from './give-way/relay.ts';
 import type { KnownLeader } from './leadership-engine.ts';
 import type { WritableAnswer } from './peer-methods.ts';
 import { leadershipMethods, writableAnswerSchema } from './peer-methods.ts';
@@ -53,6 +55,16 @@ export interface PromotionServiceOptions {
   readonly peers: Peers;
   readonly topology: () => Topology;
   readonly leaderOf: (replicaSetUuid: string) => { readonly uuid: string } | undefined;
+}
+
+/** An instance, and the transport that reaches it. */
+interface Route {
+  readonly uuid: string;
+  readonly peers: Peers;
+}
+
+interface LivingLeader extends Route {
+  readonly status: InstanceStatus;
 }
 
 const STATUS_TIMEOUT_MS = 1000;
@@ -96,12 +108,12 @@ export class PromotionService {
     wanted: WantedLeader,
     force: Force | undefined,
   ): Promise<Promotion> {
-    const { clock, leaderOf } = this.#options;
+    const { clock } = this.#options;
     const { replicaSetUuid, to } = wanted;
     const askedMs = clock.monotonicMs();
-    const old = await this.#livingLeader(topology, leaderOf(replicaSetUuid)?.uuid);
+    const old = await this.#livingLeader(topology, replicaSetUuid);
     if (old !== undefined && old.uuid === to) {
-      const term = old.replicaSet?.term ?? 0;
+      const term = old.status.replicaSet?.term ?? 0;
       return { replicaSetUuid, uuid: old.uuid, term, withoutWritesMs: 0 };
     }
     const leader =
@@ -109,7 +121,7 @@ export class PromotionService {
         ? await this.#appoint(topology, wanted, force)
         : await this.#switchOver(topology, old, to, replicaSetUuid);
     const sinceMs = await this.#writableSince(topology, leader);
-    const beforeMs = old === undefined ? askedMs : await this.#refusedSince(topology, old.uuid);
+    const beforeMs = old === undefined ? askedMs : await this.#refusedSince(topology, old);
     const withoutWritesMs = Math.max(0, Math.round(sinceMs - (beforeMs ?? askedMs)));
     return { replicaSetUuid, uuid: leader.uuid, term: leader.term, withoutWritesMs };
   }
@@ -119,16 +131,29 @@ export class PromotionService {
   }
 
   /**
-   * Returns the leader's status if it responds that it is writable. Otherwise returns undefined, since it may be dead.
+   * Returns the leader if it responds that it is writable, to this instance or to one of its followers. Otherwise returns
+   * undefined, since it may be dead.
    */
   async #livingLeader(
     topology: Topology,
-    uuid: string | undefined,
-  ): Promise<InstanceStatus | undefined> {
-    if (uuid === undefined) return undefined;
-    const answer = await this.#ask(topology, uuid, instanceMethods.status, { membership: false });
-    const { data } = instanceStatusSchema.safeParse(answer);
-    return data?.replicaSet?.writable === true ? data : undefined;
+    replicaSetUuid: string,
+  ): Promise<LivingLeader | undefined> {
+    const { peers, leaderOf } = this.#options;
+    const leader = leaderOf(replicaSetUuid)?.uuid;
+    if (leader === undefined) return undefined;
+    const askThrough = async (through: Peers | undefined): Promise<LivingLeader | undefined> => {
+      if (through === undefined) return undefined;
+      const route = { uuid: leader, peers: through };
+      const answer = await this.#ask(topology, route, instanceMethods.status, {
+        membership: false,
+      });
+      const status = instanceStatusSchema.safeParse(answer).data;
+      return status && { ...route, status };
+    };
+    // The relay is sought at once, so that a frozen leader costs one timeout rather than two.
+    const relay = findRelay(peers, topology, { replicaSetUuid, leader });
+    const found = (await askThrough(peers)) ?? (await askThrough(await relay));
+    return found?.status.replicaSet?.writable === true ? found : undefined;
   }
 
   #appoint(
@@ -148,26 +173,25 @@ export class PromotionService {
 
   async #switchOver(
     topology: Topology,
-    old: InstanceStatus,
+    old: LivingLeader,
     to: string | undefined,
     replicaSetUuid: string,
   ): Promise<KnownLeader> {
-    if (to !== undefined) requireInSync(topology, old, to);
-    const { peers } = this.#options;
+    if (to !== undefined) requireInSync(topology, old.status, to);
     const body = { replicaSetUuid, reason: this.#reason, ...(to === undefined ? {} : { to }) };
     const timeoutMs = SWITCHOVER_TIMEOUT_MS;
     const address = addressOf(topology, old.uuid) ?? '';
-    return callPeer(peers, address, leadershipMethods.switchOver, body, { timeoutMs });
+    return callPeer(old.peers, address, leadershipMethods.switchOver, body, { timeoutMs });
   }
 
   /** Waits until the new leader accepts writes, and returns when it began to, on the local clock. */
   async #writableSince(topology: Topology, leader: KnownLeader): Promise<number> {
-    const { clock } = this.#options;
+    const { clock, peers } = this.#options;
     const endMs = clock.monotonicMs() + WRITABLE_LIMIT_MS;
     let said: WritableAnswer | undefined;
     while (clock.monotonicMs() < endMs) {
       await clock.sleep(POLL_MS);
-      said = await this.#writable(topology, leader.uuid);
+      said = await this.#writable(topology, { uuid: leader.uuid, peers });
       if (said?.writable === true && said.term >= leader.term) {
         return clock.monotonicMs() - said.forMs;
       }
@@ -179,26 +203,25 @@ export class PromotionService {
     });
   }
 
-  async #refusedSince(topology: Topology, uuid: string): Promise<number | undefined> {
-    const said = await this.#writable(topology, uuid);
+  async #refusedSince(topology: Topology, route: Route): Promise<number | undefined> {
+    const said = await this.#writable(topology, route);
     if (said === undefined || said.writable) return undefined;
     return this.#options.clock.monotonicMs() - said.forMs;
   }
 
-  async #writable(topology: Topology, uuid: string): Promise<WritableAnswer | undefined> {
-    const answer = await this.#ask(topology, uuid, leadershipMethods.writable, {});
+  async #writable(topology: Topology, route: Route): Promise<WritableAnswer | undefined> {
+    const answer = await this.#ask(topology, route, leadershipMethods.writable, {});
     return writableAnswerSchema.safeParse(answer).data;
   }
 
   async #ask<M extends PeerMethod>(
     topology: Topology,
-    uuid: string,
+    { uuid, peers }: Route,
     method: M,
     body: PeerInput<M>,
   ): Promise<PeerReply<M> | undefined> {
     const address = addressOf(topology, uuid);
     if (address === undefined) return undefined;
-    const { peers } = this.#options;
     return callPeer(peers, address, method, body, { timeoutMs: STATUS_TIMEOUT_MS }).catch(
       (error: unknown) => {
         if (error instanceof PeerError || error instanceof ClusterError) return undefined;

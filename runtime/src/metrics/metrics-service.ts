@@ -50,6 +50,7 @@ export interface MetricsServiceOptions {
         readonly standby: Pick<StandbyService, 'figures'>;
         readonly failover: FailoverService;
         readonly buckets: BucketService;
+        readonly latency?: Snapshot['latency'];
       }
     | undefined;
   readonly binaryPort: () => Snapshot['binaryPort'];
@@ -193,6 +194,7 @@ export class MetricsService {
       loopLag: this.#loopLag,
       http: this.http.all,
       disk: options.disk.space(),
+      latency: replicaSet?.latency,
       capacities: options.capacities(),
       leaderChanges: Object.keys(replicasets).map((uuid) => ({
         replicaSet: labelOf(replicasets, uuid),

@@ -89,6 +89,8 @@ export interface StorageServiceOptions
   readonly required?: RequiredEntries;
   /** Returns whether an instance still belongs to the replica set. Default: always true. */
   readonly isMember?: (uuid: string) => boolean;
+  /** Returns whether a follower's disk stays so slow that writes should not wait for it. */
+  readonly isSlow?: ((uuid: string) => boolean) | undefined;
   /** Returns the enabled instances of the replica set, which define the majority. Default: this instance alone. */
   readonly instances?: () => readonly string[];
 }
@@ -535,6 +537,7 @@ export class StorageService {
       limits: this.#limits,
       required: this.#options.required ?? requireUnion,
       isMember: this.#options.isMember ?? (() => true),
+      isSlow: this.#options.isSlow,
       instances: this.#options.instances ?? (() => [this.seat.uuid]),
       synchronous: () => this.#synchronous.of(this.#store.engine),
       applied: () => this.#store.applied.sequence,

@@ -1,5 +1,7 @@
 /** The file that holds disk space back for the moment when the volume is full. It contains no data. */
 export const RESERVE_FILE = 'disk-reserve';
+/** An empty file that is synced to measure the disk. */
+export const PROBE_FILE = 'disk-probe';
 
 /** The working directory of an instance. Paths are relative to it and use `/` as the separator. */
 export interface Disk {

@@ -38,6 +38,8 @@ export function runningProcess(): VirtualProcess | undefined {
 export class VirtualProcess {
   readonly name: string;
   readonly clock: Clock;
+  /** The end of the last blocking call. Such a call returns at once, so the clock shows that time early. */
+  blockedUntilMs = 0;
   readonly random: SeededRandom;
   readonly scheduler: Scheduler;
   readonly crash: (error: unknown) => void;
@@ -54,7 +56,7 @@ export class VirtualProcess {
     this.name = options.name;
     this.crash = options.onCrash;
     this.clock = {
-      monotonicMs: scheduler.readClock,
+      monotonicMs: () => Math.max(scheduler.readClock(), this.blockedUntilMs),
       wallMs: options.wallMs,
       sleep: (delayMs, signal) => this.#sleep(delayMs, signal),
     };

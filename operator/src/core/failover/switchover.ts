@@ -14,12 +14,17 @@ function isElectable({ server, wanted }: PodSlot): boolean {
   return wanted && server?.electable === true && !server.disabled;
 }
 
+/** Whether the member would give way again if it led. */
+export function isUnfit({ status }: PodSlot): boolean {
+  return status?.unfitToLead !== undefined && status.unfitToLead !== 'recovering';
+}
+
 export function isCordoned({ cordonedNodes }: ClusterSnapshot, { instance }: PodSlot): boolean {
   return cordonedNodes.has(instance?.node ?? '');
 }
 
 /**
- * Returns the healthy in-sync followers, best first: not on a cordoned node, in the preferred zone, then by failover
+ * Returns the healthy in-sync followers, best first: fit to lead, not on a cordoned node, in the preferred zone, then by failover
  * priority.
  */
 export function successorsOf(
@@ -38,6 +43,7 @@ export function successorsOf(
     .filter((slot) => isInSync(slot, leader))
     .toSorted(
       (a, b) =>
+        Number(isUnfit(a)) - Number(isUnfit(b)) ||
         Number(isCordoned(snapshot, a)) - Number(isCordoned(snapshot, b)) ||
         Number(isElsewhere(a)) - Number(isElsewhere(b)) ||
         rank(a) - rank(b),

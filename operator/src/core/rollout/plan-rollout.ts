@@ -14,7 +14,7 @@
 
 import { ANNOTATIONS } from '../../api/names.ts';
 import type { RolloutStatus } from '../../api/v1alpha1/rollout.ts';
-import { successorsOf, switchOver } from '../failover/switchover.ts';
+import { isUnfit, successorsOf, switchOver } from '../failover/switchover.ts';
 import { guardLostRows } from '../failover/unmerged-writes.ts';
 import { once } from '../lookup.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
@@ -306,6 +306,10 @@ function updateLeader(
   const leader = member.slot;
   const slots = set.members.map(({ slot }) => slot);
   const [successor] = successorsOf(snapshot, slots, leader);
+  if (successor !== undefined && isUnfit(successor) && !isUnfit(leader)) {
+    const message = `The rolling update waits until ${successor.name} is fit to lead (${successor.status?.unfitToLead}).`;
+    return step(wait('RollingUpdate', message));
+  }
   if (successor !== undefined) {
     const message = `Switching over from ${leader.name} to ${successor.name}, so that ${leader.name} can be updated.`;
     return step(switchOver(snapshot, { leader, successor }, { reason: 'SwitchingOver', message }));

@@ -40,9 +40,11 @@ function leaveNode(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): readonly 
 
 /**
  * Whether a switchover to `successor` would soon be undone. A rollout would undo it if only the successor's pod is
- * outdated. The failover coordinator would undo it if only the present leader is in the preferred zone.
+ * outdated. The failover coordinator would undo it if only the present leader is in the preferred zone. A successor
+ * that is unfit to lead would give way.
  */
 function wouldReturn(snapshot: ClusterSnapshot, leader: PodSlot, successor: PodSlot): boolean {
+  if (successor.status?.unfitToLead !== undefined) return true;
   const { outdated } = planRollout(snapshot);
   if (outdated.has(successor.name) && !outdated.has(leader.name)) return true;
   const zone = readTopology(snapshot.config).failover.preferred_zone;

@@ -23,6 +23,7 @@ import {
 import { readTopology } from '../topology.ts';
 import type { Reason, Verdict } from '../verdict.ts';
 import type { Fact } from './conditions.ts';
+import { withRelayedStatuses } from './relayed-statuses.ts';
 import { explainReplicaSet, explainReplicaSets, hasJoined, STARTING } from './replica-set-facts.ts';
 
 export function readiness(snapshot: ClusterSnapshot, verdicts: readonly Verdict[]): Fact {
@@ -34,7 +35,7 @@ export function readiness(snapshot: ClusterSnapshot, verdicts: readonly Verdict[
       ? { type, status: 'Unknown', reason: 'ConfigUnknown', message }
       : { type, status: 'False', reason: why?.reason ?? 'Bootstrapping', message };
   }
-  const problem = whySuperseded(snapshot) ?? findProblem(snapshot);
+  const problem = whySuperseded(snapshot) ?? findProblem(withRelayedStatuses(snapshot));
   if (problem !== undefined) {
     return { type, status: 'False', reason: problem.reason, message: problem.message };
   }

@@ -11,6 +11,7 @@ import type { ClusterSnapshot } from '../snapshot.ts';
 import { statusOf } from '../snapshot.ts';
 import { readTopology, writableLeader } from '../topology.ts';
 import type { Reason } from '../verdict.ts';
+import { withRelayedStatuses } from './relayed-statuses.ts';
 
 export interface ReplicaSetSummary {
   readonly name: string;
@@ -22,7 +23,8 @@ export interface ReplicaSetSummary {
 export function summarize(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): ReplicaSetSummary {
   const { name } = replicaSet.metadata;
   const pods = ofReplicaSet(snapshot.pods, name);
-  const leader = writableLeader(snapshot, replicaSetUuidOf(snapshot, replicaSet))?.podName;
+  const uuid = replicaSetUuidOf(snapshot, replicaSet);
+  const leader = writableLeader(withRelayedStatuses(snapshot), uuid)?.podName;
   return {
     name,
     replicas: pods.length,
@@ -49,7 +51,7 @@ export function explainReplicaSet(
   /** The object that the message tells users to inspect with `kubectl describe`. */
   teller = `trs/${replicaSet.metadata.name}`,
 ): Reason | undefined {
-  const problem = findProblem(snapshot, replicaSet, teller);
+  const problem = findProblem(withRelayedStatuses(snapshot), replicaSet, teller);
   if (problem === undefined || !mayStart(snapshot, replicaSet)) return problem;
   const { name } = replicaSet.metadata;
   const message = `ReplicaSet ${name} is new and still starting; see kubectl describe ${teller}.`;
@@ -116,7 +118,21 @@ function findProblem(
       message: `Neither the operator nor the other instances reach ReplicaSet ${name}; see kubectl describe ${teller}.`,
     };
   }
-  return findLeaderProblem(snapshot, replicaSet, teller);
+  return findUnfitLeader(snapshot, replicaSet) ?? findLeaderProblem(snapshot, replicaSet, teller);
+}
+
+/** Reports a leader that would accept writes, but does not get them or cannot store them. */
+function findUnfitLeader(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): Reason | undefined {
+  const leader = writableLeader(snapshot, replicaSetUuidOf(snapshot, replicaSet));
+  const status = leader && statusOf(leader);
+  if (status === undefined) return undefined;
+  const reason = 'ReplicaSetNotReady';
+  const who = `${status.name}, the leader of ReplicaSet ${replicaSet.metadata.name}`;
+  if (status.isWalStuck) return { reason, message: `The disk of ${who}, does not respond.` };
+  const isUnreachable = snapshot.instances.some((one) =>
+    statusOf(one)?.unreachableLeaders?.includes(status.uuid),
+  );
+  return isUnreachable ? { reason, message: `Most routers cannot reach ${who}.` } : undefined;
 }
 
 /**

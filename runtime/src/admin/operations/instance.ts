@@ -5,7 +5,7 @@ import type { Implementations } from './implementation.ts';
 
 export const instanceImplementations: Implementations<typeof instanceOperations> = {
   getStatus: async ({ input }, { admin }) => {
-    const status = statusFor(await admin.status(), input.extended);
+    const status = statusFor(await admin.status(input.of), input.extended);
     return input.membership ? status : { ...status, membership: [] };
   },
   takeSnapshot: async (_, { admin }) => (await admin.snapshot()) as Record<string, unknown>,

@@ -1,4 +1,5 @@
 /** Operations on the instance that serves the call: its state, its roles, its data files and its console. */
+
 import { z } from 'zod';
 import {
   adminCallRequestSchema,
@@ -13,6 +14,7 @@ import {
   consoleStatementSchema,
 } from '../admin/console.ts';
 import { preparedReloadSchema, reloadResultSchema, reloadStepSchema } from '../admin/reload.ts';
+import { uuidSchema } from '../cluster-config.ts';
 import { instanceStatusSchema } from '../instance-status.ts';
 import { type Declarations, nothing } from './declaration.ts';
 import { queryFlag } from './fields.ts';
@@ -29,6 +31,9 @@ export const instanceOperations = {
         .transform((text) => text !== 'false')
         .default(true)
         .describe('`false` leaves the list of gossip members empty.'),
+      of: uuidSchema
+        .optional()
+        .describe('The UUID of another instance, whose state this one fetches instead.'),
     }),
     output: instanceStatusSchema,
   },

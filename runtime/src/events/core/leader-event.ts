@@ -28,6 +28,7 @@ const EXPLANATIONS: readonly (readonly [RegExp, string])[] = [
   [/^the leader stops$/, 'switchover, because PREVIOUS was stopping'],
   [/^asked through (.*)$/, 'switchover from PREVIOUS, requested through $1'],
   [/^leader-unhealthy: .*$/s, 'switchover, because PREVIOUS was unhealthy'],
+  [/^gave-way: (.*)$/s, 'PREVIOUS gave way, because $1'],
   [/^preferred-zone: .*$/s, 'switchover from PREVIOUS to the preferred zone'],
   [/^autoreturn: .*$/s, 'switchover from PREVIOUS back to the first in the failover priority'],
   [/^spread-leaders: .*$/s, 'switchover from PREVIOUS, to spread the leaders'],

@@ -54,7 +54,7 @@ export class CoordinatorSearch {
   }
 }
 
-function coordinatorsOf(
+export function coordinatorsOf(
   topology: Topology,
 ): readonly { readonly uuid: string; readonly name: string }[] {
   return Object.entries(topology.servers).flatMap(([uuid, server]) => {

@@ -148,7 +148,9 @@ export class ManualPromotions {
         pending.isAsking = false;
         // An unreachable leader may be about to lose its lease, so the promotion stays pending for the next rounds.
         if (!isRefusal(error) && !this.#isLate(pending)) return;
-        this.#end(pending).reject(error instanceof Error ? error : new Error(String(error)));
+        this.#end(pending).reject(
+          error instanceof ClusterError ? error : this.#unreached(present, error),
+        );
       });
   }
 
@@ -174,6 +176,12 @@ export class ManualPromotions {
     const body = { replicaSetUuid, reason, ...(to === undefined ? {} : { to }) };
     const options = { timeoutMs: switchoverTimeoutMs(ttlMs), signal };
     return callPeer(peers, address, leadershipMethods.switchOver, body, options);
+  }
+
+  #unreached({ uuid }: KnownLeader, cause: unknown): ClusterError {
+    const { nameOf = String } = this.#options;
+    const message = `The leader ${nameOf(uuid)} holds its lease, but does not respond to the coordinator. Check the network between them, or stop that instance.`;
+    return new ClusterError('STATE_FORBIDS', { message, cause });
   }
 
   #isLate({ untilMs }: Pending): boolean {

@@ -167,6 +167,12 @@ export class EventualLeadership implements LeadershipEngine {
     });
   }
 
+  async giveWay(target: string): Promise<void> {
+    await this.#switchOver(target);
+    if (this.#own.led === undefined) return;
+    throw new ClusterError('STATE_FORBIDS', { message: 'The successor did not take over.' });
+  }
+
   /** Takes leadership from the current leader, which has frozen its writes. */
   async take({ from, term, position, isBacked }: TakeRequest): Promise<KnownLeader> {
     const own = this.#options.storage.report().position;

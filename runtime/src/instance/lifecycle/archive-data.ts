@@ -8,7 +8,7 @@
  * which also holds the application's code.
  */
 import { z } from 'zod';
-import { type Disk, RESERVE_FILE } from '../../storage/disk.ts';
+import { type Disk, PROBE_FILE, RESERVE_FILE } from '../../storage/disk.ts';
 
 const ARCHIVE = 'expelled';
 const MARKER = 'expelled.json';
@@ -66,6 +66,7 @@ async function moveAll(disk: Disk, uuid: string): Promise<void> {
     taken.add(free);
   }
   await disk.remove(RESERVE_FILE);
+  await disk.remove(PROBE_FILE);
   await disk.remove(MARKER);
 }
 

@@ -36,6 +36,9 @@ export interface DescribedReplicaSet {
   readonly failover: FailoverService;
   readonly buckets: Pick<BucketService, 'count' | 'view'>;
   readonly changes: { readonly isPaused: boolean; readonly suppressed: readonly string[] };
+  readonly giveWay: { readonly fitness: { readonly unfit: string | undefined } };
+  readonly latency: { readonly isWalStuck: boolean };
+  readonly reach: { unreachable(): string[] };
   readonly coordinator: { readonly active: boolean };
   readonly rebalancer: { views(): RebalancerView[] };
   readonly archiver: { view(): ArchiveView | null };
@@ -87,6 +90,7 @@ export async function describeInstance(instance: DescribedInstance): Promise<Ins
     preparedChangeId: config.lock?.change.changeId ?? null,
     replicaSet: replicaSet === undefined ? null : describeReplicaSet(replicaSet),
     ...describeFailover(replicaSet),
+    ...describeFitness(replicaSet),
     roles: [...roles.runningRoles],
     issues: [...issuesOf(instance, membership), ...instance.moreIssues],
     ...describeMemory(replicaSet),
@@ -117,6 +121,18 @@ function describeMemory(
       isCompacting: figures.isCompacting,
       limitBytes: figures.memoryLimitBytes,
     },
+  };
+}
+
+function describeFitness(
+  replicaSet: DescribedReplicaSet | undefined,
+): Pick<InstanceStatus, 'unfitToLead' | 'isWalStuck' | 'unreachableLeaders'> {
+  const unfitToLead = replicaSet?.giveWay.fitness.unfit;
+  const unreachableLeaders = replicaSet?.reach.unreachable() ?? [];
+  return {
+    ...(unfitToLead && { unfitToLead }),
+    ...(replicaSet?.latency.isWalStuck && { isWalStuck: true }),
+    ...(unreachableLeaders.length > 0 && { unreachableLeaders }),
   };
 }
 

@@ -81,6 +81,7 @@ function join(
     events,
     peerServices: instance.peers,
     leaders: routers.leaders,
+    waitingSets: () => routers.buckets.takeWaitingSets(),
     membership: instance.membership.service,
     roles: () => roles,
     backups: instance.backups,

@@ -1,6 +1,7 @@
 /**
  * Each built-in metric is a function of the instance's state at scrape time, so nothing is computed between scrapes.
  */
+
 import type { StandbyFigures } from '../../backup/standby/standby-service.ts';
 import type { BackupFigures } from '../../backup/wal-archiving.ts';
 import type { Capacity } from '../../contract/capacity/capacity.ts';
@@ -16,6 +17,7 @@ import type { SentBuckets } from '../../sharding/buckets/bucket-sender.ts';
 import type { CallQueue } from '../../sharding/queue/call-queue.ts';
 import type { EngineStats } from '../../storage/core/memory/engine-stats.ts';
 import type { DiskSpace } from '../../storage/disk.ts';
+import type { DiskLatency } from '../../storage/disk-latency.ts';
 import type { StreamFigures } from '../../streams/stream-service.ts';
 import type { Sample } from '../core/metric-family.ts';
 import type { Group } from '../core/metrics-section.ts';
@@ -33,6 +35,7 @@ export interface Snapshot {
   readonly loopLag: Latency;
   readonly http: readonly RouteLatency[];
   readonly disk: DiskSpace;
+  readonly latency?: Pick<DiskLatency, 'totals' | 'currentMs'> | undefined;
   readonly capacities: readonly Capacity[];
   readonly leaderChanges: readonly { readonly replicaSet: string; readonly count: number }[];
   /** Leader changes in total, including those of replica sets that have since been removed. */

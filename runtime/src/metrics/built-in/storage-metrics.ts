@@ -2,7 +2,7 @@
 import { shareOf } from '../../contract/capacity/capacity.ts';
 import type { FollowerProgress } from '../../replication/core/leader-progress.ts';
 import type { SpaceStats } from '../../storage/core/memory/engine-stats.ts';
-import { type BuiltInMetric, gauge, group } from './definition.ts';
+import { type BuiltInMetric, byLabel, counter, gauge, group } from './definition.ts';
 
 /** A follower that has not asked for rows for this long counts as not following. A healthy one asks every second. */
 const FOLLOWING_MS = 5000;
@@ -115,6 +115,33 @@ export const storageMetrics: readonly BuiltInMetric[] = [
   ...group('info', [
     gauge('tonearm_disk_free_bytes', 'Free space on the data volume', ({ disk }) => disk.freeBytes),
     gauge('tonearm_disk_size_bytes', 'Size of the data volume', ({ disk }) => disk.totalBytes),
+    gauge(
+      'tonearm_disk_latency_seconds',
+      'Recent duration of a WAL write or of a test sync, whichever is longer',
+      ({ latency }) => latency && latency.currentMs / 1000,
+    ),
+    counter(
+      'tonearm_wal_operations_total',
+      'Writes and syncs of the WAL',
+      ({ latency }) =>
+        latency &&
+        byLabel('operation', {
+          write: latency.totals.write.count,
+          sync: latency.totals.sync.count,
+        }),
+      ['operation'],
+    ),
+    counter(
+      'tonearm_wal_operation_seconds_total',
+      'Time that writes and syncs of the WAL took',
+      ({ latency }) =>
+        latency &&
+        byLabel('operation', {
+          write: latency.totals.write.ms / 1000,
+          sync: latency.totals.sync.ms / 1000,
+        }),
+      ['operation'],
+    ),
     gauge(
       'tonearm_capacity_used_ratio',
       'Used share, from 0 to 1, of disk, idempotency_keys, receipts, jobs, connections, watches, watch_memory, or the stream of that name',

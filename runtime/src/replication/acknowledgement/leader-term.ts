@@ -40,6 +40,7 @@ export interface LeaderTermOptions extends Naming {
   readonly limits: ProgressLimits;
   readonly required: RequiredEntries;
   readonly isMember: (uuid: string) => boolean;
+  readonly isSlow?: ((uuid: string) => boolean) | undefined;
   /** Returns the enabled instances of the replica set. */
   readonly instances: () => readonly string[];
   /** Returns the names of the synchronous spaces. */
@@ -112,6 +113,7 @@ export class LeaderTerm {
       limits: options.limits,
       required: options.required,
       isMember: options.isMember,
+      isSlow: options.isSlow,
       instances: options.instances,
       isMajority: this.#isMajority,
     });

@@ -97,6 +97,8 @@ export interface LeaderProgressOptions {
    * set, even if it is not behind.
    */
   readonly isMember?: (uuid: string) => boolean;
+  /** Returns whether a follower's disk stays so slow that writes should not wait for it. */
+  readonly isSlow?: ((uuid: string) => boolean) | undefined;
   /** Returns the enabled instances of the replica set, which define the majority. Default: this instance alone. */
   readonly instances?: () => readonly string[];
   /** True if a majority of the instances acknowledges writes, rather than every in-sync member. */
@@ -364,7 +366,9 @@ export class LeaderProgress {
   }
 
   #removed(base: readonly Seat[], added: readonly Seat[], nowMs: number): readonly Seat[] {
-    const removed = base.filter((seat) => !this.#isMember(seat) || this.#isLaggard(seat, nowMs));
+    const removed = base.filter(
+      (seat) => !this.#isMember(seat) || this.#isLaggard(seat, nowMs) || this.#isSlow(seat),
+    );
     if (!this.#needsMajority) return removed;
     const staying = [...base.filter((seat) => !removed.includes(seat)), ...added];
     const slowestFirst = removed.toSorted((a, b) => this.sequenceOf(a) - this.sequenceOf(b));
@@ -381,6 +385,7 @@ export class LeaderProgress {
         this.#sequence - sequence <= this.#options.limits.joinRows &&
         this.#isMember(seat) &&
         !this.#isLaggard(seat, nowMs) &&
+        (!this.#isSlow(seat) || this.missing(inSync, nowMs).length > 0) &&
         this.#wasHeard(seat, nowMs) &&
         !isAmong(seat, inSync) &&
         !isAmong(seat, this.#proposed ?? []),
@@ -396,6 +401,10 @@ export class LeaderProgress {
       ? 0
       : limits.laggardMs;
     return since !== undefined && nowMs - since >= patienceMs;
+  }
+
+  #isSlow({ uuid }: Seat): boolean {
+    return this.#options.isSlow?.(uuid) === true;
   }
 
   #isMember(seat: Seat): boolean {

@@ -93,6 +93,7 @@ export class ReplicaSetGate {
   readonly #wakeUp: WakeUp;
   readonly #never = new AbortController().signal;
   #isOpen = true;
+  #hadTrouble = false;
   #isAsking = false;
   /** The number of calls that had to wait for a leader, have since been sent, and have not completed yet. */
   #released = 0;
@@ -126,6 +127,13 @@ export class ReplicaSetGate {
   /** True if the leader is believed to accept calls and no call is waiting for it. */
   get isCalm(): boolean {
     return this.#isOpen && this.#held.size === 0;
+  }
+
+  /** Returns whether the leader is silent now, or has rejected or delayed a call since this method was last called. */
+  takeTrouble(): boolean {
+    const hadTrouble = this.#hadTrouble || this.#held.size > 0 || this.#isSilent();
+    this.#hadTrouble = false;
+    return hadTrouble;
   }
 
   /** Why calls to this replica set have to wait, for error messages. */
@@ -178,6 +186,7 @@ export class ReplicaSetGate {
   #close(reason: string): void {
     this.#reason = reason;
     this.#isOpen = false;
+    this.#hadTrouble = true;
     this.#releasedMax = RELEASED_AT_FIRST;
   }
 
@@ -247,6 +256,7 @@ export class ReplicaSetGate {
     const ended = new AbortController();
     const held: Held = { end: (why) => ended.abort(why), isElsewhere };
     this.#held.add(held);
+    this.#hadTrouble = true;
     budget.calls++;
     budget.bytes += bytes;
     this.#bytes += bytes;

@@ -365,6 +365,11 @@ export class RouterService {
 
   readonly nameOf: NameOf = (uuid) => nameIn(this.#options.topology())(uuid);
 
+  /** Returns the replica sets whose leaders have kept calls waiting since this method was last called. */
+  takeWaitingSets(): readonly string[] {
+    return [...this.#gates].flatMap(([uuid, gate]) => (gate.takeTrouble() ? uuid : []));
+  }
+
   gateOf(replicaSetUuid: string): ReplicaSetGate {
     const known = this.#gates.get(replicaSetUuid);
     if (known !== undefined) return known;

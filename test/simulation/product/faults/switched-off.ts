@@ -41,26 +41,6 @@ export const unsurvived: readonly Unsurvived[] = [
     script: 'routers=1; flip-follower-promises-at-rest 1s',
   },
   {
-    faults: ['slow-leader-disk'],
-    what: 'The leader stays and calls are slow, under "No problems were found".',
-    script: 'routers=1; slow-leader-disk 28s',
-  },
-  {
-    faults: ['hang-leader-syncs'],
-    what: 'The leader keeps its lease while writes fail, under "No problems were found".',
-    script: 'routers=1; hang-leader-syncs 28s',
-  },
-  {
-    faults: ['cut-leader-from-routers'],
-    what: 'The leader stays and all writes fail, while Ready is True.',
-    script: 'routers=1; cut-leader-from-routers 30s',
-  },
-  {
-    faults: ['cut-leader-from-operator'],
-    what: 'Ready says NoLeader while clients are served, because the operator asks only the leader itself.',
-    script: 'routers=1; cut-leader-from-operator 28s',
-  },
-  {
     faults: ['lose-and-delete-leader-node', 'lose-and-delete-follower-node'],
     what: 'The pod stays Pending until a person deletes its PVC.',
     script: 'routers=2; lose-and-delete-leader-node 1s',

@@ -169,6 +169,8 @@ export class InstanceProcess {
   /** Blocks only the event loop, for some milliseconds or until a promise resolves. */
   stall(until: number | Promise<void>): void {
     this.#stalls++;
+    if (typeof until === 'number')
+      this.process.blockedUntilMs = this.launcher.process.clock.monotonicMs() + until;
     this.process.pause();
     void (typeof until === 'number' ? this.launcher.process.clock.sleep(until) : until).then(() => {
       if (--this.#stalls === 0 && !this.#isPaused) this.process.resume();

@@ -17,6 +17,7 @@ import type { Position } from '../../../contract/instance-status.ts';
 import type { Seat } from '../../../contract/provider-records.ts';
 import type { GossipEntry } from '../../../membership/core/entry.ts';
 import { comparePositions } from '../../../replication/core/in-sync-entries.ts';
+import { UNFIT_KEY } from '../fitness.ts';
 
 /** What an instance advertises by gossip, besides its `uuid`, `alias` and `state`. */
 export interface LeadershipPayload {
@@ -54,6 +55,8 @@ export interface EventualMember extends Candidate {
   /** True if a majority of the replica set has followed the member at least once since it began to lead. */
   readonly isBacked: boolean;
   readonly isReady: boolean;
+  /** True if the member could not do a leader's job, now or a short time ago. */
+  readonly isUnfit?: boolean;
   readonly position: Position | undefined;
 }
 
@@ -94,6 +97,7 @@ function readEntry(
     term: toCount(payload['raft_term']),
     isBacked: payload['backed'] === 'yes',
     isReady: payload['ready'] === 'yes',
+    isUnfit: Boolean(payload[UNFIT_KEY]),
     position: readPosition(payload['position']),
   };
 }
@@ -198,7 +202,7 @@ export interface LeaderView {
 }
 
 /**
- * Chooses the member that the current leader should hand over to, if any. The member must have a higher failover
+ * Chooses the member that the current leader should hand over to, if any. The member must be fit and have a higher failover
  * priority than the leader, unless the config no longer allows the leader to lead.
  */
 export function chooseSuccessor(
@@ -206,8 +210,9 @@ export function chooseSuccessor(
   leader: LeaderView,
 ): string | undefined {
   const own = members.find(({ uuid }) => uuid === leader.uuid);
-  const index = own !== undefined && mayLead(own) ? members.indexOf(own) : members.length;
-  return chooseHeir(members.slice(0, index), leader);
+  if (own === undefined || !mayLead(own)) return chooseHeir(members, leader);
+  const preferred = members.slice(0, members.indexOf(own)).filter(({ isUnfit }) => !isUnfit);
+  return chooseHeir(preferred, leader);
 }
 
 /** Chooses the successor of a stopping leader: the first healthy, eligible member that is in sync. */

@@ -4,12 +4,14 @@ import type { SiteWatcher } from '../../../backup/site-watcher.ts';
 import { addressOf, leaderOrder } from '../../../config/core/topology/leader-order.ts';
 import { isReadOnly } from '../../../contract/recovery/read-only.ts';
 import type { FailoverService } from '../../../failover/failover-service.ts';
+import type { GiveWay } from '../../../failover/give-way/give-way.ts';
 import { MergeService } from '../../../replication/merge/merge-service.ts';
 import { PeerAbsence } from '../../../replication/peer-absence.ts';
 import { borrowWal } from '../../../replication/scrub/borrow-wal.ts';
 import { walBufferLimits } from '../../../replication/storage-limits.ts';
 import type { StorageService } from '../../../replication/storage-service.ts';
 import type { BucketService } from '../../../sharding/buckets/bucket-service.ts';
+import type { DiskLatency } from '../../../storage/disk-latency.ts';
 import { Replica } from './replica.ts';
 import type { ReplicaSetContext } from './replica-set-context.ts';
 
@@ -18,6 +20,8 @@ interface Needs {
   readonly failover: FailoverService;
   readonly buckets: BucketService;
   readonly site: SiteWatcher;
+  readonly latency: DiskLatency;
+  readonly giveWay: GiveWay;
   whyUnchangeable(): string | undefined;
   storesData(): boolean;
 }
@@ -29,6 +33,10 @@ export function buildReplica(context: ReplicaSetContext, set: Needs): Replica {
   return new Replica({
     ...context,
     peers: connections.control,
+    disk: set.latency.disk,
+    isDiskHung: () => set.latency.isHung,
+    isSlow: (uuid) => set.giveWay.isSlow(uuid),
+    checkSuccessor: (to, reason) => set.giveWay.checkSuccessor(to, reason),
     pullPeers: connections.pulls,
     httpPeers: http,
     cookieHashes: () => rotation.digests(),

@@ -15,6 +15,8 @@ export interface ReplicaSetContext extends InstanceContext {
   readonly peerServices: PeerServices;
   readonly events: Pick<Events, 'record'>;
   readonly leaders: Leaders;
+  /** Returns the replica sets whose leaders have kept this instance's calls waiting. */
+  readonly waitingSets: () => readonly string[];
   readonly membership: Membership;
   readonly roles: () => RoleHost;
   readonly backups: BackupServices;

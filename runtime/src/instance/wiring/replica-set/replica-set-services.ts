@@ -17,6 +17,8 @@ import { crudMethods } from '../../../crud/peer-methods.ts';
 import type { AutomaticChanges } from '../../../failover/automatic-changes.ts';
 import type { CoordinatorService } from '../../../failover/coordinator/coordinator-service.ts';
 import type { FailoverService } from '../../../failover/failover-service.ts';
+import type { GiveWay } from '../../../failover/give-way/give-way.ts';
+import type { LeaderReach } from '../../../failover/give-way/leader-reach.ts';
 import { leadershipMethods } from '../../../failover/peer-methods.ts';
 import { WritableSince } from '../../../failover/writable-since.ts';
 import { Condition } from '../../../foundation/async/condition.ts';
@@ -40,6 +42,7 @@ import type { StrandedSpaces } from '../../../sharding/spaces/stranded-spaces.ts
 import type { UniqueIndexWarnings } from '../../../sharding/spaces/unique-index-warnings.ts';
 import { isSharded } from '../../../storage/core/buckets/sharding-metadata.ts';
 import { isOwnSpace } from '../../../storage/core/spaces/own-spaces.ts';
+import type { DiskLatency } from '../../../storage/disk-latency.ts';
 import { whyNotInSync } from '../../core/readiness.ts';
 import type { JoinedReplicaSet } from '../../lifecycle/instance-lifecycle.ts';
 import { CopyRepair } from '../../repair/copy-repair.ts';
@@ -51,6 +54,12 @@ import {
   buildStrandedSpaces,
   buildUniqueIndexWarnings,
 } from './build-sharding.ts';
+import {
+  buildDiskLatency,
+  buildGiveWay,
+  buildLeaderReach,
+  watchFitness,
+} from './fitness-services.ts';
 import { buildReferenceService } from './reference-services.ts';
 import type { Replica } from './replica.ts';
 import type { ReplicaSetContext } from './replica-set-context.ts';
@@ -67,6 +76,9 @@ export class ReplicaSetServices implements JoinedReplicaSet {
   readonly schema: SchemaServices;
   readonly coordinator: CoordinatorService;
   readonly changes: AutomaticChanges;
+  readonly latency: DiskLatency;
+  readonly giveWay: GiveWay;
+  readonly reach: LeaderReach;
   readonly rebalancer: RebalancerService;
   readonly uniqueIndexes: UniqueIndexWarnings;
   readonly stranded: StrandedSpaces;
@@ -96,10 +108,13 @@ export class ReplicaSetServices implements JoinedReplicaSet {
     this.#absence = buildAbsence(context, this);
     const writable = () => ({ writable: this.isWritable, term: this.storage.promisedTerm });
     this.#writable = new WritableSince(clock, writable);
+    this.latency = buildDiskLatency(context, this);
     this.#replica = buildReplica(context, this);
     this.changes = this.#replica.changes;
     this.failover = this.#replica.failover;
     this.storage = this.#replica.storage;
+    this.giveWay = buildGiveWay(context, this);
+    this.reach = buildLeaderReach(context);
     this.coordinator = this.#replica.coordinator;
     this.replication = this.#replica.replication;
     this.repair = new CopyRepair({
@@ -157,6 +172,8 @@ export class ReplicaSetServices implements JoinedReplicaSet {
       ...this.coordinator.issues(),
       ...this.changes.issues(),
       ...this.repair.issues(),
+      ...this.giveWay.issues(),
+      ...this.reach.issues(),
       ...this.storage.issues(),
       ...this.#merge.issues(),
       ...this.schema.issues(),
@@ -227,6 +244,7 @@ export class ReplicaSetServices implements JoinedReplicaSet {
     tasks.run('check unique indexes', (signal) => this.uniqueIndexes.run(signal));
     tasks.run('find stranded spaces', (signal) => this.stranded.run(signal));
     this.schema.run(tasks);
+    watchFitness(this.#context, this, () => this.#storesData());
     if (this.isWritable) changed(true);
   }
 
@@ -265,6 +283,8 @@ export class ReplicaSetServices implements JoinedReplicaSet {
     return mergeHandlers(
       this.#replica.handlers({ onPull: ({ seat }) => this.#absence.heard(seat.uuid) }),
       this.#absence.handlers(),
+      this.giveWay.fitness.handlers(),
+      this.reach.handlers(),
       this.#merge.handlers(),
       this.buckets.handlers(),
       this.reference.handlers(),

@@ -2,6 +2,7 @@
  * Wires one member of a replica set: failover, storage, replication and the coordinator. Production and the
  * simulator both build it with this class and differ only in the adapters that they pass.
  */
+
 import { addressOf, leaderOrder } from '../../../config/core/topology/leader-order.ts';
 import { type NameOf, nameIn } from '../../../config/core/topology/names.ts';
 import type { StateProviderConfig, Topology } from '../../../contract/cluster-config.ts';
@@ -18,6 +19,7 @@ import {
 } from '../../../failover/failover-service.ts';
 import type { HeldLease } from '../../../failover/lease/held-report.ts';
 import type { ReplicaSetStorage } from '../../../failover/replica-set-storage.ts';
+import { within } from '../../../foundation/async/within.ts';
 import type { Clock } from '../../../foundation/clock.ts';
 import type { Logger } from '../../../foundation/logger.ts';
 import type { Random } from '../../../foundation/random.ts';
@@ -34,6 +36,7 @@ import type { Disk } from '../../../storage/disk.ts';
 export interface ReplicaOptions
   extends Pick<
       FailoverServiceOptions,
+      | 'checkSuccessor'
       | 'membership'
       | 'isReady'
       | 'isConfigOld'
@@ -54,6 +57,7 @@ export interface ReplicaOptions
       | 'capabilities'
       | 'isClusterReadOnly'
       | 'isDiskFull'
+      | 'isSlow'
       | 'whyUnchangeable'
     >,
     Pick<CoordinatorServiceOptions, 'cookieHashes'> {
@@ -80,6 +84,7 @@ export interface ReplicaOptions
    * switchover is abandoned.
    */
   readonly writers: () => { drain(): Promise<void>; letIn(): void } | undefined;
+  readonly isDiskHung?: () => boolean;
   readonly fatal: (error: unknown) => void;
   /** Lets the simulator alter each service's options, to inject bugs that its checks must detect. */
   readonly intercept?: {
@@ -88,6 +93,8 @@ export interface ReplicaOptions
     readonly coordinator: (options: CoordinatorServiceOptions) => CoordinatorServiceOptions;
   };
 }
+
+const FREEZE_CHECK_MS = 250;
 
 const unchanged = <T>(options: T): T => options;
 const NOT_INTERCEPTED = { failover: unchanged, storage: unchanged, coordinator: unchanged };
@@ -117,6 +124,7 @@ export class Replica {
         ...(isReady && { isReady }),
         configVersion: options.configVersion,
         ...(options.comingConfigs && { comingConfigs: options.comingConfigs }),
+        checkSuccessor: options.checkSuccessor,
         openRenewals: options.openRenewals,
         capabilities: options.capabilities,
         storesData: options.storesData,
@@ -190,7 +198,7 @@ export class Replica {
 
   /** Storage and failover depend on each other, so failover reaches storage lazily through this adapter. */
   #storageForFailover(): ReplicaSetStorage {
-    const { writers } = this.#options;
+    const { writers, clock, isDiskHung } = this.#options;
     return {
       // The report is built here rather than by `storage.report()`, because that method calls back into the failover
       // service to check whether the storage is writable.
@@ -208,7 +216,12 @@ export class Replica {
       promise: (term) => this.storage.promise(term),
       freeze: async () => {
         await writers()?.drain();
-        return this.storage.freeze();
+        const freezing = this.storage.freeze();
+        // Rows that a hung disk keeps from the WAL were never acknowledged, so the successor does not need them.
+        while (isDiskHung !== undefined && !(await within(clock, FREEZE_CHECK_MS, freezing))) {
+          if (isDiskHung()) return this.storage.position;
+        }
+        return freezing;
       },
       thaw: () => {
         this.storage.thaw();

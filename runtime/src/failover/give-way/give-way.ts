@@ -1,0 +1,205 @@
+/**
+ * Makes a leader that cannot do its job switch over to a follower that can, or raise a critical issue that says why it
+ * does not. It works in the same way in every failover mode but `disabled`. The rules are in `core/fitness.ts`.
+ */
+import type { Candidate } from '../../config/core/topology/candidate.ts';
+import { effectiveMode } from '../../config/core/topology/effective-mode.ts';
+import { addressOf, leaderOrder } from '../../config/core/topology/leader-order.ts';
+import { nameIn } from '../../config/core/topology/names.ts';
+import type { Issue } from '../../contract/instance-status.ts';
+import type { TaskRegistry } from '../../foundation/async/task-registry.ts';
+import { ClusterError } from '../../foundation/errors.ts';
+import type { Logger } from '../../foundation/logger.ts';
+import { instanceMethods } from '../../membership/peer-methods.ts';
+import { callPeer } from '../../net/peer-method.ts';
+import type { FollowerProgress } from '../../replication/core/leader-progress.ts';
+import {
+  type Follower,
+  isMuchFaster,
+  planGiveWay,
+  SLOW_DISK_KEY,
+  type Trouble,
+} from '../core/fitness.ts';
+import { diskIssues, stuckLeaderIssue, TROUBLES } from '../core/fitness-issues.ts';
+import type { FailoverService } from '../failover-service.ts';
+import { OwnFitness, type OwnFitnessOptions } from './own-fitness.ts';
+import { giveWayMethods } from './peer-methods.ts';
+import { gossipOf, PING_MS, surveyRouters } from './router-survey.ts';
+
+export interface GiveWayOptions extends OwnFitnessOptions {
+  readonly logger: Logger;
+  readonly tasks: TaskRegistry;
+  readonly failover: Pick<FailoverService, 'current' | 'giveWay'>;
+  readonly followers: () => readonly FollowerProgress[];
+  readonly writers: { drain(): Promise<void>; letIn(): void };
+}
+
+/** The attempts to give way since the trouble began. */
+interface Attempts {
+  readonly sinceMs: number;
+  nextMs: number;
+  failures: number;
+  obstacle?: string | undefined;
+}
+
+/** An obstacle that passes within this time raises no issue. */
+const STUCK_MS = 3000;
+const RETRY_MS_MAX = 30_000;
+/** The reasons of the coordinator's switchovers that only improve the placement of leaders. */
+const PLACEMENT = /^(autoreturn|preferred-zone|spread-leaders):/;
+
+export class GiveWay {
+  readonly fitness: OwnFitness;
+  readonly #options: GiveWayOptions;
+  #led = { term: 0, sinceMs: 0 };
+  #attempts: Attempts | undefined;
+  #isTrying = false;
+  #slowFollowers: readonly string[] = [];
+
+  constructor(options: GiveWayOptions) {
+    this.#options = options;
+    this.fitness = new OwnFitness(options);
+  }
+
+  /** Returns whether a follower's disk delays writes that this leader could acknowledge much sooner. */
+  isSlow(uuid: string): boolean {
+    return this.#slowFollowers.includes(uuid);
+  }
+
+  /** Rejects a switchover that would only improve the placement of leaders, if its target is unfit to lead. */
+  async checkSuccessor(to: string, reason: string): Promise<void> {
+    if (!PLACEMENT.test(reason)) return;
+    const { peers, topology } = this.#options;
+    const address = addressOf(topology(), to) ?? '';
+    const body = { extended: true, membership: false } as const;
+    const call = callPeer(peers, address, instanceMethods.status, body, { timeoutMs: PING_MS });
+    const { unfitToLead } = await call.catch(() => ({ unfitToLead: 'silent' }));
+    if (unfitToLead === undefined) return;
+    const message = `Instance ${nameIn(topology())(to)} is not fit to lead now (${unfitToLead}).`;
+    throw new ClusterError('STATE_FORBIDS', { message });
+  }
+
+  issues(): readonly Issue[] {
+    const { latency, clock, topology, replicaSetUuid } = this.#options;
+    const { trouble } = this.fitness;
+    const { obstacle, sinceMs = 0 } = this.#attempts ?? {};
+    if (!trouble || !obstacle || clock.monotonicMs() - sinceMs < STUCK_MS)
+      return diskIssues(latency);
+    const name = nameIn(topology())(replicaSetUuid);
+    return [stuckLeaderIssue(name, TROUBLES[trouble], obstacle), ...diskIssues(latency)];
+  }
+
+  /** Call this once a second. */
+  check(): void {
+    const { failover, clock, tasks } = this.#options;
+    this.fitness.check();
+    const [current, nowMs] = [failover.current(), clock.monotonicMs()];
+    if (current.term !== this.#led.term) this.#led = { term: current.term, sinceMs: nowMs };
+    const { trouble } = this.fitness;
+    // A leader in trouble needs a successor more than it needs speed, so it lets slow followers rejoin.
+    const drops = current.kind === 'leader' && current.ack === undefined && trouble === undefined;
+    this.#slowFollowers = drops ? this.#findSlowFollowers() : [];
+    if (current.kind !== 'leader' || trouble === undefined) {
+      this.#attempts = undefined;
+      return;
+    }
+    this.#attempts ??= { sinceMs: nowMs, nextMs: nowMs, failures: 0 };
+    const attempts = this.#attempts;
+    if (this.#isTrying || nowMs < attempts.nextMs || this.#isImmune(trouble)) return;
+    this.#isTrying = true;
+    tasks.run('give way', async () => {
+      attempts.obstacle = await this.#try(trouble, attempts);
+      this.#isTrying = false;
+    });
+  }
+
+  #isImmune(trouble: Trouble): boolean {
+    const { clock, topology } = this.#options;
+    const ledMs = clock.monotonicMs() - this.#led.sinceMs;
+    return trouble === 'slow-disk' && ledMs < topology().failover.immunity_timeout * 1000;
+  }
+
+  /** Returns what keeps this instance from giving way, if anything does. */
+  async #try(trouble: Trouble, attempts: Attempts): Promise<string | undefined> {
+    const { topology, replicaSetUuid, changes, latency, clock } = this.#options;
+    const mode = effectiveMode(topology(), replicaSetUuid);
+    if (mode === 'disabled') return 'its replica set has no automatic failover';
+    const followers = await this.#askFollowers();
+    if (this.fitness.trouble !== trouble) return undefined;
+    const plan = planGiveWay({
+      trouble,
+      followers,
+      diskMs: Math.min(latency.slowMs, latency.latestMs),
+      needsVotes: mode === 'raft',
+      allowsMove: changes.allows(replicaSetUuid),
+    });
+    if ('obstacle' in plan) return plan.obstacle;
+    const to = plan.to[attempts.failures % plan.to.length] ?? '';
+    if (await this.#switchOver(to, trouble)) return undefined;
+    // Each attempt pauses writes, so failed ones are repeated less and less often.
+    attempts.nextMs = clock.monotonicMs() + Math.min(500 * 2 ** attempts.failures++, RETRY_MS_MAX);
+    return 'the switchover failed; see its log';
+  }
+
+  async #switchOver(to: string, trouble: Trouble): Promise<boolean> {
+    const { failover, logger, writers } = this.#options;
+    const why = TROUBLES[trouble];
+    logger.warn({ to, why }, 'this leader gives way');
+    // Slow writes block the event loop, so the switchover's own calls would time out unless writes stop first.
+    const drains = trouble === 'slow-disk';
+    try {
+      if (drains) await writers.drain();
+      await failover.giveWay(to, `gave-way: ${why}`);
+      this.fitness.gaveWay();
+      return true;
+    } catch (error) {
+      logger.warn({ error, to }, 'the switchover failed');
+      return false;
+    } finally {
+      if (drains) writers.letIn();
+    }
+  }
+
+  async #askFollowers(): Promise<readonly Follower[]> {
+    const { topology, peers, uuid: leader, followers } = this.#options;
+    const members = this.#otherMembers();
+    const asked = members.map(({ uuid }) => {
+      const [address, options] = [addressOf(topology(), uuid) ?? '', { timeoutMs: PING_MS + 1000 }];
+      const call = callPeer(peers, address, giveWayMethods.fitness, { leader }, options);
+      return call.catch(() => undefined);
+    });
+    const [isCutOff, replies] = await Promise.all([this.#findCutOff(), Promise.all(asked)]);
+    return members.map(({ uuid, electable }, at) => ({
+      uuid,
+      name: nameIn(topology())(uuid),
+      isElectable: electable,
+      isInSync: followers().some((one) => one.uuid === uuid && one.isInSync),
+      isCutOff: isCutOff(uuid),
+      fitness: replies[at],
+    }));
+  }
+
+  async #findCutOff(): Promise<(uuid: string) => boolean> {
+    const reached = this.fitness.reachedInstead;
+    if (reached !== undefined) return (uuid) => !reached.includes(uuid);
+    return (await surveyRouters(this.#options, this.#options.replicaSetUuid)).mostMiss;
+  }
+
+  #findSlowFollowers(): readonly string[] {
+    const { membership, latency } = this.#options;
+    return this.#otherMembers().flatMap(({ uuid }) => {
+      const slowMs = Number(gossipOf(membership, uuid)?.[SLOW_DISK_KEY] ?? 0);
+      const isSlow = slowMs > 0 && (this.isSlow(uuid) || isMuchFaster(latency.currentMs, slowMs));
+      return isSlow ? uuid : [];
+    });
+  }
+
+  #otherMembers(): readonly Candidate[] {
+    const { topology, replicaSetUuid, uuid: own } = this.#options;
+    const { preferred_zone: preferred } = topology().failover;
+    const isOutside = ({ zone }: Candidate): number => Number(zone !== (preferred ?? zone));
+    return leaderOrder(topology(), replicaSetUuid)
+      .filter(({ uuid, disabled }) => uuid !== own && !disabled)
+      .toSorted((a, b) => isOutside(a) - isOutside(b));
+  }
+}
