@@ -293,6 +293,10 @@ spec:
                   required:
                     - size
                   description: A volume for the data of each instance. It is kept when the instance is removed.
+                  x-kubernetes-validations:
+                    - rule: "!has(self.maxSize) || !quantity(self.size).isGreaterThan(quantity(self.maxSize))"
+                      message: maxSize must be at least size
+                      fieldPath: .maxSize
                   properties:
                     size:
                       type: string
@@ -308,6 +312,12 @@ spec:
                       description: The storage class. Defaults to that of the Kubernetes cluster. It can be corrected until a PVC is bound.
                       minLength: 1
                       maxLength: 253
+                    maxSize:
+                      type: string
+                      description: Lets the volumes grow up to this size, by half whenever one is 70 % full. The storage class needs allowVolumeExpansion.
+                      minLength: 1
+                      maxLength: 20
+                      pattern: ^[0-9]{1,15}(\.[0-9]{1,6})?(Ki|Mi|Gi|Ti|Pi|k|M|G|T|P)?$
                 ephemeral:
                   type: boolean
                   default: false

@@ -44,7 +44,11 @@ serviceAccount:
 rbac:
   create: true
   # Without watchNamespaces: admission policies that confine the operator's Secrets and pods to namespaces with a Cluster.
+  # With volumeRepair: one that lets it change nothing in a PersistentVolume but set it to Retain.
   admissionPolicy: true
+  # A ClusterRole to read nodes and to set PersistentVolumes to Retain, with which the operator replaces the local volumes
+  # of deleted Nodes. auto grants it unless watchNamespaces is set. Without it, a condition prints the command instead.
+  volumeRepair: auto
 
 crds:
   # Install and upgrade the CustomResourceDefinitions with this chart.

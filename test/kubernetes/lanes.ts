@@ -17,7 +17,7 @@ export interface Lane {
  */
 const lanes = [
   { name: 'deploy', nodes: 1, pattern: /^(app|charts)-/ },
-  { name: 'production', nodes: 3, pattern: /^(production|restore)\./ },
+  { name: 'production', nodes: 3, pattern: /^(production|repair|restore)\./ },
   { name: 'employees', nodes: 1, pattern: /^(?!soak\/)/ },
   { name: 'operator', nodes: 1, pattern: /^soak\/operator-killed/ },
   { name: 'upgrade', nodes: 1, pattern: /^soak\/upgrade/ },

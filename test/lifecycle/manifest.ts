@@ -44,6 +44,7 @@ export function manifestOf(
         fencing: { mode: 'Lease', ttlSeconds: LEASE_SECONDS },
       },
       rollout: { minLeaderSeconds: 0 },
+      repair: { nodeGoneSeconds: 15 },
       config: {
         setting: { value: shape.setting },
         expiration: {

@@ -64,3 +64,9 @@
   resources: [events]
   verbs: [list, create, patch]
 {{- end }}
+
+{{/* Not empty if the operator may read nodes and retain PersistentVolumes. helm upgrade --reuse-values omits the value. */}}
+{{- define "operator.repairsVolumes" -}}
+{{- $value := toString .Values.rbac.volumeRepair }}
+{{- if or (eq $value "true") (and (ne $value "false") (not .Values.watchNamespaces)) }}true{{ end }}
+{{- end }}

@@ -71,7 +71,7 @@ subjects:
     name: {{ include "operator.serviceAccountName" $ }}
     namespace: {{ $.Release.Namespace }}
 {{- end }}
-{{- if or .Values.nodeZones (not .Values.watchNamespaces) }}
+{{- if or .Values.nodeZones (not .Values.watchNamespaces) (include "operator.repairsVolumes" .) }}
 ---
 # Nodes belong to no namespace. The operator reads their zones, and whether they are ready or cordoned.
 apiVersion: rbac.authorization.k8s.io/v1
@@ -84,6 +84,15 @@ rules:
   - apiGroups: [""]
     resources: [nodes]
     verbs: [get]
+  {{- if include "operator.repairsVolumes" . }}
+  # A node-local volume names its node by a label. The operator sets the volume to Retain before it deletes the PVC.
+  - apiGroups: [""]
+    resources: [nodes]
+    verbs: [list]
+  - apiGroups: [""]
+    resources: [persistentvolumes]
+    verbs: [get, patch]
+  {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding

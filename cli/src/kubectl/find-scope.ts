@@ -170,6 +170,6 @@ export async function completeNames(
   const { values } = parseArgs({ args: [...words], options, strict: false });
   const scopes = await listScopes(new Kubectl(values as Record<string, string>));
   return scopes
-    .filter(({ kind }) => argument !== 'cluster' || kind === 'cluster')
+    .filter(({ kind }) => !['cluster', 'pod'].includes(argument) || kind === argument)
     .map(({ name }) => name);
 }

@@ -105,6 +105,31 @@ function addClusterCommands(program: Command, console: Console): void {
     });
 }
 
+function addReplaceCommand(program: Command, console: Console): void {
+  add(
+    program,
+    'replace',
+    'give a follower or an etcd member a new, empty volume, and wait until it has copied the data from the others; the old PersistentVolume is retained',
+    ['Replace the volume of a pod whose disk or node has failed.', 'shop-storage-1-1'],
+    [
+      'Start replacing an etcd member, and do not wait until it has caught up.',
+      'shop-etcd-2 --no-wait',
+    ],
+  )
+    .argument('<pod>', 'the pod whose volume is replaced')
+    .option('--no-wait', 'return once the old PVC is deleted')
+    .addOption(
+      timeoutOption(
+        'stop waiting (a replacement that has started continues) after this time',
+      ).default(1_800_000, '30m'),
+    )
+    .addOption(outputOption())
+    .action(async (pod: string, options: RestartOptions) => {
+      const { replaceVolume } = await import('./replace.ts');
+      await replaceVolume(pod, options, console);
+    });
+}
+
 function addInspectionCommands(program: Command, console: Console): void {
   add(
     program,
@@ -199,6 +224,7 @@ export function buildPlugin(console: Console): Command {
     .configureHelp(HELP_FORMAT)
     .addHelpText('after', explainTerms('instance', 'replica set', 'router'));
   addClusterCommands(program, console);
+  addReplaceCommand(program, console);
   addInspectionCommands(program, console);
   addCompletionCommands(program, console, 'kubectl-tonearm', async (argument, words) => {
     const { completeNames } = await import('./find-scope.ts');

@@ -185,6 +185,26 @@ export interface PersistentVolumeClaim extends KubeObject {
     | undefined;
 }
 
+interface NodeRequirement {
+  readonly key: string;
+  readonly operator: string;
+  readonly values?: readonly string[];
+}
+
+export interface NodeSelectorTerm {
+  readonly matchExpressions?: readonly NodeRequirement[];
+  readonly matchFields?: readonly NodeRequirement[];
+}
+
+export interface PersistentVolume extends KubeObject {
+  readonly spec: {
+    readonly persistentVolumeReclaimPolicy?: string;
+    readonly nodeAffinity?: {
+      readonly required?: { readonly nodeSelectorTerms: readonly NodeSelectorTerm[] };
+    };
+  };
+}
+
 export interface StatefulSet extends KubeObject {
   readonly spec: {
     readonly replicas?: number | undefined;

@@ -41,6 +41,10 @@ export const ANNOTATIONS = {
   approveCanary: 'tonearm.dev/approve-canary',
   /** On a Cluster: lets a supervised rollout perform its leader switchovers. The value is the rollout's revision. */
   approveSwitchover: 'tonearm.dev/approve-switchover',
+  /** On a PVC: asks the operator to replace it with an empty one. The value is the PVC's UID. */
+  replace: 'tonearm.dev/replace',
+  /** On a PVC: tells an operator that may not read its PersistentVolume that it is retained. The value is the PVC's UID. */
+  volumeRetained: 'tonearm.dev/volume-retained',
 } as const;
 
 /** The finalizer that delays a ReplicaSet's deletion until its buckets have moved to other replica sets. */

@@ -10,6 +10,7 @@ import type {
   Lease,
   Namespace,
   Node,
+  PersistentVolume,
   PersistentVolumeClaim,
   Pod,
   PodDisruptionBudget,
@@ -135,6 +136,13 @@ export const RESOURCES = {
     kind: 'Node',
     namespaced: false,
   } as Resource<Node>,
+  volumes: {
+    group: '',
+    version: 'v1',
+    plural: 'persistentvolumes',
+    kind: 'PersistentVolume',
+    namespaced: false,
+  } as Resource<PersistentVolume>,
 } as const;
 
 /** Returns the resource's `apiVersion`. */

@@ -18,16 +18,18 @@ import type { EtcdAction } from '../core/etcd/facts.ts';
 import { GATE_OPEN } from '../core/etcd/start-gate.ts';
 import { clusterUuidOf } from '../core/identity.ts';
 import type { ClusterPlan } from '../core/plan-cluster.ts';
+import { repairEvent } from '../core/repair/step.ts';
 import { ownerlessLabels } from '../core/resources/labels.ts';
 import { MEMORY, namespaceOf } from '../core/resources/names.ts';
 import type { ClusterSnapshot } from '../core/snapshot.ts';
-import type { Action, AppliedKind, Intent } from '../core/verdict.ts';
+import type { Action, AppliedKind, Intent, VolumeAction } from '../core/verdict.ts';
 import type { AdminApi, AdminTarget } from '../ports/admin-api.ts';
 import type { BackupApi } from '../ports/backup-api.ts';
 import type { EtcdAdmin } from '../ports/etcd-admin.ts';
 import type { EventRecorder } from '../ports/events.ts';
 import { type Kube, KubeError } from '../ports/kube.ts';
 import type { ObjectCache } from '../ports/object-cache.ts';
+import { applyToVolume } from './apply-volumes.ts';
 import type { ChangeDriver } from './change-driver.ts';
 import { type ClusterCaches, keyOfCluster } from './cluster-caches.ts';
 import type { RefusedActions } from './refused-actions.ts';
@@ -183,7 +185,9 @@ export class PlanApplier {
       case 'discard':
         return this.#discard(namespace, action);
       case 'resize-claim':
-        return this.#resizePvc(namespace, action);
+      case 'retain-volume':
+      case 'delete-claim':
+        return this.#changeVolume(snapshot, action);
       case 'delete': {
         const preconditions = { uid: action.uid };
         const options = { preconditions, propagation: 'Background' } as const;
@@ -355,17 +359,11 @@ export class PlanApplier {
     );
   }
 
-  async #resizePvc(
-    namespace: string,
-    { name, size }: Extract<Action, { kind: 'resize-claim' }>,
-  ): Promise<void> {
-    const { kube, caches } = this.#options;
-    const body = { spec: { resources: { requests: { storage: size } } } };
-    const patch = { kind: 'merge', body } as const;
-    const options = { fieldManager: FIELD_MANAGERS.spec };
-    caches.claims.offer(
-      await kube.patch(RESOURCES.claims, { namespace, name }, { patch, options }),
-    );
+  async #changeVolume(snapshot: ClusterSnapshot, action: VolumeAction): Promise<void> {
+    const { cluster } = snapshot;
+    await applyToVolume(this.#options, namespaceOf(cluster), action);
+    if (action.kind === 'resize-claim' && action.note !== undefined)
+      this.#record(repairEvent(cluster.metadata.name, 'GrowingVolume', action.note), snapshot);
   }
 
   async #removePod(

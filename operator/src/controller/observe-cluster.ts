@@ -38,6 +38,7 @@ import type { PodRejections } from './pod-rejections.ts';
 import { etcdAccess, instanceAccess } from './tls/access.ts';
 import type { TlsObserver } from './tls/observe-tls.ts';
 import { readUserPasswords } from './user-passwords.ts';
+import type { VolumeStates } from './volume-states.ts';
 
 export interface ClusterObserverOptions {
   readonly kube: Kube;
@@ -52,6 +53,7 @@ export interface ClusterObserverOptions {
   /** These read the zones and the states of Kubernetes nodes. If both are omitted, the operator reads no nodes. */
   readonly nodeZones?: NodeZones | undefined;
   readonly nodeStates?: NodeStates | undefined;
+  readonly volumeStates?: VolumeStates | undefined;
   readonly podRejections?: PodRejections | undefined;
 }
 
@@ -139,6 +141,13 @@ export class ClusterObserver {
       nodeZones: (await nodeZones?.of(nodes)) ?? new Map<string, string>(),
       cordonedNodes: new Set<string>(),
       ...(await nodeStates?.of(pods)),
+      volumes: await this.#options.volumeStates?.of({
+        cluster,
+        claims,
+        pods,
+        etcdStatuses,
+        ...view,
+      }),
       podRejections: (await podRejections?.of(objects.statefulSets, pods)) ?? new Map(),
       ...remembered,
     };

@@ -154,6 +154,10 @@ function nameObject(action: Action): string | undefined {
       return `the restart of pod ${action.name}`;
     case 'resize-claim':
       return `the size ${action.size} for PVC ${action.name}`;
+    case 'retain-volume':
+      return `the reclaim policy of PersistentVolume ${action.name}`;
+    case 'delete-claim':
+      return `the deletion of PVC ${action.name}`;
     case 'etcd':
       return `the deletion of ${(action.deleteClaim ?? action.deletePod)?.name ?? ''}`;
     default:

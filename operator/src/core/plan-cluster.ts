@@ -17,6 +17,7 @@ import { restoreData } from './backup/restore-data.ts';
 import { restoreLostSets } from './backup/restore-lost-sets.ts';
 import { gatherChange } from './gather-change.ts';
 import { separateRemovalsFromCommits } from './pods/pod-removals.ts';
+import { replaceVolumes, reportLostVolumes } from './repair/plan-repairs.ts';
 import { addReplicaSets } from './rules/add-replica-sets.ts';
 import { assignBuckets } from './rules/assign-buckets.ts';
 import { awaitBalance } from './rules/await-balance.ts';
@@ -26,6 +27,7 @@ import { correctStorageClasses } from './rules/correct-storage-classes.ts';
 import { declareReplicas } from './rules/declare-replicas.ts';
 import { expelLastInstances } from './rules/expel-last-instances.ts';
 import { finishChange } from './rules/finish-change.ts';
+import { growVolumes } from './rules/grow-volumes.ts';
 import { joinInstances } from './rules/join-instances.ts';
 import { keepCookie } from './rules/keep-cookie.ts';
 import { keepDisruptionBudgets } from './rules/keep-disruption-budgets.ts';
@@ -78,6 +80,7 @@ import { withholdRefused } from './withhold-refused.ts';
 const rules: readonly Rule[] = [
   // These rules report problems. Causes come before their symptoms, because conditions show the first ones.
   reportNodes,
+  reportLostVolumes,
   reportStateProvider,
   reportPods,
   reportHealth,
@@ -104,11 +107,13 @@ const rules: readonly Rule[] = [
   keepStatefulSets,
   retryRejectedPods,
   resizeVolumes,
+  growVolumes,
   keepDisruptionBudgets,
   awaitLeavingPods,
 
   // These rules replace pods and move leaders.
   releaseStrandedPods,
+  replaceVolumes,
   rollPods,
   leaveCordonedNodes,
 

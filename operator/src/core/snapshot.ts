@@ -23,6 +23,7 @@ import type {
 import type { Cluster } from '../api/v1alpha1/cluster.ts';
 import type { ReplicaSet } from '../api/v1alpha1/replica-set.ts';
 import type { EtcdStatus } from './etcd/facts.ts';
+import type { VolumeFacts } from './repair/volume-facts.ts';
 import type { TlsFacts } from './tls/facts.ts';
 
 /** The state provider for clusters that do not specify one, with its address if the operator does not run it. */
@@ -212,6 +213,8 @@ export interface ClusterSnapshot {
   readonly cordonedNodes: ReadonlySet<string>;
   /** The `Ready` condition of each of the pods' nodes that is not ready. It is empty without permission to read nodes. */
   readonly unreadyNodes?: ReadonlyMap<string, StatusCondition>;
+  /** The volumes of the pods that do not respond or are to be replaced, by the name of the PVC. */
+  readonly volumes?: ReadonlyMap<string, VolumeFacts> | undefined;
   /** Why Kubernetes did not create a missing pod, in its own words, by the name of the StatefulSet. */
   readonly podRejections?: ReadonlyMap<string, string>;
   /** The newest config that any instance has committed, or undefined if none reported one. */

@@ -43,7 +43,12 @@ export type EditReason =
 
 export type Verdict =
   /** Take these actions now. */
-  | ({ readonly kind: 'act'; readonly actions: readonly Action[] } & Reason)
+  | ({
+      readonly kind: 'act';
+      readonly actions: readonly Action[];
+      /** The problem to report if Kubernetes rejects an action. Without it, the spec counts as rejected. */
+      readonly ifRefused?: Reason;
+    } & Reason)
   /** Edit the cluster config. All edits of one reconcile are combined into one change. */
   | ({ readonly kind: 'edit'; readonly edit: Edit } & Reason<EditReason>)
   /** Nothing can be done until something outside the operator changes. */
@@ -104,7 +109,6 @@ export type Action =
       readonly uid: string;
       readonly resourceVersion: string;
     }
-  | { readonly kind: 'resize-claim'; readonly name: string; readonly size: string }
   | {
       readonly kind: 'delete';
       readonly resource: AppliedKind;
@@ -163,8 +167,26 @@ export type Action =
       readonly addresses: readonly string[];
     }
   | EtcdAction
+  | VolumeAction
   | TlsAction
   | ChangeAction;
+
+export type VolumeAction =
+  /** `note` is recorded as an event once Kubernetes has accepted the size. */
+  | {
+      readonly kind: 'resize-claim';
+      readonly name: string;
+      readonly size: string;
+      readonly note?: string;
+    }
+  | { readonly kind: 'retain-volume'; readonly name: string }
+  /** The deletion fails if the PVC has changed since it was read, as when its request was withdrawn. */
+  | {
+      readonly kind: 'delete-claim';
+      readonly name: string;
+      readonly uid: string;
+      readonly resourceVersion: string | undefined;
+    };
 
 export type TlsAction =
   | {

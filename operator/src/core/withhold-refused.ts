@@ -44,7 +44,10 @@ export function withholdRefused(
     if (first.by === 'instance') return [{ ...verdict, message: `${verdict.message} ${message}` }];
     const actions = verdict.actions.filter((action) => refusalOf(action) === undefined);
     retries.push(...verdict.actions.filter((action) => refusalOf(action)?.again === true));
-    const refusal: Verdict = { kind: 'refuse', reason: 'ApplyRefused', message };
+    const { ifRefused } = verdict;
+    const refusal: Verdict = ifRefused
+      ? { kind: 'complain', reason: ifRefused.reason, message: `${ifRefused.message} ${message}` }
+      : { kind: 'refuse', reason: 'ApplyRefused', message };
     return actions.length === 0 ? [refusal] : [refusal, { ...verdict, actions }];
   });
   return { verdicts: reported, retries };

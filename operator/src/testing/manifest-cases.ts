@@ -209,6 +209,11 @@ export const AGAINST_RULES: readonly ManifestCase[] = [
     problem: { field: 'spec.ephemeral', message: 'set a volume or ephemeral: true, not both' },
   },
   {
+    title: 'a volume that starts above its maxSize',
+    object: replicaSetManifest({ volume: { size: '2Gi', maxSize: '1500Mi' } }),
+    problem: { field: 'spec.volume.maxSize', message: 'maxSize must be at least size' },
+  },
+  {
     title: 'an empty volume',
     object: replicaSetManifest({ volume: { size: '0Gi' } }),
     problem: { field: 'spec.volume.size', message: 'a volume needs a size above zero' },

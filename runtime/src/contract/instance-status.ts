@@ -205,6 +205,8 @@ const extendedFields = {
       limitBytes: z.number().positive(),
     })
     .optional(),
+  /** The file system of the data directory. Absent if it cannot be measured, and up to version 0.4.0. */
+  disk: z.object({ freeBytes: z.number(), totalBytes: z.number() }).optional(),
   /**
    * True if the file with the cluster cookie (the shared secret) has changed, and some instances do not use the new
    * cookie yet.

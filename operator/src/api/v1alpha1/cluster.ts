@@ -20,6 +20,7 @@ import {
 import { metadataSchema, referenceSchema } from './metadata.ts';
 import { networkPolicySchema } from './network-policy.ts';
 import { podTemplateSchema, serviceSchema } from './pod-settings.ts';
+import { repairSpecSchema, repairsStatusSchema } from './repair.ts';
 import { rolloutSpecSchema, rolloutStatusSchema } from './rollout.ts';
 import { standbySchema, standbyStatusSchema } from './standby.ts';
 import { failoverSchema } from './state-provider.ts';
@@ -226,6 +227,7 @@ export const clusterSpecSchema = z
     failover: failoverSchema,
     tls: tlsSpecSchema.optional(),
     rollout: rolloutSpecSchema.optional(),
+    repair: repairSpecSchema.optional(),
     config: configSchema.optional(),
     configFrom: z
       .array(configSourceSchema)
@@ -331,6 +333,7 @@ export const clusterStatusSchema = z
       .optional()
       .describe('The progress of rebalancing, while buckets are moving between replica sets.'),
     rollout: rolloutStatusSchema.optional(),
+    repairs: repairsStatusSchema.optional(),
     tls: tlsStatusSchema.optional(),
     standby: standbyStatusSchema.optional(),
     conditions: conditionsSchema.optional(),

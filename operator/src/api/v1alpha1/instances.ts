@@ -91,33 +91,56 @@ export const environmentSchema = z
     'x-kubernetes-list-map-keys': ['name'],
   });
 
-export const volumeSchema = z
-  .object({
-    size: withRules(
-      z
+export const volumeSchema = z.object({
+  size: withRules(
+    z
+      .string()
+      .min(1)
+      .max(20)
+      .regex(BYTES_PATTERN)
+      .describe('The size of the volume of each instance, such as 10Gi.'),
+    [
+      {
+        rule: 'quantity(self).isGreaterThan(quantity("0"))',
+        message: 'a volume needs a size above zero',
+        holds: (self) => parseBytes(self) > 0,
+      },
+    ],
+  ),
+  storageClassName: z
+    .string()
+    .min(1)
+    .max(253)
+    .optional()
+    .describe(
+      'The storage class. Defaults to that of the Kubernetes cluster. It can be corrected until a PVC is bound.',
+    ),
+});
+
+const instanceVolumeSchema = withRules(
+  volumeSchema
+    .extend({
+      maxSize: z
         .string()
         .min(1)
         .max(20)
         .regex(BYTES_PATTERN)
-        .describe('The size of the volume of each instance, such as 10Gi.'),
-      [
-        {
-          rule: 'quantity(self).isGreaterThan(quantity("0"))',
-          message: 'a volume needs a size above zero',
-          holds: (self) => parseBytes(self) > 0,
-        },
-      ],
-    ),
-    storageClassName: z
-      .string()
-      .min(1)
-      .max(253)
-      .optional()
-      .describe(
-        'The storage class. Defaults to that of the Kubernetes cluster. It can be corrected until a PVC is bound.',
-      ),
-  })
-  .describe('A volume for the data of each instance. It is kept when the instance is removed.');
+        .optional()
+        .describe(
+          'Lets the volumes grow up to this size, by half whenever one is 70 % full. The storage class needs allowVolumeExpansion.',
+        ),
+    })
+    .describe('A volume for the data of each instance. It is kept when the instance is removed.'),
+  [
+    {
+      rule: '!has(self.maxSize) || !quantity(self.size).isGreaterThan(quantity(self.maxSize))',
+      message: 'maxSize must be at least size',
+      fieldPath: '.maxSize',
+      holds: ({ size, maxSize }) =>
+        maxSize === undefined || parseBytes(size) <= parseBytes(maxSize),
+    },
+  ],
+);
 
 const ordinalSchema = z
   .int()
@@ -212,7 +235,7 @@ export const instancesShape = {
   podTemplate: podTemplateSchema(
     'Merged into the pod template after spec.podTemplate of the Cluster, like a strategic merge patch. The main container is named instance.',
   ),
-  volume: volumeSchema.optional(),
+  volume: instanceVolumeSchema.optional(),
   ephemeral: z
     .boolean()
     .default(false)

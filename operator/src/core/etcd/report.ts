@@ -125,7 +125,7 @@ function explainMember(slot: EtcdSlot): string {
     return `etcd member ${name} has lost its data and is being replaced.`;
   }
   const state = pod !== undefined && isPodReady(pod) ? 'does not respond' : 'is not ready';
-  return `etcd member ${name} ${state}; see kubectl describe pod ${name}. If its volume is permanently lost, delete its PVC and pod, and the operator replaces it.`;
+  return `etcd member ${name} ${state}; see kubectl describe pod ${name}. If its volume is permanently lost, run kubectl tonearm replace ${name}.`;
 }
 
 function mebibytes(bytes: number): number {

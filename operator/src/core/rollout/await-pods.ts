@@ -79,7 +79,8 @@ function stopAt(set: Target, member: Member, deadlineSeconds: number): Step {
   };
 }
 
-function adviceFor({ slot: { name }, pod, migrating }: Member): string {
+function adviceFor({ slot: { name, status }, pod, migrating }: Member): string {
+  if (status?.repair !== undefined) return status.repair.message;
   if (oomKilledContainer(pod) !== undefined)
     return `Raise the memory limit or revert the spec. To try the same settings again, run kubectl delete pod ${name}.`;
   if (migrating === 'failed')

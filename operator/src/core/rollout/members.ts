@@ -133,6 +133,8 @@ function containerFailure({ status: pod }: Pod): string | undefined {
 
 function instanceFailure({ status }: PodSlot): string | undefined {
   if (status === undefined || !BROKEN_STATES.includes(status.state)) return undefined;
+  // A restart often brings old damage to light, which is no fault of the update.
+  if (status.repair !== undefined && status.repair.state !== 'stalled') return undefined;
   return `is in ${status.state} (${status.error?.slice(0, 400) ?? 'no reason given'})`;
 }
 

@@ -36,7 +36,7 @@ export function releaseStrandedPods(snapshot: ClusterSnapshot): readonly Verdict
  * Whether a terminating pod should be force-deleted: its grace period, which ends at `deletionTimestamp`, is over, or
  * it was evicted from an unreachable node.
  */
-function isStranded({ metadata, status }: Pod, nowMs: number): boolean {
+export function isStranded({ metadata, status }: Pod, nowMs: number): boolean {
   // A pod with a finalizer is skipped, because even a forced deletion would not remove it.
   if (metadata.deletionTimestamp === undefined || (metadata.finalizers ?? []).length > 0)
     return false;

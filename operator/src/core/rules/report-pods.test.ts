@@ -69,8 +69,8 @@ describe('the condition Degraded', () => {
       lastTransitionTime: ago(60),
     };
     const pending = withPod(silence(healthy, POD), { status: { conditions: [condition] } });
-    assert.ok(degraded(pending).includes(`kubectl delete -n data pvc/data-${POD} pod/${POD},`));
-    assert.doesNotMatch(degraded(silence(pending, `${SET}-0`)), /kubectl delete/);
+    assert.ok(degraded(pending).includes(`kubectl tonearm replace -n data ${POD}.`));
+    assert.doesNotMatch(degraded(silence(pending, `${SET}-0`)), /kubectl (delete|tonearm replace)/);
   });
 
   it('shows a critical issue during an outage, however many other problems there are', () => {

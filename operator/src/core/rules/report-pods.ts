@@ -1,17 +1,15 @@
 /** Quotes Kubernetes on the pods that it has rejected, cannot schedule, or has killed for lack of memory. */
 import type { Pod } from '../../api/kube-object.ts';
-import { leaderAmong } from '../failover/in-sync.ts';
 import {
   describeOomKill,
   oomKilledContainer,
   quote,
   schedulingFailure,
 } from '../pods/pod-faults.ts';
-import { podSlotsOf } from '../pods/pod-slots.ts';
-import { pvcName } from '../resources/names.ts';
+import { adviseReplacement } from '../repair/advice.ts';
+import { isNodeGone } from '../repair/copies.ts';
 import { planRollout } from '../rollout/plan-rollout.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
-import { memberSets } from '../spec/wanted-sets.ts';
 import type { Reason, Verdict } from '../verdict.ts';
 
 /** A new pod is often unschedulable for a moment, while its volume is being provisioned. */
@@ -56,17 +54,11 @@ function explainUnschedulable(pod: Pod, snapshot: ClusterSnapshot): Reason | und
   if (reason !== 'Unschedulable' || snapshot.nowMs - Date.parse(lastTransitionTime) < SCHEDULING_MS)
     return undefined;
   const { name } = pod.metadata;
-  const advice =
-    PINNED_VOLUME.test(why ?? '') && hasOtherLeader(snapshot, name)
-      ? ` If the node of its volume is permanently lost, run kubectl delete pvc/${pvcName(name)} pod/${name}, and a new instance copies the rows from the leader.`
-      : '';
+  // `reportLostVolumes` names the cause.
+  if (isNodeGone(snapshot, name)) return undefined;
+  const advice = PINNED_VOLUME.test(why ?? '')
+    ? adviseReplacement(snapshot, name, 'If the node of its volume is permanently lost')
+    : '';
   const message = `Pod ${name} cannot be scheduled${quote(why)}.${advice}`;
   return { reason: 'PodUnschedulable', message };
-}
-
-/** Without a leader, the pod's volume may have the only copy of acknowledged writes. */
-function hasOtherLeader(snapshot: ClusterSnapshot, pod: string): boolean {
-  return memberSets(snapshot)
-    .map((replicaSet) => podSlotsOf(snapshot, replicaSet))
-    .some((slots) => slots.some(({ name }) => name === pod) && leaderAmong(slots) !== undefined);
 }

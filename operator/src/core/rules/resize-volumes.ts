@@ -21,6 +21,8 @@ const RESIZE_POLL_MS = 10_000;
 export function resizeVolumes(snapshot: ClusterSnapshot): readonly Verdict[] {
   const { metadata, spec } = snapshot.cluster;
   const ofSets = memberSets(snapshot).flatMap(({ metadata: { name }, spec: { volume } }) => {
+    // `growVolumes` sizes these, which may rightly be larger than `volume.size`.
+    if (volume?.maxSize !== undefined) return [];
     const pods = instancesOf(snapshot.instances, name).map(({ podName }) => podName);
     return resizeOf(snapshot, { owner: `ReplicaSet ${name}`, size: volume?.size, pods });
   });

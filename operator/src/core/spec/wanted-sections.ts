@@ -1,7 +1,7 @@
 /**
  * Collects the sections of the cluster config that a Cluster's spec declares, such as the application's own settings.
  * If several sources define a section, the last one wins, in this order: the entries of `spec.configFrom` as listed,
- * then `spec.backup`, then `spec.config`.
+ * then `spec.backup`, then `spec.config`, then `spec.repair`.
  */
 import { sameJson } from '@tonearm/runtime/config';
 import {
@@ -13,6 +13,7 @@ import {
   SOURCES_SECTION,
   STANDBY_SECTION,
 } from '@tonearm/runtime/contract';
+import { REPAIR_SECTION } from '@tonearm/runtime/internal';
 import { SECTION_NAME, SECTION_NAME_RULE, SYSTEM_SECTIONS } from '../../api/names.ts';
 import { toJson } from '../config-draft.ts';
 import type { ClusterSnapshot, ConfigSource } from '../snapshot.ts';
@@ -58,10 +59,9 @@ function mergeSources(
   cluster: ClusterSnapshot['cluster'],
   configSources: readonly ConfigSource[],
 ): Wanted {
-  const own = { kind: 'read', name: 'spec.config', sections: cluster.spec.config ?? {} } as const;
   const sections = new Map<string, Json>();
   // Missing sources go last, so that the wait for them does not hide a mistake in another one.
-  const sources = [...configSources, own].toSorted(
+  const sources = [...configSources, ...ownSources(cluster)].toSorted(
     (a, b) => Number('isMissing' in a) - Number('isMissing' in b),
   );
   for (const source of sources) {
@@ -97,11 +97,27 @@ export function sectionOrigins(
   { cluster, configSources }: Pick<ClusterSnapshot, 'cluster' | 'configSources'>,
   wanted: WantedSections,
 ): Readonly<Record<string, string>> {
-  const own = { name: 'spec.config', sections: cluster.spec.config ?? {} };
-  const origins = [...configSources.filter((source) => source.kind === 'read'), own].flatMap(
-    (source) => Object.keys(source.sections).map((key) => [sectionOf(key), source.name] as const),
+  const origins = [
+    ...configSources.filter((source) => source.kind === 'read'),
+    ...ownSources(cluster),
+  ].flatMap((source) =>
+    Object.keys(source.sections).map((key) => [sectionOf(key), source.name] as const),
   );
   return Object.fromEntries(origins.filter(([name]) => Object.hasOwn(wanted.sections, name)));
+}
+
+interface OwnSource {
+  readonly kind: 'read';
+  readonly name: string;
+  readonly sections: Readonly<Record<string, unknown>>;
+}
+
+function ownSources({ spec }: ClusterSnapshot['cluster']): readonly OwnSource[] {
+  const repair = spec.repair?.enabled === false ? { [REPAIR_SECTION]: { enabled: false } } : {};
+  return [
+    { kind: 'read', name: 'spec.config', sections: spec.config ?? {} },
+    { kind: 'read', name: 'spec.repair', sections: repair },
+  ];
 }
 
 function sectionOf(key: string): string {

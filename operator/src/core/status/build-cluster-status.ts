@@ -10,6 +10,7 @@ import { wantedProvider } from '../failover/state-provider.ts';
 import { clusterUuidOf } from '../identity.ts';
 import { isBootstrapped } from '../progress.ts';
 import { findMissingReferences, type MissingReferences } from '../references/missing-references.ts';
+import { repairsStatus } from '../repair/plan-repairs.ts';
 import { planRollout } from '../rollout/plan-rollout.ts';
 import { balanceProgress } from '../rules/await-balance.ts';
 import { accessConditions } from '../site/conditions.ts';
@@ -50,6 +51,7 @@ export function buildClusterStatus(
     replicaSets: sets,
     ...(rebalancing === undefined ? {} : { rebalancing }),
     ...(rollout === undefined ? {} : { rollout }),
+    ...repairsStatus(snapshot),
     ...tlsStatus(snapshot),
     ...standbyStatus(snapshot),
     conditions: buildConditions(factsOf(snapshot, verdicts), {

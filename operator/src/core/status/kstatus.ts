@@ -11,11 +11,13 @@ import type { ClusterStatus } from '../../api/v1alpha1/cluster.ts';
 import type { Condition } from '../../api/v1alpha1/conditions.ts';
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
 import { describeOomKill, oomKilledContainer } from '../pods/pod-faults.ts';
-import { podSlotsOf } from '../pods/pod-slots.ts';
+import { BROKEN_STATES, podSlotsOf } from '../pods/pod-slots.ts';
 import type { MissingReferences } from '../references/missing-references.ts';
 import { awaitedByPod } from '../references/pod-references.ts';
+import { adviseOnFailure, findStalledRebuild } from '../repair/advice.ts';
+import { REPAIR_STALLED } from '../repair/step.ts';
 import { DATA_EXCEEDS_LIMIT } from '../rollout/memory-fit.ts';
-import type { ClusterSnapshot } from '../snapshot.ts';
+import { type ClusterSnapshot, statusOf } from '../snapshot.ts';
 import { memberSets } from '../spec/wanted-sets.ts';
 import type { Reason, Verdict } from '../verdict.ts';
 import type { Fact } from './conditions.ts';
@@ -29,6 +31,7 @@ const NEEDS_PERSON = new Set([
   'InstanceLostData',
   'NoCoordinator',
   'NoInstances',
+  REPAIR_STALLED,
   'ReplicaSetMissing',
   'Superseded',
 ]);
@@ -58,6 +61,8 @@ const ADVISORY = new Set([
   'Lagging',
   'OOMKilled',
   'StorageWithoutVolume',
+  'VolumeCannotGrow',
+  'VolumeLimitReached',
 ]);
 
 /** While one of these is reported, pods are still to be replaced. */
@@ -73,6 +78,9 @@ const NEEDS_SECTIONS = new Set(['ConfigRefused', 'InstanceBroken', 'RolloutFaile
 
 /** The kubelet reports these once it has failed to get an image, and they seldom end without an edit. */
 const NO_IMAGE = new Set(['ErrImageNeverPull', 'ImagePullBackOff', 'InvalidImageName']);
+
+/** An instance ends in these states if it cannot use its files. The other errors are those of roles. */
+const UNREADABLE_STATES = ['InitError', 'BootError'];
 
 /** The kubelet has restarted a container this often about half a minute after its first crash. */
 const CRASHES_MIN = 3;
@@ -133,7 +141,7 @@ function findStall(
     return overdue ?? verdicts.find(isUnapplied);
   const lasting = verdicts.filter(({ reason }) => NEEDS_PERSON.has(reason));
   if (lasting.length > 0) return lasting.find(({ kind }) => kind === 'stop') ?? lasting[0];
-  return overdue ?? findFailedChange(snapshot, verdicts);
+  return overdue ?? findStalledRebuild(snapshot) ?? findFailedChange(snapshot, verdicts);
 }
 
 function findFailedChange(
@@ -145,11 +153,28 @@ function findFailedChange(
   return (
     verdicts.find(({ reason }) => STOPPED_ROLLOUT.has(reason)) ??
     verdicts.find(isUnapplied) ??
-    verdicts.find(({ reason }) => reason === 'InstanceBroken' && hasLasted(snapshot)) ??
+    findBrokenInstance(snapshot, verdicts) ??
     snapshot.pods
       .filter((pod) => awaitedByPod(snapshot, pod) === undefined)
-      .flatMap(explainFailedPod)[0]
+      .flatMap((pod) => explainFailedPod(snapshot, pod))[0]
   );
+}
+
+/** An instance that reports a repair says itself when that has stalled. */
+function findBrokenInstance(
+  snapshot: ClusterSnapshot,
+  verdicts: readonly Verdict[],
+): Reason | undefined {
+  if (!hasLasted(snapshot)) return undefined;
+  const broken = verdicts.filter(({ reason }) => reason === 'InstanceBroken');
+  for (const { name, state, repair } of snapshot.instances.flatMap((one) => statusOf(one) ?? [])) {
+    if (repair !== undefined || !BROKEN_STATES.includes(state)) continue;
+    const found = broken.find(({ message }) => message.split(/,? /).includes(name));
+    if (found === undefined) continue;
+    const advice = UNREADABLE_STATES.includes(state) ? adviseOnFailure(snapshot, name) : undefined;
+    return advice === undefined ? found : { ...found, message: `${found.message} ${advice}` };
+  }
+  return undefined;
 }
 
 /** Whether the verdict says that a part of the spec is not applied, and will not be as things are. */
@@ -159,7 +184,7 @@ export function isUnapplied(verdict: Verdict): boolean {
 }
 
 /** A first installation and a scale-out are not rolling updates, so nothing else reports that their pods cannot start. */
-function explainFailedPod(pod: Pod): readonly Reason[] {
+function explainFailedPod(snapshot: ClusterSnapshot, pod: Pod): readonly Reason[] {
   const { metadata, status } = pod;
   if (metadata.deletionTimestamp !== undefined) return [];
   const { name, labels } = metadata;
@@ -173,9 +198,11 @@ function explainFailedPod(pod: Pod): readonly Reason[] {
     }
     if (!isInstance || reason !== 'CrashLoopBackOff' || restartCount < CRASHES_MIN) return [];
     const killed = oomKilledContainer(pod);
+    const advice = adviseOnFailure(snapshot, name);
+    const next = advice === undefined ? ', then correct or revert the spec.' : `. ${advice}`;
     const message =
       killed === undefined
-        ? `Pod ${name} keeps crashing. See kubectl logs ${name} --previous, then correct or revert the spec.`
+        ? `Pod ${name} keeps crashing. See kubectl logs ${name} --previous${next}`
         : `Pod ${name} keeps crashing, because it ${describeOomKill(pod, killed)}. Raise its memory limit.`;
     return [{ reason: 'PodCrashing', message }];
   });

@@ -24,6 +24,7 @@ import type { Tls } from '../../net/tls.ts';
 import type { StorageService } from '../../replication/storage-service.ts';
 import type { RoleHost } from '../../roles/role-host.ts';
 import type { BucketService } from '../../sharding/buckets/bucket-service.ts';
+import type { DiskSpace } from '../../storage/disk.ts';
 import type { InstanceLifecycle } from '../lifecycle/instance-lifecycle.ts';
 import type { InstanceOptions } from '../options/core/instance-options.ts';
 import { capacityIssues } from './core/capacity-issues.ts';
@@ -61,6 +62,7 @@ export interface DescribedInstance {
   readonly moreIssues: readonly Issue[];
   readonly keyring: Keyring;
   readonly capacities: readonly Capacity[];
+  readonly disk: DiskSpace;
   readonly tls: Pick<Tls, 'describe' | 'issues'> | undefined;
   readonly rotation: Pick<CookieRotation, 'isUnderWay' | 'issues'>;
   readonly replicaSet: DescribedReplicaSet | undefined;
@@ -94,6 +96,7 @@ export async function describeInstance(instance: DescribedInstance): Promise<Ins
     roles: [...roles.runningRoles],
     issues: [...issuesOf(instance, membership), ...instance.moreIssues],
     ...describeMemory(replicaSet),
+    ...describeDisk(instance.disk),
     ...describeStranded(replicaSet),
     ...describeMigration(replicaSet),
     ...describeRepair(replicaSet),
@@ -134,6 +137,10 @@ function describeFitness(
     ...(replicaSet?.latency.isWalStuck && { isWalStuck: true }),
     ...(unreachableLeaders.length > 0 && { unreachableLeaders }),
   };
+}
+
+function describeDisk(disk: DiskSpace): Pick<InstanceStatus, 'disk'> {
+  return Number.isFinite(disk.totalBytes) ? { disk } : {};
 }
 
 function describeSite(

@@ -85,6 +85,7 @@ export class InstanceHealth {
     return describeInstance({
       ...{ identity, keyring, tls, lifecycle, config, roles, replicaSet, membership },
       capacities: this.capacities(),
+      disk: this.#context.disk.space(),
       options: settings,
       runtimeVersion: RUNTIME_VERSION,
       rotation: peers.rotation,

@@ -84,7 +84,10 @@ function lacksOf(run: Run): string {
 function* exceptionsOf(run: Run, acknowledged: Acknowledged): Generator<[string, RegExp]> {
   const { kube } = run;
   if (kube.nodes.some(({ name, isUp }) => !isUp && kube.get(RESOURCES.nodes, name) !== undefined))
-    yield ['a node stays NotReady', /^kubectl delete .* (node |pvc\/)/];
+    yield ['a node stays NotReady', /^kubectl (delete .* node|tonearm replace) /];
+  const isNodeGone = kube.nodes.some(({ name }) => kube.get(RESOURCES.nodes, name) === undefined);
+  if (isNodeGone && run.settings.mode === 'eventual')
+    yield ['a volume is lost in mode eventual', /^kubectl tonearm replace /];
   if (warnsOfPossibleLoss(run)) yield [LOSS_IS_REPORTED, / dismiss-loss /];
   for (const { members, leader } of setsOf(run)) {
     const damage = members.flatMap(damageOf);

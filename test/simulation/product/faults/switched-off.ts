@@ -41,11 +41,6 @@ export const unsurvived: readonly Unsurvived[] = [
     script: 'routers=1; flip-follower-promises-at-rest 1s',
   },
   {
-    faults: ['lose-and-delete-leader-node', 'lose-and-delete-follower-node'],
-    what: 'The pod stays Pending until a person deletes its PVC.',
-    script: 'routers=2; lose-and-delete-leader-node 1s',
-  },
-  {
     faults: ['clock-hour-ahead', 'clock-hour-behind', 'clock-year-behind'],
     what: "The instance rejects the operator's token, so the conditions call it silent and its set leaderless.",
     script: 'routers=1; clock-hour-behind 28s',

@@ -609,6 +609,21 @@ spec:
                       minimum: 1
                       maximum: 86400
                       description: "How long an updated pod may take to be ready and in sync before it counts as failed. Default: 600."
+                repair:
+                  type: object
+                  description: Automatic repairs of damaged copies and lost volumes.
+                  properties:
+                    enabled:
+                      type: boolean
+                      default: true
+                      description: Whether damaged copies are rebuilt and lost volumes replaced automatically. If false, a condition prints the command instead.
+                    nodeGoneSeconds:
+                      type: integer
+                      format: int32
+                      minimum: 0
+                      maximum: 2592000
+                      default: 600
+                      description: How long a Node object must be gone before its node-local volumes are replaced.
                 config:
                   type: object
                   description: Sections of the cluster config. Changes reach all instances in one two-phase commit.
@@ -1288,6 +1303,10 @@ spec:
                         required:
                           - size
                         description: A volume for the data of each instance. It is kept when the instance is removed.
+                        x-kubernetes-validations:
+                          - rule: "!has(self.maxSize) || !quantity(self.size).isGreaterThan(quantity(self.maxSize))"
+                            message: maxSize must be at least size
+                            fieldPath: .maxSize
                         properties:
                           size:
                             type: string
@@ -1303,6 +1322,12 @@ spec:
                             description: The storage class. Defaults to that of the Kubernetes cluster. It can be corrected until a PVC is bound.
                             minLength: 1
                             maxLength: 253
+                          maxSize:
+                            type: string
+                            description: Lets the volumes grow up to this size, by half whenever one is 70 % full. The storage class needs allowVolumeExpansion.
+                            minLength: 1
+                            maxLength: 20
+                            pattern: ^[0-9]{1,15}(\.[0-9]{1,6})?(Ki|Mi|Gi|Ti|Pi|k|M|G|T|P)?$
                       ephemeral:
                         type: boolean
                         default: false
@@ -1593,6 +1618,63 @@ spec:
                           type: string
                           maxLength: 1024
                           description: How the pod failed.
+                repairs:
+                  type: array
+                  maxItems: 16384
+                  description: The volumes that are lost or are being replaced.
+                  x-kubernetes-list-type: map
+                  x-kubernetes-list-map-keys:
+                    - pod
+                  items:
+                    type: object
+                    required:
+                      - pod
+                      - pvcUid
+                      - phase
+                      - message
+                      - requested
+                      - since
+                      - attempts
+                    properties:
+                      pod:
+                        type: string
+                        maxLength: 63
+                        description: The pod whose volume is to be replaced.
+                      pvcUid:
+                        type: string
+                        maxLength: 36
+                        description: The UID of its old PVC.
+                      volume:
+                        type: string
+                        description: The name of its old PersistentVolume.
+                        maxLength: 253
+                      phase:
+                        type: string
+                        enum:
+                          - Waiting
+                          - Blocked
+                          - AwaitingRetain
+                          - Starting
+                          - Replacing
+                        description: Blocked needs a person. AwaitingRetain means that the operator may not set the reclaim policy. From Replacing on, the old PVC is deleted.
+                      message:
+                        type: string
+                        maxLength: 4096
+                        description: What the repair does or waits for.
+                      requested:
+                        type: boolean
+                        description: Whether a person asked for the replacement.
+                      since:
+                        type: string
+                        maxLength: 40
+                        format: date-time
+                        description: When the need was first seen or, in phase Replacing, when the PVC was deleted.
+                      attempts:
+                        type: integer
+                        format: int32
+                        minimum: 0
+                        maximum: 1000000
+                        description: How many volumes of this pod were replaced since it was last in sync.
                 tls:
                   type: object
                   required:

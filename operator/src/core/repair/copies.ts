@@ -1,0 +1,196 @@
+/** Describes the volumes of a replica set or of the managed etcd, and whether the others can do without each one. */
+import { effectiveMode } from '@tonearm/runtime/config';
+import type { PersistentVolumeClaim, Pod } from '../../api/kube-object.ts';
+import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
+import { isHealthyVoter } from '../etcd/plan-members.ts';
+import { type EtcdSlot, isTerminating, isVoter, viewEtcd } from '../etcd/view.ts';
+import { isInSync, leaderAmong } from '../failover/in-sync.ts';
+import { replicaSetUuidOf } from '../identity.ts';
+import { findNamed, once } from '../lookup.ts';
+import { BROKEN_STATES, isPresent, type PodSlot, podSlotsOf } from '../pods/pod-slots.ts';
+import { pvcName } from '../resources/names.ts';
+import type { ClusterSnapshot } from '../snapshot.ts';
+import { memberSets } from '../spec/wanted-sets.ts';
+import { isPodReady } from '../status/replica-set-facts.ts';
+import { readTopology } from '../topology.ts';
+
+/**
+ * What stands in the way of a replacement. `why` is a clause that follows "because".
+ *
+ *     kind        on request   automatically
+ *     last-copy   never        never
+ *     unsafe      rejected     waits
+ *     doubt       proceeds     asks a person
+ *     busy        proceeds     waits
+ */
+export interface Obstacle {
+  readonly kind: 'last-copy' | 'unsafe' | 'doubt' | 'busy';
+  readonly why: string;
+}
+
+export interface Copy {
+  /** The name of the pod. */
+  readonly name: string;
+  readonly pod: Pod | undefined;
+  readonly claim: PersistentVolumeClaim | undefined;
+  readonly responds: boolean;
+  /** Whether it is a full member that has caught up. */
+  readonly isSound: boolean;
+  /** Whether its replacement waits for that of another member. */
+  readonly takesTurns: boolean;
+  readonly obstacle: Obstacle | undefined;
+}
+
+/** A leader with an issue of these topics may lack acknowledged writes, or hold wrong ones. */
+const DOUBTFUL_TOPICS = ['forced-promotion', 'copies-differ', 'damaged-file'];
+/** The topic `failover` also has a coordinator's issues about other replica sets, so the wording decides. */
+const LOST_TAIL = /writes may be missing|dismiss-loss/;
+
+/** Returns the copies of each replica set that has volumes, and then those of etcd. */
+export const copyGroups = once((snapshot: ClusterSnapshot): readonly (readonly Copy[])[] => [
+  ...memberSets(snapshot)
+    .filter(({ spec }) => spec.volume !== undefined)
+    .map((replicaSet) => instanceCopies(snapshot, replicaSet)),
+  etcdCopies(snapshot),
+]);
+
+export function forbidsRequest(obstacle: Obstacle | undefined): boolean {
+  return obstacle?.kind === 'last-copy' || obstacle?.kind === 'unsafe';
+}
+
+/** Whether `kubectl tonearm replace` would be accepted for this pod now. Only then may a message advise it. */
+export function isReplaceable(snapshot: ClusterSnapshot, pod: string): boolean {
+  return copyGroups(snapshot)
+    .flat()
+    .some(({ name, obstacle }) => name === pod && !forbidsRequest(obstacle));
+}
+
+function instanceCopies(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): readonly Copy[] {
+  const slots = podSlotsOf(snapshot, replicaSet).filter(
+    ({ wanted, server }) => wanted || server !== undefined,
+  );
+  const leader = leaderAmong(slots);
+  const mode = effectiveMode(readTopology(snapshot.config), replicaSetUuidOf(snapshot, replicaSet));
+  const set = { name: replicaSet.metadata.name, slots, mode };
+  return slots.map((slot) => ({
+    name: slot.name,
+    pod: findNamed(snapshot.pods, slot.name),
+    claim: findNamed(snapshot.claims, pvcName(slot.name)),
+    responds: slot.status !== undefined,
+    isSound: leader !== undefined && isCaughtUp(slot, leader),
+    takesTurns: true,
+    obstacle: findObstacle(snapshot, set, slot),
+  }));
+}
+
+interface Members {
+  readonly name: string;
+  readonly slots: readonly PodSlot[];
+  readonly mode: string;
+}
+
+function findObstacle(
+  snapshot: ClusterSnapshot,
+  set: Members,
+  slot: PodSlot,
+): Obstacle | undefined {
+  const others = set.slots.filter((other) => other !== slot);
+  const leader = leaderAmong(set.slots);
+  if (others.every((other) => other.status === undefined && isNodeGone(snapshot, other.name)))
+    return { kind: 'last-copy', why: `no other member of ${set.name} has a copy of its data` };
+  if (leader === undefined) return { kind: 'unsafe', why: `no other member of ${set.name} leads` };
+  const isLeaving =
+    leader.instance?.terminating === true ||
+    isTerminating(findNamed(snapshot.claims, pvcName(leader.name)));
+  const danger =
+    findDanger(set, slot, leader) ??
+    (isLeaving ? `the pod or the PVC of the leader ${leader.name} is being deleted` : undefined);
+  if (danger !== undefined) return { kind: 'unsafe', why: danger };
+  const doubt = findDoubt(set, slot, leader);
+  if (doubt !== undefined) return { kind: 'doubt', why: doubt };
+  const busy = others.find(({ status }) => status?.repair?.state === 'rebuilding');
+  return busy && { kind: 'busy', why: `${busy.name} is being rebuilt` };
+}
+
+function findDanger(set: Members, slot: PodSlot, leader: PodSlot): string | undefined {
+  if (set.slots.filter(({ status }) => status?.replicaSet?.writable).length > 1)
+    return `${set.name} has two leaders`;
+  if (slot === leader) return `it leads: ${adviseSwitchover(set)}`;
+  if (leader.status?.repair !== undefined || BROKEN_STATES.includes(leader.status?.state ?? ''))
+    return `the leader ${leader.name} is not healthy`;
+  return isCaughtUp(slot, leader) ? whyNeeded(set, slot, leader) : undefined;
+}
+
+function whyNeeded(set: Members, slot: PodSlot, leader: PodSlot): string | undefined {
+  if (leader.status?.replicaSet?.peerLeases === true)
+    return 'the leader needs it while the state provider is unavailable';
+  const voters = set.slots.filter(({ server }) => server?.disabled === false);
+  const left = voters.filter((other) => other !== slot && isCaughtUp(other, leader));
+  const isNeeded = set.mode === 'raft' && left.length * 2 <= voters.length;
+  return isNeeded ? `${set.name} needs it for a majority` : undefined;
+}
+
+function adviseSwitchover({ name, mode }: Members): string {
+  return mode === 'stateful' || mode === 'raft'
+    ? `run kubectl tonearm promote ${name} to switch over`
+    : 'put another member first in failoverPriority';
+}
+
+function findDoubt(set: Members, slot: PodSlot, leader: PodSlot): string | undefined {
+  if (set.mode === 'eventual')
+    return 'in failover mode eventual it may have acknowledged writes that the leader lacks';
+  if (slot.server?.disabled === true)
+    return 'it is disabled, and may have acknowledged writes that the leader lacks';
+  const isDoubtful = leader.status?.issues.some(
+    ({ topic, message }) => DOUBTFUL_TOPICS.includes(topic) || LOST_TAIL.test(message),
+  );
+  return isDoubtful
+    ? `the leader ${leader.name} may not hold every acknowledged write intact`
+    : undefined;
+}
+
+function isCaughtUp(slot: PodSlot, leader: PodSlot): boolean {
+  return isPresent(slot) && slot.instance?.ready === true && isInSync(slot, leader);
+}
+
+export function isNodeGone({ volumes }: ClusterSnapshot, pod: string): boolean {
+  return volumes?.get(pvcName(pod))?.node?.isGone === true;
+}
+
+function etcdCopies(snapshot: ClusterSnapshot): readonly Copy[] {
+  const { slots, replicas, quorum } = viewEtcd(snapshot);
+  const members = slots.slice(0, replicas);
+  return members.map((slot) => ({
+    name: slot.name,
+    pod: slot.pod,
+    claim: slot.claim,
+    responds: slot.status !== undefined,
+    isSound: isHealthyVoter(slot),
+    // etcd accepts no new member while a voter is down, so all lost members must be removed before one can join.
+    takesTurns: slot.status !== undefined,
+    obstacle:
+      quorum === undefined ? withoutQuorum(snapshot, members, slot) : withQuorum(members, slot),
+  }));
+}
+
+function withQuorum(members: readonly EtcdSlot[], slot: EtcdSlot): Obstacle | undefined {
+  const left = members.filter((other) => other !== slot && isHealthyVoter(other));
+  const isSpare = left.length * 2 > members.filter(isVoter).length;
+  return isSpare ? undefined : { kind: 'unsafe', why: 'etcd needs it for a quorum' };
+}
+
+/** An etcd that has lost its quorum for good starts empty, and the instances write their records to it again. */
+function withoutQuorum(
+  snapshot: ClusterSnapshot,
+  members: readonly EtcdSlot[],
+  { name, pod, status }: EtcdSlot,
+): Obstacle | undefined {
+  const seemsUp = pod !== undefined && isPodReady(pod) && !isNodeGone(snapshot, name);
+  if (status !== undefined || seemsUp)
+    return { kind: 'unsafe', why: 'the operator sees no quorum of etcd' };
+  const haveLeaders = memberSets(snapshot)
+    .filter(({ spec }) => spec.replicas > 0)
+    .every((replicaSet) => leaderAmong(podSlotsOf(snapshot, replicaSet)) !== undefined);
+  if (members.length === 1 && haveLeaders) return undefined;
+  return { kind: 'doubt', why: 'etcd has no quorum, and would lose its record of who is in sync' };
+}

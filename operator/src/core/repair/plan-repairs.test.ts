@@ -1,0 +1,219 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import type { InstanceStatus } from '@tonearm/runtime/contract';
+import type { ObjectMeta } from '../../api/kube-object.ts';
+import { ANNOTATIONS } from '../../api/names.ts';
+import type { ClusterSpec } from '../../api/v1alpha1/cluster.ts';
+import { editStatus, settle, settledWorld, silence } from '../../testing/snapshots.ts';
+import { planCluster } from '../plan-cluster.ts';
+import type { ClusterSnapshot } from '../snapshot.ts';
+import { identifyAction } from '../withhold-refused.ts';
+import type { VolumeFacts } from './volume-facts.ts';
+
+const SET = 'employees-storage-1';
+const [LEADER, POD, THIRD] = [`${SET}-0`, `${SET}-1`, `${SET}-2`];
+const COMMAND = `run kubectl tonearm replace -n data ${POD}.`;
+const DELETION = [`delete-claim data-${POD}`];
+const GONE: VolumeFacts = { reclaim: 'retained', node: { name: 'n2', isGone: true } };
+const healthy = settled();
+const lost = lose(healthy);
+
+function settled(edit: (spec: ClusterSpec) => Partial<ClusterSpec> = () => ({})): ClusterSnapshot {
+  const world = settledWorld();
+  world.scale(SET, 3);
+  world.editSpec((spec) => ({ ...spec, ...edit(spec) }));
+  settle(world);
+  const seen = world.snapshot();
+  const pods = seen.pods.map((pod) => ({ ...pod, spec: { ...pod.spec, nodeName: 'n2' } }));
+  return { ...seen, pods };
+}
+
+function withVolume(
+  seen: ClusterSnapshot,
+  pod: string,
+  facts: VolumeFacts,
+  metadata: Partial<ObjectMeta> = {},
+): ClusterSnapshot {
+  const name = `data-${pod}`;
+  const claims = seen.claims.map((claim) =>
+    claim.metadata.name === name
+      ? {
+          ...claim,
+          metadata: { ...claim.metadata, uid: 'old', ...metadata },
+          spec: { ...claim.spec, volumeName: 'pv' },
+        }
+      : claim,
+  );
+  return { ...seen, claims, volumes: new Map([...(seen.volumes ?? []), [name, facts]]) };
+}
+
+function lose(seen: ClusterSnapshot, pod = POD, facts = GONE): ClusterSnapshot {
+  return withVolume(silence(seen, pod), pod, facts);
+}
+
+function request(seen: ClusterSnapshot, pod = POD): ClusterSnapshot {
+  const annotations = { [ANNOTATIONS.replace]: 'old' };
+  return withVolume(seen, pod, { reclaim: 'retained' }, { annotations });
+}
+
+function reporting(
+  seen: ClusterSnapshot,
+  pod: string,
+  fields: Partial<InstanceStatus>,
+): ClusterSnapshot {
+  return editStatus(seen, pod, (status) => ({ ...status, ...fields }));
+}
+
+/** Stores the status and takes no action, like an operator that is killed in between. */
+function after(seconds: number, seen: ClusterSnapshot): ClusterSnapshot {
+  const status = planCluster(seen).status ?? seen.cluster.status;
+  return { ...seen, cluster: { ...seen.cluster, status }, nowMs: seen.nowMs + 1000 * seconds };
+}
+
+function actions(seen: ClusterSnapshot): readonly string[] {
+  return planCluster(seen).actions.flatMap((action) => {
+    if (action.kind === 'event') return `event ${action.reason}`;
+    return 'name' in action ? `${action.kind} ${action.name}` : [];
+  });
+}
+
+function condition(seen: ClusterSnapshot, wanted: string): string {
+  const found = after(0, seen).cluster.status?.conditions?.find(({ type }) => type === wanted);
+  return found === undefined ? '' : `${found.reason}: ${found.message}`;
+}
+
+describe('a volume whose Node is gone', () => {
+  it('is replaced after ten minutes, which start again if the Node returns', () => {
+    assert.ok(condition(lost, 'Degraded').includes(COMMAND));
+    assert.deepEqual(actions(after(599, lost)), []);
+    assert.deepEqual(actions(after(1, after(599, lost))), DELETION);
+    const back = lose(after(599, lost), POD, { ...GONE, node: { name: 'n2', isGone: false } });
+    assert.deepEqual(actions(after(3600, back)), []);
+    assert.deepEqual(actions(lose(after(3600, back))), []);
+  });
+
+  it('keeps its PVC until it is seen to be retained', () => {
+    const due = after(600, lose(healthy, POD, { ...GONE, reclaim: 'deleted' }));
+    assert.deepEqual(actions(after(1, due)), ['retain-volume pv']);
+    const action = identifyAction({ kind: 'retain-volume', name: 'pv' });
+    const refusedActions = [{ action, by: 'kubernetes', message: '', again: false }] as const;
+    assert.deepEqual(actions({ ...due, refusedActions }), []);
+    assert.ok(condition({ ...due, refusedActions }, 'Stalled').endsWith(COMMAND));
+  });
+
+  it('is replaced in one member at a time, with an event at the start and the end', () => {
+    const due = after(600, lose(lost, THIRD));
+    assert.deepEqual(actions(due), DELETION);
+    const deleted = withVolume(after(1, due), POD, GONE, { deletionTimestamp: 'now' });
+    assert.deepEqual(actions(deleted), ['event ReplacingVolume']);
+    assert.deepEqual(actions(after(1, deleted)), [`delete-pod ${POD}`]);
+    const { cluster, nowMs } = after(1, deleted);
+    const back = withVolume(
+      { ...lose(healthy, THIRD), cluster, nowMs },
+      POD,
+      { reclaim: 'deleted' },
+      { uid: 'new' },
+    );
+    assert.deepEqual(actions(silence(back, POD)), []);
+    assert.match(condition(after(600, silence(back, POD)), 'Stalled'), /has not started on a new/);
+    assert.deepEqual(actions(back), ['event VolumeReplaced', `delete-claim data-${THIRD}`]);
+  });
+
+  it('is replaced later each time, and stalls after three attempts', () => {
+    let seen = lost;
+    for (const seconds of [600, 900, 1500]) {
+      assert.deepEqual(actions(after(seconds - 1, seen)), []);
+      assert.deepEqual(actions(after(seconds, seen)), DELETION);
+      const uid = { uid: `after-${seconds}` };
+      const replaced = withVolume(after(0, after(seconds, seen)), POD, { reclaim: 'deleted' }, uid);
+      seen = withVolume(after(0, replaced), POD, GONE, uid);
+    }
+    assert.match(condition(after(600, seen), 'Stalled'), /^RepairStalled: .*last 3 volumes/);
+    assert.deepEqual(actions(after(86_400, seen)), []);
+  });
+
+  it('is left to a person in mode eventual, with repairs off, and after a forced promotion', () => {
+    const off = settled(() => ({ repair: { enabled: false, nodeGoneSeconds: 600 } }));
+    assert.deepEqual(off.config?.sections['tonearm.repair'], { enabled: false });
+    const eventual = settled(({ failover }) => ({ failover: { ...failover, mode: 'Eventual' } }));
+    const issues = [{ level: 'critical' as const, topic: 'forced-promotion', message: 'Forced.' }];
+    for (const seen of [off, eventual, reporting(healthy, LEADER, { issues })]) {
+      const due = after(600, lose(seen));
+      assert.deepEqual(actions(due), []);
+      assert.ok(condition(due, 'Stalled').endsWith(COMMAND), condition(due, 'Stalled'));
+      assert.deepEqual(actions(request(due)), DELETION);
+    }
+  });
+
+  it('stays without a leader, during a rebuild, while it responds, and as a last copy', () => {
+    const repair = { state: 'rebuilding', reason: 'Copying', message: 'It copies.' };
+    const last = lose(lose(lost, THIRD), LEADER);
+    const running = withVolume(healthy, POD, GONE);
+    for (const seen of [silence(lost, LEADER), reporting(lost, THIRD, { repair }), running, last])
+      assert.deepEqual(actions(after(3600, seen)), []);
+    assert.match(condition(after(600, last), 'Stalled'), /Bring the node back/);
+  });
+});
+
+describe('a requested replacement', () => {
+  it('is rejected for a leader, without one, and for a voter that the majority needs', () => {
+    const raft = settled(({ failover }) => ({ failover: { ...failover, mode: 'Raft' } }));
+    assert.deepEqual(actions(request(raft)), DELETION);
+    for (const seen of [
+      request(healthy, LEADER),
+      request(silence(healthy, LEADER)),
+      request(silence(raft, THIRD)),
+    ]) {
+      assert.deepEqual(actions(seen), []);
+      assert.equal(planCluster(seen).status?.repairs?.[0]?.phase, 'Blocked');
+    }
+  });
+
+  it('does not apply to a recreated PVC', () => {
+    const copied = withVolume(request(healthy), POD, { reclaim: 'retained' }, { uid: 'new' });
+    assert.deepEqual(actions(copied), []);
+  });
+
+  it('waits until the user has retained a volume that the operator may not read', () => {
+    const unread = withVolume(request(healthy), POD, { reclaim: 'forbidden' });
+    assert.deepEqual(actions(unread), []);
+    assert.equal(planCluster(unread).status?.repairs?.[0]?.phase, 'AwaitingRetain');
+    const annotations = { [ANNOTATIONS.replace]: 'old', [ANNOTATIONS.volumeRetained]: 'old' };
+    assert.deepEqual(
+      actions(withVolume(unread, POD, { reclaim: 'forbidden' }, { annotations })),
+      DELETION,
+    );
+  });
+
+  it('keeps the pod if the leader fails after the PVC was deleted', () => {
+    const started = after(1, request(healthy));
+    const deleted = after(
+      1,
+      withVolume(started, POD, { reclaim: 'retained' }, { deletionTimestamp: 'now' }),
+    );
+    assert.deepEqual(actions(deleted), [`delete-pod ${POD}`]);
+    assert.deepEqual(actions(silence(deleted, LEADER)), []);
+  });
+});
+
+describe('the condition Stalled', () => {
+  it('appears for a broken copy only once its rebuild has stalled', () => {
+    const stalled = (state: string): string => {
+      const repair = { state, reason: 'NoRoom', message: 'There is no room.' };
+      const broken = reporting(healthy, POD, { state: 'BootError', error: 'damaged', repair });
+      return condition(after(3600, broken), 'Stalled');
+    };
+    assert.equal(stalled('waiting'), '');
+    assert.match(stalled('stalled'), /^RepairStalled: .* no room\. .* kubectl tonearm replace /);
+  });
+
+  it('does not blame the spec if one pod crashes with settings that have worked', () => {
+    const state = { waiting: { reason: 'CrashLoopBackOff' } };
+    const status = {
+      containerStatuses: [{ name: 'instance', ready: false, restartCount: 3, state }],
+    };
+    const pods = healthy.pods.map((pod) => (pod.metadata.name === POD ? { ...pod, status } : pod));
+    const message = condition({ ...silence(healthy, POD), pods }, 'Stalled');
+    assert.ok(message.endsWith(COMMAND) && !message.includes('spec'), message);
+  });
+});

@@ -1,0 +1,165 @@
+/** Decides whether a volume is replaced now, and takes the steps up to the deletion of its PVC. */
+import type { PersistentVolumeClaim } from '../../api/kube-object.ts';
+import { ANNOTATIONS } from '../../api/names.ts';
+import { NODE_GONE_SECONDS, type RepairStatus } from '../../api/v1alpha1/repair.ts';
+import { isTerminating } from '../etcd/view.ts';
+import type { ClusterSnapshot } from '../snapshot.ts';
+import { timeOf } from '../status/conditions.ts';
+import { type Action, act, type Verdict, wait } from '../verdict.ts';
+import { identifyAction } from '../withhold-refused.ts';
+import { type Copy, forbidsRequest } from './copies.ts';
+import { REPAIR_STALLED, REPLACING, type Step } from './step.ts';
+import { isReplacementRequested, type VolumeFacts } from './volume-facts.ts';
+
+const ATTEMPTS_MAX = 3;
+/** The second attempt waits this much longer than the first, and the third three times as much. */
+const BACKOFF_MS = 5 * 60_000;
+const NO_RIGHT = 'the operator may not set its PersistentVolume to Retain';
+
+interface Candidate {
+  readonly copy: Copy;
+  readonly claim: PersistentVolumeClaim;
+  readonly volume: VolumeFacts;
+  readonly record: Omit<RepairStatus, 'phase' | 'message'>;
+  /** The member of the same replica set whose replacement is under way. */
+  readonly ahead: string | undefined;
+}
+
+/** Returns undefined if the pod's current volume needs no replacement. */
+export function startReplacement(
+  snapshot: ClusterSnapshot,
+  copy: Copy,
+  before: RepairStatus | undefined,
+  ahead: string | undefined,
+): Step | undefined {
+  const { claim } = copy;
+  const volume = claim && snapshot.volumes?.get(claim.metadata.name);
+  if (claim === undefined || volume === undefined || isTerminating(claim)) return undefined;
+  const requested = isReplacementRequested(claim);
+  if (!requested && (copy.responds || volume.node?.isGone !== true)) return undefined;
+  const record = { pod: copy.name, requested, ...continueRecord(snapshot, claim, volume, before) };
+  return (requested ? onRequest : onLoss)(snapshot, { copy, claim, volume, record, ahead });
+}
+
+function continueRecord(
+  { nowMs }: ClusterSnapshot,
+  { metadata: { uid = '' }, spec }: PersistentVolumeClaim,
+  { reclaim }: VolumeFacts,
+  before: RepairStatus | undefined,
+): Pick<RepairStatus, 'pvcUid' | 'volume' | 'since' | 'attempts'> {
+  const isKnown = before?.pvcUid === uid && Date.parse(before.since) <= nowMs;
+  return {
+    pvcUid: uid,
+    ...(reclaim !== 'absent' && { volume: spec.volumeName }),
+    since: isKnown ? before.since : timeOf(nowMs),
+    attempts: before?.attempts ?? 0,
+  };
+}
+
+function onRequest(snapshot: ClusterSnapshot, candidate: Candidate): Step {
+  const { copy, claim, record, ahead } = candidate;
+  const held = (phase: RepairStatus['phase'], why: string): Step => {
+    const message = `The volume of ${copy.name} is not replaced, because ${why}.`;
+    const advice = `To withdraw the request, run kubectl annotate pvc/${claim.metadata.name} ${ANNOTATIONS.replace}-`;
+    return {
+      status: { ...record, phase, message },
+      verdicts: [{ kind: 'hold', reason: 'ReplacementBlocked', message: `${message} ${advice}` }],
+    };
+  };
+  const suspension = whySuspended(snapshot);
+  if (suspension !== undefined) return held('Blocked', suspension);
+  if (ahead !== undefined) {
+    const message = `The volume of ${copy.name} will be replaced once ${ahead} has caught up.`;
+    return {
+      status: { ...record, phase: 'Waiting', message },
+      verdicts: [wait(REPLACING, message)],
+    };
+  }
+  if (copy.obstacle && forbidsRequest(copy.obstacle)) return held('Blocked', copy.obstacle.why);
+  return release(snapshot, candidate) ?? held('AwaitingRetain', NO_RIGHT);
+}
+
+function onLoss(snapshot: ClusterSnapshot, candidate: Candidate): Step {
+  const { copy, claim, volume, record } = candidate;
+  const { name, obstacle } = copy;
+  const lost = `Node ${volume.node?.name} no longer exists, and the volume of ${name} was local to it.`;
+  // A member that takes no turns may be unable to catch up until the other lost members are replaced too.
+  const command = `run kubectl tonearm replace ${name}${copy.takesTurns ? '' : ' --no-wait'}.`;
+  const dueMs = dueAt(snapshot, record);
+  const isDue = snapshot.nowMs >= dueMs;
+  const report = (phase: 'Waiting' | 'Blocked', rest: string): Step => {
+    const message = `${lost} ${rest}`;
+    const reason = phase === 'Blocked' && isDue ? REPAIR_STALLED : 'NodeGone';
+    return {
+      status: { ...record, phase, message },
+      verdicts: [{ kind: 'complain', reason, message }],
+    };
+  };
+  const ask = (why: string): Step =>
+    report(
+      'Blocked',
+      `It is not replaced automatically, because ${why}. To replace it, ${command}`,
+    );
+  if (obstacle?.kind === 'last-copy') {
+    const advice = `If its disk is permanently lost, run kubectl delete pvc/${claim.metadata.name} pod/${name}, and the conditions then say how to go on without it.`;
+    return report('Blocked', `Bring the node back, because ${obstacle.why}. ${advice}`);
+  }
+  const delay = whyLater(snapshot, candidate);
+  if (delay !== undefined) return report('Waiting', `It is not replaced yet, because ${delay}.`);
+  const doubt = whyNotAutomatic(snapshot, candidate);
+  if (doubt !== undefined) return ask(doubt);
+  if (!isDue)
+    return report('Waiting', `It will be replaced at ${timeOf(dueMs)}. To do that now, ${command}`);
+  const step = release(snapshot, candidate);
+  const complaint: Verdict = { kind: 'complain', reason: 'NodeGone', message: lost };
+  return step === undefined ? ask(NO_RIGHT) : { ...step, verdicts: [complaint, ...step.verdicts] };
+}
+
+function dueAt({ cluster }: ClusterSnapshot, { since, attempts }: Candidate['record']): number {
+  const delayMs = 1000 * (cluster.spec.repair?.nodeGoneSeconds ?? NODE_GONE_SECONDS);
+  const backoffMs = attempts < ATTEMPTS_MAX ? BACKOFF_MS * (2 ** attempts - 1) : 0;
+  return Date.parse(since) + delayMs + backoffMs;
+}
+
+function whySuspended({ cluster }: ClusterSnapshot): string | undefined {
+  if (cluster.spec.hibernate === true) return 'spec.hibernate is set';
+  const isPaused = cluster.metadata.annotations?.[ANNOTATIONS.paused] !== undefined;
+  return isPaused ? 'the cluster is paused' : undefined;
+}
+
+function whyLater(snapshot: ClusterSnapshot, { copy, ahead }: Candidate): string | undefined {
+  if (ahead !== undefined) return `${ahead} has to catch up first`;
+  return (
+    whySuspended(snapshot) ?? (copy.obstacle?.kind === 'doubt' ? undefined : copy.obstacle?.why)
+  );
+}
+
+function whyNotAutomatic(
+  { cluster }: ClusterSnapshot,
+  { copy, record }: Candidate,
+): string | undefined {
+  if (copy.obstacle !== undefined) return copy.obstacle.why;
+  if (cluster.spec.repair?.enabled === false) return 'spec.repair.enabled is false';
+  if (record.attempts < ATTEMPTS_MAX) return undefined;
+  return `its last ${record.attempts} volumes were lost before it had caught up`;
+}
+
+/** Returns undefined if the volume would not outlive its PVC, and the operator may not change that. */
+function release(
+  { refusedActions }: ClusterSnapshot,
+  { copy, claim, volume, record }: Candidate,
+): Step | undefined {
+  const { name, uid = '', resourceVersion, annotations } = claim.metadata;
+  const step = (action: Action, message: string): Step => ({
+    status: { ...record, phase: 'Starting', message },
+    verdicts: [act([action], REPLACING, message)],
+  });
+  if (volume.reclaim === 'deleted') {
+    const retain = { kind: 'retain-volume', name: claim.spec.volumeName ?? '' } as const;
+    if (refusedActions.some(({ action }) => action === identifyAction(retain))) return undefined;
+    return step(retain, `Setting PersistentVolume ${retain.name} of ${copy.name} to Retain.`);
+  }
+  if (volume.reclaim === 'forbidden' && annotations?.[ANNOTATIONS.volumeRetained] !== uid)
+    return undefined;
+  return step({ kind: 'delete-claim', name, uid, resourceVersion }, `Deleting PVC ${name}.`);
+}

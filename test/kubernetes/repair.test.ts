@@ -1,0 +1,129 @@
+/**
+ * Damages a WAL and deletes a Node under the production example, while writes flow. Each replica set has two members on
+ * three nodes, so the third node is its spare. The lane goes on with two nodes.
+ */
+import assert from 'node:assert/strict';
+import { closeSync, globSync, openSync, readFileSync, writeSync } from 'node:fs';
+import path from 'node:path';
+import { after, before, describe, it } from 'node:test';
+import { despite, eventually } from '../support/wait-until.ts';
+import { withKubernetes } from './cluster.ts';
+import { Employees, productionManifest } from './fixtures/employees.ts';
+import { POD_DOWN } from './fixtures/expected-errors.ts';
+import { operatorNamespace, operatorNode } from './fixtures/operator.ts';
+import { obey } from './fixtures/recovery.ts';
+import { withTraffic } from './fixtures/traffic.ts';
+import { isReady, nodeOf } from './objects.ts';
+
+const kubernetes = withKubernetes();
+const { nodes } = kubernetes;
+const SET = 'employees-storage-1';
+const OPERATOR = `system:serviceaccount:${operatorNamespace}:tonearm-tonearm-operator`;
+
+describe('a cluster that loses copies', {
+  skip: nodes === undefined && 'needs our own nodes',
+}, () => {
+  let employees: Employees;
+  before(async () => {
+    const changes = { repair: { nodeGoneSeconds: 5 } };
+    employees = await Employees.open(kubernetes, { manifest: productionManifest, changes });
+  });
+  after(async () => employees.close());
+
+  const field = (object: string, name: string): Promise<string> =>
+    employees.kubectl('get', object, '-o', `jsonpath={${name}}`);
+  const volumeOf = async (pod: string): Promise<string> =>
+    `pv/${await field(`pvc/data-${pod}`, '.spec.volumeName')}`;
+  const patch = (volume: string, spec: object, ...flags: string[]): Promise<string> =>
+    kubernetes.kubectl(['patch', volume, '--type=merge', '-p', JSON.stringify({ spec }), ...flags]);
+
+  async function redundant(): Promise<void> {
+    await employees.settled();
+    const areInSync = async (): Promise<boolean> => {
+      const views = [...(await employees.statuses()).values()].map(({ replicaSet }) => replicaSet);
+      return views.filter((view) => view?.writable && view.inSync.length === 2).length === 3;
+    };
+    await kubernetes.waitUntil('two copies of each set', despite(POD_DOWN, areInSync));
+    await employees.condition('Degraded', 'False');
+  }
+
+  it('rebuilds a follower whose WAL is damaged, and keeps the damaged file', async () => {
+    const follower = await employees.followerOf(SET);
+    const folder = await field(await volumeOf(follower), '.spec.local.path');
+    await withTraffic({ kubernetes, employees }, 'WAL damaged', async (traffic) => {
+      const segment = globSync(`${folder}/**/log/*`).toSorted().at(-1) ?? assert.fail(folder);
+      flipLastBit(segment);
+      await traffic.goesOn();
+      await employees.replacePod(follower);
+      await redundant();
+      // The background rereading may find the damage before the restart does.
+      const name = path.basename(segment);
+      const kept = [`${folder}/**/aside/**/${name}*`, `${segment}.damaged`];
+      assert.notDeepEqual(globSync(kept), []);
+    });
+  });
+
+  it('moves a volume off a drained node with the command that Degraded prints', async () => {
+    const follower = await employees.followerOf(SET);
+    const node = nodeOf(await employees.pod(follower));
+    await kubernetes.kubectl(['cordon', node]);
+    try {
+      await employees.kubectl('delete', 'pod', follower, '--wait=false');
+      const condition = await employees.condition('Degraded', 'True', 'PodUnschedulable');
+      assert.match(await obey(condition, /run (kubectl tonearm replace [^.]+)\./), / replaced$/m);
+    } finally {
+      await kubernetes.kubectl(['uncordon', node]);
+    }
+    assert.notEqual(nodeOf(await employees.pod(follower)), node);
+    await redundant();
+  });
+
+  it("replaces the volumes of the leader's deleted Node, and retains them", async () => {
+    const survivor = await operatorNode(kubernetes);
+    const members = await Promise.all([0, 1].map((ordinal) => employees.pod(`${SET}-${ordinal}`)));
+    const leader = members.find((pod) => nodeOf(pod) !== survivor)!;
+    const [name, node] = [leader.metadata.name, nodeOf(leader)];
+    const volume = await volumeOf(name);
+    await patch(volume, { persistentVolumeReclaimPolicy: 'Delete' });
+    await employees.makeLeader(name);
+    await nodes!.reachServicesThrough(survivor);
+    const loseNode = async (): Promise<void> => {
+      await nodes!.remove(node);
+      const haveMoved = async (): Promise<boolean> =>
+        (await employees.allPods()).filter((pod) => isReady(pod) && nodeOf(pod) !== node).length ===
+        9;
+      await kubernetes.waitUntil('all pods to run on the other nodes', haveMoved, 400_000);
+      await redundant();
+    };
+    const options = { mayFail: true, timeoutMs: 1000 };
+    await withTraffic({ kubernetes, employees }, `Node ${node} deleted`, loseNode, options);
+    assert.equal((await employees.healthyEtcdMembers()).size, 3);
+    assert.equal(await field(volume, '.spec.persistentVolumeReclaimPolicy'), 'Retain');
+    await eventually('the event', async () => {
+      const events = await employees.kubectl(
+        'get',
+        'events',
+        '--field-selector=reason=ReplacingVolume',
+      );
+      assert.match(events, new RegExp(`${name} is being replaced because its Node is gone`));
+    });
+  });
+
+  it('lets the operator change nothing else in a PersistentVolume', async () => {
+    const volume = await volumeOf(`${SET}-0`);
+    for (const spec of [{ persistentVolumeReclaimPolicy: 'Delete' }, { claimRef: null }])
+      await assert.rejects(
+        patch(volume, spec, `--as=${OPERATOR}`, '--dry-run=server'),
+        /may only set/,
+      );
+  });
+});
+
+/** Changes the file in place, because the instance is still appending to it. */
+function flipLastBit(file: string): void {
+  const bytes = readFileSync(file);
+  const offset = bytes.findLastIndex((byte) => byte !== 0);
+  const descriptor = openSync(file, 'r+');
+  writeSync(descriptor, Uint8Array.of(bytes[offset]! ^ 1), 0, 1, offset);
+  closeSync(descriptor);
+}
