@@ -27,6 +27,7 @@ type Pvc = z.infer<typeof pvcSchema>;
 const repairSchema = z.object({
   pod: z.string(),
   pvcUid: z.string(),
+  volume: z.string().optional(),
   phase: z.string(),
   message: z.string(),
   requested: z.boolean(),
@@ -87,7 +88,7 @@ async function awaitStart(
   const { pvc } = replacement;
   const silenceEndMs = Math.min(endMs, performance.now() + UNANSWERED_MS);
   for (;;) {
-await delay(POLL_MS);
+    await delay(POLL_MS);
     const found = await readRepair(replacement);
     const repair = found && isAnswer(found, pvc) ? found : undefined;
     if (repair !== undefined) {
@@ -107,11 +108,13 @@ function isAnswer({ pvcUid, requested, phase }: Repair, { metadata }: Pvc): bool
 /** Returns whether the replacement has started. */
 async function followAnswer(
   replacement: Replacement,
-  { phase, message }: Repair,
+  { phase, message, volume }: Repair,
   show: (message: string) => void,
 ): Promise<boolean> {
   if (phase === 'Blocked') throw new CommandError(message);
   if (phase === 'AwaitingRetain') await retain(replacement);
+  else if (phase === 'Replacing' && volume !== undefined)
+    show(`PersistentVolume ${volume} keeps the old files until you delete it.`);
   else show(message);
   return phase === 'Replacing';
 }
@@ -137,7 +140,7 @@ async function awaitEnd(
   show: (message: string) => void,
 ): Promise<void> {
   while (performance.now() < endMs) {
-await delay(POLL_MS);
+    await delay(POLL_MS);
     const repair = await readRepair(replacement);
     if (repair?.phase === 'Blocked') throw new CommandError(repair.message);
     if (repair !== undefined) show(repair.message);

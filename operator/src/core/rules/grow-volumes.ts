@@ -141,7 +141,7 @@ function explainLimit(snapshot: ClusterSnapshot, replicaSet: ReplicaSet, full: V
   const patch = JSON.stringify([
     { op: 'replace', path, value: formatBytes(2 * full.presentBytes) },
   ]);
-  const message = `PVC ${full.claim.metadata.name} is nearly full and has reached volume.maxSize. Raise that in the manifest, or run kubectl patch ${object} --type=json --patch='${patch}'.`;
+  const message = `PVC ${full.claim.metadata.name} is nearly full and has reached volume.maxSize. Raise that in the manifest, or run kubectl patch ${object} --type=json -p '${patch}'.`;
   return { reason: 'VolumeLimitReached', message };
 }
 
