@@ -75,6 +75,12 @@ async function findReplacement(kubectl: Kubectl, pod: string): Promise<Replaceme
   const names = pods.map(({ name }) => name);
   if (cluster === undefined) throw new CommandError(unknown('pod', pod, names), 2);
   const pvc = await readPvc(kubectl, pod);
+  // If the old PVC has just been deleted, the command follows that replacement instead of asking for another.
+  const repair = pvc?.spec.volumeName ? undefined : await readRepair({ kubectl, cluster, pod });
+  if (repair !== undefined) {
+    const metadata = { name: `data-${pod}`, uid: repair.pvcUid };
+    return { kubectl, cluster, pod, pvc: { metadata, spec: { volumeName: '' } } };
+  }
   if (pvc !== undefined) return { kubectl, cluster, pod, pvc };
   throw new CommandError(`${pod} has no PVC to replace: use "kubectl tonearm restart" instead`, 2);
 }
@@ -165,7 +171,11 @@ async function readPvc(kubectl: Kubectl, pod: string): Promise<Pvc | undefined> 
   return json.trim() === '' ? undefined : pvcSchema.parse(JSON.parse(json));
 }
 
-async function readRepair({ kubectl, cluster, pod }: Replacement): Promise<Repair | undefined> {
+async function readRepair({
+  kubectl,
+  cluster,
+  pod,
+}: Omit<Replacement, 'pvc'>): Promise<Repair | undefined> {
   const json = await kubectl.run(['get', `${CLUSTERS}/${cluster}`, '--output=json']);
   return clusterSchema.parse(JSON.parse(json)).status.repairs.find((one) => one.pod === pod);
 }
