@@ -4,13 +4,24 @@ import type { Member, SetTruth } from './truth.ts';
 
 export class Acknowledged {
   readonly #positions = new Map<string, Position>();
+  readonly #watched = new WeakSet<Member['storage']>();
 
   /** After a loss, the position stays where it was until `forget`. */
   observe(sets: readonly SetTruth[]): void {
     for (const { leader, isStorage } of sets) {
-      if (isStorage && leader !== undefined && !this.isMissingOn(leader))
-        this.#positions.set(leader.storage.replicaSetUuid, leader.storage.acknowledged);
+      if (!isStorage || leader === undefined) continue;
+      this.#note(leader);
+      if (this.#watched.has(leader.storage)) continue;
+      this.#watched.add(leader.storage);
+      // A leader that stops may acknowledge its last writes between two samples.
+      leader.storage.onWritableChange(() => this.#note(leader));
     }
+  }
+
+  #note(leader: Member): void {
+    const { replicaSetUuid, acknowledged } = leader.storage;
+    const isNews = acknowledged.sequence > (this.#positions.get(replicaSetUuid)?.sequence ?? 0);
+    if (isNews && !this.isMissingOn(leader)) this.#positions.set(replicaSetUuid, acknowledged);
   }
 
   isMissingOn({ storage }: Member): boolean {
