@@ -244,7 +244,7 @@ export class ReplicaSetServices implements JoinedReplicaSet {
     tasks.run('check unique indexes', (signal) => this.uniqueIndexes.run(signal));
     tasks.run('find stranded spaces', (signal) => this.stranded.run(signal));
     this.schema.run(tasks);
-    watchFitness(this.#context, this, () => this.#storesData());
+    watchFitness(this.#context, this, () => this.storesData());
     if (this.isWritable) changed(true);
   }
 
