@@ -3,6 +3,7 @@ import path from 'node:path';
 import { shareCluster } from '../support/shared-cluster.ts';
 import { CONNECTIONS_LIMIT, connectionsLimit } from './steps/connections-limit.ts';
 import { crudFastPath } from './steps/crud-fast-path.ts';
+import { rebuild } from './steps/rebuild.ts';
 import { stopping } from './steps/serving-and-stopping.ts';
 import { vshardCalls } from './steps/vshard-calls.ts';
 
@@ -13,5 +14,6 @@ const cluster = shareCluster({
 });
 crudFastPath(cluster);
 connectionsLimit(cluster);
+rebuild(cluster);
 vshardCalls(cluster);
 stopping(cluster);

@@ -13,7 +13,7 @@ import { type Seat, seatSchema } from '../contract/provider-records.ts';
 import { Alarm } from '../foundation/async/alarm.ts';
 import { Exclusive } from '../foundation/async/exclusive.ts';
 import type { Clock } from '../foundation/clock.ts';
-import { ClusterError } from '../foundation/errors.ts';
+import { DamageError } from '../storage/core/damage.ts';
 import type { Disk } from '../storage/disk.ts';
 import { sameInSyncSet } from './core/in-sync-entries.ts';
 
@@ -79,12 +79,7 @@ export class TermPromise {
       this.#record = promiseSchema.parse(JSON.parse(new TextDecoder().decode(bytes)));
       this.#onDisk = JSON.stringify(this.#record);
     } catch (error) {
-      throw new ClusterError('STORAGE_FAILED', {
-        cause: error,
-        message:
-          `${PROMISE_FILE} is damaged. Without it this instance might break a promise and lose rows: ` +
-          'restore the file, or remove the data of this instance so that it joins again.',
-      });
+      throw new DamageError({ cause: error, message: `${PROMISE_FILE} is damaged.` });
     }
   }
 

@@ -16,6 +16,7 @@ import { WakeUp } from '../../foundation/async/wake-up.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import type { Logger } from '../../foundation/logger.ts';
+import { DamageError } from '../../storage/core/damage.ts';
 import type { Disk } from '../../storage/disk.ts';
 import {
   endsGrant,
@@ -85,10 +86,7 @@ export class PeerLeaseGrants {
     try {
       this.#flag = flagSchema.parse(JSON.parse(new TextDecoder().decode(bytes)));
     } catch (cause) {
-      throw new ClusterError('STORAGE_FAILED', {
-        message: `${FILE} cannot be read. If its disk is damaged, remove the instance's data and let it join again.`,
-        cause,
-      });
+      throw new DamageError({ cause, message: `${FILE} cannot be read.` });
     }
     this.#grant = givenGrant(this.#flag, this.#now());
   }

@@ -8,7 +8,7 @@
 import { z } from 'zod';
 import { uuidSchema } from '../../contract/cluster-config.ts';
 import { Exclusive } from '../../foundation/async/exclusive.ts';
-import { ClusterError } from '../../foundation/errors.ts';
+import { DamageError } from '../../storage/core/damage.ts';
 import type { Disk } from '../../storage/disk.ts';
 
 const raftSchema = z.strictObject({
@@ -47,10 +47,7 @@ export class RaftFile {
       const value: unknown = JSON.parse(new TextDecoder().decode(bytes));
       return new RaftFile(disk, raftSchema.parse(value));
     } catch (cause) {
-      throw new ClusterError('STORAGE_FAILED', {
-        message: `${FILE} cannot be read. If its disk is damaged, remove the instance's data and let it join again.`,
-        cause,
-      });
+      throw new DamageError({ cause, message: `${FILE} cannot be read.` });
     }
   }
 

@@ -19,6 +19,8 @@ export interface StartFacts {
   readonly isReseeding: boolean;
   /** True if the previous process synced its whole WAL when it stopped. */
   readonly hasStoppedInOrder?: boolean;
+  /** True if a file with this instance's promises or votes is lost. Its WAL then counts as a new one. */
+  readonly hasLostPromises?: boolean;
   /** The UUID to use if the directory is empty. */
   readonly newUuid: string;
 }
@@ -49,7 +51,7 @@ export function planIdentity(found: InstanceIdentity | undefined, facts: StartFa
   }
   const isSameBoot = bootId !== '' && bootId === found.bootId;
   const isSynced = found.logMode === 'fsync' || facts.hasStoppedInOrder === true;
-  const keepsInSyncEntry = (isSameBoot || isSynced) && !isReseeding;
+  const keepsInSyncEntry = (isSameBoot || isSynced) && !isReseeding && !facts.hasLostPromises;
   return {
     kind: 'identity',
     identity: {

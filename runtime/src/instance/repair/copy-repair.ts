@@ -26,6 +26,7 @@ import {
   ROOM_ADVICE,
   stillNeeded,
 } from './core/plan-rebuild.ts';
+import { lostPromisesEvent } from './lost-promises.ts';
 import { MemberSurvey } from './member-survey.ts';
 import { missingRoom } from './missing-room.ts';
 import { RepairFile } from './repair-file.ts';
@@ -36,6 +37,7 @@ interface CopyRepairOptions
       InstanceContext,
       | 'uuid'
       | 'alias'
+      | 'lostPromises'
       | 'disk'
       | 'logger'
       | 'random'
@@ -180,7 +182,8 @@ export class CopyRepair {
   }
 
   async #noteStart(): Promise<void> {
-    const { disk, events, alias } = this.#options;
+    const { disk, events, alias, lostPromises } = this.#options;
+    if (lostPromises.length > 0) events.record(lostPromisesEvent(alias(), lostPromises));
     const reseed = await pendingReseed(disk);
     if (reseed === undefined) return;
     const recentRebuilds = this.#file.record.recentRebuilds + 1;

@@ -68,6 +68,7 @@ const BUILT_IN: Readonly<Record<string, { readonly by: Role; readonly valid?: Js
   'tonearm.sources': { by: 'editor' },
   'tonearm.paused': { by: 'editor', valid: { jobs: { names: ['mail'] } } },
   'tonearm.read-only': { by: 'admin' },
+  'tonearm.repair': { by: 'editor', valid: { enabled: false } },
   'tonearm.standby': { by: 'admin' },
   'tonearm.site': { by: 'admin' },
   'tonearm.restored': { by: 'admin', valid: { id: 'one' } },

@@ -11,6 +11,7 @@ import type { DataDirectory } from '../../storage/data-directory.ts';
 import { SmallFiles } from '../../storage/small-files/small-files.ts';
 import { finishArchiving } from '../lifecycle/archive-data.ts';
 import { openIdentity } from '../lifecycle/identity-service.ts';
+import { findLostPromises, setPromisesAside } from '../repair/lost-promises.ts';
 import type { InstanceStartOptions } from '../start-options.ts';
 import { defaultCookieIssues } from '../status/core/default-cookie.ts';
 import { InstanceMembership } from './instance-membership.ts';
@@ -20,6 +21,8 @@ export interface OpenedInstance {
   readonly disk: DataDirectory['disk'];
   readonly smallFiles: SmallFiles;
   readonly identity: InstanceIdentity;
+  /** The files with promises or votes that this start found damaged or missing. */
+  readonly lostPromises: readonly string[];
   readonly keyring: ClusterKeyring;
   readonly tls: Tls | undefined;
   /** A logger that adds the instance's UUID to each line. */
@@ -39,13 +42,20 @@ export async function openInstance(options: InstanceStartOptions): Promise<Opene
     ...smallFiles.disk,
     growReserve: (bytes: number) => directory.disk.growReserve(bytes),
   };
+  const lostPromises = await findLostPromises({
+    disk,
+    clock: platform.clock,
+    logger: options.logger,
+  });
   const opened = await openIdentity(disk, {
+    hasLostPromises: lostPromises.length > 0,
     clusterUuid: settings.clusterUuid,
     bootId: platform.machine.bootId(),
     logMode: settings.logMode,
     newUuid: platform.random.uuid(),
   });
   if (opened.kind === 'failed') throw new Error(`${settings.workdir}: ${opened.reason}`);
+  await setPromisesAside(disk, lostPromises);
   const { identity } = opened;
   const logger = options.logger.child({ uuid: identity.uuid });
   const keyring = new ClusterKeyring(settings.clusterCookie, settings.otherCookies);
@@ -60,5 +70,16 @@ export async function openInstance(options: InstanceStartOptions): Promise<Opene
     logger,
     pods,
   });
-  return { directory, disk, smallFiles, identity, keyring, tls, logger, membership, pods };
+  return {
+    directory,
+    disk,
+    smallFiles,
+    identity,
+    lostPromises,
+    keyring,
+    tls,
+    logger,
+    membership,
+    pods,
+  };
 }

@@ -5,7 +5,7 @@
  */
 import { type Appointment, appointmentSchema } from '../../contract/provider-records.ts';
 import { Exclusive } from '../../foundation/async/exclusive.ts';
-import { ClusterError } from '../../foundation/errors.ts';
+import { DamageError } from '../../storage/core/damage.ts';
 import type { Disk } from '../../storage/disk.ts';
 
 const FILE = 'in-sync.json';
@@ -27,10 +27,7 @@ export class InSyncFile {
       const value: unknown = JSON.parse(new TextDecoder().decode(bytes));
       return new InSyncFile(disk, appointmentSchema.parse(value));
     } catch (cause) {
-      throw new ClusterError('STORAGE_FAILED', {
-        message: `${FILE} cannot be read. If its disk is damaged, remove the instance's data and let it join again.`,
-        cause,
-      });
+      throw new DamageError({ cause, message: `${FILE} cannot be read.` });
     }
   }
 

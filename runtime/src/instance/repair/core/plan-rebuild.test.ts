@@ -1,0 +1,112 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import type { Issue, ReplicaSetView } from '../../../contract/instance-status.ts';
+import { findObstacle, type Member, type RebuildFacts } from './plan-rebuild.ts';
+
+type Status = Partial<NonNullable<Member['status']>>;
+
+function member(status: Status = {}): Member {
+  return {
+    name: 'other',
+    unknownMs: 0,
+    status: { state: 'RolesConfigured', replicaSet: null, issues: [], ...status },
+  };
+}
+
+function leader(status: Status = {}, inSync: Record<string, boolean> = { own: true }): Member {
+  const followers = Object.entries(inSync).map(([uuid, isInSync]) => ({ uuid, isInSync }));
+  return member({ replicaSet: { writable: false, followers } as ReplicaSetView, ...status });
+}
+
+const repair = (state: string): Status => ({ repair: { state, reason: '', message: '' } });
+const silent = (unknownMs: number): Member => ({ name: 'other', status: undefined, unknownMs });
+const warns = (topic: string, message: string): Member =>
+  leader({ issues: [{ level: 'critical', topic, message } satisfies Issue] });
+
+const FACTS: RebuildFacts = {
+  uuid: 'own',
+  name: 'own',
+  isRepairEnabled: true,
+  mode: 'stateful',
+  isLeader: false,
+  isDisabled: false,
+  storesBuckets: true,
+  countsForMajority: false,
+  others: [leader()],
+  recentRebuilds: 0,
+  damagedMs: 0,
+  missingBytes: 0,
+};
+
+const CASES: readonly [string, Partial<RebuildFacts>, string][] = [
+  ['another member leads', {}, 'begins'],
+  ['it is the only member', { others: [] }, 'stalled LastCopy'],
+  [
+    'all members are damaged',
+    { others: [member({ state: 'BootError', ...repair('waiting') })] },
+    'stalled LastCopy',
+  ],
+  ['it leads', { isLeader: true, others: [member()] }, 'waiting StillLeader'],
+  ['nobody leads', { others: [member()] }, 'waiting NoLeader'],
+  [
+    'nobody has led for a minute',
+    { others: [silent(60_000)], damagedMs: 60_000 },
+    'stalled NoLeader',
+  ],
+  ['the leader is damaged too', { others: [leader(repair('waiting'))] }, 'waiting NoLeader'],
+  [
+    'the leader was forced',
+    { others: [warns('forced-promotion', '')] },
+    'stalled LeaderMayLackWrites',
+  ],
+  [
+    'the leader lost power',
+    {
+      others: [
+        warns(
+          'failover',
+          'The instance with the longest WAL leads; the most recent writes may be missing.',
+        ),
+      ],
+    },
+    'stalled LeaderMayLackWrites',
+  ],
+  [
+    'the leader began without its rows',
+    { mode: 'disabled', isDisabled: true },
+    'stalled LeaderMayLackWrites',
+  ],
+  ['repairs are off', { isRepairEnabled: false }, 'stalled RepairsOff'],
+  ['the mode is eventual', { mode: 'eventual' }, 'stalled EventualMode'],
+  ['the disk is too small', { missingBytes: 1 }, 'stalled NoRoom'],
+  [
+    'a majority needs it',
+    { countsForMajority: true, others: [leader({}, { own: true, third: false })] },
+    'waiting StillNeeded',
+  ],
+  [
+    'a majority can spare it',
+    { countsForMajority: true, others: [leader({}, { own: true, third: true })] },
+    'begins',
+  ],
+  ['it was just rebuilt', { recentRebuilds: 1, damagedMs: 9999 }, 'waiting BackingOff'],
+  ['the backoff has passed', { recentRebuilds: 2, damagedMs: 60_000 }, 'begins'],
+  ['it was rebuilt three times', { recentRebuilds: 3, damagedMs: 1e9 }, 'stalled TooManyRepairs'],
+  [
+    'another member is rebuilding',
+    { others: [leader(), member(repair('rebuilding'))] },
+    'waiting AnotherRepair',
+  ],
+  ['another member may be restarting', { others: [leader(), silent(0)] }, 'waiting AnotherRepair'],
+  ['another member stays silent', { others: [leader(), silent(20_000)] }, 'begins'],
+  ['another repair has stalled', { others: [leader(), member(repair('stalled'))] }, 'begins'],
+];
+
+describe('the rebuild of a damaged copy', () => {
+  for (const [when, facts, wanted] of CASES) {
+    it(`${wanted}: ${when}`, () => {
+      const obstacle = findObstacle({ ...FACTS, ...facts });
+      assert.equal(obstacle ? `${obstacle.state} ${obstacle.reason}` : 'begins', wanted);
+    });
+  }
+});
