@@ -12,34 +12,7 @@ interface Unsurvived {
   readonly script: string;
 }
 
-/** Damage to a running instance's file shows at its next start, so it counts with the damage at rest. */
-function damage(...names: readonly string[]): readonly string[] {
-  return names
-    .flatMap((name) => [name.replace('*', 'leader'), name.replace('*', 'follower')])
-    .flatMap((name) => [name, `${name}-at-rest`]);
-}
-
 export const unsurvived: readonly Unsurvived[] = [
-  {
-    faults: damage('flip-*-wal'),
-    what: 'The instance stays in BootError, and nothing rebuilds its copy.',
-    script: 'routers=1; flip-follower-wal-at-rest 1s #1',
-  },
-  {
-    faults: damage('bad-sector-in-*-wal'),
-    what: 'A read error ends the recovery, and nothing rebuilds the copy.',
-    script: 'routers=1; bad-sector-in-follower-wal-at-rest 1s',
-  },
-  {
-    faults: damage('flip-*-all-snapshots'),
-    what: 'The instance stays in BootError, and nothing rebuilds its copy.',
-    script: 'routers=1; write; idle 15s; flip-follower-all-snapshots-at-rest 1s',
-  },
-  {
-    faults: damage('flip-*-promises'),
-    what: 'The instance stays in BootError, and nothing rebuilds its copy.',
-    script: 'routers=1; flip-follower-promises-at-rest 1s',
-  },
   {
     faults: ['clock-hour-ahead', 'clock-hour-behind', 'clock-year-behind'],
     what: "The instance rejects the operator's token, so the conditions call it silent and its set leaderless.",
