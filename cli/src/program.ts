@@ -22,6 +22,7 @@ import { addStreamCommands } from './commands/declarations/stream-commands.ts';
 import { addTransferCommands } from './commands/declarations/transfer-commands.ts';
 import { addUiCommands } from './commands/declarations/ui-commands.ts';
 import { addUserCommands } from './commands/declarations/user-commands.ts';
+import { addVerifyCommand } from './commands/declarations/verify-commands.ts';
 import type { Console } from './console.ts';
 import { ALL_TERMS, explainTerms, HELP_FORMAT } from './help-text.ts';
 import { STATE_DIRECTORY } from './target-options.ts';
@@ -61,6 +62,7 @@ export function buildProgram(console: Console): Command {
   addFailoverCommands(program, console, stateOption);
   addRebalanceCommands(program, console, stateOption);
   addRepairCommands(program, console, stateOption);
+  addVerifyCommand(program, console, stateOption);
   addSchemaCommands(program, console, stateOption);
   addTransferCommands(program, console, stateOption);
   addJobCommands(program, console, stateOption);

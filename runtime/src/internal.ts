@@ -13,6 +13,7 @@ export type {
   ResolvedConflicts,
 } from './contract/admin/merge.ts';
 export { withPluginCommands } from './contract/admin/printed-commands.ts';
+export type { Verification } from './contract/admin/verify.ts';
 export {
   BUCKETS_DO_NOT_FIT,
   COPIES_TO_RECEIVE,

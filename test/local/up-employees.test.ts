@@ -65,6 +65,10 @@ describe('employees on a laptop', () => {
     });
   });
 
+  it('verifies the rows and files of every member', async () => {
+    assert.match(await up.tonearm('verify'), /^employees-storage-1: passed, with [1-9]\d* rows/m);
+  });
+
   it('gets a user and an API token from the command line', async () => {
     const file = path.join(up.folder, 'password');
     writeFileSync(file, '\ufeffsecret\r\n');

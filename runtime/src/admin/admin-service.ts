@@ -57,6 +57,7 @@ import {
   type RebuildRequest,
   rebuildInstance,
 } from './repair-instances.ts';
+import { type VerifyApi, verifyApi } from './verify-api.ts';
 
 export interface AdminApi {
   /**
@@ -71,6 +72,7 @@ export interface AdminApi {
   readonly merges: MergeApi;
   /** Returns the status of this instance, or of the one with the UUID `of`. */
   status(of?: string): Promise<InstanceStatus>;
+  readonly verify: VerifyApi;
   /** Returns the roles that a user may enable, with their direct dependencies. */
   roles(): readonly { readonly name: string; readonly dependencies: readonly string[] }[];
   prepare(request: PrepareRequest): Promise<PrepareAnswer>;
@@ -177,6 +179,7 @@ function apiFor(
     merges: mergeApi(options.leaders, options.capabilities),
     status: (of) =>
       of === undefined ? options.status() : relayedStatus(options.peers, topology(), of),
+    verify: verifyApi(options.leaders),
     roles: () => roles.listedRoles,
     prepare: (request) => callOwn(options.handlers(), configMethods.prepare, request),
     commit: (request) => callOwn(options.handlers(), configMethods.commit, request),

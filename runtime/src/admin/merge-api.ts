@@ -60,7 +60,7 @@ function toJson(conflict: ListedConflict): ListedConflict {
   return { ...conflict, changes };
 }
 
-function findReplicaSet({ replicasets }: Topology, name: string): string {
+export function findReplicaSet({ replicasets }: Topology, name: string): string {
   if (Object.hasOwn(replicasets, name)) return name;
   const [uuid, other] = Object.keys(replicasets).filter((one) => replicasets[one]?.alias === name);
   if (uuid !== undefined && other === undefined) return uuid;

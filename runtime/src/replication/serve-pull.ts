@@ -47,7 +47,8 @@ export async function answerPull(request: PullRequest, sources: PullSources): Pr
   if (sequence === 0 && isBetterJoined(leader, store, limits)) return { kind: 'join', ...common };
   const batches = await store.log.behind(sequence, limits.pullBytes);
   if (batches === undefined) return { kind: 'join', ...common };
-  return { kind: 'rows', ...common, batches: [...batches] };
+  const digest = store.digests.fieldsFor(request.seat.uuid);
+  return { kind: 'rows', ...common, batches: [...batches], ...digest };
 }
 
 /**
@@ -62,7 +63,7 @@ function isBetterJoined(
   store: ReplicaStore,
   { joinLogBytes }: PullSources['limits'],
 ): boolean {
-  if (store.log.bytes <= joinLogBytes) return false;
+  if (store.log.bytes <= joinLogBytes && !store.prefersSnapshot) return false;
   return store.snapshots.newest !== undefined || !leader.lacksMajority;
 }
 

@@ -8,6 +8,11 @@ export const fixedScripts: readonly {
   readonly counts?: Readonly<Record<string, number>>;
 }[] = [
   {
+    shows: 'prints the command that chooses between two members with different rows',
+    script: 'sets=1 routers=1; alter-leader-row 1s',
+    counts: { 'alter-leader-row': 1, 'printed commands': 1 },
+  },
+  {
     shows: 'restores to a time between two config changes during an outage of the destination',
     script:
       'replicas=1; destination-down; sets:3; write; config; destination-up; restore:after-3; replicas:1=2; sets:2',

@@ -12,6 +12,7 @@ import { mergeImplementations } from './merge.ts';
 import { monitoringImplementations } from './monitoring.ts';
 import { shardingImplementations } from './sharding.ts';
 import { topologyImplementations } from './topology.ts';
+import { verifyImplementations } from './verify.ts';
 
 export const implementations: Implementations<AdminOperations> = {
   ...authImplementations,
@@ -25,4 +26,5 @@ export const implementations: Implementations<AdminOperations> = {
   ...monitoringImplementations,
   ...shardingImplementations,
   ...topologyImplementations,
+  ...verifyImplementations,
 };

@@ -16,6 +16,7 @@ import { mergeOperations } from './merge.ts';
 import { monitoringOperations } from './monitoring.ts';
 import { shardingOperations } from './sharding.ts';
 import { topologyOperations } from './topology.ts';
+import { verifyOperations } from './verify.ts';
 
 export type AdminOperations = typeof instanceOperations &
   typeof topologyOperations &
@@ -23,6 +24,7 @@ export type AdminOperations = typeof instanceOperations &
   typeof failoverOperations &
   typeof shardingOperations &
   typeof mergeOperations &
+  typeof verifyOperations &
   typeof dataOperations &
   typeof jobOperations &
   typeof backupOperations &
@@ -37,6 +39,7 @@ export const adminOperations: AdminOperations = {
   ...failoverOperations,
   ...shardingOperations,
   ...mergeOperations,
+  ...verifyOperations,
   ...dataOperations,
   ...jobOperations,
   ...backupOperations,

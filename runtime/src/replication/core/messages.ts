@@ -3,6 +3,7 @@ import { z } from 'zod';
 import { uuidSchema } from '../../contract/cluster-config.ts';
 import { positionSchema } from '../../contract/instance-status.ts';
 import { seatSchema } from '../../contract/provider-records.ts';
+import { digestRequestSchema } from '../compare/core/messages.ts';
 
 const bytesSchema = z.custom<Uint8Array>((value) => value instanceof Uint8Array, 'must be bytes');
 
@@ -51,7 +52,13 @@ export const pullAnswerSchema = z.discriminatedUnion('kind', [
    * The follower's position matches the leader's WAL, and `batches` holds the rows after that position. The list is
    * empty if no rows were written within `waitMs`.
    */
-  z.object({ kind: z.literal('rows'), ...common, batches: z.array(batchSchema) }),
+  z.object({
+    kind: z.literal('rows'),
+    ...common,
+    batches: z.array(batchSchema),
+    /** It is sent only to a follower that takes part in comparisons; see `compare/digest-point.ts`. */
+    digest: digestRequestSchema.optional(),
+  }),
   z.object({ kind: z.literal('conflict'), ...common, hint: positionSchema }),
   /**
    * The follower must load a snapshot, because the leader's WAL no longer has the rows that the follower needs, or

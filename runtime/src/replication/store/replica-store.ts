@@ -35,6 +35,7 @@ import { LostRows } from '../../storage/wal/lost-rows.ts';
 import { ReplicaLog, type ReplicaLogOptions } from '../../storage/wal/replica-log.ts';
 import type { Downtime } from '../../storage/wal/replica-log-recovery.ts';
 import { WalSyncer } from '../../storage/wal/wal-syncer.ts';
+import { DigestPoint } from '../compare/digest-point.ts';
 import type { RowsAnswer } from '../core/messages.ts';
 import { isMerged, readProgress } from '../merge/core/merge-spaces.ts';
 import { describeSpaces, migrationsDigest } from '../merge/core/row-schema.ts';
@@ -75,6 +76,9 @@ export class ReplicaStore {
   readonly changes: Condition;
   readonly newest = new NewestRows();
   readonly lost: LostRows;
+  readonly digests: DigestPoint;
+  /** Makes an empty follower load the newest snapshot, because a replay of the WAL might give other rows. */
+  prefersSnapshot = false;
   /** Called after each append of the leader's rows, once all other listeners have run. */
   onFlushed: () => void = () => undefined;
   onUnreadableWal: NonNullable<ReplicaLogOptions['onUnreadable']> = async () => undefined;
@@ -115,6 +119,7 @@ export class ReplicaStore {
   constructor(options: ReplicaStoreOptions) {
     this.#options = options;
     this.changes = new Condition(options.clock);
+    this.digests = new DigestPoint(this, options.clock);
     this.session = SESSIONS_PER_START * (options.identity.incarnation ?? 0);
     this.#engine = options.createEngine();
     this.#log = this.#createLog(new TermHistory());
@@ -340,7 +345,7 @@ export class ReplicaStore {
       // `onAppended` confirms the rows to the leader, which may then acknowledge them to a client. That client may at
       // once read from this instance, and must find the rows. So nothing may be awaited until they are applied.
       onAppended?.();
-      for (const batch of answer.batches) this.#engine.applyBatch(batch);
+      this.#apply(answer);
       this.#applied = this.end.sequence;
       if (answer.inSync.length > 0) await this.#promise.saveInSync(answer.term, answer.inSync);
       await this.#checkComplete();
@@ -441,6 +446,14 @@ export class ReplicaStore {
     this.#probe = undefined;
   }
 
+  #apply({ batches, digest }: Extract<RowsAnswer, { readonly kind: 'rows' }>): void {
+    if (digest !== undefined) this.digests.expect(digest);
+    for (const batch of batches) {
+      this.#engine.applyBatch(batch);
+      this.digests.passed(batch);
+    }
+  }
+
   #isAsked(position: Position, term: number): boolean {
     const asked = this.probe(term);
     return asked?.sequence === position.sequence && asked.term === position.term;
@@ -491,7 +504,9 @@ export class ReplicaStore {
   }
 
   #nextBatch(term: number): Batch {
-    return this.#engine.takeBatch(term, this.end.sequence + 1);
+    const batch = this.#engine.takeBatch(term, this.end.sequence + 1);
+    this.digests.passed(batch);
+    return batch;
   }
 
   /** Truncates the WAL after `sequence`. Snapshots that contain truncated rows are removed first. */

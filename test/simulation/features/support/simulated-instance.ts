@@ -54,6 +54,11 @@ export class SimulatedInstance extends LocalInstance {
     return this.#process?.exitCode;
   }
 
+  /** The running instance's subsystems, for faults that no API can cause. */
+  get inside(): InstanceProcess['instance'] {
+    return this.#process?.instance;
+  }
+
   override start(): void {
     assert.ok(!this.isRunning, `${this.name} is already running.`);
     const { name, machine, host, volume, application, variables: environment } = this;

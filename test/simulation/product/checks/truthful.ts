@@ -15,6 +15,7 @@ import { messageOf } from '../../../lifecycle/patience.ts';
 import { HARMLESS_FAULTS } from '../faults/all.ts';
 import type { Check, Run } from '../run.ts';
 import type { Acknowledged } from './acknowledged.ts';
+import { hasDifferingRow, wasAltered } from './differing-rows.ts';
 import {
   conditionsOf,
   issuesOf,
@@ -81,6 +82,9 @@ export function truthful(run: Run, acknowledged: Acknowledged): Check {
   const pause = (): Promise<void> => run.time.root.clock.sleep(SAMPLE_MS);
   const judge = (seen: Observation): void => {
     run.time.count(seen.isDegraded ? 'samples with an alarm' : 'samples without an alarm');
+    // Other faults excuse most alarms, but never this one.
+    const differs = seen.issues.some(({ topic }) => topic === 'copies-differ');
+    assert.ok(!differs || wasAltered(run), `Equal copies are said to differ. ${seen.details}`);
     const disagreement = agreement.add(seen);
     assert.ok(disagreement === undefined, `${disagreement}. ${seen.details}`);
   };
@@ -137,6 +141,7 @@ async function observe(
     isServed: error === undefined,
     hasFault: [
       isHarmed,
+      sets.some(hasDifferingRow),
       warnsOfPossibleLoss(run),
       lifecycle.hasFault,
       isEtcdDown,

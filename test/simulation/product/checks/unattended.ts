@@ -9,6 +9,7 @@ import { messageOf } from '../../../lifecycle/patience.ts';
 import { runKubectl } from '../../world/kubernetes/kubectl.ts';
 import type { Check, Run } from '../run.ts';
 import type { Acknowledged } from './acknowledged.ts';
+import { hasDifferingRow, needsChoice } from './differing-rows.ts';
 import { FailoverTimes } from './failover-times.ts';
 import { commandsIn } from './printed-commands.ts';
 import {
@@ -76,8 +77,11 @@ function lacksOf(run: Run): string {
   const damage = membersOf(run).flatMap((member) =>
     damageOf(member).map(({ path }) => `${path} of ${member.pod} is damaged`),
   );
+  const differing = setsOf(run)
+    .filter(hasDifferingRow)
+    .map(({ name }) => `a row of ${name} differs`);
   const warning = warnsOfPossibleLoss(run) ? ['the warning of lost writes stays'] : [];
-  return [...setsOf(run).flatMap(missingCopiesOf), ...damage, ...warning].join(', ');
+  return [...setsOf(run).flatMap(missingCopiesOf), ...damage, ...differing, ...warning].join(', ');
 }
 
 /** Yields the cases that need a person's decision, each with the commands that it justifies. */
@@ -89,10 +93,9 @@ function* exceptionsOf(run: Run, acknowledged: Acknowledged): Generator<[string,
   if (isNodeGone && run.settings.mode === 'eventual')
     yield ['a volume is lost in mode eventual', /^kubectl tonearm replace /];
   if (warnsOfPossibleLoss(run)) yield [LOSS_IS_REPORTED, / dismiss-loss /];
+  if (setsOf(run).some((set) => needsChoice(run, set)))
+    yield ['two members differ', / repair choose /];
   for (const { members, leader } of setsOf(run)) {
-    const damage = members.flatMap(damageOf);
-    if (members.length === 2 && damage.some(({ kind }) => kind === 'flipped-row'))
-      yield ['two members differ', /./];
     if (
       leader === undefined &&
       members.length > 0 &&

@@ -2,11 +2,19 @@
 import type { Fault } from '../run.ts';
 import { clockFaults } from './clocks.ts';
 import { diskFaults } from './disks.ts';
+import { memoryFaults } from './memory.ts';
 import { networkFaults } from './network.ts';
 import { nodeFaults } from './nodes.ts';
 import { processFaults } from './processes.ts';
 
-const kinds = [...processFaults, ...networkFaults, ...diskFaults, ...nodeFaults, ...clockFaults];
+const kinds = [
+  ...processFaults,
+  ...networkFaults,
+  ...diskFaults,
+  ...memoryFaults,
+  ...nodeFaults,
+  ...clockFaults,
+];
 
 function named(pattern: RegExp): ReadonlySet<string> {
   return new Set(kinds.map(({ name }) => name).filter((name) => pattern.test(name)));

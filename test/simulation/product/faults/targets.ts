@@ -1,6 +1,7 @@
 /** Aims an effect at an instance. Each kind of target makes a fault of its own, which can be switched off alone. */
 import type { SeededRandom } from '@tonearm/runtime/testing';
 import type { KubeNode } from '../../world/kubernetes/kube-node.ts';
+import { hasDifferingRow } from '../checks/differing-rows.ts';
 import { damageOf, type Member, missingCopiesOf, type SetTruth, setsOf } from '../checks/truth.ts';
 import type { Fault, Run } from '../run.ts';
 
@@ -70,7 +71,8 @@ function canSpare({ settings }: Run, set: SetTruth, lost: number): boolean {
   const { pods, members } = set;
   const isWhole = members.length === pods.length && missingCopiesOf(set).length === 0;
   const needed = settings.mode === 'raft' ? pods.length / 2 : 0;
-  return isWhole && members.flatMap(damageOf).length === 0 && pods.length - lost > needed;
+  const isIntact = members.flatMap(damageOf).length === 0 && !hasDifferingRow(set);
+  return isWhole && isIntact && pods.length - lost > needed;
 }
 
 export function hasSpareCopy({ set }: Target, run: Run): boolean {

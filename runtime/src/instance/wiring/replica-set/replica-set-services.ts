@@ -27,6 +27,7 @@ import { ClusterError } from '../../../foundation/errors.ts';
 import { serve } from '../../../net/peer-method.ts';
 import { type InternalHandlers, mergeHandlers } from '../../../net/peers.ts';
 import type { ReferenceService } from '../../../reference/reference-service.ts';
+import type { CompareService } from '../../../replication/compare/compare-service.ts';
 import { isExpulsionIssue } from '../../../replication/forced-promotions.ts';
 import type { MergeService } from '../../../replication/merge/merge-service.ts';
 import type { PeerAbsence } from '../../../replication/peer-absence.ts';
@@ -46,6 +47,7 @@ import type { DiskLatency } from '../../../storage/disk-latency.ts';
 import { whyNotInSync } from '../../core/readiness.ts';
 import type { JoinedReplicaSet } from '../../lifecycle/instance-lifecycle.ts';
 import { CopyRepair } from '../../repair/copy-repair.ts';
+import { buildComparison } from './build-comparison.ts';
 import { buildAbsence, buildMerge, buildReplica } from './build-replication.ts';
 import {
   buildBuckets,
@@ -92,6 +94,7 @@ export class ReplicaSetServices implements JoinedReplicaSet {
   readonly #copier: SetCopier;
   readonly #replica: Replica;
   readonly #merge: MergeService;
+  readonly #comparison: CompareService;
   readonly #replicaReads: ReplicaReads;
   readonly #absence: PeerAbsence;
   readonly #writable: WritableSince;
@@ -130,6 +133,7 @@ export class ReplicaSetServices implements JoinedReplicaSet {
     this.buckets = buildBuckets(context, this);
     this.#replicaReads = buildReplicaReads(context, this);
     this.uniqueIndexes = buildUniqueIndexWarnings(context, this);
+    this.#comparison = buildComparison(context, this);
     this.stranded = buildStrandedSpaces(context, this);
     this.schema = new SchemaServices({
       ...context,
@@ -176,6 +180,7 @@ export class ReplicaSetServices implements JoinedReplicaSet {
       ...this.reach.issues(),
       ...this.storage.issues(),
       ...this.#merge.issues(),
+      ...this.#comparison.issues(),
       ...this.schema.issues(),
       ...this.#absence.issues(),
       ...this.buckets.issues(),
@@ -204,6 +209,7 @@ export class ReplicaSetServices implements JoinedReplicaSet {
   async open(): Promise<void> {
     await this.#context.backups.restore.adopt(this.#context.config()?.sections ?? {});
     await this.site.beforeStart(this.#context.tasks.signal);
+    await this.#comparison.open();
     await this.repair.open(() => this.#replica.open());
     const config = this.#context.config();
     if (config !== undefined) await this.configure(config);
@@ -235,6 +241,7 @@ export class ReplicaSetServices implements JoinedReplicaSet {
       this.#absence.runs(signal),
     );
     tasks.run('merge lost rows', (signal) => this.#merge.run(signal));
+    tasks.run('compare copies', (signal) => this.#comparison.run(signal));
     tasks.run('move buckets', (signal) => this.buckets.run(signal));
     tasks.run('copy reference spaces', (signal) => this.reference.run(signal));
     tasks.run('balance buckets', (signal) => this.rebalancer.run(signal));
@@ -286,6 +293,7 @@ export class ReplicaSetServices implements JoinedReplicaSet {
       this.giveWay.fitness.handlers(),
       this.reach.handlers(),
       this.#merge.handlers(),
+      this.#comparison.handlers(),
       this.buckets.handlers(),
       this.reference.handlers(),
       this.schema.handlers(),

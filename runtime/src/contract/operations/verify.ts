@@ -1,0 +1,34 @@
+/** Operations that check the copies of a replica set, and choose between those that differ. */
+import {
+  chooseCopySchema,
+  chosenCopySchema,
+  verificationSchema,
+  verifyTargetSchema,
+} from '../admin/verify.ts';
+import type { Declarations } from './declaration.ts';
+
+export const verifyOperations = {
+  startVerification: {
+    summary: "Start comparing the rows of a replica set's members, and rereading their files",
+    route: 'POST /admin/verify',
+    right: 'write',
+    input: verifyTargetSchema,
+    output: verificationSchema,
+    audit: ['replicaSet'],
+  },
+  getVerification: {
+    summary: 'Get the progress of the last verification that was requested from the leader',
+    route: 'GET /admin/verify',
+    right: 'read',
+    input: verifyTargetSchema,
+    output: verificationSchema,
+  },
+  chooseCopy: {
+    summary: "Keep an instance's rows, and rebuild the members that differ from it",
+    route: 'POST /admin/repair/choose',
+    right: 'admin',
+    input: chooseCopySchema,
+    output: chosenCopySchema,
+    audit: ['instance'],
+  },
+} as const satisfies Declarations;

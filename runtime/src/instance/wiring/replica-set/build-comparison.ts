@@ -1,0 +1,57 @@
+/** Wires the comparison of a replica set's copies. */
+import { effectiveMode } from '../../../config/core/topology/effective-mode.ts';
+import { addressOf, leaderOrder } from '../../../config/core/topology/leader-order.ts';
+import { nameIn } from '../../../config/core/topology/names.ts';
+import { isRepairEnabled } from '../../../contract/recovery/self-repair.ts';
+import type { AutomaticChanges } from '../../../failover/automatic-changes.ts';
+import type { FailoverService } from '../../../failover/failover-service.ts';
+import { PromotionService } from '../../../failover/promotion-service.ts';
+import { callOwn, callPeer } from '../../../net/peer-method.ts';
+import { CompareService } from '../../../replication/compare/compare-service.ts';
+import type { StorageService } from '../../../replication/storage-service.ts';
+import type { CopyRepair } from '../../repair/copy-repair.ts';
+import type { ReplicaSetContext } from './replica-set-context.ts';
+
+interface Needs {
+  readonly storage: StorageService;
+  readonly failover: FailoverService;
+  readonly changes: AutomaticChanges;
+  readonly repair: CopyRepair;
+  storesData(): boolean;
+}
+
+/** This is longer than a member waits for a WAL position. */
+const TIMEOUT_MS = 6000;
+
+export function buildComparison(context: ReplicaSetContext, set: Needs): CompareService {
+  const { topology, replicaSetUuid, config } = context;
+  const { connections, http } = context.peerServices;
+  const { signal } = context.tasks;
+  const limits = { timeoutMs: TIMEOUT_MS, signal };
+  const promotions = new PromotionService({ ...context, peers: http });
+  const members = () => leaderOrder(topology(), replicaSetUuid);
+  const mode = () => effectiveMode(topology(), replicaSetUuid);
+  // A leader never releases a follower that its majority needs. It asks for this rebuild itself, and has every write.
+  const isNeeded = (): boolean =>
+    members().filter(({ disabled }) => !disabled).length === 2 &&
+    (mode() === 'raft' ||
+      set.storage.copies.store.engine.catalog.definitions().some(({ isSync }) => isSync));
+  const service: CompareService = new CompareService({
+    ...{ ...context, signal, members },
+    storesData: () => set.storesData(),
+    storage: set.storage,
+    leadership: set.failover,
+    nameOf: (uuid) => nameIn(topology())(uuid),
+    call: async (uuid, method, body) =>
+      uuid === context.uuid
+        ? callOwn(service.handlers(), method, body)
+        : callPeer(connections.buckets, addressOf(topology(), uuid) ?? '', method, body, limits),
+    isAutomatic: () => isRepairEnabled(config()?.sections) && mode() !== 'eventual',
+    maySwitchOver: () => set.changes.allows(replicaSetUuid),
+    switchOver: (to) => promotions.promote({ leaders: [{ replicaSetUuid, to }] }),
+    rebuild: async (reason, isChosen) =>
+      isChosen ? set.repair.rebuildNow({ force: isNeeded(), reason }) : set.repair.request(reason),
+    reread: () => set.storage.copies.scrubber.rereadAll(signal),
+  });
+  return service;
+}

@@ -1,0 +1,61 @@
+/**
+ * Keeps the leader's notes on every member, so that a difference stays known through restarts and failovers. The file
+ * exists only while there is a finding. It has no verdict, because a restart loads the rows anew.
+ */
+import { Exclusive } from '../../foundation/async/exclusive.ts';
+import { type Cursor, type Notes, notesSchema } from './core/messages.ts';
+import { START } from './core/plan-slice.ts';
+import type { CompareOptions } from './options.ts';
+
+const FILE = 'differences.json';
+
+export class Notebook {
+  /** Where the background comparison continues. */
+  cursor: Cursor = START;
+  readonly #options: Pick<CompareOptions, 'disk' | 'logger'>;
+  readonly #writes = new Exclusive();
+  #notes: Notes = { term: 0, revision: 0, finding: null, verdict: null };
+
+  constructor(options: Pick<CompareOptions, 'disk' | 'logger'>) {
+    this.#options = options;
+  }
+
+  get notes(): Notes {
+    return this.#notes;
+  }
+
+  async load(): Promise<void> {
+    try {
+      const bytes = await this.#options.disk.read(FILE);
+      if (bytes) this.#notes = notesSchema.parse(JSON.parse(new TextDecoder().decode(bytes)));
+    } catch (error) {
+      this.#options.logger.warn({ error }, `${FILE} cannot be read, and is ignored`);
+      await this.#save();
+    }
+  }
+
+  /** Changes the notes as the leader of `term`. */
+  async write(term: number, change: Partial<Pick<Notes, 'finding' | 'verdict'>>): Promise<void> {
+    const before = this.#notes;
+    const next = { ...before, ...change };
+    if (JSON.stringify(next) === JSON.stringify(before)) return;
+    await this.adopt({ ...next, term: Math.max(term, before.term), revision: before.revision + 1 });
+  }
+
+  /** Takes another member's notes if they are newer. */
+  async adopt(notes: Notes): Promise<void> {
+    if ((notes.term - this.#notes.term || notes.revision - this.#notes.revision) <= 0) return;
+    this.#notes = notes;
+    await this.#save();
+  }
+
+  /** A failure is only logged, because the other members have the notes too. */
+  #save(): Promise<void> {
+    const { disk, logger } = this.#options;
+    const notes = { ...this.#notes, verdict: null };
+    const bytes = new TextEncoder().encode(JSON.stringify(notes));
+    return this.#writes
+      .run(() => (notes.finding === null ? disk.remove(FILE) : disk.writeAtomic(FILE, bytes)))
+      .catch((error: unknown) => logger.warn({ error }, `${FILE} could not be updated`));
+  }
+}

@@ -1,0 +1,45 @@
+import type { NameOf } from '../../config/core/topology/names.ts';
+import type { Events } from '../../events/events.ts';
+import type { Clock } from '../../foundation/clock.ts';
+import type { Logger } from '../../foundation/logger.ts';
+import type { Random } from '../../foundation/random.ts';
+import type { PeerInput, PeerMethod, PeerReply, PeerResult } from '../../net/peer-method.ts';
+import type { Disk } from '../../storage/disk.ts';
+import type { LeadershipPort } from '../leadership.ts';
+import type { StorageService } from '../storage-service.ts';
+import type { memberMethods } from './peer-methods.ts';
+
+export type Reread = NonNullable<PeerResult<typeof memberMethods.reread>>;
+
+/** What the parts of the comparison use of the rest of the instance. */
+export interface CompareOptions {
+  readonly uuid: string;
+  readonly storage: StorageService;
+  readonly leadership: LeadershipPort;
+  readonly disk: Disk;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+  readonly events: Pick<Events, 'record'>;
+  /** Aborts when the instance stops. */
+  readonly signal: AbortSignal;
+  readonly nameOf: NameOf;
+  /** Returns the members of the replica set, including this instance. */
+  readonly members: () => readonly { readonly uuid: string; readonly disabled: boolean }[];
+  /** Calls a member, which may be this instance. */
+  readonly call: <M extends PeerMethod>(
+    uuid: string,
+    method: M,
+    body: PeerInput<M>,
+  ) => Promise<PeerReply<M>>;
+  /** False for a plain router. */
+  readonly storesData: () => boolean;
+  /** Whether a copy may be rebuilt without a person. */
+  readonly isAutomatic: () => boolean;
+  /** Whether the leader may change without a person. */
+  readonly maySwitchOver: () => boolean;
+  readonly switchOver: (to: string) => Promise<unknown>;
+  /** Sets this follower's files aside, and copies the rows from its leader. */
+  readonly rebuild: (reason: string, isChosen: boolean) => Promise<void>;
+  readonly reread: () => Promise<Reread>;
+}

@@ -1,0 +1,177 @@
+import assert from 'node:assert/strict';
+import { after, before, it } from 'node:test';
+import { encode } from '../../../runtime/src/net/core/msgpack/encode.ts';
+import { plantRow } from '../../../runtime/src/test-doubles/storages/plant-row.ts';
+import { rowsApplication } from '../../soak/fixtures/rows.ts';
+import { RowWriters } from '../../soak/row-writers.ts';
+import { SHORT_LEASE_SECONDS } from '../../support/first-config.ts';
+import { NOT_SERVING } from '../../support/local-instance.ts';
+import { despite, eventually } from '../../support/wait-until.ts';
+import { type SimulatedSet, startReplicaSet } from './support/clusters.ts';
+import type { SimulatedInstance } from './support/simulated-instance.ts';
+import { describeSimulated, world } from './support/simulated-suite.ts';
+import { runTonearm } from './support/tonearm-command.ts';
+
+const OPTIONS = { role: 'soak.rows', ttlSeconds: SHORT_LEASE_SECONDS };
+const rowOf = (id: number, payload: string) => [
+  `kept-${id}`,
+  99,
+  id,
+  `k${id}`,
+  0,
+  null,
+  0,
+  payload,
+];
+
+function storageOf(instance: SimulatedInstance) {
+  return instance.inside?.replicaSet?.storage ?? assert.fail(`${instance.name} has no storage.`);
+}
+
+function plant(instance: SimulatedInstance, payload: string): void {
+  plantRow(storageOf(instance).copies.store.engine, 'row', encode(rowOf(1, payload)));
+}
+
+async function issueOf(set: SimulatedSet): Promise<string | undefined> {
+  const { issues } = await (await set.leader()).status();
+  return issues.find(({ topic, level }) => topic === 'copies-differ' && level === 'critical')
+    ?.message;
+}
+
+/** Restarts the instances that end for a rebuild, until all have this row and the issue has ended. */
+async function agreeOn(set: SimulatedSet, payload: string): Promise<void> {
+  const check = async (): Promise<void> => {
+    for (const instance of set.instances) {
+      if (instance.hasCrashed) instance.start();
+      const { store } = storageOf(instance).copies;
+      assert.ok(store.isUsable && store.engine.catalog.find('row'));
+      assert.deepEqual(
+        store.look((rows) => rows.get('row', ['kept-1'])),
+        rowOf(1, payload),
+      );
+    }
+    assert.equal(await issueOf(set), undefined);
+  };
+  await eventually('the copies agree', despite(NOT_SERVING, check));
+}
+
+function rebuiltOf(set: SimulatedSet): readonly string[] {
+  return set.instances
+    .filter(({ volume }) => volume.files().some(({ path }) => path.startsWith('aside/')))
+    .map(({ name }) => name);
+}
+
+async function fill(set: SimulatedSet, count: number, payload: string): Promise<void> {
+  await storageOf(await set.settled()).write((rows) => {
+    for (let id = 0; id < count; id++) rows.replace('row', rowOf(id, payload));
+  });
+}
+
+describeSimulated('comparing three copies of a disk space', () => {
+  let set: SimulatedSet;
+  before(async () => {
+    const application = rowsApplication({ engine: 'disk', ack: 'local' });
+    set = await startReplicaSet(application, { ...OPTIONS, instances: 3 });
+  });
+  after(() => set.stop());
+
+  it('passes under writes that do not wait for the followers', async () => {
+    await fill(set, 300, 'x'.repeat(2000));
+    const leader = await set.settled();
+    const load = await new RowWriters(set, world().time.random('rows')).load(leader);
+    const { exitCode, output } = await runTonearm(leader, ['verify']);
+    await load.finish();
+    assert.match(output, /^rows: passed, with \d{3,} rows compared/);
+    assert.equal(exitCode, 0);
+  });
+
+  it('does not pass while a member is down, and raises no alarm', async () => {
+    const leader = await set.settled();
+    const down = set.instances.find((one) => one !== leader) ?? assert.fail();
+    await down.stop();
+    const { exitCode, output } = await runTonearm(leader, ['verify', 'rows']);
+    assert.match(output, new RegExp(`The rows of ${down.name} were not compared`));
+    assert.deepEqual([exitCode, await issueOf(set)], [3, undefined]);
+  });
+});
+
+describeSimulated('three members of which one differs', () => {
+  let set: SimulatedSet;
+  before(async () => {
+    set = await startReplicaSet(rowsApplication(), { ...OPTIONS, instances: 3 });
+  });
+  after(() => set.stop());
+
+  it('rebuilds the leader without a person', async () => {
+    await fill(set, 3, 'right');
+    const leader = await set.settled();
+    plant(leader, 'wrong');
+    await agreeOn(set, 'right');
+    assert.deepEqual(rebuiltOf(set), [leader.name]);
+  });
+});
+
+describeSimulated('two members that differ', () => {
+  let set: SimulatedSet;
+  let odd: SimulatedInstance;
+  before(async () => {
+    set = await startReplicaSet(rowsApplication(), { ...OPTIONS, instances: 2 });
+    await fill(set, 3, 'first');
+    const leader = await set.settled();
+    odd = set.instances.find((one) => one !== leader) ?? assert.fail();
+  });
+  after(() => set.stop());
+
+  it('rejects a choice between equal copies, and unknown names', async () => {
+    const problemOf = async (...args: string[]) => (await runTonearm(odd, args)).problems;
+    assert.match(await problemOf('repair', 'choose', odd.name), /nothing was changed/);
+    assert.match(await problemOf('repair', 'choose', 'nobody'), /no instance "nobody"/);
+    assert.match(await problemOf('verify', 'none'), /no replica set "none"/);
+  });
+
+  it('keeps the issue through a failover and a restart, and rebuilds neither', async () => {
+    const leader = await set.settled();
+    plant(odd, 'second');
+    await odd.request('POST', '/admin/snapshot');
+    const { exitCode, output } = await runTonearm(leader, ['verify']);
+    assert.equal(exitCode, 1);
+    assert.match(output, /different rows in space "row"/);
+    await leader.crash();
+    assert.match((await issueOf(set)) ?? '', /space "row"/);
+    await odd.stop();
+    await odd.run();
+    assert.match((await issueOf(set)) ?? '', /space "row"/);
+    await leader.run();
+    assert.deepEqual(rebuiltOf(set), []);
+  });
+
+  it('keeps the rows of the follower that a person chooses', async () => {
+    assert.equal(await set.settled(), odd);
+    const follower = set.instances.find((one) => one !== odd) ?? assert.fail();
+    const words = ['repair', 'choose', follower.name];
+    await eventually('the issue has the command', async () =>
+      assert.match((await issueOf(set)) ?? '', new RegExp(`"tonearm ${words.join(' ')}"`)),
+    );
+    const { exitCode, problems } = await runTonearm(odd, words);
+    assert.equal(exitCode, 0, problems);
+    await agreeOn(set, 'first');
+    assert.deepEqual(rebuiltOf(set), [odd.name]);
+  });
+});
+
+describeSimulated('two members of a synchronous space that differ', () => {
+  let set: SimulatedSet;
+  before(async () => {
+    set = await startReplicaSet(rowsApplication({ isSync: true }), { ...OPTIONS, instances: 2 });
+  });
+  after(() => set.stop());
+
+  it('copies the rows that the chosen leader serves, although its WAL has others', async () => {
+    await fill(set, 3, 'logged');
+    const leader = await set.settled();
+    plant(leader, 'served');
+    assert.equal((await runTonearm(leader, ['verify'])).exitCode, 1);
+    assert.equal((await runTonearm(leader, ['repair', 'choose', leader.name])).exitCode, 0);
+    await agreeOn(set, 'served');
+  });
+});
