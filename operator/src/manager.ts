@@ -12,6 +12,7 @@ import { KubeClient, type KubeClientOptions } from './adapters/kube-client.ts';
 import { type KubeConfigSource, openKubeServer } from './adapters/kube-server.ts';
 import type { KubeTransport } from './adapters/kube-transport.ts';
 import { LEASE_REQUEST_TIMEOUT_MS, LeaderElector } from './adapters/leader-elector.ts';
+import { OperatorClock } from './adapters/operator-clock.ts';
 import { ed25519KeyGenerator, OperatorTokens } from './adapters/operator-tokens.ts';
 import type { PodTransport } from './adapters/pod-transport.ts';
 import { RequestLimiter } from './adapters/request-limiter.ts';
@@ -102,7 +103,7 @@ async function runOperator(options: OperatorOptions, signal: AbortSignal): Promi
 class Operator {
   readonly #options: OperatorOptions;
   readonly #random: Random;
-  readonly #transport: KubeTransport;
+  readonly #transport: OperatorClock;
   readonly #queue: WorkQueue;
   readonly #backupQueue: WorkQueue;
   readonly #elector: LeaderElector;
@@ -111,11 +112,11 @@ class Operator {
   readonly #recorder: KubeEventRecorder;
 
   constructor(options: OperatorOptions, transport: KubeTransport) {
-    this.#options = options;
-    const { settings, clock, logger } = options;
+    this.#transport = new OperatorClock(options.clock, transport);
+    this.#options = { ...options, clock: this.#transport.clock };
+    const { settings, clock, logger } = this.#options;
     const random = options.random ?? systemRandom;
     this.#random = random;
-    this.#transport = transport;
     this.#queue = new WorkQueue(clock);
     this.#backupQueue = new WorkQueue(clock);
     const { podName, podUid } = settings;
@@ -223,7 +224,11 @@ class Operator {
     const driver = new ChangeDriver({ admin, clock, logger });
     const refused = new RefusedActions(clock, logger);
     const setRestores = new SetRestores(admin, clock);
+    const time = this.#transport;
     const operator = {
+      get clockSkewMs() {
+        return time.skewMs();
+      },
       namespace: settings.namespace,
       etcdImage: settings.etcdImage,
       defaultStateProvider: defaultStateProvider ?? defaultProviderOf(settings),

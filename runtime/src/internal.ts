@@ -21,6 +21,7 @@ export {
 } from './contract/capacity/bucket-intake.ts';
 export { CAPACITY_TOPIC } from './contract/capacity/capacity.ts';
 export { MEMORY_SHARE_MAX, type MemoryUse, usedShareOf } from './contract/capacity/memory-use.ts';
+export { CLOCK_TOPIC, describeSkew, NONCE_HEADER } from './contract/clock-skew.ts';
 export { hasNeverSynced } from './contract/recovery/never-synced.ts';
 export { REPAIR_SECTION } from './contract/recovery/self-repair.ts';
 export { readMetadata } from './crud/core/fields.ts';
@@ -32,6 +33,7 @@ export {
   checkReportSchema,
   isWorse,
 } from './evolution/core/check-report.ts';
+export { SteadyClock } from './foundation/steady-clock.ts';
 export { timerMs } from './foundation/timer-delay.ts';
 export { hasPaths, keysOf } from './storage/core/spaces/index-paths.ts';
 export { filledLength, withMissingValues } from './storage/core/spaces/missing-values.ts';

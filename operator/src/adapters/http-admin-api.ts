@@ -19,7 +19,7 @@ import {
   type SetRestore,
   type SetRestoreRequest,
 } from '@tonearm/runtime/contract';
-import { timerMs } from '@tonearm/runtime/internal';
+import { CLOCK_TOPIC, NONCE_HEADER, timerMs } from '@tonearm/runtime/internal';
 import { z } from 'zod';
 import type { KnownRole } from '../core/snapshot.ts';
 import {
@@ -46,6 +46,13 @@ const DESTINATION_TIMEOUT_MS = 60_000;
 interface Call<T> extends AdminRequest<T> {
   readonly timeoutMs: number;
 }
+
+interface Reply extends PodResponse {
+  /** Whether the instance has rejected the time of a token. */
+  readonly isSkewed?: boolean;
+}
+
+const SKEW = "Its clock differs from the operator's: synchronize the nodes' clocks with NTP.";
 
 /**
  * The number of the operator's signing keys that the client keeps, newest first. A new public key reaches the pods only
@@ -82,10 +89,15 @@ export class HttpAdminApi implements AdminApi, BackupApi, AccessRegistry {
     await this.#transport.close();
   }
 
-  status(target: AdminTarget, of?: string): Promise<InstanceStatus> {
+  async status(target: AdminTarget, of?: string): Promise<InstanceStatus> {
     // The gossip membership list is left out, because every instance's response would otherwise list all instances.
     const query = { extended: true, membership: false, ...(of && { of }) };
-    return this.#call(target, adminRequest('getStatus', query), STATUS_TIMEOUT_MS);
+    const call = { ...adminRequest('getStatus', query), timeoutMs: STATUS_TIMEOUT_MS };
+    const reply = await this.#exchange(target, call);
+    const status = this.#read(target, call, reply);
+    if (reply.isSkewed !== true || of !== undefined) return status;
+    const skew = { level: 'critical', topic: CLOCK_TOPIC, message: SKEW } as const;
+    return { ...status, issues: [...status.issues, skew] };
   }
 
   async roles(target: AdminTarget): Promise<readonly KnownRole[]> {
@@ -160,7 +172,11 @@ export class HttpAdminApi implements AdminApi, BackupApi, AccessRegistry {
     timeoutMs = ACTION_TIMEOUT_MS,
   ): Promise<T> {
     const call = { ...sent, timeoutMs };
-    const { status, text } = await this.#exchange(target, call);
+    return this.#read(target, call, await this.#exchange(target, call));
+  }
+
+  #read<T>(target: AdminTarget, call: Call<T>, { status, text, isSkewed }: Reply): T {
+    if (status === 401 && isSkewed === true) throw new AdminApiError('CLOCK_SKEW', SKEW);
     const body = parseJson(text);
     if (status >= 300) throw refusalOf(target, status, body);
     const answer = call.answer.safeParse(body);
@@ -178,11 +194,11 @@ export class HttpAdminApi implements AdminApi, BackupApi, AccessRegistry {
     return bytes;
   }
 
-  async #exchange<T>(target: AdminTarget, call: Call<T>): Promise<PodResponse> {
-    let reply: PodResponse = { status: 401, text: '' };
+  async #exchange<T>(target: AdminTarget, call: Call<T>): Promise<Reply> {
+    let reply: Reply = { status: 401, text: '' };
     try {
       for (const signer of this.#signers) {
-        reply = await this.#reach(target, call, signer.tokenFor(target));
+        reply = await this.#authenticate(target, call, signer);
         if (reply.status !== 401) break;
       }
       return reply;
@@ -194,6 +210,24 @@ export class HttpAdminApi implements AdminApi, BackupApi, AccessRegistry {
         error,
       );
     }
+  }
+
+  /** A token is never dated by an instance's clock, because it would then become valid for others at that time. */
+  async #authenticate<T>(
+    target: AdminTarget,
+    call: Call<T>,
+    signer: OperatorTokens,
+  ): Promise<Reply> {
+    const reply = await this.#reach(target, call, signer.tokenFor(target));
+    const { [NONCE_HEADER]: nonce, date } = reply.headers ?? {};
+    if (reply.status !== 401) return { ...reply, isSkewed: nonce !== undefined };
+    // Version 0.4.0 issues no nonces.
+    if (typeof nonce !== 'string')
+      return { ...reply, isSkewed: signer.isSkewed(Date.parse(String(date))) };
+    return {
+      ...(await this.#reach(target, call, signer.tokenWith(target, nonce))),
+      isSkewed: true,
+    };
   }
 
   async #reach<T>(target: AdminTarget, call: Call<T>, token: string): Promise<PodResponse> {

@@ -48,24 +48,33 @@ export class OperatorTokens {
 
   tokenFor(audience: Audience): string {
     const key = `${audience.cluster}/${audience.clusterUuid}`;
-    const nowMs = this.#clock.monotonicMs();
+    const nowMs = this.#clock.wallMs();
     const known = this.#tokens.get(key);
-    if (known !== undefined && nowMs - known.madeAtMs < REUSE_MS) return known.token;
-    const token = this.#sign(audience);
+    if (known !== undefined && Math.abs(nowMs - known.madeAtMs) < REUSE_MS) return known.token;
+    const iat = Math.floor(nowMs / 1000);
+    const token = this.#sign(audience, { iat, exp: iat + LIFETIME_SECONDS });
     this.#tokens.set(key, { token, madeAtMs: nowMs });
     return token;
   }
 
-  #sign({ cluster, clusterUuid }: Audience): string {
-    const issuedAt = Math.floor(this.#clock.wallMs() / 1000);
+  /** Returns whether an instance with this time may reject the tokens because of theirs. */
+  isSkewed(wallMs: number): boolean {
+    return Math.abs(wallMs - this.#clock.wallMs()) > REUSE_MS;
+  }
+
+  /** Returns a token without an expiry time, which only the instance that has just issued the nonce accepts. */
+  tokenWith(audience: Audience, nonce: string): string {
+    return this.#sign(audience, { nonce });
+  }
+
+  #sign({ cluster, clusterUuid }: Audience, validity: object): string {
     const header = encode({ alg: 'EdDSA', typ: 'JWT' });
     const claims = encode({
       iss: 'tonearm-operator',
       sub: 'tonearm-operator',
       aud: clusterUuid,
       cluster,
-      iat: issuedAt,
-      exp: issuedAt + LIFETIME_SECONDS,
+      ...validity,
     });
     const signature = sign(null, Buffer.from(`${header}.${claims}`), this.#key);
     return `${header}.${claims}.${signature.toString('base64url')}`;

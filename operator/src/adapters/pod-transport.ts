@@ -13,6 +13,7 @@ export interface PodRequest {
 
 export interface PodResponse {
   readonly status: number;
+  readonly headers?: Readonly<Record<string, string | string[] | undefined>>;
   readonly text: string;
 }
 
@@ -35,7 +36,11 @@ export function openPodTransport(): PodTransport {
     async send(url, { tls, body, ...rest }) {
       const dispatcher = agents.agentFor(tls);
       const response = await request(url, { ...rest, body: body ?? null, dispatcher });
-      return { status: response.statusCode, text: await response.body.text() };
+      return {
+        status: response.statusCode,
+        headers: response.headers,
+        text: await response.body.text(),
+      };
     },
     close: () => agents.close(),
   };

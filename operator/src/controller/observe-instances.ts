@@ -86,6 +86,7 @@ export class InstanceObserver {
       return {
         kind: 'silent',
         reason: error.code === 'UNREACHABLE' ? 'no response' : error.message,
+        ...skewOf(error),
       };
     }
   }
@@ -157,6 +158,15 @@ export class InstanceObserver {
       throw error;
     }
   }
+}
+
+function skewOf({ code, message, cause }: AdminApiError): { readonly skew?: string } {
+  if (code === 'CLOCK_SKEW') return { skew: `rejects the operator's token. ${message}` };
+  const tlsCode = (cause as { readonly code?: string } | undefined)?.code;
+  if (tlsCode !== 'CERT_HAS_EXPIRED' && tlsCode !== 'CERT_NOT_YET_VALID') return {};
+  return {
+    skew: "has a certificate that is not valid by the operator's clock: renew it, or synchronize the nodes' clocks with NTP.",
+  };
 }
 
 function clusterOf(pod: Pod | undefined): string {

@@ -53,6 +53,8 @@ export interface OperatorFacts {
   readonly platformAssignsUser?: boolean;
   /** Whether a new cluster without `spec.tls` gets TLS. */
   readonly defaultTls?: boolean;
+  /** How far the clock of the operator's machine is ahead of the API server's, unless they agree. */
+  readonly clockSkewMs?: number | undefined;
 }
 
 /** One pod of a replica set, and the status that its instance reports. */
@@ -72,7 +74,13 @@ export interface InstanceFacts {
   /** The instance's status, or why there is none. A response from an instance of another cluster counts as `silent`. */
   readonly answer:
     | { readonly kind: 'status'; readonly status: InstanceStatus }
-    | { readonly kind: 'silent'; readonly reason: string; readonly relayed?: InstanceStatus };
+    | {
+        readonly kind: 'silent';
+        readonly reason: string;
+        readonly relayed?: InstanceStatus;
+        /** Set if the instance responds, but a time keeps the operator out. It continues "Instance NAME". */
+        readonly skew?: string;
+      };
 }
 
 /** A role of the application, as its instances report it. */

@@ -73,8 +73,8 @@ export interface AdminApi {
 export class AdminApiError extends Error {
   override readonly name = 'AdminApiError';
   /**
-   * A code from the runtime's error catalogue, `UNREACHABLE` if there was no response, or `ANSWER_INVALID` if the
-   * response was malformed.
+   * A code from the runtime's error catalogue, `UNREACHABLE` if there was no response, `ANSWER_INVALID` if the
+   * response was malformed, or `CLOCK_SKEW` if the instance rejected the time of the token.
    */
   readonly code: string;
 

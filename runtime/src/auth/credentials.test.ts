@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { generateKeyPairSync, type KeyObject, sign } from 'node:crypto';
+import { generateKeyPairSync, type KeyObject, randomBytes, sign } from 'node:crypto';
 import { mkdtempSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
@@ -8,6 +8,7 @@ import { systemClock } from '../foundation/clock.ts';
 import { nodeFiles } from '../foundation/node/node-files.ts';
 import { COOKIE_HOLDER, OPERATOR } from './core/identity.ts';
 import { Credentials } from './credentials.ts';
+import { Nonces } from './nonces.ts';
 
 const CLUSTER = '00000000-0000-4000-8000-000000000001';
 
@@ -27,6 +28,7 @@ describe('Credentials', () => {
   const first = generateKeyPairSync('ed25519');
   const second = generateKeyPairSync('ed25519');
   const pem = (key: KeyObject): string => key.export({ type: 'spki', format: 'pem' }).toString();
+  let monotonicMs = 0;
   let folder = '';
   let file = '';
   let credentials: Credentials;
@@ -40,6 +42,7 @@ describe('Credentials', () => {
       operatorKeysFile: file,
       clock: systemClock,
       files: nodeFiles,
+      nonces: new Nonces({ ...systemClock, monotonicMs: () => monotonicMs }, randomBytes),
       cluster: { uuid: CLUSTER, name: 'shop', uri: 'shop-router-0.shop.data.svc:3301' },
     });
   });
@@ -54,6 +57,22 @@ describe('Credentials', () => {
     }
     assert.equal(credentials.identify(undefined), undefined);
     assert.equal(credentials.identify('the-cookie'), undefined);
+  });
+
+  it('offers a nonce only for a genuine token with a wrong time, and accepts it briefly', () => {
+    const offered: string[] = [];
+    const identify = (key: KeyObject, claims: object) =>
+      credentials.identify(token(key, { aud: CLUSTER, ...claims }), (one) => offered.push(one));
+    assert.equal(identify(second.privateKey, { exp: 1 }), undefined);
+    assert.equal(offered.length, 0);
+    assert.equal(identify(first.privateKey, { exp: 1 }), undefined);
+    const [nonce] = offered;
+    assert.equal(identify(first.privateKey, { nonce }), OPERATOR);
+    assert.equal(identify(second.privateKey, { nonce }), undefined);
+    assert.equal(identify(first.privateKey, { nonce, aud: 'other' }), undefined);
+    assert.equal(identify(first.privateKey, { nonce: 'another' }), undefined);
+    monotonicMs += 30_000;
+    assert.equal(identify(first.privateKey, { nonce }), undefined);
   });
 
   it('accepts a fresh token of a known key for this cluster only', () => {

@@ -5,6 +5,8 @@
  * An operator token is a JWT that is signed with Ed25519, names one cluster's namespace, name and UUID, and is valid
  * for a minute. The public keys come from a file that the operator writes. The file is read for each token, so
  * that a key can be rotated.
+ *
+ * If the clocks differ, the instance responds to a genuine token with a nonce, and accepts a new token that contains it.
  */
 
 import { Buffer } from 'node:buffer';
@@ -14,6 +16,7 @@ import { type Keyring, keyringOf } from '../foundation/keyring.ts';
 import type { MountedFiles } from '../foundation/mounted-files.ts';
 import { COOKIE_HOLDER, type Identity, OPERATOR } from './core/identity.ts';
 import { isMeantFor, type OwnCluster } from './core/token-audience.ts';
+import type { Nonces } from './nonces.ts';
 
 export interface CredentialsOptions {
   readonly cookie: string | Keyring;
@@ -22,6 +25,7 @@ export interface CredentialsOptions {
   readonly cluster: OwnCluster;
   readonly clock: Clock;
   readonly files: MountedFiles;
+  readonly nonces?: Nonces;
 }
 
 /** The tolerance when checking a token's validity period, which allows for clock skew between machines. */
@@ -45,14 +49,18 @@ export class Credentials {
 
   /**
    * Returns the caller's identity if the `Authorization` header carries the cluster cookie or a valid operator token,
-   * and undefined otherwise.
+   * and undefined otherwise. `onNonce` gets a nonce if only the time of a token is wrong.
    */
-  identify(header: string | undefined): Identity | undefined {
+  identify(header: string | undefined, onNonce?: (nonce: string) => void): Identity | undefined {
     if (header === undefined) return undefined;
     if (/^basic /i.test(header))
       return this.#acceptsBasic(header.slice(6).trim()) ? COOKIE_HOLDER : undefined;
-    const isOperator = /^bearer /i.test(header) && this.#acceptsToken(header.slice(7).trim());
-    return isOperator ? OPERATOR : undefined;
+    const claims = /^bearer /i.test(header) ? this.#verify(header.slice(7).trim()) : undefined;
+    if (claims === undefined) return undefined;
+    const { clock, nonces } = this.#options;
+    if (isFresh(claims, clock.wallMs()) || nonces?.isValid(claims['nonce'])) return OPERATOR;
+    if (nonces !== undefined) onNonce?.(nonces.issue());
+    return undefined;
   }
 
   #acceptsBasic(encoded: string): boolean {
@@ -63,18 +71,17 @@ export class Credentials {
     return this.#keyring.accepted.some((cookie) => timingSafeEqual(given, digest(cookie)));
   }
 
-  #acceptsToken(token: string): boolean {
+  /** Returns the claims of a token that the operator has signed for this cluster. */
+  #verify(token: string): Record<string, unknown> | undefined {
     const [header, payload, signature, ...rest] = token.split('.');
     if (header === undefined || payload === undefined || signature === undefined || rest.length > 0)
-      return false;
-    if (parsePart(header)?.['alg'] !== 'EdDSA') return false;
+      return undefined;
+    if (parsePart(header)?.['alg'] !== 'EdDSA') return undefined;
     const claims = parsePart(payload);
-    const { cluster, clock } = this.#options;
-    if (claims === undefined || !isMeantFor(cluster, claims) || !isFresh(claims, clock.wallMs()))
-      return false;
+    if (claims === undefined || !isMeantFor(this.#options.cluster, claims)) return undefined;
     const signed = Buffer.from(`${header}.${payload}`);
     const bytes = Buffer.from(signature, 'base64url');
-    return this.#publicKeys().some((key) => verify(null, signed, key, bytes));
+    return this.#publicKeys().some((key) => verify(null, signed, key, bytes)) ? claims : undefined;
   }
 
   #publicKeys(): readonly KeyObject[] {

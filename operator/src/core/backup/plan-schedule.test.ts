@@ -36,6 +36,14 @@ describe('a ScheduledBackup', () => {
     assert.equal(plan(now, { last: now }).create, undefined);
   });
 
+  it('goes on after a clock that was ahead has dated its last run', () => {
+    const { status } = plan(CREATED, { last: '2027-07-01T12:00:00Z' });
+    assert.deepEqual(
+      [status.lastScheduleTime, status.nextScheduleTime],
+      [CREATED, '2026-07-02T02:00:00Z'],
+    );
+  });
+
   it('says why it creates none', () => {
     const now = '2026-07-09T09:00:00Z';
     const cases = [

@@ -18,15 +18,22 @@ export interface SchedulePlan {
   readonly nextMs: number | undefined;
 }
 
+const SKEW_MS = 60_000;
+
 export function planSchedule(
   schedule: ScheduledBackup,
   backups: readonly Backup[],
   nowMs: number,
 ): SchedulePlan {
-  const { lastScheduleTime } = schedule.status ?? {};
+  // A time that a wrong clock has stored would stop the schedule until it comes.
+  const isFuture = (time = ''): boolean => Date.parse(time) > nowMs + SKEW_MS;
+  const stored = schedule.status?.lastScheduleTime;
+  const lastScheduleTime = isFuture(stored ?? schedule.metadata.creationTimestamp)
+    ? timeOf(nowMs)
+    : stored;
   const successes = backups.flatMap(({ status }) => status?.finishedAt ?? []);
   const lastSuccessTime = [...successes, schedule.status?.lastSuccessTime]
-    .filter(Boolean)
+    .filter((time) => Boolean(time) && !isFuture(time))
     .toSorted()
     .at(-1);
   const finished = backups
@@ -37,7 +44,7 @@ export function planSchedule(
     ...{ create: undefined, remove, nextMs },
     status: { lastScheduleTime, lastSuccessTime, ...status },
   });
-  const dueMs = dueOf(schedule);
+  const dueMs = dueOf(schedule, lastScheduleTime);
   if (typeof dueMs === 'string') return idle({ message: dueMs });
   if (dueMs > nowMs) return idle({ nextScheduleTime: timeOf(dueMs) }, dueMs);
   const name = `${schedule.metadata.name}-${timeOf(dueMs).replaceAll(/\D/g, '')}`;
@@ -49,13 +56,13 @@ export function planSchedule(
 }
 
 /** Returns when the next run is due, or a message that says why none is. */
-function dueOf({ metadata, spec, status }: ScheduledBackup): number | string {
+function dueOf({ metadata, spec }: ScheduledBackup, last: string | undefined): number | string {
   if (spec.suspend) return 'Suspended.';
-  const since = new Date(status?.lastScheduleTime ?? metadata.creationTimestamp ?? 0);
+  const since = new Date(last ?? metadata.creationTimestamp ?? 0);
   try {
     const next = new Cron(spec.schedule, { timezone: spec.timeZone }).nextRun(since);
     if (next === null) return 'spec.schedule never matches.';
-    return (spec.immediate && status?.lastScheduleTime === undefined ? since : next).getTime();
+    return (spec.immediate && last === undefined ? since : next).getTime();
   } catch (error) {
     return `spec.schedule or spec.timeZone is invalid: ${(error as Error).message}`;
   }

@@ -147,6 +147,8 @@ function problemOfPod(pod: Pod | undefined): string | undefined {
 
 function problemOfInstance(slot: PodSlot, leader: PodSlot | undefined): string | undefined {
   const { status, instance } = slot;
+  if (instance !== undefined && 'skew' in instance.answer)
+    return 'disagrees with the operator about the time';
   if (status === undefined) return 'does not respond';
   if (!isPresent(slot)) return 'has not joined the cluster';
   if (status.state !== 'RolesConfigured') return `is in state ${status.state}`;

@@ -1,4 +1,5 @@
 /** Reports the problems of instances. This rule repairs nothing, because the instances handle failover themselves. */
+
 import { findShortages } from '../buckets/bucket-owners.ts';
 import { outOfSync } from '../failover/in-sync.ts';
 import { BROKEN_STATES, isPresent, type PodSlot, podSlotsOf } from '../pods/pod-slots.ts';
@@ -8,6 +9,7 @@ import { reportStorageWithoutVolume } from '../spec/storage-volumes.ts';
 import { lostSets, memberSets, tellLostSet } from '../spec/wanted-sets.ts';
 import { explainLateStart } from '../status/replica-set-facts.ts';
 import type { Verdict } from '../verdict.ts';
+import { reportClocks } from './report-clocks.ts';
 
 /** A follower is not reported as out of sync until its pod is this old, which gives a new pod time to catch up. */
 const CATCH_UP_MS = 15_000;
@@ -37,6 +39,7 @@ export function reportHealth(snapshot: ClusterSnapshot): readonly Verdict[] {
       .flatMap((each) => explainLateStart(snapshot, each) ?? [])
       .map(({ reason, message }) => complain(reason, message)),
     ...memberSets(snapshot).flatMap((each) => reportStorageWithoutVolume(snapshot, each)),
+    ...reportClocks(snapshot),
   ];
 }
 
@@ -60,6 +63,8 @@ function* reportSlot(slot: PodSlot, slots: readonly PodSlot[]): Generator<Verdic
       'InstanceMissing',
       `Instance ${name} has no pod; see kubectl describe sts/${set}.`,
     );
+  } else if ('skew' in instance.answer) {
+    yield complain('ClockSkew', `Instance ${name} ${instance.answer.skew}`);
   } else if (status === undefined) {
     const where = instance.node === '' ? '' : ` on node ${instance.node}`;
     const stall = slots

@@ -15,6 +15,7 @@ const APPLICATION_TOPICS = [
   'schema',
   'migrations',
   'lost-rows',
+  'clock',
 ];
 
 export function withWarnings(degraded: Fact, snapshot: ClusterSnapshot): Fact {

@@ -11,6 +11,7 @@ import { FailedLogins } from '../../auth/failed-logins.ts';
 import { LoginCodes } from '../../auth/login-codes.ts';
 import { ScryptAuthCrypto } from '../../auth/scrypt-auth-crypto.ts';
 import type { ConfigService } from '../../config/config-service.ts';
+import { NONCE_HEADER } from '../../contract/clock-skew.ts';
 import type { EventService } from '../../events/event-service.ts';
 import { HttpAuth } from '../../server/http/auth/http-auth.ts';
 import type { Auth } from '../../server/http/auth/session-handlers.ts';
@@ -47,7 +48,8 @@ export function buildAuth(
     databaseUsers: new DatabaseUserService(parts, capabilities),
     api: new AuthService(parts, capabilities),
     http: new HttpAuth({
-      clusterIdentity: (header) => peers.credentials.identify(header),
+      clusterIdentity: (header, reply) =>
+        peers.credentials.identify(header, (nonce) => void reply.header(NONCE_HEADER, nonce)),
       authenticator: new Authenticator(parts, keyring),
       databaseUsers: databaseLogins,
       failures: failedLogins,

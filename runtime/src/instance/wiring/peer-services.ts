@@ -2,6 +2,7 @@
 
 import { CookieRotation } from '../../auth/cookie-rotation.ts';
 import { Credentials, cookieHash, cookieHeader } from '../../auth/credentials.ts';
+import { Nonces } from '../../auth/nonces.ts';
 import { enabledParticipants } from '../../config/core/read-sections.ts';
 import { InstanceConnections } from '../../net/connections/instance-connections.ts';
 import type { HttpPeerClient } from '../../net/http-peer-client.ts';
@@ -22,7 +23,8 @@ export class PeerServices {
     const { files, network } = context.platform;
     const { operatorKeysFile, clusterName: name, uri } = settings;
     const cluster = { uuid: identity.clusterUuid, name, uri };
-    this.credentials = new Credentials({ clock, files, cookie, operatorKeysFile, cluster });
+    const nonces = new Nonces(clock, context.platform.randomBytes);
+    this.credentials = new Credentials({ clock, files, cookie, operatorKeysFile, cluster, nonces });
     const tls = () => context.tls?.dialOptions;
     const http = network.httpPeers({ authorization: () => this.credentials.ownHeader, tls, pods });
     this.http = http;

@@ -23,7 +23,10 @@ import type { AuthPlugins } from './auth-plugins.ts';
 
 export interface HttpAuthOptions {
   /** Recognizes the cluster cookie and operator tokens in an `Authorization` header. */
-  readonly clusterIdentity: (header: string | undefined) => Identity | undefined;
+  readonly clusterIdentity: (
+    header: string | undefined,
+    reply: FastifyReply,
+  ) => Identity | undefined;
   readonly authenticator: Authenticator;
   readonly databaseUsers: DatabaseLogins;
   readonly failures: FailedLogins;
@@ -64,7 +67,7 @@ export class HttpAuth {
   }
 
   readonly identify: Identify = (request, reply) =>
-    this.#options.clusterIdentity(request.headers.authorization) ??
+    this.#options.clusterIdentity(request.headers.authorization, reply) ??
     this.#identifyUser(request, reply);
 
   /** Checks a username and password. Rejects with LOGIN_FAILED or TOO_MANY_ATTEMPTS. */

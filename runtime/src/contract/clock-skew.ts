@@ -1,0 +1,19 @@
+/** What instances and the operator share to cope with a wrong clock. */
+
+export const CLOCK_TOPIC = 'clock';
+
+/** An instance sends a nonce in this header when it rejects a genuine operator token only because of its time. */
+export const NONCE_HEADER = 'tonearm-nonce';
+
+const UNITS = [
+  [86_400_000, 'days'],
+  [3_600_000, 'hours'],
+  [60_000, 'minutes'],
+] as const;
+
+/** Returns a phrase such as "365 days ahead of" or "8 s behind". */
+export function describeSkew(aheadMs: number): string {
+  const sizeMs = Math.abs(aheadMs);
+  const [unitMs, unit] = UNITS.find(([ms]) => sizeMs >= 2.5 * ms) ?? [1000, 's'];
+  return `${Math.round(sizeMs / unitMs)} ${unit} ${aheadMs > 0 ? 'ahead of' : 'behind'}`;
+}
