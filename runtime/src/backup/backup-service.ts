@@ -13,6 +13,7 @@ import {
 import { standbyOf } from '../contract/recovery/site.ts';
 import type { Capabilities } from '../contract/shared-capabilities.ts';
 import type { TaskRegistry } from '../foundation/async/task-registry.ts';
+import type { ClockTrust } from '../foundation/clock-trust.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import {
   callPeer,
@@ -36,6 +37,7 @@ import { backupMethods } from './peer-methods.ts';
 import { RetentionRecord } from './retention-record.ts';
 
 export interface BackupServiceOptions extends Coordinator {
+  readonly clockTrust?: ClockTrust;
   readonly disk: Disk;
   readonly stores: Stores;
   readonly tasks: TaskRegistry;
@@ -144,6 +146,8 @@ export class BackupService {
         message: `A backup needs every enabled instance to run a release that supports it. ${advice}`,
       });
     }
+    if (this.#options.clockTrust?.isKnown === false)
+      await this.#awaitTime(this.#options.clockTrust);
     const id = wantedId ?? backupIdOf(clock.wallMs(), random.uuid());
     const earlier = wantedId === undefined ? undefined : await this.#find(id, location);
     const known = this.#jobs.get(id) ?? earlier;
@@ -156,6 +160,15 @@ export class BackupService {
     const ended = this.#run(job, { location, retention }, tasks.signal);
     tasks.run('backup', () => ended);
     return { job, ended };
+  }
+
+  /** Restores and retention choose backups by their times, so none is taken at an unknown time. */
+  async #awaitTime(trust: ClockTrust): Promise<void> {
+    await trust.settled(this.#options.tasks.signal);
+    if (trust.isKnown) return;
+    const message =
+      "The other instances have not confirmed this instance's clock. Try again, and check that the clocks agree.";
+    throw new ClusterError('STATE_FORBIDS', { message });
   }
 
   async job(id: string): Promise<BackupJob> {
@@ -232,7 +245,10 @@ export class BackupService {
   /** Applies the retention policy, and resolves with the reason if that fails. */
   async #retain(archive: Archive, { location, retention }: Target): Promise<string | null> {
     if (retention === undefined) return null;
-    const { clusterUuid, clock, config, logger, tasks } = this.#options;
+    const { clusterUuid, clock, clockTrust, config, logger, tasks } = this.#options;
+    await clockTrust?.settled(tasks.signal);
+    if (clockTrust?.isTrusted === false)
+      return 'Retention is paused, because the clock of the instance that took the backup is in doubt.';
     const last = (await this.retention.sync()).find((one) => one.destination === archive.name);
     const running = (await this.#allJobs())
       .filter(({ state }) => state === 'running')

@@ -15,6 +15,7 @@ import { Exclusive } from '../foundation/async/exclusive.ts';
 import { WakeUp } from '../foundation/async/wake-up.ts';
 import { within } from '../foundation/async/within.ts';
 import type { Clock } from '../foundation/clock.ts';
+import type { ClockTrust } from '../foundation/clock-trust.ts';
 import type { Logger } from '../foundation/logger.ts';
 import type { StorageService } from '../replication/storage-service.ts';
 import { BEFORE_ALL } from '../storage/wal/core/term-history.ts';
@@ -38,6 +39,7 @@ import { hasData, uploadWal } from './upload-wal.ts';
 export interface WalArchiverOptions extends ConfigSource {
   readonly storage: StorageService;
   readonly clock: Clock;
+  readonly clockTrust?: ClockTrust;
   readonly logger: Logger;
   readonly stores: Stores;
   /** Returns why this instance is not in sync, or undefined if it is the leader or an in-sync follower. */
@@ -139,6 +141,8 @@ export class WalArchiver {
   /** Uploads the remaining WAL before this instance stops, because there may be no next leader to archive it. */
   async flush(signal: AbortSignal): Promise<void> {
     if (this.#configured === undefined) return;
+    if (!this.#knowsTime && this.#current() !== undefined)
+      await this.#options.clockTrust?.settled(signal);
     await within(this.#options.clock, FLUSH_MS, this.round(signal));
   }
 
@@ -182,7 +186,7 @@ export class WalArchiver {
     return this.#work.run(async () => {
       const configured = this.#configured;
       const session = this.#current();
-      if (configured === undefined) return;
+      if (configured === undefined || !this.#knowsTime) return;
       if (session === undefined) return this.#sealIfEmpty(configured, signal);
       try {
         await this.#upload(await Archive.open(stores, configured.location, signal), session);
@@ -221,7 +225,7 @@ export class WalArchiver {
    */
   async #mark(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
-      const isOn = this.#configured !== undefined;
+      const isOn = this.#configured !== undefined && this.#knowsTime;
       this.#marked = isOn ? this.#options.storage.copies.store.history.end.sequence : undefined;
       if (isOn) this.#note();
       else this.#marks.clear();
@@ -245,12 +249,19 @@ export class WalArchiver {
     return storage.copies.store.changes.until(hasChanged, signal);
   }
 
+  /** Times in the archive cannot be corrected, so it waits for a confirmed time. The rows until then are undated. */
+  get #knowsTime(): boolean {
+    return this.#options.clockTrust?.isKnown !== false;
+  }
+
   #note(): void {
     const { clock, storage, whyNotInSync } = this.#options;
     const { history } = storage.copies.store;
     const { isWritable } = storage;
     const isInSync = isWritable || whyNotInSync() === undefined;
-    this.#marks.note(clock.wallMs(), history, isWritable || (isInSync && this.#wasInSync));
+    const nowMs = clock.wallMs();
+    this.#marks.followClock(nowMs, clock.monotonicMs());
+    this.#marks.note(nowMs, history, isWritable || (isInSync && this.#wasInSync));
     this.#marks.limit(isWritable ? MARKS_MAX.leader : MARKS_MAX.follower);
     this.#wasInSync = isInSync;
     const urgency = isWritable ? this.#urgency() : undefined;
@@ -363,7 +374,8 @@ export class WalArchiver {
   async #copyHead(archive: Archive, session: Session, head: Head, isIdle: boolean): Promise<void> {
     const { clusterUuid, storage } = this.#options;
     const { checkpoint } = session;
-    const isOld = checkpoint === undefined || head.untilMs - checkpoint.untilMs >= CHECKPOINT_MS;
+    const isOld =
+      checkpoint === undefined || Math.abs(head.untilMs - checkpoint.untilMs) >= CHECKPOINT_MS;
     if (!isOld && (!isIdle || samePosition(checkpoint.position, head.position))) return;
     await archive.write(keys.checkpoint(clusterUuid, storage.replicaSetUuid), head);
     session.checkpoint = head;

@@ -2,9 +2,11 @@
  * Runs mutations and queries on a storage. The bucket service has already checked that this instance may serve the
  * call's bucket.
  */
+
 import type { z } from 'zod';
 import { AppError, isOwnError } from '../foundation/app-error.ts';
 import type { Clock } from '../foundation/clock.ts';
+import type { ClockTrust } from '../foundation/clock-trust.ts';
 import { protectedData } from '../foundation/copy-data.ts';
 import { ClusterError, type ErrorCode, mayPassOnRetry } from '../foundation/errors.ts';
 import { refuseThenable } from '../foundation/guards/refuse-thenable.ts';
@@ -65,6 +67,7 @@ export interface FunctionStorageOptions {
   readonly storage: () => BucketStorage & Pick<StorageService, 'write'>;
   readonly roles: () => Iterable<RoleDefinition>;
   readonly clock: Clock;
+  readonly clockTrust?: ClockTrust;
   readonly failures?: FailureLog;
   readonly stats?: FunctionStats;
   readonly limits: ReceiptLimits;
@@ -188,6 +191,8 @@ export class FunctionStorage {
   }
 
   async sweep(signal: AbortSignal): Promise<void> {
+    // Receipts expire by the peers' time even while the machine's clock is wrong, or they would fill their memory.
+    if (this.#options.clockTrust?.isKnown === false) return;
     if (this.#hasReceipts) await this.receipts.sweep(this.#options.storage(), signal);
   }
 

@@ -136,6 +136,9 @@ export class Instance {
     const { tasks } = this.#context;
     await this.http.updateRoutes();
     tasks.run('gossip', (signal) => this.membership.service.run(signal));
+    tasks.run('compare clocks', (signal) =>
+      this.membership.time.run(() => this.#timeChanged(), signal),
+    );
     this.peers.followSecrets();
     tasks.run('activity', (signal) => this.metrics.history.run(signal));
     tasks.run('copy activity', (signal) => this.webUi.activity.run(signal));
@@ -149,6 +152,12 @@ export class Instance {
     // The lifecycle joins the replica set, recovers its data, opens the binary port, and then starts the roles.
     if (fault === undefined) tasks.run('start', () => this.lifecycle.start());
     else awaitConfig(this.#context, this, fault);
+  }
+
+  #timeChanged(): void {
+    if (this.replicaSet === undefined) return;
+    this.work.wake();
+    this.replicaSet.archiver.wake();
   }
 
   async openBinaryPort(): Promise<void> {

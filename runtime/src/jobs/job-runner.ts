@@ -145,10 +145,7 @@ export class JobRunner {
     if (this.awaitsUpgrade)
       return { woken: [], claims: [], nextAt: table.now + CAPABILITY_CHECK_MS };
     if (!catalog.isNeeded) dropSchedules(rows, host.storage().buckets);
-    const woken = table
-      .wake((job) => this.#expiryOf(job))
-      .map((job) => [job, stateAfterWaking(job, table.now, this.#expiryOf(job))] as const);
-    for (const [before, after] of woken) storage.tubeCalls.changed(before, after);
+    const woken = this.#wake(table);
     this.heldSchedules.clear();
     const claims: Claim[] = [];
     let nextAt = Number.POSITIVE_INFINITY;
@@ -175,7 +172,21 @@ export class JobRunner {
         if (!storage.buryIfRestored(table, job))
           claims.push({ name, job, start, leave: admitted[first + at] });
     }
-    return { woken, claims, nextAt: Math.min(nextAt, table.nextWakeAt) };
+    return { woken, claims, nextAt: this.#timersRun ? Math.min(nextAt, table.nextWakeAt) : nextAt };
+  }
+
+  /** Timers and schedules pause while the clock is in doubt. The end of the doubt notifies the runner. */
+  get #timersRun(): boolean {
+    return this.#options.host.clockTrust?.isTrusted !== false;
+  }
+
+  #wake(table: JobTable): Pass['woken'] {
+    if (!this.#timersRun) return [];
+    const woken = table
+      .wake((job) => this.#expiryOf(job))
+      .map((job) => [job, stateAfterWaking(job, table.now, this.#expiryOf(job))] as const);
+    for (const [before, after] of woken) this.#options.storage.tubeCalls.changed(before, after);
+    return woken;
   }
 
   /** A mutation job runs elsewhere, so this instance sends it even if it does not run the job's role. */
@@ -197,7 +208,8 @@ export class JobRunner {
     const { host, catalog, storage, nextCronTime: nextTime } = this.#options;
     const { role, definition: job } = declared;
     const group = host.group();
-    const hasSchedule = job.cron !== undefined && host.roles().isEnabled(role.name);
+    const hasSchedule =
+      job.cron !== undefined && this.#timersRun && host.roles().isEnabled(role.name);
     if (!hasSchedule || catalog.placement.bucketCount(group) === 0) return Number.POSITIVE_INFINITY;
     const key = [storedNameOf(job)];
     const bucketId = catalog.bucketOf(key, group);

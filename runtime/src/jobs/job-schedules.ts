@@ -15,7 +15,7 @@ import type { Reader, Transaction } from '../storage/core/engine.ts';
 import type { BucketTable } from '../storage/core/memory/bucket-table.ts';
 import { readJobId } from './core/job-row.ts';
 import { checkInput } from './core/new-job.ts';
-import { isHarmful } from './core/transitions.ts';
+import { isHarmful, scheduled } from './core/transitions.ts';
 import type { JobTable } from './job-table.ts';
 
 export type NextCronTime = (cron: string, timeZone: string, afterMs: number) => number | undefined;
@@ -42,6 +42,8 @@ type ScheduleRow = readonly [
   lastAt?: number | null,
 ];
 
+/** The previous leader's clock may have been this far ahead, and its last match must not run again. */
+const SKEW_MS = 10_000;
 const TIME_ZONE = 'UTC';
 /** Any fixed time will do for checking an expression. */
 const CHECKED_FROM = 1_700_000_000_000;
@@ -63,10 +65,12 @@ export function advanceSchedule(rows: Transaction, table: JobTable, schedule: Sc
   const { cron = '', timeZone = TIME_ZONE } = job;
   const expression = `${cron} ${timeZone}`;
   const stored = rows.get(scheduleSpace.name, [bucketId, name]) as ScheduleRow | undefined;
-  let lastJob = stored?.[4] ?? null;
-  let lastAt = stored?.[5] ?? null;
+  let [, , , , lastJob = null, lastAt = null] = stored ?? [];
   let from = table.now;
-  if (stored?.[2] === expression) {
+  if (isMisdated(stored, table.now, schedule)) {
+    redate(table, lastJob);
+    lastAt = null;
+  } else if (stored?.[2] === expression) {
     if (stored[3] > table.now) return stored[3];
     // The end of the pending job wakes the runner.
     if (mustWait(table, lastJob, schedule)) return Number.POSITIVE_INFINITY;
@@ -78,6 +82,23 @@ export function advanceSchedule(rows: Transaction, table: JobTable, schedule: Sc
   const nextAt = nextTime(cron, timeZone, from) ?? Number.MAX_SAFE_INTEGER;
   rows.replace(scheduleSpace.name, [bucketId, name, expression, nextAt, lastJob, lastAt]);
   return nextAt;
+}
+
+/** Whether the stored time lies beyond the next match, as it does when a clock that was ahead has computed it. */
+function isMisdated(stored: ScheduleRow | undefined, now: number, schedule: Schedule): boolean {
+  const { cron = '', timeZone = TIME_ZONE } = schedule.job;
+  if (stored?.[2] !== `${cron} ${timeZone}` || stored[3] <= now + SKEW_MS) return false;
+  const lastAt = stored[5];
+  if (lastAt != null && lastAt <= now + SKEW_MS) return false;
+  return stored[3] > (schedule.nextTime(cron, timeZone, now + SKEW_MS) ?? stored[3]);
+}
+
+/** The schedule waits for its last job, whose retry or lease that clock has dated too. */
+function redate(table: JobTable, id: string | null): void {
+  const { now } = table;
+  const last = id === null ? undefined : table.get(readJobId(id));
+  if (last?.state === 'delayed') table.change(last, scheduled(last, now, now));
+  if (last?.state === 'running') table.change(last, { ...last, leaseUntil: now + last.leaseMs });
 }
 
 function enqueuedAtOf(table: JobTable, id: string): number {

@@ -1,10 +1,12 @@
 /** What jobs and streams need from the instance that they run on. */
+
 import { scrubSecrets } from '../config/core/secret-sections.ts';
 import type { Sections } from '../contract/cluster-config.ts';
 import type { Position } from '../contract/instance-status.ts';
 import { isReadOnly } from '../contract/recovery/read-only.ts';
 import type { Capabilities } from '../contract/shared-capabilities.ts';
 import type { Clock } from '../foundation/clock.ts';
+import type { ClockTrust } from '../foundation/clock-trust.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import type { RunLimits } from '../foundation/guards/running-code.ts';
 import type { Logger } from '../foundation/logger.ts';
@@ -18,6 +20,7 @@ import type { Isolation } from './isolation.ts';
 
 export interface WorkHost {
   readonly clock: Clock;
+  readonly clockTrust?: ClockTrust;
   readonly random: Random;
   readonly logger: Logger;
   readonly isolation: Isolation;

@@ -21,7 +21,7 @@ import {
   nextTickMs,
   startGossip,
 } from './core/gossip-state.ts';
-import type { GossipDatagram } from './core/gossip-work.ts';
+import type { Answered, GossipDatagram } from './core/gossip-work.ts';
 import type { Membership } from './membership.ts';
 
 export interface MembershipServiceOptions {
@@ -52,10 +52,11 @@ export class MembershipService implements Membership {
   readonly #options: MembershipServiceOptions;
   readonly #wakeUp: WakeUp;
   readonly #listeners = new Set<() => void>();
-  readonly #probes = new Map<number, (uri: string) => void>();
+  readonly #probes = new Map<number, (answer: Answered) => void>();
   readonly #refused = new Map<string, number>();
   /** The recent senders by `uri`, oldest first. */
   readonly #senders = new Map<string, { readonly entry: GossipEntry; readonly atMs: number }>();
+  #onClock: ((wallMs: number) => void) | undefined;
   #state: GossipState;
   #entries: readonly GossipEntry[] | undefined;
 
@@ -131,7 +132,7 @@ export class MembershipService implements Membership {
     let found = '';
     const answer = new Promise<void>((resolve) => {
       this.#probes.set(sequence, (by) => {
-        found = by;
+        found = by.uri;
         resolve();
       });
     });
@@ -144,6 +145,29 @@ export class MembershipService implements Membership {
     } finally {
       this.#probes.delete(sequence);
     }
+  }
+
+  /** Sets the listener for the time in each ack. An ack may have been delayed, so that time is only a hint. */
+  onClock(listener: (wallMs: number) => void): void {
+    this.#onClock = listener;
+  }
+
+  /** Returns a peer's wall time minus the local monotonic time, or undefined if it does not respond in time. */
+  async readClock(uri: string, limitMs: number, signal: AbortSignal): Promise<number | undefined> {
+    const { clock } = this.#options;
+    const sentMs = clock.monotonicMs();
+    const { state, datagrams } = this.#take({ kind: 'probe', uri });
+    const answered = new WakeUp(clock);
+    let offsetMs: number | undefined;
+    this.#probes.set(state.sequence, (answer) => {
+      const tookMs = clock.monotonicMs() - sentMs;
+      if (answer.uri === uri && tookMs <= limitMs) offsetMs = answer.wallMs - sentMs - tookMs / 2;
+      answered.wake();
+    });
+    for (const datagram of datagrams) void this.#send(datagram);
+    await answered.sleep(limitMs, signal);
+    this.#probes.delete(state.sequence);
+    return offsetMs;
   }
 
   /** Announces that this instance leaves, and resolves when the datagrams are sent. */
@@ -172,10 +196,15 @@ export class MembershipService implements Membership {
     this.#state = step.state;
     if (step.refusal !== undefined) this.#refuse(step.refusal);
     if (step.sender !== undefined) this.#noteSender(step.sender);
-    for (const { sequence, uri } of step.answered) this.#probes.get(sequence)?.(uri);
+    for (const answer of step.answered) this.#noteAnswer(answer);
     if (input.kind !== 'tick' && nextTickMs(step.state) < plannedMs) this.#wakeUp.wake();
     if (step.isChanged) this.#changed(before);
     return step;
+  }
+
+  #noteAnswer(answer: Answered): void {
+    this.#probes.get(answer.sequence)?.(answer);
+    this.#onClock?.(answer.wallMs);
   }
 
   #noteSender(entry: GossipEntry): void {

@@ -57,6 +57,8 @@ export interface StorageServiceOptions
     Pick<ScrubberOptions, 'borrowWal' | 'onFileReplaced'> {
   readonly disk: Disk;
   readonly clock: Clock;
+  /** The time that is stored in rows. Default: that of `clock`. */
+  readonly wallMs?: () => number;
   readonly logger: Logger;
   readonly identity: {
     readonly uuid: string;
@@ -166,7 +168,7 @@ export class StorageService {
         new MemoryEngine({
           ...options,
           store: this.#rowDatabase,
-          wallMs: () => options.clock.wallMs(),
+          wallMs: options.wallMs ?? (() => options.clock.wallMs()),
         }),
       onCommitted: (spaces) => this.#commitWatcher?.(spaces),
       defer: options.defer ?? afterTick,

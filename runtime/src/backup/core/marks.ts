@@ -26,8 +26,45 @@ export interface Written {
   has(position: Position): boolean;
 }
 
+/** A change of the wall time against the monotonic time that is larger than this is a jump. */
+const JUMP_MS = 5000;
+/** After this long, a jump back counts as a correction. */
+const CORRECTION_MS = 60_000;
+
 export class Marks {
   #samples: Sample[] = [];
+  /** The wall time minus the monotonic time, for the newest samples and before the last jump ahead. */
+  #offsetMs: number | undefined;
+  #formerOffsetMs = Number.NaN;
+  #behindSinceMs: number | undefined;
+
+  /**
+   * Corrects the samples after the clocks of the whole cluster have been set back. Times never decrease, so all further rows
+   * would be dated in the future. A jump back may itself be the error, so it must undo a jump ahead, or last for a while.
+   */
+  followClock(nowMs: number, monotonicMs: number): void {
+    const offsetMs = nowMs - monotonicMs;
+    const jumpMs = Math.round(offsetMs - (this.#offsetMs ?? offsetMs));
+    if (jumpMs > JUMP_MS) this.#formerOffsetMs = offsetMs - jumpMs;
+    if (jumpMs < -JUMP_MS) {
+      this.#behindSinceMs ??= monotonicMs;
+      const isUndone = Math.abs(offsetMs - this.#formerOffsetMs) <= JUMP_MS;
+      if (!isUndone && monotonicMs - this.#behindSinceMs < CORRECTION_MS) return;
+      this.#shiftFuture(nowMs, jumpMs);
+    }
+    this.#offsetMs = offsetMs;
+    this.#behindSinceMs = undefined;
+  }
+
+  #shiftFuture(nowMs: number, byMs: number): void {
+    const floorMs = this.#samples.findLast(({ atMs }) => atMs <= nowMs)?.atMs ?? 0;
+    const shifted = (ms: number): number => (ms > nowMs ? Math.max(floorMs, ms + byMs) : ms);
+    this.#samples = this.#samples.map(({ atMs, end, sinceMs }) => ({
+      atMs: shifted(atMs),
+      end,
+      ...(sinceMs !== undefined && { sinceMs: shifted(sinceMs) }),
+    }));
+  }
 
   /**
    * Takes a sample of the WAL's end. `isCurrent` is true if this instance wrote each new row before it was

@@ -10,6 +10,7 @@ const DAY_MS = 86_400_000;
  * started is assumed to be contained in that backup.
  */
 const SKEW_MS = 3_600_000;
+const FUTURE_MS = 60_000;
 
 export interface RetentionFacts {
   readonly nowMs: number;
@@ -40,7 +41,10 @@ export function planRetention(
   facts: RetentionFacts,
 ): Readonly<Record<'receipts' | 'manifests' | 'others', readonly string[]>> {
   const all = facts.manifests.toSorted((a, b) => b.finishedMs - a.finishedMs);
-  const usable = all.filter(({ id }) => !facts.unusable.includes(id));
+  // A backup that a wrong clock has dated in the future would otherwise displace every later one.
+  const usable = all.filter(
+    ({ id, finishedMs }) => !facts.unusable.includes(id) && finishedMs <= facts.nowMs + FUTURE_MS,
+  );
   const oldest = usable[keptCount(policy, usable, facts.nowMs) - 1];
   const older = oldest === undefined ? [] : all.slice(all.indexOf(oldest) + 1);
   const expired = older.filter(({ id }) => facts.undeletable?.includes(id) !== true);

@@ -10,8 +10,28 @@ export function walGapsOf(evidence: Evidence, own: SetEvidence): readonly Gap[] 
     const toMs = segment.nextMs - 1;
     const fromMs = Math.max(segment.fromMs, segment.chain.untilMs + 1);
     const end = endOf(evidence, own, segment, own.segments[index + 1]);
-    const gaps = [...undatedIn(own, segment), ...(end ? [{ ...end, fromMs, toMs }] : [])];
+    const gaps = [
+      ...undatedIn(own, segment),
+      ...misdatedIn(own, segment),
+      ...(end ? [{ ...end, fromMs, toMs }] : []),
+    ];
     return gaps.map((gap) => ({ ...gap, set: own.set }));
+  });
+}
+
+/** The clocks of two leaders may differ by this much. */
+const SKEW_MS = 10_000;
+
+/** A chunk that is dated after its successor was written while the clocks were ahead, at some time before that successor. */
+function misdatedIn(
+  { set }: SetEvidence,
+  { chain: { chunks }, fromMs }: WalSegment,
+): readonly Gap[] {
+  return chunks.flatMap(({ atMs }, at): Gap[] => {
+    if ((chunks[at - 1]?.atMs ?? 0) <= atMs + SKEW_MS) return [];
+    const before = chunks.slice(0, at).findLast((chunk) => chunk.atMs <= atMs);
+    const message = `Replica set ${set.name} archived rows while the clocks were wrong.`;
+    return [{ kind: 'undated', fromMs: (before?.atMs ?? fromMs) + 1, toMs: atMs - 1, message }];
   });
 }
 

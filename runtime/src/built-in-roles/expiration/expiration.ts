@@ -28,7 +28,10 @@ const configSchema = z
 
 type Config = z.infer<typeof configSchema>;
 
-export function expirationRole(nowMs: () => number): AnyRole {
+/** Returns the time, or undefined while the clock is in doubt. */
+type Now = () => number | undefined;
+
+export function expirationRole(now: Now): AnyRole {
   return defineRole<Config>({
     name: EXPIRATION,
     config: configSchema,
@@ -38,7 +41,7 @@ export function expirationRole(nowMs: () => number): AnyRole {
         async run(context, run) {
           const faults: string[] = [];
           for (const space of Object.keys(run.config.spaces)) {
-            await expire(context, run, { space, nowMs: nowMs() }).catch((error: unknown) => {
+            await expire(context, run, { space, now }).catch((error: unknown) => {
               run.signal.throwIfAborted();
               faults.push(
                 `space "${space}": ${error instanceof Error ? error.message : String(error)}`,
@@ -55,10 +58,11 @@ export function expirationRole(nowMs: () => number): AnyRole {
 async function expire(
   context: RoleContext,
   run: TaskRun<Config>,
-  { space, nowMs }: { readonly space: string; readonly nowMs: number },
+  { space, now }: { readonly space: string; readonly now: Now },
 ): Promise<void> {
   const rule = run.config.spaces[space];
-  if (rule === undefined) return;
+  const nowMs = now();
+  if (rule === undefined || nowMs === undefined) return;
   const deleted = context.metrics.counter({
     name: 'expiration_deleted_rows_total',
     help: 'Rows deleted by the expiration role.',
@@ -68,6 +72,8 @@ async function expire(
   for await (const count of sweep(context, { ...rule, space, cutoffMs }, run.config.batch_size)) {
     deleted.inc({ space }, count);
     await run.sleep(0);
+    // The cutoff is void if the clock has come into doubt, or has been set back.
+    if ((now() ?? 0) < nowMs) return;
     // The sweep stops if its rule has changed or been removed, because the old rule may delete rows that should stay.
     if (JSON.stringify(run.config.spaces[space]) !== JSON.stringify(rule)) return;
   }

@@ -68,6 +68,7 @@ export interface DescribedInstance {
   readonly replicaSet: DescribedReplicaSet | undefined;
   readonly membership: {
     view(): GossipView[];
+    readonly time: { issues(): readonly Issue[] };
     readonly capabilities: Pick<ClusterCapabilities, 'shared'>;
   };
 }
@@ -94,7 +95,11 @@ export async function describeInstance(instance: DescribedInstance): Promise<Ins
     ...describeFailover(replicaSet),
     ...describeFitness(replicaSet),
     roles: [...roles.runningRoles],
-    issues: [...issuesOf(instance, membership), ...instance.moreIssues],
+    issues: [
+      ...issuesOf(instance, membership),
+      ...instance.membership.time.issues(),
+      ...instance.moreIssues,
+    ],
     ...describeMemory(replicaSet),
     ...describeDisk(instance.disk),
     ...describeStranded(replicaSet),

@@ -14,6 +14,7 @@ import type { InstanceIdentity } from '../../contract/identity.ts';
 import type { Capabilities } from '../../contract/shared-capabilities.ts';
 import type { TaskRegistry } from '../../foundation/async/task-registry.ts';
 import type { Clock } from '../../foundation/clock.ts';
+import type { ClockTrust } from '../../foundation/clock-trust.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import type { Logger } from '../../foundation/logger.ts';
 import type { Random } from '../../foundation/random.ts';
@@ -31,6 +32,7 @@ export interface BackupServicesOptions {
   /** The folder into which a restore downloads. */
   readonly staging: Disk;
   readonly clock: Clock;
+  readonly clockTrust?: ClockTrust;
   readonly random: Random;
   readonly stores: Stores;
   readonly identity: InstanceIdentity;

@@ -16,6 +16,7 @@ import type { Capabilities } from '../../contract/shared-capabilities.ts';
 import type { FailoverService } from '../../failover/failover-service.ts';
 import { TaskRegistry } from '../../foundation/async/task-registry.ts';
 import type { Clock } from '../../foundation/clock.ts';
+import type { ClockTrust } from '../../foundation/clock-trust.ts';
 import type { Random } from '../../foundation/random.ts';
 import type { Migration } from '../../roles/api/define-migration.ts';
 import type { RoleHost } from '../../roles/role-host.ts';
@@ -28,7 +29,9 @@ import type { OpenedInstance } from './open-instance.ts';
 
 export interface InstanceContext extends Omit<OpenedInstance, 'membership'> {
   readonly platform: Platform;
+  /** Its wall time is the one that the cluster agrees on. That of the machine is in `platform`. */
   readonly clock: Clock;
+  readonly clockTrust: ClockTrust;
   readonly random: Random;
   readonly settings: InstanceOptions;
   /** What the instance was started with, which includes the application. */
@@ -74,7 +77,8 @@ export function buildContext(
   return {
     ...opened,
     ...{ platform, settings, started, uuid, logger, topology },
-    clock: platform.clock,
+    clock: membership.time.clock,
+    clockTrust: membership.time,
     random: platform.random,
     migrations: orderMigrations(started.migrations ?? []),
     name: settings.instanceName,

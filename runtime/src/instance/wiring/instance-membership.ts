@@ -12,6 +12,7 @@ import type { Keyring } from '../../foundation/keyring.ts';
 import type { Logger } from '../../foundation/logger.ts';
 import { aesGossipCipher } from '../../membership/aes-gossip-cipher.ts';
 import { ClusterCapabilities } from '../../membership/cluster-capabilities.ts';
+import { ClusterTime } from '../../membership/cluster-time.ts';
 import { downMembers } from '../../membership/core/down-members.ts';
 import { gossipTimesOf } from '../../membership/core/gossip-times.ts';
 import { describeMembership } from '../../membership/describe-membership.ts';
@@ -48,6 +49,7 @@ export const STALL_NOTICE_MARKER = 0x53;
 export class InstanceMembership {
   readonly service: MembershipService;
   readonly capabilities: ClusterCapabilities;
+  readonly time: ClusterTime;
   /** Receives the stall notices, which arrive on the gossip socket. */
   onStallNotice: ((datagram: Uint8Array) => void) | undefined;
   readonly #datagrams: DatagramSocket;
@@ -101,6 +103,8 @@ export class InstanceMembership {
     this.service.setPayload('alias', settings.instanceName);
     this.service.setPayload('http', String(settings.httpPort));
     this.capabilities = new ClusterCapabilities(this.service);
+    const { clock, machine } = this.#platform;
+    this.time = new ClusterTime({ clock, logger, gossip: this.service, bootId: machine.bootId() });
   }
 
   #gossipDatagrams(): Datagrams {
@@ -146,6 +150,7 @@ export class InstanceMembership {
     const uris = members.map(({ uri }) => uri);
     this.service.configure(uris, failover.failover_timeout * 1000, gossipTimesOf(topology));
     this.capabilities.configure(servers);
+    this.time.configure(others.filter(({ disabled }) => !disabled).map(({ uri }) => uri));
   }
 
   down(topology: Topology): ReadonlyMap<string, number> {

@@ -35,6 +35,8 @@ export interface GossipDatagram {
 export interface Answered {
   readonly uri: string;
   readonly sequence: number;
+  /** The time of the sender's machine. */
+  readonly wallMs: number;
 }
 
 export interface Letter {

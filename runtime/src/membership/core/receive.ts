@@ -4,6 +4,7 @@
  * A response goes to the datagram's source address, which may be a relay. A packet is relayed at most once, and only to
  * a known instance, so it cannot circulate forever.
  */
+import { agree } from './clock-vote.ts';
 import { believed, type GossipEntry } from './entry.ts';
 import type { GossipWork } from './gossip-work.ts';
 import { decodePacket, encodePacket, type GossipPacket } from './packet.ts';
@@ -58,7 +59,7 @@ function answer(
     case 'sync':
       return work.send({ ...common, kind: 'synced', first: options.better });
     case 'ack':
-      work.answered.push({ uri: sender.uri, sequence });
+      work.answered.push({ uri: sender.uri, sequence, wallMs: packet.wallMs });
       return noteAnswer(work, packet);
     case 'synced':
     case 'word':
@@ -71,7 +72,9 @@ function noteAnswer(work: GossipWork, { from, sequence, wallMs }: GossipPacket):
   if (pending?.uri !== from.uri || pending.sequence !== sequence) return;
   work.pending = undefined;
   const heard = work.heard.get(from.uri);
-  if (heard === undefined) return;
+  // A stall or a jump of the local clock during the ping would pass for a difference.
+  const isPrompt = agree(pending.sentWallMs, work.moment.wallMs);
+  if (heard === undefined || !isPrompt) return;
   const middleMs = (pending.sentWallMs + work.moment.wallMs) / 2;
   work.heard.set(from.uri, { ...heard, clockDeltaMs: wallMs - middleMs });
 }

@@ -12,18 +12,7 @@ interface Unsurvived {
   readonly script: string;
 }
 
-export const unsurvived: readonly Unsurvived[] = [
-  {
-    faults: ['clock-hour-ahead', 'clock-hour-behind', 'clock-year-behind'],
-    what: "The instance rejects the operator's token, so the conditions call it silent and its set leaderless.",
-    script: 'routers=1; clock-hour-behind 28s',
-  },
-  {
-    faults: ['clock-year-ahead'],
-    what: 'Expiry deletes rows that are not due.',
-    script: 'routers=1; clock-year-ahead 12s',
-  },
-];
+export const unsurvived: readonly Unsurvived[] = [];
 
 export const switchedOff: Readonly<Record<string, string>> = Object.fromEntries(
   unsurvived.flatMap(({ faults, what }) => faults.map((name) => [name, what])),

@@ -33,7 +33,7 @@ export class OperatorProcess {
   readonly machine: Machine;
   /** A test may replace either `send` at any time, to watch or change the operator's requests. */
   readonly transports: NonNullable<OperatorOptions['transports']> = {
-    kube: { send: (request) => sendToApi(this.#agent, request) },
+    kube: { send: (request) => sendToApi(this.#world, this.#agent, request) },
     pods: { send: httpRequest, close: () => Promise.resolve() },
   };
   process: VirtualProcess | undefined;
@@ -93,6 +93,7 @@ export class OperatorProcess {
 }
 
 async function sendToApi(
+  { time }: World,
   agent: Agent | undefined,
   request: TransportRequest,
 ): Promise<TransportResponse> {
@@ -119,7 +120,9 @@ async function sendToApi(
   const [response] = (await once(outgoing, 'response')) as [IncomingMessage];
   return {
     status: response.statusCode ?? 0,
-    header: (name) => response.headers[name]?.toString(),
+    // Simulated servers send no date, because Node caches it for all of them.
+    header: (name) =>
+      name === 'date' ? new Date(time.wallMs()).toUTCString() : response.headers[name]?.toString(),
     text: () => text(response),
     async *chunks() {
       for await (const chunk of response) {

@@ -8,6 +8,7 @@ import {
 import { MEMORY_SHARE_MAX } from '../../../contract/capacity/memory-use.ts';
 import type { Topology } from '../../../contract/cluster-config.ts';
 import type { GossipView, Issue } from '../../../contract/instance-status.ts';
+import { CLOCK_DELTA_MAX_MS } from '../../../membership/core/clock-vote.ts';
 
 export interface ClusterView {
   readonly topology: Topology;
@@ -19,7 +20,6 @@ export interface ClusterView {
     | undefined;
 }
 
-const CLOCK_DELTA_MAX_MS = 5000;
 const BROKEN_STATES: readonly (string | null)[] = ['InitError', 'BootError'];
 
 export function clusterIssues(view: ClusterView): readonly Issue[] {

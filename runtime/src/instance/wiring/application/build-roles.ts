@@ -77,7 +77,7 @@ export function builtInNames({ started }: InstanceContext, host: RoleHost): stri
 }
 
 function allRoles(
-  { clock, config, started }: InstanceContext,
+  { clock, clockTrust, config, started }: InstanceContext,
   instance: Needs,
 ): readonly AnyRole[] {
   const schema = () => instance.replicaSet?.schema;
@@ -109,9 +109,10 @@ function allRoles(
     ...instance.metrics.roles,
     ...started.roles,
     // An application role with the same name replaces the built-in one.
-    ...[expirationRole(() => clock.wallMs()), ...shardedQueueRoles()].filter(
-      (own) => !started.roles.some(({ name }) => name === own.name),
-    ),
+    ...[
+      expirationRole(() => (clockTrust.isTrusted ? clock.wallMs() : undefined)),
+      ...shardedQueueRoles(),
+    ].filter((own) => !started.roles.some(({ name }) => name === own.name)),
   ];
 }
 

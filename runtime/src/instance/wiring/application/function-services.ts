@@ -57,6 +57,7 @@ export class FunctionServices {
       storage: () => joined(instance.replicaSet).storage,
       roles: () => instance.roles.definitions.values(),
       clock: context.started.applicationClock ?? clock,
+      clockTrust: context.clockTrust,
       limits: settings.receipts,
       budgets: instance.guards.budgets,
       isTraced: instance.tracing !== undefined,

@@ -191,6 +191,7 @@ export class JobServices implements StorageWork {
     const replicaSet = (): ReplicaSetServices => joined(instance.replicaSet);
     return {
       ...{ clock, random, logger, capabilities },
+      clockTrust: this.#context.clockTrust,
       roles: () => instance.roles,
       handlerLimits: (timeoutMs) => instance.guards.budgets.handlerLimits(timeoutMs),
       isolation: new Isolation(clock),

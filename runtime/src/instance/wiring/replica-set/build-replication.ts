@@ -32,6 +32,9 @@ export function buildReplica(context: ReplicaSetContext, set: Needs): Replica {
   const { snapshots } = settings;
   return new Replica({
     ...context,
+    // Leases detect a suspension by the jump of the machine's clock.
+    clock: platform.clock,
+    wallMs: () => context.clock.wallMs(),
     peers: connections.control,
     disk: set.latency.disk,
     isDiskHung: () => set.latency.isHung,

@@ -47,6 +47,7 @@ export interface ReplicaOptions
     >,
     Pick<
       StorageServiceOptions,
+      | 'wallMs'
       | 'logMode'
       | 'memoryBytes'
       | 'rowDatabase'
