@@ -164,8 +164,12 @@ export class MembershipService implements Membership {
       if (answer.uri === uri && tookMs <= limitMs) offsetMs = answer.wallMs - sentMs - tookMs / 2;
       answered.wake();
     });
-    for (const datagram of datagrams) void this.#send(datagram);
-    await answered.sleep(limitMs, signal);
+    // The ping is repeated, because the first after a start is dropped while the peer's name is being looked up.
+    for (const share of [0.05, 0.25, 0.7]) {
+      if (offsetMs !== undefined || signal.aborted) break;
+      for (const datagram of datagrams) void this.#send(datagram);
+      await answered.sleep(share * limitMs, signal);
+    }
     this.#probes.delete(state.sequence);
     return offsetMs;
   }

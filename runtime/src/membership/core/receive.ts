@@ -21,6 +21,7 @@ export function receive(work: GossipWork, bytes: Uint8Array, from: string): stri
   if (!isForSelf) return passOn(work, packet);
   const better = packet.kind === 'sync' ? betterKnown(work, packet) : [];
   believeAll(work, packet);
+  noteCorrection(work, packet);
   answer(work, packet, { from, better });
   return undefined;
 }
@@ -65,6 +66,14 @@ function answer(
     case 'word':
       return undefined;
   }
+}
+
+/** Any packet ends a known difference of the clocks, because the next ping of its sender may be a whole round away. */
+function noteCorrection(work: GossipWork, { from, wallMs }: GossipPacket): void {
+  const heard = work.heard.get(from.uri);
+  const clockDeltaMs = wallMs - work.moment.wallMs;
+  if (heard !== undefined && !agree(heard.clockDeltaMs ?? 0, 0) && agree(clockDeltaMs, 0))
+    work.heard.set(from.uri, { ...heard, clockDeltaMs });
 }
 
 function noteAnswer(work: GossipWork, { from, sequence, wallMs }: GossipPacket): void {
