@@ -177,7 +177,7 @@ describe('the production example', { skip }, () => {
       const offer = await loseStorage(employees);
       await obey(offer, /run (kubectl annotate .*?) and then/);
       await obey(offer, /and then (kubectl delete .*?) to remove/);
-      const remake = /empty, run: (tonearm .*)$/;
+      const remake = /empty, run: (kubectl tonearm .*)$/;
       let advice = offer;
       await kubernetes.waitUntil(
         'the advice to recreate the buckets',

@@ -124,6 +124,8 @@ function findDanger(set: Members, slot: PodSlot, leader: PodSlot): string | unde
 function whyNeeded(set: Members, slot: PodSlot, leader: PodSlot): string | undefined {
   if (leader.status?.replicaSet?.peerLeases === true)
     return 'the leader needs it while the state provider is unavailable';
+  if (leader.status?.unfitToLead !== undefined)
+    return `the leader ${leader.name} may have to give way to it`;
   const voters = set.slots.filter(({ server }) => server?.disabled === false);
   const left = voters.filter((other) => other !== slot && isCaughtUp(other, leader));
   const isNeeded = set.mode === 'raft' && left.length * 2 <= voters.length;
