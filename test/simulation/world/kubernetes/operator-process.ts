@@ -101,6 +101,8 @@ async function sendToApi(
   const headers = {
     'user-agent': 'tonearm-operator',
     'content-type': contentType ?? 'application/json',
+    // Node does not frame the body of a DELETE by itself.
+    'content-length': Buffer.byteLength(body ?? ''),
   };
   const outgoing = nodeHttp.request(API_URL + path, {
     method,
