@@ -133,8 +133,10 @@ export function describeLeaseRenewals(
       await sleep(3 * TTL_MS);
       assert.equal((await leaseOf(provider, key)).nonce, 'taken');
       assert.deepEqual(renewals.state.hold.attempts, []);
-      renewals.permit(systemClock.monotonicMs() + 60_000);
+      const acknowledged = { term: 1, sequence: 2 ** 40 };
+      renewals.permit(systemClock.monotonicMs() + 60_000, acknowledged);
       await waitUntil('it renews', async () => (await leaseOf(provider, key)).nonce !== 'taken');
+      assert.deepEqual((await leaseOf(provider, key)).acknowledged, acknowledged);
     });
 
     it('writes nothing after it is stopped, and its last state is valid for a compare-and-set', async () => {
