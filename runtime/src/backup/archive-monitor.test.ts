@@ -18,6 +18,7 @@ async function open() {
   const world = {
     now: 10,
     isRouterEmpty: false,
+    isRefused: false,
     error: null as string | null,
     backups: [] as number[],
   };
@@ -39,6 +40,7 @@ async function open() {
     storesBuckets: (roles) => roles.includes('storage'),
     isEmpty: async () => world.isRouterEmpty,
     async takeBaseBackup() {
+      if (world.isRefused) throw new Error('An instance is down.');
       world.backups.push(world.now);
       if (world.error === null) await written.backup(world.now * S);
       return { id: 'backup', error: world.error } as BackupJob;
@@ -83,6 +85,15 @@ describe('the archive monitor', () => {
     for (let now = 10; now < 30; now++) await check(now);
     assert.deepEqual(world.backups, [10, 12, 16, 24]);
     assert.match(monitor.issues()[0]?.message ?? '', /no backup .* The disk is full/);
+  });
+
+  it('takes a backup as soon as it is no longer refused', async () => {
+    const { world, check } = await open();
+    world.isRefused = true;
+    for (let now = 10; now < 30; now++) await check(now);
+    world.isRefused = false;
+    await check(30);
+    assert.deepEqual(world.backups, [30]);
   });
 
   it('takes no backup for a router that is down, but does for one that has lost its spaces', async () => {

@@ -214,7 +214,10 @@ export class ArchiveMonitor {
       logger.info({ backup: job.id, reason: health.message }, 'a base backup was needed');
       watch.backupError = job.error ?? undefined;
     } catch (error) {
+      // A backup that is refused before it starts, as while an instance is down, is too cheap to need a backoff.
       watch.backupError = messageOf(error);
+      watch.backupDueMs = clock.monotonicMs() + RETRY_MS.first;
+      return;
     }
     const delayMs = Math.min(RETRY_MS.first * 2 ** watch.backups++, RETRY_MS.max);
     watch.backupDueMs = clock.monotonicMs() + delayMs;
