@@ -3,6 +3,7 @@
  * through an instance, the test freezes that instance. The suites of readiness and serving use the cluster first.
  */
 import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
 import { it } from 'node:test';
 import { connect } from '@tonearm/runtime/client';
 import { employees } from '../../examples/employees/roles/employee-space.ts';
@@ -92,7 +93,10 @@ it('a direct client fails no write while leaders are stopped, one after the othe
       // The client needs time to refresh its routes before each stop. These writes give it over two seconds.
       const goal = raises.done + 1100;
       await waitUntil('writes continue', () => raises.done > goal, 60_000);
-      await (await cluster.leaderOf(0)).stop();
+      const leader = await cluster.leaderOf(0);
+      await leader.stop();
+      // Even under writes, the stop leaves a synced WAL, so a reboot would lose nothing.
+      assert.match(readFileSync(`${leader.workdir}/data/wal-end.json`, 'utf8'), /"isFinal":true/);
     }
   } finally {
     raises.isOver = true;
