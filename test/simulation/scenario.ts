@@ -17,7 +17,7 @@ export interface Scenario {
 }
 
 export interface DrawOptions {
-  /** The only faults to draw, which may be ones that are switched off. */
+  /** The only faults to draw. */
   readonly faults?: readonly string[] | undefined;
   /** The least simulated time of the run. */
   readonly minutes?: number;

@@ -5,7 +5,6 @@ import type { Shape } from '../../lifecycle/shape.ts';
 import type { Step } from '../../lifecycle/step.ts';
 import { type DrawOptions, UsageError } from '../scenario.ts';
 import { faults } from './faults/all.ts';
-import { switchedOff } from './faults/switched-off.ts';
 import type { Fault, Settings } from './run.ts';
 import { formatSettings, namesOf, readItem, shapeOf } from './script.ts';
 import { edits, procedures } from './steps.ts';
@@ -54,7 +53,7 @@ class Draft {
   readonly #faults: readonly Fault[];
   #shape: Shape;
 
-  constructor(random: SeededRandom, kinds = faults.filter(({ name }) => !(name in switchedOff))) {
+  constructor(random: SeededRandom, kinds = faults) {
     this.#random = random;
     const suiting = (one: Settings): readonly Fault[] =>
       kinds.filter((kind) => kind.suits?.(one) !== false);

@@ -2,17 +2,17 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { describe, it } from 'node:test';
 import { drawScript } from './draw.ts';
-import { switchedOff, unsurvived } from './faults/switched-off.ts';
+import { faults } from './faults/all.ts';
 import { parseScript } from './script.ts';
 import { smallerScripts } from './smaller.ts';
 import { edits, procedures } from './steps.ts';
 
 describe('a script of the scenario product', () => {
-  it('is drawn with every edit and procedure, and with no fault that is switched off', () => {
+  it('is drawn with every edit and procedure, and can have any fault', () => {
     const items = Array.from({ length: 400 }, (_, seed) => parseScript(drawScript(seed, {})).items);
     const drawn = new Set(items.flat().map(({ fault, step }) => (fault?.kind ?? step).name));
     for (const { name } of [...edits, ...procedures]) assert.ok(drawn.has(name), name);
-    for (const name of Object.keys(switchedOff)) assert.ok(!drawn.has(name), name);
+    for (const { name, weight } of faults) assert.ok(weight > 0, name);
   });
 
   it('has the faults and the length that were asked for', () => {
@@ -29,17 +29,13 @@ describe('a script of the scenario product', () => {
     assert.throws(() => drawScript(1, { faults: ['flood'] }), /no fault "flood".*crash-router/);
   });
 
-  it('is valid in the manual, and in the list of faults that are switched off', () => {
+  it('is valid in the manual', () => {
     const page = readFileSync(
       new URL('../../../docs/internals/product-scenario.md', import.meta.url),
       'utf8',
     );
     const documented = /--script='(.*)'/.exec(page)![1]!;
-    for (const script of [documented, ...unsurvived.map((one) => one.script)])
-      assert.ok(
-        parseScript(script).items.some(({ fault }) => fault !== undefined),
-        script,
-      );
+    assert.ok(parseScript(documented).items.some(({ fault }) => fault !== undefined));
     assert.ok(drawScript(1, { faults: /--faults=(\S+)/.exec(page)![1]!.split(',') }));
   });
 

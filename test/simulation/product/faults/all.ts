@@ -1,4 +1,4 @@
-/** The catalogue of faults. Seeds draw those that `switched-off.ts` does not list, and a script may name any. */
+/** The catalogue of faults, from which seeds draw and scripts choose. */
 import type { Fault } from '../run.ts';
 import { clockFaults } from './clocks.ts';
 import { diskFaults } from './disks.ts';

@@ -1,4 +1,4 @@
-/** Aims an effect at an instance. Each kind of target makes a fault of its own, which can be switched off alone. */
+/** Aims an effect at an instance. Each kind of target makes a fault of its own. */
 import type { SeededRandom } from '@tonearm/runtime/testing';
 import type { KubeNode } from '../../world/kubernetes/kube-node.ts';
 import { hasDifferingRow } from '../checks/differing-rows.ts';
