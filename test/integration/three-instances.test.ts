@@ -1,10 +1,12 @@
 /** Runs the suites that need a replica set of three. */
+
 import { after, before, describe } from 'node:test';
 import { ROWS } from '../soak/crash-rounds.ts';
 import { SHORT_LEASE_SECONDS } from '../support/first-config.ts';
 import { ReplicaSet } from '../support/replica-set.ts';
 import { describeConnectorPools } from './three-instances/connector-pools.ts';
 import { describeGossip } from './three-instances/gossip.ts';
+import { describeHungDisk } from './three-instances/hung-disk.ts';
 
 describe('a replica set of three', () => {
   let set: ReplicaSet;
@@ -17,4 +19,5 @@ describe('a replica set of three', () => {
 
   describeGossip(() => set);
   describeConnectorPools(() => set);
+  describeHungDisk(() => set);
 });

@@ -116,6 +116,6 @@ export class StallNotices {
 
 /** Returns what a stalled instance is running, as the object of "running". */
 export function describeStall({ name, place }: Stall): string {
-  if (name === '') return place === '' ? 'code without a name' : place;
+  if (name === '') return place === '' ? 'code without a name, or a call to a hung disk' : place;
   return place === '' ? name : `${name}, at ${place}`;
 }

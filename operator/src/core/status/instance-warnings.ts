@@ -8,6 +8,7 @@ import type { Fact } from './conditions.ts';
  * failover can raise them, so they keep the reason.
  */
 const APPLICATION_TOPICS = [
+  'disk-latency',
   'merge',
   'standby',
   'jobs',

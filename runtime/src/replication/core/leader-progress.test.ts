@@ -44,6 +44,28 @@ describe("the leader's view of its followers", () => {
     assert.equal(progress.acknowledged([a]), 11);
   });
 
+  it('keeps a slow member out, unless a majority needs it', () => {
+    const progress = new LeaderProgress({
+      own: a,
+      sequence: 10,
+      nowMs: 0,
+      limits: defaultProgressLimits,
+      required: requireUnion,
+      instances: () => ['a', 'b', 'c'],
+      isSlow: (uuid) => uuid === 'b',
+    });
+    progress.setSynchronous(true, () => 10);
+    for (const seat of [b, c]) progress.pulled(seat, 10, 0);
+    assert.deepEqual(progress.change([a, b, c], 0)?.seats, [a, c]);
+    progress.settled('stored');
+    assert.equal(progress.change([a, c], 1), undefined);
+    progress.appended(11, 100);
+    progress.pulled(b, 11, 400);
+    assert.deepEqual(progress.change([a, c], 700)?.seats, [a, b]);
+    progress.settled('stored');
+    assert.equal(progress.change([a, b], 800), undefined);
+  });
+
   it("does not count the leader's own stall as lag, but counts lag after it", () => {
     const progress = progressFrom(10);
     progress.pulled(b, 10, 0);
