@@ -44,6 +44,8 @@ interface Attempts {
 
 /** An obstacle that passes within this time raises no issue. */
 const STUCK_MS = 3000;
+/** Each attempt asks all routers, and shared storage can make every leader slow at once. */
+const SLOW_RETRY_MS = 5000;
 const RETRY_MS_MAX = 30_000;
 /** The reasons of the coordinator's switchovers that only improve the placement of leaders. */
 const PLACEMENT = /^(autoreturn|preferred-zone|spread-leaders):/;
@@ -124,6 +126,7 @@ export class GiveWay {
     const { topology, replicaSetUuid, changes, latency, clock } = this.#options;
     const mode = effectiveMode(topology(), replicaSetUuid);
     if (mode === 'disabled') return 'its replica set has no automatic failover';
+    if (trouble === 'slow-disk') attempts.nextMs = clock.monotonicMs() + SLOW_RETRY_MS;
     const followers = await this.#askFollowers();
     if (this.fitness.trouble !== trouble) return undefined;
     const plan = planGiveWay({
