@@ -175,3 +175,24 @@ describeSimulated('two members of a synchronous space that differ', () => {
     await agreeOn(set, 'served');
   });
 });
+
+describeSimulated('a leader that differs while failover is disabled', () => {
+  let set: SimulatedSet;
+  before(async () => {
+    const failover = { mode: 'disabled' };
+    set = await startReplicaSet(rowsApplication(), { ...OPTIONS, instances: 3, failover });
+  });
+  after(() => set.stop());
+
+  it('is rebuilt by the command that is printed', async () => {
+    await fill(set, 3, 'right');
+    const leader = await set.settled();
+    plant(leader, 'wrong');
+    const { output } = await runTonearm(leader, ['verify']);
+    const command = /run "tonearm (.+?)"/.exec(output)?.[1] ?? assert.fail(output);
+    const { exitCode, problems } = await runTonearm(leader, command.split(' '));
+    assert.equal(exitCode, 0, problems);
+    await agreeOn(set, 'right');
+    assert.deepEqual(rebuiltOf(set), [leader.name]);
+  });
+});

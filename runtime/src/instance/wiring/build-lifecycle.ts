@@ -86,6 +86,7 @@ function join(
     roles: () => roles,
     backups: instance.backups,
     configAge: instance.config,
+    patchConfig: (...change) => instance.config.patch(...change),
     reporter: instance.held,
     isDiskFull: (when) => health.disk.isFull(when),
     isReady: () => health.ofRoles().isReady,

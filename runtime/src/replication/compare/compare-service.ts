@@ -218,7 +218,7 @@ export class CompareService {
     await this.#notebook.write(term, { verdict });
     await this.#greet();
     try {
-      await this.#verdicts.giveWay(verdict);
+      await this.#verdicts.giveWay(verdict, this.#options.makeLeader);
     } catch (error) {
       await this.#notebook.write(term, { verdict: null });
       await this.#greet();
@@ -229,11 +229,12 @@ export class CompareService {
   }
 
   #explain(): string {
-    const { isAutomatic, nameOf } = this.#options;
+    const { nameOf } = this.#options;
     const { verdict } = this.#notebook.notes;
     const groups = this.#last?.groups ?? [];
     const obstacle = this.#verdicts.obstacleTo(verdict);
-    const outlook = { groups, verdict, obstacle, isAutomatic: isAutomatic() };
+    const needsPerson = verdict === null || this.#verdicts.needsPerson(verdict);
+    const outlook = { groups, verdict, obstacle, needsPerson };
     return `${this.#reason()} ${describeOutlook(outlook, nameOf)}`;
   }
 

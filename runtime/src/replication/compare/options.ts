@@ -39,6 +39,8 @@ export interface CompareOptions {
   /** Whether the leader may change without a person. */
   readonly maySwitchOver: () => boolean;
   readonly switchOver: (to: string) => Promise<unknown>;
+  /** Like `switchOver`, but for a person's command, so it edits the config in the modes where that names the leader. */
+  readonly makeLeader: (to: string) => Promise<unknown>;
   /** Sets this follower's files aside, and copies the rows from its leader. */
   readonly rebuild: (reason: string, isChosen: boolean) => Promise<void>;
   readonly reread: () => Promise<Reread>;

@@ -22,13 +22,20 @@ export class Verdicts {
     return this.#failure?.of === JSON.stringify(verdict) ? this.#failure.why : undefined;
   }
 
+  /** Whether a verdict waits for a person to confirm it. */
+  needsPerson({ keep, isChosen }: Verdict): boolean {
+    const { uuid: self, isAutomatic, maySwitchOver } = this.#options;
+    const isKept = keep.some(({ uuid }) => uuid === self);
+    return !isChosen && !(isAutomatic() && (isKept || maySwitchOver()));
+  }
+
   async advance(round: Round, verdict: Verdict, reason: string): Promise<void> {
-    const { clock, isAutomatic } = this.#options;
-    if (!verdict.isChosen && !isAutomatic()) return;
+    const { clock, switchOver } = this.#options;
+    if (this.needsPerson(verdict)) return;
     const of = JSON.stringify(verdict);
     if (this.#failure?.of === of && clock.monotonicMs() < this.#failure.atMs + RETRY_MS) return;
     try {
-      if (!(await this.giveWay(verdict))) await this.#rebuild(round, verdict, reason);
+      if (!(await this.giveWay(verdict, switchOver))) await this.#rebuild(round, verdict, reason);
       this.#failure = undefined;
     } catch (error) {
       this.#failure = { of, why: `${whyFailed(error)}.`, atMs: clock.monotonicMs() };
@@ -36,11 +43,8 @@ export class Verdicts {
   }
 
   /** Switches over to a member whose copy is kept. Returns false if this leader is one itself. */
-  async giveWay({ keep, isChosen }: Verdict): Promise<boolean> {
-    const { uuid: self, maySwitchOver, switchOver } = this.#options;
-    if (keep.some(({ uuid }) => uuid === self)) return false;
-    if (!isChosen && !maySwitchOver())
-      throw refusal('Another member must lead first, but failover is paused or suppressed.');
+  async giveWay({ keep }: Verdict, switchOver: CompareOptions['switchOver']): Promise<boolean> {
+    if (keep.some(({ uuid }) => uuid === this.#options.uuid)) return false;
     let failure: unknown;
     for (const { uuid } of keep) {
       try {

@@ -1,11 +1,16 @@
 /** Wires the comparison of a replica set's copies. */
+import { toSection } from '../../../config/core/read-sections.ts';
+import { editReplicaSet } from '../../../config/core/topology/edit-topology.ts';
 import { effectiveMode } from '../../../config/core/topology/effective-mode.ts';
 import { addressOf, leaderOrder } from '../../../config/core/topology/leader-order.ts';
 import { nameIn } from '../../../config/core/topology/names.ts';
 import { isRepairEnabled } from '../../../contract/recovery/self-repair.ts';
 import type { AutomaticChanges } from '../../../failover/automatic-changes.ts';
+import { checkPromotion } from '../../../failover/core/check-promotion.ts';
 import type { FailoverService } from '../../../failover/failover-service.ts';
 import { PromotionService } from '../../../failover/promotion-service.ts';
+import { assert } from '../../../foundation/assert.ts';
+import { ClusterError } from '../../../foundation/errors.ts';
 import { callOwn, callPeer } from '../../../net/peer-method.ts';
 import { CompareService } from '../../../replication/compare/compare-service.ts';
 import type { StorageService } from '../../../replication/storage-service.ts';
@@ -22,6 +27,7 @@ interface Needs {
 
 /** This is longer than a member waits for a WAL position. */
 const TIMEOUT_MS = 6000;
+const TAKEOVER_MS = 10_000;
 
 export function buildComparison(context: ReplicaSetContext, set: Needs): CompareService {
   const { topology, replicaSetUuid, config } = context;
@@ -29,6 +35,7 @@ export function buildComparison(context: ReplicaSetContext, set: Needs): Compare
   const { signal } = context.tasks;
   const limits = { timeoutMs: TIMEOUT_MS, signal };
   const promotions = new PromotionService({ ...context, peers: http });
+  const switchOver = (to: string) => promotions.promote({ leaders: [{ replicaSetUuid, to }] });
   const members = () => leaderOrder(topology(), replicaSetUuid);
   const mode = () => effectiveMode(topology(), replicaSetUuid);
   // A leader never releases a follower that its majority needs. It asks for this rebuild itself, and has every write.
@@ -47,11 +54,32 @@ export function buildComparison(context: ReplicaSetContext, set: Needs): Compare
         ? callOwn(service.handlers(), method, body)
         : callPeer(connections.buckets, addressOf(topology(), uuid) ?? '', method, body, limits),
     isAutomatic: () => isRepairEnabled(config()?.sections) && mode() !== 'eventual',
-    maySwitchOver: () => set.changes.allows(replicaSetUuid),
-    switchOver: (to) => promotions.promote({ leaders: [{ replicaSetUuid, to }] }),
+    maySwitchOver: () => mode() !== 'disabled' && set.changes.allows(replicaSetUuid),
+    switchOver,
+    makeLeader: (to) =>
+      ['disabled', 'eventual'].includes(mode()) ? putFirst(context, set, to) : switchOver(to),
     rebuild: async (reason, isChosen) =>
       isChosen ? set.repair.rebuildNow({ force: isNeeded(), reason }) : set.repair.request(reason),
     reread: () => set.storage.copies.scrubber.rereadAll(signal),
   });
   return service;
+}
+
+/** Puts a member first in the failover priority, and waits until this leader has switched over. */
+async function putFirst(context: ReplicaSetContext, set: Needs, to: string): Promise<void> {
+  const { topology, replicaSetUuid, tasks } = context;
+  checkPromotion(topology(), { replicaSetUuid, to });
+  const edited = editReplicaSet(topology(), replicaSetUuid, { failover_priority: [to] });
+  assert(edited.kind !== 'refused', 'a member that may be promoted can be put first');
+  const name = nameIn(topology())(to);
+  await context.patchConfig(
+    { topology: toSection(edited.topology) },
+    { author: 'tonearm repair choose', message: `the copy on ${name} was chosen` },
+  );
+  const hasEnded = (): boolean => set.failover.current().kind !== 'leader';
+  await set.storage.changes.until(hasEnded, tasks.signal, TAKEOVER_MS);
+  if (hasEnded()) return;
+  throw new ClusterError('STATE_FORBIDS', {
+    message: `${name} was put first in the failover priority, but has not taken over. Try again once it leads.`,
+  });
 }

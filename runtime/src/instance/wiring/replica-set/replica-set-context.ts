@@ -21,6 +21,7 @@ export interface ReplicaSetContext extends InstanceContext {
   readonly roles: () => RoleHost;
   readonly backups: BackupServices;
   readonly configAge: Pick<ConfigService, 'mayBeOld' | 'isNewest' | 'lock'>;
+  readonly patchConfig: ConfigService['patch'];
   readonly reporter: HeldLeadership;
   readonly isDiskFull: (when?: 'now') => boolean;
   /** Called when the storage is open and rows can be read. */

@@ -7,8 +7,7 @@ import type { Copy, Verdict } from './messages.ts';
 export interface Outlook {
   readonly groups: Groups;
   readonly verdict: Verdict | null;
-  /** Whether a majority's verdict is carried out without a person. */
-  readonly isAutomatic: boolean;
+  readonly needsPerson: boolean;
   /** Why the last attempt to carry out the verdict failed, in a sentence. */
   readonly obstacle: string | undefined;
 }
@@ -25,7 +24,7 @@ export function describeDifferences(
 }
 
 export function describeOutlook(outlook: Outlook, nameOf: NameOf): string {
-  const { groups, verdict, isAutomatic, obstacle } = outlook;
+  const { groups, verdict, needsPerson, obstacle } = outlook;
   const names = (copies: readonly Copy[]) => copies.map(({ uuid }) => nameOf(uuid)).join(', ');
   const command = (copies: readonly Copy[]) =>
     `"tonearm repair choose ${argumentFor(copies[0]?.uuid ?? '', nameOf)}"`;
@@ -35,8 +34,7 @@ export function describeOutlook(outlook: Outlook, nameOf: NameOf): string {
   }
   const from = verdict.isChosen ? 'the chosen one' : 'that of the majority';
   const differs = `The copy on ${names(verdict.rebuild)} differs from ${from}`;
-  if (!verdict.isChosen && !isAutomatic)
-    return `${differs}. To rebuild it, run ${command(verdict.keep)}.`;
+  if (needsPerson) return `${differs}. To rebuild it, run ${command(verdict.keep)}.`;
   return obstacle === undefined
     ? `${differs}, and will be rebuilt.`
     : `${differs}, but cannot be rebuilt yet. ${obstacle}`;

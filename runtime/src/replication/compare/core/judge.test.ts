@@ -40,7 +40,7 @@ describe('the verdict on copies that differ', () => {
   });
 
   it('is left to a person while repairs are not automatic', () => {
-    const outlook = { groups: outvoted, verdict, isAutomatic: false, obstacle: undefined };
+    const outlook = { groups: outvoted, verdict, needsPerson: true, obstacle: undefined };
     assert.match(describeOutlook(outlook, String), /on a differs.*"tonearm repair choose b"/);
   });
 
