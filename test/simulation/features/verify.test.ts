@@ -78,7 +78,7 @@ describeSimulated('comparing three copies of a disk space', () => {
   it('passes under writes that do not wait for the followers', async () => {
     await fill(set, 300, 'x'.repeat(2000));
     const leader = await set.settled();
-    const load = await new RowWriters(set, world().time.random('rows')).load(leader);
+    const load = await new RowWriters(set, world().time.random('rows')).load(leader, 'steady');
     const { exitCode, output } = await runTonearm(leader, ['verify']);
     await load.finish();
     assert.match(output, /^rows: passed, with \d{3,} rows compared/);
