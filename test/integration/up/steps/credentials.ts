@@ -1,8 +1,10 @@
 /** Enables TLS and rotates the cookie, the CA and the signing key under `tonearm up`, while writes continue. */
+
 import assert from 'node:assert/strict';
 import { after, before, it } from 'node:test';
 import type { TlsBundle } from '@tonearm/runtime/contract';
 import { systemClock } from '@tonearm/runtime/foundation';
+import { HttpAdminApi } from '../../../../operator/src/adapters/http-admin-api.ts';
 import {
   ed25519KeyGenerator,
   OperatorTokens,
@@ -56,6 +58,20 @@ export function itChangesCredentials(up: OperatedCluster): void {
     writer = up.startWriter('tls', 2000);
   });
   after(() => (writer as EmployeeWriter | undefined)?.stop());
+
+  it('serves an operator whose clock is a day ahead, which reports the difference', async (test) => {
+    const clusterUuid = (await up.resource()).status?.uuid ?? '';
+    const { data } = await up.api.in('kube-system').get<Secret>(KEYS);
+    const clock = { ...systemClock, wallMs: () => Date.now() + 86_400_000 };
+    const admin = new HttpAdminApi(new OperatorTokens(atob(data['private.pem'] ?? ''), clock));
+    test.after(() => admin.close());
+    await everyInstance('returns its status', async (address) => {
+      const target = { address, clusterUuid, cluster: 'default/employees' };
+      // A busy machine can exceed the short timeout of this call.
+      const status = await admin.status(target).catch(() => undefined);
+      return status?.issues.some(({ topic }) => topic === 'clock') === true;
+    });
+  });
 
   it('turns TLS on after one edit, and then rejects peers without a certificate', async () => {
     await up.reaches('TlsDisabled', 'Encrypted');
