@@ -1,10 +1,19 @@
 import assert from 'node:assert/strict';
+import { promises as dns } from 'node:dns';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
 import { describe, it } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
+import { TLS_FILES } from '../../runtime/src/contract/security/tls-files.ts';
+import { createStateProvider } from '../../runtime/src/state-provider/adapters/create-state-provider.ts';
 import { EtcdStateProvider } from '../../runtime/src/state-provider/adapters/etcd/etcd-state-provider.ts';
 import { ProviderError } from '../../runtime/src/state-provider/state-provider.ts';
+import { freePorts } from '../../runtime/src/testing/free-ports.ts';
 import { describeStateProvider } from '../contract/state-provider.ts';
+import { createCa, issue, writeTlsDir } from '../support/certificates.ts';
 import { findEtcd, startEtcd } from '../support/etcd.ts';
+import { eventually } from '../support/wait-until.ts';
 
 const binary = findEtcd();
 const absent =
@@ -53,5 +62,36 @@ describe('EtcdStateProvider with a failing server', { skip: absent }, () => {
       await provider.close();
       await etcd.stop();
     }
+  });
+});
+
+describe('EtcdStateProvider while DNS is down', { skip: absent }, () => {
+  it('connects to the known address, and still verifies the name', async (test) => {
+    const fail = () => Promise.reject(new Error('EAI_AGAIN'));
+    const lookup = test.mock.method(dns, 'lookup', fail);
+    test.mock.method(dns, 'resolveTxt', fail);
+    const dir = mkdtempSync(path.join(tmpdir(), 'tonearm-etcd-tls-'));
+    test.after(() => rmSync(dir, { recursive: true }));
+    // The certificate is valid for the address too, so only the name can tell the two clients apart.
+    const bundle = await issue(await createCa(), 'etcd.test.svc');
+    writeFileSync(path.join(writeTlsDir(dir, bundle), TLS_FILES.provider.ca), bundle.ca);
+    const [port = 0] = await freePorts(1);
+    const etcd = await startEtcd(binary!, { port, dir });
+    test.after(() => etcd.stop());
+    const expectFrom = (host: string, outcome: RegExp) => {
+      const config = {
+        kind: 'etcd' as const,
+        endpoints: [`https://${host}:${port}`],
+        prefix: '/dns/',
+      };
+      const provider = createStateProvider(config, dir, () => ({ [host]: '127.0.0.1' }));
+      const read = () => provider.list('', { timeoutMs: 5000 }).then(() => 'listed', String);
+      return eventually(`${host} is reached by its address`, async () =>
+        assert.match(await read(), outcome),
+      ).finally(() => provider.close());
+    };
+    await expectFrom('etcd.test.svc', /^listed$/);
+    await expectFrom('other.test.svc', /other\.test\.svc\. is not in the cert's altnames/);
+    assert.ok(lookup.mock.callCount() > 0);
   });
 });

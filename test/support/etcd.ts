@@ -62,15 +62,23 @@ export function putEtcdOnPath(): boolean {
   return binary !== undefined;
 }
 
-export async function startEtcd(binary: string): Promise<RealEtcd> {
+/** With `tls`, the server also listens on that loopback port, with the certificate in that folder. */
+export async function startEtcd(
+  binary: string,
+  tls?: { readonly port: number; readonly dir: string },
+): Promise<RealEtcd> {
   const folder = mkdtempSync(path.join(tmpdir(), 'tonearm-etcd-'));
   const [clientPort = 0, peerPort = 0] = await freePorts(2);
   const endpoint = `http://127.0.0.1:${clientPort}`;
   const peer = `http://127.0.0.1:${peerPort}`;
+  const urls = tls === undefined ? endpoint : `${endpoint},https://127.0.0.1:${tls.port}`;
   const start = (): Promise<ChildProcess> =>
     startMember(binary, endpoint, [
       ...['--name', 'one', '--data-dir', folder],
-      ...['--listen-client-urls', endpoint, '--advertise-client-urls', endpoint],
+      ...(tls === undefined
+        ? []
+        : [`--cert-file=${tls.dir}/tls.crt`, `--key-file=${tls.dir}/tls.key`]),
+      ...['--listen-client-urls', urls, '--advertise-client-urls', endpoint],
       ...['--listen-peer-urls', peer, '--initial-advertise-peer-urls', peer],
       ...['--initial-cluster', `one=${peer}`],
     ]);

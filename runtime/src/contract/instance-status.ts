@@ -250,6 +250,8 @@ const extendedFields = {
   isWalStuck: z.boolean().optional(),
   /** The UUIDs of the leaders that neither this router nor most others can reach. Absent if there are none. */
   unreachableLeaders: z.array(z.string()).optional(),
+  /** The IP addresses of etcd by host name, which the operator passes on to restarted instances. */
+  providerAddresses: z.record(z.string(), z.string()).optional(),
   /** The capabilities of this instance's runtime. */
   capabilities: z.array(z.string()).optional(),
   /** The capabilities that every instance of the cluster has, as far as this one knows. */

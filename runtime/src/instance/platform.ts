@@ -20,7 +20,7 @@ import type { HttpPeerClient, HttpPeersOptions } from '../net/http-peer-client.t
 import type { PodAddresses } from '../net/pod-addresses.ts';
 import type { Tls, TlsSettings } from '../net/tls.ts';
 import type { HttpPort, IprotoListenerOptions, OwnerSocket } from '../server/listeners.ts';
-import type { StateProvider } from '../state-provider/state-provider.ts';
+import type { KnownAddresses, StateProvider } from '../state-provider/state-provider.ts';
 import type { DataDirectory } from '../storage/data-directory.ts';
 import type { WatchdogOptions } from './watchdog/watchdog-options.ts';
 
@@ -37,7 +37,11 @@ export interface Platform {
   readonly threads: Threads;
   /** Creates the directory if necessary, and locks it. Rejects if another process holds it. */
   openDataDirectory(workdir: string): Promise<DataDirectory>;
-  openStateProvider(config: StateProviderConfig, tlsDir?: string): StateProvider;
+  openStateProvider(
+    config: StateProviderConfig,
+    tlsDir?: string,
+    addresses?: KnownAddresses,
+  ): StateProvider;
   /** Gives access to the object stores of backups. */
   openStores(warn: (warning: string) => void): Stores;
   listenForOwner(file: string, handler: RequestListener): Promise<OwnerSocket>;
@@ -48,6 +52,8 @@ export interface Platform {
 export interface Network {
   /** Throws an error that names the file if a TLS file is unusable. */
   loadTls(settings: TlsSettings, clock: Clock): Tls;
+  /** Returns the IP addresses of a host. */
+  lookUp(host: string): Promise<readonly string[]>;
   bindDatagrams(options: DatagramSocketOptions): Promise<DatagramSocket>;
   dialer(tls: () => Tls['dialOptions'], pods: PodAddresses): ByteDialer;
   listener(options: IprotoListenerOptions): ByteListener;
@@ -58,7 +64,11 @@ export interface Network {
 /** The work that goes on while the main thread is busy. */
 export interface Threads {
   readonly scrypt: CryptoPlatform['threads']['scrypt'];
-  openRenewals(config: StateProviderConfig, tlsDir?: string): LeaseRenewals;
+  openRenewals(
+    config: StateProviderConfig,
+    tlsDir?: string,
+    addresses?: KnownAddresses,
+  ): LeaseRenewals;
   startWatchdog(options: WatchdogOptions): void;
   /** Returns what the previous process was running if it ended during a stall, and forgets it. */
   takeLastStall(workdir: string): Stall | undefined;

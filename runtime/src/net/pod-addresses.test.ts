@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import { describe, it } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { HttpPeers } from './adapters/http-peers.ts';
 import { NameCache } from './adapters/name-cache.ts';
 import { UdpDatagrams } from './adapters/udp-datagrams.ts';
@@ -28,6 +29,22 @@ describe('the addresses that the operator reports', () => {
     assert.equal(await found(), '127.0.0.4');
     pods.report({});
     assert.equal(await found(), '127.0.0.3');
+  });
+
+  it('stand in for DNS that fails or hangs, unless it has returned a newer one', async () => {
+    let nowMs = 0;
+    const pods = new PodAddresses(() => nowMs);
+    const found = async (resolve: () => Promise<{ address: string; family: number }[]>) => {
+      const asked = new NameCache({ pods, resolve, patienceMs: 1 }).addresses('peer');
+      // The cache's own timer does not keep the process alive.
+      await sleep(2);
+      return (await asked)[0]?.address;
+    };
+    pods.report({ peer: '127.0.0.2' });
+    nowMs = 60_000;
+    assert.equal(await found(() => Promise.reject(new Error('EAI_AGAIN'))), '127.0.0.2');
+    assert.equal(await found(async () => [{ address: '127.0.0.3', family: 4 }]), '127.0.0.3');
+    assert.equal(await found(() => new Promise(() => undefined)), '127.0.0.3');
   });
 
   it('carry a call to a name that DNS does not know', async (t) => {

@@ -3,7 +3,7 @@
  * caches return the old one, or none, for up to half a minute. The operator sees the new address at once.
  *
  * A reported address replaces DNS only while it is new. Otherwise a pod that moved while the operator was down would
- * stay unreachable until the operator came back.
+ * stay unreachable until the operator came back. An older one is used when DNS fails.
  */
 import type { LookupAddress } from 'node:dns';
 
@@ -13,6 +13,8 @@ const NEW_MS = 60_000;
 interface Reported {
   readonly address: string;
   readonly sinceMs: number;
+  /** What DNS has returned since. */
+  resolved?: string;
 }
 
 export class PodAddresses {
@@ -36,6 +38,19 @@ export class PodAddresses {
   find(name: string): LookupAddress | undefined {
     const known = this.#reported.get(name);
     if (known === undefined || this.#nowMs() - known.sinceMs >= NEW_MS) return undefined;
-    return { address: known.address, family: known.address.includes(':') ? 6 : 4 };
+    return this.last(name);
+  }
+
+  /** Returns the last known address of a reported host, however old it is. */
+  last(name: string): LookupAddress | undefined {
+    const known = this.#reported.get(name);
+    const address = known?.resolved ?? known?.address;
+    return address === undefined ? undefined : { address, family: address.includes(':') ? 6 : 4 };
+  }
+
+  /** Records the result of a lookup, which outdates a report unless that is new. */
+  resolved(name: string, address: string): void {
+    const known = this.#reported.get(name);
+    if (known !== undefined && this.find(name) === undefined) known.resolved = address;
   }
 }

@@ -124,3 +124,6 @@ export class ProviderError extends Error {
     this.kind = kind;
   }
 }
+
+/** Returns the last known IP addresses of the state provider, by host name. */
+export type KnownAddresses = () => Readonly<Record<string, string>>;

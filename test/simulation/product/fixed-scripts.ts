@@ -30,6 +30,12 @@ export const fixedScripts: readonly {
     counts: { 'reboot-all-nodes': 1, 'rewind-leader-volume-while-alone': 1, 'printed commands': 1 },
   },
   {
+    shows: 'deletes nothing by a wrong clock, and finds etcd without DNS',
+    script:
+      'sets=1 routers=1; clock-year-ahead 12s +13s; dns-down-for-restarted-follower 32s +26s; switchover 1s',
+    counts: { 'clock-year-ahead': 1, 'dns-down-for-restarted-follower': 1 },
+  },
+  {
     shows: 'reports no lost rows when the only in-sync router is replaced',
     script:
       'sets=2 replicas=1 routers=2 nodes=3; isolate-router 7.9s #335 +0.3s; crash-router 1.5s #172 +2.2s; delete-router 1.1s #456',

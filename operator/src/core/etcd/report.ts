@@ -3,6 +3,7 @@
  * of a Cluster.
  */
 
+import { providerTroubleIn } from '@tonearm/runtime/internal';
 import { isManagedEtcd } from '../failover/state-provider.ts';
 import { isBootstrapped } from '../progress.ts';
 import { etcdFlag } from '../resources/build-etcd.ts';
@@ -14,9 +15,6 @@ import type { Reason } from '../verdict.ts';
 import { ETCD_QUOTA_BYTES, isNearQuota, type MaintainedMember } from './plan-maintenance.ts';
 import { hasNewVolume, isHealthyVoter } from './plan-members.ts';
 import { type EtcdSlot, type EtcdView, viewEtcd } from './view.ts';
-
-/** The prefix of the issue with which instances report that they cannot read the state provider. */
-const UNREADABLE = 'The appointments cannot be read: ';
 
 /** Explains why the state provider in the cluster config cannot be used now. */
 export function explainProviderOutage(snapshot: ClusterSnapshot): Reason | undefined {
@@ -112,8 +110,8 @@ function troubleOfInstances({ instances }: ClusterSnapshot): string | undefined 
     .flatMap((instance) => statusOf(instance) ?? [])
     .filter(({ replicaSet }) => replicaSet !== null);
   const troubles = joined.flatMap(({ issues, replicaSet }) => {
-    const issue = issues.find(({ message }) => message.startsWith(UNREADABLE));
-    if (issue !== undefined) return [issue.message.slice(UNREADABLE.length)];
+    const trouble = providerTroubleIn(issues);
+    if (trouble !== undefined) return [trouble];
     return replicaSet?.peerLeases === true ? ['leases cannot be renewed'] : [];
   });
   return troubles.length * 2 > joined.length ? troubles[0] : undefined;

@@ -1,4 +1,5 @@
 /** Which members of a replica set hold every acknowledged write, according to their leader. */
+import { providerTroubleIn } from '@tonearm/runtime/internal';
 import { isPresent, type PodSlot } from '../pods/pod-slots.ts';
 
 /**
@@ -26,6 +27,16 @@ export function isInSync(slot: PodSlot, leader: PodSlot): boolean {
   if (followsAnother(slot, leader)) return false;
   const progress = view.followers.find((follower) => follower.uuid === uuid);
   return progress?.isInSync !== false && !hasStoppedPolling(slot, leader);
+}
+
+/**
+ * Whether a follower could not take a lease, because it cannot read the state provider that its leader reads. An outage for
+ * all is reported as such, and must not block the restarts that may end it.
+ */
+export function lacksProvider(slot: PodSlot, leader: PodSlot | undefined): boolean {
+  const hasTrouble = ({ status }: PodSlot): boolean =>
+    providerTroubleIn(status?.issues) !== undefined;
+  return leader !== undefined && hasTrouble(slot) && !hasTrouble(leader);
 }
 
 export function hasStoppedPolling({ server }: PodSlot, leader: PodSlot): boolean {

@@ -8,7 +8,7 @@ import { isPresent, type PodSlot } from '../pods/pod-slots.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import { readTopology } from '../topology.ts';
 import { act, type EditReason, type Reason, type Verdict } from '../verdict.ts';
-import { isInSync } from './in-sync.ts';
+import { isInSync, lacksProvider } from './in-sync.ts';
 
 function isElectable({ server, wanted }: PodSlot): boolean {
   return wanted && server?.electable === true && !server.disabled;
@@ -40,7 +40,7 @@ export function successorsOf(
   return slots
     .filter((slot) => slot !== leader && isElectable(slot) && isPresent(slot))
     .filter(({ instance, status }) => instance?.ready && status?.state === 'RolesConfigured')
-    .filter((slot) => isInSync(slot, leader))
+    .filter((slot) => isInSync(slot, leader) && !lacksProvider(slot, leader))
     .toSorted(
       (a, b) =>
         Number(isUnfit(a)) - Number(isUnfit(b)) ||

@@ -337,7 +337,7 @@ function domain(cluster: Cluster): string {
   return `${etcdName(cluster.metadata.name)}.${namespaceOf(cluster)}.svc`;
 }
 
-function memberHost(cluster: Cluster, ordinal: number): string {
+export function memberHost(cluster: Cluster, ordinal: number): string {
   return `${podName(etcdName(cluster.metadata.name), ordinal)}.${domain(cluster)}`;
 }
 

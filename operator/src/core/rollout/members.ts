@@ -6,7 +6,7 @@
 import type { Pod, StatefulSet } from '../../api/kube-object.ts';
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
 import { mayHaveBuckets } from '../buckets/buckets.ts';
-import { isInSync, leaderAmong } from '../failover/in-sync.ts';
+import { isInSync, lacksProvider, leaderAmong } from '../failover/in-sync.ts';
 import { replicaSetUuidOf } from '../identity.ts';
 import { ofReplicaSet } from '../lookup.ts';
 import {
@@ -154,5 +154,6 @@ function problemOfInstance(slot: PodSlot, leader: PodSlot | undefined): string |
   if (status.state !== 'RolesConfigured') return `is in state ${status.state}`;
   if (leader === undefined) return 'has no leader';
   if (!isInSync(slot, leader)) return 'is not in sync with its leader';
+  if (lacksProvider(slot, leader)) return 'cannot read the state provider';
   return instance?.ready === true ? undefined : 'is not ready';
 }

@@ -1,7 +1,7 @@
 /** Maintains a PodDisruptionBudget for each replica set, and one for an etcd that can survive the loss of a member. */
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
 import { applyNeeded } from '../apply-needed.ts';
-import { outOfSync } from '../failover/in-sync.ts';
+import { lacksProvider, leaderAmong, outOfSync } from '../failover/in-sync.ts';
 import { podSlotsOf } from '../pods/pod-slots.ts';
 import { buildEtcdBudget, buildInstanceBudget } from '../resources/build-disruption-budget.ts';
 import { etcdName } from '../resources/names.ts';
@@ -39,15 +39,16 @@ export function keepDisruptionBudgets(snapshot: ClusterSnapshot): readonly Verdi
 
 /**
  * Returns how many of the replica set's pods may be evicted. Kubernetes counts every Ready pod as available, but a
- * follower that is out of sync cannot take over. The result is therefore 0 while such a follower is Ready.
+ * follower that is out of sync, or cannot read the state provider, cannot take over. The result is therefore 0 while such a
+ * follower is Ready.
  *
  * Normally an out-of-sync follower stops being Ready. It stays Ready if it is a router, runs an older runtime, or has
  * no way to learn that its leader no longer counts it as in sync.
  */
 function spareMembers(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): 0 | 1 {
-  const isMiscounted = outOfSync(podSlotsOf(snapshot, replicaSet)).some(
-    (slot) => slot.instance?.ready,
-  );
+  const slots = podSlotsOf(snapshot, replicaSet);
+  const cutOff = slots.filter((slot) => lacksProvider(slot, leaderAmong(slots)));
+  const isMiscounted = [...outOfSync(slots), ...cutOff].some((slot) => slot.instance?.ready);
   return isMiscounted ? 0 : 1;
 }
 

@@ -64,6 +64,19 @@ describe('singlePointOfFailure', () => {
       removePod(removePod(layout(), 'employees-storage-1-0'), 'employees-storage-1-1'),
       /^True SingleStorageMember employees-storage-1 has 0 of its 2 members in sync/,
     ],
+    [
+      editStatus(layout(), 'employees-storage-1-1', (status) => ({
+        ...status,
+        issues: [
+          {
+            level: 'warning',
+            topic: 'failover',
+            message: 'The appointments cannot be read: EAI_AGAIN',
+          },
+        ],
+      })),
+      /^True SingleStorageMember .* employees-storage-1-1 cannot read the state provider/,
+    ],
     [silence(layout(), 'employees-storage-2-1'), /^True SingleStorageMember employees-storage-2 /],
     [
       editStatus(layout(), 'employees-storage-1-0', (status) => ({

@@ -6,7 +6,7 @@
 import type { Pod } from '../../api/kube-object.ts';
 import { LABELS } from '../../api/names.ts';
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
-import { isInSync, leaderAmong } from '../failover/in-sync.ts';
+import { isInSync, lacksProvider, leaderAmong } from '../failover/in-sync.ts';
 import { modeOf, wantedProvider } from '../failover/state-provider.ts';
 import { ofReplicaSet } from '../lookup.ts';
 import { isPresent, podSlotsOf } from '../pods/pod-slots.ts';
@@ -99,7 +99,13 @@ function* ofStorage(snapshot: ClusterSnapshot, storage: ReplicaSet): Generator<R
   const isRaft = modeOf(failover) === 'raft';
   const { name } = storage.metadata;
   const { replicas } = storage.spec;
-  const copies = copiesOf(snapshot, storage);
+  const slots = podSlotsOf(snapshot, storage);
+  const cutOff = slots
+    .filter((slot) => lacksProvider(slot, leaderAmong(slots)))
+    .map((slot) => slot.name);
+  const copies = copiesOf(snapshot, storage).filter(
+    ({ metadata }) => !cutOff.includes(metadata.name),
+  );
   const fatalLoss = copies.length - (isRaft ? Math.floor(replicas / 2) : 0);
   if (replicas === 1) {
     const message = `There is only one member of ${name}: scale trs/${name} to 2.`;
@@ -110,6 +116,9 @@ function* ofStorage(snapshot: ClusterSnapshot, storage: ReplicaSet): Generator<R
       : 'needs both for a quorum';
     const message = `With two members in mode Raft, ${name} ${outcome}: scale it to 3.`;
     yield { reason: 'NoSpareVoter', message };
+  } else if (fatalLoss <= 1 && cutOff.length > 0) {
+    const message = `${name} has no member to spare, because ${cutOff.join(', ')} cannot read the state provider.`;
+    yield { reason: 'SingleStorageMember', message };
   } else if (fatalLoss <= 1) {
     const message = `${name} has ${copies.length} of its ${replicas} members in sync, so it has none to spare.`;
     yield { reason: copies.length > 1 ? 'NoSpareVoter' : 'SingleStorageMember', message };

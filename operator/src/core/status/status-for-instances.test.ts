@@ -29,7 +29,7 @@ it('names the image that each pod runs, not the one that the spec declares', () 
   });
 });
 
-it('lists the addresses of starting and running instance pods, by advertised host', () => {
+it('lists the addresses of starting and running instance and etcd pods, by advertised host', () => {
   const snapshot = settledWorld().snapshot();
   const pod = (name: string, phase: string, podIP?: string, component = 'instance'): Pod => ({
     apiVersion: 'v1',
@@ -47,9 +47,10 @@ it('lists the addresses of starting and running instance pods, by advertised hos
     pod('starting', 'Pending', 'fd00::2'),
     pod('unscheduled', 'Pending'),
     pod('evicted', 'Failed', '10.0.0.3'),
-    pod('etcd', 'Running', '10.0.0.4', 'etcd'),
+    pod('employees-etcd-1', 'Running', '10.0.0.4', 'etcd'),
   ];
   assert.deepEqual(statusForInstances({ ...snapshot, pods }, {}).addresses, {
+    [`employees-etcd-1.employees-etcd.${snapshot.cluster.metadata.namespace}.svc`]: '10.0.0.4',
     'running.shop.data.svc': '10.0.0.1',
     'starting.shop.data.svc': 'fd00::2',
   });

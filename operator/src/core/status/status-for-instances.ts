@@ -1,10 +1,12 @@
 /** The part of a Cluster's status that its instances show in the Web UI, and the addresses of their pods. */
+
 import type { OperatorStatus } from '@tonearm/runtime/contract';
 import { LABELS } from '../../api/names.ts';
 import type { ClusterStatus } from '../../api/v1alpha1/cluster.ts';
 import { podHost, podIp } from '../pods/pod-address.ts';
-import { namespaceOf } from '../resources/names.ts';
-import type { ClusterSnapshot } from '../snapshot.ts';
+import { memberHost } from '../resources/build-etcd.ts';
+import { namespaceOf, ordinalOf } from '../resources/names.ts';
+import { type ClusterSnapshot, statusOf } from '../snapshot.ts';
 import { isTemplated } from '../spec/wanted-sets.ts';
 
 /** Builds the status to send to instances. It omits fields that change often or that instances already know. */
@@ -40,14 +42,19 @@ export function statusForInstances(
   };
 }
 
-function addressesOf({ pods }: ClusterSnapshot): Record<string, string> {
-  const entries = pods
-    .filter(({ metadata }) => metadata.labels?.[LABELS.component] === 'instance')
-    .flatMap((pod) => {
-      const address = podIp(pod);
-      return address === undefined ? [] : [[podHost(pod), address] as const];
-    });
-  return Object.fromEntries(entries.toSorted(([a], [b]) => (a < b ? -1 : 1)));
+function addressesOf({ cluster, pods, instances }: ClusterSnapshot): Record<string, string> {
+  // Only the instances know the addresses of an external etcd.
+  const addresses = new Map(
+    instances.flatMap((one) => Object.entries(statusOf(one)?.providerAddresses ?? {})),
+  );
+  for (const pod of pods) {
+    const { name, labels } = pod.metadata;
+    const [component, address] = [labels?.[LABELS.component], podIp(pod)];
+    if (address === undefined) continue;
+    if (component === 'instance') addresses.set(podHost(pod), address);
+    if (component === 'etcd') addresses.set(memberHost(cluster, ordinalOf(name) ?? 0), address);
+  }
+  return Object.fromEntries([...addresses].toSorted(([a], [b]) => (a < b ? -1 : 1)));
 }
 
 function imagesOf({ pods }: ClusterSnapshot): Record<string, string[]> {

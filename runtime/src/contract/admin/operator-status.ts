@@ -12,7 +12,7 @@ export const operatorStatusSchema = z.object({
   prioritized: z.array(z.string()).optional(),
   /** The names of the pods that run each image. */
   images: z.record(z.string(), z.array(z.string())).optional(),
-  /** The IP address of each pod, by the host name that its instance advertises. */
+  /** The IP address of each pod, by the host name that its instance advertises, and those of etcd. */
   addresses: z.record(z.string(), z.union([z.ipv4(), z.ipv6()])).optional(),
   /** Events about recent rolling updates. The instance that receives them adds them to the cluster's event timeline. */
   events: z.array(clusterEventSchema).optional(),

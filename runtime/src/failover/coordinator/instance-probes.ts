@@ -4,10 +4,12 @@
  *
  * The probes run in the background, so that dead instances delay none of the coordinator's decisions.
  */
+
 import { z } from 'zod';
 import { addressOf } from '../../config/core/topology/leader-order.ts';
 import type { Topology } from '../../contract/cluster-config.ts';
 import { instanceStates, type Position, positionSchema } from '../../contract/instance-status.ts';
+import { providerTroubleIn } from '../../contract/provider-trouble.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import { instanceMethods } from '../../membership/peer-methods.ts';
 import { callPeer } from '../../net/peer-method.ts';
@@ -38,6 +40,7 @@ const healthSchema = z.object({
   state: z.enum(instanceStates),
   error: z.string().nullable(),
   config: z.object({ version: z.int() }),
+  issues: z.array(z.object({ message: z.string() })).optional(),
 });
 const promiseSchema = z.object({ replicaSet: z.object({ promisedTerm: z.int() }) });
 const acknowledgedSchema = z.object({ replicaSet: z.object({ acknowledged: positionSchema }) });
@@ -124,7 +127,8 @@ export class InstanceProbes {
       return;
     }
     const { state, error, config } = parsed.data;
-    const said = { state, error, configVersion: config.version };
+    const lacksProvider = providerTroubleIn(parsed.data.issues) !== undefined;
+    const said = { state, error, configVersion: config.version, lacksProvider };
     this.#health.set(uuid, recordHealth(this.#health.get(uuid), said));
   }
 

@@ -14,12 +14,14 @@ export interface HealthRecord {
   readonly state: InstanceStateName;
   readonly error: string | null;
   readonly configVersion: number;
+  /** Whether the instance cannot read the state provider. */
+  readonly lacksProvider?: boolean;
 }
 
 export type Health =
   /**
    * `configuring` means that the instance is applying its roles, and has reported no error since the roles were last
-   * applied successfully.
+   * applied successfully, or that it waits for the state provider. It is not deposed, but is the last choice as a leader.
    */
   | { readonly kind: 'healthy' | 'configuring'; readonly configVersion: number }
   | { readonly kind: 'unknown' }
@@ -45,7 +47,8 @@ export function recordHealth(before: HealthRecord | undefined, said: HealthRecor
 export function judgeHealth(record: HealthRecord | undefined): Health {
   if (record === undefined) return { kind: 'unknown' };
   const { state, error, configVersion } = record;
-  if (state === 'RolesConfigured') return { kind: 'healthy', configVersion };
+  if (state === 'RolesConfigured' && record.lacksProvider !== true)
+    return { kind: 'healthy', configVersion };
   if (!ERROR_STATES.includes(state)) return { kind: 'configuring', configVersion };
   return { kind: 'unhealthy', configVersion, why: `${state}: ${error ?? 'no reason given'}` };
 }

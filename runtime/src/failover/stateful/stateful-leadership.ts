@@ -18,6 +18,7 @@ import {
   type Seat,
   type StoredAppointment,
 } from '../../contract/provider-records.ts';
+import { PROVIDER_UNREADABLE } from '../../contract/provider-trouble.ts';
 import type { Capabilities } from '../../contract/shared-capabilities.ts';
 import { WakeUp } from '../../foundation/async/wake-up.ts';
 import type { Clock } from '../../foundation/clock.ts';
@@ -278,7 +279,7 @@ export class StatefulLeadership implements LeadershipEngine {
     const issues: Issue[] = [];
     const { trouble } = this.#leaders;
     if (trouble !== undefined) {
-      const message = `The appointments cannot be read: ${trouble}`;
+      const message = PROVIDER_UNREADABLE + trouble;
       issues.push({ level: 'warning', topic: 'failover', message });
     }
     if (this.#standsOnPeers()) {

@@ -1,3 +1,4 @@
+import { promises as dns } from 'node:dns';
 import { HttpPeers } from '../../net/adapters/http-peers.ts';
 import { InstanceTls } from '../../net/adapters/instance-tls.ts';
 import { TcpDialer } from '../../net/adapters/tcp-dialer.ts';
@@ -8,6 +9,7 @@ import type { Network } from '../platform.ts';
 
 export const nodeNetwork: Network = {
   loadTls: (settings, clock) => new InstanceTls(settings, clock),
+  lookUp: async (host) => (await dns.lookup(host, { all: true })).map(({ address }) => address),
   bindDatagrams: (options) => UdpDatagrams.bind(options),
   dialer: (tls, pods) => new TcpDialer(tls, pods),
   listener: (options) => new IprotoListener(options),

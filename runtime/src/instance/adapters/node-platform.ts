@@ -28,7 +28,7 @@ export const nodePlatform: Platform = {
       new Promise((resolve, reject) => {
         scrypt(password, salt, bytes, cost, (error, key) => (error ? reject(error) : resolve(key)));
       }),
-    openRenewals: (config, tlsDir) => new ThreadRenewals(config, tlsDir),
+    openRenewals: (config, tlsDir, addresses) => new ThreadRenewals(config, tlsDir, addresses),
     startWatchdog,
     takeLastStall,
   },

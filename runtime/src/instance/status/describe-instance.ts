@@ -60,6 +60,7 @@ export interface DescribedInstance {
   readonly roles: RoleHost;
   /** The issues of the application's code: exceeded budgets and stalls. */
   readonly moreIssues: readonly Issue[];
+  readonly providerAddresses: Record<string, string>;
   readonly keyring: Keyring;
   readonly capacities: readonly Capacity[];
   readonly disk: DiskSpace;
@@ -111,6 +112,7 @@ export async function describeInstance(instance: DescribedInstance): Promise<Ins
     isRotatingCookie: instance.rotation.isUnderWay,
     archive: replicaSet === undefined ? null : replicaSet.archiver.view(),
     ...describeSite(replicaSet),
+    providerAddresses: instance.providerAddresses,
     capabilities: [...capabilities],
     clusterCapabilities: [...instance.membership.capabilities.shared],
   };

@@ -87,6 +87,7 @@ export class InstanceHealth {
       capacities: this.capacities(),
       disk: this.#context.disk.space(),
       options: settings,
+      providerAddresses: this.#context.providerAddresses.view(),
       runtimeVersion: RUNTIME_VERSION,
       rotation: peers.rotation,
       moreIssues: guards.issues(),

@@ -21,6 +21,7 @@ import type { Random } from '../../foundation/random.ts';
 import type { Migration } from '../../roles/api/define-migration.ts';
 import type { RoleHost } from '../../roles/role-host.ts';
 import { orderMigrations } from '../../schema/migrations/core/order-migrations.ts';
+import { ProviderAddresses } from '../../state-provider/provider-addresses.ts';
 import type { StateProvider } from '../../state-provider/state-provider.ts';
 import type { InstanceOptions } from '../options/core/instance-options.ts';
 import type { Platform } from '../platform.ts';
@@ -52,6 +53,7 @@ export interface InstanceContext extends Omit<OpenedInstance, 'membership'> {
   readonly leaderOf: FailoverService['leaderOf'];
   /** Returns whether a replica set with these roles is a storage. */
   readonly storesBuckets: (roles: readonly string[]) => boolean;
+  readonly providerAddresses: ProviderAddresses;
   readonly openProvider: (config: StateProviderConfig) => StateProvider;
   /** Ends the instance after an error that it cannot survive. */
   readonly fatal: (error: unknown) => void;
@@ -74,9 +76,15 @@ export function buildContext(
   const { uuid } = opened.identity;
   const topology = (): Topology => topologyOf(instance.config?.active);
   const logger = namingLogger(opened.logger, topology);
+  const providerAddresses = new ProviderAddresses({
+    clock: platform.clock,
+    pods: opened.pods,
+    provider: () => topology().failover.state_provider,
+    lookUp: (host) => platform.network.lookUp(host),
+  });
   return {
     ...opened,
-    ...{ platform, settings, started, uuid, logger, topology },
+    ...{ platform, settings, started, uuid, logger, topology, providerAddresses },
     clock: membership.time.clock,
     clockTrust: membership.time,
     random: platform.random,
@@ -92,7 +100,8 @@ export function buildContext(
     },
     leaderOf: (replicaSetUuid) => instance.replicaSet?.failover.leaderOf(replicaSetUuid),
     storesBuckets: (roles) => instance.roles.enabled(roles).includes(VSHARD_STORAGE),
-    openProvider: (config) => platform.openStateProvider(config, settings.tls?.dir),
+    openProvider: (config) =>
+      platform.openStateProvider(config, settings.tls?.dir, providerAddresses.known),
     fatal: (error) => instance.end.fatal(error),
   };
 }

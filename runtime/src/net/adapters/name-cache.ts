@@ -67,9 +67,11 @@ export class NameCache {
     if (known !== undefined && performance.now() - known.atMs < this.#freshMs)
       return known.addresses;
     const asked = this.#ask(name);
-    if (known === undefined) return asked;
-    const patience = sleep(timerMs(this.#patienceMs), known.addresses, { ref: false });
-    return Promise.race([asked, patience]);
+    const last = this.#pods?.last(name);
+    const stale = known?.addresses ?? (last && [last]);
+    if (stale === undefined) return asked;
+    const patience = sleep(timerMs(this.#patienceMs), stale, { ref: false });
+    return Promise.race([last === undefined ? asked : asked.catch(() => stale), patience]);
   }
 
   /** Drops the cached address, because it may have changed. */
@@ -84,6 +86,7 @@ export class NameCache {
       .then(
         (addresses) => {
           this.#known.set(name, { addresses, atMs: performance.now() });
+          if (addresses[0] !== undefined) this.#pods?.resolved(name, addresses[0].address);
           return addresses;
         },
         (error: unknown) => {

@@ -64,7 +64,7 @@ export class UdpDatagrams implements DatagramSocket {
     const reported = this.#pods?.find(host);
     if (reported !== undefined && (this.#isDualStack || reported.family === this.#family))
       this.#addresses.set(host, reported.address);
-    const address = this.#addresses.get(host) ?? (await this.#resolve(host));
+    const address = this.#addresses.get(host) ?? (await this.#find(host));
     const target = this.#isDualStack && isIPv4(address) ? `::ffff:${address}` : address;
     await new Promise<void>((resolve, reject) => {
       this.#socket.send(bytes, port, target, (error) => {
@@ -96,6 +96,15 @@ export class UdpDatagrams implements DatagramSocket {
     await new Promise<void>((resolve) => this.#socket.close(resolve));
   }
 
+  /** The last known address serves until the lookup has succeeded. */
+  async #find(host: string): Promise<string> {
+    const asked = this.#resolve(host);
+    const last = this.#pods?.last(host);
+    if (last === undefined || !(this.#isDualStack || last.family === this.#family)) return asked;
+    asked.catch(() => undefined);
+    return last.address;
+  }
+
   async #resolve(host: string): Promise<string> {
     if (isIP(host) !== 0) return host;
     if (this.#unresolved.has(host) || this.#unresolved.size >= WAITING_MAX)
@@ -114,6 +123,7 @@ export class UdpDatagrams implements DatagramSocket {
         this.#isDualStack ? { order: 'ipv4first' } : { family: this.#family, hints },
       );
       this.#addresses.set(host, address);
+      this.#pods?.resolved(host, address);
       return address;
     } finally {
       this.#lookups -= 1;

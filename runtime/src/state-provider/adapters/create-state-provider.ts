@@ -7,6 +7,7 @@
 import { flushCompileCache } from 'node:module';
 import type { StateProviderConfig } from '../../contract/cluster-config.ts';
 import {
+  type KnownAddresses,
   type ProviderCallOptions,
   type ProviderChange,
   type ProviderEntry,
@@ -18,13 +19,18 @@ import {
   type StateProvider,
 } from '../state-provider.ts';
 
-export function createStateProvider(config: StateProviderConfig, tlsDir?: string): StateProvider {
-  return new LoadingStateProvider(open(config, tlsDir).finally(flushCompileCache));
+export function createStateProvider(
+  config: StateProviderConfig,
+  tlsDir?: string,
+  addresses?: KnownAddresses,
+): StateProvider {
+  return new LoadingStateProvider(open(config, tlsDir, addresses).finally(flushCompileCache));
 }
 
 async function open(
   config: StateProviderConfig,
   tlsDir: string | undefined,
+  addresses: KnownAddresses | undefined,
 ): Promise<StateProvider> {
   if (config.kind === 'stateboard') {
     const { StateboardStateProvider } = await import('./stateboard/stateboard-state-provider.ts');
@@ -36,6 +42,7 @@ async function open(
     endpoints,
     prefix,
     tlsDir,
+    addresses,
     ...(username === undefined ? {} : { username }),
     ...(password === undefined ? {} : { password }),
   });

@@ -39,6 +39,8 @@ interface Observation extends Sample {
   /** Whether every replica set has a leader that has applied its roles, and is not stopping. */
   readonly hasLeaders: boolean;
   readonly isEtcdDown: boolean;
+  /** Whether the only fault is that a restarted instance has no DNS. */
+  readonly lacksOnlyDns: boolean;
   readonly isDestinationDown: boolean;
   readonly hasLostWrites: boolean;
   readonly degraded: string;
@@ -58,6 +60,8 @@ const RULES: Disagreements<Observation> = {
     seen.missingCopies.length > 0 && !seen.isDegraded && !seen.isChanging,
   'Degraded is not True, but etcd is down': (seen) =>
     seen.isEtcdDown && seen.members.length > 0 && !seen.isDegraded,
+  'an instance cannot read etcd, but only its DNS is down': (seen) =>
+    seen.lacksOnlyDns && !seen.isEtcdDown && reports(seen, /appointments cannot be read/),
   'Degraded calls an instance silent that responds': ({ reachable, degraded }) =>
     reachable.some((pod) => degraded.includes(`Instance ${pod} does not respond`)),
   'WalArchived is True, but the destination is down': (seen) =>
@@ -159,6 +163,7 @@ async function observe(
         leader.container.instance?.lifecycle.state.name === 'RolesConfigured',
     ),
     isEtcdDown: isEtcdDown && settings.mode === 'stateful',
+    lacksOnlyDns: /^dns-down-for-[\w-]+$/.test(run.active.join(' ')),
     isDestinationDown: ['refused', 'silent'].includes(world.objectStores.outage ?? ''),
     hasLostWrites,
     degraded: describeCondition(degraded),

@@ -11,6 +11,7 @@ import {
 } from '../../../../runtime/src/contract/provider-records.ts';
 import { EtcdStateProvider } from '../../../../runtime/src/state-provider/adapters/etcd/etcd-state-provider.ts';
 import type {
+  KnownAddresses,
   ProviderEntry,
   StateProvider,
 } from '../../../../runtime/src/state-provider/state-provider.ts';
@@ -104,10 +105,16 @@ export class Etcd implements EtcdServer {
   }
 
   /** Opens a client of whichever etcd of this world the config names. One that names a stateboard is served the same way. */
-  connect(process: VirtualProcess, host: Host, config: StateProviderConfig): StateProvider {
+  connect(
+    process: VirtualProcess,
+    host: Host,
+    config: StateProviderConfig,
+    addresses?: KnownAddresses,
+  ): StateProvider {
     const { prefix } = config;
     return new EtcdStateProvider({
       prefix,
+      addresses,
       endpoints: config.kind === 'etcd' ? config.endpoints : [config.uri],
       openClient: (endpoint) =>
         new EtcdClient(this.#world, { process, host, endpoint, prefix }) as unknown as Etcd3,

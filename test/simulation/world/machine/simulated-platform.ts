@@ -49,17 +49,24 @@ export function simulatedPlatform(
     network: nodeNetwork,
     threads: {
       scrypt: async (password, salt, bytes, cost) => scryptSync(password, salt, bytes, cost),
-      openRenewals: (config) => ({
+      openRenewals: (config, _tlsDir, addresses) => ({
         start(target) {
           const thread = owner.startThread('lease');
-          return new LeaseThread(process, thread, etcd.connect(thread, host, config), target);
+          const known = addresses?.() ?? {};
+          return new LeaseThread(
+            process,
+            thread,
+            etcd.connect(thread, host, config, () => known),
+            target,
+          );
         },
       }),
       startWatchdog: () => undefined,
       takeLastStall: () => undefined,
     },
     openDataDirectory: async () => new MountedVolume(owner.volume, owner),
-    openStateProvider: (config) => etcd.connect(process, host, config),
+    openStateProvider: (config, _tlsDir, addresses) =>
+      etcd.connect(process, host, config, addresses),
     openStores: () => objectStores.of(process, host),
     listenForOwner: async () => ({ accepted: () => false, close: () => undefined }),
     connectToLauncher: () => owner.launcher,

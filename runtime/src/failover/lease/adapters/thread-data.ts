@@ -8,6 +8,8 @@ export interface ThreadData {
   readonly target: RenewalTarget;
   readonly provider: StateProviderConfig;
   readonly tlsDir: string | undefined;
+  /** The known IP addresses of the state provider when the thread starts. */
+  readonly addresses?: Readonly<Record<string, string>> | undefined;
   readonly memory: SharedArrayBuffer;
   /** The main thread's `watchWords`. */
   readonly words: Int32Array;

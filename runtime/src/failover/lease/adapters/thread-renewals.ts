@@ -6,6 +6,7 @@
  * lease has its own thread. The thread is terminated instead of being asked to stop, so that it cannot send a renewal
  * or a message afterwards.
  */
+
 import path from 'node:path';
 import {
   MessageChannel,
@@ -17,6 +18,7 @@ import type { StateProviderConfig } from '../../../contract/cluster-config.ts';
 import type { Position } from '../../../contract/instance-status.ts';
 import { watchWords } from '../../../foundation/guards/watch-words.ts';
 import { startSmallThread } from '../../../foundation/node/small-thread.ts';
+import type { KnownAddresses } from '../../../state-provider/state-provider.ts';
 import type {
   LeaseRenewals,
   RenewalTarget,
@@ -30,17 +32,19 @@ import { type ThreadData, ThreadMemory } from './thread-data.ts';
 /** The thread's file has the same extension as this one, whether it runs from source or compiled. */
 const THREAD_FILE = new URL(`./thread${path.extname(import.meta.url)}`, import.meta.url);
 
-type Access = Pick<ThreadData, 'provider' | 'tlsDir'>;
+type Access = Pick<ThreadData, 'provider' | 'tlsDir' | 'addresses'>;
 
 export class ThreadRenewals implements LeaseRenewals {
   readonly #access: Access;
+  readonly #addresses: KnownAddresses | undefined;
 
-  constructor(provider: StateProviderConfig, tlsDir?: string) {
+  constructor(provider: StateProviderConfig, tlsDir?: string, addresses?: KnownAddresses) {
+    this.#addresses = addresses;
     this.#access = { provider, tlsDir };
   }
 
   start(target: RenewalTarget): StartedRenewals {
-    return new RenewalsInThread(this.#access, target);
+    return new RenewalsInThread({ ...this.#access, addresses: this.#addresses?.() }, target);
   }
 }
 

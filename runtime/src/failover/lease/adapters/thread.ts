@@ -10,7 +10,16 @@ import type { RenewalTask } from '../lease-renewals.ts';
 import { runRenewals } from '../renewal-loop.ts';
 import { type ThreadData, ThreadMemory } from './thread-data.ts';
 
-const { target, provider, tlsDir, memory, words, port, clockStartMs } = workerData as ThreadData;
+const {
+  target,
+  provider,
+  tlsDir,
+  addresses = {},
+  memory,
+  words,
+  port,
+  clockStartMs,
+} = workerData as ThreadData;
 const shared = new ThreadMemory(memory);
 const clock: Clock = {
   monotonicMs: () => clockStartMs + Number(process.hrtime.bigint()) / 1e6,
@@ -20,7 +29,7 @@ const clock: Clock = {
 
 await runRenewals(
   {
-    provider: createStateProvider(provider, tlsDir),
+    provider: createStateProvider(provider, tlsDir, () => addresses),
     clock,
     random: systemRandom,
     target,

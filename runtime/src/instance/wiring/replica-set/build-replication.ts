@@ -60,7 +60,8 @@ export function buildReplica(context: ReplicaSetContext, set: Needs): Replica {
         message: `The file ${file} was damaged: ${reason}. A new snapshot has replaced it.`,
       }),
     defer: platform.defer,
-    openRenewals: (provider) => platform.threads.openRenewals(provider, settings.tls?.dir),
+    openRenewals: (provider) =>
+      platform.threads.openRenewals(provider, settings.tls?.dir, context.providerAddresses.known),
     isConfigOld: (applied) => context.configAge.mayBeOld || applied !== topology(),
     configVersion: () => config()?.meta.version ?? 0,
     isClusterReadOnly: () => isReadOnly(config()?.sections) || set.site.isReplaced,

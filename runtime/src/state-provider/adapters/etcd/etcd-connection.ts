@@ -9,6 +9,9 @@
  * the next endpoint could then lead to the dead member. After a timeout, the client therefore asks the other members
  * for their status, and moves to the first that responds. A status request works without a leader, except when the
  * member must first issue an auth token.
+ *
+ * A failure may also be one of DNS. So the client then tries each member's last known IP address, before it uses a name
+ * again. TLS verifies the name either way.
  */
 
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -16,6 +19,7 @@ import { Etcd3, type IOptions } from 'etcd3';
 import { endingWith } from '../../../foundation/async/ending-with.ts';
 import { timerMs } from '../../../foundation/timer-delay.ts';
 import type { EtcdAnswer } from '../../core/etcd-members.ts';
+import type { KnownAddresses } from '../../state-provider.ts';
 import { readProviderTls } from '../provider-tls.ts';
 import { bypassProxy } from './bypass-proxy.ts';
 import { explainEtcdError, isPermissionDenied, isSilence } from './etcd-errors.ts';
@@ -26,6 +30,8 @@ export interface EtcdEndpoints {
   readonly password?: string | undefined;
   /** The folder with the TLS files. `reconfigure` does not change it. */
   readonly tlsDir?: string | undefined;
+  /** `reconfigure` does not change it. */
+  readonly addresses?: KnownAddresses | undefined;
   /** Replaces the gRPC client of an endpoint, in simulations. `reconfigure` does not change it. */
   readonly openClient?: ((endpoint: string) => Etcd3) | undefined;
 }
@@ -73,6 +79,7 @@ export interface Connection {
 
 interface Opened extends Connection {
   readonly giveUp: () => void;
+  readonly isByAddress: boolean;
   calls: number;
 }
 
@@ -81,6 +88,8 @@ export class EtcdConnection {
   readonly #closing = new AbortController();
   #next = 0;
   #failures = 0;
+  /** How many more connections by address may fail before a name is tried again. */
+  #addressTries = 0;
   #current: Opened | undefined;
   #search: Promise<void> | undefined;
 
@@ -139,10 +148,10 @@ export class EtcdConnection {
 
   /** Switches to new endpoints or credentials. Calls in flight finish on the connection that they started on. */
   reconfigure(options: EtcdEndpoints): void {
-    const { username, password, tlsDir, openClient } = this.#options;
+    const { username, password, tlsDir, addresses, openClient } = this.#options;
     const at = options.endpoints.indexOf(this.#current?.endpoint ?? '');
     const isKept = at >= 0 && username === options.username && password === options.password;
-    this.#options = { ...options, tlsDir, openClient };
+    this.#options = { ...options, tlsDir, addresses, openClient };
     if (!isKept) this.#retire();
     this.#next = isKept ? at + 1 : Math.max(at, 0);
   }
@@ -156,7 +165,10 @@ export class EtcdConnection {
     if (connection !== this.#current) return;
     this.#failures += 1;
     const others = this.#options.endpoints.length - 1;
-    if (others > 0 || this.#failures >= FAILURES_OF_ONE_ENDPOINT) this.#retire();
+    if (others > 0 || this.#failures >= FAILURES_OF_ONE_ENDPOINT) {
+      this.#retire();
+      this.#addressTries = connection.isByAddress ? this.#addressTries - 1 : others + 1;
+    }
     if (others < 2 || !isSilence(error)) return;
     this.#search = this.#findLiving(others).finally(() => {
       this.#search = undefined;
@@ -206,31 +218,50 @@ export class EtcdConnection {
     return {
       client: this.#client(endpoint),
       endpoint,
+      isByAddress: this.#targetOf(endpoint) !== endpoint,
       calls: 0,
       givenUp: given.signal,
       giveUp: () => given.abort(new Error(`the connection to ${endpoint} was abandoned`)),
     };
   }
 
+  /** Returns the URL to connect to. */
+  #targetOf(endpoint: string): string {
+    const { addresses, username } = this.#options;
+    const url = URL.parse(endpoint);
+    const address = this.#addressTries > 0 ? addresses?.()[url?.hostname ?? ''] : undefined;
+    if (url === null || address === undefined) return endpoint;
+    // The package sends the password over a connection of its own, which cannot be told what name to verify.
+    if (username !== undefined && url.protocol === 'https:') return endpoint;
+    const host = address.includes(':') ? `[${address}]` : address;
+    return endpoint.replace(/\/\/[^:/]+/, `//${host}`);
+  }
+
   #client(endpoint: string): Etcd3 {
+    const target = this.#targetOf(endpoint);
     const { username, password = '', openClient } = this.#options;
-    if (openClient !== undefined) return openClient(endpoint);
+    if (openClient !== undefined) return openClient(target);
     const callOptions = () => ({ deadline: new Date(Date.now() + TOKEN_MS) });
-    bypassProxy(endpoint);
+    bypassProxy(target);
     return new Etcd3({
-      hosts: [endpoint],
+      hosts: [target],
       ...credentialsFor(endpoint, this.#options.tlsDir),
       ...(username === undefined ? {} : { auth: { username, password, callOptions } }),
       faultHandling: { host: () => sendOnce, global: sendOnce },
       // Keepalive is off, because etcd closes a connection that pings more than once in 5 s. Calls have deadlines
       // instead, and watches have their own probe.
       grpcOptions: {
+        ...(target !== endpoint && nameOptions(new URL(endpoint))),
         'grpc.enable_retries': 0,
         'grpc.initial_reconnect_backoff_ms': 100,
         'grpc.max_reconnect_backoff_ms': 1000,
       },
     });
   }
+}
+
+function nameOptions({ host, hostname }: URL): Record<string, string> {
+  return { 'grpc.ssl_target_name_override': hostname, 'grpc.default_authority': host };
 }
 
 function credentialsFor(
