@@ -34,7 +34,6 @@ export {
   checkReportSchema,
   isWorse,
 } from './evolution/core/check-report.ts';
-export { SteadyClock } from './foundation/steady-clock.ts';
 export { timerMs } from './foundation/timer-delay.ts';
 export { hasPaths, keysOf } from './storage/core/spaces/index-paths.ts';
 export { filledLength, withMissingValues } from './storage/core/spaces/missing-values.ts';

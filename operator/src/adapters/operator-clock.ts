@@ -6,7 +6,7 @@
  * which also dates the objects whose age the operator judges.
  */
 import type { Clock } from '@tonearm/runtime/foundation';
-import { SteadyClock } from '@tonearm/runtime/internal';
+import { SteadyClock } from '@tonearm/runtime/internal/clock';
 import type { KubeTransport, TransportRequest, TransportResponse } from './kube-transport.ts';
 
 /** The header counts whole seconds, and may be as old as the request. */
