@@ -6,6 +6,7 @@ import path from 'node:path';
 import { describe, it } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { TLS_FILES } from '../../runtime/src/contract/security/tls-files.ts';
+import { openRecords } from '../../runtime/src/launcher/open-records.ts';
 import { createStateProvider } from '../../runtime/src/state-provider/adapters/create-state-provider.ts';
 import { EtcdStateProvider } from '../../runtime/src/state-provider/adapters/etcd/etcd-state-provider.ts';
 import { ProviderError } from '../../runtime/src/state-provider/state-provider.ts';
@@ -93,5 +94,11 @@ describe('EtcdStateProvider while DNS is down', { skip: absent }, () => {
     await expectFrom('etcd.test.svc', /^listed$/);
     await expectFrom('other.test.svc', /other\.test\.svc\. is not in the cert's altnames/);
     assert.ok(lookup.mock.callCount() > 0);
+    const readAsLauncher = (host: string) =>
+      openRecords({ kind: 'etcd', endpoints: [`https://${host}:${port}`], prefix: '/dns/' }, dir, {
+        [host]: '127.0.0.1',
+      }).read('epoch', { timeoutMs: 20_000, signal: test.signal });
+    assert.match((await readAsLauncher('etcd.test.svc')) ?? '', /epoch/);
+    await assert.rejects(readAsLauncher('other.test.svc'), /not in the cert's altnames/);
   });
 });

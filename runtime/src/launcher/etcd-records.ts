@@ -3,7 +3,9 @@
  * that instances use would take half a second of CPU time to load and increase the launcher's memory by half. etcd
  * enables the gateway by default. If it is disabled, a dead leader is replaced only after its lease expires.
  */
+
 import type { StateProviderConfig } from '../contract/cluster-config.ts';
+import type { Held } from './held.ts';
 import { type PostOptions, postJson } from './post-json.ts';
 import type { Records, RecordsCall } from './records.ts';
 
@@ -19,11 +21,17 @@ interface Answer {
 export class EtcdRecords implements Records {
   readonly #config: Extract<StateProviderConfig, { readonly kind: 'etcd' }>;
   readonly #tlsDir: string | undefined;
+  readonly #addresses: Held['addresses'];
   /** The index of the endpoint in use, which advances after a failure. */
   #at = 0;
   #token: Promise<string> | undefined;
 
-  constructor(config: Extract<StateProviderConfig, { readonly kind: 'etcd' }>, tlsDir?: string) {
+  constructor(
+    config: Extract<StateProviderConfig, { readonly kind: 'etcd' }>,
+    tlsDir?: string,
+    addresses?: Held['addresses'],
+  ) {
+    this.#addresses = addresses;
     this.#tlsDir = tlsDir;
     this.#config = config;
   }
@@ -46,10 +54,13 @@ export class EtcdRecords implements Records {
 
   /** Sends one request. After a failure, the next request goes to the next endpoint. */
   async #ask(path: string, body: unknown, given: RecordsCall): Promise<Answer> {
-    const call = { ...given, tlsDir: this.#tlsDir };
     const at = this.#at;
     const { username, endpoints } = this.#config;
     const endpoint = endpoints[at % endpoints.length] ?? '';
+    // Every other round goes to the known addresses. Those come first, because a hanging lookup would delay the exit.
+    const avoidsDns = Math.floor(at / endpoints.length) % 2 === 0;
+    const ip = avoidsDns ? this.#addresses?.[URL.parse(endpoint)?.hostname ?? ''] : undefined;
+    const call = { ...given, tlsDir: this.#tlsDir, ip };
     try {
       if (username === undefined) return await post(endpoint, path, body, call);
       this.#token ??= this.#authenticate(endpoint, username, call);

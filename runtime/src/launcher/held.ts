@@ -9,6 +9,8 @@ export interface Held {
   readonly provider: StateProviderConfig | null;
   /** The directory with the certificates for the state provider. */
   readonly tlsDir?: string;
+  /** The IP addresses of the state provider by host name, for when DNS fails. */
+  readonly addresses?: Readonly<Record<string, string>>;
   /** `holder` and `incarnation` identify this process in lease and lock records. */
   readonly holder: string;
   readonly incarnation: number;

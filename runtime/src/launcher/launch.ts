@@ -168,7 +168,7 @@ async function release(held: Held, limitMs: number, signal: AbortSignal): Promis
     const why = error instanceof Error ? error.message : String(error);
     log('warn', { error: why }, 'the leases and lock of the dead process are not released yet');
   };
-  const records = openRecords(provider, held.tlsDir);
+  const records = openRecords(provider, held.tlsDir, held.addresses);
   const options = { records, clock: systemClock, limitMs, signal, onFailure };
   const left = await releaseHeld(held, options);
   if (left.length === 0)

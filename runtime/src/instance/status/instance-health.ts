@@ -20,6 +20,7 @@ import { describeHealth, type Health } from './health-routes.ts';
 import { measureCapacity } from './measure-capacity.ts';
 
 interface Needs {
+  readonly held: { refresh(): void };
   readonly membership: InstanceMembership;
   readonly peers: PeerServices;
   readonly guards: CodeGuards;
@@ -82,6 +83,7 @@ export class InstanceHealth {
     const { settings, identity, keyring, tls } = this.#context;
     const { lifecycle, config, roles, replicaSet, membership, peers, guards } = this.#instance;
     replicaSet?.storage.copies.store.lost.refresh();
+    this.#instance.held.refresh();
     return describeInstance({
       ...{ identity, keyring, tls, lifecycle, config, roles, replicaSet, membership },
       capacities: this.capacities(),

@@ -66,7 +66,13 @@ export function reportToLauncher(context: InstanceContext): HeldLeadership {
   const launcher = platform.connectToLauncher();
   launcher?.onGone(() => started.onEnd(1));
   const provider = () => stateProviderOf(config());
-  return new HeldLeadership({ launcher, identity, provider, tlsDir: settings.tls?.dir });
+  return new HeldLeadership({
+    launcher,
+    identity,
+    provider,
+    tlsDir: settings.tls?.dir,
+    addresses: context.providerAddresses.known,
+  });
 }
 
 function join(

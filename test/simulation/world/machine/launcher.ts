@@ -27,13 +27,22 @@ export class Launcher implements LauncherConnection {
   async release(wasSignalled: boolean, signal: AbortSignal): Promise<boolean> {
     const held = this.#held;
     if (held?.provider == null || (held.leases.length === 0 && !held.lock)) return false;
-    const records = recordsOf(this.#connect(held.provider));
+    const records = recordsOf(this.#connect(byAddress(held.provider, held.addresses)));
     const limitMs = releaseLimitMs(wasSignalled);
     return (
       (await releaseHeld(held, { records, clock: this.process.clock, limitMs, signal })).length ===
       0
     );
   }
+}
+
+/** The real launcher tries the known addresses first. */
+function byAddress(config: StateProviderConfig, addresses: Held['addresses']): StateProviderConfig {
+  if (config.kind !== 'etcd') return config;
+  const endpoints = config.endpoints.map((endpoint) =>
+    endpoint.replace(/(?<=\/\/)[^:/]+/, (host) => addresses?.[host] ?? host),
+  );
+  return { ...config, endpoints };
 }
 
 function recordsOf(provider: StateProvider): Records {
