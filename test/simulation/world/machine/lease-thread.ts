@@ -1,4 +1,5 @@
 /** Runs the real renewal loop as a simulated thread, which goes on while the instance's event loop is blocked. */
+import type { Position } from '../../../../runtime/src/contract/instance-status.ts';
 import type {
   RenewalTarget,
   RenewalTask,
@@ -19,6 +20,7 @@ export class LeaseThread extends PublishedRenewals {
   readonly #given = Promise.withResolvers<RenewalTask>();
   readonly #unread: RenewalNews[] = [];
   #permittedUntilMs = 0;
+  #acknowledged: Position | undefined;
 
   constructor(
     main: VirtualProcess,
@@ -41,6 +43,7 @@ export class LeaseThread extends PublishedRenewals {
       target,
       given: this.#given.promise,
       permittedUntilMs,
+      acknowledged: () => this.#acknowledged,
       publish,
     };
     thread.after(
@@ -49,7 +52,8 @@ export class LeaseThread extends PublishedRenewals {
     );
   }
 
-  permit(untilMs: number): void {
+  permit(untilMs: number, acknowledged?: Position): void {
+    this.#acknowledged = acknowledged;
     this.#permittedUntilMs = untilMs;
   }
 
