@@ -19,6 +19,12 @@ export const fixedScripts: readonly {
     counts: { 'exact restores': 1, 'refused restores': 0 },
   },
   {
+    shows: 'restores small files from their copies, and a lost config from a peer',
+    script:
+      'sets=1 routers=2; empty-leader-small-files-at-rest 1s +1s; remove-router-configs-at-rest 1s',
+    counts: { 'empty-leader-small-files-at-rest': 1, 'remove-router-configs-at-rest': 1 },
+  },
+  {
     shows: 'is edited while it is read-only and hibernated, and reports a frozen replica set',
     script: 'replicas=1; read-only:sets; hibernate:migrate; freeze:2',
   },

@@ -4,6 +4,7 @@ import type { Volume } from '../../world/machine/volume.ts';
 import { HISTORY_FILES, setsOf } from '../checks/truth.ts';
 import type { Fault, Heal, Run } from '../run.ts';
 import {
+  ALL_ROLES,
   aimed,
   BRIEF,
   hasFailover,
@@ -81,12 +82,14 @@ const HARMS: Readonly<Record<string, Harm>> = {
   'bad-sector-in-*-snapshot': inFile('snapshot', 'makeUnreadable'),
 };
 
+const OF_ROUTERS_TOO = /config|identity|small-files/;
+
 const destructive = { weight: 1, forMs: BRIEF, suits: hasFailover, where: hasSpareCopy };
 
 function damaging(name: string, harm: Harm, isAtRest: boolean): Fault[] {
   return aimed(
     name,
-    STORAGES,
+    OF_ROUTERS_TOO.test(name) ? ALL_ROLES : STORAGES,
     { ...destructive, weight: 0.5 },
     ({ container }, { time }, random) => {
       const damage = harm(container.volume, random);
