@@ -90,6 +90,11 @@ export function itOperatesTheCluster(world: () => PluginWorld, restarted: readon
     await assert.rejects(run('console', '-e', 'missing'), /ReferenceError: missing is not defined/);
   });
 
+  it('runs the commands that administer a cluster, and prints its advice as one of them', async () => {
+    const advice = /"kubectl (tonearm failover resume [^"]+)"/.exec(await run('failover', 'pause'));
+    assert.match(await start(advice?.[1]?.split(' ') ?? []).ended, /^Failover is resumed/);
+  });
+
   it('logs a browser in to the Web UI, once', async () => {
     const ui = plugin(['ui', '--no-open']);
     const link = await Promise.race([

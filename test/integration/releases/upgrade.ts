@@ -12,6 +12,7 @@ import { LONG_LEASE, SHOP_APPLICATION, type Shop } from '../../local/fixtures/re
 import { extractRuntime, hasCommit } from '../../support/released-runtime.ts';
 import { startRecorded } from './recorded-ports.ts';
 import { assertArchiveContinues, type Release, root, unpackRelease } from './release.ts';
+import { testRepairAndRollback } from './rollback.ts';
 import { testStock } from './stock-checks.ts';
 import { assertState } from './stored-data.ts';
 import { type Load, rowLoad, stockLoad, tradeLoad } from './upgrade-loads.ts';
@@ -65,6 +66,7 @@ export function testUpgrade(release: Release, spec: object = {}): void {
     await startRelease(shop, release);
     const client = await shop.connect();
     assert.partialDeepStrictEqual(await shop.admin('status'), { runtimeVersion: reports });
+    if (release.canRollBack === true) await testRepairAndRollback(t, shop, client, NEW_IMAGE);
     const loads = [rowLoad(client)];
     if (recorded.stock !== undefined) loads.push(await stockLoad(shop, client));
     if (recorded.trade !== undefined) loads.push(await tradeLoad(shop, client, recorded.trade));

@@ -12,6 +12,7 @@ const release: Release = {
   reports: '0.4.0-dev',
   application: CATALOG_APPLICATION,
   layout: CATALOG_LAYOUT,
+  canRollBack: true,
 };
 
 describe('the data that release 0.4.0 wrote', () => {

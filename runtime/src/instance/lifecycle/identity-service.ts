@@ -4,12 +4,11 @@
  */
 import { type InstanceIdentity, instanceIdentitySchema } from '../../contract/identity.ts';
 import type { Disk } from '../../storage/disk.ts';
+import { IDENTITY_FILE } from '../../storage/small-files/small-files.ts';
 import { isReseedMarked, removeUnfinished } from '../../storage/snapshot/snapshot-switch.ts';
 import { syncSegments } from '../../storage/wal/replica-log-recovery.ts';
 import { readWalEnd, writeWalEnd } from '../../storage/wal/wal-end.ts';
 import { planIdentity, type StartFacts } from '../core/plan-identity.ts';
-
-const FILE = 'instance.json';
 
 export type OpenedIdentity =
   | { readonly kind: 'opened'; readonly identity: InstanceIdentity; readonly isNew: boolean }
@@ -19,12 +18,12 @@ export async function openIdentity(
   disk: Disk,
   facts: Omit<StartFacts, 'isReseeding'>,
 ): Promise<OpenedIdentity> {
-  const bytes = await disk.read(FILE);
+  const bytes = await disk.read(IDENTITY_FILE);
   const found = bytes === undefined ? undefined : parseIdentity(bytes);
   if (bytes !== undefined && found === undefined) {
     return {
       kind: 'failed',
-      reason: `${FILE} is damaged: restore it, or move the data directory away to join as a new instance`,
+      reason: `${IDENTITY_FILE} is damaged: restore it, or move the data directory away to join as a new instance`,
     };
   }
   const walEnd = await readWalEnd(disk, found);
@@ -39,7 +38,7 @@ export async function openIdentity(
   // not be on disk yet, so they are synced before the new mode is recorded.
   if (facts.logMode === 'fsync' && found?.logMode !== 'fsync') await syncSegments(disk);
   await disk.writeAtomic(
-    FILE,
+    IDENTITY_FILE,
     new TextEncoder().encode(`${JSON.stringify(plan.identity, null, 2)}\n`),
   );
   // The record passes to this process only after its identity is stored, so that no other process can get that name.
