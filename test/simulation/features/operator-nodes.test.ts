@@ -5,6 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { RESOURCES } from '@tonearm/operator/api';
 import type { Pod } from '../../../operator/src/api/kube-object.ts';
 import { exampleWithOneStorage } from '../../support/operated-cluster.ts';
+import { commandsIn } from '../product/checks/printed-commands.ts';
 import { runKubectl } from '../world/kubernetes/kubectl.ts';
 import { operatedCluster } from './support/operated-cluster.ts';
 import { describeSimulated, world } from './support/simulated-suite.ts';
@@ -48,6 +49,22 @@ describeSimulated('a cluster on three nodes', () => {
   it('loses only one member of a replica set at a time to evictions', () => {
     assert.notEqual(up.kube.nodeOf(FIRST)?.name, up.kube.nodeOf(SECOND)?.name);
     assert.deepEqual([up.kube.evict(FIRST), up.kube.evict(SECOND)], [true, false]);
+  });
+
+  it('rebuilds a damaged copy with the printed command while repairs are off', async () => {
+    await up.editSpec({ repair: { enabled: false } });
+    await up.reaches('Realised');
+    const [volume, wal] = [up.kube.volumeOf(SECOND)!, 'log/0000000000000001.xlog'];
+    up.kube.processOf(SECOND)!.kill();
+    const bytes = volume.read(wal)!;
+    bytes[100]! ^= 1;
+    volume.write(wal, bytes);
+    const command = await up.wait('Stalled has the command', async () =>
+      commandsIn(await up.condition('Stalled')).find((one) => one.includes('repair rebuild')),
+    );
+    await runKubectl({ world: world(), kube: up.kube }, command);
+    await up.wait('the WAL is set aside', () => volume.read(`aside/0001-rebuild/${wal}`));
+    await up.editSpec({ repair: null });
   });
 
   it('has a pod that waits for the drained node of its volume', async () => {
