@@ -9,7 +9,7 @@ import { SHORT_LEASE_SECONDS } from '../../support/first-config.ts';
 import { NOT_SERVING } from '../../support/local-instance.ts';
 import { outputOf } from '../../support/tonearm-command.ts';
 import { despite } from '../../support/wait-until.ts';
-import { type SimulatedSet, startReplicaSet } from './support/clusters.ts';
+import { etcd, type SimulatedSet, startReplicaSet } from './support/clusters.ts';
 import type { SimulatedInstance as Member } from './support/simulated-instance.ts';
 import { describeSimulated, world } from './support/simulated-suite.ts';
 import { runTonearm } from './support/tonearm-command.ts';
@@ -20,12 +20,16 @@ let set: SimulatedSet;
 let writers: RowWriters;
 
 /** Starts a replica set with some rows, and returns its members, the leader first. */
-async function start(instances: number, mode?: string): Promise<[Member, Member, Member]> {
-  set = await startReplicaSet(rowsApplication({ engine: 'disk' }), {
+async function start(
+  instances: number,
+  mode?: string,
+  isSync = false,
+): Promise<[Member, Member, Member]> {
+  set = await startReplicaSet(rowsApplication({ engine: 'disk', ...(isSync && { isSync }) }), {
     instances,
     role: 'soak.rows',
     ttlSeconds: SHORT_LEASE_SECONDS,
-    failover: mode && { mode },
+    ...(mode ? { failover: { mode } } : { provider: etcd(`/rows-${instances}/`) }),
   });
   writers = new RowWriters(set, world().time.random('rows'));
   const load = await writers.load(await set.settled());
@@ -116,6 +120,13 @@ describeSimulated('a damaged copy', () => {
     last.volume.heal();
     await restarts(last);
     assert.deepEqual(await repairEvents(last), ['started', 'finished', 'started', 'finished']);
+    await finish();
+  });
+
+  it('is rebuilt although a synchronous space makes the next leader wait for it', async () => {
+    const [leader] = await start(2, undefined, true);
+    await damage(leader);
+    await restarts(leader);
     await finish();
   });
 

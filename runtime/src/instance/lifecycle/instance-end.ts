@@ -21,6 +21,8 @@ const LINGER_MS = 5000;
  * leader is delayed until this process exits.
  */
 const LAST_WRITE_MS = 100;
+/** An instance that restarts for a rebuild waits this long, so that it can respond to the request for that. */
+const RESPONSE_MS = 500;
 
 interface Needs {
   readonly health: InstanceHealth;
@@ -84,6 +86,9 @@ export class InstanceEnd {
       LAST_WRITE_MS,
       restarts ? runRecord.stopped() : runRecord.failed(error),
     );
-    void Promise.all([replicaSet?.lastWord(error), noted]).then(() => started.onEnd(code));
+    const responded = restarts ? clock.sleep(RESPONSE_MS) : undefined;
+    void Promise.all([replicaSet?.lastWord(error), noted, responded]).then(() =>
+      started.onEnd(code),
+    );
   }
 }
