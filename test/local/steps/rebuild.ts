@@ -13,16 +13,17 @@ export function rebuild(shared: SharedCluster): void {
       const leader = await cluster.settled(0);
       const follower = cluster.storages[0]!.find((one) => one !== leader)!;
       await follower.stop();
-      const bytes = readFileSync(path.join(follower.workdir, WAL));
+      const data = path.join(follower.workdir, 'data');
+      const bytes = readFileSync(path.join(data, WAL));
       bytes[100]! ^= 1;
-      writeFileSync(path.join(follower.workdir, WAL), bytes);
+      writeFileSync(path.join(data, WAL), bytes);
       follower.start();
       await cluster.settled(0);
       await cluster.wait('the rebuild ends', async () => {
         const { state, issues } = await follower.status();
         return state === 'RolesConfigured' && issues.every(({ topic }) => topic !== 'repair');
       });
-      const kept = globSync(path.join(follower.workdir, 'aside/*-rebuild', WAL));
+      const kept = globSync(path.join(data, 'aside/*-rebuild', WAL));
       assert.deepEqual(
         kept.map((file) => readFileSync(file)),
         [bytes],
