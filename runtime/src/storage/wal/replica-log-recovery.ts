@@ -43,7 +43,7 @@ export interface Segment {
 export interface Downtime {
   /**
    * True if the machine has not rebooted since the WAL was written. The operating system then still has every write,
-   * synced or not, so a process crash can have damaged only the last one. Damage before a valid batch is corruption.
+   * synced or not, so a process crash can have damaged only the last one. Any earlier damage is corruption.
    */
   readonly sameBoot: boolean;
   /**
@@ -220,8 +220,9 @@ class Recovery {
     }
     const missing = this.#next.sequence;
     if (validBehind > 0) syncedBehind = Math.max(syncedBehind, this.#options.syncedSequence);
-    if (syncedBehind < missing && !(sameBoot && validBehind > 0)) return;
-    throw damaged(`${path} at byte ${fault.offset}: ${fault.reason}, but valid rows follow`, {
+    if (syncedBehind < missing && !(sameBoot && validBehind + later.length > 0)) return;
+    const rest = validBehind > 0 ? 'valid rows follow' : 'a later segment follows';
+    throw damaged(`${path} at byte ${fault.offset}: ${fault.reason}, but ${rest}`, {
       path,
       offset: fault.offset,
       missingSequence: missing,

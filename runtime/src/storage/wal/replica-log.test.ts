@@ -150,6 +150,13 @@ describe('ReplicaLog', () => {
     );
   });
 
+  it('refuses to start if several segments are cut short without a reboot', async () => {
+    const disk = await filled(12);
+    for (const name of disk.names('log'))
+      disk.plant(`log/${name}`, disk.peek(`log/${name}`)!.slice(0, 50));
+    await assert.rejects(openLog(disk), /a later segment follows/);
+  });
+
   it('refuses to start if a segment is missing', async () => {
     const disk = await filled(12);
     const names = disk.names('log');
