@@ -11,6 +11,7 @@ import type { VirtualTime } from '../world/virtual-time.ts';
 import { inWorld, type World } from '../world/world.ts';
 import { checksOf } from './checks/all.ts';
 import { INSTANCE_ENVIRONMENT } from './checks/bounds.ts';
+import { membersOf } from './checks/truth.ts';
 import { MemoryDestination } from './memory-destination.ts';
 import { ProductCluster } from './product-cluster.ts';
 import type { Check, ProductBug, Run, Settings } from './run.ts';
@@ -118,6 +119,8 @@ class ProductRun implements Run {
     await begin(lifecycle);
     await lifecycle.workload.requireWrites();
     await lifecycle.cluster.awaitConditions({ WalArchived: 'True' });
+    // The checks rely on the first rows, so not even an immediate power cut may lose them.
+    await Promise.all(membersOf(this).map(({ storage }) => storage.copies.store.log.sync()));
     lifecycle.workload.watcher.start();
     // Edits and faults can start at once, but a procedure relies on what the checks have confirmed.
     if (first?.step.startsWork !== true) await settleAndCheck(lifecycle);
