@@ -54,7 +54,7 @@ export async function replaceVolume(
   const replacement = await findReplacement(new Kubectl(options), pod);
   await annotate(replacement, `${REQUEST}=${replacement.pvc.metadata.uid}`);
   const endMs = performance.now() + (options.timeout || Infinity);
-  const show = progressPrinter();
+  const show = progressPrinter(options.output === 'json' ? notify : (text) => console.line(text));
   try {
     await awaitStart(replacement, endMs, show);
   } catch (error) {
@@ -119,7 +119,7 @@ async function followAnswer(
 ): Promise<boolean> {
   if (phase === 'Blocked') throw new CommandError(message);
   if (phase === 'AwaitingRetain') await retain(replacement);
-  else if (phase === 'Replacing' && volume !== undefined)
+  else if (phase === 'Replacing' && volume !== undefined && !message.includes(volume))
     show(`PersistentVolume ${volume} keeps the old files until you delete it.`);
   else show(message);
   return phase === 'Replacing';
@@ -192,10 +192,10 @@ async function annotate(
   }
 }
 
-function progressPrinter(): (message: string) => void {
+function progressPrinter(print: (text: string) => void): (message: string) => void {
   let shown = '';
   return (message) => {
-    if (message !== shown) notify(message);
+    if (message !== shown) print(message);
     shown = message;
   };
 }
