@@ -13,6 +13,11 @@ export const fixedScripts: readonly {
     counts: { 'alter-leader-row': 1, 'printed commands': 1 },
   },
   {
+    shows: 'serves no damaged row of a disk space, and recovers past a bad sector in a snapshot',
+    script: 'routers=1; flip-leader-disk-row 1s; bad-sector-in-follower-snapshot-at-rest 1s',
+    counts: { 'flip-leader-disk-row': 1, 'bad-sector-in-follower-snapshot-at-rest': 1 },
+  },
+  {
     shows: 'restores to a time between two config changes during an outage of the destination',
     script:
       'replicas=1; destination-down; sets:3; write; config; destination-up; restore:after-3; replicas:1=2; sets:2',

@@ -219,6 +219,19 @@ describe('Scrubber', () => {
     await assert.rejects(fixture.store.log.allBehind(0), /lacks rows/);
   });
 
+  it('sets its whole WAL aside if rows that it must give up are damaged', async () => {
+    const { store, disk, fatal } = await Fixture.filled();
+    const { path, first } = store.log.segments.at(-1)!;
+    disk.files.get(path)!.damage('flipped-bit', 800);
+    await store.promiseTerm(2);
+    const shared = store.history.at(first - 1);
+    const answer = { term: 2, acknowledged: shared, inSync: [] };
+    await store.receive(store.end, { ...answer, kind: 'conflict', hint: shared });
+    await assert.rejects(store.receive(shared, { ...answer, kind: 'rows', batches: [] }));
+    assert.match(String(fatal[0]), /get a copy .* damaged WAL segment/);
+    assert.ok(disk.peek(path));
+  });
+
   it('stops at a damaged row, takes no snapshot of it, and restarts with all rows', async () => {
     const finders = [
       (one: Fixture) => one.clock.advance(61_000),

@@ -14,6 +14,7 @@ import { Condition } from '../../foundation/async/condition.ts';
 import { Exclusive } from '../../foundation/async/exclusive.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import { ClusterError } from '../../foundation/errors.ts';
+import { DamageError } from '../../storage/core/damage.ts';
 import type { OpenTransaction, Reader } from '../../storage/core/engine.ts';
 import type { MemoryEngine } from '../../storage/core/memory/memory-engine.ts';
 import { RowCodec } from '../../storage/core/rows.ts';
@@ -532,7 +533,12 @@ export class ReplicaStore {
   async #keepLost(sequence: number): Promise<void> {
     const migrations = this.isUsable && !this.#engine.isOpen ? this.look(migrationsDigest) : null;
     const origin = { runs: this.history.runs, ...describeSpaces(this.#engine), migrations };
-    await this.lost.keep(await this.#log.allBehind(sequence), origin);
+    // Recovery skips segments that a snapshot covers, so a plain restart could meet the same damage again and again.
+    const batches = await this.#log.allBehind(sequence).catch((error: unknown) => {
+      if (!(error instanceof DamageError)) throw error;
+      return this.#reseed('the rows that its leader lacks are in a damaged WAL segment');
+    });
+    await this.lost.keep(batches, origin);
   }
 
   /** Prepares the engine for being replaced. */
