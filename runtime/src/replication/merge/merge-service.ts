@@ -166,7 +166,8 @@ export class MergeService {
         own(request);
         const isFollowing = store.end.term === request.term;
         const batches = isFollowing ? await store.log.behind(request.after, SCAN_BYTES) : [];
-        if (batches?.[0] !== undefined) this.#lendsUntilMs = clock.monotonicMs() + LEND_MS;
+        if (batches?.[0] !== undefined && request.readsOnce !== true)
+          this.#lendsUntilMs = clock.monotonicMs() + LEND_MS;
         return { batches: store.end.term === request.term ? (batches ?? []) : [] };
       }),
       serve(mergeMethods.remove, async (request) => {

@@ -37,7 +37,8 @@ export const mergeMethods = {
   },
   wal: {
     name: 'merge.wal',
-    input: ofSet.extend({ term: z.int(), after: z.int() }),
+    // With `readsOnce`, the member need not keep its WAL for another reading.
+    input: ofSet.extend({ term: z.int(), after: z.int(), readsOnce: z.boolean().optional() }),
     output: z.object({ batches: z.array(batchSchema) }),
   },
   remove: {

@@ -14,8 +14,9 @@ export function borrowWal(
   addresses: readonly string[],
   request: { readonly replicaSetUuid: string; readonly term: number; readonly after: number },
 ): Promise<readonly LentBatch[]> {
+  const body = { ...request, readsOnce: true };
   const calls = addresses.map(async (address) => {
-    const { batches } = await callPeer(peers, address, mergeMethods.wal, request, CALL);
+    const { batches } = await callPeer(peers, address, mergeMethods.wal, body, CALL);
     if (batches.length === 0) throw new Error(`${address} does not have the rows.`);
     return batches;
   });

@@ -91,10 +91,11 @@ export class FileReplacer {
     const { store, clock, neededAfter, borrowFailedMs } = this.#options;
     const { snapshots, log } = store;
     const nowMs = clock.monotonicMs();
-    for (const { last } of this.#segments()) {
+    for (const { first, last } of this.#segments()) {
       if (this.#cover === undefined || !this.#covers(last)) return;
       const older = snapshots.all.filter(({ start }) => start.sequence < last);
       const isDue = maySetAside({
+        first,
         last,
         isNewest: last === log.end.sequence,
         coveredMs: nowMs - this.#cover.atMs,

@@ -202,7 +202,7 @@ describe('Scrubber', () => {
     const fixture = await Fixture.filled();
     const { log } = fixture.store;
     const { path, first } = log.segments[1]!;
-    fixture.storage.copies.keepWalAfter(() => first - 1);
+    fixture.storage.copies.keepWalAfter(() => 0);
     fixture.lent = await log.allBehind(first - 1);
     fixture.damage(path, 'unreadable');
     await fixture.clock.advance(150_000);
@@ -210,6 +210,9 @@ describe('Scrubber', () => {
     fixture.lent = [];
     assert.equal(await log.behind(first - 1, 1), undefined);
     await fixture.clock.advance(70_000);
+    assert.ok(log.first < first);
+    fixture.storage.copies.keepWalAfter(() => first - 1);
+    await fixture.clock.advance(10_000);
     assert.deepEqual(fixture.files(/damaged/), [`${path}.damaged`]);
   });
 

@@ -11,7 +11,8 @@ const ARCHIVE_DELAY_MS = 20_000;
 const BORROW_MS = 60_000;
 
 export interface DamagedSegmentFacts {
-  /** The sequence number of the segment's last row. */
+  /** The sequence numbers of the segment's first and last row. */
+  readonly first: number;
   readonly last: number;
   /** Whether no segment follows it. Recovery reads such a segment even if a snapshot has its rows. */
   readonly isNewest: boolean;
@@ -26,7 +27,8 @@ export interface DamagedSegmentFacts {
 }
 
 export function maySetAside(facts: DamagedSegmentFacts): boolean {
-  if (facts.borrowFailedMs >= BORROW_MS) return true;
+  // The intact segments before the damage are archived first.
+  if (facts.borrowFailedMs >= BORROW_MS && facts.neededAfter + 1 >= facts.first) return true;
   if (facts.isCopied || facts.neededAfter < facts.last) return false;
   return facts.isNewest || facts.coveredMs >= ARCHIVE_DELAY_MS;
 }
