@@ -19,9 +19,10 @@ export const memoryFaults: readonly Fault[] = aimed(
   ({ storage, set }, run, random) => {
     const { engine } = storage.copies.store;
     const { arena } = engine.memory;
-    const spaces = engine.catalog.inOrder().filter(({ size, overlay }) => size > 0 && !overlay);
-    if (spaces.length === 0) return undefined;
-    const space = random.pick(spaces);
+    // The draw includes empty spaces, so that a script's target does not depend on the timing of the load.
+    const spaces = engine.catalog.inOrder().filter(({ overlay }) => overlay === undefined);
+    const space = spaces.map(() => random.pick(spaces)).find(({ size }) => size > 0);
+    if (space === undefined) return undefined;
     const handle = random.pick([...space.handles()]);
     const start = arena.startOf(handle);
     const stored = arena.chunkOf(handle).subarray(start, start + arena.sizeOf(handle));
