@@ -1,5 +1,6 @@
 /** One run of `tonearm verify` on a leader. It passes only if all rows and all files of every member were checked. */
 import type { Verification } from '../../contract/admin/verify.ts';
+import { isOwnSpace } from '../../storage/core/spaces/own-spaces.ts';
 import type { CompareOptions, Reread } from './options.ts';
 import { memberMethods, whyFailed } from './peer-methods.ts';
 import type { Round } from './round.ts';
@@ -35,15 +36,24 @@ export class VerifyRun {
 
   /** `isWhole` says whether the round reached the last row. */
   compared({ absent }: Round, isWhole: boolean, problems: readonly string[]): void {
-    const { nameOf, members, storesData } = this.#options;
+    const { nameOf, members } = this.#options;
     this.#isCompared = true;
     this.#problems.push(...problems);
     for (const [uuid, why] of absent)
       this.#unchecked.push(`The rows of ${nameOf(uuid)} were not compared: ${why}.`);
     if (isWhole || absent.size > 0) return;
     if (members().length > 1) this.#unchecked.push('The leader changed during the comparison.');
-    else if (storesData())
+    else if (this.#hasRows())
       this.#unchecked.push('The rows were not compared, because there is only one copy.');
+  }
+
+  /** A lone router has nothing to compare, although migrations create their spaces there too. */
+  #hasRows(): boolean {
+    const { catalog, buckets } = this.#options.storage.copies.store.engine;
+    const spaces = catalog.inOrder().filter(({ name }) => !isOwnSpace(name));
+    return (
+      buckets.isThere || spaces.some(({ size, overlay }) => size > 0 || (overlay?.count() ?? 0) > 0)
+    );
   }
 
   #state(): Verification['state'] {
