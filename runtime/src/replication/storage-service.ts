@@ -454,6 +454,13 @@ export class StorageService {
     return end;
   }
 
+  /** Makes the rows in this instance's WAL survive a power cut. */
+  async sync(): Promise<void> {
+    await this.#store.log.sync().catch((error: unknown) => {
+      throw this.#store.fail(error);
+    });
+  }
+
   thaw(): void {
     this.#isFrozen = false;
     this.#checkWritable();

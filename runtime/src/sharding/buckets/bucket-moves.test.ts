@@ -21,6 +21,25 @@ describe('bucket transfers', () => {
     world.end();
   });
 
+  for (const side of ['a', 'b'] as const) {
+    it(`keep the source's rows until the change of owner is synced: ${side}`, async () => {
+      const world = await new MovingBuckets().start();
+      const synced = Promise.withResolvers<undefined>();
+      world[side].synced = synced.promise;
+      await world.a.ask('bucket.send', { to: B, count: 1 });
+      await world.clock.advance(500);
+      assert.deepEqual(world.a.leader.buckets.view().counts, { active: 199, sent: 1 });
+      assert.deepEqual(
+        world.b.leader.buckets.view().counts,
+        side === 'a' ? { received: 1 } : { active: 1 },
+      );
+      synced.resolve(undefined);
+      await world.clock.advance(5000);
+      assert.deepEqual(world.a.leader.buckets.view().counts, { active: 199 });
+      world.end();
+    });
+  }
+
   it('skip pinned buckets until they are unpinned', async () => {
     const world = await new MovingBuckets().start();
     const pin = (isPinned: boolean): Promise<unknown> =>

@@ -263,12 +263,17 @@ export class BucketReceiver {
     if (outcome === 'sent') await this.#become(transfer.transfer, ids, ['received'], 'active');
     else await this.#become(transfer.transfer, ids, ['receiving', 'received'], 'garbage');
     onEnd();
-    return this.#answer(await acknowledgedRows(storage, ids));
+    const rows = await acknowledgedRows(storage, ids);
+    if (outcome === 'sent') await storage.sync?.();
+    return this.#answer(rows);
   }
 
   async #rows({ replicaSetUuid, ids }: BucketRequest<'rows'>): Promise<BucketResult<'rows'>> {
     this.#options.requireWritable(replicaSetUuid);
-    return this.#answer(await acknowledgedRows(this.#options.storage, ids));
+    const { storage } = this.#options;
+    const rows = await acknowledgedRows(storage, ids);
+    if (rows.some((row) => row?.status === 'sent')) await storage.sync?.();
+    return this.#answer(rows);
   }
 
   async #answer(rows: readonly (BucketRow | undefined)[]): Promise<readonly (BucketRow | null)[]> {

@@ -110,7 +110,8 @@ export class BucketRecovery {
     // In the second case, this instance's config might just be outdated. `settle` rules that out before it decides
     // that the other side has lost a bucket.
     if (status === 'receiving' || !otherReplicaSets().includes(to)) return [];
-    if (status === 'sent') await this.#options.awaitCopies?.();
+    if (status === 'sent')
+      await Promise.all([this.#options.awaitCopies?.(), this.#options.storage.sync?.()]);
     const ids = rows.map(({ id }) => id);
     const answer =
       status === 'received'

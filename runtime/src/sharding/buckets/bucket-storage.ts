@@ -18,6 +18,11 @@ export interface BucketStorage extends Pick<SpaceStorage, 'makeReady'> {
   readonly isWritable: boolean;
   /** The current bucket table, which may reflect unacknowledged writes. */
   readonly buckets: BucketTable;
+  /**
+   * Syncs the WAL. Each side of a transfer does so before it reports the change of owner. A power cut could otherwise
+   * undo one side only, and leave a bucket with two owners, or without any of its rows.
+   */
+  sync?(): Promise<void>;
   write<T>(
     work: (changes: MemoryTransaction) => T,
     options?: WriteRowOptions & { readonly isEssential?: boolean },

@@ -57,6 +57,7 @@ class Leader {
         return storage.buckets;
       },
       makeReady: () => storage.makeReady(),
+      sync: () => set.synced,
       async write(work) {
         requireLeader();
         const result = await storage.write(work);
@@ -102,6 +103,7 @@ class Leader {
 class ReplicaSet {
   readonly uuid: string;
   readonly storage = new EngineStorage(undefined, new SimulatedRowDatabase());
+  synced: Promise<void> = Promise.resolve();
   readonly roles: RoleHost;
   isLocked = false;
   /** If false, the leader has an old config that does not list the other replica sets yet. */
