@@ -181,6 +181,16 @@ describe("the leader's view of its followers", () => {
     assert.deepEqual(progress.change([a, b], 601)?.seats, [a, again]);
   });
 
+  it('adds a member back whose incarnation went back with its volume, once it keeps pulling', () => {
+    const progress = progressFrom(10);
+    const newer = { ...b, incarnation: 2 };
+    progress.pulled(newer, 10, 0);
+    progress.pulled(b, 10, 60_000);
+    assert.equal(progress.change([a, newer], 60_001), undefined);
+    progress.pulled(b, 10, 70_000);
+    assert.deepEqual(progress.change([a, newer], 70_001)?.seats, [a, b]);
+  });
+
   it('does not add a follower that has not pulled recently', () => {
     const progress = progressFrom(10);
     progress.pulled(b, 10, 0);

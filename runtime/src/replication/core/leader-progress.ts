@@ -23,6 +23,7 @@
  */
 import type { Seat } from '../../contract/provider-records.ts';
 import { assert } from '../../foundation/assert.ts';
+import { LowerIncarnations } from './lower-incarnations.ts';
 import { coversMajority, majorityEnd, spareable } from './majority.ts';
 import type { LeaveRequest } from './messages.ts';
 
@@ -108,6 +109,7 @@ export interface LeaderProgressOptions {
 export class LeaderProgress {
   readonly #options: LeaderProgressOptions;
   readonly #entries = new Map<string, EntryProgress>();
+  readonly #lower = new LowerIncarnations();
   /** The members that have announced that they are about to stop or to discard their data. */
   #leaving: readonly Leaving[] = [];
   #sequence: number;
@@ -143,7 +145,7 @@ export class LeaderProgress {
    * Records that a follower has requested the rows after `sequence`, which confirms that it has every row up to there.
    */
   pulled(seat: Seat, sequence: number, nowMs: number): void {
-    if (!this.#isLatest(seat)) return;
+    if (!this.#isLatest(seat, nowMs)) return;
     const progress = this.#progress(seat);
     progress.heardMs = nowMs;
     if (sequence > progress.sequence) {
@@ -420,14 +422,18 @@ export class LeaderProgress {
   }
 
   /**
-   * Returns whether `seat` has the highest known `incarnation` of its instance. That number increases at each restart
-   * that may have lost WAL rows. The progress of lower incarnations is therefore unreliable, and is deleted here.
+   * Returns whether `seat` has the current `incarnation` of its instance. That number increases at each restart
+   * that may have lost WAL rows. The progress of other incarnations is therefore unreliable, and is deleted here.
    */
-  #isLatest(seat: Seat): boolean {
+  #isLatest(seat: Seat, nowMs: number): boolean {
+    let highest = 0;
+    for (const { seat: known } of this.#entries.values()) {
+      if (known.uuid === seat.uuid) highest = Math.max(highest, known.incarnation);
+    }
+    if (this.#lower.isOutdated(seat, highest, nowMs)) return false;
     for (const [key, { seat: known }] of this.#entries) {
-      if (known.uuid !== seat.uuid) continue;
-      if (known.incarnation > seat.incarnation) return false;
-      if (known.incarnation < seat.incarnation) this.#entries.delete(key);
+      if (known.uuid === seat.uuid && known.incarnation !== seat.incarnation)
+        this.#entries.delete(key);
     }
     return true;
   }

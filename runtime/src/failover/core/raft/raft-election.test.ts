@@ -206,6 +206,9 @@ describe('a leader', () => {
     election.answered(entry('b', 2), at(10), 1000);
     election.answered(entry('b', 1), at(20), 1000);
     assert.deepEqual(election.seats(entry('a')), [entry('a'), entry('b', 2), entry('c')]);
+    // A follower that keeps responding with the lower one has returned on an older volume.
+    election.answered(entry('b', 1), at(10_020), 1000);
+    assert.deepEqual(election.entryOf('b'), entry('b', 1));
   });
 
   it('needs a majority of the others once it is no longer a voter', () => {

@@ -22,6 +22,7 @@
 import type { Position } from '../../../contract/instance-status.ts';
 import type { Seat } from '../../../contract/provider-records.ts';
 import { comparePositions } from '../../../replication/core/in-sync-entries.ts';
+import { LowerIncarnations } from '../../../replication/core/lower-incarnations.ts';
 import { type Moment, validUntilMs } from '../lease/local-lease.ts';
 
 export interface RaftTiming {
@@ -118,6 +119,7 @@ export class RaftElection {
   #standAtMs: number;
   #round: { kind: RoundKind; term: number; ballots: Map<string, Ballot> } | undefined;
   readonly #followers = new Map<string, Follower>();
+  #lower = new LowerIncarnations();
 
   /**
    * Here and in the methods, `fraction` is a random number from 0 (inclusive) to 1, which randomizes the election
@@ -280,6 +282,7 @@ export class RaftElection {
   /** Becomes the leader of the term that was just won. */
   lead(nowMs: number): void {
     this.#followers.clear();
+    this.#lower = new LowerIncarnations();
     for (const [uuid, { seat }] of this.#round?.ballots ?? []) {
       if (uuid !== this.#own) this.#followers.set(uuid, { seat, sent: undefined, quietMs: 0 });
     }
@@ -294,8 +297,8 @@ export class RaftElection {
   answered(seat: Seat, sent: Moment, quietMs: number): void {
     const known = this.#followers.get(seat.uuid);
     // A voter's WAL incarnation is a counter that rises whenever its WAL may have lost rows. Responses can arrive out
-    // of order, so one with a lower incarnation than the known one is outdated, and is ignored.
-    if (known !== undefined && known.seat.incarnation > seat.incarnation) return;
+    // of order, so one with a lower incarnation than the known one is usually outdated.
+    if (this.#lower.isOutdated(seat, known?.seat.incarnation ?? 0, sent.monotonicMs)) return;
     const isEarlier = known?.sent !== undefined && known.sent.monotonicMs >= sent.monotonicMs;
     this.#followers.set(seat.uuid, isEarlier ? { ...known, seat } : { seat, sent, quietMs });
   }
