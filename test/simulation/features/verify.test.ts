@@ -85,6 +85,19 @@ describeSimulated('comparing three copies of a disk space', () => {
     assert.equal(exitCode, 0);
   });
 
+  it('reports and replaces damaged files, both small and large', async () => {
+    const leader = await set.settled();
+    const { volume } = set.instances.find((one) => one !== leader) ?? assert.fail();
+    const paths = ['instance.json', 'config/topology', 'log/'].map(
+      (start) =>
+        volume.files().find(({ path }) => path.startsWith(start))?.path ?? assert.fail(start),
+    );
+    for (const path of paths) volume.flipBit(world().time.random(path), path);
+    const { exitCode, output } = await runTonearm(leader, ['verify']);
+    for (const path of paths) assert.match(output, new RegExp(`${path} of .* has been replaced`));
+    assert.deepEqual([exitCode, (await runTonearm(leader, ['verify'])).exitCode], [1, 0]);
+  });
+
   it('does not pass while a member is down, and raises no alarm', async () => {
     const leader = await set.settled();
     const down = set.instances.find((one) => one !== leader) ?? assert.fail();

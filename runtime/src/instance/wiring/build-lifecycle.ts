@@ -19,6 +19,7 @@ import type { BackupServices } from './backup-services.ts';
 import type { InstanceContext } from './context.ts';
 import type { InstanceHttp } from './instance-http.ts';
 import type { InstanceMembership } from './instance-membership.ts';
+import { checkSmallFiles } from './keep-small-files.ts';
 import type { PeerServices } from './peer-services.ts';
 import { ReplicaSetServices } from './replica-set/replica-set-services.ts';
 
@@ -92,6 +93,7 @@ function join(
     roles: () => roles,
     backups: instance.backups,
     configAge: instance.config,
+    checkSmallFiles: () => checkSmallFiles(context, instance.config),
     patchConfig: (...change) => instance.config.patch(...change),
     reporter: instance.held,
     isDiskFull: (when) => health.disk.isFull(when),

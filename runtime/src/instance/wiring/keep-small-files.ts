@@ -5,6 +5,7 @@ import { configMethods } from '../../config/peer-methods.ts';
 import type { ClusterConfig } from '../../contract/cluster-config.ts';
 import type { EventService } from '../../events/event-service.ts';
 import { callPeer } from '../../net/peer-method.ts';
+import type { FileFault } from '../../storage/small-files/file-repairs.ts';
 import { IDENTITY_FILE, spareOf } from '../../storage/small-files/small-files.ts';
 import type { InstanceLifecycle } from '../lifecycle/instance-lifecycle.ts';
 import type { InstanceContext } from './context.ts';
@@ -24,28 +25,36 @@ const RETRY_MS = 3000;
 const PEERS_ASKED = 3;
 
 export function keepSmallFiles(context: InstanceContext, { events, config }: Needs): void {
-  const { smallFiles, clock, logger, tasks, directory } = context;
+  const { smallFiles, clock, logger, tasks } = context;
   smallFiles.repairs.onRepair((what) => {
     const message = `${context.alias()} ${what}`;
     logger.warn({}, message);
     events.record({ kind: 'repair.file-restored', level: 'warning', message });
   });
-  const check = async (): Promise<void> => {
-    if (await smallFiles.isErased()) return;
+  tasks.run('check the small files', async (signal) => {
+    for (;;) {
+      await clock.sleep(CHECK_EVERY_MS, signal);
+      await checkSmallFiles(context, config).catch((error: unknown) =>
+        logger.warn({ error }, 'the small files cannot be checked'),
+      );
+    }
+  });
+}
+
+/** Rereads and restores the small files. It rejects if any could not be checked. */
+export function checkSmallFiles(
+  { smallFiles, directory }: InstanceContext,
+  config: ConfigService,
+): Promise<readonly FileFault[]> {
+  return smallFiles.repairs.faultsDuring(async () => {
+    if (await smallFiles.isErased()) throw new Error('The data directory has been erased.');
     // If neither of these can be read, the whole disk is failing, and no file is to blame.
     await Promise.any(
       [IDENTITY_FILE, spareOf(IDENTITY_FILE)].map((one) => directory.disk.read(one)),
     );
-    await smallFiles.check();
+    const errors = await smallFiles.check();
     await config.checkFiles();
-  };
-  tasks.run('check the small files', async (signal) => {
-    for (;;) {
-      await clock.sleep(CHECK_EVERY_MS, signal);
-      await check().catch((error: unknown) =>
-        logger.warn({ error }, 'the small files cannot be checked'),
-      );
-    }
+    if (errors.length > 0) throw errors[0];
   });
 }
 

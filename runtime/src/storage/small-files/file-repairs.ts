@@ -34,7 +34,14 @@ export interface Replacement extends FoundFile {
   readonly wanted: Uint8Array | undefined;
 }
 
+export interface FileFault {
+  readonly file: string;
+  readonly reason: string;
+  isReplaced: boolean;
+}
+
 export class FileRepairs {
+  readonly #watchers = new Set<FileFault[]>();
   readonly #disk: Disk;
   readonly #early: string[] = [];
   #report = (message: string): void => void this.#early.push(message);
@@ -49,15 +56,30 @@ export class FileRepairs {
     for (const message of this.#early.splice(0)) listener(message);
   }
 
+  /** Returns the faults that are found while `work` runs. */
+  async faultsDuring(work: () => Promise<void>): Promise<readonly FileFault[]> {
+    const faults: FileFault[] = [];
+    this.#watchers.add(faults);
+    await work().finally(() => this.#watchers.delete(faults));
+    return faults;
+  }
+
   /** The damaged bytes are copied aside, and not moved, so that a crash never turns a damaged file into a missing one. */
   async replace(files: readonly Replacement[], source: string): Promise<void> {
     if (files.length === 0) return;
     const disk = this.#disk;
+    const faults = files.map((one) => ({
+      file: one.path,
+      reason: `a reread found it ${faultOf(one)}`,
+      isReplaced: false,
+    }));
+    for (const watcher of this.#watchers) watcher.push(...faults);
     const folder = await newAsideFolder(disk, 'small-files');
     for (const { path, bytes, wanted } of files) {
       if (bytes !== undefined) await disk.writeAtomic(`${folder}/${path}`, bytes);
       await (wanted === undefined ? disk.remove(path) : disk.writeAtomic(path, wanted));
     }
+    for (const fault of faults) fault.isReplaced = true;
     const names = files.map((file) => `${file.path} (${faultOf(file)})`).join(', ');
     const isKept = files.some(({ bytes }) => bytes !== undefined);
     const kept = isKept ? `, and kept the old content in ${folder}` : '';

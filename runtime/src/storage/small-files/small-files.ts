@@ -67,10 +67,13 @@ export class SmallFiles {
     else await Promise.all(paths.map((path) => this.#read(path).catch(this.#warn)));
   }
 
-  /** Restores the files and their spares from memory. */
-  async check(): Promise<void> {
+  /** Restores the files and their spares from memory. Returns why some could not be read. */
+  async check(): Promise<readonly unknown[]> {
+    const errors: unknown[] = [];
     for (const [path, { content }] of this.#entries)
-      if (content !== undefined) await this.#read(path).catch(this.#warn);
+      if (content !== undefined)
+        await this.#read(path).catch((error: unknown) => errors.push(error));
+    return errors;
   }
 
   /** An erased volume must not get its identity back, because peers believe that this instance has rows. */

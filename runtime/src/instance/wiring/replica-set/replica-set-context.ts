@@ -5,6 +5,7 @@ import type { Leaders } from '../../../failover/ask-leader.ts';
 import type { HeldLeadership } from '../../../launcher/held-leadership.ts';
 import type { Membership } from '../../../membership/membership.ts';
 import type { RoleHost } from '../../../roles/role-host.ts';
+import type { FileFault } from '../../../storage/small-files/file-repairs.ts';
 import type { BackupServices } from '../backup-services.ts';
 import type { InstanceContext } from '../context.ts';
 import type { PeerServices } from '../peer-services.ts';
@@ -22,6 +23,7 @@ export interface ReplicaSetContext extends InstanceContext {
   readonly backups: BackupServices;
   readonly configAge: Pick<ConfigService, 'mayBeOld' | 'isNewest' | 'lock'>;
   readonly patchConfig: ConfigService['patch'];
+  readonly checkSmallFiles: () => Promise<readonly FileFault[]>;
   readonly reporter: HeldLeadership;
   readonly isDiskFull: (when?: 'now') => boolean;
   /** Called when the storage is open and rows can be read. */
