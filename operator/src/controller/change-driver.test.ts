@@ -228,6 +228,27 @@ describe('ChangeDriver', () => {
     assert.deepEqual(world.instances.calls, []);
   });
 
+  it('starts no change while an instance stays silent, and starts it as soon as that responds', async () => {
+    const world = build();
+    const first = requestFor();
+    const provider = { kind: 'etcd', endpoints: ['http://127.0.0.1:2379'], prefix: '/a/' };
+    const failover = { mode: 'stateful', state_provider: provider };
+    const topology = { ...(first.action.sections['topology'] as object), failover };
+    await drive(world, { ...first, action: { ...first.action, sections: { topology } } });
+    const active = world.instances.configs.get('a');
+    const sections = { ...active?.sections, note: 'new' };
+    const action = { ...first.action, sections, targets: first.action.targets.slice(0, 1) };
+    world.instances.calls.length = 0;
+    world.instances.silent.add('b');
+    assert.match(
+      JSON.stringify(await drive(world, { ...first, active, action })),
+      /waits.* b:8081/,
+    );
+    assert.equal(world.instances.calls.length, 0);
+    world.instances.silent.clear();
+    assert.equal((await drive(world, { ...first, active, action })).kind, 'committed');
+  });
+
   it('does not retry an aborted change immediately', async () => {
     const world = build();
     world.instances.dying.add('b');

@@ -160,13 +160,22 @@ export class ChangeDriver {
       const planned = planChange(this.#desiredChangeOf(request, attempt));
       if (planned.kind === 'unchanged') return { kind: 'committed', wish };
       if (planned.kind === 'refused') return judgeRefusal(wish, planned.refusal);
-      const { wasAborted, silent } = await this.#askFirst(request, planned.request);
+      const { wasAborted, hasBegun, silent } = await this.#askFirst(request, planned.request);
       if (wasAborted) continue;
       // Without a state provider to record the outcome, the change is not started while a participant is unresponsive.
       // The instances that prepared the change would stay locked until that participant returns, which may be never.
       if (planned.request.change.authority === 'participants' && silent.length > 0) {
         const reason = `Without a state provider, a config change needs all instances, but there is no response from ${silent.join(', ')}.`;
         return { kind: 'aborted', wish, reason };
+      }
+      // A participant that has missed the status request too would hold the reconcile, and so the conditions, for the
+      // whole budget. The next reconcile asks again, without a backoff.
+      const absent = silent.filter(
+        (one) => !request.action.targets.some(({ address }) => address === one),
+      );
+      if (absent.length > 0 && !hasBegun) {
+        const reason = `The config change waits, because there is no response from ${absent.join(', ')}.`;
+        return { kind: 'undecided', wish, reason };
       }
       return new ChangeRun(this.#options, request, planned.request).run(signal);
     }
@@ -201,7 +210,11 @@ export class ChangeDriver {
   async #askFirst(
     request: ChangeRequest,
     prepare: PrepareRequest,
-  ): Promise<{ readonly wasAborted: boolean; readonly silent: readonly string[] }> {
+  ): Promise<{
+    readonly wasAborted: boolean;
+    readonly hasBegun: boolean;
+    readonly silent: readonly string[];
+  }> {
     const { admin } = this.#options;
     const targets = targetsOf(request, prepare).map(([, target]) => target);
     const slots = new Slots(QUESTIONS_AT_ONCE);
@@ -212,6 +225,7 @@ export class ChangeDriver {
       wasAborted: answers.some(
         (one) => one.status === 'fulfilled' && one.value.state === 'aborted',
       ),
+      hasBegun: answers.some((one) => one.status === 'fulfilled' && one.value.state !== 'unknown'),
       silent: targets.filter((_, at) => isSilence(answers[at])).map(({ address }) => address),
     };
   }
