@@ -1,6 +1,6 @@
 /**
- * Reads the PersistentVolumes of pods that do not respond or are to be replaced, and whether their Nodes still exist. A
- * healthy cluster causes no request.
+ * Reads the PersistentVolumes of pods that do not respond, cannot repair themselves or are to be replaced, and whether
+ * their Nodes still exist. A healthy cluster causes no request.
  */
 import type { Clock } from '@tonearm/runtime/foundation';
 import type { PersistentVolumeClaim } from '../api/kube-object.ts';
@@ -83,7 +83,9 @@ function suspects(seen: Seen): readonly PersistentVolumeClaim[] {
     [...seen.pods.map(({ metadata }) => metadata.name), ...recorded].map(pvcName),
   );
   for (const pod of seen.etcdStatuses.keys()) silent.delete(pvcName(pod));
-  for (const one of seen.instances) if (statusOf(one)) silent.delete(pvcName(one.podName));
+  for (const one of seen.instances)
+    if (statusOf(one) && statusOf(one)?.repair?.state !== 'stalled')
+      silent.delete(pvcName(one.podName));
   return seen.claims.filter(
     (claim) => silent.has(claim.metadata.name) || isReplacementRequested(claim),
   );

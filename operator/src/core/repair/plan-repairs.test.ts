@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import type { InstanceStatus } from '@tonearm/runtime/contract';
+import { BACKUP_SECTION, type InstanceStatus } from '@tonearm/runtime/contract';
 import type { ObjectMeta } from '../../api/kube-object.ts';
 import { ANNOTATIONS } from '../../api/names.ts';
 import type { ClusterSpec } from '../../api/v1alpha1/cluster.ts';
@@ -8,6 +8,7 @@ import { editStatus, settle, settledWorld, silence } from '../../testing/snapsho
 import { planCluster } from '../plan-cluster.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import { identifyAction } from '../withhold-refused.ts';
+import { findStalledRebuild } from './advice.ts';
 import type { VolumeFacts } from './volume-facts.ts';
 
 const SET = 'employees-storage-1';
@@ -205,6 +206,27 @@ describe('the condition Stalled', () => {
     };
     assert.equal(stalled('waiting'), '');
     assert.match(stalled('stalled'), /^RepairStalled: .* no room\. .* kubectl tonearm replace /);
+  });
+
+  it('leads to a restore only once every copy is damaged', () => {
+    const repair = { state: 'stalled', reason: 'NoLeader', message: 'Nobody leads.' };
+    const damage = (seen: ClusterSnapshot, pod: string): ClusterSnapshot =>
+      withVolume(reporting(seen, pod, { state: 'BootError', error: 'damaged', repair }), pod, {
+        reclaim: 'deleted',
+      });
+    const config = {
+      ...healthy.config!,
+      sections: {
+        ...healthy.config?.sections,
+        [BACKUP_SECTION]: { destination: { kind: 'volume', name: 'backup' } },
+      },
+    };
+    const two = [LEADER, POD].reduce(damage, { ...healthy, config });
+    assert.doesNotMatch(findStalledRebuild(silence(two, THIRD))!.message, /kubectl/);
+    assert.match(
+      findStalledRebuild(damage(two, THIRD))!.message,
+      /run kubectl patch pv\/.*Retain.* and then kubectl delete( pvc\S+){3}( pod\S+){3},/,
+    );
   });
 
   it('does not blame the spec if one pod crashes with settings that have worked', () => {

@@ -7,6 +7,7 @@ import type { ClusterSnapshot } from '../snapshot.ts';
 import { timeOf } from '../status/conditions.ts';
 import { type Action, act, type Verdict, wait } from '../verdict.ts';
 import { identifyAction } from '../withhold-refused.ts';
+import { releaseCommands } from './advice.ts';
 import { type Copy, forbidsRequest } from './copies.ts';
 import { REPAIR_STALLED, REPLACING, type Step } from './step.ts';
 import { isReplacementRequested, type VolumeFacts } from './volume-facts.ts';
@@ -80,7 +81,7 @@ function onRequest(snapshot: ClusterSnapshot, candidate: Candidate): Step {
 }
 
 function onLoss(snapshot: ClusterSnapshot, candidate: Candidate): Step {
-  const { copy, claim, volume, record } = candidate;
+  const { copy, volume, record } = candidate;
   const { name, obstacle } = copy;
   const lost = `Node ${volume.node?.name} no longer exists, and the volume of ${name} was local to it.`;
   // A member that takes no turns may be unable to catch up until the other lost members are replaced too.
@@ -101,7 +102,7 @@ function onLoss(snapshot: ClusterSnapshot, candidate: Candidate): Step {
       `It is not replaced automatically, because ${why}. To replace it, ${command}`,
     );
   if (obstacle?.kind === 'last-copy') {
-    const advice = `If its disk is permanently lost, run kubectl delete pvc/${claim.metadata.name} pod/${name}, and the conditions then say how to go on without it.`;
+    const advice = `If its disk is permanently lost, run ${releaseCommands(snapshot, [name])}, and the conditions then say how to go on without it.`;
     return report('Blocked', `Bring the node back, because ${obstacle.why}. ${advice}`);
   }
   const delay = whyLater(snapshot, candidate);
