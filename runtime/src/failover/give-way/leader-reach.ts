@@ -38,6 +38,14 @@ interface Watched {
 const MISSES = 3;
 const PATIENCE_MS = 5000;
 const PAUSE_MS = 500;
+/** In other states an instance may not have opened its binary port, which is no fault of the network. */
+const LISTENING: readonly string[] = [
+  'ConfiguringRoles',
+  'RolesConfigured',
+  'ReloadingRoles',
+  'OperationError',
+  'ReloadError',
+];
 
 export class LeaderReach {
   readonly #options: LeaderReachOptions;
@@ -89,7 +97,7 @@ export class LeaderReach {
     const { clock, topology } = this.#options;
     const ttlMs = topology().failover.fencing_ttl * 1000;
     const dueMs = clock.monotonicMs() + Math.max(PATIENCE_MS, ttlMs);
-    for (let misses = 1; this.#stillLeads(watched); misses++) {
+    for (let misses = 1; this.#shouldRespond(watched); misses++) {
       if (await this.#responds(watched.leader)) return;
       if (misses >= MISSES && clock.monotonicMs() >= dueMs) await this.#report(watched);
       await clock.sleep(PAUSE_MS, signal);
@@ -132,10 +140,12 @@ export class LeaderReach {
   }
 
   #current(): readonly Watched[] {
-    return [...this.#watched.values()].filter((watched) => this.#stillLeads(watched));
+    return [...this.#watched.values()].filter((watched) => this.#shouldRespond(watched));
   }
 
-  #stillLeads({ replicaSetUuid, leader }: Watched): boolean {
+  #shouldRespond({ replicaSetUuid, leader }: Watched): boolean {
+    const state = gossipOf(this.#options.membership, leader)?.['state'];
+    if (state !== undefined && !LISTENING.includes(state)) return false;
     const known = this.#options.leaders.leaderOf(replicaSetUuid);
     return known?.uuid === leader && this.#members(replicaSetUuid).includes(leader);
   }
