@@ -8,13 +8,13 @@ export class Acknowledged {
 
   /** After a loss, the position stays where it was until `forget`. */
   observe(sets: readonly SetTruth[]): void {
-    for (const { leader, isStorage } of sets) {
-      if (!isStorage || leader === undefined) continue;
-      this.#note(leader);
-      if (this.#watched.has(leader.storage)) continue;
-      this.#watched.add(leader.storage);
-      // A leader that stops may acknowledge its last writes between two samples.
-      leader.storage.onWritableChange(() => this.#note(leader));
+    for (const { leader, members } of sets.filter(({ isStorage }) => isStorage)) {
+      if (leader !== undefined) this.#note(leader);
+      for (const member of members.filter(({ storage }) => !this.#watched.has(storage))) {
+        this.#watched.add(member.storage);
+        // A term's last writes, or the whole term, may fall between two samples.
+        member.storage.onWritableChange(() => this.#note(member));
+      }
     }
   }
 
