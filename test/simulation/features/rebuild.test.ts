@@ -1,4 +1,4 @@
-/** Damages copies in replica sets without an operator. The test restarts an instance where its launcher would. */
+/** Damages copies of the data. Without an operator, the test restarts an instance where its launcher would. */
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
 import { eventPageSchema, type InstanceStatus } from '@tonearm/runtime/contract';
@@ -7,9 +7,13 @@ import { rowsApplication } from '../../soak/fixtures/rows.ts';
 import { RowWriters } from '../../soak/row-writers.ts';
 import { SHORT_LEASE_SECONDS } from '../../support/first-config.ts';
 import { NOT_SERVING } from '../../support/local-instance.ts';
+import { exampleWithOneStorage } from '../../support/operated-cluster.ts';
 import { outputOf } from '../../support/tonearm-command.ts';
 import { despite } from '../../support/wait-until.ts';
+import { commandsIn } from '../product/checks/printed-commands.ts';
+import { runKubectl } from '../world/kubernetes/kubectl.ts';
 import { etcd, type SimulatedSet, startReplicaSet } from './support/clusters.ts';
+import { operatedCluster } from './support/operated-cluster.ts';
 import type { SimulatedInstance as Member } from './support/simulated-instance.ts';
 import { describeSimulated, world } from './support/simulated-suite.ts';
 import { runTonearm } from './support/tonearm-command.ts';
@@ -39,11 +43,16 @@ async function start(
   return [leader, ...set.instances.filter((one) => one !== leader)] as [Member, Member, Member];
 }
 
+function flipBit(volume: Member['volume']): Uint8Array {
+  const bytes = volume.read(WAL)!;
+  bytes[100]! ^= 1;
+  volume.write(WAL, bytes);
+  return bytes;
+}
+
 async function damage(member: Member): Promise<Uint8Array> {
   await member.crash();
-  const bytes = member.volume.read(WAL)!;
-  bytes[100]! ^= 1;
-  member.volume.write(WAL, bytes);
+  const bytes = flipBit(member.volume);
   member.start();
   return bytes;
 }
@@ -171,5 +180,30 @@ describeSimulated('a damaged copy', () => {
     assert.equal((await repairEvents(forgetful)).at(-1), 'promises');
     leader.start();
     await finish();
+  });
+});
+
+describeSimulated('a storage whose copies are all damaged', () => {
+  const up = operatedCluster();
+  const pods = ['employees-storage-1-0', 'employees-storage-1-1'];
+  const run = (command: string) => runKubectl({ world: world(), kube: up.kube }, command);
+
+  it('is not emptied by force, and gets new volumes for a restore with the printed commands', async () => {
+    await up.launch(exampleWithOneStorage().replace('3000', '30'));
+    const volumes = pods.map((pod) => up.kube.volumeOf(pod)!);
+    for (const pod of pods) up.kube.processOf(pod)!.kill();
+    const damaged = volumes.map(flipBit);
+    const advice = await up.reaches('RepairStalled', 'Stalled');
+    await assert.rejects(
+      run(`kubectl tonearm repair rebuild -n default ${pods[0]} --force`),
+      /no other member responds with an intact copy/,
+    );
+    assert.equal(commandsIn(advice).length, 2, advice);
+    for (const command of commandsIn(advice)) await run(command);
+    await up.reaches('InstanceLostData', 'Degraded');
+    assert.deepEqual(
+      volumes.map((volume) => volume.read(WAL)),
+      damaged,
+    );
   });
 });

@@ -11,7 +11,10 @@ const RECOVERED_STATES: readonly InstanceStateName[] = [
 ];
 
 /** Whether the instance has joined, but has never led and has never received anything from a leader. */
-export function hasNeverSynced({ state, replicaSet }: InstanceStatus): boolean {
+export function hasNeverSynced({
+  state,
+  replicaSet,
+}: Pick<InstanceStatus, 'state' | 'replicaSet'>): boolean {
   return (
     RECOVERED_STATES.includes(state) && replicaSet?.position.sequence === 0 && !replicaSet.writable
   );

@@ -20,8 +20,10 @@ import { pendingReseed } from '../../storage/snapshot/snapshot-switch.ts';
 import type { InstanceContext } from '../wiring/context.ts';
 import {
   findObstacle,
+  hasCopy,
   intactLeader,
   type Obstacle,
+  RESTORE_ADVICE,
   type RebuildFacts,
   ROOM_ADVICE,
   stillNeeded,
@@ -126,6 +128,20 @@ export class CopyRepair {
 
   /** Rebuilds the copy because a person asks for it. It is rejected on a leader, and while no other member leads. */
   async rebuildNow(request: Request): Promise<void> {
+    if (request.force && this.#storesBuckets) await this.#requireOtherCopy();
+    await this.#restart(request);
+  }
+
+  /** A replica set without any copy would create its buckets again, and serve them empty. */
+  async #requireOtherCopy(): Promise<void> {
+    const { topology, alias } = this.#options;
+    if ((await this.#survey.collect(topology())).some(hasCopy)) return;
+    throw new ClusterError('STATE_FORBIDS', {
+      message: `${alias()} is not rebuilt, because no other member responds with an intact copy. ${RESTORE_ADVICE}`,
+    });
+  }
+
+  async #restart(request: Request): Promise<void> {
     this.#restarts++;
     try {
       await this.reseed(request);
@@ -135,7 +151,7 @@ export class CopyRepair {
     }
   }
 
-  /** Like `rebuildNow`, but the launcher exits with the instance. */
+  /** Like `rebuildNow`, but the launcher exits with the instance, and `force` sets even the last copy aside. */
   async reseed({ force, reason = this.damage }: Request): Promise<void> {
     const { replication, topology } = this.#options;
     if (force || !this.#hasBootFailed) return replication.reseed({ force, reason });
@@ -174,6 +190,11 @@ export class CopyRepair {
 
   get #isRebuilding(): boolean {
     return this.#file.record.isRebuilding && !this.#hasBootFailed;
+  }
+
+  get #storesBuckets(): boolean {
+    const { storesBuckets, topology, replicaSetUuid } = this.#options;
+    return storesBuckets(topology().replicasets[replicaSetUuid]?.roles ?? []);
   }
 
   get #isDisabled(): boolean {
@@ -222,7 +243,7 @@ export class CopyRepair {
     if (late !== undefined) return this.#hold(late);
     this.#options.tasks.signal.throwIfAborted();
     try {
-      await this.rebuildNow({ force: this.#hasBootFailed });
+      await this.#restart({ force: this.#hasBootFailed });
       return Number.POSITIVE_INFINITY;
     } catch (error) {
       if (!(error instanceof ClusterError) || error.code !== 'STATE_FORBIDS') throw error;
@@ -259,9 +280,7 @@ export class CopyRepair {
       isRepairEnabled: isRepairEnabled(config()?.sections),
       isLeader: leadership.current().kind === 'leader',
       isDisabled: this.#isDisabled,
-      storesBuckets: this.#options.storesBuckets(
-        topology().replicasets[replicaSetUuid]?.roles ?? [],
-      ),
+      storesBuckets: this.#storesBuckets,
       countsForMajority: needsMajority && !this.#hasBootFailed,
       recentRebuilds: this.#file.record.recentRebuilds,
       damagedMs: clock.monotonicMs() - foundMs,

@@ -15,7 +15,10 @@ function member(status: Status = {}): Member {
 
 function leader(status: Status = {}, inSync: Record<string, boolean> = { own: true }): Member {
   const followers = Object.entries(inSync).map(([uuid, isInSync]) => ({ uuid, isInSync }));
-  return member({ replicaSet: { writable: false, followers } as ReplicaSetView, ...status });
+  return member({
+    replicaSet: { writable: false, position: { sequence: 1 }, followers } as ReplicaSetView,
+    ...status,
+  });
 }
 
 const repair = (state: string): Status => ({ repair: { state, reason: '', message: '' } });
@@ -44,6 +47,18 @@ const CASES: readonly [string, Partial<RebuildFacts>, string][] = [
   [
     'all members are damaged',
     { others: [member({ state: 'BootError', ...repair('waiting') })] },
+    'stalled LastCopy',
+  ],
+  [
+    'the other member is empty',
+    {
+      others: [
+        member({
+          replicaSet: { position: { sequence: 0 } } as ReplicaSetView,
+          ...repair('rebuilding'),
+        }),
+      ],
+    },
     'stalled LastCopy',
   ],
   ['it leads', { isLeader: true, others: [member()] }, 'waiting StillLeader'],

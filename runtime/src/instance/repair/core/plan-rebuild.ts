@@ -6,6 +6,7 @@
  */
 import type { FailoverMode } from '../../../config/core/topology/effective-mode.ts';
 import type { InstanceStateName, InstanceStatus } from '../../../contract/instance-status.ts';
+import { hasNeverSynced } from '../../../contract/recovery/never-synced.ts';
 import { isLostTailIssue } from '../../../failover/core/lost-tail.ts';
 
 export interface Member {
@@ -57,6 +58,9 @@ const STARTING: readonly InstanceStateName[] = [
 export const ROOM_ADVICE =
   'Expand the volume, or delete old folders in aside/. The rebuild then continues by itself.';
 
+export const RESTORE_ADVICE =
+  'To restore the replica set from a backup, first restart all its members with empty data directories, and keep the old ones; see docs/guides/restoring-a-replica-set.md.';
+
 /** Returns what prevents the rebuild, or undefined if it may begin. */
 export function findObstacle(facts: RebuildFacts): Obstacle | undefined {
   return ofSource(facts) ?? ofRoom(facts) ?? ofMajority(facts) ?? ofPolicy(facts) ?? ofTurn(facts);
@@ -71,6 +75,17 @@ export function intactLeader(others: readonly Member[]): Member | undefined {
     const set = status?.repair === undefined ? status?.replicaSet : undefined;
     return set != null && (set.writable || set.followers.length > 0);
   });
+}
+
+/** Returns whether the member is known to have loaded a copy that is neither damaged nor empty. */
+export function hasCopy({ status }: Member): boolean {
+  if (status?.replicaSet == null || status.repair !== undefined) return false;
+  return hasStarted(status) && status.state !== 'BootError' && !hasNeverSynced(status);
+}
+
+function lacksCopy({ status }: Member): boolean {
+  if (status === undefined) return false;
+  return hasNeverSynced(status) || (status.state === 'BootError' && status.repair !== undefined);
 }
 
 export function hasStarted(status: Member['status']): boolean {
@@ -92,22 +107,23 @@ function ofSource(facts: RebuildFacts): Obstacle | undefined {
     return lasting(facts, { reason: 'StillLeader', message }, 'Promote one that is in sync.');
   }
   if (intactLeader(facts.others) !== undefined) return undefined;
-  if (facts.others.every(({ status }) => status?.state === 'BootError' && status.repair))
-    return lastCopy(facts);
+  if (facts.others.every(lacksCopy)) return lastCopy(facts);
   return lasting(
     facts,
     { reason: 'NoLeader', message: 'It is rebuilt once another member leads with an intact copy.' },
-    `To give up any writes that only this copy has, run ${command(facts, '--force')}.`,
+    facts.others.some(hasCopy)
+      ? `To give up any writes that only this copy has, run ${command(facts, '--force')}.`
+      : 'Bring another member back.',
   );
 }
 
 function lastCopy(facts: RebuildFacts): Obstacle {
   const otherwise = facts.storesBuckets
-    ? 'restore the replica set from a backup'
-    : `start it without its data with ${command(facts, '--force')}`;
+    ? RESTORE_ADVICE
+    : `To start it without its data, run ${command(facts, '--force')}.`;
   return stalled(
     'LastCopy',
-    `No other member has an intact copy, so its files stay in place. Restore the damaged file and restart the instance, or ${otherwise}.`,
+    `No other member has an intact copy, so its files stay in place. If you can, restore the damaged file and restart the instance. ${otherwise}`,
   );
 }
 
