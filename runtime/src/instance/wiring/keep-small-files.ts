@@ -24,7 +24,10 @@ const CHECK_EVERY_MS = 60_000;
 const RETRY_MS = 3000;
 const PEERS_ASKED = 3;
 
-export function keepSmallFiles(context: InstanceContext, { events, config }: Needs): void {
+export function keepSmallFiles(
+  context: InstanceContext,
+  { events, config, membership }: Needs,
+): void {
   const { smallFiles, clock, logger, tasks } = context;
   smallFiles.repairs.onRepair((what) => {
     const message = `${context.alias()} ${what}`;
@@ -34,6 +37,9 @@ export function keepSmallFiles(context: InstanceContext, { events, config }: Nee
   tasks.run('check the small files', async (signal) => {
     for (;;) {
       await clock.sleep(CHECK_EVERY_MS, signal);
+      // Gossip skips a member that has stopped in order. If that returns without any config, only a ping gives it a peer.
+      const left = membership.service.entries().filter(({ status }) => status === 'left');
+      await Promise.all(left.map(({ uri }) => membership.service.probe(uri)));
       await checkSmallFiles(context, config).catch((error: unknown) =>
         logger.warn({ error }, 'the small files cannot be checked'),
       );
