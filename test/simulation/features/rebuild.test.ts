@@ -189,11 +189,15 @@ describeSimulated('a storage whose copies are all damaged', () => {
   const run = (command: string) => runKubectl({ world: world(), kube: up.kube }, command);
 
   it('is not emptied by force, and gets new volumes for a restore with the printed commands', async () => {
-    await up.launch(exampleWithOneStorage().replace('3000', '30'));
+    const backup = '  backup: { destination: { directory: /backups } }\n';
+    await up.launch(exampleWithOneStorage().replace('3000', '30') + backup);
     const volumes = pods.map((pod) => up.kube.volumeOf(pod)!);
     for (const pod of pods) up.kube.processOf(pod)!.kill();
     const damaged = volumes.map(flipBit);
-    const advice = await up.reaches('RepairStalled', 'Stalled');
+    const advice = await up.wait('Stalled has commands', async () => {
+      const stalled = await up.condition('Stalled');
+      return stalled.includes('kubectl delete') && stalled;
+    });
     await assert.rejects(
       run(`kubectl tonearm repair rebuild -n default ${pods[0]} --force`),
       /no other member responds with an intact copy/,
