@@ -49,7 +49,8 @@ export async function reseedInstance(
   const { copies, leadership } = options;
   if (leadership.current().kind === 'leader') {
     throw new ClusterError('STATE_FORBIDS', {
-      message: 'This instance leads its replica set. Promote another one first, then try again.',
+      message:
+        'This instance leads its replica set. Promote another one first, then try again. If there is no other, add one.',
     });
   }
   copies.setLeaving(true);
