@@ -120,7 +120,7 @@ class Reading {
   /** A damaged length field could ask for gigabytes, so a long part is read only if another one starts after it. */
   async #fillPart(length = 0): Promise<void> {
     if (length > CHUNK_BYTES) {
-      const next = await readSectors(this.#disk, this.#path, this.#offset + length, 24);
+      const next = await this.#readChunk(this.#offset + length, 24);
       if (next === undefined || partLength(next, 0) === undefined) return;
     }
     await this.#fill(length);
