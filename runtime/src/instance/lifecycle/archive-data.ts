@@ -21,6 +21,7 @@ const OWN_NAMES: ReadonlySet<string> = new Set([
   'config.fetched',
   'config.history',
   'config.prepare',
+  'differences.json',
   'disk-rows',
   'events.jsonl',
   'in-sync.json',

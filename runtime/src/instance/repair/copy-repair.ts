@@ -66,6 +66,7 @@ interface Damage {
   readonly foundMs: number;
 }
 
+const CHECKING = { state: 'waiting', reason: 'Checking', message: 'It is looking for its leader.' };
 const POLL_MS = 1000;
 const STALLED_POLL_MS = 5000;
 /** A follower takes no rows while it asks its leader to let it go, so it does not ask again at once. */
@@ -80,7 +81,7 @@ export class CopyRepair {
   readonly #wakeUp: WakeUp;
   readonly #recordedStalls = new Set<string>();
   #damage: Damage | undefined;
-  #progress = { state: 'waiting', reason: 'Checking', message: 'It is looking for its leader.' };
+  #progress = CHECKING;
   #hasBootFailed = false;
   #restarts = 0;
   /** The last row that the leader had acknowledged when a rebuilding instance last asked. */
@@ -123,7 +124,14 @@ export class CopyRepair {
   request(what: string): void {
     if (this.#damage !== undefined) return;
     this.#damage = { what, foundMs: this.#options.clock.monotonicMs() };
+    this.#progress = CHECKING;
+    this.#recordedStalls.clear();
     this.#wakeUp.wake();
+  }
+
+  /** Cancels a request, because the copy has turned out to be right. One that did not load stays damaged. */
+  withdraw(): void {
+    if (!this.#hasBootFailed) this.#damage = undefined;
   }
 
   /** Rebuilds the copy because a person asks for it. It is rejected on a leader, and while no other member leads. */
@@ -224,14 +232,17 @@ export class CopyRepair {
   }
 
   async #rest(signal: AbortSignal): Promise<void> {
+    const { clock } = this.#options;
+    const dueMs = clock.monotonicMs() + FORGET_MS - POLL_MS;
     const hasBackoff = this.#file.record.recentRebuilds > 0;
     await this.#wakeUp.sleep(hasBackoff ? FORGET_MS : Number.POSITIVE_INFINITY, signal);
-    if (!signal.aborted && this.#damage === undefined) await this.#file.clear();
+    if (hasBackoff && clock.monotonicMs() >= dueMs) await this.#file.clear();
   }
 
   /** Begins the rebuild unless something prevents it. Returns the delay before the next attempt. */
   async #attempt(damage: Damage): Promise<number> {
     const obstacle = findObstacle(await this.#facts(damage));
+    if (this.#damage !== damage) return 0;
     if (obstacle !== undefined) return this.#hold(obstacle);
     this.#progress = {
       state: 'rebuilding',
@@ -239,6 +250,7 @@ export class CopyRepair {
       message: 'Its rebuild is starting.',
     };
     const facts = await this.#facts(damage);
+    if (this.#damage !== damage) return 0;
     const late = findObstacle(facts);
     if (late !== undefined) return this.#hold(late);
     this.#options.tasks.signal.throwIfAborted();
@@ -281,6 +293,7 @@ export class CopyRepair {
       isLeader: leadership.current().kind === 'leader',
       isDisabled: this.#isDisabled,
       storesBuckets: this.#storesBuckets,
+      hasBootFailed: this.#hasBootFailed,
       countsForMajority: needsMajority && !this.#hasBootFailed,
       recentRebuilds: this.#file.record.recentRebuilds,
       damagedMs: clock.monotonicMs() - foundMs,

@@ -22,6 +22,7 @@ export interface RebuildFacts {
   readonly name: string;
   readonly isRepairEnabled: boolean;
   readonly mode: FailoverMode;
+  readonly hasBootFailed: boolean;
   readonly isLeader: boolean;
   readonly isDisabled: boolean;
   readonly storesBuckets: boolean;
@@ -164,10 +165,12 @@ function ofPolicy(facts: RebuildFacts): Obstacle | undefined {
   );
 }
 
-function mayLackWrites({ mode, isDisabled, others }: RebuildFacts): boolean {
+function mayLackWrites({ mode, isDisabled, hasBootFailed, others }: RebuildFacts): boolean {
   // In mode `disabled`, a leader begins its term without asking the disabled members for their rows.
   if (mode === 'disabled' && isDisabled) return true;
   const issues = intactLeader(others)?.status?.issues ?? [];
+  // While copies differ, the leader's may be the wrong one. A running copy is rebuilt only after it has been outvoted.
+  if (hasBootFailed && issues.some(({ topic }) => topic === 'copies-differ')) return true;
   return issues.some((issue) => issue.topic === 'forced-promotion' || isLostTailIssue(issue));
 }
 
