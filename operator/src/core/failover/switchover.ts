@@ -5,6 +5,7 @@
 import { editReplicaSet, effectiveMode } from '@tonearm/runtime/config';
 import { editTopology } from '../config-draft.ts';
 import { isPresent, type PodSlot } from '../pods/pod-slots.ts';
+import { awaitsNewVolume } from '../repair/leaving-volume.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import { readTopology } from '../topology.ts';
 import { act, type EditReason, type Reason, type Verdict } from '../verdict.ts';
@@ -41,6 +42,7 @@ export function successorsOf(
     .filter((slot) => slot !== leader && isElectable(slot) && isPresent(slot))
     .filter(({ instance, status }) => instance?.ready && status?.state === 'RolesConfigured')
     .filter((slot) => isInSync(slot, leader) && !lacksProvider(slot, leader))
+    .filter(({ name }) => !awaitsNewVolume(snapshot, name))
     .toSorted(
       (a, b) =>
         Number(isUnfit(a)) - Number(isUnfit(b)) ||

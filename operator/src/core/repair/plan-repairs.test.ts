@@ -4,8 +4,11 @@ import { BACKUP_SECTION, type InstanceStatus } from '@tonearm/runtime/contract';
 import type { ObjectMeta } from '../../api/kube-object.ts';
 import { ANNOTATIONS } from '../../api/names.ts';
 import type { ClusterSpec } from '../../api/v1alpha1/cluster.ts';
-import { editStatus, settle, settledWorld, silence } from '../../testing/snapshots.ts';
+import { editSetSpec, editStatus, settle, settledWorld, silence } from '../../testing/snapshots.ts';
+import { successorsOf } from '../failover/switchover.ts';
 import { planCluster } from '../plan-cluster.ts';
+import { readSets } from '../rollout/members.ts';
+import { expelLastInstances } from '../rules/expel-last-instances.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import { identifyAction } from '../withhold-refused.ts';
 import { findStalledRebuild } from './advice.ts';
@@ -194,6 +197,39 @@ describe('a requested replacement', () => {
     );
     assert.deepEqual(actions(deleted), [`delete-pod ${POD}`]);
     assert.deepEqual(actions(silence(deleted, LEADER)), []);
+  });
+});
+
+describe('a copy that cannot be relied on', () => {
+  it('holds up a scale-down', () => {
+    const step = (seen: ClusterSnapshot): string | undefined =>
+      expelLastInstances(editSetSpec(seen, SET, { replicas: 2 }))[0]?.kind;
+    const repair = { state: 'stalled', reason: 'NoRoom', message: 'There is no room.' };
+    const issues = [{ level: 'critical' as const, topic: 'copies-differ', message: 'They do.' }];
+    const deleted = withVolume(healthy, POD, { reclaim: 'retained' }, { deletionTimestamp: 'now' });
+    assert.equal(step(healthy), 'edit');
+    for (const seen of [
+      request(healthy),
+      deleted,
+      reporting(healthy, POD, { repair }),
+      reporting(healthy, LEADER, { issues }),
+    ])
+      assert.equal(step(seen), 'wait');
+  });
+
+  it('holds up a rollout, and is no successor', () => {
+    const seen = request(healthy);
+    const { members, leader } = readSets(seen).find(({ name }) => name === SET)!;
+    assert.equal(members[1]?.problem, 'is about to get a new volume');
+    const successors = successorsOf(
+      seen,
+      members.map(({ slot }) => slot),
+      leader!,
+    );
+    assert.deepEqual(
+      successors.map(({ name }) => name),
+      [THIRD],
+    );
   });
 });
 

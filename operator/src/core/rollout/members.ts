@@ -18,6 +18,7 @@ import {
 import { BROKEN_STATES, isPresent, type PodSlot, podSlotsOf } from '../pods/pod-slots.ts';
 import { REFERENCE_GRACE_MS } from '../references/grace.ts';
 import { awaitedByPod } from '../references/pod-references.ts';
+import { awaitsNewVolume } from '../repair/leaving-volume.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import { memberSets, statefulSetOf } from '../spec/wanted-sets.ts';
 import { mountsTls } from '../tls/state.ts';
@@ -89,7 +90,8 @@ function readSet(
         (missing && `cannot start without ${missing}`) ??
         failure ??
         problemOfPod(pod) ??
-        problemOfInstance(slot, leader),
+        problemOfInstance(slot, leader) ??
+        (awaitsNewVolume(snapshot, slot.name) ? 'is about to get a new volume' : undefined),
       hasFailed: failure !== undefined,
       awaitsReference: missing !== undefined && ageMs(snapshot, pod) < REFERENCE_GRACE_MS,
     };

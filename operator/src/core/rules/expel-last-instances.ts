@@ -21,10 +21,13 @@ import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
 import { isStateless } from '../buckets/buckets.ts';
 import { editTopology } from '../config-draft.ts';
 import { guardLostRows } from '../failover/unmerged-writes.ts';
+import { findNamed } from '../lookup.ts';
 import { isDown, isPresent, type PodSlot, podSlotsOf } from '../pods/pod-slots.ts';
-import type { ClusterSnapshot } from '../snapshot.ts';
+import { awaitsNewVolume } from '../repair/leaving-volume.ts';
+import { pvcName } from '../resources/names.ts';
+import { type ClusterSnapshot, statusOf } from '../snapshot.ts';
 import { isLeaving, memberSets } from '../spec/wanted-sets.ts';
-import { type KnownServer, readTopology, writableLeader } from '../topology.ts';
+import { type KnownServer, membersOf, readTopology, writableLeader } from '../topology.ts';
 import type { Verdict } from '../verdict.ts';
 import { act, wait } from '../verdict.ts';
 
@@ -43,7 +46,7 @@ function expelLast(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): readonly 
   if (last?.server === undefined) return [];
   const { uuid } = last.server;
   const staying = slots.filter(({ wanted }) => wanted);
-  const awaited = awaitStaying(staying, last);
+  const awaited = awaitStaying(snapshot, staying, last);
   if (awaited !== undefined) return [awaited];
   const leader = writableLeader(snapshot, last.server.replicaset_uuid)?.podName;
   // The coordinator may be waiting for this instance, and a stopped one without data has nothing to hand over.
@@ -63,15 +66,40 @@ function expelLast(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): readonly 
   });
 }
 
-function awaitStaying(staying: readonly PodSlot[], last: PodSlot): Verdict | undefined {
+function awaitStaying(
+  snapshot: ClusterSnapshot,
+  staying: readonly PodSlot[],
+  last: PodSlot,
+): Verdict | undefined {
   if (staying.length === 0) {
     const message = `Instance ${last.name} will be expelled once another instance of its replica set has joined.`;
     return wait('WaitingForInstances', message);
   }
   const absent = staying.find((slot) => !isPresent(slot));
-  if (absent === undefined) return undefined;
+  if (absent === undefined) return awaitSoundCopies(snapshot, staying, last);
   const message = `Instance ${last.name} will be expelled once ${absent.name}, which stays in the replica set, responds.`;
   return wait('WaitingForInstances', message);
+}
+
+/** The leaving instance may have the last sound copy. One that is down is not kept, because a repair may wait for it. */
+function awaitSoundCopies(
+  snapshot: ClusterSnapshot,
+  staying: readonly PodSlot[],
+  last: PodSlot,
+): Verdict | undefined {
+  if (!isPresent(last)) return undefined;
+  const until = (what: string): Verdict =>
+    wait('WaitingForInstances', `Instance ${last.name} will be expelled once ${what}.`);
+  for (const { name, status } of staying) {
+    const claim = findNamed(snapshot.claims, pvcName(name));
+    if (awaitsNewVolume(snapshot, name) || claim?.metadata.deletionTimestamp !== undefined)
+      return until(`${name}, whose PVC is being replaced, runs on its new volume`);
+    if (status?.repair !== undefined) return until(`the copy of ${name} is repaired`);
+  }
+  const differ = membersOf(snapshot.instances, last.server?.replicaset_uuid ?? '').some((member) =>
+    statusOf(member)?.issues.some(({ topic }) => topic === 'copies-differ'),
+  );
+  return differ ? until('the copies of its replica set agree') : undefined;
 }
 
 /**

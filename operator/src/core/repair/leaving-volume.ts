@@ -1,0 +1,10 @@
+import { findNamed } from '../lookup.ts';
+import { pvcName } from '../resources/names.ts';
+import type { ClusterSnapshot } from '../snapshot.ts';
+import { isReplacementRequested } from './volume-facts.ts';
+
+/** Such a pod looks healthy until it is deleted, but no other step may rely on its copy. */
+export function awaitsNewVolume({ claims }: ClusterSnapshot, pod: string): boolean {
+  const claim = findNamed(claims, pvcName(pod));
+  return claim !== undefined && isReplacementRequested(claim);
+}
