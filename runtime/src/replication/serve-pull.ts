@@ -43,10 +43,14 @@ export async function answerPull(request: PullRequest, sources: PullSources): Pr
     inSync: current.kind === 'leader' && current.term === leader.term ? [...current.inSync] : [],
   };
   if (match.kind === 'conflict') return { kind: 'conflict', ...common, hint: match.hint };
+  const join = (): PullAnswer => {
+    store.joiners.add(request.seat.uuid);
+    return { kind: 'join', ...common };
+  };
   const { sequence } = request.position;
-  if (sequence === 0 && isBetterJoined(leader, store, limits)) return { kind: 'join', ...common };
+  if (sequence === 0 && isBetterJoined(leader, store, limits)) return join();
   const batches = await store.log.behind(sequence, limits.pullBytes);
-  if (batches === undefined) return { kind: 'join', ...common };
+  if (batches === undefined) return join();
   const digest = store.digests.fieldsFor(request.seat.uuid);
   return { kind: 'rows', ...common, batches: [...batches], ...digest };
 }

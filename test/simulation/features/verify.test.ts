@@ -122,6 +122,37 @@ describeSimulated('three members of which one differs', () => {
     await agreeOn(set, 'right');
     assert.deepEqual(rebuiltOf(set), [leader.name]);
   });
+
+  it('does not let a new copy of a wrong leader outvote the right member', async () => {
+    await fill(set, 3, 'right');
+    const leader = await set.settled();
+    const [right, away] = set.instances.filter((one) => one !== leader);
+    assert.ok(right && away);
+    await away.request('POST', '/admin/reseed', {});
+    await away.ended();
+    plant(leader, 'wrong');
+    await leader.request('POST', '/admin/snapshot');
+    assert.equal((await runTonearm(leader, ['verify'])).exitCode, 1);
+    await away.run();
+    await set.settled();
+    assert.deepEqual(await set.rowsAt(away, 'row'), await set.rowsAt(leader, 'row'));
+    assert.match((await runTonearm(leader, ['verify'])).output, /No majority/);
+    assert.equal((await runTonearm(leader, ['repair', 'choose', right.name])).exitCode, 0);
+    await agreeOn(set, 'right');
+  });
+
+  it('withdraws a rebuild that is still waiting when the copies agree again', async () => {
+    const leader = await set.settled();
+    const odd = set.instances.find((one) => one !== leader) ?? assert.fail();
+    const repair = odd.inside?.replicaSet?.repair ?? assert.fail();
+    plant(odd, 'wrong');
+    await eventually('the rebuild waits', async () =>
+      assert.equal(repair.view()?.reason, 'BackingOff'),
+    );
+    await fill(set, 3, 'newer');
+    await agreeOn(set, 'newer');
+    await eventually('it is withdrawn', async () => assert.equal(repair.damage, undefined));
+  });
 });
 
 describeSimulated('two members that differ', () => {

@@ -185,7 +185,7 @@ export class CompareService {
     const { finding, verdict: before } = this.#notebook.notes;
     if (finding === null) return;
     const chosen = before?.isChosen === true ? remainderOf(before, copies) : null;
-    const verdict = chosen ?? verdictOfMajority(groups, finding.voters);
+    const verdict = chosen ?? verdictOfMajority(groups, finding.voters, finding.copied);
     await this.#notebook.write(term, { verdict });
   }
 
@@ -252,8 +252,17 @@ export class CompareService {
     return this.#options.members().flatMap(({ uuid, disabled }) => (disabled ? [] : uuid));
   }
 
-  #greet(): Promise<Round> {
-    return new Round(this.#options).greet(this.#notebook);
+  /** Starts a round, and notes who has copied this leader while a finding is open. */
+  async #greet(): Promise<Round> {
+    const round = await new Round(this.#options).greet(this.#notebook);
+    const { joiners } = this.#options.storage.copies.store;
+    const { finding } = this.#notebook.notes;
+    if (finding === null) for (const { uuid } of round.copies) joiners.delete(uuid);
+    else if (joiners.size > 0) {
+      const copied = [...new Set([...(finding.copied ?? []), ...joiners])];
+      await this.#notebook.write(round.term, { finding: { ...finding, copied } });
+    }
+    return round;
   }
 
   #wake(): void {

@@ -23,6 +23,8 @@ export function memberHandlers(options: CompareOptions, notebook: Notebook): Int
       requireSelf(uuid);
       notebook.cursor = cursor;
       await notebook.adopt(notes);
+      const isRejected = notebook.notes.verdict?.rebuild.some(({ id }) => id === copyId());
+      if (isRejected !== true) options.cancelRebuild();
       const hasRows = store.isUsable && store.applied.sequence > 0;
       return { id: hasRows ? copyId() : null, notes: notebook.notes };
     }),

@@ -43,5 +43,7 @@ export interface CompareOptions {
   readonly makeLeader: (to: string) => Promise<unknown>;
   /** Sets this follower's files aside, and copies the rows from its leader. */
   readonly rebuild: (reason: string, isChosen: boolean) => Promise<void>;
+  /** Withdraws the request for a rebuild that has not begun, if there is one. */
+  readonly cancelRebuild: () => void;
   readonly reread: () => Promise<Reread>;
 }

@@ -80,6 +80,8 @@ export class ReplicaStore {
   readonly digests: DigestPoint;
   /** Makes an empty follower load the newest snapshot, because a replay of the WAL might give other rows. */
   prefersSnapshot = false;
+  /** The members that were told to copy a snapshot of this instance. The comparison removes them. */
+  readonly joiners = new Set<string>();
   /** Called after each append of the leader's rows, once all other listeners have run. */
   onFlushed: () => void = () => undefined;
   onUnreadableWal: NonNullable<ReplicaLogOptions['onUnreadable']> = async () => undefined;

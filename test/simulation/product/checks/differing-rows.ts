@@ -33,6 +33,8 @@ export function hasDifferingRow(set: SetTruth): boolean {
 export function needsChoice({ settings }: Run, set: SetTruth): boolean {
   const row = differingRowOf(set);
   if (row === undefined) return false;
+  // A member that has just copied its leader is no witness, which leaves two.
+  if (set.members.some(({ storage }) => storage.copies.store.joiners.size > 0)) return true;
   return row.witnesses === 1 || set.members.length === 2 || settings.mode === 'eventual';
 }
 

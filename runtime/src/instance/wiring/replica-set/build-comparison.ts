@@ -60,6 +60,7 @@ export function buildComparison(context: ReplicaSetContext, set: Needs): Compare
       ['disabled', 'eventual'].includes(mode()) ? putFirst(context, set, to) : switchOver(to),
     rebuild: async (reason, isChosen) =>
       isChosen ? set.repair.rebuildNow({ force: isNeeded(), reason }) : set.repair.request(reason),
+    cancelRebuild: () => set.repair.withdraw(),
     async reread() {
       const small = await context.checkSmallFiles();
       const { bytes, damaged } = await set.storage.copies.scrubber.rereadAll(signal);

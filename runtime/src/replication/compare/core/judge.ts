@@ -41,15 +41,25 @@ export function nextFinding(
   );
   if (seen.differences.length === 0) return absent.length > 0 ? before : null;
   const compared = [...seen.compared, ...absent].toSorted();
-  return { differences: seen.differences, compared, voters: before?.voters ?? [...members] };
+  return {
+    ...before,
+    differences: seen.differences,
+    compared,
+    voters: before?.voters ?? [...members],
+  };
 }
 
 /**
  * Returns the verdict of a majority whose copies are equal throughout. A vote for each bucket would not do, because
  * rebuilding one member would then copy the leader's own damage to it.
  */
-export function verdictOfMajority(groups: Groups, voters: readonly string[]): Verdict | null {
-  const votesOf = (group: readonly Copy[]) => group.filter(({ uuid }) => voters.includes(uuid));
+export function verdictOfMajority(
+  groups: Groups,
+  voters: readonly string[],
+  copied: readonly string[] = [],
+): Verdict | null {
+  const votesOf = (group: readonly Copy[]) =>
+    group.filter(({ uuid }) => voters.includes(uuid) && !copied.includes(uuid));
   const keep = groups.find((group) => votesOf(group).length > voters.length / 2);
   return keeping(keep, groups, false);
 }

@@ -61,6 +61,8 @@ const findingSchema = z.object({
   compared: z.array(z.string()),
   /** The members when the difference was found. A later one is a copy of the leader, so it proves nothing. */
   voters: z.array(z.string()),
+  /** The members that have copied a leader's snapshot since. Their votes are not counted. */
+  copied: z.array(z.string()).optional(),
 });
 export type Finding = z.infer<typeof findingSchema>;
 
