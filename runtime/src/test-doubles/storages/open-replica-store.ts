@@ -1,4 +1,5 @@
-import { systemClock } from '../../foundation/clock.ts';
+import { setTimeout as delay } from 'node:timers/promises';
+import { type Clock, systemClock } from '../../foundation/clock.ts';
 import { silentLogger } from '../../foundation/logger.ts';
 import { ReplicaStore } from '../../replication/store/replica-store.ts';
 import type { ReplicaStoreOptions } from '../../replication/store/replica-store-options.ts';
@@ -12,6 +13,17 @@ export const smallStoreLimits: ReplicaStoreOptions['limits'] = {
   recentBytes: 100,
 };
 
+const BACKGROUND_MS = 2000;
+
+/** A store that a test abandons on a failed disk keeps retrying its sync, which must not keep the process alive. */
+const clock: Clock = {
+  ...systemClock,
+  sleep: (ms, signal) =>
+    ms < BACKGROUND_MS
+      ? systemClock.sleep(ms, signal)
+      : delay(ms, undefined, { signal, ref: false }),
+};
+
 /** Opens a real `ReplicaStore` whose WAL segments hold only a few rows. */
 export async function openReplicaStore(
   disk: Disk,
@@ -19,7 +31,7 @@ export async function openReplicaStore(
 ): Promise<ReplicaStore> {
   const store = new ReplicaStore({
     disk,
-    clock: systemClock,
+    clock,
     logger: silentLogger,
     logMode: 'write',
     identity: { logIncarnation: 1 },
