@@ -162,12 +162,12 @@ it('has rows on disk that can be damaged, and exits when its disk fails', () =>
     const { volume } = leader;
     await insert(leader, 1);
     await waitUntil('the row is on disk', () => volume.rowCount === 1);
-    const damage = volume.flipRowBit(world.time.root.random);
-    assert.deepEqual(volume.damage(), [damage]);
     volume.faults.failWrites = true;
     insert(leader, 2).catch(() => undefined);
     assert.equal(await leader.exited, 1);
     assert.match(leader.logText(), /The disk has failed \(EIO\)/);
+    const damage = volume.flipRowBit(world.time.root.random);
+    assert.deepEqual(volume.damage(), [damage]);
   }));
 
 it('exits with 2 if an option is invalid', () =>
