@@ -176,7 +176,7 @@ export const sampledSeeds: readonly SampledSeeds[] = [
   {
     scenario: 'replication-disk',
     shows: 'it loses no acknowledged row of a disk space either',
-    seeds: 14,
+    seeds: 20,
     least: { cuts: 1, joins: 3, ended: 5 },
   },
   {
