@@ -6,7 +6,9 @@ import assert from 'node:assert/strict';
 import { after, before, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ReplicaSet } from '@tonearm/operator/api';
+import { RESOURCES } from '@tonearm/operator/api';
 import { SeededRandom } from '@tonearm/runtime/testing';
+import { MEMORY } from '../../../operator/src/core/resources/names.ts';
 import {
   firings,
   newBank,
@@ -117,6 +119,11 @@ describeSimulated('a rollout that renames a field and a job, and adds and retire
     cluster = new ProductCluster(world(), kube, TIMEOUT_MS);
     await cluster.serve(manifest('old'));
     await reaches('True');
+    // A canary holds back only those replica sets whose pods have all been ready once.
+    await untilPasses('the first settings to be stable', async () => {
+      for (const { metadata } of kube.list(RESOURCES.statefulSets))
+        assert.ok(metadata.annotations?.[MEMORY.stableSettings]);
+    });
     const wallets = (await cluster.client()).space(oldWallets);
     for (let first = 0; first < ROWS; first += BATCH) {
       const rows = Array.from({ length: BATCH }, (_, at) => ({
