@@ -56,6 +56,8 @@ export interface RunOptions {
 interface SetCopy {
   readonly server: Server;
   readonly attempt: string;
+  /** When the copy began, or its replica set was last seen to have a leader. */
+  ledMs: number;
   state?: CopyState;
   end?: Position;
 }
@@ -65,6 +67,8 @@ const CALL_MS = 10_000;
 const RETRY_MS = 1000;
 /** The backup fails when one replica set has failed this often. The retries outlast a failover or a restart. */
 const FAILURES_MAX = 30;
+/** During a snapshot, the leader is checked after the first time, and must respond before the second. */
+const LEADER_MS = { check: 30_000, max: 90_000 };
 
 export class BackupRun {
   readonly #cluster: Coordinator;
@@ -160,6 +164,7 @@ export class BackupRun {
       this.#config().sets.map(async (set) => {
         if (!set.isStorage && !this.#copies.has(set.uuid) && (await this.#isEmpty(set)))
           return true;
+        await this.#requireLeader(set);
         return (await this.#poll(set)) === 'copied';
       }),
     );
@@ -168,6 +173,21 @@ export class BackupRun {
     job.copiedBytes = states.reduce((sum, { copiedBytes }) => sum + copiedBytes, 0);
     job.totalBytes = states.reduce((sum, { totalBytes }) => sum + totalBytes, 0);
     return done.every(Boolean);
+  }
+
+  /** A follower's snapshot waits until its rows are acknowledged, so without a leader it neither ends nor fails. */
+  async #requireLeader(set: SavedSet): Promise<void> {
+    const { clock } = this.#cluster;
+    const copy = this.#copies.get(set.uuid);
+    if (copy?.state?.totalBytes !== 0 || clock.monotonicMs() - copy.ledMs < LEADER_MS.check) return;
+    try {
+      await this.#cut(set);
+      copy.ledMs = clock.monotonicMs();
+    } catch (error) {
+      const message = `Replica set ${set.name} could not be backed up. ${messageOf(error)}`;
+      if (clock.monotonicMs() - copy.ledMs >= LEADER_MS.max) throw backupFailed(message, error);
+      await clock.sleep(RETRY_MS, this.#options.signal);
+    }
   }
 
   async #isEmpty(set: SavedSet): Promise<boolean> {
@@ -194,7 +214,7 @@ export class BackupRun {
 
   /** Chooses the instance that uploads a replica set's data: followers first, and the next one after each failure. */
   #choose({ uuid }: SavedSet): SetCopy {
-    const { config, leaderOf, random } = this.#cluster;
+    const { clock, config, leaderOf, random } = this.#cluster;
     const leader = leaderOf(uuid);
     const members = enabledServers(topologyOf(config()))
       .filter(([, server]) => server.replicaset_uuid === uuid)
@@ -203,7 +223,7 @@ export class BackupRun {
     this.#turns.set(uuid, turn + 1);
     const server = members[turn % members.length]?.[1];
     if (server === undefined) throw backupFailed('It has no enabled instance.');
-    const copy = { server, attempt: random.uuid() };
+    const copy = { server, attempt: random.uuid(), ledMs: clock.monotonicMs() };
     this.#copies.set(uuid, copy);
     return copy;
   }
