@@ -18,6 +18,8 @@ const INTERRUPTED = [
   POD_DOWN,
   UNREACHABLE,
   UNANSWERED,
+  // A router without a volume has no config from its restart until it has joined again.
+  /the cluster is not bootstrapped; join instances first/,
 ];
 
 /** Adds a section to the cluster config. */
