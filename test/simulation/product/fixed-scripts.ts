@@ -52,4 +52,10 @@ export const fixedScripts: readonly {
       'sets=2 replicas=1 routers=2 nodes=3; isolate-router 7.9s #335 +0.3s; crash-router 1.5s #172 +2.2s; delete-router 1.1s #456',
     seed: 25,
   },
+  {
+    shows: 'ends a backup whose replica set stays without a leader',
+    script:
+      'mode=stateful sets=2 replicas=2 routers=1 nodes=4; lose-last-in-sync-node 0.8s #906 +0.4s; config +0.3s; backup:keep-1 +0.7s; switchover 1.9s #372',
+    seed: 200,
+  },
 ];
