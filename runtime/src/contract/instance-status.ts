@@ -1,6 +1,7 @@
 /** `GET /admin/status`: an instance's report on itself, which the operator, coordinators and administrators read. */
 import { z } from 'zod';
 import { configVersionSchema, hostPortSchema, uuidSchema } from './cluster-config.ts';
+import { longWorkSchema } from './recovery/long-work.ts';
 import { bucketsViewSchema, rebalancerViewSchema } from './sharding.ts';
 
 export const instanceStates = [
@@ -234,6 +235,8 @@ const extendedFields = {
   strandedSpaces: z.array(z.string()).nullable().optional(),
   /** Absent if all migrations are done, in a read-only cluster or a standby, and before version 0.4.0. */
   migration: unfinishedMigrationSchema.optional(),
+  /** The long work that is running, oldest first. Absent if there is none, and up to version 0.4.0. */
+  work: z.array(longWorkSchema).optional(),
   /** Present from when this instance finds its copy of the data damaged until a new copy is in sync. */
   repair: z
     .object({

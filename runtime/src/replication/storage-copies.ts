@@ -14,6 +14,7 @@ import type { Disk } from '../storage/disk.ts';
 import { freeMemory } from '../storage/free-memory.ts';
 import type { SnapshotInfo } from '../storage/snapshot/snapshot-files.ts';
 import { JOIN_FOLDER } from '../storage/snapshot/snapshot-switch.ts';
+import type { WorkProgress } from '../storage/work-progress.ts';
 import { awaitCopies } from './acknowledgement/await-copies.ts';
 import type { LeaderTerm } from './acknowledgement/leader-term.ts';
 import type { LeaveRequest, SnapshotRequest } from './core/messages.ts';
@@ -41,6 +42,7 @@ export interface StorageCopiesOptions
   readonly store: ReplicaStore;
   readonly disk: Disk;
   readonly clock: Clock;
+  readonly progress?: WorkProgress | undefined;
   readonly logger: Logger;
   readonly leadership: LeadershipPort;
   readonly limits: StorageLimits;

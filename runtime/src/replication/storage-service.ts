@@ -37,6 +37,7 @@ import { makeReady, type SpacePlan } from '../storage/index-builds.ts';
 import type { RowDatabase } from '../storage/row-database.ts';
 import type { Batch } from '../storage/wal/core/log-format.ts';
 import type { LogMode } from '../storage/wal/replica-log.ts';
+import type { WorkProgress } from '../storage/work-progress.ts';
 import { RequestStorage } from './access/request-storage.ts';
 import { StorageRowAccess } from './access/row-access.ts';
 import { LeaderTerm } from './acknowledgement/leader-term.ts';
@@ -57,6 +58,7 @@ export interface StorageServiceOptions
     Pick<ScrubberOptions, 'borrowWal' | 'onFileReplaced'> {
   readonly disk: Disk;
   readonly clock: Clock;
+  readonly progress?: WorkProgress | undefined;
   /** The time that is stored in rows. Default: that of `clock`. */
   readonly wallMs?: () => number;
   readonly logger: Logger;

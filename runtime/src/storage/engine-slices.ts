@@ -5,9 +5,11 @@ import type { Clock } from '../foundation/clock.ts';
 import type { MemoryEngine } from './core/memory/memory-engine.ts';
 import { INDEX_STEP_ROWS, type IndexBuildLimits } from './index-builds.ts';
 import type { Batch } from './wal/core/log-format.ts';
+import type { WorkProgress } from './work-progress.ts';
 
 export interface EngineSliceOptions {
   readonly clock: Clock;
+  readonly progress?: WorkProgress | undefined;
   readonly limits: IndexBuildLimits;
 }
 

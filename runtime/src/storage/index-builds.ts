@@ -13,6 +13,7 @@ import type { Clock } from '../foundation/clock.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import type { MemoryEngine } from './core/memory/memory-engine.ts';
 import type { FieldOptions, IndexOptions } from './core/spaces/space-definition.ts';
+import type { WorkProgress } from './work-progress.ts';
 
 /** The changes that a transaction is about to make to a space. */
 export interface SpacePlan {
@@ -22,6 +23,7 @@ export interface SpacePlan {
 
 export interface IndexBuildOptions {
   readonly clock: Clock;
+  readonly progress?: WorkProgress | undefined;
   readonly limits: IndexBuildLimits;
   /** Returns the current engine, or throws if the instance is not writable. */
   readonly engine: () => MemoryEngine;

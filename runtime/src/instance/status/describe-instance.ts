@@ -16,6 +16,7 @@ import type {
   SealBreakView,
   StandbyView,
 } from '../../contract/instance-status.ts';
+import type { LongWork } from '../../contract/recovery/long-work.ts';
 import type { RebalancerView } from '../../contract/sharding.ts';
 import type { FailoverService } from '../../failover/failover-service.ts';
 import type { Keyring } from '../../foundation/keyring.ts';
@@ -64,6 +65,7 @@ export interface DescribedInstance {
   readonly keyring: Keyring;
   readonly capacities: readonly Capacity[];
   readonly disk: DiskSpace;
+  readonly work: LongWork[];
   readonly tls: Pick<Tls, 'describe' | 'issues'> | undefined;
   readonly rotation: Pick<CookieRotation, 'isUnderWay' | 'issues'>;
   readonly replicaSet: DescribedReplicaSet | undefined;
@@ -106,6 +108,7 @@ export async function describeInstance(instance: DescribedInstance): Promise<Ins
     ...describeStranded(replicaSet),
     ...describeMigration(replicaSet),
     ...describeRepair(replicaSet),
+    ...(instance.work.length > 0 && { work: instance.work }),
     rebalancers: replicaSet?.rebalancer.views() ?? [],
     membership,
     ...(instance.tls && { tls: instance.tls.describe() }),

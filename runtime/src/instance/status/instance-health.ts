@@ -88,6 +88,7 @@ export class InstanceHealth {
       ...{ identity, keyring, tls, lifecycle, config, roles, replicaSet, membership },
       capacities: this.capacities(),
       disk: this.#context.disk.space(),
+      work: this.#context.progress.view(),
       options: settings,
       providerAddresses: this.#context.providerAddresses.view(),
       runtimeVersion: RUNTIME_VERSION,

@@ -23,6 +23,7 @@ import type { RoleHost } from '../../roles/role-host.ts';
 import { orderMigrations } from '../../schema/migrations/core/order-migrations.ts';
 import { ProviderAddresses } from '../../state-provider/provider-addresses.ts';
 import type { StateProvider } from '../../state-provider/state-provider.ts';
+import { WorkProgress } from '../../storage/work-progress.ts';
 import type { InstanceOptions } from '../options/core/instance-options.ts';
 import type { Platform } from '../platform.ts';
 import type { InstanceStartOptions } from '../start-options.ts';
@@ -44,6 +45,7 @@ export interface InstanceContext extends Omit<OpenedInstance, 'membership'> {
   /** Whether an operator manages the cluster. */
   readonly isManaged: boolean;
   readonly tasks: TaskRegistry;
+  readonly progress: WorkProgress;
   readonly capabilities: Capabilities;
   /** Returns the active cluster config, or undefined until there is one. */
   readonly config: () => ClusterConfig | undefined;
@@ -92,6 +94,7 @@ export function buildContext(
     name: settings.instanceName,
     isManaged: settings.operatorKeysFile !== '',
     tasks: new TaskRegistry(logger, (_name, error) => instance.end.fatal(error)),
+    progress: new WorkProgress(),
     capabilities: membership.capabilities,
     config: () => instance.config?.active,
     alias() {

@@ -6,11 +6,13 @@ import type { Disk } from '../../storage/disk.ts';
 import type { IndexBuildLimits } from '../../storage/index-builds.ts';
 import type { RowDatabase } from '../../storage/row-database.ts';
 import type { LogMode } from '../../storage/wal/replica-log.ts';
+import type { WorkProgress } from '../../storage/work-progress.ts';
 
 /** The dependencies and settings of an instance's engine and WAL. */
 export interface ReplicaStoreOptions {
   readonly disk: Disk;
   readonly clock: Clock;
+  readonly progress?: WorkProgress | undefined;
   readonly logger: Logger;
   readonly logMode: LogMode;
   readonly identity: {

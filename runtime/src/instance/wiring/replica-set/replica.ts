@@ -48,6 +48,7 @@ export interface ReplicaOptions
     Pick<
       StorageServiceOptions,
       | 'wallMs'
+      | 'progress'
       | 'logMode'
       | 'memoryBytes'
       | 'rowDatabase'
