@@ -138,7 +138,7 @@ describe('the condition reasons', () => {
       assert.fail();
     const named = [...table.matchAll(/`([A-Z][A-Za-z]+)`/g)].map((match) => match[1] ?? '');
     const product = sources
-      .filter((file) => file.startsWith('operator/src/') && !file.endsWith('.test.ts'))
+      .filter((file) => file.startsWith('operator/src/') && !/(\.test|\/reasons)\.ts$/.test(file))
       .map(read)
       .join('\n');
     const unknown = named.filter((reason) => !product.includes(`'${reason}'`));

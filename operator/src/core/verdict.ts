@@ -4,6 +4,7 @@
  * reason and a message, which appear unchanged in the reconcile log, the status conditions and the tests.
  */
 import type { RestoreRequest, Sections } from '@tonearm/runtime/contract';
+import type { ReasonName } from './alarms/reasons.ts';
 import type { Edit } from './config-draft.ts';
 import type { EtcdAction } from './etcd/facts.ts';
 import type { ClusterSnapshot } from './snapshot.ts';
@@ -12,7 +13,7 @@ import type { ClusterSnapshot } from './snapshot.ts';
  * Why a rule made a decision. `reason` is a CamelCase word for programs, as in a Kubernetes condition. `message` is a
  * sentence for users that names the affected object and, where one helps, a command to run.
  */
-export interface Reason<Word extends string = string> {
+export interface Reason<Word extends ReasonName = ReasonName> {
   readonly reason: Word;
   readonly message: string;
   /** The Secret or ConfigMap whose absence is the cause, as in "Secret app". It may be about to be created. */
@@ -220,10 +221,10 @@ export type Rule = (snapshot: ClusterSnapshot) => readonly Verdict[];
 /** The poll interval while something is in progress. It gives pods time to change, and still feels prompt to a user. */
 export const POLL_MS = 1000;
 
-export function act(actions: readonly Action[], reason: string, message: string): Verdict {
+export function act(actions: readonly Action[], reason: ReasonName, message: string): Verdict {
   return { kind: 'act', actions, reason, message };
 }
 
-export function wait(reason: string, message: string, requeueAfterMs = POLL_MS): Verdict {
+export function wait(reason: ReasonName, message: string, requeueAfterMs = POLL_MS): Verdict {
   return { kind: 'wait', requeueAfterMs, reason, message };
 }

@@ -15,6 +15,7 @@ import {
   backupSettingsSchema,
   type InstanceStatus,
 } from '@tonearm/runtime/contract';
+import type { ReasonName } from '../alarms/reasons.ts';
 import { toJson } from '../config-draft.ts';
 import { isBootstrapped } from '../progress.ts';
 import { isStandby } from '../site/following.ts';
@@ -24,7 +25,7 @@ import type { Fact } from '../status/conditions.ts';
 
 const type = 'WalArchived';
 /** Maps the archive's state, as reported by the leader that checks the archive, to the reason of the condition. */
-const REASONS: Readonly<Record<string, string>> = {
+const REASONS: Readonly<Record<string, ReasonName>> = {
   'no-backup': 'NoBaseBackup',
   gap: 'ArchiveGap',
   behind: 'ArchiveBehind',
@@ -117,10 +118,10 @@ function issueOf(statuses: readonly InstanceStatus[], wanted: string): string | 
   )[0];
 }
 
-function untrue(reason: string, message: string): Fact {
+function untrue(reason: ReasonName, message: string): Fact {
   return { type, status: 'False', reason, message };
 }
 
-function unknown(reason: string, message: string): Fact {
+function unknown(reason: ReasonName, message: string): Fact {
   return { type, status: 'Unknown', reason, message };
 }

@@ -14,6 +14,7 @@ import {
   STANDBY_SECTION,
 } from '@tonearm/runtime/contract';
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
+import type { ReasonName } from '../alarms/reasons.ts';
 import type { Edit } from '../config-draft.ts';
 import { podSlotsOf } from '../pods/pod-slots.ts';
 import { refuseRoles } from '../rules/join-instances.ts';
@@ -242,6 +243,6 @@ function waitFor(message: string): readonly Verdict[] {
   return [wait(why.reason, message, POLL_MS), { kind: 'stop', refused: false, ...why }];
 }
 
-function fail(reason: string, message: string): readonly Verdict[] {
+function fail(reason: ReasonName, message: string): readonly Verdict[] {
   return [{ kind: 'stop', refused: true, reason, message }];
 }

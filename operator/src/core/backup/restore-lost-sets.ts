@@ -22,7 +22,7 @@ import { isBlank, isEmptyMember, isPresent, type PodSlot, podSlotsOf } from '../
 import { namespaceOf } from '../resources/names.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import { memberSets } from '../spec/wanted-sets.ts';
-import { type Action, act, type Verdict, wait } from '../verdict.ts';
+import { type Action, act, type Reason, type Verdict, wait } from '../verdict.ts';
 
 const RESTORING = 'RestoringReplicaSet';
 const FAILED = 'ReplicaSetRestoreFailed';
@@ -154,7 +154,7 @@ function withdraw(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): Verdict {
 function describeOutcome(
   snapshot: ClusterSnapshot,
   replicaSet: ReplicaSet,
-): Pick<Extract<Action, { kind: 'event' }>, 'type' | 'reason' | 'note'> {
+): Pick<Extract<Action, { kind: 'event' }>, 'type' | 'note'> & Pick<Reason, 'reason'> {
   const { name } = replicaSet.metadata;
   const members = membersOf(snapshot, replicaSet);
   const record = setRestoreRecordsOf(snapshot.config?.sections).find(({ instances }) =>

@@ -40,7 +40,10 @@ function findShortage(
   const isConfirmed = hasMiscount(snapshot, name);
   const before = lastReady(snapshot);
   if (isMoving && !isConfirmed && before.status === 'True') return undefined;
-  const waiting = { reason: REASON, message: `Some buckets of group ${name} have no owner yet.` };
+  const waiting: Reason = {
+    reason: REASON,
+    message: `Some buckets of group ${name} have no owner yet.`,
+  };
   if (counts.includes(undefined)) return { kind: 'leaderless', ...waiting };
   const isSteady = !isMoving || before.reason === REASON;
   return isConfirmed || (isSteady && hasLostOwner(group))

@@ -9,6 +9,7 @@
 import type { TlsMode } from '@tonearm/runtime/contract';
 import type { PersistentVolumeClaim, Pod } from '../../api/kube-object.ts';
 import type { Cluster } from '../../api/v1alpha1/cluster.ts';
+import type { ReasonName } from '../alarms/reasons.ts';
 import { etcdFlag, etcdPeerUrl } from '../resources/build-etcd.ts';
 import { MEMORY } from '../resources/names.ts';
 import { isPodReady } from '../status/replica-set-facts.ts';
@@ -63,7 +64,7 @@ export function hasNewVolume({ record, claim }: EtcdSlot): boolean {
 
 export function etcdStep(
   parts: Omit<EtcdAction, 'kind'>,
-  reason: string,
+  reason: ReasonName,
   message: string,
 ): Verdict {
   return act([{ kind: 'etcd', ...parts }], reason, message);
@@ -214,7 +215,7 @@ function addLearner(
   return etcdStep({ call }, joinReason(slot), `Adding etcd member ${slot.name} as a learner.`);
 }
 
-function joinReason({ record }: EtcdSlot): string {
+function joinReason({ record }: EtcdSlot): ReasonName {
   return record === undefined ? 'GrowingEtcd' : 'ReplacingEtcdMember';
 }
 

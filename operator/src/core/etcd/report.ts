@@ -45,7 +45,7 @@ export function explainEtcdWeakness(view: EtcdView): readonly Reason[] {
     // The next two filters keep the unhealthy members, except those that are still joining for the first time.
     .filter((slot) => !isHealthyVoter(slot))
     .filter(({ record, member }) => record !== undefined || member?.isLearner === false)
-    .map((slot) => ({ reason: 'EtcdMemberDown', message: explainMember(slot) }));
+    .map((slot): Reason => ({ reason: 'EtcdMemberDown', message: explainMember(slot) }));
   const large = maintainedMembers(view).find(isNearQuota);
   if (large === undefined) return down;
   const sizes = `${mebibytes(large.status.sizeBytes)} of its ${mebibytes(large.quotaBytes)} MiB quota`;

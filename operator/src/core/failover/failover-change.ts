@@ -1,6 +1,7 @@
 /** When the failover mode or the state provider of a running cluster may change. */
 import { isSameStore, sameJson } from '@tonearm/runtime/config';
 import type { FailoverConfig } from '@tonearm/runtime/contract';
+import type { ReasonName } from '../alarms/reasons.ts';
 import { toJson } from '../config-draft.ts';
 import { isHealthyVoter } from '../etcd/plan-members.ts';
 import { viewEtcd } from '../etcd/view.ts';
@@ -78,7 +79,7 @@ function blockProvider(
   );
 }
 
-function oldEndpoints(known: number): { readonly reason: string; readonly message: string } {
+function oldEndpoints(known: number): { readonly reason: ReasonName; readonly message: string } {
   return {
     reason: 'EtcdEndpointsOutdated',
     message: `Instances of runtime 0.1.0 cannot learn new endpoints, and use only the first ${known} of the etcd members. Update spec.image.`,

@@ -6,6 +6,7 @@
  */
 import type { FailoverConfig, StateProviderConfig } from '@tonearm/runtime/contract';
 import type { Cluster, ClusterStatus } from '../../api/v1alpha1/cluster.ts';
+import type { ReasonName } from '../alarms/reasons.ts';
 import { isStarting } from '../etcd/start-gate.ts';
 import { clusterUuidOf } from '../identity.ts';
 import { oldPods } from '../pods/old-pods.ts';
@@ -167,6 +168,6 @@ function prefixOf(snapshot: ClusterSnapshot): string {
   return `${own.replace(/\/+$/, '')}/${namespaceOf(snapshot.cluster)}/${metadata.name}/${uuid}/`;
 }
 
-function unusable(reason: string, message: string): WantedProvider {
+function unusable(reason: ReasonName, message: string): WantedProvider {
   return { kind: 'unusable', reason, message };
 }

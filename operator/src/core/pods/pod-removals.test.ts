@@ -4,12 +4,12 @@ import { act, wait } from '../verdict.ts';
 import { separateRemovalsFromCommits } from './pod-removals.ts';
 
 const pod = { name: 'storage-0', uid: 'uid', resourceVersion: '1' };
-const evict = act([{ kind: 'evict-pod', ...pod }], 'AnyReason', '');
-const replace = act([{ kind: 'delete-pod', ...pod }], 'AnyReason', '');
-const release = act([{ kind: 'delete-pod', ...pod, isForced: true }], 'AnyReason', '');
+const evict = act([{ kind: 'evict-pod', ...pod }], 'RollingUpdate', '');
+const replace = act([{ kind: 'delete-pod', ...pod }], 'RollingUpdate', '');
+const release = act([{ kind: 'delete-pod', ...pod, isForced: true }], 'RollingUpdate', '');
 const commit = act(
   [{ kind: 'change', wish: '', sections: {}, targets: [], missing: [], message: '' }],
-  'AnyReason',
+  'RollingUpdate',
   '',
 );
 
@@ -27,7 +27,7 @@ describe('a round with a pod removal and a config change', () => {
   });
 
   it('evicts the pod if the change is only waiting', () => {
-    const waiting = wait('AnyReason', '');
+    const waiting = wait('RollingUpdate', '');
     assert.deepEqual(separateRemovalsFromCommits([evict], [waiting]), [evict, waiting]);
   });
 

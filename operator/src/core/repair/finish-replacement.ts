@@ -1,6 +1,7 @@
 /** Takes a replacement from the deletion of the old PVC until the new member has caught up. */
 import type { Pod } from '../../api/kube-object.ts';
 import type { RepairStatus } from '../../api/v1alpha1/repair.ts';
+import type { ReasonName } from '../alarms/reasons.ts';
 import { isTerminating } from '../etcd/view.ts';
 import { quote, schedulingFailure } from '../pods/pod-faults.ts';
 import { pvcName } from '../resources/names.ts';
@@ -19,7 +20,7 @@ export function finishReplacement(
   copy: Copy,
   before: RepairStatus,
 ): Step {
-  const announce = (reason: string, note: string): Verdict =>
+  const announce = (reason: ReasonName, note: string): Verdict =>
     act([repairEvent(snapshot.cluster.metadata.name, reason, note)], reason, note);
   if (before.phase !== 'Replacing') {
     const message = describeStart(before);

@@ -1,5 +1,6 @@
 /** What the parts of a rolling update share: a replica set with its target revision, and one step of the update. */
 import type { RolloutStatus } from '../../api/v1alpha1/rollout.ts';
+import type { ReasonName } from '../alarms/reasons.ts';
 import { type Verdict, wait } from '../verdict.ts';
 import type { Member, RolloutSet } from './members.ts';
 import { isObserved, type Revision } from './revisions.ts';
@@ -66,6 +67,6 @@ export function keepOnlyCopy(set: Target, pod: string): Step {
   return { sets: [set], verdicts: [hold('RolloutWouldLoseData', message)] };
 }
 
-export function hold(reason: string, message: string): Verdict {
+export function hold(reason: ReasonName, message: string): Verdict {
   return { kind: 'hold', reason, message };
 }

@@ -1,5 +1,6 @@
 /** Reports the problems of instances. This rule repairs nothing, because the instances handle failover themselves. */
 
+import type { ReasonName } from '../alarms/reasons.ts';
 import { findShortages } from '../buckets/bucket-owners.ts';
 import { outOfSync } from '../failover/in-sync.ts';
 import { BROKEN_STATES, isPresent, type PodSlot, podSlotsOf } from '../pods/pod-slots.ts';
@@ -99,6 +100,6 @@ function reportCriticalIssues(slots: readonly PodSlot[]): readonly Verdict[] {
   return [...reported.values()];
 }
 
-function complain(reason: string, message: string): Verdict {
+function complain(reason: ReasonName, message: string): Verdict {
   return { kind: 'complain', reason, message };
 }

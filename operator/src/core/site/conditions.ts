@@ -39,7 +39,7 @@ export function whyWritable(snapshot: ClusterSnapshot): Reason | undefined {
   const unsupported = whyUnsupported(snapshot);
   if (unsupported !== undefined) return unsupported;
   const reason = 'ChangingAccess';
-  const changing = { reason, message: 'Not all instances are known to reject writes yet.' };
+  const changing: Reason = { reason, message: 'Not all instances are known to reject writes yet.' };
   if (!isReadOnly(snapshot.config?.sections)) return whyReadOnlyWaits(snapshot) ?? changing;
   // Instances keep the config on their disks, so neither a restart nor a later config change makes one writable again.
   const before = snapshot.cluster.status?.conditions?.find(({ type }) => type === 'ReadOnly');

@@ -20,7 +20,7 @@ import { refuse } from '../progress.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import { storesBuckets } from '../spec/roles.ts';
 import { memberSets } from '../spec/wanted-sets.ts';
-import { type Verdict, wait } from '../verdict.ts';
+import { type Reason, type Verdict, wait } from '../verdict.ts';
 import { standbyViewOf } from './following.ts';
 
 /** Writes pause while a planned promotion waits, so the operator looks often. */
@@ -110,7 +110,7 @@ function becomeStandby(snapshot: ClusterSnapshot): readonly Verdict[] {
   ];
 }
 
-const NOT_A_STANDBY = {
+const NOT_A_STANDBY: Reason = {
   reason: 'NotAStandby',
   message:
     'This cluster may have writes that no other has, so it cannot become a standby. Remove spec.standby. Or delete the Cluster and its PVCs, and create it again with spec.standby.',

@@ -2,6 +2,7 @@
 
 import { isSameStore, sameJson } from '@tonearm/runtime/config';
 import type { ClusterStatus } from '../../api/v1alpha1/cluster.ts';
+import type { ReasonName } from '../alarms/reasons.ts';
 import { archiveCondition } from '../backup/archive-condition.ts';
 import { toJson } from '../config-draft.ts';
 import { explainProviderOutage } from '../etcd/report.ts';
@@ -204,7 +205,7 @@ function specValid(verdicts: readonly Verdict[]): Fact {
 }
 
 /** Moves the verdicts with this reason to the end, so that they do not hide the others. */
-function lastly(reason: string, verdicts: readonly Verdict[]): readonly Verdict[] {
+function lastly(reason: ReasonName, verdicts: readonly Verdict[]): readonly Verdict[] {
   return verdicts.toSorted((a, b) => Number(a.reason === reason) - Number(b.reason === reason));
 }
 

@@ -3,6 +3,7 @@ import { sameJson } from '@tonearm/runtime/config';
 import type { BucketProgress } from '../../api/v1alpha1/bucket-progress.ts';
 import type { ClusterStatus } from '../../api/v1alpha1/cluster.ts';
 import type { Member, ReplicaSet, ReplicaSetStatus } from '../../api/v1alpha1/replica-set.ts';
+import type { ReasonName } from '../alarms/reasons.ts';
 import { isNear, secondsLeftOf, tellProgress } from '../buckets/bucket-progress.ts';
 import { countBuckets, explainBlockedMoves, rebalancerOf } from '../buckets/buckets.ts';
 import { drainProgress } from '../buckets/drain.ts';
@@ -16,7 +17,7 @@ import type { ClusterSnapshot } from '../snapshot.ts';
 import { isLeaving, memberSets } from '../spec/wanted-sets.ts';
 import { readGroups } from '../topology.ts';
 import type { Reason, Verdict } from '../verdict.ts';
-import { buildConditions, type Fact } from './conditions.ts';
+import { buildConditions, type Fact, factOf } from './conditions.ts';
 import { replicaSetKstatus } from './kstatus.ts';
 import { explainReplicaSet, summarize } from './replica-set-facts.ts';
 
@@ -104,10 +105,10 @@ function factsOf(
 ): readonly Fact[] {
   const hibernated = clusterStatus?.conditions?.find(({ type }) => type === 'Hibernated');
   if (hibernated?.status === 'True') {
-    const why = { reason: hibernated.reason, message: hibernated.message };
+    const why = factOf(hibernated);
     return [
-      { type: 'Ready', status: 'False', ...why },
-      { type: 'UpToDate', status: 'True', ...why },
+      { ...why, type: 'Ready', status: 'False' },
+      { ...why, type: 'UpToDate', status: 'True' },
       leaderElected(snapshot, replicaSet),
     ];
   }
@@ -143,7 +144,7 @@ function explainDrain(
 }
 
 function ready(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): Fact {
-  const problem =
+  const problem: Reason | undefined =
     snapshot.config === undefined
       ? { reason: 'NotBootstrapped', message: 'No instance reports the cluster config.' }
       : explainReplicaSet(
@@ -165,7 +166,7 @@ function upToDate(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): Fact {
   const absent = slots.find((slot) => slot.wanted && !isPresent(slot));
   const surplus = slots.find((slot) => !slot.wanted);
   const old = slots.find((slot) => planRollout(snapshot).outdated.has(slot.name));
-  const fact = (reason: string, message: string): Fact => ({
+  const fact = (reason: ReasonName, message: string): Fact => ({
     type: 'UpToDate',
     status: 'False',
     reason,

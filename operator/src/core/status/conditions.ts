@@ -2,13 +2,14 @@
 import type { Cluster } from '../../api/v1alpha1/cluster.ts';
 import type { Condition, ConditionType } from '../../api/v1alpha1/conditions.ts';
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
+import type { ReasonName } from '../alarms/reasons.ts';
 import { namespaceOf } from '../resources/names.ts';
 import { completeCommands } from './commands.ts';
 
 export interface Fact {
   readonly type: ConditionType;
   readonly status: Condition['status'];
-  readonly reason: string;
+  readonly reason: ReasonName;
   readonly message: string;
   /** Gives the condition a new `lastTransitionTime` even if its status is unchanged. */
   readonly isRestarted?: boolean;
@@ -49,6 +50,11 @@ export function buildConditions(facts: readonly Fact[], context: ConditionContex
       observedGeneration: owner.metadata.generation ?? 0,
     };
   });
+}
+
+/** Reads back a condition that the operator has written. */
+export function factOf({ type, status, reason, message }: Condition): Fact {
+  return { type: type as ConditionType, status, reason: reason as ReasonName, message };
 }
 
 /** Formats a time as a Kubernetes timestamp, which has no fractional seconds. */

@@ -20,7 +20,7 @@ import { DATA_EXCEEDS_LIMIT } from '../rollout/memory-fit.ts';
 import { type ClusterSnapshot, statusOf } from '../snapshot.ts';
 import { memberSets } from '../spec/wanted-sets.ts';
 import type { Reason, Verdict } from '../verdict.ts';
-import type { Fact } from './conditions.ts';
+import { type Fact, factOf } from './conditions.ts';
 
 /** These problems last until a person acts, whichever pods are replaced. */
 const NEEDS_PERSON = new Set([
@@ -190,7 +190,7 @@ function explainFailedPod(snapshot: ClusterSnapshot, pod: Pod): readonly Reason[
   const { name, labels } = metadata;
   // The operator itself replaces an etcd member that keeps crashing.
   const isInstance = labels?.[LABELS.replicaSet] !== undefined;
-  return (status?.containerStatuses ?? []).flatMap(({ state, restartCount }) => {
+  return (status?.containerStatuses ?? []).flatMap(({ state, restartCount }): Reason[] => {
     const reason = state?.['waiting']?.reason ?? '';
     if (NO_IMAGE.has(reason)) {
       const message = `Pod ${name} cannot get its image (${reason}). See kubectl describe pod ${name}, then correct or revert the spec.`;
@@ -234,7 +234,7 @@ export function replicaSetKstatus(
   if (isUpToDate && !isEdited(replicaSet)) return undefined;
   const ofCluster = clusterStatus?.conditions?.find(isKstatus);
   if (ofCluster === undefined) return isUpToDate ? undefined : reconciling(upToDate);
-  if (ofCluster.type === 'Stalled') return stalled(ofCluster);
+  if (ofCluster.type === 'Stalled') return stalled(factOf(ofCluster));
   const { clusterName } = replicaSet.spec;
   const message = `Cluster ${clusterName} has not finished applying its spec; see kubectl describe tcl/${clusterName}.`;
   return reconciling({ reason: 'ClusterReconciling', message });

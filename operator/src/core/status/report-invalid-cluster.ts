@@ -2,6 +2,7 @@
 import { sameJson } from '@tonearm/runtime/config';
 import type { Cluster, ClusterStatus } from '../../api/v1alpha1/cluster.ts';
 import { toJson } from '../config-draft.ts';
+import type { Reason } from '../verdict.ts';
 import { buildConditions, type Fact } from './conditions.ts';
 import { isKstatus, stalled } from './kstatus.ts';
 
@@ -11,7 +12,7 @@ export function reportInvalidCluster(
   problem: string,
   nowMs: number,
 ): ClusterStatus | undefined {
-  const why = {
+  const why: Reason = {
     reason: 'SpecInvalid',
     message: `The operator cannot read this Cluster, and leaves it as it is: ${problem}`,
   };

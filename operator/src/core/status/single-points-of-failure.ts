@@ -6,6 +6,7 @@
 import type { Pod } from '../../api/kube-object.ts';
 import { LABELS } from '../../api/names.ts';
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
+import type { ReasonName } from '../alarms/reasons.ts';
 import { isInSync, lacksProvider, leaderAmong } from '../failover/in-sync.ts';
 import { modeOf, wantedProvider } from '../failover/state-provider.ts';
 import { ofReplicaSet } from '../lookup.ts';
@@ -142,7 +143,7 @@ function copiesOf(snapshot: ClusterSnapshot, storage: ReplicaSet): readonly Pod[
 function* ofGroup(
   snapshot: ClusterSnapshot,
   sets: readonly ReplicaSet[],
-  { reason, noun }: { readonly reason: string; readonly noun: string },
+  { reason, noun }: { readonly reason: ReasonName; readonly noun: string },
 ): Generator<Reason> {
   const [first] = sets;
   if (first === undefined) return;

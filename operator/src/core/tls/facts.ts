@@ -4,6 +4,7 @@
  */
 import type { TlsBundle, TlsMode } from '@tonearm/runtime/contract';
 import type { KubeObject } from '../../api/kube-object.ts';
+import type { ReasonName } from '../alarms/reasons.ts';
 
 export interface KeyPair {
   readonly cert: string;
@@ -35,7 +36,7 @@ export interface TlsFiles {
 
 interface TlsProblem {
   readonly kind: 'wait' | 'refuse';
-  readonly reason: string;
+  readonly reason: ReasonName;
   readonly message: string;
   readonly missing?: string;
 }
