@@ -1,5 +1,5 @@
 /**
- * A pool of large output buffers, which all connections of a process share.
+ * A pool of large input and output buffers, which all connections of a process share.
  *
  * Allocating megabytes for every burst of replies keeps the garbage collector busy, whereas keeping them in every
  * connection would let memory grow with the number of connections.
