@@ -196,7 +196,7 @@ export class SetCopier {
     };
     const reading = await readSnapshot(this.#options.disk, snapshot.path, {
       onBlock(payload, rowCount) {
-        frames.push({ term: 0, firstSequence: 0, rowCount, payload });
+        frames.push({ term: 0, firstSequence: 0, rowCount, payload: payload.slice() });
         size += payload.length;
       },
       afterBlock: () => (size >= OBJECT_BYTES ? flush().then(pause) : undefined),

@@ -11,16 +11,18 @@ export class BadSectorError extends Error {}
 /**
  * Reads a part of a file. It throws `BadSectorError` if the read fails twice although another file can be read in
  * between. Other errors are passed on, because an outage of the volume must not make all its files count as damaged.
+ * `wanted` is a length, or a buffer to fill.
  */
 export async function readSectors(
   disk: Disk,
   path: string,
   offset: number,
-  length: number,
+  wanted: number | Uint8Array,
 ): Promise<Uint8Array | undefined> {
+  const [length, into] = typeof wanted === 'number' ? [wanted] : [wanted.length, wanted];
   for (let isRepeated = false; ; isRepeated = true) {
     try {
-      return await disk.readPart(path, offset, length);
+      return await disk.readPart(path, offset, length, into);
     } catch (error) {
       if (!isReadError(error)) throw error;
       if (isRepeated) throw new BadSectorError(`${path}: ${UNREADABLE} (EIO)`, { cause: error });

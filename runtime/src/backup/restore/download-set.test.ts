@@ -81,7 +81,8 @@ async function backUp(t: TestContext, folder: string, archive: Archive, hasSnaps
   if (snapshot !== undefined) {
     const frames: Batch[] = [];
     await readSnapshot(disk, snapshot.path, {
-      onBlock: (payload, rowCount) => frames.push({ term: 0, firstSequence: 0, rowCount, payload }),
+      onBlock: (payload, rowCount) =>
+        frames.push({ term: 0, firstSequence: 0, rowCount, payload: payload.slice() }),
     });
     await archive.write('snapshot', {}, frames);
   }

@@ -70,6 +70,7 @@ async function writeSnapshot(download: Download, history: TermHistory): Promise<
   try {
     for await (const { frames } of readAhead(download, set.snapshot, pieceHeaderSchema)) {
       frames.forEach(write);
+      await writing.keepUp();
     }
   } catch (error) {
     await files.abandon(writing);

@@ -192,7 +192,7 @@ export interface Engine {
    * Returns WAL rows that recreate this engine's content in an empty engine, about `maxBytes` per call. All definitions
    * come first, and then the rows of each space. A memory space's rows are in primary key order. Writes between the
    * calls may or may not be included. To get a consistent copy, also replay the WAL that was written between the first
-   * call and the last.
+   * call and the last. The payload is valid only until the next scan of any engine.
    */
   scan(from: ScanCursor | undefined, maxBytes: number): ScannedRows;
   /** Starts bulk loading from a snapshot and the WAL. Work that is cheaper in bulk is deferred until `endLoad`. */

@@ -48,7 +48,7 @@ export class SmallFiles {
         PROTECTED.test(path) ? this.#write(path, bytes) : raw.writeAtomic(path, bytes),
       remove: (path) => this.#forgetting([path], () => raw.remove(path)),
       rename: (from, to) => this.#forgetting([from, to].toSorted(), () => raw.rename(from, to)),
-      readPart: (path, offset, length) => raw.readPart(path, offset, length),
+      readPart: (...args) => raw.readPart(...args),
       size: (path) => raw.size(path),
       openAppend: (path) => raw.openAppend(path),
       truncate: (path, size) => raw.truncate(path, size),

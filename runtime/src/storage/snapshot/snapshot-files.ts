@@ -11,6 +11,7 @@ import { ClusterError } from '../../foundation/errors.ts';
 import { BadSectorError, readSectors, renameDamaged, UNREADABLE } from '../damaged-files.ts';
 import type { AppendFile, Disk } from '../disk.ts';
 import type { TermRun } from '../wal/core/term-history.ts';
+import { BulkFile } from './bulk-file.ts';
 import {
   type EncodedPart,
   encodeBlock,
@@ -183,7 +184,7 @@ export class SnapshotWriting {
   readonly start: Position;
   readonly runs: readonly TermRun[];
   readonly #disk: Disk;
-  readonly #file: AppendFile;
+  readonly #file: BulkFile;
   #end: Position;
   #checksum = 0;
   #bytes = 0;
@@ -196,7 +197,7 @@ export class SnapshotWriting {
     header: { readonly start: Position; readonly runs: readonly TermRun[] },
   ) {
     this.#disk = disk;
-    this.#file = file;
+    this.#file = new BulkFile(file);
     this.path = path;
     this.start = header.start;
     this.runs = header.runs;
@@ -218,8 +219,8 @@ export class SnapshotWriting {
     this.#write(encodeBlock(payload, rowCount, this.#checksum));
   }
 
-  sync(): Promise<void> {
-    return this.#file.sync();
+  keepUp(): Promise<void> {
+    return this.#file.keepUp();
   }
 
   /** Writes the end block, and syncs and closes the file. */

@@ -8,8 +8,9 @@ import { instanceIdentitySchema } from '../../contract/identity.ts';
 import type { Position } from '../../contract/instance-status.ts';
 import { type Row, RowCodec } from '../core/rows.ts';
 import type { Disk } from '../disk.ts';
+import type { WholeSnapshot } from '../snapshot/core/snapshot-check.ts';
 import { SNAPSHOT_FOLDER } from '../snapshot/snapshot-files.ts';
-import { readSnapshot, type WholeSnapshot } from '../snapshot/snapshot-reader.ts';
+import { readSnapshot } from '../snapshot/snapshot-reader.ts';
 import {
   type Batch,
   type Expected,

@@ -155,7 +155,7 @@ class Instance {
     let next: Parameters<MemoryEngine['scan']>[0];
     do {
       const scanned = this.engine.scan(next, 64);
-      blocks.push(scanned.payload);
+      blocks.push(scanned.payload.slice());
       ({ next } = scanned);
     } while (next !== undefined);
     this.#snapshot = { start: this.end, blocks };
@@ -171,7 +171,12 @@ class Instance {
       engine = this.#newEngine();
     }
     engine.beginLoad(position);
-    for (const block of blocks) engine.apply(block);
+    for (const block of blocks) {
+      // The reader of a snapshot reuses its buffer, so the engine must keep no view of a block.
+      const lent = block.slice();
+      engine.apply(lent);
+      lent.fill(0xc1);
+    }
     for (const batch of this.#log) if (batch.firstSequence > start) engine.applyBatch(batch);
     engine.endLoad();
     this.engine = engine;

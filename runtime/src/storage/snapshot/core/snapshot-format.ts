@@ -43,6 +43,14 @@ export interface FoundPart {
   readonly end: number;
 }
 
+/** What the frame of a row block claims. Nothing of it is verified. */
+export interface BlockStart {
+  readonly length: number;
+  readonly checksum: number;
+  readonly previous: number;
+  readonly rowCount: number;
+}
+
 export interface EncodedPart {
   readonly bytes: Uint8Array;
   readonly checksum: number;
@@ -54,7 +62,8 @@ const FIXED_HEADER = 36;
 const RUN = 24;
 const BLOCK_MAGIC = 0xd57a_51b0;
 const END_MAGIC = 0xd57a_51e0;
-const FRAME = 24;
+/** The bytes of a block that precede its payload. */
+export const FRAME = 24;
 const CHECKED = 12;
 const END_PAYLOAD = 24;
 export const SNAPSHOT_END_BYTES = FRAME + END_PAYLOAD;
@@ -83,8 +92,8 @@ export function encodeSnapshotHeader({ start, runs }: SnapshotHeader): EncodedPa
 }
 
 /**
- * Encodes a block of rows without copying it. The payload must come from `RowWriter.take`, because the block header is
- * written into the free bytes that `take` leaves before the payload.
+ * Encodes a block of rows without copying it. The payload must come from a `RowWriter`, because the block header is
+ * written into the free bytes that it leaves before the payload.
  */
 export function encodeBlock(payload: Uint8Array, rowCount: number, previous: number): EncodedPart {
   assert(payload.byteOffset >= PAYLOAD_HEADROOM, 'there is room for a frame before the payload');
@@ -156,6 +165,18 @@ export function partLength(bytes: Uint8Array, offset: number): number | undefine
   return FRAME + view.getUint32(offset + 4);
 }
 
+/** Returns undefined unless the bytes start with the frame of a row block. */
+export function readBlockStart(bytes: Uint8Array): BlockStart | undefined {
+  const view = viewOf(bytes);
+  if (bytes.length < FRAME || view.getUint32(0) !== BLOCK_MAGIC) return undefined;
+  return {
+    length: FRAME + view.getUint32(4),
+    checksum: view.getUint32(8),
+    previous: view.getUint32(12),
+    rowCount: view.getUint32(16),
+  };
+}
+
 /**
  * Reads the row block or end block at `offset`. Returns undefined if the block is incomplete or corrupt, or if it does
  * not record `previous` as the checksum of the part before it.
@@ -198,8 +219,8 @@ function frame(bytes: Uint8Array, magic: number, rowCount: number, previous: num
   return { bytes, checksum };
 }
 
-/** Computes the checksum of an encoded block. It covers every byte except the checksum field itself. */
-function checksumOf(part: Uint8Array): number {
+/** Computes the checksum of an encoded block, or of its start. It covers every byte except the checksum field itself. */
+export function checksumOf(part: Uint8Array): number {
   return crc32(part.subarray(CHECKED), crc32(part.subarray(0, 8)));
 }
 

@@ -259,7 +259,7 @@ class Trial {
       ;
       part = this.engine.scan(part.next, 60_000)
     ) {
-      payloads.push(part.payload);
+      payloads.push(part.payload.slice());
       if (part.next === undefined) return [...payloads, this.engine.rows.take().payload];
       this.write(20, 20);
     }
