@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs';
 import { getHeapStatistics } from 'node:v8';
 import type { MachineFacts, ProcessStats } from '../machine-facts.ts';
 import { readBootId } from './machine.ts';
+import { residentBytes } from './resident-memory.ts';
 
 /** How often the event loop's lag is sampled. A shorter interval would keep waking an otherwise idle process. */
 const TICK_MS = 100;
@@ -16,19 +17,19 @@ export const nodeMachine: MachineFacts = {
     const { user, system } = process.threadCpuUsage();
     return (user + system) / 1000;
   },
-  residentBytes: () => process.memoryUsage.rss(),
+  residentBytes,
   stats,
   watchEventLoop,
 };
 
 function stats(): ProcessStats {
   const { user, system } = process.cpuUsage();
-  const { rss, heapUsed } = process.memoryUsage();
+  const { heapUsed } = process.memoryUsage();
   return {
     uptimeSeconds: process.uptime(),
     cpuUserSeconds: user / 1e6,
     cpuSystemSeconds: system / 1e6,
-    residentBytes: rss,
+    residentBytes: residentBytes(),
     virtualBytes: virtualBytes(),
     heapUsedBytes: heapUsed,
     loopBusySeconds: performance.eventLoopUtilization().active / 1000,

@@ -1,6 +1,7 @@
 /** Keeps dead buffers, such as those of WAL batches and snapshot blocks, from taking the process over its memory limit. */
 import { getHeapStatistics } from 'node:v8';
 import { collectSoon } from '../../foundation/node/collect-soon.ts';
+import { residentBytes } from '../../foundation/node/resident-memory.ts';
 import { timerMs } from '../../foundation/timer-delay.ts';
 import { planCollection } from '../core/plan-collection.ts';
 
@@ -13,7 +14,7 @@ export function guardMemory(limitBytes: number): void {
     lowBytes = Math.min(lowBytes, bufferBytes);
     const { collects, nextCheckMs } = planCollection({
       limitBytes,
-      residentBytes: process.memoryUsage.rss(),
+      residentBytes: residentBytes(),
       grownBytes: bufferBytes - lowBytes,
     });
     if (collects) {

@@ -22,6 +22,7 @@ export interface WatchdogData {
   readonly locateExpression: string;
   /** It brings each new `Audience`, and takes a message for each SIGINT from outside. */
   readonly port: MessagePort;
+  readonly programBytes: number;
   readonly ceilingBytes: number;
   readonly blamelessBytes: number;
   /** The file that holds the current notice. */
@@ -114,9 +115,20 @@ export function watch(): void {
     }
   }
 
+  /** This repeats `resident-memory.ts`, which the thread cannot import. */
+  function residentBytes(): number {
+    try {
+      const kib = /^RssAnon:\s+(\d+)/m.exec(fs.readFileSync('/proc/self/status', 'utf8'))?.[1];
+      if (kib !== undefined) return 1024 * Number(kib) + data.programBytes;
+    } catch {
+      // Only Linux has that file.
+    }
+    return process.memoryUsage.rss();
+  }
+
   function spanOf(id: number, known: Span | undefined): Span {
     if (known?.id === id) return known;
-    const residentBefore = process.memoryUsage.rss();
+    const residentBefore = residentBytes();
     return { id, seenMs: tickMs, residentBefore, cpuMs: 0, blockedMs: 0 };
   }
 
@@ -278,7 +290,7 @@ export function watch(): void {
     else current = span;
     if (span.seenMs === tickMs) return word(at.exiting) === 1 ? span : undefined;
     measure(span, stepMs);
-    const resident = process.memoryUsage.rss();
+    const resident = residentBytes();
     condemn(span, resident);
     const isNotable = resident - span.residentBefore > NOTABLE_BYTES || word(at.exiting) === 1;
     return isNotable || spentMs(span) >= RUN_STALL_MS ? span : undefined;

@@ -16,6 +16,7 @@ import {
   watchWords as words,
 } from '../../../foundation/guards/watch-words.ts';
 import { collectSoon } from '../../../foundation/node/collect-soon.ts';
+import { PROGRAM_BYTES } from '../../../foundation/node/resident-memory.ts';
 import { collectNow } from '../../../foundation/node/shrink-heap.ts';
 import { startSmallThread } from '../../../foundation/node/small-thread.ts';
 import { type Stall, stallSchema } from '../../../membership/stall-notices.ts';
@@ -62,6 +63,7 @@ export function startWatchdog(options: WatchdogOptions): void {
     place,
     locateExpression: `this[${JSON.stringify(LOCATE)}]()`,
     port: port2,
+    programBytes: PROGRAM_BYTES,
     ceilingBytes: CEILING_SHARE * memoryLimitBytes,
     blamelessBytes: BLAMELESS_BYTES,
     noteFile: path.resolve(options.workdir, NOTE_FILE),
