@@ -32,6 +32,17 @@ describe('CheckedRowDatabase', () => {
     }
   });
 
+  it('checks a range without entries once, until the next change', (t) => {
+    const stored = new SimulatedRowDatabase();
+    const checked = filled(new CheckedRowDatabase(stored));
+    checked.get(key(7));
+    const walk = t.mock.method(stored, 'walk');
+    assert.deepEqual([checked.get(key(8)), walked(checked, 9, 10, false)], [undefined, []]);
+    assert.equal(walk.mock.callCount(), 0);
+    checked.change(() => checked.put(key(8), Uint8Array.of(1)));
+    assert.deepEqual(checked.get(key(8)), Uint8Array.of(1));
+  });
+
   it('keeps the stored format', () => {
     const stored = new SimulatedRowDatabase();
     filled(new CheckedRowDatabase(stored));

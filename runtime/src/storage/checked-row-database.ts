@@ -7,10 +7,11 @@
  */
 import { checkedValue, RowDamageError, withChecksum } from './core/disk/entry-checksum.ts';
 import { compareKeys } from './core/disk/index-keys.ts';
-import { ALL_KEYS, type OrderedRange } from './core/disk/ordered-store.ts';
+import { ALL_KEYS, type OrderedRange, type StoreSize } from './core/disk/ordered-store.ts';
 import type { RowDatabase } from './row-database.ts';
 
 const DISORDER = 'its keys are out of order';
+const GAPS_MAX = 4;
 
 export class CheckedRowDatabase implements RowDatabase {
   readonly keyBytesMax: number;
@@ -21,6 +22,11 @@ export class CheckedRowDatabase implements RowDatabase {
    * inserts is not checked. A leader has checked it before it accepted the row.
    */
   #missed: Set<Uint8Array> | undefined;
+  /**
+   * The latest ranges that a check has found empty, until the next change. Ascending ids and timestamps fall into the
+   * same range, so their inserts need no read.
+   */
+  #gaps: OrderedRange[] = [];
   #damage: RowDamageError | undefined;
 
   constructor(stored: RowDatabase) {
@@ -37,6 +43,10 @@ export class CheckedRowDatabase implements RowDatabase {
     return this.#stored.open(canRebuild);
   }
 
+  measure(): StoreSize {
+    return this.#stored.measure();
+  }
+
   wipe(): Promise<void> {
     return this.#stored.wipe();
   }
@@ -48,10 +58,12 @@ export class CheckedRowDatabase implements RowDatabase {
   async close(): Promise<void> {
     await this.#stored.close();
     this.#damage = undefined;
+    this.#gaps = [];
   }
 
   get(key: Uint8Array): Uint8Array | undefined {
     return this.#watched(() => {
+      if (this.#isInGap(key, key)) return undefined;
       const stored = this.#stored.get(key);
       if (stored !== undefined) return checkedValue(key, stored);
       if (this.#missed === undefined) this.#checkMissing(key);
@@ -66,18 +78,21 @@ export class CheckedRowDatabase implements RowDatabase {
   ): void {
     const [start, end] = isDownward ? [to, from] : [from, to];
     this.#watched(() => {
+      if (this.#isInGap(from, to)) return;
       this.#checkBeside(start, !isDownward);
-      this.#walkFrom(
-        start,
-        isDownward,
-        (key, value) => isBelow(key, end) !== isDownward && visit(key, value),
-      );
+      let first: Uint8Array | undefined;
+      this.#walkFrom(start, isDownward, (key, value) => {
+        first ??= key;
+        return isBelow(key, end) !== isDownward && visit(key, value);
+      });
+      if (!isDownward) this.#noteGap(start, first);
     });
   }
 
   change(work: () => void): void {
     const missed = new Set<Uint8Array>();
     this.#missed = missed;
+    this.#gaps = [];
     try {
       this.#watched(() => {
         this.#stored.change(work);
@@ -100,10 +115,27 @@ export class CheckedRowDatabase implements RowDatabase {
 
   #checkMissing(key: Uint8Array): void {
     this.#checkBeside(key, true);
+    let first: Uint8Array | undefined;
     this.#walkFrom(key, false, (next) => {
       if (compareKeys(next, key) === 0) throw new RowDamageError(DISORDER);
+      first = next;
       return false;
     });
+    this.#noteGap(key, first);
+  }
+
+  #noteGap(from: Uint8Array, to = ALL_KEYS.to): void {
+    if (this.#missed !== undefined) return;
+    this.#gaps.unshift({ from, to });
+    if (this.#gaps.length > GAPS_MAX) this.#gaps.pop();
+  }
+
+  #isInGap(first: Uint8Array, last: Uint8Array): boolean {
+    const gap = this.#gaps.find(({ from, to }) => !isBelow(first, from) && isBelow(last, to));
+    if (gap === undefined) return false;
+    // A gap that is in use moves to the front, so that the random keys of another index do not push it out.
+    this.#gaps.unshift(...this.#gaps.splice(this.#gaps.indexOf(gap), 1));
+    return true;
   }
 
   #checkBeside(key: Uint8Array, isDownward: boolean): void {

@@ -63,7 +63,7 @@ class Fixture {
       clock,
       limits: { ...smallStoreLimits, indexSliceMs: 0 },
       createEngine: () => {
-        const diskLimits = { waitingBytes: WAITING_BYTES, changeBytes: 1 };
+        const diskLimits = { waitingBytes: WAITING_BYTES, changeBytes: 1, rowBytes: 0 };
         return new MemoryEngine({ store: this.database, diskLimits });
       },
       rowDatabase: this.database,

@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { afterEach, beforeEach, describe, it } from 'node:test';
 import fc from 'fast-check';
+import { residentBytes } from '../../foundation/node/resident-memory.ts';
 import { SimulatedRowDatabase } from '../../test-doubles/simulated/simulated-row-database.ts';
 import { CheckedRowDatabase } from '../checked-row-database.ts';
 import type { OrderedRange, OrderedStore } from '../core/disk/ordered-store.ts';
@@ -140,6 +141,32 @@ describe('LmdbRowDatabase', () => {
     assert.deepEqual(await readdir(folder), []);
   });
 
+  it('stores new entries in the room of deleted ones', () => {
+    const forEach = (first: number, act: (key: Uint8Array) => void): void => {
+      for (let high = 0; high < 40; high++) {
+        database.change(() => {
+          for (let low = 0; low < 50; low++) act(bytes(first, high, low));
+        });
+      }
+    };
+    const put = (at: Uint8Array): void => database.put(at, new Uint8Array(150 * at[2]!));
+    forEach(1, put);
+    const full = database.measure();
+    forEach(1, (at) => database.remove(at));
+    assert.ok(database.measure().liveBytes < full.liveBytes / 100);
+    forEach(2, put);
+    assert.ok(database.measure().fileBytes < 1.1 * full.fileBytes);
+  });
+
+  it('returns large values whole, and its mapped pages do not count as memory', () => {
+    const large = new Uint8Array(2 ** 20).fill(7);
+    for (let at = 0; at < 16; at++) database.change(() => database.put(bytes(at), large));
+    const uncounted = (): number => process.memoryUsage.rss() - residentBytes();
+    const before = uncounted();
+    for (let at = 0; at < 16; at++) assert.deepEqual(database.get(bytes(at)), large);
+    if (process.platform === 'linux') assert.ok(uncounted() - before > 8 * large.length);
+  });
+
   it('creates no folder until the first write', async () => {
     assert.deepEqual(await readdir(workdir), []);
     assert.equal(database.get(bytes(1)), undefined);
@@ -155,7 +182,7 @@ describe('LmdbRowDatabase', () => {
   it('accepts keys of up to keyBytesMax bytes, and rejects longer ones', () => {
     const longest = new Uint8Array(database.keyBytesMax).fill(7);
     database.change(() => database.put(longest, bytes(1)));
-    assert.deepEqual(database.get(longest), Buffer.of(1));
+    assert.deepEqual(database.get(longest), bytes(1));
     const longer = new Uint8Array(database.keyBytesMax + 1).fill(7);
     for (const store of [database, new SimulatedRowDatabase()]) {
       assert.throws(() => store.change(() => store.put(longer, bytes(1))));

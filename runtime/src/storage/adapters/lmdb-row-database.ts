@@ -32,11 +32,16 @@ import type * as lmdb from 'lmdb';
 import { assert } from '../../foundation/assert.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import { RowDamageError } from '../core/disk/entry-checksum.ts';
-import type { OrderedRange } from '../core/disk/ordered-store.ts';
+import type { OrderedRange, StoreSize } from '../core/disk/ordered-store.ts';
 import type { RowDatabase } from '../row-database.ts';
 import { diskFailure, isNoRoom } from './disk-failure.ts';
+import { lmdbCodecs } from './lmdb-codecs.ts';
 
 type Database = lmdb.RootDatabase<Uint8Array, Uint8Array>;
+type Stats = Record<
+  'pageSize' | 'lastPageNumber' | 'treeBranchPageCount' | 'treeLeafPageCount' | 'overflowPages',
+  number
+>;
 
 const FOLDER = 'disk-rows';
 const DATA = 'checked.mdb';
@@ -69,6 +74,7 @@ export class LmdbRowDatabase implements RowDatabase {
   readonly #onMap: LmdbRowDatabaseOptions['onMap'];
   #database: Database | undefined;
   #isOpen = false;
+  #isClosing = false;
   #hasData = false;
   #isDamaged = false;
 
@@ -97,8 +103,7 @@ export class LmdbRowDatabase implements RowDatabase {
   }
 
   async wipe(): Promise<void> {
-    await this.#database?.close();
-    this.#database = undefined;
+    await this.#closeLibrary();
     this.#hasData = false;
     await this.#remove([DATA, LOCK]);
   }
@@ -106,16 +111,25 @@ export class LmdbRowDatabase implements RowDatabase {
   async close(): Promise<void> {
     if (!this.#isOpen) return;
     this.#isOpen = false;
-    await this.#database?.close();
-    this.#database = undefined;
+    await this.#closeLibrary();
     if (this.#isDamaged || !existsSync(this.#path(DATA))) return;
     syncFile(this.#path(DATA));
     this.#mark(CLOSED);
   }
 
+  measure(): StoreSize {
+    if (this.#isClosing || this.#database === undefined) return { fileBytes: 0, liveBytes: 0 };
+    const stats = this.#database.getStats() as Stats;
+    const livePages = stats.treeBranchPageCount + stats.treeLeafPageCount + stats.overflowPages;
+    return {
+      fileBytes: (stats.lastPageNumber + 1) * stats.pageSize,
+      liveBytes: livePages * stats.pageSize,
+    };
+  }
+
   get(key: Uint8Array): Uint8Array | undefined {
     try {
-      return this.#hasData ? this.#opened().getBinary(key) : undefined;
+      return this.#hasData ? this.#opened().get(key) : undefined;
     } catch (error) {
       throw asDamage(error) ?? error;
     }
@@ -168,6 +182,13 @@ export class LmdbRowDatabase implements RowDatabase {
     return this.#database;
   }
 
+  async #closeLibrary(): Promise<void> {
+    this.#isClosing = true;
+    await this.#database?.close();
+    this.#database = undefined;
+    this.#isClosing = false;
+  }
+
   /** Loads LMDB lazily, so that an instance without disk spaces never loads it. */
   #openLibrary(): Database {
     mkdirSync(this.#folder, { recursive: true });
@@ -179,8 +200,7 @@ export class LmdbRowDatabase implements RowDatabase {
       noSubdir: true,
       noSync: true,
       cache: false,
-      keyEncoding: 'binary',
-      encoding: 'binary',
+      ...lmdbCodecs,
     });
   }
 

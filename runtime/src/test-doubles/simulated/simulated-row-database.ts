@@ -2,7 +2,7 @@
 
 import { assert } from '../../foundation/assert.ts';
 import { textOf } from '../../storage/core/disk/index-keys.ts';
-import type { OrderedRange } from '../../storage/core/disk/ordered-store.ts';
+import type { OrderedRange, StoreSize } from '../../storage/core/disk/ordered-store.ts';
 import type { RowDatabase } from '../../storage/row-database.ts';
 
 interface Entry {
@@ -28,6 +28,10 @@ export class SimulatedRowDatabase implements RowDatabase {
 
   get bytes(): number {
     return this.#bytes;
+  }
+
+  measure(): StoreSize {
+    return { fileBytes: this.#bytes, liveBytes: this.#bytes };
   }
 
   entries(): readonly Entry[] {

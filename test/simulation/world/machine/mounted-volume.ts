@@ -95,6 +95,7 @@ export class MountedVolume implements DataDirectory, DiskDriver {
         if (rows.size > 0 && !isDamaged)
           await this.later({ kind: 'sync', file }, () => mark(CLOSED));
       },
+      measure: () => rows.measure(),
       get: (key) => (hasData ? use('read', () => rows.get(key)) : undefined),
       walk: (range, visit) => (hasData ? use('read', () => rows.walk(range, visit)) : undefined),
       change: (work) => use('append', () => rows.change(work)),

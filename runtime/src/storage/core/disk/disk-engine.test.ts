@@ -194,7 +194,7 @@ class Instance {
   }
 
   #newEngine(): MemoryEngine {
-    return new MemoryEngine({ store: this.#store, diskLimits: this.#limits });
+    return new MemoryEngine({ store: this.#store, diskLimits: { ...this.#limits, rowBytes: 0 } });
   }
 }
 

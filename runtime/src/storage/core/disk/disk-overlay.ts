@@ -22,6 +22,7 @@ import type { SettledRow } from './stored-spaces.ts';
 import type { StoredIndex, StoredSpace } from './stored-state.ts';
 
 const WARM_MOST = 1000;
+const WARM_BYTES_MOST = 4 * 1024 * 1024;
 const PREFIX = 4;
 
 const applied = { isInsert: false, isNew: false, isMoving: false } as const;
@@ -31,11 +32,14 @@ export class DiskOverlay implements SpaceOverlay {
   readonly space: MemorySpace;
   truncations: number;
   readonly #changed = new Map<string, number>();
+  /** The invalid entries that `cool` has taken out of `#warm`. A rollback makes them valid again. */
+  readonly #shadowed = new Map<string, number>();
   /**
    * The handles of the rows that are cached from disk, by primary key. An entry is invalid while its key is also in
    * `#changed`, because the cached row has then been replaced or deleted.
    */
   readonly #warm = new Map<string, number>();
+  #warmBytes = 0;
   readonly #keys = new WeakMap<IndexDefinition, IndexKeys>();
 
   constructor(context: DiskContext, space: MemorySpace, truncations = 0) {
@@ -59,7 +63,9 @@ export class DiskOverlay implements SpaceOverlay {
   }
 
   unchange(handle: number): void {
-    this.#oneLess(this.#textAt(handle));
+    const key = this.#textAt(handle);
+    const cached = this.#shadowed.get(key);
+    if (this.#oneLess(key) === 0 && cached !== undefined) this.#warm.set(key, cached);
   }
 
   settle({ key: keyBytes, kind, payload, at }: SettledRow): number {
@@ -95,22 +101,26 @@ export class DiskOverlay implements SpaceOverlay {
   }
 
   cool(): void {
+    this.#warmBytes = 0;
     for (const [key, handle] of this.#warm) {
-      if (this.#changed.has(key)) continue;
-      this.space.remove(handle);
-      this.context.arena.free(handle);
+      if (this.#changed.has(key)) this.#shadowed.set(key, handle);
+      else {
+        this.space.remove(handle);
+        this.context.arena.free(handle);
+      }
       this.#warm.delete(key);
     }
   }
 
   warmKey(index: MemoryIndex, bytes: Uint8Array, keyAt: number): void {
-    if (this.#warm.size > WARM_MOST) this.cool();
+    if (this.#warm.size > WARM_MOST || this.#warmBytes > WARM_BYTES_MOST) this.cool();
     const { stored } = this;
     if (stored === undefined) return;
     const where = this.#indexOf(stored, index.definition);
-    const key = joinKeys(where.prefix, where.keys.ofKey(bytes, keyAt, index.order.ownParts));
+    const own = where.keys.ofKey(bytes, keyAt, index.order.ownParts);
+    const key = joinKeys(where.prefix, own);
     if (key.length > this.context.keyBytesMax) return;
-    if (index.definition.id === 0) this.#warmPrimary(key);
+    if (index.definition.id === 0) this.#warmPrimary(key, own);
     else this.#warmRange(stored, where, { from: key, to: behindAll(key) }, 1);
   }
 
@@ -126,7 +136,7 @@ export class DiskOverlay implements SpaceOverlay {
       if (stored === undefined || !definition.unique || keys.hasNil(bytes, at)) continue;
       const where = this.#indexOf(stored, definition);
       const key = joinKeys(where.prefix, own);
-      if (definition.id === 0) this.#warmPrimary(key);
+      if (definition.id === 0) this.#warmPrimary(key, own);
       else this.#warmRange(stored, where, { from: key, to: behindAll(key) }, 1);
     }
     space.check.locate(bytes, at);
@@ -257,10 +267,11 @@ export class DiskOverlay implements SpaceOverlay {
     return isNil;
   }
 
-  #warmPrimary(key: Uint8Array): void {
-    if (!this.isOfStore(key.subarray(PREFIX))) return;
+  #warmPrimary(key: Uint8Array, own: Uint8Array): void {
+    const text = textOf(own);
+    if (this.#changed.has(text) || this.#warm.has(text)) return;
     const tuple = this.context.stored.store.get(key);
-    if (tuple !== undefined) this.#warmRow(key.subarray(PREFIX), tuple);
+    if (tuple !== undefined) this.#warmRow(text, tuple);
   }
 
   #warmRange(
@@ -270,7 +281,7 @@ export class DiskOverlay implements SpaceOverlay {
     most: number,
   ): { readonly count: number; readonly isAll: boolean } {
     const { store } = this.context.stored;
-    const found: { readonly key: Uint8Array; readonly tuple: Uint8Array }[] = [];
+    const found: { readonly text: string; readonly tuple: Uint8Array }[] = [];
     const isPrimary = where.definition.id === 0;
     const primary = stored.indexes.find(({ definition }) => definition.id === 0);
     let count = 0;
@@ -278,35 +289,39 @@ export class DiskOverlay implements SpaceOverlay {
     let isAll = true;
     store.walk(range, (entryKey, value) => {
       const key = isPrimary ? entryKey.subarray(PREFIX) : value;
-      if (this.#changed.has(textOf(key))) return true;
+      const text = textOf(key);
+      if (this.#changed.has(text)) return true;
       if (count === most || bytes >= this.context.pageBytes) {
         isAll = false;
         return false;
       }
       count += 1;
-      if (this.#warm.has(textOf(key))) return true;
+      if (this.#warm.has(text)) return true;
       const tuple = isPrimary ? value : primary && store.get(joinKeys(primary.prefix, key));
       assert(tuple !== undefined, 'an index must refer only to existing rows');
       bytes += tuple.length;
-      found.push({ key, tuple });
+      found.push({ text, tuple });
       return true;
     });
-    for (const { key, tuple } of found) this.#warmRow(key, tuple);
+    for (const { text, tuple } of found) this.#warmRow(text, tuple);
     return { count, isAll };
   }
 
-  #warmRow(key: Uint8Array, tuple: Uint8Array): void {
+  #warmRow(text: string, tuple: Uint8Array): void {
     const { space } = this;
     space.check.locate(tuple, 0);
     this.context.needsFlush();
-    this.#warm.set(textOf(key), space.put(tuple, 0, tuple.length, applied));
+    this.#warmBytes += tuple.length;
+    this.#warm.set(text, space.put(tuple, 0, tuple.length, applied));
   }
 
   #oneLess(key: string): number {
     const left = (this.#changed.get(key) ?? 0) - 1;
     assert(left >= 0, 'a change must be settled only once');
-    if (left === 0) this.#changed.delete(key);
-    else this.#changed.set(key, left);
+    if (left === 0) {
+      this.#changed.delete(key);
+      this.#shadowed.delete(key);
+    } else this.#changed.set(key, left);
     return left;
   }
 

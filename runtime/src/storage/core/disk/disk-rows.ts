@@ -23,6 +23,8 @@ export interface DiskRowsLimits {
   readonly changeBytes: number;
   /** The limit, in bytes, on WAL batches that wait to be flushed to disk. Above it, a writer must flush some first. */
   readonly waitingBytes: number;
+  /** What each row adds to both sizes. A delete has only a few bytes, but takes as much time and heap as any row. */
+  readonly rowBytes: number;
   /** How many bytes of on-disk rows an index scan may load into memory at a time. */
   readonly pageBytes: number;
   /** The most rows that a disk space may have when an index is added, because the build blocks the instance. */
@@ -30,7 +32,8 @@ export interface DiskRowsLimits {
 }
 
 const defaultLimits: DiskRowsLimits = {
-  changeBytes: 16 * 1024,
+  changeBytes: 128 * 1024,
+  rowBytes: 1024,
   waitingBytes: 16 * 1024 * 1024,
   pageBytes: 1024 * 1024,
   builtRows: 50_000,
@@ -134,7 +137,7 @@ export class DiskRows implements DiskContext {
     if (!this.#isUsed || this.#isRetired || this.#isStored(batch)) return;
     this.needsFlush();
     this.#waiting.push(batch);
-    this.#waitingBytes += batch.payload.length;
+    this.#waitingBytes += this.#weightOf(batch);
     if (this.#loadingFrom === undefined) return;
     while (this.#waitingBytes > this.#limits.waitingBytes) this.#moveSome(Number.POSITIVE_INFINITY);
   }
@@ -222,13 +225,18 @@ export class DiskRows implements DiskContext {
     return this.#isUsed && firstSequence <= this.stored.position.sequence;
   }
 
+  #weightOf({ payload, rowCount }: WaitingBatch): number {
+    return payload.length + rowCount * this.#limits.rowBytes;
+  }
+
   #moveSome(upTo: number): boolean {
     if (this.#failure !== undefined) throw this.#failure.error;
     let count = 0;
     let bytes = 0;
-    for (const { firstSequence, rowCount, payload } of this.#waiting) {
+    for (const batch of this.#waiting) {
+      const { firstSequence, rowCount } = batch;
       if (firstSequence + rowCount - 1 > upTo || bytes >= this.#limits.changeBytes) break;
-      bytes += payload.length;
+      bytes += this.#weightOf(batch);
       count += 1;
     }
     const last = this.#waiting[count - 1];

@@ -18,6 +18,8 @@ import type { DiskContext, SpaceOverlay } from './space-overlay.ts';
 import type { StoredIndex } from './stored-state.ts';
 
 const PAGE_ROWS = 256;
+/** A walk without a limit often stops early, so its pages start small and double. */
+const FIRST_PAGE_ROWS = 16;
 const { EQ, REQ, LT, LE, GT } = iterators;
 const downward: ReadonlySet<number> = new Set([REQ, LE, LT]);
 
@@ -49,10 +51,11 @@ export function walkDisk(
   selection.start(space, index, range);
   let page = range;
   let skipped = 0;
-  for (let left = offset + limit; left > 0; ) {
+  let pageRows = firstPageRows(limit);
+  for (let left = offset + limit; left > 0; pageRows *= 2) {
     overlay.cool();
     const bounds = (where: StoredIndex): OrderedRange => boundsOf(where, overlay, page);
-    const { count, isAll } = overlay.warmFirst(index, bounds, Math.min(left, PAGE_ROWS));
+    const { count, isAll } = overlay.warmFirst(index, bounds, Math.min(left, pageRows, PAGE_ROWS));
     selection.start(space, index, page);
     let last = 0;
     for (let passed = 0; left > 0 && (isAll || passed < count); passed++) {
@@ -66,6 +69,10 @@ export function walkDisk(
     if (isAll) return;
     page = behind(context, range, last);
   }
+}
+
+function firstPageRows(limit: number): number {
+  return Number.isFinite(limit) ? PAGE_ROWS : FIRST_PAGE_ROWS;
 }
 
 function hiderOf({ space: { sharding }, seen }: WalkOptions): (handle: number) => boolean {

@@ -193,5 +193,6 @@ export function bytesOf(text: string): Uint8Array {
 
 /** Converts a key to a string, so that a `Map` compares it by value. */
 export function textOf(key: Uint8Array): string {
-  return String.fromCharCode(...key);
+  // Spreading a typed array goes through its iterator, which is several times slower.
+  return Reflect.apply(String.fromCharCode, undefined, key) as string;
 }

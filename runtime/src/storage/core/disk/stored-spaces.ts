@@ -223,6 +223,7 @@ export class StoredSpaces {
     }
     this.store.put(whole, payload.subarray(at, end));
     if (previous === undefined) space.rows += 1;
+    space.bytes += end - at - (previous?.length ?? 0);
     this.#settled.push({ space: space.id, kind: 'replace', key, payload, at });
   }
 
@@ -238,6 +239,7 @@ export class StoredSpaces {
       }
       this.store.remove(whole);
       space.rows -= 1;
+      space.bytes -= previous.length;
     }
     this.#settled.push({ space: space.id, kind: 'delete', key, payload, at });
   }
@@ -289,7 +291,7 @@ export class StoredSpaces {
       this.#dropSpace(id);
       if (engine !== 'disk') return;
       const stored = indexes.map((index) => storedIndex(index, this.#state.nextNumber++, false));
-      spaces.set(id, { id, rows: 0, indexes: stored });
+      spaces.set(id, { id, rows: 0, bytes: 0, indexes: stored });
       this.#settledSchema(id, 'schema');
       return;
     }
@@ -317,6 +319,7 @@ export class StoredSpaces {
   #truncate(space: StoredSpace): void {
     this.#state.garbage.push(...space.indexes.map(({ number }) => number));
     space.rows = 0;
+    space.bytes = 0;
     space.indexes = space.indexes.map(({ definition, isEarly }) =>
       storedIndex(definition, this.#state.nextNumber++, isEarly),
     );

@@ -24,6 +24,8 @@ export interface StoredIndex {
 export interface StoredSpace {
   readonly id: number;
   rows: number;
+  /** The total size of the tuples. */
+  bytes: number;
   indexes: StoredIndex[];
 }
 
@@ -51,6 +53,7 @@ interface EncodedState {
   readonly spaces: readonly {
     readonly id: number;
     readonly rows: number;
+    readonly bytes?: number;
     readonly indexes: readonly { readonly number: number; readonly definition: IndexDefinition }[];
   }[];
 }
@@ -87,9 +90,9 @@ export function loadState(store: Pick<OrderedStore, 'get' | 'walk'>): StoredStat
   }
   const { term, sequence, isFilling, filledTo, garbage } = state;
   const unknown = unknownNumbers(store, state.nextNumber);
-  const spaces = state.spaces.map(({ id, rows, indexes }): [number, StoredSpace] => {
+  const spaces = state.spaces.map(({ id, rows, bytes = 0, indexes }): [number, StoredSpace] => {
     const stored = indexes.map(({ number, definition }) => storedIndex(definition, number, false));
-    return [id, { id, rows, indexes: stored }];
+    return [id, { id, rows, bytes, indexes: stored }];
   });
   return {
     position: { term, sequence },
@@ -117,9 +120,10 @@ export function saveState(store: OrderedStore, state: StoredState): void {
     ...(state.filledTo === undefined ? {} : { filledTo: state.filledTo }),
     nextNumber: state.nextNumber,
     garbage: [...state.garbage, ...early.map(({ number }) => number)],
-    spaces: spaces.map(({ id, rows, indexes }) => ({
+    spaces: spaces.map(({ id, rows, bytes, indexes }) => ({
       id,
       rows,
+      bytes,
       indexes: indexes
         .filter(({ isEarly }) => !isEarly)
         .map(({ number, definition }) => ({ number, definition })),

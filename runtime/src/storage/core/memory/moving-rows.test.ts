@@ -62,6 +62,24 @@ class Instance {
 }
 
 describe('rows that move between replica sets', () => {
+  it('are deleted from a disk space even if they are too large for one page', () => {
+    const source = new Instance('disk');
+    source.become('active');
+    source.write((tx) => {
+      for (let id = 1; id <= 40; id++) tx.insert('first', [id, 1, 'x'.repeat(60_000)]);
+      tx.insert('first', [41, 2, 'stays']);
+    });
+    source.become('garbage');
+    assert.equal(
+      source.write((tx) => tx.moving.collect(1, 100)),
+      40,
+    );
+    source.become('active');
+    assert.deepEqual(source.rows(), [[[41, 2, 'stays']], []]);
+    const stored = source.engine.catalog.find('first')?.overlay?.stored;
+    assert.deepEqual([stored?.rows, stored?.bytes], [1, 9]);
+  });
+
   it('advance the sequence of the destination past their keys', () => {
     const [source, destination] = [new Instance('memory'), new Instance('memory')];
     const create = (tx: MemoryTransaction): void => {

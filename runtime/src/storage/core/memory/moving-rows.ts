@@ -226,12 +226,18 @@ export class MovingRows {
   collect(bucketId: number, most: number): number {
     let count = 0;
     for (const space of this.#spaces()) {
-      const handles: number[] = [];
-      walkBucket(space, { bucketId, limit: most - count }, (handle) => handles.push(handle));
-      if (handles.length === 0) continue;
+      // A disk space evicts the rows of one page when it loads the next, so only their keys last through the walk.
+      const found: (number | Uint8Array)[] = [];
+      walkBucket(space, { bucketId, limit: most - count }, (handle) =>
+        found.push(
+          space.overlay === undefined ? handle : this.#engine.primaryKeyOf(space, handle).take(),
+        ),
+      );
+      if (found.length === 0) continue;
       this.#touched.add(space.id);
-      for (const handle of handles) this.#engine.collect(space, handle);
-      count += handles.length;
+      for (const row of found)
+        this.#engine.collect(space, typeof row === 'number' ? row : findExactly(space, row, 0));
+      count += found.length;
     }
     return count;
   }

@@ -537,7 +537,19 @@ export function sameFormat(a: readonly FieldFormat[], b: readonly FieldFormat[])
 
 /** Compares two index definitions, ignoring their ids, which the engine assigns. */
 export function sameIndex(a: IndexDefinition, b: IndexDefinition): boolean {
-  return JSON.stringify({ ...a, id: 0 }) === JSON.stringify({ ...b, id: 0 });
+  return textOfIndex(a) === textOfIndex(b);
+}
+
+/** The texts are cached, because a disk space compares definitions for every row that it reads or writes. */
+const indexTexts = new WeakMap<IndexDefinition, string>();
+
+function textOfIndex(definition: IndexDefinition): string {
+  let text = indexTexts.get(definition);
+  if (text === undefined) {
+    text = JSON.stringify({ ...definition, id: 0 });
+    indexTexts.set(definition, text);
+  }
+  return text;
 }
 
 function invalid(field: string, message: string): ClusterError {
