@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { type BenchOptions, parseArguments } from './arguments.ts';
+import { stepNames } from './size/size-options.ts';
 
 const defaults: BenchOptions = {
   suite: 'storage',
@@ -9,6 +10,7 @@ const defaults: BenchOptions = {
   rows: 1_000_000,
   sizes: [100_000, 1_000_000, 10_000_000],
   instances: 100,
+  size: { mib: 600, rowBytes: 1024, memory: '8Gi', engine: 'memory', steps: stepNames },
   competitors: ['tonearm', 'tarantool', 'redis', 'postgresql'],
   only: [],
   output: 'table',
@@ -45,7 +47,8 @@ describe('the arguments of the benchmark', () => {
   it('are all parsed', () => {
     const given =
       'growth --rounds=7 --seconds=0.5 --rows=10 --sizes=5,6 --instances=30 --keep=logs --targets=tarantool --only=get,mix ' +
-      '--output=json --json=a.json --compare=b.json --folder=/data --install --sources';
+      '--output=json --json=a.json --compare=b.json --folder=/data --install --sources ' +
+      '--mib=9 --row-bytes=50 --memory=1Gi --engine=disk --steps=load,index';
     assert.deepEqual(parseArguments(given.split(' ')), {
       kind: 'run',
       options: {
@@ -55,6 +58,7 @@ describe('the arguments of the benchmark', () => {
         rows: 10,
         sizes: [5, 6],
         instances: 30,
+        size: { mib: 9, rowBytes: 50, memory: '1Gi', engine: 'disk', steps: ['load', 'index'] },
         keep: 'logs',
         competitors: ['tarantool'],
         only: ['get', 'mix'],
@@ -83,7 +87,7 @@ describe('the arguments of the benchmark', () => {
     );
     assert.equal(
       refusal('speed'),
-      'the suite is one of storage, growth, replication, join, pauses, start, failover, rebalance, sharding, shards, backup, admin, footprint, release, fleet, tls, functions, shop, memory, transfer, capture, sustained, report, live, large-key, overload, develop, scale, ycsb, keys, recovery, jobs, not "speed"',
+      'the suite is one of storage, growth, replication, join, pauses, start, failover, rebalance, sharding, shards, backup, admin, footprint, release, fleet, tls, functions, shop, memory, transfer, capture, sustained, report, live, large-key, overload, develop, scale, size, ycsb, keys, recovery, jobs, not "speed"',
     );
     assert.equal(refusal('storage', 'growth'), 'one suite at a time, not storage growth');
     assert.match(refusal('--turbo') ?? '', /Unknown option '--turbo'/);

@@ -1,5 +1,6 @@
 /** Parses the command line of `npm run bench`. */
 import { parseArgs } from 'node:util';
+import { type SizeOptions, stepNames } from './size/size-options.ts';
 
 export const suiteNames = [
   ...(['storage', 'growth', 'replication', 'join', 'pauses', 'start', 'failover'] as const),
@@ -13,6 +14,7 @@ export const suiteNames = [
   'overload',
   'develop',
   'scale',
+  'size',
   'ycsb',
   'keys',
   'recovery',
@@ -32,7 +34,8 @@ export interface BenchOptions {
   readonly sizes: readonly number[];
   /** The size of the cluster that the suite `scale` bootstraps. */
   readonly instances: number;
-  /** The folder in which the suite `scale` leaves its logs and CPU profiles. */
+  readonly size: SizeOptions;
+  /** The folder in which the suite `scale` leaves its logs and CPU profiles, and the suite `size` its cluster. */
   readonly keep: string | undefined;
   readonly competitors: readonly Competitor[];
   /** Selects the measurements whose names contain one of these strings. An empty list selects all. */
@@ -61,6 +64,7 @@ Suites
   release       CPU time per request, beside release 0.1.0
   fleet         time, memory and CPU of the operator with many replica sets, on a real API server (needs micromamba)
   scale         bootstrap, config commit, failover and scale-out of a large cluster of real processes (needs etcd)
+  size          CPU per GiB and the longest write during a snapshot, join, backup, restart, rollout, rebalance and restore
   growth        inserts and gets at growing numbers of rows, beside Tarantool
   ycsb          the YCSB workloads A, B, C and E on one instance, beside Tarantool
   keys          inserts, range selects and recovery with keys such as UUIDv7, URLs and decimals, beside Tarantool
@@ -95,7 +99,12 @@ Options
   --rows=N         in the space before it is measured (1000000; replication, sharding, release, tls: 100000; rebalance, ycsb, keys: 200000; large-key: 300000; transfer: 500000; report: 1500000; scale, live: 10000; jobs, functions: 20000; shop, sustained: 2000 customers)
   --sizes=N,N      growth, backup: numbers of rows (100000,1000000,10000000); fleet: of replica sets (50,500); shards: (1,5,10,20,40); failover: of idle instances (5,20,50)
   --instances=N    scale: the size of the cluster before it grows by a tenth; at least 6 (100)
-  --keep=DIR       scale: keep all logs there, and CPU profiles of a router and a storage leader
+  --keep=DIR       scale: keep all logs there, and CPU profiles of a router and a storage leader; size: keep the cluster there, and go on after the steps that it has finished
+  --mib=N          size: MiB of rows (600); the run needs about nine times as much disk
+  --row-bytes=N    size: of each row (1024)
+  --memory=LIMIT   size: the memory limit of a storage pod (8Gi)
+  --engine=ENGINE  size: memory or disk (memory)
+  --steps=A,B      size: the steps, in their order (${stepNames.join(',')})
   --targets=A,B    who is measured (tonearm,tarantool,redis,postgresql; who is not installed is left out)
   --only=TEXT,…    storage, pauses, failover, admin, fleet, sharding, ycsb, keys, recovery, functions, shop: only what has one of the texts in its name
   --output=FORMAT  table or json (table)
@@ -116,6 +125,11 @@ const definitions = {
   sizes: text,
   instances: text,
   keep: text,
+  mib: text,
+  'row-bytes': text,
+  memory: text,
+  engine: text,
+  steps: text,
   targets: text,
   only: text,
   output: text,
@@ -195,6 +209,7 @@ function build(
     rows: whole('--rows', given('rows') ?? String(rows)),
     sizes: list(given('sizes') ?? usualSizes(suite)).map((size) => whole('--sizes', size)),
     instances: clusterSize(given('instances')),
+    size: sizeOptions(given),
     keep: given('keep'),
     competitors: list(given('targets') ?? competitors.join(',')).map((name) =>
       word('--targets', name, competitors),
@@ -208,6 +223,21 @@ function build(
     cold: values['cold'] === true,
     // The suites `start` and `release` never use the bundle, because `npm start` and release 0.1.0 run from source.
     sources: values['sources'] === true || ['start', 'release'].includes(suite),
+  };
+}
+
+function sizeOptions(given: (name: keyof typeof definitions) => string | undefined): SizeOptions {
+  const memory = given('memory') ?? '8Gi';
+  if (!/^\d+[MG]i$/.test(memory))
+    throw new Refusal(`--memory must be a limit such as 512Mi or 8Gi, not "${memory}"`);
+  return {
+    mib: whole('--mib', given('mib') ?? '600'),
+    rowBytes: whole('--row-bytes', given('row-bytes') ?? '1024'),
+    memory,
+    engine: word('--engine', given('engine') ?? 'memory', ['memory', 'disk'] as const),
+    steps: list(given('steps') ?? stepNames.join(',')).map((one) =>
+      word('--steps', one, stepNames),
+    ),
   };
 }
 

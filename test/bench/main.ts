@@ -44,6 +44,7 @@ import { Session } from './session.ts';
 import { runSharding } from './sharding.ts';
 import { runShards } from './shards.ts';
 import { runShop } from './shop.ts';
+import { renderSize, runSize } from './size/size.ts';
 import { runStart } from './start.ts';
 import { runStorage } from './storage.ts';
 import { runRecovery } from './storage-recovery.ts';
@@ -160,11 +161,16 @@ function readEarlier(file: string): readonly EarlierRatio[] {
   });
 }
 
-function isUnderLoad(suite: string): suite is 'rebalance' | 'large-key' | 'overload' {
-  return suite === 'rebalance' || suite === 'large-key' || suite === 'overload';
+function isUnderLoad(suite: string): suite is 'rebalance' | 'large-key' | 'overload' | 'size' {
+  return ['rebalance', 'large-key', 'overload', 'size'].includes(suite);
 }
 
 async function runUnderLoad(options: BenchOptions): Promise<void> {
+  if (options.suite === 'size') {
+    const report = await withSession(options, 'size', runSize);
+    print(report, renderSize(report.size, options.size));
+    return;
+  }
   if (options.suite === 'overload') {
     const report = await withSession(options, 'overload', async (session) => ({
       overload: await runOverload(session),

@@ -14,18 +14,21 @@ import { type Command, tonearmCommand } from './programs.ts';
 export const needsKubectl = { skip: !isOnPath('kubectl') && 'no kubectl on the PATH' };
 
 export class TonearmUp extends BaseCluster {
-  readonly state = path.join(this.folder, 'state');
-  readonly kubeconfig = path.join(this.state, 'kubeconfig');
-  readonly api = new EmbeddedApi(this.kubeconfig);
+  readonly state: string;
+  readonly kubeconfig: string;
+  readonly api: EmbeddedApi;
   /** Each cluster has its own Service ports, so that no other cluster takes them over while it restarts. */
   readonly portOffset = 7000 + 10 * randomInt(470);
   #child: ChildProcess | undefined;
   #output = '';
   readonly #command: Command;
 
-  /** `command` is how `tonearm` is run in `folder`. */
-  constructor(command: Command = tonearmCommand()) {
+  /** `command` is how `tonearm` is run in `folder`. A `state` outside of that folder outlives the cluster. */
+  constructor(command: Command = tonearmCommand(), state = 'state') {
     super();
+    this.state = path.resolve(this.folder, state);
+    this.kubeconfig = path.join(this.state, 'kubeconfig');
+    this.api = new EmbeddedApi(this.kubeconfig);
     this.#command = command;
   }
 
