@@ -10,6 +10,8 @@ const defaults: BenchOptions = {
   rows: 1_000_000,
   sizes: [100_000, 1_000_000, 10_000_000],
   instances: 100,
+  minutes: 180,
+  speed: 1,
   size: { mib: 600, rowBytes: 1024, memory: '8Gi', engine: 'memory', steps: stepNames },
   competitors: ['tonearm', 'tarantool', 'redis', 'postgresql'],
   only: [],
@@ -46,7 +48,7 @@ describe('the arguments of the benchmark', () => {
 
   it('are all parsed', () => {
     const given =
-      'growth --rounds=7 --seconds=0.5 --rows=10 --sizes=5,6 --instances=30 --keep=logs --targets=tarantool --only=get,mix ' +
+      'growth --rounds=7 --seconds=0.5 --minutes=9 --speed=2 --rows=10 --sizes=5,6 --instances=30 --keep=logs --targets=tarantool --only=get,mix ' +
       '--output=json --json=a.json --compare=b.json --folder=/data --install --sources ' +
       '--mib=9 --row-bytes=50 --memory=1Gi --engine=disk --steps=load,index';
     assert.deepEqual(parseArguments(given.split(' ')), {
@@ -58,6 +60,8 @@ describe('the arguments of the benchmark', () => {
         rows: 10,
         sizes: [5, 6],
         instances: 30,
+        minutes: 9,
+        speed: 2,
         size: { mib: 9, rowBytes: 50, memory: '1Gi', engine: 'disk', steps: ['load', 'index'] },
         keep: 'logs',
         competitors: ['tarantool'],

@@ -8,6 +8,7 @@ export const suiteNames = [
   ...(['footprint', 'release', 'fleet', 'tls', 'functions', 'shop', 'memory', 'transfer'] as const),
   'capture',
   'sustained',
+  'endurance',
   'report',
   'live',
   'large-key',
@@ -29,6 +30,9 @@ export interface BenchOptions {
   readonly suite: SuiteName;
   readonly rounds: number;
   readonly seconds: number;
+  /** The length of the suite `endurance`, and the factor by which it multiplies its calls and operations. */
+  readonly minutes: number;
+  readonly speed: number;
   readonly rows: number;
   /** The row counts for the suites `growth` and `backup`, or the replica set counts for `fleet` and `shards`. */
   readonly sizes: readonly number[];
@@ -81,6 +85,7 @@ Suites
   functions     CPU time of a mutation, queries, scans and YCSB E, beside the same logic in Lua on Tarantool
   shop          the shop's checkout over HTTP, beside Fastify with a transaction or a stored function in PostgreSQL
   sustained     minutes of the shop's deposits at full speed: errors, the longest pause, and whether the rate lasts
+  endurance     hours of the shop under the operator, with backups, config changes and switchovers: alarms and memory (needs etcd)
   report        the shop's report over many orders: its time, how long other calls wait, and its exactness in a rebalance
   live          the delay from a write to its watcher, and the memory and CPU that idle watches cost a router
   memory        memory per row apart from the fixed cost, beside Tarantool
@@ -96,7 +101,9 @@ Suites
 Options
   --rounds=N       measure everything N times and show medians (5; start, rebalance, large-key, backup, transfer, ycsb, keys, shop, memory: 3)
   --seconds=N      of each measurement, after a warm-up (1; sustained: 180; shop: 5)
-  --rows=N         in the space before it is measured (1000000; replication, sharding, release, tls: 100000; rebalance, ycsb, keys: 200000; large-key: 300000; transfer: 500000; report: 1500000; scale, live: 10000; jobs, functions: 20000; shop, sustained: 2000 customers)
+  --minutes=N      endurance: the length of the run (180)
+  --speed=N        endurance: make N times as many calls and operations a minute (1)
+  --rows=N         in the space before it is measured (1000000; replication, sharding, release, tls: 100000; rebalance, ycsb, keys: 200000; large-key: 300000; transfer: 500000; report: 1500000; scale, live: 10000; jobs, functions: 20000; shop, sustained: 2000 customers; endurance: 500)
   --sizes=N,N      growth, backup: numbers of rows (100000,1000000,10000000); fleet: of replica sets (50,500); shards: (1,5,10,20,40); failover: of idle instances (5,20,50)
   --instances=N    scale: the size of the cluster before it grows by a tenth; at least 6 (100)
   --keep=DIR       scale: keep all logs there, and CPU profiles of a router and a storage leader; size: keep the cluster there, and go on after the steps that it has finished
@@ -121,6 +128,8 @@ const flag = { type: 'boolean', default: false } as const;
 const definitions = {
   rounds: text,
   seconds: text,
+  minutes: text,
+  speed: text,
   rows: text,
   sizes: text,
   instances: text,
@@ -154,6 +163,7 @@ const ROWS: Readonly<Partial<Record<SuiteName, number>>> = {
   functions: 20_000,
   shop: 2000,
   sustained: 2000,
+  endurance: 500,
   report: 1_500_000,
   live: 10_000,
   transfer: 500_000,
@@ -206,6 +216,7 @@ function build(
     suite,
     rounds: whole('--rounds', given('rounds') ?? String(rounds)),
     seconds: positive('--seconds', given('seconds') ?? usualSeconds(suite)),
+    ...paceOf(given('minutes'), given('speed')),
     rows: whole('--rows', given('rows') ?? String(rows)),
     sizes: list(given('sizes') ?? usualSizes(suite)).map((size) => whole('--sizes', size)),
     instances: clusterSize(given('instances')),
@@ -253,6 +264,10 @@ function clusterSize(given = '100'): number {
   const instances = whole('--instances', given);
   if (instances < 6) throw new Refusal(`--instances must be at least 6, not "${given}"`);
   return instances;
+}
+
+function paceOf(minutes = '180', speed = '1'): Pick<BenchOptions, 'minutes' | 'speed'> {
+  return { minutes: whole('--minutes', minutes), speed: whole('--speed', speed) };
 }
 
 function usualSeconds(suite: SuiteName): string {

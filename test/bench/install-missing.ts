@@ -12,6 +12,7 @@ import type { SuiteName } from './arguments.ts';
 const POLICY = '/usr/sbin/policy-rc.d';
 
 const PACKAGES: Readonly<Partial<Record<SuiteName, readonly string[]>>> = {
+  endurance: [],
   sharding: ['wrk'],
   shards: ['wrk'],
   shop: ['wrk', 'postgresql'],

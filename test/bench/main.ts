@@ -10,6 +10,7 @@ import { runBackup } from './backup.ts';
 import { runCapture } from './capture.ts';
 import { compareRuns, type EarlierRatio, type SuiteResult } from './comparison.ts';
 import { renderWaits, runDevelop } from './develop.ts';
+import { renderEndurance, runEndurance } from './endurance/endurance.ts';
 import { type FailoverReport, runFailover } from './failover.ts';
 import { runFleet } from './fleet.ts';
 import { runFootprint } from './footprint.ts';
@@ -161,14 +162,22 @@ function readEarlier(file: string): readonly EarlierRatio[] {
   });
 }
 
-function isUnderLoad(suite: string): suite is 'rebalance' | 'large-key' | 'overload' | 'size' {
-  return ['rebalance', 'large-key', 'overload', 'size'].includes(suite);
+function isUnderLoad(
+  suite: string,
+): suite is 'rebalance' | 'large-key' | 'overload' | 'size' | 'endurance' {
+  return ['rebalance', 'large-key', 'overload', 'size', 'endurance'].includes(suite);
 }
 
 async function runUnderLoad(options: BenchOptions): Promise<void> {
   if (options.suite === 'size') {
     const report = await withSession(options, 'size', runSize);
     print(report, renderSize(report.size, options.size));
+    return;
+  }
+  if (options.suite === 'endurance') {
+    const report = await withSession(options, 'endurance', runEndurance);
+    print(report, renderEndurance(report));
+    if (report.alarms.length + report.faults.length > 0) process.exitCode = 1;
     return;
   }
   if (options.suite === 'overload') {

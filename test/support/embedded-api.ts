@@ -1,5 +1,9 @@
 /** A client of the Kubernetes API that `tonearm up` serves. It needs no kubectl, and a request starts no process. */
+
+import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
+import { get, type IncomingMessage } from 'node:http';
+import { createInterface } from 'node:readline';
 import { parseArgs } from 'node:util';
 
 const SHORT_NAMES: Readonly<Record<string, string>> = {
@@ -11,6 +15,7 @@ const SHORT_NAMES: Readonly<Record<string, string>> = {
   sts: 'statefulsets',
 };
 const REQUEST_MS = 60_000;
+const WATCH_SECONDS = 14 * 24 * 3600;
 
 interface Manifest {
   readonly kind: string;
@@ -52,6 +57,20 @@ export class EmbeddedApi {
 
   async list<T>(...args: readonly string[]): Promise<readonly T[]> {
     return (await this.get<{ readonly items: readonly T[] }>(...args)).items;
+  }
+
+  /** Yields each object of a kind whenever it is created or changed, from now until the signal aborts. */
+  async *changes<T>(kind: string, signal: AbortSignal): AsyncGenerator<T> {
+    const { metadata } = await this.get<{ metadata: { resourceVersion: string } }>(kind);
+    const query = `watch=true&timeoutSeconds=${WATCH_SECONDS}&resourceVersion=${metadata.resourceVersion}`;
+    const request = get(this.#urlOf(`${kind}?${query}`));
+    const [input] = (await once(request, 'response')) as [IncomingMessage];
+    for await (const line of createInterface({ input, signal })) {
+      const { type, object } = JSON.parse(line) as { type: string; object: T };
+      if (type === 'ADDED' || type === 'MODIFIED') yield object;
+    }
+    input.destroy();
+    if (!signal.aborted) throw new Error(`The watch of ${kind} has ended early.`);
   }
 
   /** Sends an array as a JSON patch, and an object as a merge patch. */

@@ -23,9 +23,11 @@ export function childrenOf(pid: number): readonly number[] {
  * container reaches its limit. It needs Linux. A process that has exited counts as 0.
  */
 export function unreclaimableBytes(pid: number): number {
-  return [pid, ...childrenOf(pid)]
-    .flatMap((one) => [...statusOf(one).matchAll(/^RssAnon:\s+(\d+)/gm)])
-    .reduce((sum, [, kib]) => sum + Number(kib) * 1024, 0);
+  return [pid, ...childrenOf(pid)].reduce((sum, one) => sum + anonymousBytes(one), 0);
+}
+
+export function anonymousBytes(pid: number): number {
+  return Number(/^RssAnon:\s+(\d+)/m.exec(statusOf(pid))?.[1] ?? 0) * 1024;
 }
 
 function statusOf(pid: number): string {
