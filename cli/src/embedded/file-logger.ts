@@ -1,11 +1,9 @@
 /**
  * The log of the components inside `tonearm up`. It goes to a file as JSON lines, so that the console stays readable.
  */
-import { closeSync, mkdirSync, openSync, renameSync, statSync, writeSync } from 'node:fs';
+import { closeSync, mkdirSync, openSync, writeSync } from 'node:fs';
 import path from 'node:path';
 import type { LogFields, Logger } from '@tonearm/runtime/foundation';
-
-const SIZE_MAX = 10 * 1024 * 1024;
 
 export class FileLog {
   readonly #descriptor: number;
@@ -14,11 +12,8 @@ export class FileLog {
     this.#descriptor = descriptor;
   }
 
-  /** Opens the log file for appending. A file larger than `SIZE_MAX` is first renamed to `NAME.previous.log`. */
   static open(file: string): FileLog {
     mkdirSync(path.dirname(file), { recursive: true });
-    const size = statSync(file, { throwIfNoEntry: false })?.size ?? 0;
-    if (size > SIZE_MAX) renameSync(file, file.replace(/\.log$/, '.previous.log'));
     return new FileLog(openSync(file, 'a', 0o600));
   }
 

@@ -18,6 +18,7 @@ import type { ObjectStore } from './api/store/object-store.ts';
 import { apply, MANAGER, validateCustomResource } from './apply-object.ts';
 import { startEmbeddedOperator } from './embedded-operator.ts';
 import { FileLog } from './file-logger.ts';
+import { startHousekeeping } from './housekeeping.ts';
 import { buildKubeconfig } from './kubeconfig.ts';
 import type { Manifest } from './manifests.ts';
 import { EmbeddedNode, podLogFile } from './node/embedded-node.ts';
@@ -97,6 +98,7 @@ export class LocalKubernetes {
     }
     const port = await ports.claim('kubernetes-api');
     const api = running.adopt(await startApi(options, port, logger), (open) => open.close());
+    running.use(startHousekeeping(api.store, state.logs, logger));
     ensureNamespace(api.store, namespace);
     for (const definition of crds()) apply(api.store, definition);
     const kubeconfig = buildKubeconfig({ url: api.url, namespace });

@@ -15,6 +15,9 @@ import { type LocalPorts, PortInUseError } from './node/processes/local-ports.ts
 import type { ProcessSpec } from './node/processes/process-host.ts';
 import type { StateDirectory } from './state-directory.ts';
 
+/** By default, etcd before 3.6 keeps 100,000 Raft entries in memory, which takes lease renewals hours to reach. */
+const SHORT_RAFT_LOG = '--snapshot-count=1000';
+
 export interface PlannedProvider {
   readonly name: string;
   readonly provider: DefaultStateProvider;
@@ -67,7 +70,7 @@ export async function planEtcd(state: StateDirectory, ports: LocalPorts): Promis
     provider: { kind: 'Etcd', endpoints: [client] },
     spec: {
       command,
-      args: ['--name', 'local', ...args, ...ETCD_STORAGE_FLAGS],
+      args: ['--name', 'local', ...args, ...ETCD_STORAGE_FLAGS, SHORT_RAFT_LOG],
       environment: {},
       directory,
       logFile: path.join(state.logs, 'etcd.log'),

@@ -13,13 +13,8 @@ export interface NodeEvent {
   readonly message: string;
 }
 
-/** How long an Event is kept. One hour is also the default on a real Kubernetes API server. */
-const EVENT_LIFE_MS = 3_600_000;
-
 interface StoredEvent extends NodeObject {
   readonly count?: number;
-  readonly lastTimestamp?: string;
-  readonly source?: { readonly component?: string };
 }
 
 export class EventRecorder {
@@ -44,7 +39,6 @@ export class EventRecorder {
       this.#api.patch(EVENTS, eventName, { body });
       return;
     }
-    this.#removeOld();
     this.#api.create(EVENTS, {
       apiVersion: 'v1',
       kind: 'Event',
@@ -65,15 +59,5 @@ export class EventRecorder {
       lastTimestamp: now,
       count: 1,
     });
-  }
-
-  /** Deletes expired events. It runs only when a new event is written, so that an idle cluster causes no writes. */
-  #removeOld(): void {
-    const nowMs = this.#clock.wallMs();
-    for (const event of this.#api.list(EVENTS) as readonly StoredEvent[]) {
-      if (event.source?.component !== this.#component) continue;
-      const last = event.lastTimestamp ?? event.metadata.creationTimestamp;
-      if (nowMs - Date.parse(last) > EVENT_LIFE_MS) this.#api.delete(EVENTS, event);
-    }
   }
 }

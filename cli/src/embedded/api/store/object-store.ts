@@ -220,6 +220,11 @@ export class ObjectStore {
     });
   }
 
+  /** Forgets the changes up to a resource version, so that no watch can start from an earlier one. */
+  compact(resourceVersion: number): void {
+    this.#hub.compact(resourceVersion);
+  }
+
   onChange(listener: (change: Change) => void): Subscription {
     return this.#hub.subscribe(listener);
   }

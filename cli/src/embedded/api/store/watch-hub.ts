@@ -33,11 +33,17 @@ export class WatchHub {
   publish(change: Change): void {
     this.#history.push(change);
     // The history is trimmed in batches, because each removal from the front of an array moves all remaining items.
-    if (this.#history.length > this.#capacity * 1.25) {
-      const dropped = this.#history.splice(0, this.#history.length - this.#capacity);
-      this.#floor = dropped.at(-1)?.resourceVersion ?? this.#floor;
-    }
+    if (this.#history.length > this.#capacity * 1.25)
+      this.#drop(this.#history.length - this.#capacity);
     for (const listener of [...this.#listeners]) listener(change);
+  }
+
+  compact(resourceVersion: number): void {
+    this.#drop(this.#history.findLastIndex((one) => one.resourceVersion <= resourceVersion) + 1);
+  }
+
+  #drop(count: number): void {
+    this.#floor = this.#history.splice(0, count).at(-1)?.resourceVersion ?? this.#floor;
   }
 
   /** Returns the changes after a version. Throws a 410 if some of them are no longer kept. */

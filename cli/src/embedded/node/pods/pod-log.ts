@@ -29,6 +29,8 @@ export async function* readPodLog(place: LogPlace, request: PodLogRequest): Asyn
       if (bytesRead > 0) yield buffer.subarray(0, bytesRead);
       else if (!request.isFollowed || request.signal.aborted) return;
       else if (!place.hasPod(pod) || !(await isSameFile(handle, file))) return;
+      // A rotation truncates the file.
+      else if ((await handle.stat()).size < position) position = 0;
       else await pause(request.signal);
     }
   } finally {
