@@ -11,10 +11,10 @@ import { RESOURCES, type Resource } from '../api/resources.ts';
 import type { Backup, BackupStatus, ScheduledBackup } from '../api/v1alpha1/backup.ts';
 import type { Cluster } from '../api/v1alpha1/cluster.ts';
 import { delayed, isFinished, obstacleOf, statusOfJob } from '../core/backup/backup-status.ts';
+import { chooseCoordinator } from '../core/backup/choose-coordinator.ts';
 import { planSchedule } from '../core/backup/plan-schedule.ts';
 import { toJson } from '../core/config-draft.ts';
 import { ownerReference } from '../core/resources/owner.ts';
-import { isPodReady } from '../core/status/replica-set-facts.ts';
 import { AdminApiError, type AdminTarget } from '../ports/admin-api.ts';
 import type { BackupApi } from '../ports/backup-api.ts';
 import type { EventRecorder } from '../ports/events.ts';
@@ -31,7 +31,7 @@ export interface BackupCaches {
 
 export interface BackupControllerOptions {
   readonly kube: Kube;
-  readonly caches: Pick<ClusterCaches, 'clusters' | 'pods'> & BackupCaches;
+  readonly caches: Pick<ClusterCaches, 'clusters' | 'replicaSets' | 'pods'> & BackupCaches;
   readonly api: BackupApi;
   readonly recorder: EventRecorder;
   readonly clock: Clock;
@@ -93,9 +93,7 @@ export class BackupController {
       if (obstacle !== undefined) return delayed(backup, obstacle);
       return { phase: 'Pending', id: backupIdOf(clock.wallMs(), random.uuid()) };
     }
-    const pod = pods
-      .filter(isPodReady)
-      .find(({ metadata }) => metadata.deletionTimestamp === undefined);
+    const pod = chooseCoordinator(pods, caches.replicaSets.byIndex(BY_CLUSTER, key));
     if (pod === undefined) return delayed(backup, 'No instance is ready.');
     try {
       return await this.#follow({ address: addressOf(pod), cluster: key, ...trustOf(cluster) }, id);
