@@ -307,7 +307,12 @@ export interface ObjectReference {
 }
 
 export interface Node extends KubeObject {
-  readonly spec?: { readonly unschedulable?: boolean | undefined } | undefined;
+  readonly spec?:
+    | {
+        readonly unschedulable?: boolean | undefined;
+        readonly taints?: readonly { readonly key: string }[] | undefined;
+      }
+    | undefined;
   readonly status?: { readonly conditions?: readonly StatusCondition[] | undefined } | undefined;
 }
 

@@ -4,7 +4,7 @@
  * when its pod is evicted.
  */
 import type { Clock, Logger } from '@tonearm/runtime/foundation';
-import type { Pod, StatusCondition } from '../api/kube-object.ts';
+import type { Node, Pod, StatusCondition } from '../api/kube-object.ts';
 import { RESOURCES } from '../api/resources.ts';
 import type { ClusterSnapshot } from '../core/snapshot.ts';
 import { type Kube, KubeError } from '../ports/kube.ts';
@@ -26,6 +26,12 @@ const KEPT_MS = 5000;
 const FORBIDDEN_RETRY_MS = 10 * 60_000;
 const CALLS_MAX = 8;
 const FORBIDDEN = 403;
+/** Karpenter, its releases before 1.0, and the Cluster Autoscaler put these taints on a node that they will drain. */
+const DRAIN_TAINTS = [
+  'karpenter.sh/disrupted',
+  'karpenter.sh/disruption',
+  'ToBeDeletedByClusterAutoscaler',
+];
 
 export class NodeStates {
   readonly #options: NodeStatesOptions;
@@ -59,7 +65,7 @@ export class NodeStates {
       const unready = status?.conditions?.find(
         (one) => one.type === 'Ready' && one.status !== 'True',
       );
-      const state = { name, isCordoned: spec?.unschedulable === true, unready };
+      const state = { name, isCordoned: isCordoned(spec), unready };
       this.#known.set(name, { state, untilMs: clock.monotonicMs() + KEPT_MS });
       return state;
     } catch (error) {
@@ -72,4 +78,8 @@ export class NodeStates {
       return { name };
     }
   }
+}
+
+function isCordoned({ unschedulable, taints = [] }: Node['spec'] = {}): boolean {
+  return unschedulable === true || taints.some(({ key }) => DRAIN_TAINTS.includes(key));
 }

@@ -51,6 +51,7 @@ export interface DesiredStatefulSet {
 const WORKDIR_MOUNT = '/var/lib/tonearm';
 const SECRETS_MOUNT = '/etc/tonearm';
 const SAFE_TO_EVICT_VOLUMES = 'cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes';
+const DO_NOT_DISRUPT = 'karpenter.sh/do-not-disrupt';
 
 /** The pod's grace period. It allows 10 s for a switchover, 10 s for open requests, the final WAL sync and a margin. */
 const TERMINATION_GRACE_SECONDS = 60;
@@ -114,8 +115,9 @@ function buildPodTemplate(desired: DesiredStatefulSet): PodTemplate {
 
 /**
  * Lists the `emptyDir` volumes that hold nothing worth keeping. The Cluster Autoscaler never removes a node whose pods
- * have an unlisted one. The data volume of an ephemeral storage is not listed, because it holds rows. The annotation is
- * added after the overlays are merged, so that users can set it themselves.
+ * have an unlisted one. The data volume of an ephemeral storage is not listed, because it holds rows.
+ * Karpenter ignores volumes, so it is told to spare those pods, any of which can become the only copy without a restart.
+ * The annotations are added after the overlays are merged, so that users can set them themselves.
  */
 function allowScaleDown(
   template: PodTemplate,
@@ -124,6 +126,7 @@ function allowScaleDown(
   const isStateless = spec.volume === undefined && !spec.ephemeral;
   const annotations = {
     [SAFE_TO_EVICT_VOLUMES]: isStateless ? `tmp,${DATA_VOLUME}` : 'tmp',
+    ...(spec.ephemeral ? { [DO_NOT_DISRUPT]: 'true' } : {}),
     ...template.metadata.annotations,
   };
   return { ...template, metadata: { ...template.metadata, annotations } };

@@ -60,20 +60,29 @@ describe('in a service mesh', () => {
   });
 });
 
-describe('for the Cluster Autoscaler', () => {
+describe('for node autoscalers', () => {
   const key = 'cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes';
-  const listed = (spec: Record<string, unknown>): string | undefined => {
+  const listed = (spec: Record<string, unknown>, name = key): string | undefined => {
     const replicaSet = buildReplicaSetObject('employees-a-1', spec);
     const ids = { clusterUuid: CLUSTER_UID, replicaSetUuid: CLUSTER_UID };
     const desired = { cluster, replicaSet, ...ids, replicas: 2, found: undefined };
     assert.equal(checkInstancePods(desired), undefined);
-    return templateOf(buildStatefulSet(desired)).metadata.annotations?.[key];
+    return templateOf(buildStatefulSet(desired)).metadata.annotations?.[name];
   };
 
   it('lists the emptyDir volumes, except one that holds rows', () => {
     assert.equal(listed({}), 'tmp,data');
     assert.equal(listed({ volume: { size: '1Gi' } }), 'tmp');
     assert.equal(listed({ ephemeral: true }), 'tmp');
+  });
+
+  it('asks Karpenter to spare only the pods that take their rows with them', () => {
+    const name = 'karpenter.sh/do-not-disrupt';
+    assert.equal(listed({ ephemeral: true }, name), 'true');
+    for (const spec of [{}, { volume: { size: '1Gi' } }])
+      assert.equal(listed(spec, name), undefined);
+    const podTemplate = { metadata: { annotations: { [name]: 'false' } } };
+    assert.equal(listed({ ephemeral: true, podTemplate }, name), 'false');
   });
 
   it("keeps the user's own list", () => {
