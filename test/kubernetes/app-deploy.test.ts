@@ -115,6 +115,14 @@ describe('tonearm deploy in a created project', { skip }, () => {
     assert.equal(await kubectl('get', 'namespace', NAMESPACE, '--ignore-not-found'), '');
   });
 
+  it('points out a misspelled field before there is a CRD', async () => {
+    edit('cluster.yaml', 'ttlSeconds', 'ttlSecnods');
+    const { code, errors } = await deploy('--dry-run');
+    edit('cluster.yaml', 'ttlSecnods', 'ttlSeconds');
+    assert.equal(code, 1);
+    assert.match(errors, /is invalid: .*spec\.failover\.fencing\.ttlSecnods/);
+  });
+
   it('installs the operator, and ends with a serving cluster and commands that work', async () => {
     const { code, output, errors } = await deploy('--yes');
     assert.equal(code, 0, errors);

@@ -10,14 +10,13 @@ import path from 'node:path';
 import { CommandError } from '../command-error.ts';
 import type { Console } from '../console.ts';
 import { textAt } from '../embedded/api/json.ts';
-import { conditions } from '../embedded/node/pods/images.ts';
 import { Kubectl } from '../kubectl/kubectl.ts';
 import { CHECKOUT, CLI } from '../own-files.ts';
 import { findEngine } from '../pack/image.ts';
 import { findVersion } from '../pack/version.ts';
 import { readPackageFile } from '../project/package-file.ts';
 import { printResult, progress } from '../project/report.ts';
-import { isInstalled, runProgram } from '../project/run-program.ts';
+import { isInstalled } from '../project/run-program.ts';
 import { confirm } from '../terminal/confirm.ts';
 import type { DeployOptions } from './deploy-options.ts';
 import { type Destination, destinationOf } from './destination.ts';
@@ -29,20 +28,16 @@ import {
   awaitOperator,
   hasNamespace,
   listNamesakes,
+  listNodes,
   listOperators,
   readCluster,
   readContext,
   validateCluster,
 } from './observe.ts';
 import { type OperatorPlan, planOperator } from './operator.ts';
-import {
-  CHECK_TITLE,
-  type Deployment,
-  imageOf,
-  planCommands,
-  type Step,
-  shellLine,
-} from './plan-commands.ts';
+import { type Deployment, imageOf, planCommands, shellLine } from './plan-commands.ts';
+import { type PlatformPlan, planPlatform } from './platform.ts';
+import { runStep } from './run-step.ts';
 import { readSource, type Source } from './source.ts';
 
 const UNSEEN_OPERATOR: OperatorPlan = {
@@ -69,7 +64,7 @@ export async function deploy(
   const kubectl = new Kubectl({ context, namespace });
   const deployment = await prepare(kubectl, source, destination, options);
   const steps = planCommands(deployment);
-  const programs = steps.map(({ command: [program] }) => program);
+  const programs = steps.flatMap(({ command, lists }) => (lists === undefined ? command[0] : []));
   const needed = [...programs.filter((one) => one !== 'tonearm'), deployment.engine];
   requirePrograms(source.isExample ? needed : [...needed, 'npm']);
   const image = imageOf(deployment);
@@ -101,10 +96,11 @@ async function prepare(
 ): Promise<Deployment> {
   const engine = findEngine(options);
   const { name, object } = source.cluster;
-  const [live, operators, namespaceExists] = await Promise.all([
+  const [live, operators, namespaceExists, nodes] = await Promise.all([
     readCluster(kubectl, name),
     listOperators(kubectl),
     hasNamespace(kubectl, destination.namespace),
+    listNodes(kubectl),
   ]);
   const ownVersion = readPackageFile(CLI).version ?? '';
   const { action, note } =
@@ -113,13 +109,15 @@ async function prepare(
       : planOperator(operators, destination.namespace, ownVersion);
   const isUnused = action === 'keep' && options.operatorValues !== undefined;
   const ignored = isUnused ? ['--operator-values is not applied to an installed operator.'] : [];
-  // A conflict or a mistake in an edit is reported now, instead of after the builds.
-  const merged = mergeCluster(object, live, textAt(live, 'spec', 'image'));
-  if (live !== undefined) await validateCluster(kubectl, merged.object);
+  const target: PlatformPlan =
+    options.platform === undefined
+      ? planPlatform(nodes, object, process)
+      : { platform: options.platform };
   const namesakes = live === undefined ? await listNamesakes(kubectl, name) : [];
   const notes = [
     note ?? [],
     ignored,
+    target.note ?? [],
     warnOfNamesakes(namesakes),
     warnOfOneRouter(live, destination),
   ];
@@ -127,8 +125,9 @@ async function prepare(
   const version = await findVersion(source.root, {}).catch(() => '0.0.0');
   const time = new Date().toISOString().replaceAll(/\D/g, '').slice(0, 14);
   const id = `${time}-${randomBytes(3).toString('hex')}`;
-  return {
-    ...{ source, name, destination, options, engine, version },
+  const deployment: Deployment = {
+    ...{ source, name, destination, options, engine, version, target },
+    nodes: nodes.map((node) => textAt(node, 'metadata', 'name')),
     tag: `${version}-${id}`,
     work: path.join(tmpdir(), `tonearm-deploy-${id}`),
     checkout: CHECKOUT,
@@ -140,6 +139,8 @@ async function prepare(
     // A cluster that has never been bootstrapped has no data, and no instance that could describe its code.
     isChecked: options.check && isTrue(live, 'Bootstrapped'),
   };
+  await validate(kubectl, source, live, deployment);
+  return deployment;
 }
 
 function requirePrograms(programs: readonly string[]): void {
@@ -148,22 +149,19 @@ function requirePrograms(programs: readonly string[]): void {
     throw new CommandError(`deploying needs ${missing.join(' and ')} on the PATH`);
 }
 
-async function runStep({ title, command }: Step): Promise<void> {
-  progress(`\n${title}\n$ ${shellLine(command)}`);
-  const [program, ...args] = command;
-  const shown = { cwd: process.cwd(), isShown: true };
-  const running =
-    program === 'tonearm'
-      ? runProgram(process.execPath, [...conditions(), process.argv[1] ?? '', ...args], shown)
-      : runProgram(program, args, shown);
-  await running.catch((error: unknown) => {
-    const cause = (error as Error).message.replace(
-      /^".*" failed/,
-      `"${program} ${args[0]}" failed`,
-    );
-    const advice = title === CHECK_TITLE ? ' To deploy anyway, pass --no-check.' : '';
-    throw new CommandError(`${cause}, so the manifest was not applied.${advice}`);
-  });
+/** A conflict or a mistake in the manifest is reported now, instead of after the builds. */
+async function validate(
+  kubectl: Kubectl,
+  source: Source,
+  live: unknown,
+  deployment: Deployment,
+): Promise<void> {
+  const image = textAt(live, 'spec', 'image') || imageOf(deployment);
+  const { object } = mergeCluster(source.cluster.object, live, image);
+  const canDryRun =
+    live !== undefined || (deployment.hasNamespace && deployment.operator !== 'install');
+  if (canDryRun) await validateCluster(kubectl, object);
+  else (await import('./validate-offline.ts')).validateOffline(object);
 }
 
 /** The Cluster is read again, because it may have been scaled during the builds. */

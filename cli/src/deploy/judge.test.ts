@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { crashedPod, judgeCluster, judgeOperator } from './judge.ts';
+import { crashedPod, judgeCluster, judgeOperator, stallLimitMs } from './judge.ts';
 
 function cluster({ seen = 2, of = 2, image = 'shop:new', more = [] as string[] } = {}): object {
   const conditions = ['Ready', 'UpToDate', ...more].map((type) => {
@@ -46,6 +46,16 @@ describe('a deployment', () => {
     );
     assert.equal(kind, 'stalled');
     assert.match(text, /ImagePullBackOff: unauthorized/);
+  });
+
+  it("outlasts the kubelet's first two retries of a pull, but not of a crash", () => {
+    const limitMs = (reason: string): number =>
+      stallLimitMs(
+        judgeOperator([pod('o:new', 'False', { state: { waiting: { reason } } })], 'new').text,
+      );
+    for (const reason of ['ErrImagePull', 'ImagePullBackOff']) assert.ok(limitMs(reason) > 30_000);
+    for (const reason of ['CrashLoopBackOff', 'InvalidImageName'])
+      assert.ok(limitMs(reason) < 10_000);
   });
 
   it('blames only a crash of the new image', () => {

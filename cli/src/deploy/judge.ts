@@ -9,6 +9,14 @@ export interface Verdict {
 
 const CANNOT_START = /^(ErrImage|ImagePullBackOff|InvalidImageName|CrashLoopBackOff)/;
 
+/**
+ * Returns how long a stall must last to fail a deployment. A status may be in transition for seconds. The kubelet repeats
+ * a failed pull after 10 s, and then needs time for the download.
+ */
+export function stallLimitMs(text: string): number {
+  return /ErrImagePull|ImagePullBackOff/.test(text) ? 60_000 : 5000;
+}
+
 /** `pods` are those of the cluster's instances, and `tag` is that of the deployed image. */
 export function judgeCluster(cluster: unknown, pods: readonly unknown[], tag: string): Verdict {
   if (cluster === undefined || isDeleted(cluster))

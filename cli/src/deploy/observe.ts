@@ -5,12 +5,10 @@ import { CLUSTER_LABEL, CLUSTERS } from '../kubectl/find-scope.ts';
 import type { Kubectl } from '../kubectl/kubectl.ts';
 import { lastWords } from '../progress/last-words.ts';
 import { progress } from '../project/report.ts';
-import { crashedPod, judgeCluster, judgeOperator, type Verdict } from './judge.ts';
+import { crashedPod, judgeCluster, judgeOperator, stallLimitMs, type Verdict } from './judge.ts';
 import { OPERATOR_NAMESPACE, OPERATOR_SELECTOR } from './operator.ts';
 
 const POLL_MS = 1500;
-/** A stall must last this long, so that one failed image pull or a status in transition fails no deployment. */
-const STALL_MS = 5000;
 const REQUEST_LIMIT = '--request-timeout=30s';
 const NO_CRD = /doesn't have a resource type|could not find the requested resource/;
 
@@ -60,6 +58,11 @@ export function listOperators(kubectl: Kubectl): Promise<readonly unknown[] | un
     .catch(orElse(/\bforbidden\b/i, undefined));
 }
 
+/** Returns no nodes if the user may not list them. */
+export function listNodes(kubectl: Kubectl): Promise<readonly unknown[]> {
+  return kubectl.list('nodes', REQUEST_LIMIT).catch(orElse(/\bforbidden\b/i, []));
+}
+
 /** A user who may not read namespaces may not create one either, so the namespace is then taken to exist. */
 export async function hasNamespace(kubectl: Kubectl, name: string): Promise<boolean> {
   const found = await kubectl
@@ -102,7 +105,7 @@ async function poll(
   observe: () => Promise<Observation>,
 ): Promise<void> {
   const endMs = performance.now() + (timeoutMs || Infinity);
-  let [shown, stalledAtMs] = ['', Infinity];
+  let [shown, giveUpMs] = ['', Infinity];
   for (;;) {
     // A rollout outlasts a lost connection to the API server, so the wait does too.
     const { pods, verdict } = await observe().catch(
@@ -112,8 +115,8 @@ async function poll(
       }),
     );
     const [{ kind, text }, nowMs] = [verdict, performance.now()];
-    stalledAtMs = kind === 'stalled' ? Math.min(stalledAtMs, nowMs) : Infinity;
-    if (kind === 'failed' || nowMs - stalledAtMs >= STALL_MS)
+    giveUpMs = kind === 'stalled' ? Math.min(giveUpMs, nowMs + stallLimitMs(text)) : Infinity;
+    if (kind === 'failed' || nowMs >= giveUpMs)
       throw new CommandError(
         `the deployment failed. ${text}${await quoteCrash(kubectl, pods, tag)}`,
       );

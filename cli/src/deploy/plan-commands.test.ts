@@ -23,7 +23,7 @@ function commands(config: object, changes: Partial<Deployment> = {}): readonly s
   return planCommands({
     ...{ source: { root: '/shop', isExample: false }, name: 'shop', options: {}, engine: 'docker' },
     ...{ version: '1.0.0', tag: 't', work: '/work', checkout: undefined, packages: ['/o', '/r'] },
-    ...{ operator: 'keep', hasNamespace: true, isChecked: false },
+    ...{ operator: 'keep', hasNamespace: true, isChecked: false, target: {}, nodes: ['node'] },
     destination: destinationOf(config, [], {}),
     ...changes,
   }).map(({ command }) => shellLine(command));
@@ -67,13 +67,22 @@ describe('the commands of a deployment', () => {
       'tonearm pack docker /shop --tag=localhost/shop:t --version=1.0.0 --engine=docker',
       'docker save --output=/work/application.tar localhost/shop:t',
       'kind load image-archive /work/application.tar --name=dev',
+      'docker exec node crictl images --output=json',
     ]);
     assert.deepEqual(commands(MINIKUBE, { engine: 'buildah' }).slice(2), [
       'buildah push localhost/shop:t docker-archive:/work/application.tar:localhost/shop:t',
       'minikube image load /work/application.tar --profile=second',
+      'minikube image ls --profile=second',
     ]);
-    const k3d = commands(kubeconfig('k3d-my-dev')).at(-1);
+    const k3d = commands(kubeconfig('k3d-my-dev')).at(-2);
     assert.equal(k3d, 'k3d image import /work/application.tar --cluster=my-dev');
+  });
+
+  it('build both images for the nodes, and keep the operator off those of another architecture', () => {
+    const target = { platform: 'linux/arm64', onlyArch: 'arm64' };
+    const all = commands(KIND, { operator: 'install', target });
+    assert.equal(all.filter((line) => line.includes('--platform=linux/arm64')).length, 2);
+    assert.match(all.at(-1) ?? '', /^helm .*nodeSelector\.kubernetes\\\.io\/arch=arm64/);
   });
 
   it('name the context wherever they reach Kubernetes', () => {

@@ -1,21 +1,29 @@
 /** Lists the commands of `tonearm deploy`. `--dry-run` prints the same list that a deployment runs. */
 import path from 'node:path';
 import { SHIPPED } from '../own-files.ts';
+import { adviseOnTemporaryFolder } from '../pack/image.ts';
 import type { DeployOptions } from './deploy-options.ts';
 import type { Destination, Loader } from './destination.ts';
 import { INSTALLED_IMAGE, OPERATOR_NAMESPACE, type OperatorAction } from './operator.ts';
+import { ARCH_LABEL, type PlatformPlan } from './platform.ts';
 import { CHART, type Source } from './source.ts';
 
 export interface Step {
   readonly title: string;
   readonly command: readonly [program: string, ...args: string[]];
+  /** An image that the command's output must name. */
+  readonly lists?: string;
+  /** What to try if the command fails. */
+  readonly advice?: string;
 }
 
 export interface Deployment {
   readonly source: Pick<Source, 'root' | 'isExample'>;
   readonly name: string;
   readonly destination: Destination;
-  readonly options: Pick<DeployOptions, 'platform' | 'operatorValues'>;
+  readonly options: Pick<DeployOptions, 'operatorValues'>;
+  readonly target: PlatformPlan;
+  readonly nodes: readonly string[];
   readonly engine: string;
   readonly version: string;
   /** The tag of the images. Each deployment has its own, because only a changed `spec.image` starts a rollout. */
@@ -30,7 +38,7 @@ export interface Deployment {
   readonly isChecked: boolean;
 }
 
-export const CHECK_TITLE = 'Checking the new code against the cluster';
+const CHECK_TITLE = 'Checking the new code against the cluster';
 
 export function imageOf({ destination, name, tag }: Deployment): string {
   return `${destination.registry}/${name}:${tag}`;
@@ -45,7 +53,10 @@ export function planCommands(deployment: Deployment): readonly Step[] {
   const check = [`--kubernetes=${namespace}/${name}`, `--context=${context}`];
   const create = ['create', 'namespace', namespace, `--context=${context}`];
   return [
-    ...when(deployment.isChecked, step(CHECK_TITLE, 'tonearm', 'check', source.root, ...check)),
+    ...when(deployment.isChecked, {
+      ...step(CHECK_TITLE, 'tonearm', 'check', source.root, ...check),
+      advice: 'To deploy anyway, pass --no-check.',
+    }),
     ...when(needsWork, step('Creating a temporary folder', 'mkdir', '-m', '700', work)),
     buildApplication(deployment),
     ...deliver(deployment, imageOf(deployment), 'application'),
@@ -65,7 +76,7 @@ function buildApplication(deployment: Deployment): Step {
 }
 
 function installOperator(deployment: Deployment): readonly Step[] {
-  const { destination, tag, checkout, work, packages, options } = deployment;
+  const { destination, tag, checkout, work, packages, options, target } = deployment;
   const repository = `${destination.registry}/tonearm-operator`;
   const [title, image] = ["Building the operator's image", `${repository}:${tag}`];
   const pack = ['pack', ...packages, '--ignore-scripts', '--loglevel=error'];
@@ -85,10 +96,17 @@ function installOperator(deployment: Deployment): readonly Step[] {
     `--kube-context=${destination.context}`,
     ...(options.operatorValues === undefined ? [] : [`--values=${options.operatorValues}`]),
     `--set-string=image.repository=${repository},image.tag=${tag}`,
-    `--set-string=podAnnotations.${INSTALLED_IMAGE.replaceAll('.', '\\.')}=${image}`,
+    `--set-string=podAnnotations.${helmKey(INSTALLED_IMAGE)}=${image}`,
+    ...(target.onlyArch === undefined
+      ? []
+      : [`--set-string=nodeSelector.${helmKey(ARCH_LABEL)}=${target.onlyArch}`]),
   ];
   const install = step('Installing the operator', 'helm', ...helm);
   return [...builds, ...deliver(deployment, image, 'operator'), install];
+}
+
+function helmKey(name: string): string {
+  return name.replaceAll('.', '\\.');
 }
 
 function build(
@@ -112,9 +130,24 @@ function deliver(deployment: Deployment, image: string, owner: string): readonly
       : ['save', `--output=${archive}`, image];
   const { program } = destination.loader;
   return [
-    step(`Saving ${image}`, engine, ...save),
+    { ...step(`Saving ${image}`, engine, ...save), advice: adviseOnTemporaryFolder(engine) },
     step(`Loading it into ${program}`, program, ...loadArguments(destination.loader, archive)),
+    ...listings(deployment, destination.loader).map((command) => ({
+      title: 'Checking that it has arrived',
+      command,
+      lists: image,
+    })),
   ];
+}
+
+/** minikube and k3d exit with 0 even if an import fails. Each node of kind and k3d is a container of the same name. */
+function listings(
+  { engine, nodes }: Deployment,
+  { program, cluster }: Loader,
+): readonly Step['command'][] {
+  if (program === 'minikube') return [[program, 'image', 'ls', `--profile=${cluster}`]];
+  const runner = engine === 'buildah' ? 'podman' : engine;
+  return nodes.map((node) => [runner, 'exec', node, 'crictl', 'images', '--output=json']);
 }
 
 function loadArguments({ program, cluster }: Loader, archive: string): readonly string[] {
@@ -125,7 +158,7 @@ function loadArguments({ program, cluster }: Loader, archive: string): readonly 
   }[program];
 }
 
-function platformOf({ options: { platform } }: Deployment): readonly string[] {
+function platformOf({ target: { platform } }: Deployment): readonly string[] {
   return platform === undefined ? [] : [`--platform=${platform}`];
 }
 

@@ -16,6 +16,12 @@ export function findEngine({ engine }: Pick<PackOptions, 'engine'>): string {
   throw new CommandError(`building an image needs ${wanted.join(' or ')} on the PATH`);
 }
 
+/** Returns an empty string unless the engine is installed as a snap, which has a /tmp of its own. */
+export function adviseOnTemporaryFolder(engine: string): string {
+  if (!existsSync(`/snap/bin/${engine}`)) return '';
+  return `If ${engine} did not find a file, set TMPDIR to a folder in your home directory that is not hidden, because a snap cannot read /tmp.`;
+}
+
 /**
  * Builds the container image and returns its tags. It deletes files from the built application's folder, so it must run
  * after any tgz, deb or rpm package has been written from that folder.
@@ -41,7 +47,14 @@ export async function packImage(
     ...tags.map((tag) => `--tag=${tag}`),
     ...(platform === undefined ? [] : [`--platform=${platform}`]),
   ];
-  await runProgram(findEngine(options), ['build', ...flags, '.'], { cwd: folder, isShown: true });
+  const engine = findEngine(options);
+  try {
+    await runProgram(engine, ['build', ...flags, '.'], { cwd: folder, isShown: true });
+  } catch (error) {
+    throw new CommandError(
+      `${(error as Error).message}\n${adviseOnTemporaryFolder(engine)}`.trimEnd(),
+    );
+  }
   return tags;
 }
 

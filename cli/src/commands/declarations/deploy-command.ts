@@ -30,7 +30,7 @@ export function addDeployCommand(program: Command, console: Console): void {
     )
     .option(
       '--platform <platform>',
-      "the nodes' platform, such as linux/amd64; default: that of the build engine",
+      "the images' platform, such as linux/amd64; default: that of the nodes",
     )
     .option('--operator-values <file>', 'Helm values for installing the operator, if there is none')
     .option('--no-check', 'do not run `tonearm check` before a rollout')
