@@ -1387,7 +1387,7 @@ spec:
                         type: object
                         required:
                           - maxCount
-                        description: "For storages: adds ReplicaSets beyond count as memory fills up, and rebalances. ReplicaSets are never removed automatically."
+                        description: "For storages: adds ReplicaSets beyond count as memory or disk fills up, and rebalances. ReplicaSets are never removed automatically."
                         properties:
                           maxCount:
                             type: integer
@@ -1402,6 +1402,12 @@ spec:
                             maximum: 95
                             default: 70
                             description: A ReplicaSet is added when the rows of any existing one use more than this percentage of memtx_memory.
+                          diskThresholdPercent:
+                            type: integer
+                            format: int32
+                            minimum: 1
+                            maximum: 95
+                            description: "A ReplicaSet is also added when the rows of any existing one need more than this percentage of its volume, for disk spaces and snapshots. Default: the disk is not considered."
             status:
               type: object
               description: The observed state of the cluster.

@@ -207,7 +207,14 @@ const extendedFields = {
     })
     .optional(),
   /** The file system of the data directory. Absent if it cannot be measured, and up to version 0.4.0. */
-  disk: z.object({ freeBytes: z.number(), totalBytes: z.number() }).optional(),
+  disk: z
+    .object({
+      freeBytes: z.number(),
+      totalBytes: z.number(),
+      /** What the current rows need for their snapshots and in the database of disk spaces. */
+      neededBytes: z.number().optional(),
+    })
+    .optional(),
   /**
    * True if the file with the cluster cookie (the shared secret) has changed, and some instances do not use the new
    * cookie yet.

@@ -13,11 +13,14 @@ export interface DiskWatchOptions {
   readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly logger: Logger;
   readonly isLeader: () => boolean;
+  /** Called with the size of the volume when it is first measured, and when it has changed. */
+  readonly onSize?: (totalBytes: number) => void;
 }
 
 export class DiskWatch {
   readonly #options: DiskWatchOptions;
   #isFull = false;
+  #totalBytes = 0;
   #validUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: DiskWatchOptions) {
@@ -39,6 +42,8 @@ export class DiskWatch {
     if (this.#isFull && !wasFull)
       logger.error({ ...space }, 'the disk is full: no rows are accepted');
     if (wasFull && !this.#isFull) logger.info({ ...space }, 'the disk has room: rows are accepted');
+    if (space.totalBytes !== this.#totalBytes) this.#options.onSize?.(space.totalBytes);
+    this.#totalBytes = space.totalBytes;
     disk.growReserve(wantedReserveBytes(space));
     return space;
   }

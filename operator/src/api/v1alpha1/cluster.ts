@@ -56,9 +56,17 @@ const autoscalingSchema = z
       .describe(
         'A ReplicaSet is added when the rows of any existing one use more than this percentage of memtx_memory.',
       ),
+    diskThresholdPercent: z
+      .int()
+      .min(1)
+      .max(95)
+      .optional()
+      .describe(
+        'A ReplicaSet is also added when the rows of any existing one need more than this percentage of its volume, for disk spaces and snapshots. Default: the disk is not considered.',
+      ),
   })
   .describe(
-    'For storages: adds ReplicaSets beyond count as memory fills up, and rebalances. ReplicaSets are never removed automatically.',
+    'For storages: adds ReplicaSets beyond count as memory or disk fills up, and rebalances. ReplicaSets are never removed automatically.',
   );
 
 const templateSchema = withRules(

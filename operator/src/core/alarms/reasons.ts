@@ -211,7 +211,7 @@ export const EXPLAINED_REASONS = [
   {
     names: ['BucketsDoNotFit'],
     meaning:
-      'A replica set has [too little memory](rebalancing.md#when-rebalancing-stalls) for its share of the buckets.',
+      'A replica set has [too little memory or disk](rebalancing.md#when-rebalancing-stalls) for its share of the buckets.',
   },
   {
     names: ['LastStorage', 'CannotDrain'],
@@ -273,7 +273,7 @@ export const EXPLAINED_REASONS = [
   {
     names: ['AddingReplicaSet', 'AutoscalingLimitReached'],
     meaning:
-      'A storage is above its [autoscaling](scaling.md#autoscaling) threshold. At the limit, raise `maxCount` or the memory limit.',
+      'A storage is above its [autoscaling](scaling.md#autoscaling) threshold. At the limit, raise `maxCount`, the memory limit or `volume.size`.',
   },
   {
     names: ['AutoscalingUnsupported'],

@@ -7,14 +7,14 @@ import { editStatus, settle, settledWorld, tell } from '../../testing/snapshots.
 import { type ClusterSnapshot, statusOf } from '../snapshot.ts';
 import { addReplicaSets } from './add-replica-sets.ts';
 
-function clusterWith(maxCount: number): Cluster {
+function clusterWith(maxCount: number, more: object = {}): Cluster {
   return buildCluster({
-    replicaSets: [EMPLOYEES[0], { ...EMPLOYEES[1], autoscaling: { maxCount } }],
+    replicaSets: [EMPLOYEES[0], { ...EMPLOYEES[1], autoscaling: { maxCount, ...more } }],
   });
 }
 
-/** Makes each instance report `percentPerBucket` percent of its memory as used for every bucket that it holds. */
-function fill(world: ModelWorld, percentPerBucket: number): ModelWorld {
+/** Makes each instance report `percentPerBucket` percent of its memory or disk as used for every bucket that it holds. */
+function fill(world: ModelWorld, percentPerBucket: number, isOnDisk = false): ModelWorld {
   const observe = Object.getPrototypeOf(world) as Pick<ModelWorld, 'snapshot'>;
   world.snapshot = (): ClusterSnapshot => {
     const plain = observe.snapshot.call(world);
@@ -24,6 +24,12 @@ function fill(world: ModelWorld, percentPerBucket: number): ModelWorld {
         (snapshot, { podName }) =>
           editStatus(snapshot, podName, (status) => {
             const liveBytes = percentPerBucket * (status.replicaSet?.bucketCount ?? 0);
+            const disk = {
+              neededBytes: liveBytes * 2 ** 30,
+              freeBytes: 2 ** 30,
+              totalBytes: 100 * 2 ** 30,
+            };
+            if (isOnDisk) return { ...status, disk };
             return { ...status, memory: { liveBytes, limitBytes: 100 } };
           }),
         plain,
@@ -49,6 +55,15 @@ describe('addReplicaSets', () => {
       assert.equal(world.joined().length, 1 + 2 * count);
     });
   }
+
+  it('counts what the rows need of the disk, but only with diskThresholdPercent', () => {
+    const world = fill(settledWorld(clusterWith(8)), 1.5, true);
+    settle(world);
+    assert.equal(storages(world), 2);
+    world.editSpec(() => clusterWith(8, { diskThresholdPercent: 60 }).spec);
+    settle(world);
+    assert.equal(storages(world), 3);
+  });
 
   it('stops at maxCount and says so; removes none until maxCount is lowered', () => {
     const world = fill(settledWorld(clusterWith(3)), 2.5);

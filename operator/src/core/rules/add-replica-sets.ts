@@ -2,7 +2,7 @@
  * Autoscaling of storages: a template with `autoscaling` gets one more replica set when one of its sets is too full.
  *
  * This rule only creates the ReplicaSet. `wanted-sets.ts` keeps it from being removed as surplus, the other rules join
- * it to the cluster, and the rebalancer moves buckets to it. Memory use is checked only while no buckets are moving, so
+ * it to the cluster, and the rebalancer moves buckets to it. Fullness is checked only while no buckets are moving, so
  * one new replica set takes its share of the data before another is considered. Replica sets are never removed
  * automatically.
  */
@@ -36,15 +36,14 @@ function autoscale(snapshot: ClusterSnapshot, template: ReplicaSetTemplate): rea
     const message = `Template ${template.name} stores no buckets, so autoscaling does not apply to it: scale routers with a HorizontalPodAutoscaler.`;
     return [{ kind: 'refuse', reason: 'AutoscalingUnsupported', message }];
   }
-  const threshold = autoscaling.memoryThresholdPercent;
-  const full = setsAtRest(snapshot, template).find(
-    (replicaSet) => !replicaSet.spec.locked && memoryPercent(snapshot, replicaSet) > threshold,
-  );
+  const [full] = setsAtRest(snapshot, template)
+    .filter(({ spec }) => !spec.locked)
+    .flatMap((replicaSet) => whyFull(snapshot, replicaSet, autoscaling) ?? []);
   if (full === undefined) return [];
-  const cause = `ReplicaSet ${full.metadata.name} uses more than ${threshold}% of its memory for rows`;
+  const { cause, limit } = full;
   const count = countOf(snapshot, template);
   if (count >= autoscaling.maxCount) {
-    const message = `${cause}, and template ${template.name} has reached autoscaling.maxCount: raise that or the memory limit.`;
+    const message = `${cause}, and template ${template.name} has reached autoscaling.maxCount: raise that or ${limit}.`;
     return [{ kind: 'complain', reason: 'AutoscalingLimitReached', message }];
   }
   const name = templatedReplicaSetName(cluster.metadata.name, template.name, count + 1);
@@ -63,7 +62,7 @@ function autoscale(snapshot: ClusterSnapshot, template: ReplicaSetTemplate): rea
   return [act([...applyNeeded(snapshot, 'replicaSets', intent), event], 'AddingReplicaSet', note)];
 }
 
-/** Returns the template's replica sets, or an empty list while moving buckets may still change their memory use. */
+/** Returns the template's replica sets, or an empty list while moving buckets may still change how full they are. */
 function setsAtRest(
   snapshot: ClusterSnapshot,
   template: ReplicaSetTemplate,
@@ -96,11 +95,26 @@ function hasItsShare(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): boolean
 }
 
 /**
- * Returns the percentage of `memtx_memory` in use on the replica set's leader, because it is the leader that rejects
- * writes when memory is full. Returns 0 if there is no leader, or if the leader does not report its memory use.
+ * Judges a replica set by its leader, because that is the member that rejects writes when it is full. The disk is judged
+ * by what the rows need. The files do not shrink when buckets leave, so their size would add one set after another.
  */
-function memoryPercent(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): number {
+function whyFull(
+  snapshot: ClusterSnapshot,
+  replicaSet: ReplicaSet,
+  {
+    memoryThresholdPercent,
+    diskThresholdPercent = Infinity,
+  }: NonNullable<ReplicaSetTemplate['autoscaling']>,
+): { readonly cause: string; readonly limit: string } | undefined {
   const leader = writableLeader(snapshot, replicaSetUuidOf(snapshot, replicaSet));
-  const memory = leader === undefined ? undefined : statusOf(leader)?.memory;
-  return memory === undefined ? 0 : 100 * usedShareOf(memory);
+  const { memory, disk } = (leader && statusOf(leader)) ?? {};
+  const { name } = replicaSet.metadata;
+  if (memory !== undefined && 100 * usedShareOf(memory) > memoryThresholdPercent) {
+    const cause = `ReplicaSet ${name} uses more than ${memoryThresholdPercent}% of its memory for rows`;
+    return { cause, limit: 'the memory limit' };
+  }
+  const { neededBytes = 0, totalBytes = 0 } = disk ?? {};
+  if (totalBytes === 0 || 100 * neededBytes <= diskThresholdPercent * totalBytes) return undefined;
+  const cause = `ReplicaSet ${name} needs more than ${diskThresholdPercent}% of its volume for rows`;
+  return { cause, limit: 'volume.size' };
 }

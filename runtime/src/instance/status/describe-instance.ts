@@ -64,7 +64,7 @@ export interface DescribedInstance {
   readonly providerAddresses: Record<string, string>;
   readonly keyring: Keyring;
   readonly capacities: readonly Capacity[];
-  readonly disk: DiskSpace;
+  readonly disk: DiskSpace & { readonly neededBytes?: number };
   readonly work: LongWork[];
   readonly tls: Pick<Tls, 'describe' | 'issues'> | undefined;
   readonly rotation: Pick<CookieRotation, 'isUnderWay' | 'issues'>;

@@ -4,8 +4,10 @@ import { VSHARD_STORAGE } from '../../built-in-roles/built-in-roles.ts';
 import type { ConfigService } from '../../config/config-service.ts';
 import type { Capacity } from '../../contract/capacity/capacity.ts';
 import type { InstanceStatus } from '../../contract/instance-status.ts';
+import { volumeNeed } from '../../replication/store/volume-use.ts';
 import type { RoleHost } from '../../roles/role-host.ts';
 import type { IprotoServer } from '../../server/iproto/iproto-server.ts';
+import { advertiseVolume } from '../../sharding/buckets/own-intake.ts';
 import { DiskWatch } from '../../storage/disk-watch.ts';
 import type { InstanceLifecycle } from '../lifecycle/instance-lifecycle.ts';
 import { RUNTIME_VERSION } from '../runtime-version.ts';
@@ -43,7 +45,8 @@ export class InstanceHealth {
     this.#instance = instance;
     const { disk, clock, logger } = context;
     const isLeader = (): boolean => instance.replicaSet?.failover.current().kind === 'leader';
-    this.disk = new DiskWatch({ disk, clock, logger, isLeader });
+    const onSize = (bytes: number): void => advertiseVolume(instance.membership.service, bytes);
+    this.disk = new DiskWatch({ disk, clock, logger, isLeader, onSize });
   }
 
   get isStorage(): boolean {
@@ -87,7 +90,7 @@ export class InstanceHealth {
     return describeInstance({
       ...{ identity, keyring, tls, lifecycle, config, roles, replicaSet, membership },
       capacities: this.capacities(),
-      disk: this.#context.disk.space(),
+      disk: { ...this.#context.disk.space(), neededBytes: this.#neededDiskBytes() },
       work: this.#context.progress.view(),
       options: settings,
       providerAddresses: this.#context.providerAddresses.view(),
@@ -95,5 +98,11 @@ export class InstanceHealth {
       rotation: peers.rotation,
       moreIssues: guards.issues(),
     });
+  }
+
+  #neededDiskBytes(): number {
+    const store = this.#instance.replicaSet?.storage.copies.store;
+    if (store?.isUsable !== true) return 0;
+    return volumeNeed(store.engine, this.#context.settings.snapshots.count).liveBytes;
   }
 }

@@ -3,7 +3,7 @@ import type { Capacity } from '../../contract/capacity/capacity.ts';
 import { callUsage, keyUsage, type ReceiptLimits } from '../../functions/receipts.ts';
 import { JOB_SPACE } from '../../jobs/core/job-row.ts';
 import type { ReplicaStore } from '../../replication/store/replica-store.ts';
-import { diskUsage } from '../../storage/core/disk-room.ts';
+import { volumeUsage } from '../../replication/store/volume-use.ts';
 import { liveMemoryBytes } from '../../storage/core/memory/live-memory.ts';
 import type { MemoryEngine } from '../../storage/core/memory/memory-engine.ts';
 import type { DiskWatch } from '../../storage/disk-watch.ts';
@@ -33,11 +33,9 @@ export function measureCapacity(instance: MeasuredInstance): readonly Capacity[]
   return [...ofDisk(disk, store), ...inMemory, connections];
 }
 
-function ofDisk(disk: DiskWatch, { log, snapshots }: ReplicaStore): readonly Capacity[] {
-  const space = disk.measure();
-  if (!Number.isFinite(space.totalBytes) || space.totalBytes === 0) return [];
-  const ownBytes = snapshots.all.reduce((sum, { bytes }) => sum + bytes, log.bytes);
-  return [{ resource: 'disk', ...diskUsage(space, ownBytes), isRejecting: disk.isFull() }];
+function ofDisk(disk: DiskWatch, store: ReplicaStore): readonly Capacity[] {
+  const usage = volumeUsage(store, disk.measure());
+  return usage === undefined ? [] : [{ resource: 'disk', ...usage, isRejecting: disk.isFull() }];
 }
 
 function ofEngine(engine: MemoryEngine, limits: ReceiptLimits): readonly Capacity[] {

@@ -18,7 +18,10 @@ function observe(...members: (Partial<Server> & { limit?: string })[]): Intake {
   const topology = topologySchema.parse({ servers: Object.fromEntries(servers) });
   const entries = members.map(
     ({ limit }, index) =>
-      ({ uri: `host:${index + 1}`, payload: limit ? { memtx: limit } : {} }) as GossipEntry,
+      ({
+        uri: `host:${index + 1}`,
+        payload: limit ? { memtx: limit, vol: limit } : {},
+      }) as GossipEntry,
   );
   return new OwnIntake({
     name: 's-0',
@@ -28,6 +31,13 @@ function observe(...members: (Partial<Server> & { limit?: string })[]): Intake {
     topology: () => topology,
     figures: () => ({ memoryLiveBytes: 10, memoryUsedBytes: 12, followers: [] }),
     shardedShare: () => 1,
+    volume: () => ({
+      liveBytes: 30,
+      shardedBytes: 30,
+      used: 20,
+      limit: 2 ** 30,
+      totalBytes: 2 ** 30,
+    }),
   }).observe();
 }
 
@@ -44,7 +54,8 @@ describe('OwnIntake', () => {
   });
 
   it('finds the smallest limit among the enabled members that advertise one', () => {
-    const { memory } = observe({}, {}, { limit: '60' }, { limit: '40', disabled: true });
+    const { memory, disk } = observe({}, {}, { limit: '60' }, { limit: '40', disabled: true });
     assert.deepEqual(memory?.smallest, { name: 's-2', limitBytes: 60 });
+    assert.deepEqual(disk?.smallest, { name: 's-2', limitBytes: 60 * 2 ** 20 });
   });
 });

@@ -1,8 +1,10 @@
-/** Observes this replica set's capacity to receive buckets. The members tell each other their memory limits by gossip. */
+/** Observes this replica set's capacity to receive buckets. The members tell each other their limits by gossip. */
+import type { Usage } from '../../contract/capacity/capacity.ts';
 import type { Server, Topology } from '../../contract/cluster-config.ts';
 import type { Membership } from '../../membership/membership.ts';
 import type { StorageFigures } from '../../replication/storage-figures.ts';
-import { copiesNeeded, type Intake, type IntakeMemory } from '../core/intake.ts';
+import type { VolumeNeed } from '../../replication/store/volume-use.ts';
+import { copiesNeeded, type Intake, RECEIVING_SHARE_MAX, type Room } from '../core/intake.ts';
 
 export interface OwnIntakeOptions {
   /** The name of this instance. */
@@ -13,15 +15,26 @@ export interface OwnIntakeOptions {
   readonly topology: () => Topology;
   readonly figures: () => Pick<StorageFigures, 'memoryLiveBytes' | 'memoryUsedBytes' | 'followers'>;
   readonly shardedShare: () => number;
+  readonly volume: () => (Usage & VolumeNeed & { readonly totalBytes: number }) | undefined;
 }
 
 /** The gossip key of `memtx_memory`. A member that does not advertise it is assumed to have its leader's limit. */
 const LIMIT_KEY = 'memtx';
+/** The gossip key of the volume's size in MiB, with the same default. */
+const VOLUME_KEY = 'vol';
+const MIB = 1024 ** 2;
+
+/** The size is rounded, because some file systems report one that changes with every write. */
+export function advertiseVolume(membership: Membership, totalBytes: number): void {
+  if (Number.isFinite(totalBytes))
+    membership.setPayload(VOLUME_KEY, String(Number((totalBytes / MIB).toPrecision(3))));
+}
 
 interface Members {
   readonly topology: Topology;
   readonly copiesNeeded: number;
-  readonly smallest: IntakeMemory['smallest'];
+  readonly smallest: Room['smallest'];
+  readonly volumes: readonly Room['smallest'][];
 }
 
 export class OwnIntake {
@@ -45,10 +58,24 @@ export class OwnIntake {
     const { copiesNeeded: needed, smallest } = this.#members;
     const { memoryLiveBytes: liveBytes, memoryUsedBytes: usedBytes, followers } = figures();
     const copies = 1 + followers.filter(({ isInSync }) => isInSync).length;
-    if (!Number.isFinite(limitBytes)) return { copies, copiesNeeded: needed };
+    const common = { copies, copiesNeeded: needed, ...this.#observeDisk(this.#members) };
+    if (!Number.isFinite(limitBytes)) return common;
     const shardedBytes = Math.round(liveBytes * shardedShare());
     const memory = { liveBytes, usedBytes, limitBytes, shardedBytes, smallest };
-    return { copies, copiesNeeded: needed, memory };
+    return { ...common, memory };
+  }
+
+  #observeDisk({ volumes }: Members): Pick<Intake, 'disk'> {
+    const { name } = this.#options;
+    const volume = this.#options.volume();
+    if (volume === undefined) return {};
+    const { liveBytes, shardedBytes, used: usedBytes, limit: limitBytes, totalBytes } = volume;
+    // Only a part of a large shared disk counts as `limitBytes`. The data may outgrow that part while there is room.
+    const isShort = usedBytes > RECEIVING_SHARE_MAX * limitBytes;
+    const smallest = isShort
+      ? { name, limitBytes }
+      : smallestOf({ name, limitBytes: totalBytes }, volumes);
+    return { disk: { liveBytes, usedBytes, limitBytes, shardedBytes, smallest } };
   }
 
   #findMembers(topology: Topology): Members {
@@ -58,12 +85,23 @@ export class OwnIntake {
         server !== 'expelled' && server.replicaset_uuid === replicaSetUuid,
     );
     const heard = membership.entries();
-    let smallest = { name, limitBytes: memoryBytes };
-    for (const { alias, uri, disabled } of members) {
-      const limitBytes = Number(heard.find((entry) => entry.uri === uri)?.payload[LIMIT_KEY]);
-      if (!disabled && limitBytes > 0 && limitBytes < smallest.limitBytes)
-        smallest = { name: alias, limitBytes };
-    }
-    return { topology, copiesNeeded: copiesNeeded(members), smallest };
+    const limitsOf = (key: string, unit: number): Room['smallest'][] =>
+      members
+        .filter(({ alias, disabled }) => !disabled && alias !== name)
+        .map(({ alias, uri }) => ({
+          name: alias,
+          limitBytes: unit * Number(heard.find((entry) => entry.uri === uri)?.payload[key]),
+        }))
+        .filter(({ limitBytes }) => limitBytes > 0);
+    return {
+      topology,
+      copiesNeeded: copiesNeeded(members),
+      smallest: smallestOf({ name, limitBytes: memoryBytes }, limitsOf(LIMIT_KEY, 1)),
+      volumes: limitsOf(VOLUME_KEY, MIB),
+    };
   }
+}
+
+function smallestOf(own: Room['smallest'], others: readonly Room['smallest'][]): Room['smallest'] {
+  return others.reduce((least, one) => (one.limitBytes < least.limitBytes ? one : least), own);
 }

@@ -1,10 +1,27 @@
 /**
  * Decides whether a replica set can receive a bucket at this moment. It needs enough in-sync members, so that no row
- * moves to a less safe place, and it must keep memory free for the application's writes.
+ * moves to a less safe place, and it must keep memory and disk free for the application's writes.
  */
 import { z } from 'zod';
 import { COPIES_TO_RECEIVE, REPLICAS_LABEL } from '../../contract/capacity/bucket-intake.ts';
 import type { Server } from '../../contract/cluster-config.ts';
+
+/** How full a replica set's `memtx_memory` or volume is. */
+const roomSchema = z.object({
+  /** What the current rows need on any member. */
+  liveBytes: z.number().min(0),
+  usedBytes: z.number().min(0),
+  limitBytes: z.number().positive(),
+  /** The part of `liveBytes` that belongs to buckets, whatever their status. */
+  shardedBytes: z.number().min(0),
+  /** The member with the lowest limit. A follower stores every row, and may become the leader. */
+  smallest: z.object({ name: z.string(), limitBytes: z.number().positive() }),
+});
+export type Room = z.infer<typeof roomSchema>;
+
+export const RESOURCES = ['memory', 'disk'] as const;
+export type Resource = (typeof RESOURCES)[number];
+export const LIMIT_NAMES: Record<Resource, string> = { memory: 'memtx_memory', disk: 'the volume' };
 
 /** A leader's report of its replica set's capacity to receive buckets. */
 export const intakeSchema = z.object({
@@ -12,23 +29,14 @@ export const intakeSchema = z.object({
   copies: z.int().min(0),
   copiesNeeded: z.int().min(0),
   /** Absent if the leader has no memory limit. */
-  memory: z
-    .object({
-      liveBytes: z.number().min(0),
-      usedBytes: z.number().min(0),
-      limitBytes: z.number().positive(),
-      /** The part of `liveBytes` that belongs to buckets, whatever their status. */
-      shardedBytes: z.number().min(0),
-      /** The member with the lowest `memtx_memory`. A follower stores every row, and may become the leader. */
-      smallest: z.object({ name: z.string(), limitBytes: z.number().positive() }),
-    })
-    .optional(),
+  memory: roomSchema.optional(),
+  /** Absent if the size of the leader's volume is unknown, and up to version 0.4.0. */
+  disk: roomSchema.optional(),
 });
 export type Intake = z.infer<typeof intakeSchema>;
-export type IntakeMemory = NonNullable<Intake['memory']>;
 
 /**
- * A replica set rejects buckets above this share of `memtx_memory`. It lies above `MEMORY_SHARE_MAX`, with which the
+ * A replica set rejects buckets above this share of either limit. It lies above `MEMORY_SHARE_MAX`, with which the
  * rebalancer plans, so that a move still finishes if its size was slightly underestimated.
  */
 export const RECEIVING_SHARE_MAX = 0.9;
@@ -41,10 +49,10 @@ export function copiesNeeded(members: readonly Pick<Server, 'labels' | 'disabled
 }
 
 /**
- * Returns whether the replica set has no memory to spare for buckets. Only live bytes count against a follower's limit,
+ * Returns whether the replica set has no room to spare for buckets. Only live bytes count against a follower's limit,
  * because each member packs its own rows.
  */
-export function isFilled({ liveBytes, usedBytes, limitBytes, smallest }: IntakeMemory): boolean {
+export function isFilled({ liveBytes, usedBytes, limitBytes, smallest }: Room): boolean {
   return (
     usedBytes > RECEIVING_SHARE_MAX * limitBytes ||
     liveBytes > RECEIVING_SHARE_MAX * smallest.limitBytes
@@ -54,8 +62,9 @@ export function isFilled({ liveBytes, usedBytes, limitBytes, smallest }: IntakeM
 /** Returns why the replica set rejects buckets, or undefined if it accepts them. The result follows the set's name. */
 export function whyNoIntake(intake: Intake): string | undefined {
   if (intake.copies < intake.copiesNeeded) return tellCopies(intake);
-  if (intake.memory === undefined || !isFilled(intake.memory)) return undefined;
-  return `has filled ${100 * RECEIVING_SHARE_MAX} % of memtx_memory, and keeps the rest for writes`;
+  const filled = RESOURCES.find((kind) => intake[kind] !== undefined && isFilled(intake[kind]));
+  if (filled === undefined) return undefined;
+  return `has filled ${100 * RECEIVING_SHARE_MAX} % of ${LIMIT_NAMES[filled]}, and keeps the rest for writes`;
 }
 
 export function tellCopies({ copies, copiesNeeded: needed }: Intake): string {

@@ -62,7 +62,7 @@ export function nextCheckMs(space: Space, isFull: boolean): number {
 }
 
 /**
- * Returns how full the volume is for an instance whose WAL and snapshots take `ownBytes`. Of a large disk that mostly
+ * Returns how full the volume is for an instance whose own files take `ownBytes`. Of a large disk that mostly
  * holds other files, such as a laptop's, only a part counts, because its last tenth is plenty for a small instance.
  */
 export function diskUsage({ freeBytes, totalBytes }: Space, ownBytes: number): Usage {

@@ -9,6 +9,7 @@ import type { Condition } from '../../../foundation/async/condition.ts';
 import type { ReferenceService } from '../../../reference/reference-service.ts';
 import type { ReplicationService } from '../../../replication/replication-service.ts';
 import type { StorageService } from '../../../replication/storage-service.ts';
+import { volumeNeed, volumeUsage } from '../../../replication/store/volume-use.ts';
 import { BucketService } from '../../../sharding/buckets/bucket-service.ts';
 import type { BucketSurvey } from '../../../sharding/buckets/bucket-survey.ts';
 import { OwnIntake } from '../../../sharding/buckets/own-intake.ts';
@@ -42,6 +43,18 @@ export function buildBuckets(context: ReplicaSetContext, set: Needs): BucketServ
     memoryBytes: context.settings.memoryBytes,
     figures: () => set.storage.figures(),
     shardedShare: () => shardedShare(set.storage.copies.store.engine),
+    volume() {
+      const { store } = set.storage.copies;
+      const space = context.disk.space();
+      const usage = volumeUsage(store, space);
+      return (
+        usage && {
+          ...space,
+          ...usage,
+          ...volumeNeed(store.engine, context.settings.snapshots.count),
+        }
+      );
+    },
   });
   return new BucketService({
     ...context,

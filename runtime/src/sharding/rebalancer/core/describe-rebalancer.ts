@@ -51,6 +51,12 @@ const BLOCKER_ISSUES = [
       'It continues once they fit: delete rows, raise the memory limit, add a replica set, or restore the previous count or weights.',
   },
   {
+    kind: 'disk',
+    topic: BUCKETS_DO_NOT_FIT,
+    advice:
+      'It continues once they fit: delete rows, enlarge the volumes, add a replica set, or restore the previous count or weights.',
+  },
+  {
     kind: 'copies',
     topic: 'too-few-copies',
     advice:

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import type { Intake } from '../../core/intake.ts';
+import { type Intake, whyNoIntake } from '../../core/intake.ts';
 import {
   decideRebalance,
   type ObservedReplicaSet,
@@ -140,5 +140,26 @@ describe('rebalancing with little memory', () => {
     const [taker, giver] = [storage('a', 100, 58), storage('b', 100, 58, LEAVING)];
     assert.equal(movesOf(decide({ ...taker, intake: undefined }, giver)), 'b>a 100');
     assert.equal(movesOf(decide(taker, { ...giver, intake: undefined })), 'b>a 100');
+  });
+});
+
+describe('rebalancing to a replica set with too little disk', () => {
+  function onDisk(...figures: Parameters<typeof storage>): ObservedReplicaSet {
+    const set = storage(...figures);
+    return { ...set, intake: { ...storage('any', 0, 1).intake, disk: set.intake.memory } };
+  }
+
+  it('waits until the share fits the smallest volume', () => {
+    const source = onDisk('b', 100, 40, LEAVING);
+    const { state, reason, blockers } = decide(onDisk('a', 100, 40, { followerLimit: 80 }), source);
+    assert.deepEqual([state, blockers[0]?.kind], ['waiting', 'disk']);
+    assert.match(reason, /12 MiB are missing.*85 % of the volume on a-1/);
+    assert.equal(movesOf(decide(onDisk('a', 100, 40), source)), 'b>a 100');
+  });
+
+  it('waits while other files fill the volume, and the destination rejects buckets too', () => {
+    const taker = onDisk('a', 0, 0, { used: 95 });
+    assert.equal(decide(taker, onDisk('b', 100, 1)).state, 'waiting');
+    assert.match(whyNoIntake(taker.intake!) ?? '', /90 % of the volume/);
   });
 });

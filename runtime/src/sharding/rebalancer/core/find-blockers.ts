@@ -1,8 +1,8 @@
 /**
  * Finds the replica sets that must not receive their share of the buckets yet, because they have too few in-sync
- * members or too little memory.
+ * members, or too little memory or disk. The same rules apply to both.
  *
- * A share *fits* if the replica set would then fill at most `MEMORY_SHARE_MAX` of its smallest member's memory. If it
+ * A share *fits* if the replica set would then fill at most `MEMORY_SHARE_MAX` of its smallest member's limit. If it
  * does not, the set receives nothing, except from sets that are full themselves: those may use the room that it has.
  *
  * The size of a share is estimated from each source's average bucket, anew in every round. A wrong estimate does no
@@ -13,9 +13,12 @@ import { MEMORY_SHARE_MAX, usedShareOf } from '../../../contract/capacity/memory
 import type { BucketsView, PlannedMove } from '../../../contract/sharding.ts';
 import {
   type Intake,
-  type IntakeMemory,
   isFilled,
+  LIMIT_NAMES,
   RECEIVING_SHARE_MAX,
+  RESOURCES,
+  type Resource,
+  type Room,
   tellCopies,
 } from '../../core/intake.ts';
 import { type Allowance, planRebalance, type ReplicaSetLoad, UNLIMITED } from './plan-rebalance.ts';
@@ -28,14 +31,14 @@ interface Report {
 }
 
 export interface Blocker extends Allowance {
-  readonly kind: 'copies' | 'memory';
+  readonly kind: 'copies' | Resource;
   /** A clause that names the replica set and says what it lacks. */
   readonly reason: string;
 }
 
 const MIB = 1024 ** 2;
 
-/** Returns the blockers of the moves that would give every replica set its share. Those about memory come first. */
+/** Returns the blockers of the moves that would give every replica set its share. Those about room come first. */
 export function findBlockers(
   replicaSets: readonly Report[],
   loads: readonly ReplicaSetLoad[],
@@ -47,7 +50,9 @@ export function findBlockers(
   const incoming = Map.groupBy(plan.moves, ({ to }) => to);
   const takers = replicaSets.filter(({ uuid }) => incoming.has(uuid));
   return [
-    ...takers.flatMap((taker) => lackOfMemory(taker, incoming.get(taker.uuid) ?? [], byUuid)),
+    ...RESOURCES.flatMap((kind) =>
+      takers.flatMap((taker) => lackOfRoom(kind, taker, incoming.get(taker.uuid) ?? [], byUuid)),
+    ),
     ...takers.flatMap(lackOfCopies),
   ];
 }
@@ -58,26 +63,31 @@ function lackOfCopies({ uuid, name, intake }: Report): readonly Blocker[] {
   return [{ kind: 'copies', uuid, buckets: 0, from: [], reason }];
 }
 
-function lackOfMemory(
+function lackOfRoom(
+  kind: Resource,
   taker: Report,
   moves: readonly PlannedMove[],
   byUuid: ReadonlyMap<string, Report>,
 ): readonly Blocker[] {
-  const memory = taker.intake?.memory;
-  if (memory === undefined) return [];
+  const room = taker.intake?.[kind];
+  if (room === undefined) return [];
   const { receiving = 0, received = 0 } = taker.buckets?.counts ?? {};
   const wanted = moves.reduce((sum, { buckets }) => sum + buckets, 0);
   const bucketBytes =
-    moves.reduce((sum, { from, buckets }) => sum + buckets * averageBucket(byUuid.get(from)), 0) /
-    wanted;
-  // Buckets in transit already take memory here.
+    moves.reduce(
+      (sum, { from, buckets }) => sum + buckets * averageBucket(kind, byUuid.get(from)),
+      0,
+    ) / wanted;
+  // Buckets in transit already take room here.
   const comingBytes = Math.max(0, wanted - receiving - received) * bucketBytes;
-  const heldBytes = heldBy(taker, memory);
+  const heldBytes = heldBy(kind, taker, room);
   const neededBytes = heldBytes + comingBytes;
-  const { limitBytes } = memory.smallest;
+  const { limitBytes } = room.smallest;
   const roomBytes = MEMORY_SHARE_MAX * limitBytes;
   if (neededBytes <= roomBytes) return [];
-  const full = [...byUuid.values()].filter(isFull).map(({ uuid }) => uuid);
+  const full = [...byUuid.values()]
+    .filter(({ intake }) => RESOURCES.some((any) => isFull(intake?.[any])))
+    .map(({ uuid }) => uuid);
   // One more replica set in a large, full cluster leaves all of them slightly above `MEMORY_SHARE_MAX`.
   const isRelief = moves.every(({ from }) => full.includes(from));
   if (isRelief && neededBytes <= RECEIVING_SHARE_MAX * limitBytes) return [];
@@ -87,31 +97,30 @@ function lackOfMemory(
   const reason =
     `the buckets do not fit ${taker.name}: about ${missingMib} MiB are missing, because it ` +
     `would hold about ${roomMib + missingMib} MiB and may fill ${roomMib} MiB ` +
-    `(${100 * MEMORY_SHARE_MAX} % of memtx_memory on ${memory.smallest.name})`;
-  return [{ kind: 'memory', uuid: taker.uuid, buckets, from: full, reason }];
+    `(${100 * MEMORY_SHARE_MAX} % of ${LIMIT_NAMES[kind]} on ${room.smallest.name})`;
+  return [{ kind, uuid: taker.uuid, buckets, from: full, reason }];
 }
 
 /**
- * Returns the memory that the replica set's own rows need, without the buckets that it is about to delete. While the
+ * Returns the bytes that the replica set's own rows need, without the buckets that it is about to delete. While the
  * set rejects buckets, the result is instead the figure that makes it do so.
  */
-function heldBy(taker: Report, memory: IntakeMemory): number {
-  const { liveBytes, usedBytes, limitBytes } = memory;
-  if (isFilled(memory)) return usedBytes > RECEIVING_SHARE_MAX * limitBytes ? usedBytes : liveBytes;
+function heldBy(kind: Resource, taker: Report, room: Room): number {
+  const { liveBytes, usedBytes, limitBytes } = room;
+  if (isFilled(room)) return usedBytes > RECEIVING_SHARE_MAX * limitBytes ? usedBytes : liveBytes;
   const { sent = 0, garbage = 0 } = taker.buckets?.counts ?? {};
-  return liveBytes - (sent + garbage) * averageBucket(taker);
+  return liveBytes - (sent + garbage) * averageBucket(kind, taker);
 }
 
-function isFull({ intake }: Report): boolean {
-  if (intake?.memory === undefined) return false;
-  const { liveBytes, smallest } = intake.memory;
-  return Math.max(usedShareOf(intake.memory), liveBytes / smallest.limitBytes) > MEMORY_SHARE_MAX;
+function isFull(room: Room | undefined): boolean {
+  if (room === undefined) return false;
+  return Math.max(usedShareOf(room), room.liveBytes / room.smallest.limitBytes) > MEMORY_SHARE_MAX;
 }
 
-function averageBucket(replicaSet: Report | undefined): number {
+function averageBucket(kind: Resource, replicaSet: Report | undefined): number {
   const counts = Object.values(replicaSet?.buckets?.counts ?? {});
   const present = counts.reduce((sum, count) => sum + count, 0);
-  return (replicaSet?.intake?.memory?.shardedBytes ?? 0) / Math.max(1, present);
+  return (replicaSet?.intake?.[kind]?.shardedBytes ?? 0) / Math.max(1, present);
 }
 
 /**
