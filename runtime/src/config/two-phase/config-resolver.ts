@@ -16,7 +16,8 @@ import { ClusterError } from '../../foundation/errors.ts';
 import type { Logger } from '../../foundation/logger.ts';
 import type { Random } from '../../foundation/random.ts';
 import type { PeerInput, PeerMethod, PeerReply } from '../../net/peer-method.ts';
-import { stateProviderOf } from '../core/read-sections.ts';
+import { stateProviderOf, topologyOf } from '../core/read-sections.ts';
+import { disableCommand, nameIn } from '../core/topology/names.ts';
 import type { ParticipantView } from '../core/two-phase/decisions.ts';
 import { extraTimeMs } from '../core/two-phase/extra-time.ts';
 import type { Lock } from '../core/two-phase/participant-state.ts';
@@ -49,8 +50,6 @@ const LOOK_EVERY_MS = 1000;
  */
 const AGAIN_AFTER_MS = 5000;
 
-const REPAIR_HINT = ' Start that instance; if it is lost, run "tonearm repair disable" for it.';
-
 export class ConfigResolver {
   readonly #options: ConfigResolverOptions;
   #changeId = '';
@@ -58,6 +57,8 @@ export class ConfigResolver {
   #waitMs = 0;
   /** Why the last attempt could neither commit nor abort the prepared change. */
   #stuck: string | undefined;
+  /** The UUIDs of the participants that did not respond to that attempt. */
+  #silent: readonly string[] = [];
   #soon = false;
 
   constructor(options: ConfigResolverOptions) {
@@ -89,11 +90,13 @@ export class ConfigResolver {
   }
 
   issues(): readonly Issue[] {
-    const { lock } = this.#options.participant.state;
+    const { lock, active } = this.#options.participant.state;
     if (lock === undefined || this.#stuck === undefined) return [];
+    const silent = this.#silent.map(nameIn(topologyOf(active), topologyOf(lock.next)));
+    const hint = ` Start that instance; if it is lost, run ${disableCommand(silent)}.`;
     const message =
       `Change ${lock.change.changeId.slice(0, 12)} of the cluster config by "${lock.change.author}" is prepared ` +
-      `here and cannot be settled: ${this.#stuck}.${lock.change.authority === 'participants' ? REPAIR_HINT : ''}`;
+      `here and cannot be settled: ${this.#stuck}.${silent.length > 0 ? hint : ''}`;
     return [{ level: 'warning', topic: 'config_locked', message }];
   }
 
@@ -161,6 +164,7 @@ export class ConfigResolver {
     const { changeId, authority } = lock.change;
     const views = authority === 'participants' ? await this.#askAll(lock, signal) : [];
     const outcome = await this.#options.participant.request({ kind: 'resolve', changeId, views });
+    this.#silent = views.filter(({ state }) => state === 'unreachable').map(({ uuid }) => uuid);
     const before = this.#stuck;
     this.#stuck = outcome.kind === 'failed' ? outcome.reason : undefined;
     this.#heardMs = this.#options.clock.monotonicMs();

@@ -187,3 +187,25 @@ describe('a change with a provider that replaces instance a by f', () => {
     assert.equal(decide('abcde', { weight: 1 }), 'refused');
   });
 });
+
+describe('a change without a provider that replaces instances a and b by e and f', () => {
+  const decide = (previous: string, addresses: string): string => {
+    const next = topology(`-a-b${previous.slice(2)}ef`);
+    for (const [index, letter] of ['e', 'f'].entries())
+      Object.assign(next.servers[uuid(letter)]!, { http_uri: `${addresses[index]}:2` });
+    const missing = ['a', 'b'].map(uuid);
+    const question = { previous: topology(previous), next, missing };
+    const answer = decideParticipants({ ...question, authority: 'participants' });
+    return answer.kind === 'refused' ? answer.reason : answer.kind;
+  };
+
+  it('counts a replacement only if it has the address of the lost instance', () => {
+    assert.equal(decide('abcd', 'ab'), 'participants');
+    assert.equal(decide('abc', 'ab'), 'participants');
+    assert.match(decide('abcd', 'ef'), /"tonearm repair disable a b"$/);
+  });
+
+  it('needs one instance that has the config', () => {
+    assert.match(decide('ab', 'ab'), /does not respond/);
+  });
+});

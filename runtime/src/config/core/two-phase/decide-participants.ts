@@ -15,14 +15,15 @@
  * one change at a time. All enabled instances of both the old and the new config must therefore prepare, with two
  * exceptions:
  * - A change may leave out the instances that it expels, if a majority of the old instances prepares. Otherwise a lost
- *   instance could never be expelled.
+ *   instance could never be expelled. While one old instance takes part, a new instance counts in place of the expelled
+ *   one whose address it has, because no other change can reach the expelled one there.
  * - A change by `tonearm repair` may leave out the instances that it disables. It needs no majority, because an
  *   administrator has declared those instances stopped.
  */
 import type { Topology } from '../../../contract/cluster-config.ts';
 import type { Change, Participant } from '../../../contract/two-phase.ts';
 import { enabledParticipants } from '../read-sections.ts';
-import { nameIn } from '../topology/names.ts';
+import { disableCommand, nameIn } from '../topology/names.ts';
 
 /** The author of the changes that `tonearm repair` makes. Participants recognise a repair by it. */
 export const REPAIR_AUTHOR = 'tonearm repair';
@@ -50,10 +51,11 @@ export function decideParticipants(question: ParticipantsQuestion): Participants
     const participants = allOf(question.previous, question.next).filter((one) => !isMissing(one));
     const needed = findNeeded(question.previous, question.next, participants, question.author);
     if (needed.length === 0) return { kind: 'participants', participants };
+    const silent = names(needed, question);
     return refused(
-      `without a state provider every enabled instance must prepare, but ${names(needed, question)} does not respond. Bring it ` +
+      `without a state provider every enabled instance must prepare, but ${silent.join(', ')} does not respond. Bring it ` +
         'back; if it is permanently lost, expel it first, which takes more than half of the enabled instances, or run ' +
-        '"tonearm repair disable" for it',
+        disableCommand(silent),
     );
   }
 
@@ -68,7 +70,7 @@ function decideWithProvider(question: ParticipantsQuestion): ParticipantsAnswer 
   const absent = joining.filter(isMissing);
   if (absent.length > 0) {
     return refused(
-      `${names(absent, question)} joins in this change but is down, so it could not receive the config later`,
+      `${names(absent, question).join(', ')} joins in this change but is down, so it could not receive the config later`,
     );
   }
   const alive = after.filter((participant) => !isMissing(participant));
@@ -120,7 +122,10 @@ export function findNeeded(
     !participants.some((participant) => participant.uuid === uuid);
   if (author === REPAIR_AUTHOR) return enabledParticipants(next).filter(isLeftOut);
   const before = enabledParticipants(previous);
-  const hasMajority = before.filter(isLeftOut).length * 2 < before.length;
+  const present = enabledParticipants(next).filter((one) => !isLeftOut(one));
+  const absent = before.filter(isLeftOut);
+  const vacant = absent.filter((old) => !present.some(({ httpUri }) => httpUri === old.httpUri));
+  const hasMajority = absent.length < before.length && vacant.length * 2 < before.length;
   return allOf(previous, next)
     .filter(isLeftOut)
     .filter(({ uuid }) => !hasMajority || next.servers[uuid] !== 'expelled');
@@ -140,8 +145,8 @@ function allOf(previous: Topology, next: Topology): readonly Participant[] {
 function names(
   participants: readonly Participant[],
   { previous, next }: ParticipantsQuestion,
-): string {
-  return participants.map(({ uuid }) => nameIn(next, previous)(uuid)).join(', ');
+): readonly string[] {
+  return participants.map(({ uuid }) => nameIn(next, previous)(uuid));
 }
 
 function refused(reason: string): ParticipantsAnswer {
