@@ -23,6 +23,7 @@ export async function begin(world: World): Promise<void> {
   if (world.shape.data === 'full') await world.workload.ballast.add(FULL_CHUNKS);
   await world.workload.sessions.openLasting();
   await world.workload.rates.raise();
+  world.filledMs = Date.now();
 }
 
 /** Runs a step, and then `conclude`, which pauses before an overlapping step or checks the cluster. */

@@ -40,6 +40,8 @@ export class World<C extends OperatedCluster = OperatedCluster> {
   earlierManifest: object = {};
   /** Whether the current step began while the work of the previous one was still in progress. */
   wasBusy = false;
+  /** When the cluster had its first rows, on which the checks rely. */
+  filledMs = 0;
   /** The recoverable time ranges that the backup list showed for the current cluster at the last check. */
   listed: readonly Range[] = [];
   /** When the current outage of the backup destination began, or undefined if the destination is available. */

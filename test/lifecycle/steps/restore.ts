@@ -113,6 +113,10 @@ async function restoreBackup(world: World, source: Source): Promise<boolean> {
     ({ clusterUuid, state }) => clusterUuid === source.cluster.uuid && state === 'complete',
   );
   assert.ok(newest !== undefined, 'The cluster has no complete backup.');
+  if (Date.parse(newest.startedAt) < world.filledMs) {
+    world.tell('The only backup is older than the first rows, so this restores the latest point.');
+    return false;
+  }
   const { restoredMs, message } = await start(world, source, { backup: newest.id });
   assert.ok(restoredMs !== undefined, `A listed backup was refused: ${message}`);
   const acknowledgedByMs = Date.parse(newest.startedAt) - 1;
