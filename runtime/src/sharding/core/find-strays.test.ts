@@ -13,7 +13,7 @@ describe('findStrays', () => {
     const other = { name: 'b', ranges: [{ first: 50, last: 87 }] };
     assert.equal(
       findStrays([one, other], 100),
-      'No replica set has 88, 89, 90, 91, 92, 93, 94, 95, 96, 97 and 3 more: "tonearm rebalance remake" recreates them, empty. More than one replica set has 50 (a, b): "tonearm repair buckets" keeps one copy.',
+      'No replica set has 88, 89, 90, 91, 92, 93, 94, 95, 96, 97 and 3 more: "tonearm rebalance remake" recreates them, empty. More than one replica set has 50 (a, b). Choose the one that received them last: "tonearm repair buckets --keep a --save ./rows" or "tonearm repair buckets --keep b --save ./rows" keeps its copies, and saves the others as files.',
     );
   });
 });

@@ -24,6 +24,9 @@ export function findStrays(
     if (names.length === 0) lost.push(id);
     if (names.length > 1) doubled.push(`${id} (${names.join(', ')})`);
   }
+  const choices = [...new Set([...owners.values()].filter((names) => names.length > 1).flat())]
+    .slice(0, NAMED_MAX)
+    .map((name) => `"tonearm repair buckets${option} --keep ${name} --save ./rows"`);
   return [
     ...(lost.length === 0
       ? []
@@ -33,7 +36,8 @@ export function findStrays(
     ...(doubled.length === 0
       ? []
       : [
-          `More than one replica set has ${listed(doubled)}: "tonearm repair buckets${option}" keeps one copy.`,
+          `More than one replica set has ${listed(doubled)}.`,
+          `Choose the one that received them last: ${choices.join(' or ')} keeps its copies, and saves the others as files.`,
         ]),
   ].join(' ');
 }

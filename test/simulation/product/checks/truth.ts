@@ -114,3 +114,10 @@ export function warnsOfPossibleLoss(run: Run): boolean {
       .some(({ message }) => message.includes(' dismiss-loss '))
   );
 }
+
+/** Whether a replica set owns a bucket again that it had sent away, after a fault that may have lost writes. */
+export function hasDoubledBuckets(run: Run): boolean {
+  if (!run.lifecycle.workload.mayLoseWrites) return false;
+  const ids = setsOf(run).flatMap(({ leader }) => leader?.storage.buckets.idsOf('active') ?? []);
+  return new Set(ids).size < ids.length;
+}

@@ -18,6 +18,7 @@ import type { Acknowledged } from './acknowledged.ts';
 import { hasDifferingRow, wasAltered } from './differing-rows.ts';
 import {
   conditionsOf,
+  hasDoubledBuckets,
   issuesOf,
   type Member,
   missingCopiesOf,
@@ -147,6 +148,7 @@ async function observe(
       isHarmed,
       sets.some(hasDifferingRow),
       warnsOfPossibleLoss(run),
+      hasDoubledBuckets(run),
       lifecycle.hasFault,
       isEtcdDown,
       hasLostWrites,

@@ -1,5 +1,5 @@
 /**
- * Requires prompt failovers, and full redundancy once the faults have ended. A person acts only in the three cases of
+ * Requires prompt failovers, and full redundancy once the faults have ended. A person acts only in the cases of
  * `exceptionsOf`, and does only what a condition says.
  */
 import assert from 'node:assert/strict';
@@ -15,6 +15,7 @@ import { commandsIn } from './printed-commands.ts';
 import {
   conditionsOf,
   damageOf,
+  hasDoubledBuckets,
   membersOf,
   missingCopiesOf,
   setsOf,
@@ -81,7 +82,10 @@ function lacksOf(run: Run): string {
     .filter(hasDifferingRow)
     .map(({ name }) => `a row of ${name} differs`);
   const warning = warnsOfPossibleLoss(run) ? ['the warning of lost writes stays'] : [];
-  return [...setsOf(run).flatMap(missingCopiesOf), ...damage, ...differing, ...warning].join(', ');
+  const doubled = hasDoubledBuckets(run) ? ['a bucket has two owners'] : [];
+  return [setsOf(run).flatMap(missingCopiesOf), damage, differing, warning, doubled]
+    .flat()
+    .join(', ');
 }
 
 /** Yields the cases that need a person's decision, each with the commands that it justifies. */
@@ -93,6 +97,7 @@ function* exceptionsOf(run: Run, acknowledged: Acknowledged): Generator<[string,
   if (isNodeGone && run.settings.mode === 'eventual')
     yield ['a volume is lost in mode eventual', /^kubectl tonearm replace /];
   if (warnsOfPossibleLoss(run)) yield [LOSS_IS_REPORTED, / dismiss-loss /];
+  if (hasDoubledBuckets(run)) yield ['lost writes gave a bucket two owners', / repair buckets /];
   if (setsOf(run).some((set) => needsChoice(run, set)))
     yield ['two members differ', / repair choose /];
   for (const { members, leader } of setsOf(run)) {

@@ -1,5 +1,7 @@
 /** Runs `kubectl` commands on the simulated Kubernetes. `kubectl tonearm` is the real plugin, which calls this kubectl. */
 import assert from 'node:assert/strict';
+import files from 'node:fs/promises';
+import { syncBuiltinESMExports } from 'node:module';
 import { Readable } from 'node:stream';
 import { parseArgs } from 'node:util';
 import { openPlugin } from '../../../../cli/src/kubectl/admin-commands.ts';
@@ -41,9 +43,16 @@ async function runPlugin({ world, kube }: Place, words: readonly string[]): Prom
       return { child: { stdout, kill }, ended: new Promise(() => undefined) };
     },
   });
+  // Real file operations would finish outside virtual time, so the files that a command saves are only traced.
+  const { mkdir, writeFile } = files;
+  const trace = async (path: string): Promise<void> => line(`The command creates ${path}.`);
+  Object.assign(files, { mkdir: trace, writeFile: trace });
+  syncBuiltinESMExports();
   try {
     await program.parseAsync(words, { from: 'user' });
   } finally {
+    Object.assign(files, { mkdir, writeFile });
+    syncBuiltinESMExports();
     Object.defineProperties(Kubectl.prototype, real);
     for (const end of forwards) end();
   }
