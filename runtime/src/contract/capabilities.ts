@@ -65,6 +65,8 @@ export const capabilities = [
   'awaited-jobs',
   /** Copies reference spaces, and rejects other writes to them. */
   'reference-spaces',
+  /** Builds an index of a disk space in steps, and so at any size. */
+  'large-disk-indexes',
 ] as const;
 export type Capability = (typeof capabilities)[number];
 

@@ -83,6 +83,35 @@ describe('checkApplication', () => {
     assert.doesNotMatch(tight.reasons, /storage-1/);
   });
 
+  it('judges a new index alike, whether a declaration or a migration adds it', async () => {
+    const judge = async (
+      engine: 'memory' | 'disk',
+      field: 'credit' | 'rate',
+      disk?: Deployment['disk'],
+    ) => {
+      const declaration = { ...key, engine, fields: { ...fields, rate: 'number' } } as const;
+      const before = defineSpace(declaration);
+      const after = bank(defineSpace({ ...declaration, indexes: { added: [field] } }));
+      const migration = defineMigration({
+        name: '0001-index',
+        up: (context) =>
+          context.createIndex('wallet', { name: 'added', parts: [field], unique: false }),
+      });
+      const schema = { spaces: [wantedShape(before)], history: [], migrations: [] };
+      const sets = [deployment(70, { roles: [describeRole(bank(before))], schema, disk })];
+      const declared = await check(sets, after);
+      assert.deepEqual(await check(sets, after, [migration]), declared);
+      return `${declared.verdict}: ${declared.reasons}`;
+    };
+    const disk = (wallet: number, hasRowLimit: boolean) => ({ rows: { wallet }, hasRowLimit });
+    assert.match(await judge('memory', 'credit'), /^needs-memory/);
+    assert.match(await judge('disk', 'credit', disk(1e7, false)), /^online/);
+    assert.match(await judge('disk', 'credit', disk(50_000, true)), /^online/);
+    assert.match(await judge('disk', 'credit', disk(50_001, true)), /^unsafe.*0\.4\.0.*50001/);
+    assert.match(await judge('disk', 'credit'), /^unsafe.*does not report/);
+    assert.match(await judge('disk', 'rate', disk(0, false)), /^unsafe.*cannot index/);
+  });
+
   it('needs no memory for a constant default, unless an instance of 0.3.0 would misread it', async () => {
     const currency = { type: 'string', default: 'EUR' } as const;
     const role = bank(defineSpace({ ...key, fields: { ...fields, currency } }));

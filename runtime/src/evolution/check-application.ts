@@ -98,6 +98,7 @@ async function checkSpaces(
   for (const space of all) if (judge.isPostponed(state, space)) refusals.delete(space.name);
   const plan = {
     ...{ replicaSet: name, state, memory, known, pending, rehearsal, refusals, next: declared },
+    disk: deployment.disk,
     running: running.flatMap(({ spaces }) => spaces),
   };
   return [...spaceFindings(plan), ...migrationFindings(plan), ...streamFindings(set, plan)];

@@ -43,9 +43,13 @@ export async function describeDeployment({
   capabilities,
   ...facts
 }: OwnDeployment): Promise<Deployment> {
-  const { state, memory } = await storage.read((reader) => ({
+  const { state, memory, rows } = await storage.read((reader) => ({
     state: readSchemaState(reader),
     memory: readMemoryFigures(reader),
+    rows: reader
+      .spaces()
+      .filter(({ engine, indexes }) => engine === 'disk' && indexes.length > 0)
+      .map(({ name }) => [name, reader.count(name)] as const),
   }));
   const { sequences: _sequences, ...schema } = state;
   return {
@@ -54,6 +58,10 @@ export async function describeDeployment({
     roles: [...roles].map(describeRole),
     schema,
     memory,
+    disk: {
+      rows: Object.fromEntries(rows),
+      hasRowLimit: capabilities.isKnownToLack('large-disk-indexes'),
+    },
     jobs: await countJobs(),
   };
 }

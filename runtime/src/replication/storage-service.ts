@@ -32,8 +32,7 @@ import { type EngineStats, engineStats } from '../storage/core/memory/engine-sta
 import { MemoryEngine } from '../storage/core/memory/memory-engine.ts';
 import type { MemoryTransaction } from '../storage/core/memory/memory-transaction.ts';
 import type { Disk } from '../storage/disk.ts';
-import { prepareIndexes } from '../storage/engine-slices.ts';
-import { makeReady, type SpacePlan } from '../storage/index-builds.ts';
+import type { SpacePlan } from '../storage/index-builds.ts';
 import type { RowDatabase } from '../storage/row-database.ts';
 import type { Batch } from '../storage/wal/core/log-format.ts';
 import type { LogMode } from '../storage/wal/replica-log.ts';
@@ -44,6 +43,7 @@ import { LeaderTerm } from './acknowledgement/leader-term.ts';
 import { areLocal, refuseSynchronous, SynchronousSpaces } from './acknowledgement/local-spaces.ts';
 import { type RequiredEntries, requireUnion, sameInSyncEntry } from './core/leader-progress.ts';
 import { type PromiseAnswer, type PullAnswer, type PullRequest } from './core/messages.ts';
+import { ReplicatedBuilds } from './indexes/replicated-builds.ts';
 import type { LeadershipPort } from './leadership.ts';
 import { missingBefore } from './merge/core/lineage.ts';
 import { replicationMethods } from './peer-methods.ts';
@@ -142,6 +142,7 @@ export class StorageService {
   readonly #rowDatabase: CheckedRowDatabase | undefined;
   readonly #rows: StorageRowAccess;
   readonly #tasks: TaskRegistry;
+  readonly #builds: ReplicatedBuilds;
   readonly #synchronous = new SynchronousSpaces();
   readonly #listeners = new Set<(isWritable: boolean) => void>();
   #commitWatcher: ((spaces: Iterable<number>) => void) | undefined;
@@ -195,6 +196,16 @@ export class StorageService {
       onJoined: () => this.#rows.held.settle(0, 0),
     });
     this.#tasks = new TaskRegistry(options.logger, (_name, error) => fatal(error));
+    this.#builds = new ReplicatedBuilds({
+      ...options,
+      store: this.#store,
+      limits: this.#limits,
+      tasks: this.#tasks,
+      leader: () => this.#leader,
+      seenTerm: () => this.#seenTerm,
+      engine: () => this.#rows.writable(),
+      requireDiskRoom: () => this.#requireDiskRoom(),
+    });
   }
 
   /** Recovers the data from disk. Afterwards, the instance can serve reads, follow a leader or lead. */
@@ -331,7 +342,7 @@ export class StorageService {
       requireReplicaSet(this.replicaSetUuid, request, this.#options);
       watch.onPull?.(request);
       this.#seeTerm(request.term);
-      return this.copies.answerPull(request);
+      return this.#builds.answer(request, (asked) => this.copies.answerPull(asked));
     };
     return mergeHandlers([serve(replicationMethods.pull, pull)], this.copies.handlers());
   }
@@ -379,10 +390,9 @@ export class StorageService {
     return leader.deliver(result, row, 'OUTCOME_UNKNOWN', timeoutMs);
   }
 
-  /** Builds, without blocking, the indexes that a `replay` of these batches will create. */
-  prepareReplay(batches: readonly Batch[]): Promise<void> {
-    const options = { clock: this.#options.clock, limits: this.#limits };
-    return prepareIndexes(this.#store.usableEngine(), batches, options);
+  /** Builds the indexes that these batches create, and returns the first batches, if any, that `replay` can take now. */
+  prepareReplay(batches: readonly Batch[]): Promise<readonly Batch[]> {
+    return this.#builds.readyForReplay(batches);
   }
 
   /** Writes WAL rows of another cluster as one transaction. Each payload is applied before the next one is asked for. */
@@ -398,8 +408,7 @@ export class StorageService {
    * whatever was built for the change.
    */
   makeReady(space: string, plan: SpacePlan): Promise<() => void> {
-    const engine = (): MemoryEngine => this.#rows.writable();
-    return makeReady(space, plan, { ...this.#options, limits: this.#limits, engine });
+    return this.#builds.makeReady(space, plan);
   }
 
   /** Runs `work` on the current data. It must be synchronous and must not write. */
@@ -483,7 +492,8 @@ export class StorageService {
       this.#seeTerm(term);
       await this.#store.promiseTerm(term, 'to follow');
     }
-    return buildPullRequest(this.#store, this, waitMs);
+    const request = buildPullRequest(this.#store, this, waitMs);
+    return request && this.#builds.report(request);
   }
 
   /**
@@ -500,10 +510,14 @@ export class StorageService {
     // before that row is acknowledged.
     const hasWrites = answer.kind === 'rows' && !onlyBeginTerms(request.position, answer.batches);
     if (hasWrites && this.#options.isDiskFull?.() === true) return false;
-    const isReceived = await this.#store.receive(request.position, answer, () => {
+    const builds = this.#builds;
+    const taken = builds.hasSlowIndex(answer) ? await builds.shorten(request, answer) : answer;
+    if (this.#seenTerm > answer.term) return false;
+    const isReceived = await this.#store.receive(request.position, taken, () => {
       const next = buildNextRequest(this.#store, this, request);
-      if (next !== undefined) ask(next);
+      if (next !== undefined) ask(builds.report(next));
     });
+    if (isReceived) builds.follow(taken);
     // On a follower, no replies wait for acknowledgement. `settle` is still called, because it also makes the binary
     // protocol server notify its watchers of schema changes.
     this.#rows.held.settle(0, 0);

@@ -3,8 +3,7 @@
 import { inSlices } from '../foundation/async/slices.ts';
 import type { Clock } from '../foundation/clock.ts';
 import type { MemoryEngine } from './core/memory/memory-engine.ts';
-import { INDEX_STEP_ROWS, type IndexBuildLimits } from './index-builds.ts';
-import type { Batch } from './wal/core/log-format.ts';
+import type { IndexBuildLimits } from './index-builds.ts';
 import type { WorkProgress } from './work-progress.ts';
 
 export interface EngineSliceOptions {
@@ -14,25 +13,26 @@ export interface EngineSliceOptions {
 }
 
 /**
- * The pause after each time slice of index building or disk flushing, as a fraction of the slice's length. The pause is
+ * The pause after each time slice of disk flushing, as a fraction of the slice's length. The pause is
  * short because a follower cannot apply further WAL batches until that work is done.
  */
 const SHORT_PAUSE_RATIO = 0.25;
 
-/**
- * Builds, in time slices, the indexes that these WAL batches will create. Applying the batches afterwards then does not
- * block the event loop for long.
- */
-export async function prepareIndexes(
-  engine: MemoryEngine,
-  batches: readonly Batch[],
-  { clock, limits }: EngineSliceOptions,
+/** Fills the indexes that disk spaces got during loading. */
+async function fillDiskIndexes(
+  { catalog }: MemoryEngine,
+  { clock, limits, progress }: EngineSliceOptions,
 ): Promise<void> {
-  const { indexRowsAtOnce, indexSliceMs: sliceMs } = limits;
-  const builds = batches.flatMap(({ payload }) => engine.beginIndexes(payload, indexRowsAtOnce));
-  for (const build of builds) {
-    const step = (): boolean => build.step(INDEX_STEP_ROWS);
-    await inSlices(step, { clock, sliceMs, pauseRatio: SHORT_PAUSE_RATIO });
+  for (const { name, overlay } of catalog.inOrder()) {
+    const steps = overlay?.indexes.complete();
+    if (steps === undefined || steps.next().done === true) continue;
+    using work = progress?.begin('index build', name);
+    const step = (): boolean => {
+      const next = steps.next();
+      work?.advance(next.value ?? 1, 1);
+      return next.done !== true;
+    };
+    await inSlices(step, { clock, sliceMs: limits.indexSliceMs, pauseRatio: 0 });
   }
 }
 
@@ -40,10 +40,9 @@ export async function prepareIndexes(
  * Finishes bulk loading in time slices. The engine cannot serve requests until loading ends, so the slices only yield
  * to the event loop, without a pause between them.
  */
-export async function endLoad(
-  engine: MemoryEngine,
-  { clock, limits }: EngineSliceOptions,
-): Promise<void> {
+export async function endLoad(engine: MemoryEngine, options: EngineSliceOptions): Promise<void> {
+  const { clock, limits } = options;
+  await fillDiskIndexes(engine, options);
   const steps = engine.endLoadInSteps();
   const step = (): boolean => steps.next().done !== true;
   await inSlices(step, { clock, sliceMs: limits.indexSliceMs, pauseRatio: 0 });

@@ -1,13 +1,22 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { TaskRegistry } from '../foundation/async/task-registry.ts';
 import { systemClock } from '../foundation/clock.ts';
+import { silentLogger } from '../foundation/logger.ts';
 import { MemoryEngine } from './core/memory/memory-engine.ts';
-import { makeReady } from './index-builds.ts';
+import { IndexBuildRunner } from './index-build-runner.ts';
+import { type IndexBuildOptions, makeReady } from './index-builds.ts';
 
 const ROWS = 1000;
 const index = { name: 'n', unique: true, parts: ['n'] };
 /** With these limits, every non-empty space is indexed incrementally, and the build pauses after each step. */
 const limits = { indexSliceMs: 0, indexRowsAtOnce: 0 };
+
+function optionsOf(engine: () => MemoryEngine): IndexBuildOptions {
+  const tasks = new TaskRegistry(silentLogger, (_name, error) => assert.ifError(error));
+  const common = { clock: systemClock, limits };
+  return { ...common, engine, runner: new IndexBuildRunner({ ...common, tasks, current: engine }) };
+}
 
 function filled(rows: number, memoryBytes?: number): MemoryEngine {
   const engine = new MemoryEngine({ memoryBytes });
@@ -49,11 +58,7 @@ describe('an incremental index build', () => {
     const made = makeReady(
       'space',
       { indexes: [index] },
-      {
-        clock: systemClock,
-        limits,
-        engine: () => engine,
-      },
+      optionsOf(() => engine),
     );
     await systemClock.sleep(1);
     replace(engine, [0, ROWS]);
@@ -76,7 +81,7 @@ describe('an incremental index build', () => {
   it('fails only for duplicate keys that still exist at the end', async () => {
     const engine = filled(ROWS);
     replace(engine, [1, 0]);
-    const options = { clock: systemClock, limits, engine: () => engine };
+    const options = optionsOf(() => engine);
     const mended = makeReady('space', { indexes: [index] }, options);
     await systemClock.sleep(1);
     replace(engine, [1, ROWS]);
@@ -94,7 +99,7 @@ describe('an incremental index build', () => {
   it('leaks no memory if the index is not created or its space is dropped', async () => {
     const engine = filled(ROWS);
     const before = engine.memory.budget.usedBytes;
-    const options = { clock: systemClock, limits, engine: () => engine };
+    const options = optionsOf(() => engine);
     const release = await makeReady('space', { indexes: [index] }, options);
     assert.ok(engine.memory.budget.usedBytes > before);
     release();
@@ -115,14 +120,12 @@ describe('an incremental index build', () => {
     const made = makeReady(
       'space',
       { indexes: [index] },
-      {
-        clock: systemClock,
-        limits,
-        engine: () => current,
-      },
+      optionsOf(() => current),
     );
     current = filled(ROWS);
-    await assert.rejects(made, { code: 'NO_LEADER' });
+    const release = await made;
+    assert.equal(create(current).length, ROWS);
+    release();
     assert.equal(engine.memory.budget.usedBytes, before);
   });
 
@@ -133,11 +136,7 @@ describe('an incremental index build', () => {
     const made = makeReady(
       'space',
       { indexes: [index] },
-      {
-        clock: systemClock,
-        limits,
-        engine: () => engine,
-      },
+      optionsOf(() => engine),
     );
     await assert.rejects(made, { code: 'MEMORY_FULL' });
   });

@@ -2,9 +2,8 @@
  * Builds the new indexes of a non-empty space in time slices, ahead of the transaction that creates them. A new format
  * of the space is checked against the existing rows in the same way.
  *
- * A build writes nothing to the WAL, and the partial index exists only in memory. The later transaction writes the
- * create-index WAL row, so every instance that replays the WAL gets the same result. A duplicate key, or a row that
- * does not fit the new format, is reported by that transaction and not by the build.
+ * A build writes nothing to the WAL, and a restart discards it. The later transaction writes the create-index WAL row,
+ * so every instance that replays the WAL gets the same result. It also judges the rows that were written in between.
  */
 
 import type { Capabilities } from '../contract/shared-capabilities.ts';
@@ -12,7 +11,9 @@ import { inSlices } from '../foundation/async/slices.ts';
 import type { Clock } from '../foundation/clock.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import type { MemoryEngine } from './core/memory/memory-engine.ts';
+import type { PendingIndex } from './core/spaces/pending-index.ts';
 import type { FieldOptions, IndexOptions } from './core/spaces/space-definition.ts';
+import type { IndexBuildRunner } from './index-build-runner.ts';
 import type { WorkProgress } from './work-progress.ts';
 
 /** The changes that a transaction is about to make to a space. */
@@ -28,6 +29,10 @@ export interface IndexBuildOptions {
   /** Returns the current engine, or throws if the instance is not writable. */
   readonly engine: () => MemoryEngine;
   readonly capabilities?: Capabilities;
+  readonly runner: IndexBuildRunner;
+  /** Returns whether the other members have built the indexes too. Default: true. */
+  readonly areOthersReady?: () => boolean;
+  readonly requireDiskRoom?: () => void;
 }
 
 export interface IndexBuildLimits {
@@ -45,8 +50,8 @@ export const defaultIndexBuildLimits: IndexBuildLimits = {
 const PATHS_WAIT_MS = 5000;
 const PATHS_POLL_MS = 50;
 
-/** How many rows are indexed between two checks of the clock. */
-export const INDEX_STEP_ROWS = 64;
+/** How often a caller that waits for a build looks at it. */
+export const BUILD_POLL_MS = 20;
 
 /**
  * Prepares a planned schema change in time slices: builds its new indexes, and checks the rows against its new format.
@@ -57,39 +62,75 @@ export async function makeReady(
   { indexes = [], format }: SpacePlan,
   options: IndexBuildOptions,
 ): Promise<() => void> {
-  const { clock, limits } = options;
-  const slices = { clock, sliceMs: limits.indexSliceMs, pauseRatio: 1 };
   if (asksForPaths(indexes)) await waitForPaths(options);
-  const engine = options.engine();
-  const releases: (() => void)[] = [];
+  const endCheck = format && (await checkFormat(space, format, options));
+  const builds = new Set<PendingIndex>();
   const release = (): void => {
-    for (const each of releases) each();
+    endCheck?.();
+    // After a loss of leadership, the builds go on for the next leader.
+    if (builds.size > 0 && isWritable(options)) options.runner.end([...builds]);
   };
   try {
-    for (const index of indexes) {
-      const build = engine.beginIndex(space, index, limits.indexRowsAtOnce);
-      if (build === undefined) continue;
-      releases.push(() => engine.endIndex(space, build));
-      const step = (): boolean => {
-        requireSame(engine, options.engine());
-        build.requireRoom();
-        return build.step(INDEX_STEP_ROWS);
-      };
-      await inSlices(step, slices);
-    }
-    const check = format && engine.beginFormat(space, format, limits.indexRowsAtOnce);
-    if (check === undefined) return release;
-    releases.push(() => engine.endIndex(space, check));
-    const step = (): boolean => {
-      requireSame(engine, options.engine());
-      return check.step();
-    };
-    await inSlices(step, slices);
+    while (!areBuilt(space, indexes, builds, options)) await options.clock.sleep(BUILD_POLL_MS);
   } catch (error) {
     release();
     throw error;
   }
   return release;
+}
+
+/** Adds the builds to `begun`. They are looked up each time, because a truncation or a new format may end them. */
+function areBuilt(
+  space: string,
+  indexes: readonly IndexOptions[],
+  begun: Set<PendingIndex>,
+  options: IndexBuildOptions,
+): boolean {
+  const engine = options.engine();
+  const builds = indexes.flatMap((index) => {
+    const build = engine.beginIndex(space, index, options.limits.indexRowsAtOnce);
+    if (build === undefined) return [];
+    begun.add(build);
+    options.runner.keep([build]);
+    build.requirePossible();
+    if (build.space.engine === 'disk') options.requireDiskRoom?.();
+    return build;
+  });
+  return builds.every(({ share }) => share === 1 && options.areOthersReady?.() !== false);
+}
+
+async function checkFormat(
+  name: string,
+  format: readonly FieldOptions[],
+  options: IndexBuildOptions,
+): Promise<(() => void) | undefined> {
+  const { clock, limits, progress } = options;
+  const engine = options.engine();
+  const check = engine.beginFormat(name, format, limits.indexRowsAtOnce);
+  if (check === undefined) return undefined;
+  const space = engine.catalog.byName(name);
+  using work = progress?.begin('format check', name);
+  const step = (): boolean => {
+    requireSame(engine, options.engine());
+    work?.advance(check.scanned, space.overlay?.stored?.rows ?? space.size);
+    return check.step();
+  };
+  try {
+    await inSlices(step, { clock, sliceMs: limits.indexSliceMs, pauseRatio: 1 });
+  } catch (error) {
+    engine.endFormat(check);
+    throw error;
+  }
+  return () => engine.endFormat(check);
+}
+
+function isWritable({ engine }: IndexBuildOptions): boolean {
+  try {
+    engine();
+    return true;
+  } catch {
+    return false;
+  }
 }
 
 /** Whether any of these indexes has a part with a path. Only such a part needs a type of its own. */
@@ -110,6 +151,7 @@ async function waitForPaths({ clock, capabilities }: IndexBuildOptions): Promise
 function requireSame(before: MemoryEngine, now: MemoryEngine): void {
   if (before === now) return;
   throw new ClusterError('NO_LEADER', {
-    message: 'The data of this instance was replaced during the index build. Repeat the request.',
+    message:
+      'The data of this instance was replaced while its rows were checked. Repeat the request.',
   });
 }

@@ -1,7 +1,7 @@
 /** Records how far an instance's long work has come, for its status. It has no timers, and reporting costs two stores. */
 import type { LongWork } from '../contract/recovery/long-work.ts';
 
-type WorkKind = 'recovery' | 'join' | 'catch-up' | 'index build' | 'restore';
+type WorkKind = 'recovery' | 'join' | 'catch-up' | 'index build' | 'format check' | 'restore';
 
 export interface RunningWork extends Disposable {
   /** Reports `done` of `total`, in any unit. The percentage never falls, even if the total grows. */

@@ -161,9 +161,8 @@ export class SetMirror {
       storage.read((reader) => this.#progress(reader, of), { consistency: 'acknowledged' });
     let progress = await read();
     while (progress.position.sequence < until && clock.monotonicMs() < deadlineMs) {
-      const batches = await this.#nextBatches(request, progress);
-      await storage.prepareReplay(batches);
-      await this.#write(request, progress, batches);
+      const batches = await storage.prepareReplay(await this.#nextBatches(request, progress));
+      if (batches.length > 0) await this.#write(request, progress, batches);
       progress = await read();
     }
     const isThere = progress.position.sequence >= until;

@@ -16,6 +16,8 @@ export const checkVerdicts = [
 ] as const;
 export type CheckVerdict = (typeof checkVerdicts)[number];
 
+export type Note = readonly [verdict: CheckVerdict, reason: string];
+
 const findingSchema = z.object({
   /** `space`, `function`, `job`, `stream`, `migration` or `role`. */
   kind: z.string(),

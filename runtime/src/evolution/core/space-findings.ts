@@ -1,11 +1,10 @@
 /** Predicts what a rollout does to the spaces of one replica set. */
+
 import { isSameDescription } from '../../roles/core/describe-input.ts';
 import {
   explainMisfit,
   judgeMemoryFit,
-  type MemoryFigures,
   type RowStep,
-  roomForIndexes,
 } from '../../schema/migrations/core/memory-fit.ts';
 import { compareShapes, named } from '../../schema/spaces/core/compare-shapes.ts';
 import { judgeDeclaration, showDifferences } from '../../schema/spaces/core/plan-declared.ts';
@@ -16,13 +15,12 @@ import { type Access, judgeAccess } from '../../storage/core/spaces/judge-access
 import { valueOfNil } from '../../storage/core/spaces/missing-values.ts';
 import { showValue } from '../../storage/core/spaces/show-value.ts';
 import { spaceFormat } from '../../storage/core/spaces/space-definition.ts';
-import type { CheckVerdict, Finding } from './check-report.ts';
+import type { Finding, Note } from './check-report.ts';
 import type { DeclarationDescription } from './deployment.ts';
+import { buildNotes, diskTypeNotes, type IndexRoom } from './index-findings.ts';
 
-export interface SpacePlan {
-  readonly replicaSet: string;
+export interface SpacePlan extends IndexRoom {
   readonly state: SchemaState;
-  readonly memory: MemoryFigures;
   /** The declarations of the roles that the replica set runs, before and after the rollout. */
   readonly running: readonly DeclarationDescription[];
   readonly next: readonly DeclarationDescription[];
@@ -41,9 +39,6 @@ export interface SpacePlan {
   readonly refusals: ReadonlyMap<string, string | undefined>;
 }
 
-export type Note = readonly [verdict: CheckVerdict, reason: string];
-
-const MIB = 2 ** 20;
 /** Only a run shows what the helpers of a function return. */
 const RESULTS_MAY_WAIT =
   'Calls of a function without "output" may wait if it returns the fields of this space in an object that is neither a row nor a copy such as { ...row }. To avoid that, roll out an "output" first.';
@@ -55,6 +50,9 @@ export function spaceFindings(plan: SpacePlan): Finding[] {
   const names = new Set([
     ...[...next, ...running].map(({ name }) => name),
     ...(rehearsal?.steps ?? []).map(({ space }) => space),
+    ...(rehearsal?.spaces ?? [])
+      .map(({ name }) => name)
+      .filter((name) => indexNotes(plan, name).length > 0),
   ]);
   return [...names].flatMap((name) => findingsOf('space', name, notesOf(plan, name)));
 }
@@ -85,8 +83,8 @@ function notesOf(plan: SpacePlan, name: string): readonly Note[] {
   if (refusal !== undefined) return [['unsafe', refusal]];
   const [before, after] = [named(plan.running, name), named(plan.next, name)];
   const steps = (plan.rehearsal?.steps ?? []).filter(({ space }) => space === name);
-  const ofSteps = steps.flatMap((step) => stepNotes(plan, step));
-  if (after === undefined) return steps.length > 0 ? ofSteps : removalNotes(plan, name);
+  const ofSteps = [...steps.flatMap((step) => stepNotes(plan, step)), ...indexNotes(plan, name)];
+  if (after === undefined) return ofSteps.length > 0 ? ofSteps : removalNotes(plan, name);
   const notes = [
     ...ofSteps,
     ...declarationNotes(plan, after),
@@ -193,29 +191,38 @@ function rollbackNotes({ kind, reasons }: Access): readonly Note[] {
 
 function additionNotes(plan: SpacePlan, stored: SpaceShape, wanted: SpaceShape): readonly Note[] {
   const { fields, indexes } = compareShapes(stored, wanted);
-  const notes = [
-    ...fields.map(
-      ({ name }): Note => [
-        'online',
-        `Field "${name}" is ${named(stored.format, name) ? 'widened' : 'added'}.`,
-      ],
-    ),
-    ...indexes.map(
-      ({ name, unique }): Note => [
-        'online',
-        `Index "${name}" is built${unique ? ', unless rows violate it' : ''}.`,
-      ],
-    ),
-  ];
-  if (notes.length > 0 && plan.pending.length > 0) notes.push(['waits', NOT_SPREAD]);
-  const full = indexes.filter(
-    ({ parts }) => !parts.some(({ excludeNull, path }) => excludeNull ?? path),
+  const notes = fields.map(
+    ({ name }): Note => [
+      'online',
+      `Field "${name}" is ${named(stored.format, name) ? 'widened' : 'added'}.`,
+    ],
   );
-  const room = roomForIndexes(plan.memory, wanted.name, full.length);
-  if (room === undefined || room.neededBytes <= room.availableBytes) return notes;
-  const [needed, free] = [Math.ceil(room.neededBytes / MIB), Math.floor(room.availableBytes / MIB)];
-  const reason = `On ${plan.replicaSet}, the new indexes need at least ${needed} MiB, and ${free} MiB are free. Raise the memory limit first.`;
-  return [...notes, ['needs-memory', reason]];
+  const isChanged = notes.length + indexes.length > 0;
+  return isChanged && plan.pending.length > 0 ? [...notes, ['waits', NOT_SPREAD]] : notes;
+}
+
+function indexNotes(plan: SpacePlan, name: string): readonly Note[] {
+  const [stored, wanted] = [storedAfter(plan, name), named(plan.next, name)?.shape];
+  const impossible = [stored, wanted].flatMap((shape) => (shape ? diskTypeNotes(shape) : []));
+  if (stored === undefined || impossible.length > 0) return impossible;
+  const migrated = { ...plan.state, spaces: plan.rehearsal?.spaces ?? plan.state.spaces };
+  const declared =
+    wanted !== undefined && judgeDeclaration(migrated, wanted, plan.known).kind === 'extend'
+      ? compareShapes(stored, wanted).indexes
+      : [];
+  return buildNotes(plan, stored, [...migratedIndexes(plan, stored), ...declared]);
+}
+
+/** Returns the indexes that migrations build over existing rows. A copy of a space gets its indexes while it is empty. */
+function migratedIndexes(
+  { state, rehearsal }: SpacePlan,
+  after: SpaceShape,
+): SpaceShape['indexes'] {
+  const copies = (rehearsal?.steps ?? []).flatMap((step) =>
+    step.kind === 'remake' && step.space === after.name ? step.shape : [],
+  );
+  const { indexes } = copies.at(-1) ?? named(state.spaces, after.name) ?? after;
+  return after.indexes.filter((index) => !isSameDescription(named(indexes, index.name), index));
 }
 
 /** A field keeps the missing value that it was added with, even if that release was rolled back. */

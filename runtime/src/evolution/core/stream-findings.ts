@@ -2,10 +2,10 @@
 import { named } from '../../schema/spaces/core/compare-shapes.ts';
 import { fitsField } from '../../storage/core/spaces/field-types.ts';
 import { judgeAccess } from '../../storage/core/spaces/judge-access.ts';
-import type { Finding } from './check-report.ts';
+import type { Finding, Note } from './check-report.ts';
 import type { RoleChange } from './code-findings.ts';
 import type { StreamDescription } from './deployment.ts';
-import { findingsOf, type Note, type SpacePlan } from './space-findings.ts';
+import { findingsOf, type SpacePlan } from './space-findings.ts';
 
 export function streamFindings({ running, next }: RoleChange, plan: SpacePlan): Finding[] {
   const before = running.flatMap(({ streams }) => streams);

@@ -22,7 +22,7 @@ export const pullRequestSchema = z.object({
   /**
    * True if the follower has loaded the leader's snapshot, but still lacks some rows that were written while that
    * snapshot was taken. Its data is inconsistent until they arrive, so it could not take over as leader. Its position
-   * therefore does not count as an acknowledgement.
+   * therefore does not count as an acknowledgement. A follower also sets it while its next row waits for an index build.
    */
   isIncomplete: z.boolean().optional(),
   /**
@@ -30,6 +30,8 @@ export const pullRequestSchema = z.object({
    * leader see that an earlier leave request no longer applies.
    */
   session: z.int().min(0).optional(),
+  /** How much the follower has built of the `indexes` that were announced with this id. */
+  building: z.object({ id: z.string(), share: z.number().min(0).max(1) }).optional(),
 });
 export type PullRequest = z.infer<typeof pullRequestSchema>;
 
@@ -58,6 +60,8 @@ export const pullAnswerSchema = z.discriminatedUnion('kind', [
     batches: z.array(batchSchema),
     /** It is sent only to a follower that takes part in comparisons; see `compare/digest-point.ts`. */
     digest: digestRequestSchema.optional(),
+    /** The WAL rows of the indexes that the leader is building. `id` is absent if there are none. */
+    indexes: z.object({ id: z.string().optional(), rows: bytesSchema }).optional(),
   }),
   z.object({ kind: z.literal('conflict'), ...common, hint: positionSchema }),
   /**

@@ -18,7 +18,7 @@ import { DamageError } from '../../storage/core/damage.ts';
 import type { OpenTransaction, Reader } from '../../storage/core/engine.ts';
 import type { MemoryEngine } from '../../storage/core/memory/memory-engine.ts';
 import { RowCodec } from '../../storage/core/rows.ts';
-import { endLoad, moveExcess, prepareIndexes } from '../../storage/engine-slices.ts';
+import { endLoad, moveExcess } from '../../storage/engine-slices.ts';
 import { NewestRows } from '../../storage/newest-rows.ts';
 import { SnapshotFiles } from '../../storage/snapshot/snapshot-files.ts';
 import {
@@ -343,7 +343,6 @@ export class ReplicaStore {
       if (!continuesLog(position, answer.term, answer.batches)) return false;
       if (position.sequence < this.end.sequence) await this.#cut(position.sequence);
       this.#probe = undefined;
-      await prepareIndexes(this.#engine, answer.batches, this.#options);
       if (answer.batches.length > 0) await this.#log.append(answer.batches);
       // `onAppended` confirms the rows to the leader, which may then acknowledge them to a client. That client may at
       // once read from this instance, and must find the rows. So nothing may be awaited until they are applied.

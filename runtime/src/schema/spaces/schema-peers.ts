@@ -114,6 +114,11 @@ export class SchemaPeers {
     return this.#options.storage.buckets.cover.count > 0;
   }
 
+  /** A long build that has succeeded is no reason to delay the next round. */
+  get #longestRoundMs(): number {
+    return this.issues().length > 0 ? Number.POSITIVE_INFINITY : ASK_MS;
+  }
+
   handlers(): InternalHandlers {
     const state = (reader: Reader): PeerResult<typeof schemaMethods.state> => ({
       ...readSchemaState(reader),
@@ -182,7 +187,7 @@ export class SchemaPeers {
         // traffic would grow with the square of the cluster's size.
         const next = storages[this.#rounds++ % storages.length];
         if (mayDiffer && next !== undefined) await builds.run(() => this.align([next]));
-        tookMs = clock.monotonicMs() - beganMs;
+        tookMs = Math.min(clock.monotonicMs() - beganMs, this.#longestRoundMs);
       } catch (error) {
         if (!isTransient(error))
           logger.warn({ error }, 'spaces could not be compared with another replica set');

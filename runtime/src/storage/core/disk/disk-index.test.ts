@@ -6,7 +6,6 @@ import type { Batch } from '../../wal/core/log-format.ts';
 import type { Engine, Transaction } from '../engine.ts';
 import { MemoryEngine } from '../memory/memory-engine.ts';
 
-const BUILT_ROWS = 3;
 /** Longer than any key that the store accepts. */
 const LONG = 'x'.repeat(2000);
 const byTitle = { name: 'title', unique: false, parts: ['title'] } as const;
@@ -56,7 +55,7 @@ class Instance {
   }
 
   #newEngine(): MemoryEngine {
-    const diskLimits = { builtRows: BUILT_ROWS, changeBytes: 1 };
+    const diskLimits = { changeBytes: 1 };
     return new MemoryEngine({ store: this.database, diskLimits });
   }
 }
@@ -135,14 +134,14 @@ const tooLong = {
 };
 
 describe('an index that is added to a disk space', () => {
-  it('is built by a follower even if its store still has more rows than the limit', () => {
+  it('is built by a follower whose store still has rows that were deleted', () => {
     const pair = new Pair();
     pair.write((tx) => {
-      for (let id = 1; id <= 2 * BUILT_ROWS; id++) tx.insert('goods', [id, `${id % 2}`, id]);
+      for (let id = 1; id <= 6; id++) tx.insert('goods', [id, `${id % 2}`, id]);
     });
     pair.follower.flush();
     pair.write((tx) => {
-      for (let id = 1; id <= BUILT_ROWS; id++) tx.delete('goods', [id]);
+      for (let id = 1; id <= 3; id++) tx.delete('goods', [id]);
     });
     pair.write((tx) => tx.createIndex('goods', byTitle));
     pair.hasRows('title', [
@@ -150,19 +149,6 @@ describe('an index that is added to a disk space', () => {
       [6, '0', 6],
       [5, '1', 5],
     ]);
-  });
-
-  it('counts rows in memory and rows in the store alike towards the limit', () => {
-    const pair = new Pair();
-    const create = (): unknown =>
-      refusal(() => pair.leader.write((tx) => tx.createIndex('goods', byTitle)));
-    pair.write((tx) => {
-      for (let id = 0; id <= BUILT_ROWS; id++) tx.insert('goods', [id, '', id]);
-    });
-    const refused = create();
-    pair.flush();
-    assert.deepEqual(create(), refused);
-    assert.match(JSON.stringify(refused), /has 4 rows; .* disk space with at most 3/);
   });
 
   for (const [where, isStored] of [

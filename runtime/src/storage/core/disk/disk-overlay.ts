@@ -10,12 +10,12 @@
  * refers to them, such as between the pages of a scan.
  */
 import { assert } from '../../../foundation/assert.ts';
-import { ClusterError } from '../../../foundation/errors.ts';
 import type { MemoryIndex } from '../memory/indexes/memory-index.ts';
 import type { MemorySpace } from '../memory/memory-space.ts';
-import { TupleCheck } from '../memory/tuple-check.ts';
-import type { IndexDefinition, SpaceDefinition } from '../spaces/space-definition.ts';
-import { behindAll, bytesOf, compareKeys, IndexKeys, joinKeys, textOf } from './index-keys.ts';
+import type { IndexDefinition } from '../spaces/space-definition.ts';
+import { keyTooLong } from './disk-index-build.ts';
+import { DiskIndexes } from './disk-indexes.ts';
+import { behindAll, bytesOf, IndexKeys, joinKeys, textOf } from './index-keys.ts';
 import type { OrderedRange } from './ordered-store.ts';
 import type { DiskContext, SpaceOverlay } from './space-overlay.ts';
 import type { SettledRow } from './stored-spaces.ts';
@@ -30,6 +30,7 @@ const applied = { isInsert: false, isNew: false, isMoving: false } as const;
 export class DiskOverlay implements SpaceOverlay {
   readonly context: DiskContext;
   readonly space: MemorySpace;
+  readonly indexes: DiskIndexes;
   truncations: number;
   readonly #changed = new Map<string, number>();
   /** The invalid entries that `cool` has taken out of `#warm`. A rollback makes them valid again. */
@@ -45,6 +46,7 @@ export class DiskOverlay implements SpaceOverlay {
   constructor(context: DiskContext, space: MemorySpace, truncations = 0) {
     this.context = context;
     this.space = space;
+    this.indexes = new DiskIndexes(this, space, (key) => this.#changed.has(textOf(key)));
     this.truncations = truncations;
   }
 
@@ -68,7 +70,8 @@ export class DiskOverlay implements SpaceOverlay {
     if (this.#oneLess(key) === 0 && cached !== undefined) this.#warm.set(key, cached);
   }
 
-  settle({ key: keyBytes, kind, payload, at }: SettledRow): number {
+  settle(row: SettledRow): number {
+    const { key: keyBytes, kind, payload, at } = row;
     if (kind === 'truncate') this.truncations = Math.max(0, this.truncations - 1);
     // Nothing is evicted for a truncation or a schema change, which have no row. Nor is anything evicted while a later
     // truncation of the space waits to be flushed, because that truncation has already removed this row from memory.
@@ -77,6 +80,7 @@ export class DiskOverlay implements SpaceOverlay {
     if (this.#oneLess(key) > 0) return 0;
     this.#warm.delete(key);
     if (kind === 'delete') return 0;
+    this.indexes.settled(row);
     const { space } = this;
     space.check.locate(payload, at);
     const handle = space.primary().findSame(payload, space.check.positions);
@@ -167,106 +171,6 @@ export class DiskOverlay implements SpaceOverlay {
     return this.#keysOf(this.space.primary()).ofTuple(tuple, at);
   }
 
-  requireBuildable(definition: IndexDefinition): void {
-    const rows = this.count();
-    if (rows > this.context.builtRows) this.#refuseBuild(definition, rows);
-    const keys = new IndexKeys(definition);
-    const { arena } = this.context;
-    for (const handle of this.space.primary().handles()) {
-      const key = this.primaryKeyAt(handle);
-      this.#requireLength(keys, arena.chunkOf(handle), arena.startOf(handle), key);
-    }
-  }
-
-  addIndex(next: SpaceDefinition, index: MemoryIndex): boolean {
-    const { stored } = this;
-    const { definition } = index;
-    if (this.context.isCatchingUp) return false;
-    if (stored === undefined) return false;
-    const check = new TupleCheck(next);
-    const keys = new IndexKeys(definition);
-    try {
-      const built = this.context.stored.build(stored, definition, (key, tuple) => {
-        if (!this.isOfStore(key)) return;
-        check.check(tuple, 0, tuple.length);
-        this.#requireLength(keys, tuple, 0, key);
-      });
-      if (!definition.unique || !this.#hasDuplicate(built, index)) return false;
-      this.context.stored.discard(stored, built);
-      return true;
-    } catch (error) {
-      index.dispose();
-      throw error;
-    }
-  }
-
-  removeIndex(definition: IndexDefinition): void {
-    const { stored } = this;
-    const built = stored === undefined ? undefined : this.context.stored.index(stored, definition);
-    if (stored !== undefined && built?.isEarly === true) this.context.stored.discard(stored, built);
-  }
-
-  completeIndexes(): void {
-    const { stored } = this;
-    if (stored === undefined) return;
-    for (const { definition } of this.space.indexes) {
-      if (this.context.stored.index(stored, definition) === undefined) {
-        this.context.stored.build(stored, definition);
-      }
-    }
-  }
-
-  #hasDuplicate(built: StoredIndex, index: MemoryIndex): boolean {
-    const { store } = this.context.stored;
-    const { prefix } = built;
-    let before: Uint8Array | undefined;
-    const found = { isTwice: false };
-    store.walk({ from: prefix, to: behindAll(prefix) }, (key, primaryKey) => {
-      if (!this.isOfStore(primaryKey)) return true;
-      const own = key.slice(0, key.length - primaryKey.length);
-      const isAgain = before !== undefined && compareKeys(before, own) === 0;
-      found.isTwice = isAgain && !this.#isNil(built, own);
-      before = own;
-      return !found.isTwice;
-    });
-    return found.isTwice || this.#hasInBoth(built, index);
-  }
-
-  /** Whether a row in memory and a different row on disk have the same key in this index. */
-  #hasInBoth({ prefix, keys }: StoredIndex, index: MemoryIndex): boolean {
-    const { store } = this.context.stored;
-    const { arena } = this.context;
-    let found = false;
-    for (const handle of index.handles()) {
-      const bytes = arena.chunkOf(handle);
-      const at = arena.startOf(handle);
-      if (keys.hasNil(bytes, at)) continue;
-      const from = joinKeys(prefix, keys.ofTuple(bytes, at));
-      store.walk({ from, to: behindAll(from) }, (_key, primaryKey) => {
-        found ||= this.isOfStore(primaryKey);
-        return !found;
-      });
-    }
-    return found;
-  }
-
-  /**
-   * Whether an encoded index key has a nil part. Rather than parse the encoded key, this method looks up an on-disk row
-   * with that key and checks the row's fields.
-   */
-  #isNil({ keys }: StoredIndex, own: Uint8Array): boolean {
-    let isNil = false;
-    const { store } = this.context.stored;
-    const { stored } = this;
-    store.walk({ from: own, to: behindAll(own) }, (_key, primaryKey) => {
-      const primary = stored?.indexes.find(({ definition }) => definition.id === 0);
-      const tuple = primary && store.get(joinKeys(primary.prefix, primaryKey));
-      isNil = tuple !== undefined && keys.hasNil(tuple, 0);
-      return false;
-    });
-    return isNil;
-  }
-
   #warmPrimary(key: Uint8Array, own: Uint8Array): void {
     const text = textOf(own);
     if (this.#changed.has(text) || this.#warm.has(text)) return;
@@ -344,27 +248,7 @@ export class DiskOverlay implements SpaceOverlay {
     return index;
   }
 
-  #requireLength(keys: IndexKeys, tuple: Uint8Array, at: number, key: Uint8Array): void {
-    if (keys.excludes(tuple, at)) return;
-    const length = PREFIX + keys.ofTuple(tuple, at).length + key.length;
-    if (length > this.context.keyBytesMax) this.#refuseLength(keys.definition, length);
-  }
-
   #refuseLength({ name }: IndexDefinition, length: number): never {
-    throw new ClusterError('TUPLE_INVALID', {
-      field: `${this.space.name}.${name}`,
-      message:
-        `A key of "${this.space.name}.${name}" would have ${length} bytes; the "disk" engine ` +
-        `allows at most ${this.context.keyBytesMax}, including the primary key.`,
-    });
-  }
-
-  #refuseBuild({ name }: IndexDefinition, rows: number): never {
-    throw new ClusterError('REQUEST_INVALID', {
-      field: `${this.space.name}.${name}`,
-      message:
-        `"${this.space.name}" has ${rows} rows; an index can be added to a disk space with at most ` +
-        `${this.context.builtRows} rows. Create a space with all its indexes and move the rows there.`,
-    });
+    throw keyTooLong(`${this.space.name}.${name}`, length, this.context.keyBytesMax);
   }
 }

@@ -27,8 +27,6 @@ export interface DiskRowsLimits {
   readonly rowBytes: number;
   /** How many bytes of on-disk rows an index scan may load into memory at a time. */
   readonly pageBytes: number;
-  /** The most rows that a disk space may have when an index is added, because the build blocks the instance. */
-  readonly builtRows: number;
 }
 
 const defaultLimits: DiskRowsLimits = {
@@ -36,7 +34,6 @@ const defaultLimits: DiskRowsLimits = {
   rowBytes: 1024,
   waitingBytes: 16 * 1024 * 1024,
   pageBytes: 1024 * 1024,
-  builtRows: 50_000,
 };
 
 export interface EngineOfDiskRows {
@@ -83,8 +80,8 @@ export class DiskRows implements DiskContext {
     return this.#limits.pageBytes;
   }
 
-  get builtRows(): number {
-    return this.#limits.builtRows;
+  get isLoading(): boolean {
+    return this.#loadingFrom !== undefined;
   }
 
   /**
@@ -147,6 +144,7 @@ export class DiskRows implements DiskContext {
     this.#isFilling = false;
     this.#isCatchingUp = false;
     this.#loadingFrom = undefined;
+    this.#completeIndexes();
   }
 
   /** Called when a new engine takes over the on-disk store. Drops the queued batches and stops all writes to disk. */
@@ -263,7 +261,13 @@ export class DiskRows implements DiskContext {
       const handle = this.#engine.space(row.space)?.overlay?.settle(row) ?? 0;
       if (handle !== 0) this.arena.free(handle);
     }
-    if (!isSchema) return;
-    for (const { overlay } of this.#engine.spaces()) overlay?.completeIndexes();
+    if (isSchema && !this.isLoading) this.#completeIndexes();
+  }
+
+  #completeIndexes(): void {
+    for (const { overlay } of this.#engine.spaces()) {
+      const steps = overlay?.indexes.complete();
+      while (steps?.next().done === false);
+    }
   }
 }

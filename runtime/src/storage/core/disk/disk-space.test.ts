@@ -12,15 +12,11 @@ const format = [
   { name: 'title', type: 'string', isNullable: true, collation: 'unicode_ci' },
 ] as const;
 
-const BUILT_ROWS = 1000;
 const ROWS = 900;
 
 class Fixture {
   readonly database = new SimulatedRowDatabase();
-  readonly engine = new MemoryEngine({
-    store: this.database,
-    diskLimits: { builtRows: BUILT_ROWS },
-  });
+  readonly engine = new MemoryEngine({ store: this.database });
   #end = 0;
 
   constructor() {
@@ -152,21 +148,6 @@ describe('a disk space', () => {
     assert.deepEqual(after, [2, 1, 0]);
   });
 
-  it('rejects a new index if it has more rows than one step may build', () => {
-    const fixture = new Fixture();
-    fixture.fill(BUILT_ROWS + 1);
-    const refused = refusal(() =>
-      fixture.write((tx) => tx.createIndex('goods', { name: 'both', parts: ['name', 'id'] })),
-    );
-    assert.deepEqual(refused, {
-      code: 'REQUEST_INVALID',
-      field: 'goods.both',
-      message:
-        '"goods" has 1001 rows; an index can be added to a disk space with at most 1000 rows. ' +
-        'Create a space with all its indexes and move the rows there.',
-    });
-  });
-
   it('leaves nothing in the store when it is dropped', () => {
     const fixture = new Fixture();
     fixture.fill();
@@ -189,7 +170,7 @@ describe('a disk space', () => {
       assert.ok(check !== undefined);
       while (check.step());
       const refused = refusal(() => fixture.write((tx) => tx.alterSpace('goods', wider)));
-      fixture.engine.endIndex('goods', check);
+      fixture.engine.endFormat(check);
       return refused;
     };
     assert.deepEqual(alter(), {

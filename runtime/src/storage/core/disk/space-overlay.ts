@@ -5,7 +5,8 @@
 
 import type { Arena } from '../memory/arena.ts';
 import type { MemoryIndex } from '../memory/indexes/memory-index.ts';
-import type { IndexDefinition, SpaceDefinition } from '../spaces/space-definition.ts';
+import type { PendingIndex } from '../spaces/pending-index.ts';
+import type { IndexDefinition } from '../spaces/space-definition.ts';
 import type { OrderedRange } from './ordered-store.ts';
 import type { SettledRow, StoredSpaces } from './stored-spaces.ts';
 import type { StoredIndex, StoredSpace } from './stored-state.ts';
@@ -17,8 +18,8 @@ export interface DiskContext {
   readonly keyBytesMax: number;
   /** How many bytes of on-disk rows an index scan may load into memory at a time. */
   readonly pageBytes: number;
-  /** The most rows that a disk space may have when an index is added, because the build blocks the instance. */
-  readonly builtRows: number;
+  /** True while a snapshot and the WAL are being loaded. New indexes are filled afterwards. */
+  readonly isLoading: boolean;
   /**
    * True while recovery replays a part of the snapshot or the WAL that the on-disk store already contains. The engine
    * then skips the writes to disk spaces, and applies only their schema changes.
@@ -30,6 +31,7 @@ export interface DiskContext {
 
 export interface SpaceOverlay {
   readonly context: DiskContext;
+  readonly indexes: OverlayIndexes;
   /** How many truncations of the space are not on disk yet. While this is above 0, the on-disk rows are ignored. */
   truncations: number;
   /**
@@ -75,19 +77,20 @@ export interface SpaceOverlay {
   isOfStore(key: Uint8Array): boolean;
   primaryKeyAt(handle: number): Uint8Array;
   primaryKeyOf(tuple: Uint8Array, at: number): Uint8Array;
-  /** Rejects a new index if the space has too many rows or a key would be too long. WAL replay skips this check. */
-  requireBuildable(definition: IndexDefinition): void;
+}
+
+/** The on-disk side of creating a disk space's indexes. */
+export interface OverlayIndexes {
+  readonly builds: readonly PendingIndex[];
+  /** Starts or finds the build of this index. Returns undefined if all rows of the space are in memory. */
+  begin(definition: IndexDefinition): PendingIndex | undefined;
+  /** Creates an index, and does what is left of its build. With `isNew`, it throws if the rows violate the index. */
+  add(definition: IndexDefinition, isNew: boolean): void;
+  /** Undoes `add` on a rollback. */
+  remove(definition: IndexDefinition): void;
   /**
-   * Builds a new index over the on-disk rows. If the index is unique and a key occurs twice, discards the on-disk index
-   * and returns true. `next` is the definition of the space with the new index.
+   * Fills the indexes that were created during loading, or before their space was in the store. It yields the share
+   * that is done before each step.
    */
-  addIndex(next: SpaceDefinition, index: MemoryIndex): boolean;
-  /** Undoes `addIndex` on a rollback. */
-  removeIndex(definition: IndexDefinition): void;
-  /**
-   * Builds on disk every index that so far exists only in memory. An index is in that state if it was created before
-   * its space was flushed to disk. The WAL row that creates the index may still be queued. The store keeps the index
-   * up to date while it applies the batches before that row.
-   */
-  completeIndexes(): void;
+  complete(): Generator<number, void>;
 }

@@ -45,6 +45,7 @@ export interface SnapshotRange {
 }
 
 const NOTHING = new Uint8Array();
+const FILL_BYTES = 1024 * 1024;
 const GARBAGE_STEP = 500;
 
 export class StoredSpaces {
@@ -118,18 +119,51 @@ export class StoredSpaces {
   }
 
   /**
-   * Builds an on-disk index before the WAL row that creates the index has been applied to the store. Calls `visit` with
-   * the primary key and the tuple of each stored row.
+   * Adds an index before the WAL row that creates it has been applied to the store. Every later write maintains it, and
+   * `fillIndex` adds the existing rows.
    */
-  build(
-    space: StoredSpace,
-    definition: IndexDefinition,
-    visit: (key: Uint8Array, tuple: Uint8Array) => void = () => undefined,
-  ): StoredIndex {
+  addIndex(space: StoredSpace, definition: IndexDefinition): StoredIndex {
     const index = storedIndex(definition, this.#state.nextNumber++, true);
-    this.store.change(() => this.#fillIndex(space, index, visit));
+    if (space.rows > 0) index.unfilled = { from: primaryOf(space).prefix, rows: 0 };
     space.indexes.push(index);
     return index;
+  }
+
+  /** Adds up to `most` more rows to an index, in one transaction. `onOmitted` gets the rows that have no entry. */
+  fillIndex(
+    space: StoredSpace,
+    index: StoredIndex,
+    most: number,
+    onOmitted?: (key: Uint8Array, tuple: Uint8Array) => void,
+  ): void {
+    if (index.unfilled === undefined) return;
+    const { prefix } = primaryOf(space);
+    const { from, rows } = index.unfilled;
+    const entries: (readonly [entry: Uint8Array, key: Uint8Array])[] = [];
+    let [count, bytes] = [0, 0];
+    let next: Uint8Array | undefined;
+    this.store.walk({ from, to: behindAll(prefix) }, (whole, tuple) => {
+      if (count >= most || bytes >= FILL_BYTES) {
+        next = new Uint8Array(whole);
+        return false;
+      }
+      const key = whole.subarray(prefix.length);
+      const entry = this.#entryKey(index, tuple, 0, key);
+      if (entry === undefined) onOmitted?.(key, tuple);
+      else entries.push([entry, key]);
+      count += 1;
+      bytes += tuple.length;
+      return true;
+    });
+    this.store.change(() => {
+      for (const [entry, key] of entries) this.store.put(entry, key);
+      index.unfilled = next && { from: next, rows: rows + count };
+      if (!index.isEarly) saveState(this.store, this.#state);
+    });
+  }
+
+  tupleOf(space: StoredSpace, key: Uint8Array): Uint8Array | undefined {
+    return this.store.get(joinKeys(primaryOf(space).prefix, key));
   }
 
   /** Removes an index from its space, and queues the index's on-disk entries for garbage collection. */
@@ -155,43 +189,6 @@ export class StoredSpaces {
       saveState(this.store, this.#state);
     });
     return true;
-  }
-
-  #fillIndex(
-    space: StoredSpace,
-    index: StoredIndex,
-    visit: (key: Uint8Array, tuple: Uint8Array) => void,
-  ): void {
-    const primary = space.indexes.find(({ definition }) => definition.id === 0);
-    if (primary === undefined) return;
-    const { length } = primary.prefix;
-    this.#chunks(primary, (entries) => {
-      for (const { key, value } of entries) {
-        const own = key.subarray(length);
-        visit(own, value);
-        this.#putEntry(index, value, 0, own);
-      }
-    });
-  }
-
-  /** Passes all entries of an index to `give` in chunks. No read is open during `give`, so it may modify the store. */
-  #chunks(
-    { prefix }: StoredIndex,
-    give: (entries: readonly { readonly key: Uint8Array; readonly value: Uint8Array }[]) => void,
-  ): void {
-    const to = behindAll(prefix);
-    let from = prefix;
-    for (;;) {
-      const entries: { key: Uint8Array; value: Uint8Array }[] = [];
-      this.store.walk({ from, to }, (key, value) => {
-        entries.push({ key, value });
-        return entries.length < GARBAGE_STEP;
-      });
-      give(entries);
-      const last = entries.at(-1);
-      if (last === undefined || entries.length < GARBAGE_STEP) return;
-      from = behindAll(last.key);
-    }
   }
 
   #applyRows(payload: Uint8Array): void {
@@ -326,18 +323,13 @@ export class StoredSpaces {
   }
 
   #createIndex(space: StoredSpace, definition: IndexDefinition): void {
-    let made = space.indexes.find(
+    const made = space.indexes.find(
       (index) =>
         index.isEarly &&
         index.definition.id === definition.id &&
         sameIndex(index.definition, definition),
     );
-    if (made === undefined) {
-      made = storedIndex(definition, this.#state.nextNumber++, false);
-      this.#fillIndex(space, made, () => undefined);
-      space.indexes.push(made);
-    }
-    made.isEarly = false;
+    (made ?? this.addIndex(space, definition)).isEarly = false;
   }
 
   #dropIndex(space: StoredSpace, id: number): void {

@@ -11,14 +11,23 @@ const VERSION = 1;
 /** The key of the metadata record. It cannot clash with an index entry, which starts with a nonzero index number. */
 const STATE_KEY = new Uint8Array(4);
 
+/** How far an index has been filled with the rows that are older than the index. */
+interface Unfilled {
+  /** The store key of the row at which to continue. */
+  readonly from: Uint8Array;
+  readonly rows: number;
+}
+
 export interface StoredIndex {
-  readonly definition: IndexDefinition;
+  definition: IndexDefinition;
   readonly keys: IndexKeys;
   /** The four bytes that start the store key of every entry of this index. They encode `number`. */
   readonly prefix: Uint8Array;
   readonly number: number;
   /** True while the index exists on disk although the WAL row that creates it has not been applied to the store. */
   isEarly: boolean;
+  /** Undefined once every row has its entry. */
+  unfilled: Unfilled | undefined;
 }
 
 export interface StoredSpace {
@@ -54,7 +63,11 @@ interface EncodedState {
     readonly id: number;
     readonly rows: number;
     readonly bytes?: number;
-    readonly indexes: readonly { readonly number: number; readonly definition: IndexDefinition }[];
+    readonly indexes: readonly {
+      readonly number: number;
+      readonly definition: IndexDefinition;
+      readonly unfilled?: Unfilled;
+    }[];
   }[];
 }
 
@@ -68,7 +81,7 @@ export function storedIndex(
   isEarly: boolean,
 ): StoredIndex {
   const keys = new IndexKeys(definition);
-  return { definition, keys, prefix: prefixOf(number), number, isEarly };
+  return { definition, keys, prefix: prefixOf(number), number, isEarly, unfilled: undefined };
 }
 
 export function loadState(store: Pick<OrderedStore, 'get' | 'walk'>): StoredState {
@@ -91,7 +104,10 @@ export function loadState(store: Pick<OrderedStore, 'get' | 'walk'>): StoredStat
   const { term, sequence, isFilling, filledTo, garbage } = state;
   const unknown = unknownNumbers(store, state.nextNumber);
   const spaces = state.spaces.map(({ id, rows, bytes = 0, indexes }): [number, StoredSpace] => {
-    const stored = indexes.map(({ number, definition }) => storedIndex(definition, number, false));
+    const stored = indexes.map(({ number, definition, unfilled }) => ({
+      ...storedIndex(definition, number, false),
+      unfilled,
+    }));
     return [id, { id, rows, bytes, indexes: stored }];
   });
   return {
@@ -126,7 +142,11 @@ export function saveState(store: OrderedStore, state: StoredState): void {
       bytes,
       indexes: indexes
         .filter(({ isEarly }) => !isEarly)
-        .map(({ number, definition }) => ({ number, definition })),
+        .map(({ number, definition, unfilled }) => ({
+          number,
+          definition,
+          ...(unfilled && { unfilled }),
+        })),
     })),
   };
   const writer = new MsgpackWriter();

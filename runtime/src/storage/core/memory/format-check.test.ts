@@ -30,7 +30,7 @@ describe('an incremental format check', () => {
     assert.ok(steps > 1);
     transact(engine, (tx) => tx.alterSpace('people', WIDER));
     assert.equal(transact(engine, (tx) => tx.space('people'))?.format.length, 2);
-    engine.endIndex('people', check);
+    engine.endFormat(check);
   });
 
   for (const id of [0, 4999, 5000]) {
@@ -56,7 +56,7 @@ describe('an incremental format check', () => {
     assert.ok(check !== undefined);
     transact(engine, (tx) => tx.replace('people', [1, 5]));
     transact(engine, (tx) => tx.replace('people', [1]));
-    engine.endIndex('people', check);
+    engine.endFormat(check);
     transact(engine, (tx) => tx.alterSpace('people', WIDER));
   });
 });

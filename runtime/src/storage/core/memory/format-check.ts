@@ -23,6 +23,8 @@ export interface CheckedRows {
 export class FormatCheck {
   /** The definition of the space with the new format. */
   readonly definition: SpaceDefinition;
+  /** How many rows the steps have read. */
+  scanned = 0;
   readonly #rows: CheckedRows;
   readonly #check: TupleCheck;
   #next: ScanCursor | undefined;
@@ -39,7 +41,8 @@ export class FormatCheck {
   step(): boolean {
     if (this.#next === undefined) return false;
     const { id } = this.definition;
-    const { payload, next } = this.#rows.scan(this.#next, STEP_BYTES);
+    const { payload, next, rowCount } = this.#rows.scan(this.#next, STEP_BYTES);
+    this.scanned += rowCount;
     let at = firstField(payload, 0);
     for (let left = fieldCount(payload, 0); left > 0; left--) {
       const end = skip(payload, at);

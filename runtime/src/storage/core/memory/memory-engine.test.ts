@@ -17,8 +17,8 @@ import { ReferenceEngine } from '../../../test-doubles/reference-engine/referenc
 import { BUCKET_SPACE, bucketFormat, bucketIndexes } from '../buckets/bucket-row.ts';
 import type { Engine, UpdateOperation } from '../engine.ts';
 import { RowCodec } from '../rows.ts';
+import type { PendingIndex } from '../spaces/pending-index.ts';
 import type { FieldOptions, IndexOptions } from '../spaces/space-definition.ts';
-import type { IndexBuild } from './indexes/index-build.ts';
 import { MemoryEngine } from './memory-engine.ts';
 
 const format = [
@@ -214,7 +214,7 @@ const history = fc.array(
 /** Index builds that run while rows are being written. */
 class Builds {
   readonly #engine: MemoryEngine;
-  readonly #begun = new Map<IndexOptions, IndexBuild>();
+  readonly #begun = new Map<IndexOptions, PendingIndex>();
 
   constructor(engine: MemoryEngine) {
     this.#engine = engine;

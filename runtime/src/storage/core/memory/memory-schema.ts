@@ -7,6 +7,7 @@ import type { CreateOptions, ScanCursor, ScannedRows, SpaceOptions } from '../en
 import { admitsFormat, alteredFormat } from '../spaces/altered-format.ts';
 import type { FieldFormat } from '../spaces/field-types.ts';
 import { hasPaths } from '../spaces/index-paths.ts';
+import { BLOCKING_BUILD_ROWS, explainRowLimit } from '../spaces/pending-index.ts';
 import { refuseInReadOnly } from '../spaces/read-only.ts';
 import {
   advanced,
@@ -147,15 +148,14 @@ export class MemorySchema {
     }
     requireSupported(this.#engine, space, index);
     if (index.sequence !== undefined) this.#engine.catalog.sequence(index.sequence);
-    if (space.overlay !== undefined) requireKeptOrder(space.definition, index);
-    if (index.id !== 0) space.overlay?.requireBuildable(index);
-    space.createIndex(index);
+    space.overlay?.cool();
+    space.createIndex(index, true);
     this.#engine.changedSchema(
       { kind: 'create-index', space: space.id, index },
       {
         undo: () => {
           space.dropIndex(index.id).dispose();
-          space.overlay?.removeIndex(index);
+          space.overlay?.indexes.remove(index);
         },
       },
     );
@@ -275,18 +275,30 @@ export function newFormatCheck(
   return new FormatCheck({ arena: engine.memory.arena, scan }, { ...space.definition, format });
 }
 
-/** Rejects an index with paths while an instance might be unable to read it. */
+/** Rejects an index that the space's engine, or an instance of an earlier release, cannot build. */
 export function requireSupported(
   engine: MemoryRows,
   space: MemorySpace,
   index: IndexDefinition,
 ): void {
+  if (space.overlay !== undefined) requireOnDisk(engine, space, index);
   if (!hasPaths(index) || engine.memory.capabilities?.has('index-paths') !== false) return;
   throw new ClusterError('NOT_SUPPORTED', {
     message:
       `Index "${space.name}.${index.name}" has a JSON path, which Tonearm 0.3.0 and earlier cannot read. ` +
       'It can be created once every instance has reported a later version: upgrade, start or disable the others.',
     details: { space: space.name, index: index.name },
+  });
+}
+
+function requireOnDisk({ memory }: MemoryRows, space: MemorySpace, index: IndexDefinition): void {
+  requireKeptOrder(space.definition, index);
+  if (index.id === 0 || memory.capabilities?.isKnownToLack('large-disk-indexes') !== true) return;
+  const rows = space.overlay?.count() ?? 0;
+  if (rows <= BLOCKING_BUILD_ROWS) return;
+  throw new ClusterError('REQUEST_INVALID', {
+    field: `${space.name}.${index.name}`,
+    message: explainRowLimit(space.name, rows),
   });
 }
 

@@ -14,6 +14,7 @@ import { bucketFieldIn, saysSharding } from '../buckets/sharding-metadata.ts';
 import type { SpaceOverlay } from '../disk/space-overlay.ts';
 import type { FieldFormat } from '../spaces/field-types.ts';
 import { filledLength, withMissingValues } from '../spaces/missing-values.ts';
+import { duplicateKey, fitsFormat, type PendingIndex } from '../spaces/pending-index.ts';
 import { refuseInReadOnly } from '../spaces/read-only.ts';
 import {
   type IndexDefinition,
@@ -154,14 +155,11 @@ export class MemorySpace {
     return index ?? this.#refuseIndex(`has no index "${name}"`, name);
   }
 
-  /** The definition that the space will have once all index builds in progress are complete. */
-  get plannedDefinition(): SpaceDefinition {
-    const planned = this.#indexBuilds.map(({ index }) => index.definition);
-    return { ...this.#definition, indexes: [...this.#definition.indexes, ...planned] };
-  }
-
-  /** Starts building an index in small steps. After the build is complete, `createIndex` attaches the built index. */
-  beginIndex(definition: IndexDefinition): IndexBuild {
+  /** Starts or finds the build of an index in small steps. Once it is complete, `createIndex` attaches its index. */
+  beginIndex(definition: IndexDefinition): PendingIndex | undefined {
+    if (this.overlay !== undefined) return this.overlay.indexes.begin(definition);
+    const known = this.#findBuild(definition);
+    if (known !== undefined) return known;
     const next = withIndex(this.#definition, definition);
     const space = { definition: next, primary: this.primary() };
     const build = new IndexBuild(this.#memory, space, definition);
@@ -183,23 +181,29 @@ export class MemorySpace {
   /** Changes the name and format, but keeps the indexes. The caller must have checked that all rows fit the format. */
   alter({ name, format }: Pick<SpaceDefinition, 'name' | 'format'>): void {
     this.#setIndexes({ ...this.#definition, name, format }, this.#indexes);
+    for (const build of this.overlay?.indexes.builds ?? this.#indexBuilds)
+      if (!fitsFormat(this.#definition, build.definition)) this.giveUpBuild(build);
     for (const index of this.#indexes)
       index.keys = new KeyCheck(this.#definition, index.definition);
     this.fields = namedFields(this.#definition);
     this.repeatableFields = { ...this.fields, canRepeat: true };
   }
 
-  giveUpBuild(build: IndexBuild | FormatCheck): void {
+  giveUpBuild(build: PendingIndex | FormatCheck): void {
     this.#builds = this.#builds.filter((other) => other !== build);
     build.giveUp();
   }
 
   giveUpBuilds(): void {
-    for (const build of this.#builds) this.giveUpBuild(build);
+    for (const build of [...this.#builds, ...(this.overlay?.indexes.builds ?? [])])
+      this.giveUpBuild(build);
   }
 
-  /** Adds an index over the existing tuples. Throws, without changing anything, if they violate its uniqueness. */
-  createIndex(definition: IndexDefinition): void {
+  /**
+   * Adds an index over the existing tuples. Throws, without changing anything, if they violate it. Rows on disk are
+   * checked only with `isNew`, which a replay of the WAL leaves out.
+   */
+  createIndex(definition: IndexDefinition, isNew = false): void {
     const built = this.#takeBuilt(definition);
     if (built !== undefined) {
       this.restoreIndex(built);
@@ -218,9 +222,11 @@ export class MemorySpace {
         this.#refuseDuplicate(index);
       }
     }
-    if (this.overlay?.addIndex(next, index) === true) {
+    try {
+      this.overlay?.indexes.add(definition, isNew);
+    } catch (error) {
       index.dispose();
-      this.#refuseDuplicate(index);
+      throw error;
     }
     if (this.#isLoading && definition.id === 0) index.beginLoad();
     this.#setIndexes(next, [...this.#indexes, index]);
@@ -383,6 +389,10 @@ export class MemorySpace {
     return this.#builds.filter((build) => build instanceof IndexBuild);
   }
 
+  #findBuild(definition: IndexDefinition): IndexBuild | undefined {
+    return this.#indexBuilds.find((build) => sameIndex(build.definition, definition));
+  }
+
   #sizeOf(handle: number): number {
     return handle === 0 ? 0 : this.#memory.arena.sizeOf(handle);
   }
@@ -396,14 +406,13 @@ export class MemorySpace {
    * finished, in which case the caller must build the index in one step.
    */
   #takeBuilt(definition: IndexDefinition): MemoryIndex | undefined {
-    const build = this.#indexBuilds.find(({ index }) => index.definition.name === definition.name);
+    const build = this.#findBuild(definition);
     if (build === undefined) return undefined;
     try {
-      const planned = build.index.definition;
-      const isSame = planned.id === definition.id && sameIndex(planned, definition);
-      if (!isSame || !build.isFilled) return undefined;
+      if (build.share < 1) return undefined;
       const built = build.take();
-      if (built === 'duplicate') this.#refuseDuplicate(build.index);
+      built.definition = definition;
+      built.keys = new KeyCheck(this.#definition, definition);
       return built;
     } finally {
       this.giveUpBuild(build);
@@ -518,12 +527,7 @@ export class MemorySpace {
   }
 
   #refuseDuplicate({ definition }: MemoryIndex, reason?: string): never {
-    const message = `Duplicate key exists in unique index "${definition.name}" in space "${this.name}".`;
-    throw new ClusterError('DUPLICATE_KEY', {
-      message: reason === undefined ? message : `${message} ${reason}`,
-      details: { space: this.name, index: definition.name },
-      protocolNumber: errorNumber.TUPLE_FOUND,
-    });
+    throw duplicateKey(this.name, definition.name, reason);
   }
 
   #refuseIndex(what: string, index: number | string): never {

@@ -9,6 +9,7 @@
  * of the index are counted in the same way. The format of the space guarantees the types of all other parts.
  */
 import { assert } from '../../../../foundation/assert.ts';
+import { duplicateKey, type PendingIndex } from '../../spaces/pending-index.ts';
 import type { IndexDefinition, SpaceDefinition } from '../../spaces/space-definition.ts';
 import { MisfitRows } from '../paths/misfit-rows.ts';
 import { newIndex, PathIndex } from '../paths/path-index.ts';
@@ -22,7 +23,7 @@ export interface BuiltSpace {
   readonly primary: MemoryIndex;
 }
 
-export class IndexBuild {
+export class IndexBuild implements PendingIndex {
   readonly index: MemoryIndex;
   readonly #memory: IndexMemory;
   readonly #space: BuiltSpace;
@@ -36,6 +37,7 @@ export class IndexBuild {
   /** A copy of the last scanned row, or undefined before the first step. `#lastPositions` has its field offsets. */
   #last: Uint8Array | undefined;
   readonly #lastPositions: Int32Array;
+  #scanned = 0;
   #isFilled = false;
   #isOver = false;
   /** How many rows in the new index repeat the key of another row. It stays 0 for an index that is not unique. */
@@ -54,19 +56,23 @@ export class IndexBuild {
       this.#misfits = new MisfitRows(memory.arena, space.definition, this.index);
   }
 
-  get isFilled(): boolean {
-    return this.#isFilled;
+  get space(): SpaceDefinition {
+    return this.#space.definition;
   }
 
-  /** Whether the finished index was handed over with `take`, or the build was abandoned. */
+  get definition(): IndexDefinition {
+    return this.index.definition;
+  }
+
+  get share(): number {
+    if (this.#isFilled) return 1;
+    return this.#scanned / Math.max(this.#scanned + 1, this.#space.primary.size);
+  }
+
   get isOver(): boolean {
     return this.#isOver;
   }
 
-  /**
-   * Adds up to `rows` more rows to the index. Call it only between transactions. Returns false once the scan is
-   * complete or the build was abandoned.
-   */
   step(rows: number): boolean {
     if (this.#isFilled || this.#isOver) return false;
     const { tree, order } = this.#space.primary;
@@ -87,14 +93,20 @@ export class IndexBuild {
       last = handle;
       tree.forward(place);
     }
+    this.#scanned += rows;
     if (last !== 0) this.#pass(last);
     return true;
   }
 
-  /** Throws `MEMORY_FULL` if the memory budget is used up. */
-  requireRoom(): void {
+  requirePossible(): void {
     const { budget } = this.#memory;
-    if (!budget.hasRoomFor(0)) budget.refuse(this.#space.definition.name);
+    if (!this.#isFilled) {
+      if (!budget.hasRoomFor(0)) budget.refuse(this.space.name);
+      return;
+    }
+    const error = this.#misfits?.error();
+    if (error !== undefined) throw error;
+    if (this.#duplicates > 0) throw duplicateKey(this.space.name, this.definition.name);
   }
 
   /**
@@ -111,18 +123,13 @@ export class IndexBuild {
     if (this.#hasPassed(handle)) this.#take(handle);
   }
 
-  /**
-   * Returns the finished index and ends the build. Returns `'duplicate'` if a unique index has duplicate keys, and
-   * throws if a row does not fit its paths.
-   */
-  take(): MemoryIndex | 'duplicate' {
+  /** Returns the finished index and ends the build. Throws if the rows violate the index. */
+  take(): MemoryIndex {
     assert(
       this.#isFilled && !this.#isOver,
       'a built index must be taken only once, after its build finishes',
     );
-    const error = this.#misfits?.error();
-    if (error !== undefined) throw error;
-    if (this.#duplicates > 0) return 'duplicate';
+    this.requirePossible();
     this.#isOver = true;
     return this.index;
   }

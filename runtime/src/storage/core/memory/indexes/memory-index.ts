@@ -30,7 +30,8 @@ const SORT_BYTES_FREE = 8 * 1024 * 1024;
 const STEP_INSERTS = 512;
 
 export class MemoryIndex {
-  readonly definition: IndexDefinition;
+  /** Only the id of a secondary index may change, when its build ends. */
+  definition: IndexDefinition;
   readonly order: KeyOrder;
   /** The tuples in index order. The tree object is replaced only while a snapshot and the WAL are being loaded. */
   tree: Tree;

@@ -1,0 +1,49 @@
+/** What the builds of indexes in memory and on disk have in common. */
+import { errorNumber } from '../../../foundation/error-numbers.ts';
+import { ClusterError } from '../../../foundation/errors.ts';
+import type { IndexDefinition, SpaceDefinition } from './space-definition.ts';
+
+/** An index that is built in steps, and kept up to date with writes, until `createIndex` attaches it. */
+export interface PendingIndex {
+  readonly space: SpaceDefinition;
+  /** The id is provisional, because other indexes may be created or dropped during the build. */
+  readonly definition: IndexDefinition;
+  /** How much is done. It is 1 only once `step` has returned false. */
+  readonly share: number;
+  /** Whether the index was attached, or the build was abandoned. */
+  readonly isOver: boolean;
+  /** Handles up to `rows` more rows. Call it only between transactions. Returns false once nothing is left. */
+  step(rows: number): boolean;
+  /** Throws if it is already known that the index cannot be created. */
+  requirePossible(): void;
+  giveUp(): void;
+}
+
+/** Releases up to 0.4.0 block while they index a disk space, so they accept no more rows than this. */
+export const BLOCKING_BUILD_ROWS = 50_000;
+
+export function explainRowLimit(space: string, rows: number | undefined): string {
+  const size = rows === undefined ? 'That release does not report the size' : `It has ${rows}`;
+  return (
+    `While an instance runs Tonearm 0.4.0 or earlier, disk space "${space}" takes a new index only if it has at most ${BLOCKING_BUILD_ROWS} rows. ` +
+    `${size}. Upgrade all instances first, and add the index in the next release.`
+  );
+}
+
+/** Whether the format guarantees the types that the index compares. Parts with a path check their own values. */
+export function fitsFormat({ format }: SpaceDefinition, { parts }: IndexDefinition): boolean {
+  return parts.every(({ field, path, type, isNullable }) => {
+    const found = format[field];
+    if (found === undefined) return false;
+    return path !== undefined || (found.type === type && found.isNullable === isNullable);
+  });
+}
+
+export function duplicateKey(space: string, index: string, reason?: string): ClusterError {
+  const message = `Duplicate key exists in unique index "${index}" in space "${space}".`;
+  return new ClusterError('DUPLICATE_KEY', {
+    message: reason === undefined ? message : `${message} ${reason}`,
+    details: { space, index },
+    protocolNumber: errorNumber.TUPLE_FOUND,
+  });
+}
