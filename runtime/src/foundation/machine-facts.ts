@@ -4,6 +4,8 @@ export interface MachineFacts extends ProcessUsage {
   readonly nodeVersion: string;
   /** Returns an id that changes when the machine reboots, or an empty string if it is unknown. */
   bootId(): string;
+  /** The time for which the calling thread was ready to run, but had no CPU core. It is 0 if that is unknown. */
+  coreWaitMs(): number;
   stats(): ProcessStats;
   /** Reports how late a repeating timer fires, until the result is disposed. */
   watchEventLoop(onLag: (seconds: number) => void): Disposable;

@@ -16,6 +16,9 @@ import {
   outcomeSchema,
 } from './core/transfer-messages.ts';
 
+/** Whether a transfer's destination can take large chunks. Releases up to 0.4.0 neither send nor read it. */
+const LOAD = unchecked<{ readonly isIdle?: boolean } | null>();
+
 /** The fields from which a storage derives a call's deadline. See `QueuedCall`. */
 const timing = {
   timeoutMs: z.number().optional(),
@@ -140,8 +143,8 @@ export const bucketMethods = {
   routes: { name: 'bucket.routes', input: routesSchema, output: unchecked<BucketRoutes>() },
   send: { name: 'bucket.send', input: sendSchema, output: EMPTY },
   pin: { name: 'bucket.pin', input: pinSchema, output: pinnedSchema },
-  begin: { name: 'bucket.begin', input: beginSchema, output: EMPTY },
-  chunk: { name: 'bucket.chunk', input: chunkSchema, output: EMPTY },
+  begin: { name: 'bucket.begin', input: beginSchema, output: LOAD },
+  chunk: { name: 'bucket.chunk', input: chunkSchema, output: LOAD },
   tail: { name: 'bucket.tail', input: beginSchema, output: EMPTY },
   end: { name: 'bucket.end', input: endSchema, output: EMPTY },
   outcome: { name: 'bucket.outcome', input: outcomeSchema, output: bucketRowsSchema },

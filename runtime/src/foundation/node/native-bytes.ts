@@ -26,6 +26,11 @@ export function copyBytes(
   copy.call(from, to, at, start, end);
 }
 
+/** Searches backwards from the offset `from`. Unlike `TypedArray.lastIndexOf`, it compares many bytes at once. */
+export function lastIndexOfByte(bytes: Uint8Array, byte: number, from: number): number {
+  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).lastIndexOf(byte, from);
+}
+
 export function isSameBytes(one: Uint8Array, other: Uint8Array): boolean {
   return Buffer.compare(one, other) === 0;
 }

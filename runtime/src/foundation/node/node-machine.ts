@@ -2,6 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { getHeapStatistics } from 'node:v8';
 import type { MachineFacts, ProcessStats } from '../machine-facts.ts';
+import { coreWaitMs } from './core-wait.ts';
 import { readBootId } from './machine.ts';
 import { residentBytes } from './resident-memory.ts';
 
@@ -18,6 +19,7 @@ export const nodeMachine: MachineFacts = {
     return (user + system) / 1000;
   },
   residentBytes,
+  coreWaitMs,
   stats,
   watchEventLoop,
 };

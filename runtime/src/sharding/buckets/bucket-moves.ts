@@ -16,7 +16,7 @@ import { type InternalHandlers, mergeHandlers } from '../../net/peers.ts';
 import type { Intake } from '../core/intake.ts';
 import type { recoverBucket } from '../core/recover-bucket.ts';
 import { type BucketRequest, type BucketResult, bucketMethods } from '../peer-methods.ts';
-import { Pace } from '../rebalancer/pace.ts';
+import { type LoadGauges, Pace } from '../rebalancer/pace.ts';
 import { BucketCollector } from './bucket-collector.ts';
 import { BucketReceiver } from './bucket-receiver.ts';
 import { BucketRecovery } from './bucket-recovery.ts';
@@ -28,6 +28,7 @@ import {
   type BucketStorage,
   type CallLeader,
   changeBuckets,
+  withoutLoad,
 } from './bucket-storage.ts';
 
 export interface BucketMovesOptions
@@ -35,6 +36,7 @@ export interface BucketMovesOptions
     Pick<BucketSenderOptions, 'capabilities' | 'copyLimits' | 'referenceCopies'> {
   readonly storage: BucketStorage;
   readonly clock: Clock;
+  readonly load?: LoadGauges;
   readonly random: Random;
   readonly logger: Logger;
   readonly references: BucketReferences;
@@ -81,9 +83,10 @@ export class BucketMoves {
   readonly #toCollect: WakeUp;
   #unsettledSinceMs: number | undefined;
 
-  constructor(options: BucketMovesOptions) {
+  constructor(given: BucketMovesOptions) {
+    const pace = new Pace(given.clock, given.load);
+    const options = { ...given, storage: withoutLoad(given.storage, pace) };
     this.#options = options;
-    const pace = new Pace(options.clock);
     this.#toRecover = new WakeUp(options.clock);
     this.#toCollect = new WakeUp(options.clock);
     this.#collector = new BucketCollector({ ...options, pace });

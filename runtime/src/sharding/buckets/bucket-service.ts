@@ -68,7 +68,13 @@ export interface BucketServiceOptions
   extends Naming,
     Pick<
       BucketMovesOptions,
-      'isFrozen' | 'isUnchangeable' | 'intake' | 'capabilities' | 'copyLimits' | 'referenceCopies'
+      | 'isFrozen'
+      | 'isUnchangeable'
+      | 'intake'
+      | 'load'
+      | 'capabilities'
+      | 'copyLimits'
+      | 'referenceCopies'
     > {
   /** Returns the CPU time of this thread. */
   readonly cpuMs?: () => number;

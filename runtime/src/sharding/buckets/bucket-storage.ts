@@ -12,6 +12,7 @@ import {
 } from '../../storage/core/buckets/bucket-row.ts';
 import type { BucketTable } from '../../storage/core/memory/bucket-table.ts';
 import type { MemoryTransaction } from '../../storage/core/memory/memory-transaction.ts';
+import type { Pace } from '../rebalancer/pace.ts';
 import type { SpaceStorage } from '../spaces/space-access.ts';
 
 export interface BucketStorage extends Pick<SpaceStorage, 'makeReady'> {
@@ -31,6 +32,22 @@ export interface BucketStorage extends Pick<SpaceStorage, 'makeReady'> {
     work: (reader: MemoryTransaction) => T,
     options?: { readonly consistency?: 'acknowledged' | 'local'; readonly timeoutMs?: number },
   ): Promise<T>;
+}
+
+/** Returns a view of the storage whose statements `pace` does not take for those of requests. */
+export function withoutLoad(storage: BucketStorage, pace: Pace): BucketStorage {
+  return {
+    get isWritable() {
+      return storage.isWritable;
+    },
+    get buckets() {
+      return storage.buckets;
+    },
+    makeReady: (space, plan) => storage.makeReady(space, plan),
+    sync: async () => storage.sync?.(),
+    write: (work, options) => storage.write((changes) => pace.own(() => work(changes)), options),
+    read: (work, options) => storage.read((reader) => pace.own(() => work(reader)), options),
+  };
 }
 
 /**

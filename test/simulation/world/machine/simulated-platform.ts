@@ -92,6 +92,7 @@ function factsOf({ machine, process: { clock } }: PlatformOwner): MachineFacts {
       heapUsedBytes: RESIDENT_BYTES / 2,
       loopBusySeconds: 0,
     }),
+    coreWaitMs: () => 0,
     watchEventLoop: () => new DisposableStack(),
   };
 }

@@ -59,6 +59,11 @@ export function buildBuckets(context: ReplicaSetContext, set: Needs): BucketServ
   return new BucketService({
     ...context,
     cpuMs: () => context.platform.machine.cpuMs(),
+    load: {
+      statements: () =>
+        Object.values(set.storage.copies.store.engine.operations).reduce((a, b) => a + b),
+      coreWaitMs: () => context.platform.machine.coreWaitMs(),
+    },
     intake: () => intake.observe(),
     nameOf: (uuid) => nameIn(context.topology())(uuid),
     storage: set.storage,

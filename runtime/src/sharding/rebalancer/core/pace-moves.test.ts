@@ -34,7 +34,7 @@ describe('the pace of transfers', () => {
 describe('the choice of buckets to send', () => {
   const busy = new Set([9, 10]);
   const choose = (count: number, active = [1, 2, 3, 9, 10]): readonly number[] =>
-    chooseBuckets(active, count, (id) => busy.has(id));
+    chooseBuckets(active.toReversed(), count, (id) => busy.has(id));
 
   it('takes the highest ids that have no running write function', () => {
     assert.deepEqual(choose(2), [2, 3]);
