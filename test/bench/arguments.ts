@@ -18,6 +18,7 @@ export const suiteNames = [
   'size',
   'ycsb',
   'keys',
+  'disk',
   'recovery',
   'jobs',
 ] as const;
@@ -72,6 +73,7 @@ Suites
   growth        inserts and gets at growing numbers of rows, beside Tarantool
   ycsb          the YCSB workloads A, B, C and E on one instance, beside Tarantool
   keys          inserts, range selects and recovery with keys such as UUIDv7, URLs and decimals, beside Tarantool
+  disk          a disk space with ten times its memory, beside Tarantool's vinyl
   recovery      only the recovery part of storage, with random keys and with keys that share a prefix
   replication   what followers cost a writer, beside Tarantool with an asynchronous replica
   join          how long a new follower takes until it has all rows, beside a replica of Tarantool
@@ -99,11 +101,11 @@ Suites
   develop       in a new project: tonearm --help, the start of a test cluster, and save to new response
 
 Options
-  --rounds=N       measure everything N times and show medians (5; start, rebalance, large-key, backup, transfer, ycsb, keys, shop, memory: 3)
+  --rounds=N       measure everything N times and show medians (5; start, rebalance, large-key, backup, transfer, ycsb, keys, disk, shop, memory: 3)
   --seconds=N      of each measurement, after a warm-up (1; sustained: 180; shop: 5)
   --minutes=N      endurance: the length of the run (180)
   --speed=N        endurance: make N times as many calls and operations a minute (1)
-  --rows=N         in the space before it is measured (1000000; replication, sharding, release, tls: 100000; rebalance, ycsb, keys: 200000; large-key: 300000; transfer: 500000; report: 1500000; scale, live: 10000; jobs, functions: 20000; shop, sustained: 2000 customers; endurance: 500)
+  --rows=N         in the space before it is measured (1000000; replication, sharding, release, tls: 100000; rebalance, ycsb, keys: 200000; large-key: 300000; disk: 330000; transfer: 500000; report: 1500000; scale, live: 10000; jobs, functions: 20000; shop, sustained: 2000 customers; endurance: 500)
   --sizes=N,N      growth, backup: numbers of rows (100000,1000000,10000000); fleet: of replica sets (50,500); shards: (1,5,10,20,40); failover: of idle instances (5,20,50)
   --instances=N    scale: the size of the cluster before it grows by a tenth; at least 6 (100)
   --keep=DIR       scale: keep all logs there, and CPU profiles of a router and a storage leader; size: keep the cluster there, and go on after the steps that it has finished
@@ -157,6 +159,7 @@ const ROWS: Readonly<Partial<Record<SuiteName, number>>> = {
   'large-key': 300_000,
   ycsb: 200_000,
   keys: 200_000,
+  disk: 330_000,
   sharding: 100_000,
   release: 100_000,
   tls: 100_000,
@@ -177,6 +180,7 @@ const ROUNDS: Readonly<Partial<Record<SuiteName, number>>> = {
   'large-key': 3,
   ycsb: 3,
   keys: 3,
+  disk: 3,
   backup: 3,
   transfer: 3,
   shop: 3,

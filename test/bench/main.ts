@@ -19,6 +19,7 @@ import { runGrowth } from './growth.ts';
 import { installMissing } from './install-missing.ts';
 import { runJobs } from './jobs.ts';
 import { runJoin } from './join.ts';
+import { runDisk } from './disk.ts';
 import { runKeys } from './keys.ts';
 import { renderLargeKey, runLargeKey } from './large-key.ts';
 import { runLive } from './live.ts';
@@ -75,6 +76,7 @@ const suites = {
   growth: runGrowth,
   ycsb: runYcsb,
   keys: runKeys,
+  disk: runDisk,
   recovery: runRecovery,
   replication: runReplication,
   join: runJoin,

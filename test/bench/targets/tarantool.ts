@@ -14,6 +14,8 @@ export interface TarantoolOptions {
   readonly logMode: 'write' | 'fsync';
   /** The number of rows to reserve memory for. */
   readonly rowsMax: number;
+  /** Default: enough for `rowsMax`. */
+  readonly memoryBytes?: number;
   /** Makes this server an asynchronous replica of the Tarantool server that listens on `leaderPort`. */
   readonly leaderPort?: number;
   /** The name of a script in this folder. Default: `tarantool.lua`. */
@@ -42,7 +44,7 @@ export class Tarantool implements Target {
 
   async start(): Promise<void> {
     const { port, folder, primaryIndex, logMode, rowsMax, leaderPort } = this.#options;
-    const memory = Math.max(MEMORY_BYTES_MIN, rowsMax * MEMORY_PER_ROW_BYTES);
+    const memory = this.#options.memoryBytes ?? Math.max(MEMORY_BYTES_MIN, rowsMax * MEMORY_PER_ROW_BYTES);
     this.#process = ServerProcess.start({
       file: 'tarantool',
       arguments: [

@@ -185,6 +185,7 @@ class TonearmInstance {
     const environment: NodeJS.ProcessEnv = {
       ...process.env,
       ...command.environment,
+      TONEARM_MEMTX_MEMORY: String(Math.max(MEMORY_BYTES_MIN, rowsMax * MEMORY_PER_ROW_BYTES)),
       ...this.options.environment,
       TONEARM_INSTANCE_NAME: name,
       TONEARM_WORKDIR: path.join(folder, 'data'),
@@ -195,7 +196,6 @@ class TonearmInstance {
       TONEARM_CLUSTER_COOKIE: COOKIE,
       TONEARM_CLUSTER_UUID: CLUSTER_UUID,
       TONEARM_WAL_MODE: logMode,
-      TONEARM_MEMTX_MEMORY: String(Math.max(MEMORY_BYTES_MIN, rowsMax * MEMORY_PER_ROW_BYTES)),
       TONEARM_LOG_LEVEL: 'warn',
     };
     this.#launcher = ServerProcess.start({

@@ -1,4 +1,4 @@
-/** The application of the `ycsb` suite. Its one role creates the same space as `ycsb.lua`. */
+/** The application of the suites `ycsb` and `disk`. Its one role creates the same space as `ycsb.lua` or `vinyl.lua`. */
 import { runCluster } from '@tonearm/runtime';
 import { defineRole, type SpaceDefinition } from '@tonearm/runtime/role';
 
@@ -10,12 +10,18 @@ const usertable: SpaceDefinition = {
   indexes: [{ name: 'primary', parts: ['ycsb_key'] }],
 };
 
+const onDisk: SpaceDefinition = {
+  ...usertable,
+  engine: 'disk',
+  indexes: [...usertable.indexes, ...['field0', 'field1'].map((name) => ({ name, parts: [name], unique: false }))],
+};
+
 // The role is named `bench.employees` because `tonearm.ts` enables that name for every benchmark application.
 const records = defineRole({
   name: 'bench.employees',
 
   async applyConfig(context, _config, { isLeader }) {
-    if (isLeader) await context.createSpace(usertable);
+    if (isLeader) await context.createSpace(process.env['ENGINE'] === 'disk' ? onDisk : usertable);
   },
 });
 
