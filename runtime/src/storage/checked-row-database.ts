@@ -39,8 +39,10 @@ export class CheckedRowDatabase implements RowDatabase {
     this.#onDamage = listener;
   }
 
-  open(canRebuild?: () => Promise<boolean>): Promise<void> {
-    return this.#stored.open(canRebuild);
+  async open(canRebuild?: () => Promise<boolean>): Promise<void> {
+    await this.#stored.open(canRebuild);
+    // The database seemed empty to whoever read it before it was open.
+    this.#gaps = [];
   }
 
   measure(): StoreSize {
@@ -58,7 +60,6 @@ export class CheckedRowDatabase implements RowDatabase {
   async close(): Promise<void> {
     await this.#stored.close();
     this.#damage = undefined;
-    this.#gaps = [];
   }
 
   get(key: Uint8Array): Uint8Array | undefined {

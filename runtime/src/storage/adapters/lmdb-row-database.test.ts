@@ -121,6 +121,17 @@ describe('LmdbRowDatabase', () => {
     await fc.assert(property, { numRuns: 30 });
   });
 
+  it('finds an entry that was asked for before the database was open', async () => {
+    const first = new CheckedRowDatabase(database);
+    first.change(() => first.put(bytes(1), bytes(2)));
+    await first.close();
+    database = new LmdbRowDatabase({ workdir, bootId: 'first' });
+    const second = new CheckedRowDatabase(database);
+    second.get(bytes(1));
+    await second.open();
+    assert.deepEqual(second.get(bytes(1)), bytes(2));
+  });
+
   it('sets a damaged database aside, also after a close', async () => {
     database.change(() => database.put(bytes(1), bytes(2)));
     database.markDamaged();
