@@ -23,7 +23,10 @@ const shapes: Readonly<Record<string, Shape>> = {
 };
 
 export async function runDisk(session: Session): Promise<SuiteResult> {
-  const samples = { ours: await measure(session, 'tonearm'), theirs: await measure(session, 'tarantool') };
+  const samples = {
+    ours: await measure(session, 'tonearm'),
+    theirs: await measure(session, 'tarantool'),
+  };
   const comparisons = ['insert', ...Object.keys(shapes)].map((id) =>
     buildComparison({
       id,
@@ -38,7 +41,10 @@ export async function runDisk(session: Session): Promise<SuiteResult> {
   return { comparisons, samples };
 }
 
-async function measure(session: Session, who: 'tonearm' | 'tarantool'): Promise<Record<string, number[]>> {
+async function measure(
+  session: Session,
+  who: 'tonearm' | 'tarantool',
+): Promise<Record<string, number[]>> {
   if (!session.takesPart(who)) return {};
   const { rows, rounds, seconds } = session.options;
   const target = await targetOf(session, who);
@@ -49,7 +55,9 @@ async function measure(session: Session, who: 'tonearm' | 'tarantool'): Promise<
   await subject.load(rows);
   // Until a checkpoint, either engine may still have rows only in memory and in its WAL.
   await target.snapshot();
-  const samples: Record<string, number[]> = { insert: [(1e6 * (target.cpuSeconds() - before)) / rows] };
+  const samples: Record<string, number[]> = {
+    insert: [(1e6 * (target.cpuSeconds() - before)) / rows],
+  };
   for (const [name, shape] of Object.entries(shapes)) {
     session.say(`${name}: ${target.name}`);
     for (let round = 0; round < rounds; round++)
@@ -66,8 +74,21 @@ async function targetOf(session: Session, who: 'tonearm' | 'tarantool'): Promise
   const common = { folder: session.newFolder(), logMode: 'write', rowsMax } as const;
   if (who === 'tonearm') {
     const environment = { ENGINE: 'disk', TONEARM_MEMTX_MEMORY: String(memoryBytes) };
-    return new Tonearm({ ...common, name: titles.ours, ports, environment, application: 'ycsb-application.ts' });
+    return new Tonearm({
+      ...common,
+      name: titles.ours,
+      ports,
+      environment,
+      application: 'ycsb-application.ts',
+    });
   }
   const [port = 0] = ports;
-  return new Tarantool({ ...common, name: VINYL, port, memoryBytes, primaryIndex: 'TREE', script: 'vinyl.lua' });
+  return new Tarantool({
+    ...common,
+    name: VINYL,
+    port,
+    memoryBytes,
+    primaryIndex: 'TREE',
+    script: 'vinyl.lua',
+  });
 }

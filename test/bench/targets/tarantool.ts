@@ -44,7 +44,8 @@ export class Tarantool implements Target {
 
   async start(): Promise<void> {
     const { port, folder, primaryIndex, logMode, rowsMax, leaderPort } = this.#options;
-    const memory = this.#options.memoryBytes ?? Math.max(MEMORY_BYTES_MIN, rowsMax * MEMORY_PER_ROW_BYTES);
+    const memory =
+      this.#options.memoryBytes ?? Math.max(MEMORY_BYTES_MIN, rowsMax * MEMORY_PER_ROW_BYTES);
     this.#process = ServerProcess.start({
       file: 'tarantool',
       arguments: [

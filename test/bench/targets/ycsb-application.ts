@@ -13,7 +13,10 @@ const usertable: SpaceDefinition = {
 const onDisk: SpaceDefinition = {
   ...usertable,
   engine: 'disk',
-  indexes: [...usertable.indexes, ...['field0', 'field1'].map((name) => ({ name, parts: [name], unique: false }))],
+  indexes: [
+    ...usertable.indexes,
+    ...['field0', 'field1'].map((name) => ({ name, parts: [name], unique: false })),
+  ],
 };
 
 // The role is named `bench.employees` because `tonearm.ts` enables that name for every benchmark application.

@@ -1,4 +1,6 @@
 import assert from 'node:assert/strict';
+import { rm, stat } from 'node:fs/promises';
+import path from 'node:path';
 import { describe, it } from 'node:test';
 import { defineRole } from '@tonearm/runtime/role';
 import { key, requestType } from '../../../runtime/src/net/core/iproto/protocol.ts';
@@ -117,8 +119,24 @@ async function check(one: OneInstance): Promise<void> {
   assert.deepEqual(body, { all: ROWS - 1, third: inGroup(3) });
 }
 
+/** Follows the guide. */
+async function shrink(one: OneInstance): Promise<void> {
+  const file = path.join(one.workdir, 'disk-rows/checked.mdb');
+  using before = await Rows.connect(one);
+  await Promise.all(Array.from({ length: ROWS - 2 }, (_, n) => before.delete(n + 2)));
+  assert.equal((await one.request('POST', '/admin/snapshot', {})).status, 200);
+  await rm(file);
+  await before.insert([7, 7, 'written without a file']);
+  await one.stop();
+  await one.run();
+  await leads(one);
+  using after = await Rows.connect(one);
+  assert.deepEqual(await after.ids(ALL, 10, []), [0, 1, 7]);
+  assert.ok((await stat(file)).size < 20 * ROW_BYTES);
+}
+
 describe('a space of engine disk', () => {
-  it("holds more data than its instance's memory, also after restarts", async () => {
+  it("holds more data than its instance's memory, also after restarts, and can be shrunk", async () => {
     await using one = await OneInstance.start([archive], ['archive'], { memtx_memory: MEMORY });
     assert.ok(ROWS * ROW_BYTES > 2 * MEMORY);
     {
@@ -141,5 +159,6 @@ describe('a space of engine disk', () => {
     await one.run();
     await leads(one);
     await check(one);
+    await shrink(one);
   });
 });
