@@ -74,6 +74,10 @@ spec:
           type: date
           jsonPath: .metadata.creationTimestamp
           description: When the object was created.
+        - name: Progress
+          type: string
+          jsonPath: .status.progress
+          description: The running recovery, join, restore or index build.
       selectableFields:
         - jsonPath: .spec.clusterName
       schema:
@@ -419,6 +423,10 @@ spec:
                       format: int64
                       minimum: 0
                       description: The estimated remaining time at the current speed.
+                progress:
+                  type: string
+                  maxLength: 300
+                  description: The running recovery, join, restore or index build that is least advanced, with its percentage.
                 conditions:
                   type: array
                   maxItems: 32

@@ -23,6 +23,7 @@ export { CAPACITY_TOPIC } from './contract/capacity/capacity.ts';
 export { MEMORY_SHARE_MAX, type MemoryUse, usedShareOf } from './contract/capacity/memory-use.ts';
 export { CLOCK_TOPIC, describeSkew, NONCE_HEADER } from './contract/clock-skew.ts';
 export { providerTroubleIn } from './contract/provider-trouble.ts';
+export { describeWork, stepOf } from './contract/recovery/long-work.ts';
 export { hasNeverSynced } from './contract/recovery/never-synced.ts';
 export { REPAIR_SECTION } from './contract/recovery/self-repair.ts';
 export { readMetadata } from './crud/core/fields.ts';

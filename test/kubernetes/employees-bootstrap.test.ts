@@ -52,17 +52,20 @@ describe('the employees manifest on Kubernetes', () => {
 
   it('shows the key status columns in kubectl tables', async () => {
     const clusters = (await employees.kubectl('get', 'tcl')).trim().split('\n');
-    assert.match(clusters[0]!, /^NAME +READY +REASON +UPTODATE +INSTANCES +SERVING +CONFIG +AGE$/);
+    assert.match(
+      clusters[0]!,
+      /^NAME +READY +REASON +UPTODATE +INSTANCES +SERVING +CONFIG +AGE +PROGRESS$/,
+    );
     assert.match(clusters[1]!, /^employees +True +Serving +True +5 +5 +\d+ +\S+$/);
     const sets = (await employees.kubectl('get', 'trs')).trim().split('\n');
     assert.match(
       sets[0]!,
-      /^NAME +CLUSTER +REPLICAS +SERVING +LEADER +BUCKETS +TODRAIN +READY +REASON +AGE$/,
+      /^NAME +CLUSTER +REPLICAS +SERVING +LEADER +BUCKETS +TODRAIN +READY +REASON +AGE +PROGRESS$/,
     );
     assert.equal(sets.length, 4);
     assert.match(
       sets[2]!,
-      /^employees-storage-1 +employees +2 +2 +employees-storage-1-\d +1500 +True +Serving +\S+$/,
+      /^employees-storage-1 +employees +2 +2 +employees-storage-1-\d +1500 +True +Serving +\S+ *$/,
     );
     const both = await employees.kubectl('get', 'tonearm', '-o', 'name');
     assert.deepEqual(both.trim().split('\n').sort(), [

@@ -4,6 +4,7 @@ import { CommandError } from '../command-error.ts';
 import { CLUSTER_LABEL, CLUSTERS } from '../kubectl/find-scope.ts';
 import type { Kubectl } from '../kubectl/kubectl.ts';
 import { lastWords } from '../progress/last-words.ts';
+import { ProgressDeadline, withProgress } from '../progress/progress-deadline.ts';
 import { progress } from '../project/report.ts';
 import { crashedPod, judgeCluster, judgeOperator, stallLimitMs, type Verdict } from './judge.ts';
 import { OPERATOR_NAMESPACE, OPERATOR_SELECTOR } from './operator.ts';
@@ -89,11 +90,12 @@ export function awaitCluster(
   return poll(kubectl, tag, timeoutMs, async () => {
     const cluster = await readCluster(kubectl, name);
     const pods = await kubectl.list('pods', selector, REQUEST_LIMIT);
-    return { pods, verdict: judgeCluster(cluster, pods, tag) };
+    return { pods, cluster, verdict: judgeCluster(cluster, pods, tag) };
   });
 }
 
 interface Observation {
+  readonly cluster?: unknown;
   readonly pods: readonly unknown[];
   readonly verdict: Verdict;
 }
@@ -104,11 +106,11 @@ async function poll(
   timeoutMs: number,
   observe: () => Promise<Observation>,
 ): Promise<void> {
-  const endMs = performance.now() + (timeoutMs || Infinity);
+  const deadline = new ProgressDeadline(timeoutMs);
   let [shown, giveUpMs] = ['', Infinity];
   for (;;) {
     // A rollout outlasts a lost connection to the API server, so the wait does too.
-    const { pods, verdict } = await observe().catch(
+    const { pods, cluster, verdict } = await observe().catch(
       (error: unknown): Observation => ({
         pods: [],
         verdict: { kind: 'waiting', text: (error as Error).message },
@@ -120,10 +122,12 @@ async function poll(
       throw new CommandError(
         `the deployment failed. ${text}${await quoteCrash(kubectl, pods, tag)}`,
       );
-    if (text !== shown) progress(`  ${text}`);
-    shown = text;
+    const line = withProgress(text, cluster);
+    if (line !== shown) progress(`  ${line}`);
+    shown = line;
     if (kind === 'done') return;
-    if (nowMs > endMs) {
+    deadline.follow(cluster);
+    if (deadline.hasPassed) {
       const crash = await quoteCrash(kubectl, pods, tag);
       throw new CommandError(`--timeout has passed, and Kubernetes keeps trying. ${text}${crash}`);
     }

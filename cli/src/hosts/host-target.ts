@@ -145,6 +145,6 @@ function isSameInstance(
 }
 
 function readStatus(target: AdminTarget): Promise<InstanceStatus> {
-  const call = adminRequest('getStatus');
+  const call = adminRequest('getStatus', { extended: true });
   return callAdmin(target, { ...call, signal: AbortSignal.timeout(STATUS_TIMEOUT_MS) });
 }

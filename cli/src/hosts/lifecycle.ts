@@ -2,6 +2,7 @@
 import { existsSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import { DirectoryLockedError, lockDirectory } from '@tonearm/runtime/host';
+import { describeWork } from '@tonearm/runtime/internal';
 import { CommandError } from '../command-error.ts';
 import { type Console, notify } from '../console.ts';
 import { columns } from '../terminal/columns.ts';
@@ -93,6 +94,8 @@ export async function printInstances(
     );
     for (const line of columns(['NAME', 'PROCESS', 'PID', 'STATE', 'LEADER', 'URI', 'HTTP'], rows))
       console.line(line);
+    for (const one of instances)
+      if ('progress' in one) console.line(`${one.name}: ${one.progress}`);
     for (const { name, error } of instances)
       if (error !== null) console.problem(`${name}: ${error}`);
   }
@@ -149,5 +152,7 @@ async function describeProcess(one: HostProcess) {
   const facts = { name: one.id, process: status ? 'running' : one.state, pid: one.pid ?? null };
   if (status === undefined) return { ...facts, ...SILENT };
   const { state, error, uri, httpUri, replicaSet } = status;
-  return { ...facts, state, error, uri, httpUri, isLeader: replicaSet?.writable === true };
+  const progress = describeWork(status.work);
+  const isLeader = replicaSet?.writable === true;
+  return { ...facts, state, error, uri, httpUri, isLeader, ...(progress && { progress }) };
 }

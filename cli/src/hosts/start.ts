@@ -1,11 +1,13 @@
 /** `tonearm start`: runs the instances of `instances.yml` as processes of this host. */
 import { setTimeout as delay } from 'node:timers/promises';
+import { describeWork } from '@tonearm/runtime/internal';
 import { requireUnix } from '@tonearm/runtime/platform';
 import { CommandError } from '../command-error.ts';
 import { shareCompileCache } from '../compile-cache.ts';
 import { type Console, notify, relative } from '../console.ts';
 import { conditions, runtimeFile } from '../embedded/node/pods/images.ts';
 import { warmUpInstances } from '../embedded/warm-up.ts';
+import { ProgressDeadline } from '../progress/progress-deadline.ts';
 import { type Application, openApplication, selectProcesses } from './application.ts';
 import { checkInstances, checkPorts } from './check-instances.ts';
 import { entryOf } from './entry-file.ts';
@@ -147,15 +149,12 @@ async function startOne(
   };
   one.spawn(launch).once('error', (error) => lines.push(error.message));
   const startMs = performance.now();
-  for (
-    let waitedMs = 0;
-    waitedMs < (timeoutMs || Infinity);
-    waitedMs = performance.now() - startMs
-  ) {
+  const deadline = new ProgressDeadline(timeoutMs);
+  while (!deadline.hasPassed) {
     await delay(POLL_MS);
     lines.push(...log.next());
     if (one.pid === undefined) return fail('has exited:');
-    const progress = await progressOf(one, lines, waitedMs);
+    const progress = await progressOf(one, lines, performance.now() - startMs, deadline);
     if (progress !== undefined)
       return progress.error === null
         ? progress.result
@@ -171,12 +170,14 @@ async function progressOf(
   one: HostProcess,
   lines: readonly string[],
   waitedMs: number,
+  deadline: ProgressDeadline,
 ): Promise<{ readonly result: string; readonly error: string | null } | undefined> {
   const started = { result: 'started', error: null };
   if (one.instance === undefined)
     return lines.some((line) => line.includes('the stateboard listens')) ? started : undefined;
   const status = await statusOf(socketTarget(one.socket));
   if (status === undefined) return undefined;
+  deadline.reached(describeWork(status.work));
   if (status.error !== null || STARTED_STATES.includes(status.state))
     return { ...started, error: status.error };
   const waits = waitedMs > PEERS_WAIT_MS && WAITING_STATES.includes(status.state);

@@ -37,6 +37,7 @@ const clusterSchema = z.looseObject({
   status: z
     .looseObject({
       conditions: conditionsSchema,
+      progress: z.string().optional(),
       configVersion: z.int().optional(),
       replicaSets: z
         .array(z.looseObject({ name: z.string(), leader: z.string().optional() }))

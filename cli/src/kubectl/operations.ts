@@ -4,6 +4,7 @@ import { CommandError } from '../command-error.ts';
 import { promoteThrough } from '../commands/failover/failover.ts';
 import { type Console, notify } from '../console.ts';
 import { printOutcomes } from '../hosts/lifecycle.ts';
+import { ProgressDeadline, withProgress } from '../progress/progress-deadline.ts';
 import {
   CLUSTERS,
   findScope,
@@ -105,10 +106,10 @@ async function evict(kubectl: Kubectl, pod: Pod): Promise<void> {
 }
 
 async function waitForRestart(kubectl: Kubectl, before: Scope, timeoutMs: number): Promise<void> {
-  const endMs = performance.now() + (timeoutMs || Infinity);
+  const deadline = new ProgressDeadline(timeoutMs);
   const old = new Set(before.pods.map(({ metadata }) => metadata.uid));
   let shown = '';
-  while (performance.now() < endMs) {
+  while (!deadline.hasPassed) {
     const { cluster, allPods } = await findScope(kubectl, before.cluster.metadata.name);
     const isBack = (name: string): boolean =>
       allPods.some(
@@ -119,7 +120,11 @@ async function waitForRestart(kubectl: Kubectl, before: Scope, timeoutMs: number
     const step = cluster.status.conditions.find(
       ({ type, status }) => type === 'UpToDate' && status === 'False',
     );
-    const progress = `${count} of ${old.size} pods restarted. ${step?.message ?? ''}`.trim();
+    deadline.follow(cluster);
+    const progress = withProgress(
+      `${count} of ${old.size} pods restarted. ${step?.message ?? ''}`.trim(),
+      cluster,
+    );
     if (progress !== shown) notify(progress);
     shown = progress;
     await delay(POLL_MS);

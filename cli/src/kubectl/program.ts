@@ -93,10 +93,9 @@ function addClusterCommands(program: Command, console: Console): void {
     .argument(...ANY)
     .option('--no-wait', 'return once the restart is requested')
     .addOption(
-      timeoutOption('stop waiting (the restart continues) after this time').default(
-        1_800_000,
-        '30m',
-      ),
+      timeoutOption(
+        'stop waiting (the restart continues) after this time without progress in loading data',
+      ).default(1_800_000, '30m'),
     )
     .addOption(outputOption())
     .action(async (name: string | undefined, options: RestartOptions) => {
@@ -120,7 +119,7 @@ function addReplaceCommand(program: Command, console: Console): void {
     .option('--no-wait', 'return once the old PVC is deleted')
     .addOption(
       timeoutOption(
-        'stop waiting (a replacement that has started continues) after this time',
+        'stop waiting (a replacement that has started continues) after this time without progress in loading data',
       ).default(1_800_000, '30m'),
     )
     .addOption(outputOption())

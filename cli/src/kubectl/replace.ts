@@ -8,6 +8,7 @@ import { CommandError } from '../command-error.ts';
 import { type Console, notify } from '../console.ts';
 import { printOutcomes } from '../hosts/lifecycle.ts';
 import { unknown } from '../hosts/plan-replicasets.ts';
+import { ProgressDeadline, withProgress } from '../progress/progress-deadline.ts';
 import { CLUSTER_LABEL, CLUSTERS, isReady, listPods } from './find-scope.ts';
 import { Kubectl } from './kubectl.ts';
 import type { RestartOptions } from './operations.ts';
@@ -35,7 +36,7 @@ const repairSchema = z.object({
 type Repair = z.infer<typeof repairSchema>;
 
 const clusterSchema = z.object({
-  status: z.object({ repairs: z.array(repairSchema).default([]) }).prefault({}),
+  status: z.looseObject({ repairs: z.array(repairSchema).default([]) }).prefault({}),
 });
 
 interface Replacement {
@@ -53,16 +54,16 @@ export async function replaceVolume(
 ): Promise<void> {
   const replacement = await findReplacement(new Kubectl(options), pod);
   await annotate(replacement, `${REQUEST}=${replacement.pvc.metadata.uid}`);
-  const endMs = performance.now() + (options.timeout || Infinity);
+  const deadline = new ProgressDeadline(options.timeout);
   const show = progressPrinter(options.output === 'json' ? notify : (text) => console.line(text));
   try {
-    await awaitStart(replacement, endMs, show);
+    await awaitStart(replacement, deadline, show);
   } catch (error) {
     // A request that stayed would be carried out at some later time, when nobody expects it.
     await annotate(replacement, `${REQUEST}-`, `${RETAINED}-`);
     throw error;
   }
-  if (options.wait) await awaitEnd(replacement, endMs, show);
+  if (options.wait) await awaitEnd(replacement, deadline, show);
   const result = options.wait ? 'replaced' : 'replacement started';
   printOutcomes([{ name: pod, result }], options, console);
 }
@@ -88,21 +89,21 @@ async function findReplacement(kubectl: Kubectl, pod: string): Promise<Replaceme
 /** Waits until the operator has deleted the PVC. */
 async function awaitStart(
   replacement: Replacement,
-  endMs: number,
+  deadline: ProgressDeadline,
   show: (message: string) => void,
 ): Promise<void> {
   const { pvc } = replacement;
-  const silenceEndMs = Math.min(endMs, performance.now() + UNANSWERED_MS);
+  const silenceEndMs = performance.now() + UNANSWERED_MS;
   for (;;) {
     await delay(POLL_MS);
     const found = await readRepair(replacement);
     const repair = found && isAnswer(found, pvc) ? found : undefined;
     if (repair !== undefined) {
       if (await followAnswer(replacement, repair, show)) return;
-      if (performance.now() >= endMs)
+      if (deadline.hasPassed)
         throw new CommandError(`the replacement has not started in time: ${repair.message}`);
     } else if (await hasNewPvc(replacement)) return;
-    else if (performance.now() >= silenceEndMs)
+    else if (deadline.hasPassed || performance.now() >= silenceEndMs)
       throw new CommandError('the operator does not respond: it must run, and be newer than 0.4.0');
   }
 }
@@ -142,14 +143,16 @@ async function retain(replacement: Replacement): Promise<void> {
 
 async function awaitEnd(
   replacement: Replacement,
-  endMs: number,
+  deadline: ProgressDeadline,
   show: (message: string) => void,
 ): Promise<void> {
-  while (performance.now() < endMs) {
+  while (!deadline.hasPassed) {
     await delay(POLL_MS);
-    const repair = await readRepair(replacement);
+    const cluster = await readCluster(replacement);
+    deadline.follow(cluster);
+    const repair = cluster.status.repairs.find((one) => one.pod === replacement.pod);
     if (repair?.phase === 'Blocked') throw new CommandError(repair.message);
-    if (repair !== undefined) show(repair.message);
+    if (repair !== undefined) show(withProgress(repair.message, cluster));
     else if (await isBack(replacement)) return;
   }
   throw new CommandError('the replacement has not finished yet, and continues in the background');
@@ -171,13 +174,16 @@ async function readPvc(kubectl: Kubectl, pod: string): Promise<Pvc | undefined> 
   return json.trim() === '' ? undefined : pvcSchema.parse(JSON.parse(json));
 }
 
-async function readRepair({
+async function readRepair(of: Omit<Replacement, 'pvc'>): Promise<Repair | undefined> {
+  return (await readCluster(of)).status.repairs.find((one) => one.pod === of.pod);
+}
+
+async function readCluster({
   kubectl,
   cluster,
-  pod,
-}: Omit<Replacement, 'pvc'>): Promise<Repair | undefined> {
+}: Omit<Replacement, 'pvc'>): Promise<z.infer<typeof clusterSchema>> {
   const json = await kubectl.run(['get', `${CLUSTERS}/${cluster}`, '--output=json']);
-  return clusterSchema.parse(JSON.parse(json)).status.repairs.find((one) => one.pod === pod);
+  return clusterSchema.parse(JSON.parse(json));
 }
 
 /** The operator may delete the PVC at any moment, which is no error. */

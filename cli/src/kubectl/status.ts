@@ -40,6 +40,7 @@ export async function printStatus(
       ({ type, status }) => type === 'Ready' && status === 'True',
     ),
     configVersion: cluster.status.configVersion ?? null,
+    progress: cluster.status.progress,
   };
   const pods = scope.pods.map((pod) => ({
     name: pod.metadata.name,
@@ -67,6 +68,7 @@ export async function printStatus(
       `Cluster ${summary.namespace}/${summary.name} is ${summary.isReady ? 'ready' : 'not ready'}`,
     ),
     printable(`Image ${summary.image}, config version ${summary.configVersion ?? '-'}`),
+    ...(summary.progress === undefined ? [] : [printable(summary.progress)]),
     '',
     ...columns(['POD', 'REPLICA SET', 'ROLE', 'READY', 'RESTARTS', 'NODE'], rows),
     ...(failover === null ? [] : ['', ...renderOverview(failover, console)]),

@@ -53,6 +53,7 @@ interface Reported {
 export class ClusterProgress {
   readonly #parts: ProgressParts;
   readonly #notices: PodNotices;
+  readonly #workToldMs = new Map<string, number>();
   readonly #reported = new Map<string, Reported>();
   /**
    * The clusters whose Kubernetes status was written during an earlier `tonearm up`, and so cannot be trusted yet. A
@@ -126,6 +127,7 @@ export class ClusterProgress {
     if (stage.kind === 'hibernated') this.#stale.add(keyOf(cluster));
     const reported = this.#reported.get(keyOf(cluster));
     const nowMs = performance.now();
+    this.#tellWork(cluster, nowMs);
     for (const crash of this.#notices.crashes(pods, nowMs)) this.#say(`${name}: ${crash}`);
     for (const failure of this.#failures.read(pods)) this.#say(`${name}: ${failure}`);
     if (stage.kind === 'ready') this.#sayWarnings(name, pods);
@@ -135,6 +137,16 @@ export class ClusterProgress {
       return;
     }
     this.#tellObstacle(cluster, pods, stage, reported);
+  }
+
+  /** Prints the percentage of work that lasts, at intervals. */
+  #tellWork(cluster: KubernetesObject, nowMs: number): void {
+    const progress = textAt(cluster, 'status', 'progress');
+    const sinceMs = this.#workToldMs.get(keyOf(cluster));
+    const isRunning = progress !== '' && sinceMs !== undefined;
+    if (isRunning && nowMs - sinceMs < PATIENCE_MS) return;
+    this.#workToldMs.set(keyOf(cluster), nowMs);
+    if (isRunning) this.#say(`${cluster.metadata.name}: ${progress}`);
   }
 
   #tellObstacle(

@@ -36,6 +36,13 @@ const AGE: PrinterColumn = {
   description: 'When the object was created.',
 };
 
+/** It is the last column, because it is usually empty, and has spaces otherwise. */
+const PROGRESS = textColumn(
+  'Progress',
+  '.status.progress',
+  'The running recovery, join, restore or index build.',
+);
+
 function conditionColumn(name: string, type: string, field: string): PrinterColumn {
   return {
     name,
@@ -69,6 +76,7 @@ export const CUSTOM_RESOURCES: readonly CustomResource[] = [
       column('Config', '.status.configVersion', 'The version of the cluster config.'),
       conditionColumn('Message', 'Ready', 'message'),
       AGE,
+      PROGRESS,
     ],
   },
   {
@@ -88,6 +96,7 @@ export const CUSTOM_RESOURCES: readonly CustomResource[] = [
       conditionColumn('Reason', 'Ready', 'reason'),
       conditionColumn('Message', 'Ready', 'message'),
       AGE,
+      PROGRESS,
     ],
     scale: {
       specReplicasPath: '.spec.replicas',

@@ -17,6 +17,8 @@ async function follow(forMs: number, peers: Peers, http: Peers = peers): Promise
   const ended = new AbortController();
   const received: unknown[] = [];
   const storage = {
+    copies: { cancelJoin: () => undefined },
+    position: { term: 0, sequence: 0 },
     pullRequest: async () => ({ position }),
     receive: async (_request: unknown, answer: unknown) => {
       received.push(answer);

@@ -13,6 +13,7 @@ import { ClusterError } from '../foundation/errors.ts';
 import type { Logger } from '../foundation/logger.ts';
 import { callPeer } from '../net/peer-method.ts';
 import { type PeerCallOptions, PeerError, type Peers } from '../net/peers.ts';
+import type { WorkProgress } from '../storage/work-progress.ts';
 import { sameInSyncEntry } from './core/leader-progress.ts';
 import { type PullAnswer, type PullRequest, type SnapshotAnswer } from './core/messages.ts';
 import type { Leadership, LeadershipPort } from './leadership.ts';
@@ -20,6 +21,7 @@ import { replicationMethods } from './peer-methods.ts';
 import type { FetchPiece } from './snapshot-join.ts';
 import { type ReseedRequest, reseedInstance, tellLeader } from './snapshot-reseed.ts';
 import type { StorageService } from './storage-service.ts';
+import { CatchUpProgress } from './store/catch-up-progress.ts';
 
 export interface ReplicationServiceOptions {
   readonly storage: StorageService;
@@ -28,6 +30,7 @@ export interface ReplicationServiceOptions {
   /** The fallback transport for responses that exceed the size limit of `peers`. */
   readonly http?: Peers;
   readonly clock: Clock;
+  readonly progress?: WorkProgress | undefined;
   readonly logger: Logger;
   /** Returns an instance's `http_uri` from the current cluster config. */
   readonly addressOf: (uuid: string) => string | undefined;
@@ -68,12 +71,14 @@ const PIECE_BACKOFF_MS = 100;
 export class ReplicationService {
   readonly #options: ReplicationServiceOptions;
   readonly #limits: ReplicationLimits;
+  readonly #catchUp: CatchUpProgress;
   #backoffMs: number;
   #restart: (() => void) | undefined;
   #inSyncMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: ReplicationServiceOptions) {
     this.#options = options;
+    this.#catchUp = new CatchUpProgress(options.progress);
     this.#limits = { ...defaultReplicationLimits, ...options.limits };
     this.#backoffMs = this.#limits.firstBackoffMs;
   }
@@ -126,6 +131,8 @@ export class ReplicationService {
   }
 
   async #follow(current: Leadership, signal: AbortSignal): Promise<void> {
+    this.#catchUp.pause();
+    if (current.kind === 'leader') await this.#options.storage.copies.cancelJoin();
     if (current.kind !== 'follower') return aborted(signal);
     this.#backoffMs = this.#limits.firstBackoffMs;
     let asked: Asked | undefined;
@@ -158,23 +165,26 @@ export class ReplicationService {
     const answer = await asked.answer;
     if (answer === undefined) return undefined;
     if (answer.kind === 'join') {
+      this.#catchUp.pause();
       const fetchPiece: FetchPiece = (name, offset) =>
         this.#fetch({ address: from.address, request, signal }, name, offset);
       return (await storage.copies.join(request, fetchPiece)) ? {} : undefined;
     }
+    const cancelling = answer.kind === 'rows' ? storage.copies.cancelJoin() : undefined;
+    if (cancelling !== undefined) await cancelling;
     let next: Asked | undefined;
     const isTaken = await storage.receive(request, answer, (following) => {
       if (!signal.aborted) next = this.#ask(from, following, signal);
     });
     if (!isTaken) return undefined;
-    if (answer.inSync.some((entry) => sameInSyncEntry(entry, storage.seat)))
-      this.#inSyncMs = this.#options.clock.monotonicMs();
+    const isInSync = answer.inSync.some((entry) => sameInSyncEntry(entry, storage.seat));
+    if (isInSync) this.#inSyncMs = this.#options.clock.monotonicMs();
+    this.#catchUp.pulled(storage.position.sequence, isInSync ? 0 : answer.acknowledged.sequence);
     return next === undefined ? {} : { next };
   }
 
   /**
-   * Fetches one chunk of the leader's snapshot. A failed request is retried several times, because giving up would
-   * waste all earlier chunks. If every retry fails, the next pull starts the download over.
+   * Fetches one chunk of the leader's snapshot. If every attempt fails, the next pull resumes the download.
    */
   async #fetch(
     from: {
@@ -184,7 +194,7 @@ export class ReplicationService {
     },
     name: string | null,
     offset: number,
-  ): Promise<SnapshotAnswer> {
+  ): Promise<SnapshotAnswer | undefined> {
     const { address, request, signal } = from;
     const { peers, logger, clock } = this.#options;
     const { replicaSetUuid, term, position } = request;
@@ -195,8 +205,9 @@ export class ReplicationService {
         return await callPeer(peers, address, replicationMethods.snapshot, body, options);
       } catch (error) {
         if (!signal.aborted) logger.debug({ error }, 'the leader returned no snapshot chunk');
+        // A leader that cannot read its file condemns it, and then responds with `later`.
         const isWorthIt = error instanceof PeerError && left > 1 && !signal.aborted;
-        if (!isWorthIt) return { kind: 'later' };
+        if (!isWorthIt) return undefined;
         await clock.sleep(PIECE_BACKOFF_MS, signal).catch(() => undefined);
       }
     }
@@ -240,6 +251,7 @@ export class ReplicationService {
   }
 
   async #backOff(signal: AbortSignal): Promise<void> {
+    this.#catchUp.pause();
     const delayMs = this.#backoffMs;
     this.#backoffMs = Math.min(delayMs * 2, this.#limits.lastBackoffMs);
     // The sleep ends early when leadership changes or the loop stops.

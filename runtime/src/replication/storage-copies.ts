@@ -13,7 +13,6 @@ import type { InternalHandlers } from '../net/peers.ts';
 import type { Disk } from '../storage/disk.ts';
 import { freeMemory } from '../storage/free-memory.ts';
 import type { SnapshotInfo } from '../storage/snapshot/snapshot-files.ts';
-import { JOIN_FOLDER } from '../storage/snapshot/snapshot-switch.ts';
 import type { WorkProgress } from '../storage/work-progress.ts';
 import { awaitCopies } from './acknowledgement/await-copies.ts';
 import type { LeaderTerm } from './acknowledgement/leader-term.ts';
@@ -29,7 +28,7 @@ import { replicationMethods } from './peer-methods.ts';
 import { Scrubber, type ScrubberOptions } from './scrub/scrubber.ts';
 import { answerSnapshot } from './serve-join.ts';
 import { answerPull, type PullSources, requireLeader } from './serve-pull.ts';
-import { downloadSnapshot, type FetchPiece, type JoinedSnapshot } from './snapshot-join.ts';
+import { type FetchPiece, type JoinedSnapshot, SnapshotDownload } from './snapshot-join.ts';
 import type { StorageLimits } from './storage-limits.ts';
 import { moveDiskRows } from './store/move-disk-rows.ts';
 import { ReplicaSnapshots } from './store/replica-snapshots.ts';
@@ -59,9 +58,13 @@ export interface StorageCopiesOptions
  * up to this long for the new term to begin here.
  */
 const BEGIN_MS = 500;
+/** An interrupted download counts as running for this long. Without a leader, the old data may be all that is left. */
+const RESUME_MS = 20_000;
 
 export class StorageCopies {
   readonly scrubber: Scrubber;
+  readonly #snapshotDownload: SnapshotDownload;
+  #joiningUntilMs = Number.NEGATIVE_INFINITY;
   readonly #options: StorageCopiesOptions;
   readonly #snapshots: ReplicaSnapshots;
   #joinFailure: string | undefined;
@@ -70,6 +73,7 @@ export class StorageCopies {
 
   constructor(options: StorageCopiesOptions) {
     this.#options = options;
+    this.#snapshotDownload = new SnapshotDownload(options.disk, options.progress);
     const slowestFollower = (): number | undefined => {
       const needed = [options.leader()?.slowest, this.#archived(), this.#merged()].flatMap(
         (row) => row ?? [],
@@ -86,6 +90,12 @@ export class StorageCopies {
       borrowWal: async (term, after) =>
         options.leader()?.ended === false ? (options.borrowWal?.(term, after) ?? []) : [],
     });
+  }
+
+  async open(): Promise<void> {
+    await this.#snapshotDownload.open();
+    if (this.#snapshotDownload.isUnfinished)
+      this.#joiningUntilMs = this.#options.clock.monotonicMs() + RESUME_MS;
   }
 
   /** The store from which backups read snapshots and the WAL. */
@@ -192,11 +202,29 @@ export class StorageCopies {
    * with `join`. Returns whether the data was replaced.
    */
   async join(request: PullRequest, fetchPiece: FetchPiece): Promise<boolean> {
+    const { store, clock, onJoined } = this.#options;
+    this.#joiningUntilMs = Number.POSITIVE_INFINITY;
     const joined = await this.#download(fetchPiece);
-    if (joined === undefined) return false;
-    const hasJoined = await this.#options.store.join(request.position, request.term, joined);
-    if (hasJoined) this.#options.onJoined();
+    const hasJoined =
+      joined !== undefined && (await store.join(request.position, request.term, joined));
+    this.#joiningUntilMs = clock.monotonicMs() + (hasJoined ? 0 : RESUME_MS);
+    if (hasJoined) onJoined();
     return hasJoined;
+  }
+
+  /** Whether the data is being replaced: by the leader's snapshot, or by a reload after the WAL was truncated. */
+  get isReplacingData(): boolean {
+    const { store, clock } = this.#options;
+    return !store.hasFailed && (!store.isUsable || clock.monotonicMs() < this.#joiningUntilMs);
+  }
+
+  /** Ends a join that is no longer needed, because this instance leads, or gets its rows from the WAL after all. */
+  cancelJoin(): Promise<void> | undefined {
+    this.#joiningUntilMs = Number.NEGATIVE_INFINITY;
+    this.#joinFailure = undefined;
+    return this.#snapshotDownload.isUnfinished
+      ? this.#snapshotDownload.discard().catch(() => undefined)
+      : undefined;
   }
 
   /**
@@ -240,16 +268,16 @@ export class StorageCopies {
    * running out of disk space for it is not fatal.
    */
   async #download(fetchPiece: FetchPiece): Promise<JoinedSnapshot | undefined> {
-    const { disk, logger } = this.#options;
+    const { logger } = this.#options;
     try {
-      const joined = await downloadSnapshot(disk, fetchPiece);
+      const joined = await this.#snapshotDownload.run(fetchPiece);
       this.#joinFailure = undefined;
       return joined;
     } catch (error) {
       logger.error({ error }, 'the snapshot of the leader could not be stored');
       this.#joinFailure = error instanceof Error ? error.message : String(error);
       // The partial download is removed to leave disk space for the WAL.
-      await disk.remove(JOIN_FOLDER).catch(() => undefined);
+      await this.#snapshotDownload.discard().catch(() => undefined);
       return undefined;
     }
   }

@@ -211,6 +211,7 @@ export class StorageService {
   /** Recovers the data from disk. Afterwards, the instance can serve reads, follow a leader or lead. */
   async open(): Promise<void> {
     await this.#store.open();
+    await this.copies.open();
     const { defer = afterTick } = this.#options;
     this.#rowDatabase?.onDamage((error) => defer(() => void this.#store.fail(error)));
     this.#seenTerm = this.#store.promise.promisedTerm;

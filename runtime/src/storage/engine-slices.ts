@@ -36,15 +36,31 @@ async function fillDiskIndexes(
   }
 }
 
+/** Sorting and loading an index takes about one step for this many entries. */
+const ENTRIES_PER_LOAD_STEP = 1024;
+
 /**
  * Finishes bulk loading in time slices. The engine cannot serve requests until loading ends, so the slices only yield
  * to the event loop, without a pause between them.
  */
-export async function endLoad(engine: MemoryEngine, options: EngineSliceOptions): Promise<void> {
-  const { clock, limits } = options;
+export async function endLoad(
+  engine: MemoryEngine,
+  options: EngineSliceOptions,
+  kind: 'recovery' | 'join',
+): Promise<void> {
+  const { clock, limits, progress } = options;
   await fillDiskIndexes(engine, options);
+  using work = progress?.begin(kind, 'indexes');
+  const entries = engine.catalog.inOrder().reduce((sum, space) => sum + space.loadedEntries, 0);
+  const expected = entries / ENTRIES_PER_LOAD_STEP;
   const steps = engine.endLoadInSteps();
-  const step = (): boolean => steps.next().done !== true;
+  let done = 0;
+  const step = (): boolean => {
+    // The number of steps depends on the keys, so the estimate always leaves some to do.
+    work?.advance(done, Math.max(expected, done + expected / 4));
+    done++;
+    return steps.next().done !== true;
+  };
   await inSlices(step, { clock, sliceMs: limits.indexSliceMs, pauseRatio: 0 });
 }
 

@@ -1,4 +1,4 @@
-/** Records how far an instance's long work has come, for its status. It has no timers, and reporting costs two stores. */
+/** Records how far an instance's long work has come, for its status. It has no timers. */
 import type { LongWork } from '../contract/recovery/long-work.ts';
 
 type WorkKind = 'recovery' | 'join' | 'catch-up' | 'index build' | 'format check' | 'restore';
@@ -27,7 +27,7 @@ export class WorkProgress {
   view(): LongWork[] {
     return [...this.#running].map(({ name, share }) => ({
       ...name,
-      percent: Math.floor(share * 1000) / 10,
+      percent: Math.floor(share * 100),
     }));
   }
 }

@@ -77,7 +77,7 @@ for (const engine of ['memory', 'disk'] as const) {
 
         for (let time = 0; time < 2; time++) {
           follower.start();
-          const status = await follower.comesTo('RolesConfigured');
+          const status = await follower.comesTo('ConfiguringRoles');
           const { position, writable } = status.replicaSet!;
           assert.deepEqual([position.sequence, writable], [Number.parseInt(name, 10), false]);
           await follower.crash();

@@ -37,10 +37,9 @@ export function addDeployCommand(program: Command, console: Console): void {
     .option('--dry-run', 'print the commands, and change nothing')
     .option('--yes', 'do not ask before changing a cluster that is not local')
     .addOption(
-      timeoutOption('stop waiting (the rollout continues) after this time').default(
-        1_800_000,
-        '30m',
-      ),
+      timeoutOption(
+        'stop waiting (the rollout continues) after this time without progress in loading data',
+      ).default(1_800_000, '30m'),
     )
     .addOption(outputOption())
     .addHelpText('after', EXAMPLES)

@@ -34,7 +34,9 @@ export function addHostCommands(program: Command, console: Console): void {
       'run in the background, and return once the instances are ready; default: print their logs until Ctrl-C stops them',
     )
     .addOption(new Option('--foreground').conflicts('daemonize').hideHelp())
-    .addOption(timeoutOption('with -d: kill an instance that is not ready within this time'))
+    .addOption(
+      timeoutOption('with -d: kill an instance that is not ready after this time without progress'),
+    )
     .option(
       '--script <file>',
       "the application's entry file; default: the first that exists of main.ts, main.js, src/main.ts and dist/main.js",

@@ -17,6 +17,7 @@ import {
   instancesShape,
   replicasSchema,
 } from './instances.ts';
+import { progressSchema, workStatusSchema } from './long-work.ts';
 import { metadataSchema, referenceSchema } from './metadata.ts';
 import { networkPolicySchema } from './network-policy.ts';
 import { podTemplateSchema, serviceSchema } from './pod-settings.ts';
@@ -341,6 +342,8 @@ export const clusterStatusSchema = z
       .optional()
       .describe('The progress of rebalancing, while buckets are moving between replica sets.'),
     rollout: rolloutStatusSchema.optional(),
+    progress: progressSchema.optional(),
+    work: workStatusSchema.optional(),
     repairs: repairsStatusSchema.optional(),
     tls: tlsStatusSchema.optional(),
     standby: standbyStatusSchema.optional(),

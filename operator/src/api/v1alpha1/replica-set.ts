@@ -9,6 +9,7 @@ import { bucketProgressSchema } from './bucket-progress.ts';
 import { CLUSTER_NAME_LENGTH_MAX } from './cluster.ts';
 import { conditionsSchema } from './conditions.ts';
 import { DNS_LABEL, INSTANCES_RULES, instancesShape, replicasSchema } from './instances.ts';
+import { progressSchema } from './long-work.ts';
 import { metadataSchema } from './metadata.ts';
 
 /**
@@ -108,6 +109,7 @@ export const replicaSetStatusSchema = z
       .describe(
         'The progress of the drain, while the buckets are being moved off the replica set.',
       ),
+    progress: progressSchema.optional(),
     conditions: conditionsSchema.optional(),
   })
   .describe('The observed state of the replica set.');

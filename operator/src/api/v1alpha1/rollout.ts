@@ -49,7 +49,7 @@ export const rolloutSpecSchema = z
       .max(86_400)
       .optional()
       .describe(
-        'How long an updated pod may take to be ready and in sync before it counts as failed. Default: 600.',
+        'How long an updated pod may take to be ready and in sync before it counts as failed. The time starts over whenever a recovery, join or index build in its ReplicaSet advances. Default: 600.',
       ),
   })
   .describe('Rolling updates, which follow any change to the pod settings.');

@@ -1,5 +1,6 @@
 /** Waits for the pods of the replica sets that a rolling update has touched, and stops the update when one fails. */
 import type { RolloutStatus } from '../../api/v1alpha1/rollout.ts';
+import { lastProgressMs, STANDSTILL_MS_MAX } from '../pods/long-work.ts';
 import { oomKilledContainer } from '../pods/pod-faults.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import { timeOf } from '../status/conditions.ts';
@@ -8,8 +9,6 @@ import type { Member } from './members.ts';
 import { hold, holdsOnlyCopy, isUntested, keepOnlyCopy, type Step, type Target } from './steps.ts';
 
 const PROGRESS_DEADLINE_SECONDS = 600;
-/** A pod that takes longer than this to return makes the cluster `Degraded`, although the update still waits for it. */
-const RESTART_MS_MAX = 120_000;
 
 /**
  * Returns a step that waits for a pod that is not ready and in sync, or undefined if all pods are. The step lists every
@@ -39,10 +38,10 @@ export function awaitUpdatedPods(
     const message = `The rolling update waits for pod ${pod}, which ${member.problem}.`;
     return { sets: waiting, verdicts: [wait('RollingUpdate', message)] };
   }
-  const { waitingFor, deadline, isLate } = waitOn(snapshot, pod);
-  if (!failsUpdate(set, member) && !isLate) {
+  const { waitingFor, deadline, idleMs } = waitOn(snapshot, set, pod);
+  if (!failsUpdate(set, member) && idleMs <= deadline * 1000) {
     const message = `The rolling update waits for pod ${pod}, which ${member.problem}.`;
-    const isSlow = snapshot.nowMs - Date.parse(waitingFor.since) > RESTART_MS_MAX;
+    const isSlow = idleMs > STANDSTILL_MS_MAX;
     const restarting = isSlow ? [] : waiting.flatMap(restartingPods);
     return { sets: waiting, waitingFor, restarting, verdicts: [wait('RollingUpdate', message)] };
   }
@@ -68,7 +67,8 @@ function failsUpdate({ outdated }: Target, member: Member): boolean {
 
 function stopAt(set: Target, member: Member, deadlineSeconds: number): Step {
   const pod = member.slot.name;
-  const message = `Pod ${pod} ${member.problem}${member.hasFailed ? '' : ` after ${deadlineSeconds} s`}.`;
+  const late = ` after ${deadlineSeconds} s${member.slot.status?.work === undefined ? '' : ' without progress'}`;
+  const message = `Pod ${pod} ${member.problem}${member.hasFailed ? '' : late}.`;
   const failure = { replicaSet: set.name, revision: set.target.id, message };
   const mayRollBack = isUntested(set) && !set.outdated.includes(member);
   const isLeader = member.slot === set.leader && failsUpdate(set, member);
@@ -120,12 +120,15 @@ interface PodWait {
   readonly waitingFor: NonNullable<RolloutStatus['waitingFor']>;
   /** The progress deadline in seconds. */
   readonly deadline: number;
-  readonly isLate: boolean;
+  /** The time since the wait began, or since the last progress in the pod's replica set if that was later. */
+  readonly idleMs: number;
 }
 
-function waitOn({ cluster, nowMs }: ClusterSnapshot, pod: string): PodWait {
+function waitOn(snapshot: ClusterSnapshot, set: Target, pod: string): PodWait {
+  const { cluster, nowMs } = snapshot;
   const before = cluster.status?.rollout?.waitingFor;
   const waitingFor = before?.pod === pod ? before : { pod, since: timeOf(nowMs) };
   const deadline = cluster.spec.rollout?.progressDeadlineSeconds ?? PROGRESS_DEADLINE_SECONDS;
-  return { waitingFor, deadline, isLate: nowMs - Date.parse(waitingFor.since) > deadline * 1000 };
+  const sinceMs = Math.max(Date.parse(waitingFor.since), lastProgressMs(snapshot, set.name));
+  return { waitingFor, deadline, idleMs: nowMs - sinceMs };
 }

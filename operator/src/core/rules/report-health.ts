@@ -3,6 +3,7 @@
 import type { ReasonName } from '../alarms/reasons.ts';
 import { findShortages } from '../buckets/bucket-owners.ts';
 import { outOfSync } from '../failover/in-sync.ts';
+import { isLoadingData } from '../pods/long-work.ts';
 import { BROKEN_STATES, isPresent, type PodSlot, podSlotsOf } from '../pods/pod-slots.ts';
 import { planRollout } from '../rollout/plan-rollout.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
@@ -35,6 +36,7 @@ export function reportHealth(snapshot: ClusterSnapshot): readonly Verdict[] {
     ...sets
       .flatMap(outOfSync)
       .filter(isExpectedUp)
+      .filter((slot) => !isLoadingData(snapshot, slot))
       .flatMap((slot) => reportOutOfSync(snapshot, slot)),
     ...memberSets(snapshot)
       .flatMap((each) => explainLateStart(snapshot, each) ?? [])

@@ -9,6 +9,7 @@ import { explainProviderOutage } from '../etcd/report.ts';
 import { recordMembers } from '../etcd/view.ts';
 import { wantedProvider } from '../failover/state-provider.ts';
 import { clusterUuidOf } from '../identity.ts';
+import { workStatus } from '../pods/long-work.ts';
 import { isBootstrapped } from '../progress.ts';
 import { findMissingReferences, type MissingReferences } from '../references/missing-references.ts';
 import { repairsStatus } from '../repair/plan-repairs.ts';
@@ -52,6 +53,7 @@ export function buildClusterStatus(
     replicaSets: sets,
     ...(rebalancing === undefined ? {} : { rebalancing }),
     ...(rollout === undefined ? {} : { rollout }),
+    ...workStatus(snapshot),
     ...repairsStatus(snapshot),
     ...tlsStatus(snapshot),
     ...standbyStatus(snapshot),

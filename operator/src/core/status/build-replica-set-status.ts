@@ -9,6 +9,8 @@ import { countBuckets, explainBlockedMoves, rebalancerOf } from '../buckets/buck
 import { drainProgress } from '../buckets/drain.ts';
 import { toJson } from '../config-draft.ts';
 import { isIdentified, replicaSetUuidOf } from '../identity.ts';
+import { instancesOf } from '../lookup.ts';
+import { progressOf } from '../pods/long-work.ts';
 import { isPresent, type PodSlot, podSlotsOf } from '../pods/pod-slots.ts';
 import { mayHideConfig } from '../progress.ts';
 import { replicaSetSelector } from '../resources/labels.ts';
@@ -63,6 +65,7 @@ function buildStatus(
       .map((slot) => describeSlot(snapshot, slot)),
     ...(bucketCount === undefined ? {} : { bucketCount }),
     ...(draining === undefined ? {} : { draining }),
+    ...progressOf(instancesOf(snapshot.instances, name)),
     conditions: buildConditions(factsOf(snapshot, replicaSet, clusterStatus), {
       before: before?.conditions,
       owner: replicaSet,

@@ -6,6 +6,7 @@ import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
 import { mayHaveBuckets } from '../buckets/buckets.ts';
 import { replicaSetUuidOf } from '../identity.ts';
 import { instancesOf, ofReplicaSet } from '../lookup.ts';
+import { lastProgressMs } from '../pods/long-work.ts';
 import { BROKEN_STATES } from '../pods/pod-slots.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import { statusOf } from '../snapshot.ts';
@@ -58,11 +59,13 @@ export function explainReplicaSet(
   return { reason: STARTING, message };
 }
 
-function mayStart({ nowMs }: ClusterSnapshot, { status }: ReplicaSet): boolean {
+function mayStart(snapshot: ClusterSnapshot, { metadata, status }: ReplicaSet): boolean {
   const before = status?.conditions?.find(({ type }) => type === 'Ready');
   // A replica set that was scaled to zero starts like a new one.
   if (before === undefined || (before.status === 'True' && status?.replicas === 0)) return true;
-  const forMs = nowMs - Date.parse(before.lastTransitionTime);
+  const forMs =
+    snapshot.nowMs -
+    Math.max(Date.parse(before.lastTransitionTime), lastProgressMs(snapshot, metadata.name));
   return before.reason === STARTING && forMs < STARTING_MS_MAX;
 }
 
@@ -77,7 +80,9 @@ export function explainLateStart(
 ): Reason | undefined {
   const before = replicaSet.status?.conditions?.find(({ type }) => type === 'Ready');
   if (before?.status !== 'False' || hasJoined(snapshot, replicaSet)) return undefined;
-  const isLate = snapshot.nowMs - Date.parse(before.lastTransitionTime) >= STARTING_MS_MAX;
+  const progressMs = lastProgressMs(snapshot, replicaSet.metadata.name);
+  const isLate =
+    snapshot.nowMs - Math.max(Date.parse(before.lastTransitionTime), progressMs) >= STARTING_MS_MAX;
   return isLate ? explainReplicaSet(snapshot, replicaSet) : undefined;
 }
 

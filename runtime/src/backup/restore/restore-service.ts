@@ -24,6 +24,7 @@ import { PROMISE_FILE } from '../../replication/term-promise.ts';
 import type { Disk } from '../../storage/disk.ts';
 import { SNAPSHOT_FOLDER } from '../../storage/snapshot/snapshot-files.ts';
 import { LOG_FOLDER } from '../../storage/wal/replica-log-recovery.ts';
+import type { WorkProgress } from '../../storage/work-progress.ts';
 import { Archive } from '../archive.ts';
 import { messageOf } from '../core/failure.ts';
 import type { Stores } from '../object-store.ts';
@@ -48,6 +49,7 @@ export interface RestoreServiceOptions {
   readonly clusterName: string;
   readonly clusterUuid: string;
   readonly disk: Disk;
+  readonly progress?: WorkProgress | undefined;
   /** The subfolder `RESTORE_FOLDER` of `disk`, which receives the download. */
   readonly staging: Disk;
   readonly stores: Stores;
@@ -176,7 +178,11 @@ export class RestoreService {
       await staging.remove(MARKER);
       await disk.remove(RESTORE_FOLDER);
       const archive = await Archive.open(stores, source, signal);
-      const onObject = (): number => progress.objects++;
+      using work = this.#options.progress?.begin('restore');
+      const onObject = (): void => {
+        progress.objects++;
+        work?.advance(progress.objects, set.snapshot.length + set.wal.length);
+      };
       await downloadSet({ archive, set, continuation, disk: staging, onObject });
       await staging.writeAtomic(MARKER, new TextEncoder().encode(id));
       progress.state = 'complete';

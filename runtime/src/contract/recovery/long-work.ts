@@ -6,7 +6,16 @@ export const longWorkSchema = z.object({
   kind: z.string(),
   /** What tells two pieces of work of one kind apart, such as the name of the index. */
   subject: z.string().optional(),
-  /** From 0 to 100, in steps of 0.1. */
-  percent: z.number().min(0).max(100),
+  percent: z.int().min(0).max(100),
 });
 export type LongWork = z.infer<typeof longWorkSchema>;
+
+export function stepOf({ kind, subject }: LongWork): string {
+  return subject === undefined ? kind : `${kind} (${subject})`;
+}
+
+/** Describes the newest work, for which any older work usually waits, as in `join (download) 42%`. */
+export function describeWork(all: readonly LongWork[] | undefined): string | undefined {
+  const work = all?.at(-1);
+  return work && `${stepOf(work)} ${work.percent}%`;
+}

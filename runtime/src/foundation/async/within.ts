@@ -17,3 +17,18 @@ export async function within(
     ended.abort('the work has ended');
   }
 }
+
+/** Like `within`, but waits for another `limitMs` whenever the result of `mark` has changed during the last. */
+export async function whileAdvancing(
+  clock: Clock,
+  limitMs: number,
+  work: Promise<unknown>,
+  mark: () => string | Promise<string>,
+): Promise<boolean> {
+  for (let before = ''; !(await within(clock, limitMs, work)); ) {
+    const now = await mark();
+    if (now === before) return false;
+    before = now;
+  }
+  return true;
+}

@@ -8,6 +8,7 @@ import { silentLogger } from '../../foundation/logger.ts';
 import { defineRole, type RoleDefinition } from '../../roles/api/define-role.ts';
 import type { RoleContext } from '../../roles/api/role-context.ts';
 import { RoleHost } from '../../roles/role-host.ts';
+import { WorkProgress } from '../../storage/work-progress.ts';
 import { SimulatedClock } from '../../testing/simulated-clock.ts';
 import { InstanceLifecycle } from './instance-lifecycle.ts';
 
@@ -50,6 +51,8 @@ class Fixture {
   active: ClusterConfig | undefined;
   isWritable = false;
   hasFollowed = false;
+  isReplacingData = false;
+  readonly progress = new WorkProgress();
   readonly #init: Pick<RoleDefinition, 'init'>;
   /** While one of these is set, the role, the storage or the routes fail with that message. */
   roleFault: string | undefined;
@@ -76,14 +79,19 @@ class Fixture {
       clock: this.clock,
       logger: silentLogger,
       tasks: this.tasks,
+      progress: this.progress,
       roles: this.#roles(),
       activeConfig: () => this.active,
       join: (uuid) => {
         this.happened.push(uuid === SET ? 'join' : `join ${uuid}`);
         const isWritable = (): boolean => this.isWritable;
         const hasFollowed = (): boolean => this.hasFollowed;
+        const isReplacingData = (): boolean => this.isReplacingData;
         return {
           ...replicaSet,
+          get isReplacingData() {
+            return isReplacingData();
+          },
           get hasFollowed() {
             return hasFollowed();
           },
@@ -420,5 +428,51 @@ describe('InstanceLifecycle, with an init that takes isLeader', () => {
     await fixture.clock.advance(100);
     await stopping;
     assert.deepEqual([seen, fixture.failed], [[], []]);
+  });
+});
+
+describe('InstanceLifecycle, during long work', () => {
+  it('starts the roles after a join, and takes part in config changes meanwhile', async () => {
+    const fixture = new Fixture(configAt(1, 'joined'));
+    fixture.isReplacingData = true;
+    await fixture.lifecycle.start();
+    await fixture.clock.advance(1000);
+    assert.equal(fixture.lifecycle.mayPrepare(), undefined);
+    await fixture.commit(configAt(2, 'joined'));
+    assert.deepEqual(fixture.look(), ['ConfiguringRoles', null, 'join, open, run, configure 2']);
+    fixture.isReplacingData = false;
+    await fixture.clock.advance(1000);
+    assert.deepEqual(fixture.look(), ['RolesConfigured', null, 'apply 2']);
+  });
+
+  it('reports the failure of a running role only if it outlasts the join', async () => {
+    const fixture = new Fixture(configAt(1, 'joined'));
+    await fixture.lifecycle.start();
+    fixture.isReplacingData = true;
+    fixture.roleFault = 'apply';
+    await fixture.commit(configAt(2, 'joined'));
+    await fixture.clock.advance(1000);
+    assert.deepEqual(
+      [fixture.states.includes('OperationError'), fixture.lifecycle.serves],
+      [false, false],
+    );
+    fixture.isReplacingData = false;
+    await fixture.clock.advance(1000);
+    assert.equal(fixture.lifecycle.state.name, 'OperationError');
+  });
+
+  it('gives a new leader time for as long as its index build advances', async () => {
+    const fixture = new Fixture(configAt(1, 'joined'));
+    await fixture.lifecycle.start();
+    using work = fixture.progress.begin('index build');
+    [fixture.isWritable, fixture.leaderMs] = [true, 1_000_000];
+    fixture.lifecycle.leadershipChanged();
+    for (let done = 1; done <= 4; done++) {
+      work.advance(done, 10);
+      await fixture.clock.advance(50_000);
+    }
+    assert.equal(fixture.lifecycle.state.name, 'ConfiguringRoles');
+    await fixture.clock.advance(120_000);
+    assert.equal(fixture.lifecycle.state.name, 'OperationError');
   });
 });

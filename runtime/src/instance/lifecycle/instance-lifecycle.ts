@@ -3,23 +3,26 @@
  * every change of config and leadership.
  *
  * Changes are applied one at a time, in the order of their arrival. If applying the roles fails, it is retried with a
- * backoff, because the cause (such as a missing leader) is often transient.
+ * backoff, because the cause (such as a missing leader) is often transient. While the data is being replaced, roles
+ * wait in the state `ConfiguringRoles`, outside the queue, so that the instance still takes part in config changes.
  */
 
 import { rolesAskedOf, timeoutScaleOf, topologyOf } from '../../config/core/read-sections.ts';
 import type { ClusterConfig } from '../../contract/cluster-config.ts';
 import type { InstanceStateName } from '../../contract/instance-status.ts';
+import { describeWork } from '../../contract/recovery/long-work.ts';
 import type { Refusal } from '../../contract/two-phase.ts';
 import { assert } from '../../foundation/assert.ts';
 import { Alarm } from '../../foundation/async/alarm.ts';
 import { Exclusive } from '../../foundation/async/exclusive.ts';
 import type { TaskRegistry } from '../../foundation/async/task-registry.ts';
-import { within } from '../../foundation/async/within.ts';
+import { whileAdvancing, within } from '../../foundation/async/within.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import type { Logger } from '../../foundation/logger.ts';
 import type { DeclaredSpace } from '../../roles/api/define-space.ts';
 import type { RoleGoal, RoleHost } from '../../roles/role-host.ts';
+import type { WorkProgress } from '../../storage/work-progress.ts';
 import {
   acceptsConfigChange,
   INITIAL_STATE,
@@ -34,6 +37,8 @@ export interface JoinedReplicaSet {
   readonly isWritable: boolean;
   /** True if a leader has confirmed this instance as an in-sync follower since the process started. */
   readonly hasFollowed: boolean;
+  /** True during a join or a reload of the data, when roles may be unable to read it. */
+  readonly isReplacingData: boolean;
   open(): Promise<void>;
   /** Starts failover, replication and the other background work. */
   run(): void;
@@ -47,6 +52,7 @@ export interface InstanceLifecycleOptions {
   readonly logger: Logger;
   readonly tasks: TaskRegistry;
   readonly roles: RoleHost;
+  readonly progress?: WorkProgress;
   readonly activeConfig: () => ClusterConfig | undefined;
   readonly join: (replicaSetUuid: string, config: ClusterConfig) => JoinedReplicaSet;
   /** Returns why the stored spaces cannot be changed to match these declarations, or undefined if they can. */
@@ -64,9 +70,10 @@ type AskedGoal = Pick<RoleGoal, 'sections' | 'asked'>;
 
 const APPLY_RETRY_MS = 500;
 const APPLY_RETRY_MS_MAX = 2000;
+const DATA_POLL_MS = 200;
 /**
  * How long a new leader may take to apply its roles. It serves no calls meanwhile, so after this time it enters an
- * error state to let another instance lead.
+ * error state to let another instance lead. An index build that advances extends the time.
  */
 const NEW_LEADER_LIMIT_MS = 60_000;
 
@@ -89,6 +96,8 @@ export class InstanceLifecycle {
   #appliedAsLeader = false;
   #serves = false;
   #hasServed = false;
+  #hasTriedRoles = false;
+  #awaitsData = false;
   /** True if the roles exceeded `NEW_LEADER_LIMIT_MS` when this instance last became leader. */
   #wasLate = false;
   readonly #retry: Alarm;
@@ -100,7 +109,8 @@ export class InstanceLifecycle {
     this.#retry = new Alarm(options.clock, () =>
       options.tasks.run('apply roles again', () =>
         this.#work.run(async () => {
-          if (this.#state.name === 'OperationError') await this.#applyRoles(true);
+          if (this.#awaitsData) await this.#applyRoles();
+          else if (this.#state.name === 'OperationError') await this.#applyRoles(true);
         }),
       ),
     );
@@ -319,13 +329,29 @@ export class InstanceLifecycle {
   async #applyRoles(isRetry = false): Promise<void> {
     const { uuid, activeConfig, roles } = this.#options;
     const config = activeConfig();
-    const own = topologyOf(config).servers[uuid];
-    if (!this.#canApply || config === undefined || own === undefined || own === 'expelled') return;
+    const mayApply = this.#awaitsData ? !this.#isStopping : this.#canApply;
+    if (!mayApply || config === undefined || typeof topologyOf(config).servers[uuid] !== 'object')
+      return;
     const asked = rolesAskedOf(topologyOf(config), uuid);
-    const awaitsElection = this.#state.name === 'BoxConfigured' && roles.initTakesOptions(asked);
-    this.#transit('ConfiguringRoles');
-    if (awaitsElection) await this.#awaitElection();
+    if (!this.#awaitsData) this.#transit('ConfiguringRoles');
+    this.#awaitsData = false;
+    if (!this.#hasTriedRoles && roles.initTakesOptions(asked)) await this.#awaitElection();
+    // Roles that already run must still learn of a new config, and above all that this instance no longer leads.
+    if (this.#isReplacingData && !this.#serves && !this.#appliedAsLeader) {
+      this.#awaitData();
+      return;
+    }
+    this.#hasTriedRoles = true;
     await this.#applyAsked({ sections: config.sections, asked }, isRetry);
+  }
+
+  get #isReplacingData(): boolean {
+    return this.#replicaSet?.isReplacingData === true;
+  }
+
+  #awaitData(): void {
+    this.#awaitsData = true;
+    if (!this.#isStopping) this.#retry.set(this.#options.clock.monotonicMs() + DATA_POLL_MS);
   }
 
   /**
@@ -337,7 +363,7 @@ export class InstanceLifecycle {
     const deadlineMs = clock.monotonicMs() + ELECTION_LIMIT_MS;
     const isDecided = (): boolean =>
       this.#replicaSet?.isWritable === true || this.#replicaSet?.hasFollowed === true;
-    while (!isDecided() && !this.#isStopping) {
+    while (!isDecided() && !this.#isStopping && !this.#isReplacingData) {
       if (clock.monotonicMs() >= deadlineMs) {
         logger.warn(
           {},
@@ -370,6 +396,7 @@ export class InstanceLifecycle {
     if (this.#serves && !this.#hasServed) this.#options.beforeReady?.();
     this.#hasServed ||= this.#serves;
     if (error === undefined) this.#transit('RolesConfigured');
+    else if (this.#isReplacingData) this.#awaitData();
     else this.#failed(error, isRetry);
   }
 
@@ -386,7 +413,8 @@ export class InstanceLifecycle {
     const applying = roles.apply(goal);
     if (!isNewLeader) return applying;
     const limitMs = NEW_LEADER_LIMIT_MS * timeoutScaleOf(this.#options.activeConfig());
-    const isLate = !(await within(clock, limitMs, applying));
+    const mark = (): string => describeWork(this.#options.progress?.view()) ?? '';
+    const isLate = !(await whileAdvancing(clock, limitMs, applying, mark));
     if (isLate && !this.#wasLate) {
       const why = roles.late ?? 'Its roles are still being applied.';
       this.#transit('OperationError', `This new leader does not accept calls yet. ${why}`);

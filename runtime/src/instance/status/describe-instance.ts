@@ -108,7 +108,7 @@ export async function describeInstance(instance: DescribedInstance): Promise<Ins
     ...describeStranded(replicaSet),
     ...describeMigration(replicaSet),
     ...describeRepair(replicaSet),
-    ...(instance.work.length > 0 && { work: instance.work }),
+    ...listWork(instance.work),
     rebalancers: replicaSet?.rebalancer.views() ?? [],
     membership,
     ...(instance.tls && { tls: instance.tls.describe() }),
@@ -147,6 +147,10 @@ function describeFitness(
     ...(replicaSet?.latency.isWalStuck && { isWalStuck: true }),
     ...(unreachableLeaders.length > 0 && { unreachableLeaders }),
   };
+}
+
+function listWork(work: LongWork[]): Pick<InstanceStatus, 'work'> {
+  return work.length > 0 ? { work } : {};
 }
 
 function describeDisk(disk: DiskSpace): Pick<InstanceStatus, 'disk'> {

@@ -22,6 +22,7 @@ import type { Peers } from '../../net/peers.ts';
 import type { StorageService } from '../../replication/storage-service.ts';
 import type { RoleHost } from '../../roles/role-host.ts';
 import type { Disk } from '../../storage/disk.ts';
+import type { WorkProgress } from '../../storage/work-progress.ts';
 import type { InstanceOptions } from '../options/core/instance-options.ts';
 import { RUNTIME_VERSION } from '../runtime-version.ts';
 import type { InstanceContext } from './context.ts';
@@ -37,6 +38,7 @@ export interface BackupServicesOptions {
   readonly stores: Stores;
   readonly identity: InstanceIdentity;
   readonly disk: Disk;
+  readonly progress?: WorkProgress;
   readonly logger: Logger;
   readonly tasks: TaskRegistry;
   readonly peers: Peers;

@@ -13,7 +13,7 @@ import {
 } from '../../test-doubles/storages/open-replica-store.ts';
 import { SeededRandom } from '../../testing/seeded-random.ts';
 import { SimulatedClock } from '../../testing/simulated-clock.ts';
-import { downloadSnapshot } from '../snapshot-join.ts';
+import { SnapshotDownload } from '../snapshot-join.ts';
 import { moveDiskRows } from './move-disk-rows.ts';
 import type { ReplicaStore } from './replica-store.ts';
 import { takeSnapshot } from './snapshot-take.ts';
@@ -144,7 +144,7 @@ class Fixture {
     await this.store.promiseTerm(leader.term);
     const { name, path } = leader.store.snapshots.newest!;
     const bytes = leader.disk.peek(path)!;
-    const joined = await downloadSnapshot(this.disk.mount(), async () => {
+    const joined = await new SnapshotDownload(this.disk.mount()).run(async () => {
       return { kind: 'part', name, total: bytes.length, bytes };
     });
     assert.equal(await this.store.join(position, leader.term, joined!), true);

@@ -11,7 +11,7 @@ import { SimulatedDisk } from '../../test-doubles/simulated/simulated-disk.ts';
 import { openReplicaStore } from '../../test-doubles/storages/open-replica-store.ts';
 import { SeededRandom } from '../../testing/seeded-random.ts';
 import { SimulatedClock } from '../../testing/simulated-clock.ts';
-import { downloadSnapshot, type JoinedSnapshot } from '../snapshot-join.ts';
+import { type FetchPiece, type JoinedSnapshot, SnapshotDownload } from '../snapshot-join.ts';
 import { defaultSnapshotLimits, ReplicaSnapshots } from './replica-snapshots.ts';
 import type { ReplicaStore } from './replica-store.ts';
 import { takeSnapshot } from './snapshot-take.ts';
@@ -99,7 +99,7 @@ class Fixture {
     const { newest } = this.store.snapshots;
     assert.ok(newest);
     const { name, bytes: total, path } = newest;
-    return downloadSnapshot(disk, async (_name, offset) => {
+    return new SnapshotDownload(disk).run(async (_name, offset) => {
       const bytes = this.disk.peek(path)!.slice(offset, offset + 50);
       return { kind: 'part', name, total, bytes };
     });
@@ -384,37 +384,6 @@ describe('a store that joins', () => {
     assert.equal(store.snapshots.newest?.start.sequence, leader.store.end.sequence);
   });
 
-  it('restarts a download that was interrupted by the leader or by a process exit', async () => {
-    const leader = await withTwoSnapshots();
-    const follower = await new Fixture().open();
-    await follower.store.promiseTerm(TERM);
-    const disk = follower.disk.mount();
-    const { newest } = leader.store.snapshots;
-    const bytes = leader.disk.peek(newest!.path)!;
-    const piece = (offset: number) => ({
-      kind: 'part' as const,
-      name: newest!.name,
-      total: bytes.length,
-      bytes: bytes.slice(offset, offset + 50),
-    });
-    const gone = await downloadSnapshot(disk, async (_name, offset) =>
-      offset < 100 ? piece(offset) : { kind: 'later' },
-    );
-    assert.deepEqual([gone, follower.disk.names('join')], [undefined, []]);
-
-    const broken = downloadSnapshot(disk, async (_name, offset) => {
-      if (offset < 100) return piece(offset);
-      throw new Error('the process ends');
-    });
-    await assert.rejects(broken, /the process ends/);
-    assert.deepEqual(follower.disk.names('join'), ['part']);
-    const again = await new Fixture(follower.disk).open();
-    assert.deepEqual(again.disk.names('join'), []);
-    const joined = (await leader.download(again.disk.mount()))!;
-    assert.equal(await again.store.join(nothing, TERM, joined), true);
-    assert.deepEqual(again.store.end, newest!.start);
-  });
-
   it('keeps the data of each reseed in a folder of its own', async () => {
     const disk = newDisk();
     const kept: (Uint8Array | undefined)[] = [];
@@ -444,5 +413,66 @@ describe('a store that joins', () => {
     assert.deepEqual(again.store.end, nothing);
     assert.deepEqual(again.disk.names('aside/0001-rebuild'), ['log', 'snapshot']);
     assert.equal(again.disk.peek('reseed.json'), undefined);
+  });
+});
+
+describe('an interrupted download', () => {
+  async function interrupted() {
+    const leader = await withTwoSnapshots();
+    const follower = await new Fixture().open();
+    await follower.store.promiseTerm(TERM);
+    const { name, path, bytes: total, start } = leader.store.snapshots.newest!;
+    const bytes = leader.disk.peek(path)!.slice();
+    const asked: number[] = [];
+    const serve: FetchPiece = async (_name, offset) => {
+      asked.push(offset);
+      return { kind: 'part', name, total, bytes: bytes.slice(offset, offset + 10) };
+    };
+    const cut = Math.floor(total / 20) * 10;
+    const download = new SnapshotDownload(follower.disk.mount());
+    assert.equal(
+      await download.run(async (_name, offset) => (offset < cut ? serve(name, offset) : undefined)),
+      undefined,
+    );
+    asked.length = 0;
+    return { disk: follower.disk, download, serve, asked, bytes, cut, start };
+  }
+
+  it('resumes after a lost connection', async () => {
+    const { download, serve, asked, cut, start } = await interrupted();
+    assert.deepEqual([(await download.run(serve))?.start, asked[0]], [start, cut]);
+  });
+
+  for (const left of ['partial', 'torn', 'whole'] as const) {
+    it(`resumes after a restart that finds a ${left} file`, async () => {
+      const { disk, serve, asked, bytes, cut, start } = await interrupted();
+      const files = {
+        partial: bytes.slice(0, cut),
+        torn: bytes.slice().fill(0, cut),
+        whole: bytes,
+      };
+      disk.plant(`join/${disk.names('join')[0]}`, files[left]);
+      const { store } = await new Fixture(disk).open();
+      const download = new SnapshotDownload(disk.mount());
+      await download.open();
+      const joined = (await download.run(serve))!;
+      assert.ok(asked[0]! > 0 && asked[0]! < bytes.length);
+      assert.equal(await store.join({ term: 0, sequence: 0 }, TERM, joined), true);
+      assert.deepEqual([store.end, disk.names('join')], [start, []]);
+    });
+  }
+
+  it('starts over if the leader no longer has the snapshot', async () => {
+    const { disk, download, serve, asked, start } = await interrupted();
+    assert.equal(await download.run(async () => ({ kind: 'later' })), undefined);
+    assert.deepEqual(disk.names('join'), []);
+    assert.deepEqual([(await download.run(serve))?.start, asked[0]], [start, 0]);
+  });
+
+  it('is discarded if the rest does not fit, and makes the leader verify its file', async () => {
+    const { disk, download, serve, asked, bytes, cut } = await interrupted();
+    bytes.fill(7, cut, cut + 10);
+    assert.equal(await download.run(serve), undefined);
+    assert.deepEqual([disk.names('join'), asked.at(-1)], [[], bytes.length - 1]);
   });
 });

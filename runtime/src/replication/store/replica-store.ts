@@ -572,7 +572,7 @@ export class ReplicaStore {
     // shorter WAL as data loss.
     await this.#log.sync();
     await completeJoin(this.#options.disk);
-    await endLoad(this.#engine, this.#options);
+    await endLoad(this.#engine, this.#options, 'join');
     this.#completeAt = undefined;
   }
 }

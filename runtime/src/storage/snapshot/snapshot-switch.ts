@@ -17,9 +17,12 @@ import { DamageError } from '../core/damage.ts';
 import type { Disk } from '../disk.ts';
 import { LOG_FOLDER } from '../wal/replica-log-recovery.ts';
 import { WAL_END_FILE } from '../wal/wal-end.ts';
+import { roomForSnapshots } from './require-room.ts';
 import { SNAPSHOT_FOLDER, WRITING_FOLDER } from './snapshot-files.ts';
 
 export const JOIN_FOLDER = 'join';
+/** The file of an unfinished download is named after the snapshot and its full size in bytes. */
+export const PARTIAL_DOWNLOAD = /^(\d+\.snap)\.(\d+)\.part$/;
 /** A reseed gathers the old data here first, so that a crash does not spread it over two folders. */
 const GATHERED = `${ASIDE_FOLDER}/moving`;
 const RESEED_LABEL = 'rebuild';
@@ -95,12 +98,18 @@ export async function pendingReseed(
 }
 
 /**
- * Removes the snapshots that the previous process was still writing or downloading. Call it at startup before writing
- * any file: those snapshots may have filled the disk, and every write would then fail.
+ * Removes the snapshot that the previous process was still writing, and its download if the disk is short. Call it at
+ * startup before writing any file: those snapshots may have filled the disk, and every write would then fail.
  */
 export async function removeUnfinished(disk: Disk): Promise<void> {
   await disk.remove(WRITING_FOLDER);
+  if (roomForSnapshots(disk) > 0) return;
   if ((await disk.size(JOIN_MARKER)) === undefined) await disk.remove(JOIN_FOLDER);
+}
+
+async function removeUnlessResumable(disk: Disk): Promise<void> {
+  const files = await disk.list(JOIN_FOLDER);
+  if (!files.some((file) => PARTIAL_DOWNLOAD.test(file))) await disk.remove(JOIN_FOLDER);
 }
 
 /**
@@ -121,7 +130,7 @@ export async function finishSwitch(disk: Disk): Promise<JoinMarker | undefined> 
   }
   const join = await readMarker(disk, JOIN_MARKER, joinSchema);
   if (join === undefined) {
-    await disk.remove(JOIN_FOLDER);
+    await removeUnlessResumable(disk);
     return undefined;
   }
   const path = `${JOIN_FOLDER}/${join.name}`;
@@ -131,7 +140,7 @@ export async function finishSwitch(disk: Disk): Promise<JoinMarker | undefined> 
     else await removeData(disk);
     await disk.rename(path, `${SNAPSHOT_FOLDER}/${join.name}`);
   }
-  await disk.remove(JOIN_FOLDER);
+  await removeUnlessResumable(disk);
   return join;
 }
 

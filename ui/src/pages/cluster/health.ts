@@ -16,11 +16,26 @@ export function isWritable(set: ReplicaSetFragment): boolean {
   return set.leader_state === 'writable' || set.leader_state === 'peer-leases';
 }
 
-export function judgeInstance({ status, disabled }: InstanceFragment): Verdict {
+export function judgeInstance({
+  status,
+  disabled,
+  message,
+  in_sync: inSync,
+}: InstanceFragment): Verdict {
   if (disabled === true) return { tone: 'neutral', text: 'Disabled' };
+  // The percentage has no field of its own, because an older instance would reject the whole query.
+  if (status !== 'error' && message.endsWith('%'))
+    return {
+      tone: status === 'healthy' && inSync !== false ? 'good' : 'warn',
+      text: capitalized(message),
+    };
   if (status === 'healthy') return { tone: 'good', text: 'Healthy' };
   if (status === 'warning') return { tone: 'warn', text: 'Starting' };
-  return { tone: 'bad', text: status.replace(/^./, (first) => first.toUpperCase()) };
+  return { tone: 'bad', text: capitalized(status) };
+}
+
+function capitalized(text: string): string {
+  return text.replace(/^./, (first) => first.toUpperCase());
 }
 
 export function judgeSet(set: ReplicaSetFragment): Verdict {

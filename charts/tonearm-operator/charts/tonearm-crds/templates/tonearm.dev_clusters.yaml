@@ -60,6 +60,10 @@ spec:
           type: date
           jsonPath: .metadata.creationTimestamp
           description: When the object was created.
+        - name: Progress
+          type: string
+          jsonPath: .status.progress
+          description: The running recovery, join, restore or index build.
       schema:
         openAPIV3Schema:
           type: object
@@ -608,7 +612,7 @@ spec:
                       format: int32
                       minimum: 1
                       maximum: 86400
-                      description: "How long an updated pod may take to be ready and in sync before it counts as failed. Default: 600."
+                      description: "How long an updated pod may take to be ready and in sync before it counts as failed. The time starts over whenever a recovery, join or index build in its ReplicaSet advances. Default: 600."
                 repair:
                   type: object
                   description: Automatic repairs of damaged copies and lost volumes.
@@ -1624,6 +1628,55 @@ spec:
                           type: string
                           maxLength: 1024
                           description: How the pod failed.
+                progress:
+                  type: string
+                  maxLength: 300
+                  description: The running recovery, join, restore or index build that is least advanced, with its percentage.
+                work:
+                  type: array
+                  maxItems: 32768
+                  description: The progress from which deadlines count. A pod is listed until its replica set is ready and in sync.
+                  items:
+                    type: object
+                    required:
+                      - pod
+                      - attempt
+                      - lastProgressTime
+                      - reached
+                    properties:
+                      pod:
+                        type: string
+                        maxLength: 63
+                        description: The name of the pod.
+                      attempt:
+                        type: string
+                        maxLength: 128
+                        description: The revision of the pod and the UID of its PVC. The record starts over if either changes.
+                      lastProgressTime:
+                        type: string
+                        maxLength: 40
+                        format: date-time
+                        description: When a step last began, or exceeded its highest percentage.
+                      reached:
+                        type: array
+                        maxItems: 64
+                        description: How far each step has come.
+                        items:
+                          type: object
+                          required:
+                            - step
+                            - percent
+                          properties:
+                            step:
+                              type: string
+                              maxLength: 160
+                              description: The step, such as join (download).
+                            percent:
+                              type: integer
+                              format: int32
+                              minimum: 0
+                              maximum: 100
+                              description: The highest percentage, across restarts.
                 repairs:
                   type: array
                   maxItems: 16384

@@ -3,6 +3,7 @@ import { leaderOrder } from '../../../config/core/topology/leader-order.ts';
 import type { LedReplicaSet } from '../../../contract/admin/failover-overview.ts';
 import type { ReplicaSetConfig, Server, Topology } from '../../../contract/cluster-config.ts';
 import type { GossipView } from '../../../contract/instance-status.ts';
+import { describeWork } from '../../../contract/recovery/long-work.ts';
 import { describeFailover } from '../../../failover/core/describe-failover.ts';
 import type { GossipEntry } from '../../../membership/core/entry.ts';
 import type { InstanceReport } from './instance-report.ts';
@@ -90,9 +91,10 @@ function viewServer(
     return { ...common, status: 'not found', message };
   }
   const known = { ...common, report: answer };
-  if (state === 'RolesConfigured') return { ...known, status: 'healthy', message: '' };
+  const work = describeWork(answer.status.work);
+  if (state === 'RolesConfigured') return { ...known, status: 'healthy', message: work ?? '' };
   return error === null
-    ? { ...known, status: 'warning', message: state || 'Starting' }
+    ? { ...known, status: 'warning', message: work ?? (state || 'Starting') }
     : { ...known, status: 'error', message: `${state}: ${error}` };
 }
 

@@ -22,7 +22,7 @@ import type { LeaderReach } from '../../../failover/give-way/leader-reach.ts';
 import { leadershipMethods } from '../../../failover/peer-methods.ts';
 import { WritableSince } from '../../../failover/writable-since.ts';
 import { Condition } from '../../../foundation/async/condition.ts';
-import { within } from '../../../foundation/async/within.ts';
+import { whileAdvancing } from '../../../foundation/async/within.ts';
 import { ClusterError } from '../../../foundation/errors.ts';
 import { serve } from '../../../net/peer-method.ts';
 import { type InternalHandlers, mergeHandlers } from '../../../net/peers.ts';
@@ -44,6 +44,7 @@ import type { UniqueIndexWarnings } from '../../../sharding/spaces/unique-index-
 import { isSharded } from '../../../storage/core/buckets/sharding-metadata.ts';
 import { isOwnSpace } from '../../../storage/core/spaces/own-spaces.ts';
 import type { DiskLatency } from '../../../storage/disk-latency.ts';
+import { WRITING_FOLDER } from '../../../storage/snapshot/snapshot-files.ts';
 import { whyNotInSync } from '../../core/readiness.ts';
 import type { JoinedReplicaSet } from '../../lifecycle/instance-lifecycle.ts';
 import { CopyRepair } from '../../repair/copy-repair.ts';
@@ -67,6 +68,7 @@ import type { Replica } from './replica.ts';
 import type { ReplicaSetContext } from './replica-set-context.ts';
 import { SchemaServices } from './schema-services.ts';
 
+/** A requested snapshot is abandoned if its file has not grown for this long. */
 const SNAPSHOT_PATIENCE_MS = 600_000;
 
 export class ReplicaSetServices implements JoinedReplicaSet {
@@ -197,6 +199,10 @@ export class ReplicaSetServices implements JoinedReplicaSet {
     return this.storage.isWritable;
   }
 
+  get isReplacingData(): boolean {
+    return !this.isWritable && this.storage.copies.isReplacingData;
+  }
+
   get hasFollowed(): boolean {
     return Number.isFinite(this.replication.inSyncAgoMs);
   }
@@ -319,7 +325,12 @@ export class ReplicaSetServices implements JoinedReplicaSet {
   async #snapshot(): Promise<TakenSnapshot> {
     const late = new AbortController();
     const taking = this.storage.copies.snapshot(late.signal);
-    if (!(await within(this.#context.clock, SNAPSHOT_PATIENCE_MS, taking)))
+    const { clock, disk } = this.#context;
+    const written = async (): Promise<string> => {
+      const [name] = await disk.list(WRITING_FOLDER);
+      return name === undefined ? '' : `${await disk.size(`${WRITING_FOLDER}/${name}`)}`;
+    };
+    if (!(await whileAdvancing(clock, SNAPSHOT_PATIENCE_MS, taking, written)))
       late.abort(new DOMException('The snapshot was not taken in time.', 'TimeoutError'));
     const taken = await taking;
     if (taken !== undefined) return { name: taken.name, position: taken.end, bytes: taken.bytes };

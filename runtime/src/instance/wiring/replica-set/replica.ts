@@ -147,6 +147,7 @@ export class Replica {
       storage: this.storage,
       leadership: storageOptions.leadership,
       peers: options.pullPeers,
+      progress: options.progress,
       ...(options.httpPeers && { http: options.httpPeers }),
       clock,
       logger,

@@ -191,7 +191,7 @@ type Server {
   alias: String
   "healthy, unconfigured, unreachable, not found, warning or error."
   status: String!
-  "Why it is not healthy."
+  "Why it is not healthy, or its running recovery, join or index build with a percentage."
   message: String!
   replicaset: Replicaset
   "Position in the failover priority, from 1."

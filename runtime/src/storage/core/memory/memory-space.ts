@@ -266,6 +266,11 @@ export class MemorySpace {
     }
   }
 
+  /** About how many index entries the end of a load has to build. */
+  get loadedEntries(): number {
+    return (this.#indexes[0]?.loadedRows ?? 0) * this.#indexes.length;
+  }
+
   handles(): Uint32Array {
     return this.primary().handles();
   }

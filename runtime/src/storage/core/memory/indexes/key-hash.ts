@@ -63,6 +63,10 @@ export class KeyHash {
     this.#addSegment(0, 0);
   }
 
+  get size(): number {
+    return this.#size;
+  }
+
   get usedBytes(): number {
     return this.#bytes;
   }

@@ -121,6 +121,11 @@ export class MemoryIndex {
     }
   }
 
+  /** Unlike `size`, this counts the rows of a load that has not built the tree yet. */
+  get loadedRows(): number {
+    return Math.max(this.tree.size, this.#hash?.size ?? 0);
+  }
+
   get isLoading(): boolean {
     return this.#isLoading;
   }
