@@ -7,6 +7,7 @@ import { ReplicaSet } from '../support/replica-set.ts';
 import { describeConnectorPools } from './three-instances/connector-pools.ts';
 import { describeGossip } from './three-instances/gossip.ts';
 import { describeHungDisk } from './three-instances/hung-disk.ts';
+import { describeNewIndex } from './three-instances/new-index.ts';
 
 describe('a replica set of three', () => {
   let set: ReplicaSet;
@@ -20,4 +21,5 @@ describe('a replica set of three', () => {
   describeGossip(() => set);
   describeConnectorPools(() => set);
   describeHungDisk(() => set);
+  describeNewIndex(() => set);
 });

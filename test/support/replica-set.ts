@@ -78,11 +78,15 @@ export class ReplicaSet<
   }
 
   /** Returns all rows of a space on this instance. */
-  async rowsAt(instance: Instance, space: string): Promise<readonly (readonly unknown[])[]> {
+  async rowsAt(
+    instance: Instance,
+    space: string,
+    index = 0,
+  ): Promise<readonly (readonly unknown[])[]> {
     const client = await this.connect(instance);
     const rows = await client.request(requestType.SELECT, [
       [key.SPACE_NAME, space],
-      [key.INDEX_ID, 0],
+      [key.INDEX_ID, index],
       [key.ITERATOR, ITERATE_ALL],
       [key.LIMIT, LIMIT],
       [key.KEY, []],

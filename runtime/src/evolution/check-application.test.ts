@@ -103,11 +103,16 @@ describe('checkApplication', () => {
       assert.deepEqual(await check(sets, after, [migration]), declared);
       return `${declared.verdict}: ${declared.reasons}`;
     };
-    const disk = (wallet: number, hasRowLimit: boolean) => ({ rows: { wallet }, hasRowLimit });
+    const disk = (wallet: number, hasRowLimit: boolean) => ({
+      rows: { wallet },
+      hasRowLimit,
+      roomBytes: 1e9,
+    });
     assert.match(await judge('memory', 'credit'), /^needs-memory/);
     assert.match(await judge('disk', 'credit', disk(1e7, false)), /^online/);
     assert.match(await judge('disk', 'credit', disk(50_000, true)), /^online/);
     assert.match(await judge('disk', 'credit', disk(50_001, true)), /^unsafe.*0\.4\.0.*50001/);
+    assert.match(await judge('disk', 'credit', disk(1e8, false)), /^unsafe.*Expand the volume/);
     assert.match(await judge('disk', 'credit'), /^unsafe.*does not report/);
     assert.match(await judge('disk', 'rate', disk(0, false)), /^unsafe.*cannot index/);
   });

@@ -32,7 +32,7 @@ export interface ClusterDeployments {
 export interface OwnDeployment extends Pick<Deployment, 'builtIn' | 'asked'> {
   readonly capabilities: Capabilities;
   readonly roles: Iterable<RoleDefinition>;
-  readonly storage: BucketStorage;
+  readonly storage: BucketStorage & { roomForIndexes(): number };
   readonly countJobs: () => Promise<readonly StoredJobs[]>;
 }
 
@@ -60,6 +60,7 @@ export async function describeDeployment({
     memory,
     disk: {
       rows: Object.fromEntries(rows),
+      roomBytes: storage.roomForIndexes(),
       hasRowLimit: capabilities.isKnownToLack('large-disk-indexes'),
     },
     jobs: await countJobs(),

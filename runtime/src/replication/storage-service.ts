@@ -27,6 +27,7 @@ import { type AwaitedRow, inOwnWal, onInSyncMembers } from '../net/core/iproto/a
 import { serve } from '../net/peer-method.ts';
 import { type InternalHandlers, mergeHandlers } from '../net/peers.ts';
 import { CheckedRowDatabase } from '../storage/checked-row-database.ts';
+import { roomOnDisk } from '../storage/core/disk/index-room.ts';
 import type { BucketTable } from '../storage/core/memory/bucket-table.ts';
 import { type EngineStats, engineStats } from '../storage/core/memory/engine-stats.ts';
 import { MemoryEngine } from '../storage/core/memory/memory-engine.ts';
@@ -204,7 +205,7 @@ export class StorageService {
       leader: () => this.#leader,
       seenTerm: () => this.#seenTerm,
       engine: () => this.#rows.writable(),
-      requireDiskRoom: () => this.#requireDiskRoom(),
+      diskRoom: () => this.roomForIndexes(),
     });
   }
 
@@ -323,6 +324,12 @@ export class StorageService {
     const { isWritable, acknowledged, isInSync } = this;
     const rest = { isWritable, acknowledged, isInSync, recoveryBytes: this.copies.recoveryBytes };
     return storageFigures(this.#store, this.#leader, rest);
+  }
+
+  /** Returns how many bytes of the volume new indexes of disk spaces may take. */
+  roomForIndexes(): number {
+    const { disk, isDiskFull } = this.#options;
+    return isDiskFull?.() === true ? 0 : roomOnDisk(disk.space(), this.#rowDatabase?.measure());
   }
 
   engineStats(): EngineStats {

@@ -10,6 +10,7 @@ import type { Capabilities } from '../contract/shared-capabilities.ts';
 import { inSlices } from '../foundation/async/slices.ts';
 import type { Clock } from '../foundation/clock.ts';
 import { ClusterError } from '../foundation/errors.ts';
+import { explainNoRoom } from './core/disk/index-room.ts';
 import type { MemoryEngine } from './core/memory/memory-engine.ts';
 import type { PendingIndex } from './core/spaces/pending-index.ts';
 import type { FieldOptions, IndexOptions } from './core/spaces/space-definition.ts';
@@ -32,7 +33,8 @@ export interface IndexBuildOptions {
   readonly runner: IndexBuildRunner;
   /** Returns whether the other members have built the indexes too. Default: true. */
   readonly areOthersReady?: () => boolean;
-  readonly requireDiskRoom?: () => void;
+  /** Returns how many bytes of the volume new indexes may take. Default: no limit. */
+  readonly diskRoom?: () => number;
 }
 
 export interface IndexBuildLimits {
@@ -93,10 +95,30 @@ function areBuilt(
     begun.add(build);
     options.runner.keep([build]);
     build.requirePossible();
-    if (build.space.engine === 'disk') options.requireDiskRoom?.();
     return build;
   });
+  requireDiskRoom(space, builds, options);
   return builds.every(({ share }) => share === 1 && options.areOthersReady?.() !== false);
+}
+
+/** Fails the builds before they fill the volume, which would stop all writes. */
+function requireDiskRoom(
+  space: string,
+  builds: readonly PendingIndex[],
+  options: IndexBuildOptions,
+): void {
+  const rows = options.engine().catalog.find(space)?.overlay?.stored?.rows;
+  if (rows === undefined || options.diskRoom === undefined) return;
+  const left = builds.map(({ share, definition }) => {
+    const mayOmitRows = definition.parts.some(({ excludeNull }) => excludeNull === true);
+    return (1 - share) * (mayOmitRows ? 1 : rows);
+  });
+  const message = explainNoRoom(
+    space,
+    left.reduce((sum, each) => sum + each, 0),
+    options.diskRoom(),
+  );
+  if (message !== undefined) throw new ClusterError('DISK_FULL', { message });
 }
 
 async function checkFormat(

@@ -16,26 +16,29 @@ const ROW_BYTES = 48 * 1024;
 const MEMORY = 32 * 1024 * 1024;
 const { EQ, ALL, LE } = { EQ: 0, ALL: 2, LE: 4 };
 
+const definition = {
+  name: 'archive',
+  engine: 'disk',
+  format: [
+    { name: 'id', type: 'unsigned' },
+    { name: 'group', type: 'unsigned' },
+    { name: 'text', type: 'string' },
+  ],
+  indexes: [{ name: 'id', parts: ['id'] }],
+} as const;
+
 const archive = defineRole({
   name: 'archive',
   async applyConfig(context, _config, { isLeader }) {
-    if (!isLeader) return;
-    await context.createSpace({
-      name: 'archive',
-      engine: 'disk',
-      format: [
-        { name: 'id', type: 'unsigned' },
-        { name: 'group', type: 'unsigned' },
-        { name: 'text', type: 'string' },
-      ],
-      indexes: [
-        { name: 'id', parts: ['id'] },
-        { name: 'group', unique: false, parts: ['group'] },
-      ],
-    });
+    if (isLeader) await context.createSpace(definition);
   },
   async init(context) {
     context.http.register(async (app) => {
+      app.post('/index', async ({ body }) => {
+        const index = { name: 'group', parts: ['group'], ...(body as { unique: boolean }) };
+        await context.createSpace({ ...definition, indexes: [...definition.indexes, index] });
+        return {};
+      });
       app.get('/group', async () => {
         const rows = await context.space('archive').select({ index: 'group', key: [3] });
         return { all: await context.space('archive').count(), third: rows.map(({ id }) => id) };
@@ -136,7 +139,7 @@ async function shrink(one: OneInstance): Promise<void> {
 }
 
 describe('a space of engine disk', () => {
-  it("holds more data than its instance's memory, also after restarts, and can be shrunk", async () => {
+  it("holds and indexes more data than its instance's memory, also after restarts, and can be shrunk", async () => {
     await using one = await OneInstance.start([archive], ['archive'], { memtx_memory: MEMORY });
     assert.ok(ROWS * ROW_BYTES > 2 * MEMORY);
     {
@@ -148,6 +151,8 @@ describe('a space of engine disk', () => {
       }
       await rows.delete(3);
     }
+    assert.equal((await one.request('POST', '/index', { unique: true })).status, 409);
+    assert.equal((await one.request('POST', '/index', { unique: false })).status, 200);
     await check(one);
     await one.stop();
     await one.run();

@@ -47,8 +47,15 @@ export const deploymentSchema = z.object({
   hasOlderRuntime: z.boolean(),
   schema: schemaStateSchema.omit({ sequences: true }),
   memory: memoryFiguresSchema,
-  /** The rows of each disk space, and whether an instance is known to run 0.4.0 or earlier, which sends neither. */
-  disk: z.object({ rows: z.record(z.string(), z.number()), hasRowLimit: z.boolean() }).optional(),
+  /** What limits new indexes of disk spaces. Version 0.4.0 does not send it. */
+  disk: z
+    .object({
+      rows: z.record(z.string(), z.number()),
+      roomBytes: z.number(),
+      /** Whether an instance is known to run 0.4.0 or earlier. */
+      hasRowLimit: z.boolean(),
+    })
+    .optional(),
   jobs: z.array(z.custom<StoredJobs>()).readonly(),
 });
 export type Deployment = z.infer<typeof deploymentSchema>;

@@ -3,6 +3,7 @@ import { ClusterError } from '../../foundation/errors.ts';
 import { type MemoryFigures, roomForIndexes } from '../../schema/migrations/core/memory-fit.ts';
 import type { SpaceShape } from '../../schema/spaces/core/space-shape.ts';
 import { requireKeptOrder } from '../../storage/core/disk/index-keys.ts';
+import { explainNoRoom } from '../../storage/core/disk/index-room.ts';
 import { BLOCKING_BUILD_ROWS, explainRowLimit } from '../../storage/core/spaces/pending-index.ts';
 import { completeDefinition } from '../../storage/core/spaces/space-definition.ts';
 import type { Note } from './check-report.ts';
@@ -29,11 +30,15 @@ export function buildNotes(
       `Index "${name}" is built${unique ? ', unless rows violate it' : ''}.`,
     ],
   );
-  if (space.engine !== 'disk') return [...built, ...memoryNotes(room, space.name, indexes)];
-  const rows = room.disk && (room.disk.rows[space.name] ?? 0);
-  const fits = rows !== undefined && rows <= BLOCKING_BUILD_ROWS;
-  if (fits || room.disk?.hasRowLimit === false) return built;
-  return [['unsafe', explainRowLimit(space.name, rows)]];
+  const full = indexes.filter(
+    ({ parts }) => !parts.some(({ excludeNull, path }) => excludeNull ?? path),
+  );
+  const obstacles = (space.engine === 'disk' ? diskNotes : memoryNotes)(
+    room,
+    space.name,
+    full.length,
+  );
+  return [...built, ...obstacles];
 }
 
 /** Reports an index whose parts the disk engine cannot order, whether or not the space has rows. */
@@ -49,15 +54,21 @@ export function diskTypeNotes(shape: SpaceShape): readonly Note[] {
   }
 }
 
+function diskNotes({ disk, replicaSet }: IndexRoom, space: string, count: number): readonly Note[] {
+  if (disk === undefined) return [['unsafe', explainRowLimit(space, undefined)]];
+  const rows = disk.rows[space] ?? 0;
+  if (disk.hasRowLimit && rows > BLOCKING_BUILD_ROWS)
+    return [['unsafe', explainRowLimit(space, rows)]];
+  const reason = explainNoRoom(space, rows * count, disk.roomBytes);
+  return reason === undefined ? [] : [['unsafe', `On ${replicaSet}: ${reason}`]];
+}
+
 function memoryNotes(
   { memory, replicaSet }: IndexRoom,
   space: string,
-  indexes: SpaceShape['indexes'],
+  count: number,
 ): readonly Note[] {
-  const full = indexes.filter(
-    ({ parts }) => !parts.some(({ excludeNull, path }) => excludeNull ?? path),
-  );
-  const room = roomForIndexes(memory, space, full.length);
+  const room = roomForIndexes(memory, space, count);
   if (room === undefined || room.neededBytes <= room.availableBytes) return [];
   const [needed, free] = [Math.ceil(room.neededBytes / MIB), Math.floor(room.availableBytes / MIB)];
   const reason = `On ${replicaSet}, the new indexes need at least ${needed} MiB, and ${free} MiB are free. Raise the memory limit first.`;

@@ -213,6 +213,19 @@ for (const engine of ['memory', 'disk'] as const) {
   });
 }
 
+describe('a new index of a disk space', () => {
+  it('is abandoned when the volume runs short, and built once it has room', async () => {
+    const pair = await new Pair().start('disk');
+    const added = pair.addIndex(pair.a);
+    await pair.clock.advance(50);
+    pair.a.storage.roomForIndexes = () => 100;
+    await assert.rejects(pair.finish(added), { code: 'DISK_FULL', message: /Expand the volume/ });
+    pair.a.storage.roomForIndexes = () => 1e6;
+    await pair.finish(pair.addIndex(pair.a));
+    assert.ok(pair.b.hasIndex);
+  });
+});
+
 describe('an index that a follower meets unprepared', () => {
   it('keeps it out of the in-sync set until it is built', async () => {
     const pair = await new Pair().start('disk');
