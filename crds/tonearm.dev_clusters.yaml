@@ -1605,6 +1605,34 @@ spec:
                           type: string
                           maxLength: 1024
                           description: How the pod failed.
+                    failedPods:
+                      type: array
+                      description: The updated pods that have failed. They stop the update even after their removal.
+                      maxItems: 1024
+                      items:
+                        type: object
+                        required:
+                          - replicaSet
+                          - revision
+                          - message
+                          - pod
+                        properties:
+                          replicaSet:
+                            type: string
+                            maxLength: 63
+                            description: The ReplicaSet of the pod that failed.
+                          revision:
+                            type: string
+                            maxLength: 32
+                            description: The revision of the pod that failed.
+                          message:
+                            type: string
+                            maxLength: 1024
+                            description: How the pod failed.
+                          pod:
+                            type: string
+                            maxLength: 63
+                            description: The name of the pod.
                     rolledBack:
                       type: object
                       description: The failure that caused an automatic rollback.

@@ -29,6 +29,7 @@ export class RolloutWorld extends ModelWorld {
   readonly crashing = new Set([BROKEN_IMAGE]);
   readonly #startsIn = new Map<string, number>();
 
+  readonly #createdAt = new Map<string, string>();
   #writes = 0;
 
   override reconcile(steps = Number.POSITIVE_INFINITY): ClusterPlan {
@@ -51,6 +52,7 @@ export class RolloutWorld extends ModelWorld {
     for (const pod of this.pods) {
       const left = known.has(pod) ? (this.#startsIn.get(pod) ?? 0) - 1 : START_TICKS;
       this.#startsIn.set(pod, left);
+      if (!known.has(pod)) this.#createdAt.set(pod, new Date(this.nowMs).toISOString());
       const image = this.imageOf(pod);
       if (left > 0 || image === HANGING_IMAGE || this.crashing.has(image)) this.silent.add(pod);
       else this.silent.delete(pod);
@@ -83,6 +85,13 @@ export class RolloutWorld extends ModelWorld {
     return this;
   }
 
+  editTemplate(name: string, fields: Partial<ClusterSpec['replicaSets'][number]>): this {
+    const { replicaSets } = this.cluster.spec;
+    return this.declare({
+      replicaSets: replicaSets.map((one) => (one.name === name ? { ...one, ...fields } : one)),
+    });
+  }
+
   annotateCluster(annotations: Readonly<Record<string, string>>): this {
     this.cluster = { ...this.cluster, metadata: { ...this.cluster.metadata, annotations } };
     return this;
@@ -100,7 +109,9 @@ export class RolloutWorld extends ModelWorld {
     return this.cluster.status?.conditions?.find((condition) => condition.type === type);
   }
 
-  #withContainer(pod: Pod): Pod {
+  #withContainer(bare: Pod): Pod {
+    const creationTimestamp = this.#createdAt.get(bare.metadata.name) ?? '';
+    const pod = { ...bare, metadata: { ...bare.metadata, creationTimestamp } };
     if (!this.crashing.has(this.imageOf(pod.metadata.name))) return pod;
     const state = { waiting: { reason: 'CrashLoopBackOff' } };
     const containerStatuses = [{ name: 'instance', ready: false, restartCount: 3, state }];

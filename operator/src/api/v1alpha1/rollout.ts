@@ -92,6 +92,13 @@ export const rolloutStatusSchema = z
       .describe(
         'The failure of an updated pod as the leader, after which it is not promoted again.',
       ),
+    failedPods: z
+      .array(failureSchema.extend({ pod: nameSchema.describe('The name of the pod.') }))
+      .max(1024)
+      .optional()
+      .describe(
+        'The updated pods that have failed. They stop the update even after their removal.',
+      ),
     rolledBack: failureSchema.optional().describe('The failure that caused an automatic rollback.'),
   })
   .describe('The rolling update that is in progress, stopped or rolled back.');

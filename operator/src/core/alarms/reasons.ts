@@ -37,6 +37,11 @@ export const EXPLAINED_REASONS = [
     meaning:
       'Pods are still starting, or cannot start. The pods of a new etcd [wait for each other](etcd.md). A change of failover mode or state provider waits for all instances.',
   },
+  {
+    names: ['PodNotStarted'],
+    meaning:
+      'A pod of a new, growing or waking cluster has not started within `spec.rollout.progressDeadlineSeconds`.',
+  },
   { names: ['InstanceLeaving'], meaning: 'The pod of an expelled instance is being removed.' },
   {
     names: ['NoCoordinator'],

@@ -8,7 +8,7 @@ import { type Verdict, wait } from '../verdict.ts';
 import type { Member } from './members.ts';
 import { hold, holdsOnlyCopy, isUntested, keepOnlyCopy, type Step, type Target } from './steps.ts';
 
-const PROGRESS_DEADLINE_SECONDS = 600;
+export const PROGRESS_DEADLINE_SECONDS = 600;
 
 /**
  * Returns a step that waits for a pod that is not ready and in sync, or undefined if all pods are. The step lists every
@@ -61,7 +61,7 @@ function mostUrgent(set: Target): Unhealthy | undefined {
 }
 
 /** The failure of an outdated pod says nothing about the update, which may be what repairs it. */
-function failsUpdate({ outdated }: Target, member: Member): boolean {
+export function failsUpdate({ outdated }: Target, member: Member): boolean {
   return member.hasFailed && !member.awaitsReference && !outdated.includes(member);
 }
 

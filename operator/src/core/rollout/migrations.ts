@@ -3,11 +3,11 @@
  * returns leadership to it if they fail. Runtimes before 0.4.0 report no migration, and are not waited for.
  */
 import type { InstanceStatus } from '@tonearm/runtime/contract';
-import { successorsOf, switchOver } from '../failover/switchover.ts';
+import { switchOver } from '../failover/switchover.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import type { Verdict } from '../verdict.ts';
 import type { Member, RolloutSet } from './members.ts';
-import { isUntested, type Target } from './steps.ts';
+import { isUntested, successorAmong, type Target } from './steps.ts';
 
 type Migration = NonNullable<InstanceStatus['migration']>;
 
@@ -57,10 +57,8 @@ export function returnToOldCode(snapshot: ClusterSnapshot, set: Target): readonl
   const failed = leader?.status?.migration;
   if (leader === undefined || failed?.state !== 'failed' || failed.hasReplacedSpace) return [];
   if (members.find(({ slot }) => slot === leader)?.migrating !== 'failed') return [];
-  const old = outdated
-    .map(({ slot }) => slot)
-    .filter(({ status }) => status?.migration === undefined);
-  const [successor] = successorsOf(snapshot, old, leader);
+  const old = outdated.filter(({ slot }) => slot.status?.migration === undefined);
+  const successor = successorAmong(snapshot, old, leader);
   if (successor === undefined) return [];
   const message = `Switching back from ${leader.name} to ${successor.name}, because migration "${failed.name}" has failed.`;
   return [switchOver(snapshot, { leader, successor }, { reason: 'SwitchingOver', message })];

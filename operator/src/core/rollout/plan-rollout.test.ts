@@ -281,6 +281,16 @@ describe('the pace of a rollout', () => {
     assertComplete(world.declare({ image: NEW }).run(), NEW);
   });
 
+  it('uses a canary that has never had all its members', () => {
+    const world = new RolloutWorld(buildCluster({ replicaSets: TEMPLATES }));
+    while (world.config === undefined) world.reconcile();
+    world.silent.add(FOLLOWER);
+    world.reconcile();
+    world.declare({ image: NEW, rollout: { canary: 'employees-storage-1' } }).run();
+    assert.deepEqual(world.podsWith(NEW), [LEADER, FOLLOWER]);
+    assert.equal(world.condition('UpToDate')?.reason, 'AwaitingCanaryApproval');
+  });
+
   it('does not start with a canary that does not exist', () => {
     const world = running().declare({ image: NEW, rollout: { canary: 'storage-2' } });
     assert.deepEqual(world.run().steps, []);

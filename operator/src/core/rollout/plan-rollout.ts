@@ -14,20 +14,30 @@
 
 import { ANNOTATIONS } from '../../api/names.ts';
 import type { RolloutStatus } from '../../api/v1alpha1/rollout.ts';
-import { isUnfit, successorsOf, switchOver } from '../failover/switchover.ts';
+import { isUnfit, switchOver } from '../failover/switchover.ts';
 import { guardLostRows } from '../failover/unmerged-writes.ts';
 import { once } from '../lookup.ts';
+import { isBlank, isPresent } from '../pods/pod-slots.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import { act, type Verdict, wait } from '../verdict.ts';
 import { awaitUpdatedPods, reportFailure } from './await-pods.ts';
 import { chooseSets, combineSteps, phaseOf, updatingSets } from './concurrency.ts';
+import {
+  activeRollback,
+  type FailedPod,
+  failedLeaderOf,
+  holdForRemovedPod,
+  revisionOfAll,
+  standingFailures,
+  withNewFailures,
+} from './failures.ts';
 import { failIfOomKilled, type Member, type RolloutSet, readSets } from './members.ts';
 import { findMemoryHold, type MemoryHold } from './memory-fit.ts';
 import { returnToOldCode, whyNoRollback, withMigration } from './migrations.ts';
 import { awaitNewLeader } from './new-leader.ts';
-import { shortHash } from './pod-settings.ts';
 import { replaceDownPods } from './replace-down-pods.ts';
 import type { RevisionRecord } from './revisions.ts';
+import { rollsFirst, setsRollingFirst } from './scale-down.ts';
 import { newestEndpoint } from './service-delay.ts';
 import {
   awaitTemplate,
@@ -39,6 +49,7 @@ import {
   isUntouched,
   keepOnlyCopy,
   type Step,
+  successorAmong,
   type Target,
 } from './steps.ts';
 
@@ -51,6 +62,8 @@ export interface RolloutPlan {
   readonly outdated: ReadonlySet<string>;
   /** The names of the pods that are down only because the update is replacing them. */
   readonly restarting: ReadonlySet<string>;
+  /** The names of the replica sets that are scaled down only after their update. */
+  readonly rollingFirst: ReadonlySet<string>;
   /** Whether some pod does not run the spec's image yet, and may therefore lack roles that the new image adds. */
   readonly isImagePending: boolean;
 }
@@ -63,12 +76,14 @@ function computePlan(snapshot: ClusterSnapshot): RolloutPlan {
   const rolledBack = activeRollback(snapshot, all);
   const targets = all.map((set) => aim(set, rolledBack !== undefined));
   const sets = inOrder(snapshot, targets);
-  const revision = shortHash([...new Set(all.map((set) => set.revisions.declared.id))].toSorted());
-  const open = sets.filter((set) => isOpen(snapshot, set));
+  const revision = revisionOfAll(all);
+  const failures = rolledBack === undefined ? standingFailures(snapshot, targets) : [];
+  const open = findOpen(snapshot, sets, failures);
   const step: Step =
     open.length === 0
       ? { verdicts: [] }
-      : guardData(snapshot, sets, nextStep(snapshot, { sets, open, revision }));
+      : guardData(snapshot, sets, nextStep(snapshot, { sets, open, revision, failures }));
+  const failedPods = withNewFailures(failures, open, step);
   const outdated = new Set(sets.flatMap((set) => set.outdated.map(({ slot }) => slot.name)));
   const isAutomatic = snapshot.cluster.spec.rollout?.autoRollback === true;
   const failure = rolledBack ?? (isAutomatic ? step.failure : undefined);
@@ -77,6 +92,7 @@ function computePlan(snapshot: ClusterSnapshot): RolloutPlan {
     outdatedInstances: outdated.size,
     ...progressOf(step),
     ...recordFailedLeader(snapshot, sets, step),
+    ...(failedPods.length > 0 && { failedPods: [...failedPods] }),
     ...(failure === undefined ? {} : { rolledBack: failure }),
   };
   const isIdle = open.length === 0 && rolledBack === undefined;
@@ -86,22 +102,9 @@ function computePlan(snapshot: ClusterSnapshot): RolloutPlan {
     records: new Map(targets.map((set) => [set.name, recordOf(set, step, isIdle)])),
     outdated,
     restarting: new Set(step.restarting),
+    rollingFirst: setsRollingFirst(open, failedPods, step),
     isImagePending: !isIdle && sets.some(hasOtherImage),
   };
-}
-
-/**
- * Returns the rollback that is recorded in the Cluster's status, if it still applies. It applies until the user changes
- * the pod settings that failed, or turns off automatic rollback.
- */
-function activeRollback(
-  { cluster }: ClusterSnapshot,
-  sets: readonly RolloutSet[],
-): RolloutStatus['rolledBack'] {
-  const recorded = cluster.status?.rollout?.rolledBack;
-  if (recorded === undefined || cluster.spec.rollout?.autoRollback !== true) return undefined;
-  const failed = sets.find(({ name }) => name === recorded.replicaSet);
-  return failed?.revisions.declared.id === recorded.revision ? recorded : undefined;
 }
 
 /** The coordinator demotes a leader whose roles fail, and it then looks healthy. So the status remembers the failure. */
@@ -113,12 +116,6 @@ function recordFailedLeader(
   const failedLeader =
     sets.flatMap((set) => failedLeaderOf(snapshot, set) ?? [])[0] ?? step.failedLeader;
   return failedLeader === undefined ? {} : { failedLeader };
-}
-
-function failedLeaderOf({ cluster }: ClusterSnapshot, set: Target): RolloutStatus['failedLeader'] {
-  const recorded = cluster.status?.rollout?.failedLeader;
-  const isCurrent = recorded?.replicaSet === set.name && recorded.revision === set.target.id;
-  return isCurrent && set.outdated.length > 0 ? recorded : undefined;
 }
 
 function aim(set: RolloutSet, isRolledBack: boolean): Target {
@@ -136,15 +133,31 @@ function aim(set: RolloutSet, isRolledBack: boolean): Target {
   return { ...set, members, target, outdated };
 }
 
-/**
- * Orders the replica sets for the update: the canary, then storages, then the rest. Deleted ReplicaSets are skipped,
- * because the operator no longer updates their StatefulSets.
- */
+/** Orders the replica sets for the update: the canary, then storages, then the rest. */
 function inOrder(snapshot: ClusterSnapshot, sets: readonly Target[]): readonly Target[] {
   return sets
     .filter(({ statefulSet }) => statefulSet !== undefined)
-    .filter(({ replicaSet }) => replicaSet.metadata.deletionTimestamp === undefined)
+    .filter((set) => set.replicaSet.metadata.deletionTimestamp === undefined || needsNewPods(set))
     .toSorted((a, b) => phaseOf(snapshot, a) - phaseOf(snapshot, b));
+}
+
+/** A deleted ReplicaSet is not worth an update, unless a pod that its drain may need is down. */
+function needsNewPods({ members }: Target): boolean {
+  return members.some(({ slot }) => slot.instance?.ready === false && !isBlank(slot));
+}
+
+/** A replica set whose pod has failed stays open for as long as any other is. */
+function findOpen(
+  snapshot: ClusterSnapshot,
+  sets: readonly Target[],
+  failures: readonly FailedPod[],
+): readonly Target[] {
+  if (!sets.some((set) => isOpen(snapshot, set))) return [];
+  return sets.filter((set) => isOpen(snapshot, set) || hasFailure(set, failures));
+}
+
+function hasFailure({ name }: Target, failures: readonly FailedPod[]): boolean {
+  return failures.some(({ replicaSet }) => replicaSet === name);
 }
 
 /**
@@ -173,14 +186,24 @@ function hasOtherImage({ revisions: { declared, stable }, members }: Target): bo
 
 function recordOf(set: Target, step: Step, isIdle: boolean): RevisionRecord {
   const { stable, adopted } = set.revisions;
-  const isHeld = !isIdle && keepsTemplate(set, step);
-  const hasRun = set.members.length > 0 || stable !== undefined;
-  const isProven = isIdle && hasRun && isSettled(set);
+  const isDeleted = set.replicaSet.metadata.deletionTimestamp !== undefined;
+  const isHeld = (!isIdle || isDeleted) && keepsTemplate(set, step);
+  const isProven = stable === undefined ? hasStarted(set) : isIdle && isSettled(set);
   return {
     template: isHeld && stable !== undefined ? stable : set.target,
     stable: isProven && stable?.id !== set.target.id ? set.target : stable,
     adopted,
   };
+}
+
+/**
+ * The first settings of a replica set count as known-good once one member works with them. Without such settings, the
+ * next update would have no canary and no rollback there.
+ */
+function hasStarted({ members, outdated }: Target): boolean {
+  return (
+    outdated.length === 0 && members.some(({ slot, hasFailed }) => isPresent(slot) && !hasFailed)
+  );
 }
 
 function keepsTemplate(set: Target, { sets = [], held = [] }: Step): boolean {
@@ -191,6 +214,7 @@ interface Rollout {
   readonly sets: readonly Target[];
   readonly open: readonly Target[];
   readonly revision: string;
+  readonly failures: readonly FailedPod[];
 }
 
 /** After a migration has failed, returns leadership to the old code, and rules out a rollback that is not safe. */
@@ -212,19 +236,32 @@ function guardData(snapshot: ClusterSnapshot, sets: readonly Target[], step: Ste
 function nextStep(snapshot: ClusterSnapshot, rollout: Rollout): Step {
   const { name } = snapshot.cluster.metadata;
   const memoryHold = findMemoryHold(snapshot, rollout.open);
+  const stopped = holdForRemovedPod(snapshot, rollout.open, rollout.failures);
+  const held = [memoryHold?.sets, stopped?.held].flatMap((sets) => sets ?? []);
   if (snapshot.cluster.spec.rollout?.paused === true) {
     const message = `The rolling update is paused: set spec.rollout.paused of Cluster ${name} to false to continue.`;
-    return { verdicts: [hold('RolloutPaused', message)], held: memoryHold?.sets };
+    return { verdicts: [hold('RolloutPaused', message)], held };
   }
+  if (stopped !== undefined) return { ...stopped, held };
+  return advance(snapshot, rollout, memoryHold);
+}
+
+function advance(
+  snapshot: ClusterSnapshot,
+  rollout: Rollout,
+  memoryHold: MemoryHold | undefined,
+): Step {
+  const { failures } = rollout;
   const gate = canaryGate(snapshot, rollout);
   const open = rollout.open.filter((set) => gate?.holds(set) !== true);
   if (memoryHold !== undefined) return holdForMemory(snapshot, open, memoryHold);
-  const touched = open.filter((set) => !isUntouched(set));
+  const touched = open.filter((set) => !isUntouched(set) || hasFailure(set, failures));
   const candidates = [...touched, ...open].filter(({ outdated }) => outdated.length > 0);
   const waiting = awaitUpdatedPods(snapshot, touched);
-  const next = chooseSets(snapshot, candidates, waiting).map((set) =>
-    updateSet(snapshot, set, rollout.revision),
-  );
+  // A failed pod that is being retried looks like any other that restarts.
+  const isRetrying = failures.length > 0 && waiting !== undefined;
+  const chosen = isRetrying ? [] : chooseSets(snapshot, candidates, waiting);
+  const next = chosen.map((set) => updateSet(snapshot, set, rollout));
   const step = replaceDownPods(open, touched) ?? combineSteps(waiting, next);
   if (step !== undefined) return step;
   if (gate !== undefined) return { verdicts: [gate.verdict] };
@@ -269,12 +306,15 @@ function approval(cluster: string, annotation: string, revision: string): string
   return `kubectl annotate --overwrite tcl/${cluster} ${annotation}=${revision}`;
 }
 
-function updateSet(snapshot: ClusterSnapshot, set: Target, revision: string): Step {
+function updateSet(snapshot: ClusterSnapshot, set: Target, { revision, failures }: Rollout): Step {
   const step = (verdict: Verdict): Step => ({ sets: [set], verdicts: [verdict] });
   if (!hasTemplate(set)) return step(awaitTemplate(set));
   const { leader, members, replicaSet } = set;
+  const failed = failedLeaderOf(snapshot, set);
+  if (failed !== undefined && set.outdated.some(({ slot }) => slot === leader))
+    return stopAtFailedLeader(set, failed.message);
   const surplus = members.find(({ slot }) => !slot.wanted && replicaSet.spec.replicas > 0);
-  if (surplus !== undefined) {
+  if (surplus !== undefined && !rollsFirst(set, failures)) {
     const message = `The rolling update waits until instance ${surplus.slot.name} is expelled.`;
     return step(wait('RollingUpdate', message));
   }
@@ -286,6 +326,12 @@ function updateSet(snapshot: ClusterSnapshot, set: Target, revision: string): St
   return awaited === undefined ? restart(snapshot, set, follower) : step(awaited);
 }
 
+function stopAtFailedLeader(set: Target, message: string): Step {
+  const advice = `Correct or revert the spec, or try again with tonearm failover promote --replica-set ${set.name}`;
+  const verdicts = reportFailure(`An updated pod failed as the leader: ${message} ${advice}`);
+  return { sets: [set], verdicts };
+}
+
 function updateLeader(
   snapshot: ClusterSnapshot,
   set: Target,
@@ -293,19 +339,10 @@ function updateLeader(
   revision: string,
 ): Step {
   const step = (verdict: Verdict): Step => ({ sets: [set], verdicts: [verdict] });
-  const failed = failedLeaderOf(snapshot, set);
-  if (failed !== undefined) {
-    const advice = `Correct or revert the spec, or try again with tonearm failover promote --replica-set ${set.name}`;
-    const verdicts = reportFailure(
-      `An updated pod failed as the leader: ${failed.message} ${advice}`,
-    );
-    return { sets: [set], verdicts };
-  }
   const approvalDue = awaitSupervisor(snapshot, set, revision);
   if (approvalDue !== undefined) return step(approvalDue);
   const leader = member.slot;
-  const slots = set.members.map(({ slot }) => slot);
-  const [successor] = successorsOf(snapshot, slots, leader);
+  const successor = successorAmong(snapshot, set.members, leader);
   if (successor !== undefined && isUnfit(successor) && !isUnfit(leader)) {
     const message = `The rolling update waits until ${successor.name} is fit to lead (${successor.status?.unfitToLead}).`;
     return step(wait('RollingUpdate', message));

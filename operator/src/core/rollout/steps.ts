@@ -1,6 +1,10 @@
 /** What the parts of a rolling update share: a replica set with its target revision, and one step of the update. */
+
 import type { RolloutStatus } from '../../api/v1alpha1/rollout.ts';
 import type { ReasonName } from '../alarms/reasons.ts';
+import { successorsOf } from '../failover/switchover.ts';
+import type { PodSlot } from '../pods/pod-slots.ts';
+import type { ClusterSnapshot } from '../snapshot.ts';
 import { type Verdict, wait } from '../verdict.ts';
 import type { Member, RolloutSet } from './members.ts';
 import { isObserved, type Revision } from './revisions.ts';
@@ -50,6 +54,17 @@ export function holdsOnlyCopy(set: Target, { slot, pod }: Member): boolean {
   const isEmpty = pod?.status?.phase === 'Pending' || slot.status?.config.version === 0;
   if (slot.server === undefined || isEmpty) return false;
   return set.leader === undefined || set.leader === slot;
+}
+
+/** During an update, a member that is to be scaled away may lead if no other can. */
+export function successorAmong(
+  snapshot: ClusterSnapshot,
+  members: readonly Member[],
+  leader: PodSlot,
+): PodSlot | undefined {
+  const followers = members.map(({ slot }) => slot).filter((slot) => slot !== leader);
+  const all = followers.map((slot) => ({ ...slot, wanted: true }));
+  return successorsOf(snapshot, followers, leader)[0] ?? successorsOf(snapshot, all, leader)[0];
 }
 
 export function hasTemplate({ statefulSet, revisions, target }: Target): boolean {

@@ -11,6 +11,7 @@ import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
 import { explainManagedEtcd } from '../failover/state-provider.ts';
 import { inheritedSets } from '../identity.ts';
 import { isBlank, type PodSlot, podSlotsOf } from '../pods/pod-slots.ts';
+import { rememberedSize } from '../pods/remembered-members.ts';
 import { isBootstrapped } from '../progress.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import { isLeaving, memberSets } from '../spec/wanted-sets.ts';
@@ -28,9 +29,11 @@ export function awaitFirstInstances(snapshot: ClusterSnapshot): readonly Verdict
   if (snapshot.config !== undefined) return [];
   const members = memberSets(snapshot);
   const slotsIn = (replicaSets: readonly ReplicaSet[]): readonly PodSlot[] =>
-    replicaSets
-      .flatMap((replicaSet) => podSlotsOf(snapshot, replicaSet))
-      .filter(({ wanted }) => wanted);
+    replicaSets.flatMap((replicaSet) =>
+      podSlotsOf(snapshot, replicaSet).filter(
+        ({ wanted, ordinal }) => wanted || ordinal < rememberedSize(snapshot, replicaSet),
+      ),
+    );
   // The search for the config includes replica sets that are being removed, because one of them may hold the only copy.
   if (isBootstrapped(snapshot)) return awaitConfig(snapshot, slotsIn(members));
   const slots = slotsIn(members.filter((replicaSet) => !isLeaving(snapshot, replicaSet)));

@@ -10,6 +10,7 @@
  * Raising `replicas` again before the config change cancels the expulsion, because each reconcile rereads the number.
  * `remove-replica-sets.ts` handles a replica set that is scaled to zero.
  */
+
 import {
   editReplicaSet,
   effectiveMode,
@@ -25,11 +26,13 @@ import { findNamed } from '../lookup.ts';
 import { isDown, isPresent, type PodSlot, podSlotsOf } from '../pods/pod-slots.ts';
 import { awaitsNewVolume } from '../repair/leaving-volume.ts';
 import { pvcName } from '../resources/names.ts';
+import { planRollout } from '../rollout/plan-rollout.ts';
 import { type ClusterSnapshot, statusOf } from '../snapshot.ts';
 import { isLeaving, memberSets } from '../spec/wanted-sets.ts';
 import { type KnownServer, membersOf, readTopology, writableLeader } from '../topology.ts';
 import type { Verdict } from '../verdict.ts';
 import { act, wait } from '../verdict.ts';
+import { isRollingFirst } from './roll-pods.ts';
 
 export function expelLastInstances(snapshot: ClusterSnapshot): readonly Verdict[] {
   if (snapshot.config === undefined) return [];
@@ -46,7 +49,7 @@ function expelLast(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): readonly 
   if (last?.server === undefined) return [];
   const { uuid } = last.server;
   const staying = slots.filter(({ wanted }) => wanted);
-  const awaited = awaitStaying(snapshot, staying, last);
+  const awaited = awaitRollout(snapshot, replicaSet, last) ?? awaitStaying(snapshot, staying, last);
   if (awaited !== undefined) return [awaited];
   const leader = writableLeader(snapshot, last.server.replicaset_uuid)?.podName;
   // The coordinator may be waiting for this instance, and a stopped one without data has nothing to hand over.
@@ -64,6 +67,24 @@ function expelLast(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): readonly 
     reason: 'ExpellingInstance',
     message: `Expelling instance ${last.name}.`,
   });
+}
+
+function awaitRollout(
+  snapshot: ClusterSnapshot,
+  replicaSet: ReplicaSet,
+  last: PodSlot,
+): Verdict | undefined {
+  const until = `Instance ${last.name} will be expelled once`;
+  if (isRollingFirst(snapshot, replicaSet))
+    return wait('WaitingForRollout', `${until} its replica set is updated.`);
+  // The failed pod may respond, but only this one is known to work.
+  const { status, outdated } = planRollout(snapshot);
+  const failed = status?.failedPods?.find((one) => one.replicaSet === replicaSet.metadata.name);
+  if (failed === undefined || !outdated.has(last.name) || !isPresent(last)) return undefined;
+  const staying = podSlotsOf(snapshot, replicaSet).filter(({ wanted }) => wanted);
+  if (staying.some(({ name }) => outdated.has(name))) return undefined;
+  const message = `${until} the rolling update that failed on ${failed.pod} is corrected or reverted.`;
+  return { kind: 'hold', reason: 'WaitingForRollout', message };
 }
 
 function awaitStaying(

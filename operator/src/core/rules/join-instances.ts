@@ -6,6 +6,7 @@
  * owns buckets, this happens one instance at a time, and only while another instance has the rows. That other instance
  * must be writable, or a user must have accepted that its rows may be incomplete.
  */
+
 import {
   addReplicaSet,
   effectiveMode,
@@ -39,6 +40,7 @@ import { readTopology, writableLeader } from '../topology.ts';
 import type { Verdict } from '../verdict.ts';
 import { wait } from '../verdict.ts';
 import { labelReplicas } from './declare-replicas.ts';
+import { isRollingFirst } from './roll-pods.ts';
 
 /**
  * How long after its pod's creation a new instance waits for other new pods that are still starting. The wait lets the
@@ -62,7 +64,7 @@ function joinTo(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): readonly Ver
   // A set that is being drained gets no new instances, but lost members are still replaced until it is empty.
   const isGoing = isLeaving(snapshot, replicaSet) || replicaSet.spec.replicas === 0;
   const slots = podSlotsOf(snapshot, replicaSet).filter((slot) =>
-    isGoing ? slot.server !== undefined : slot.wanted || blocksElection(snapshot, slot),
+    isGoing ? slot.server !== undefined : slot.wanted || isStillNeeded(snapshot, replicaSet, slot),
   );
   if (slots.length === 0) return [];
   const uuid = replicaSetUuidOf(snapshot, replicaSet);
@@ -81,11 +83,12 @@ function joinTo(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): readonly Ver
 
 /**
  * A surplus instance is expelled only while its replica set has a leader, and the coordinator may be waiting for that
- * very instance. So one that has lost its data is first replaced like any other.
+ * very instance. So one that has lost its data is first replaced like any other. So is one that a rolling update has restarted.
  */
-function blocksElection(snapshot: ClusterSnapshot, slot: PodSlot): boolean {
+function isStillNeeded(snapshot: ClusterSnapshot, replicaSet: ReplicaSet, slot: PodSlot): boolean {
   if (slot.server === undefined || !isBlank(slot)) return false;
-  return writableLeader(snapshot, slot.server.replicaset_uuid) === undefined;
+  const leader = writableLeader(snapshot, slot.server.replicaset_uuid);
+  return leader === undefined || isRollingFirst(snapshot, replicaSet);
 }
 
 function joinSlots(

@@ -33,8 +33,7 @@ type Shape = Pick<DesiredEtcd, 'replicas' | 'joining' | 'isRebuilding'>;
 export function keepStateProvider(snapshot: ClusterSnapshot): readonly Verdict[] {
   const { cluster } = snapshot;
   const view = viewEtcd(snapshot);
-  const provider = wantedProvider(snapshot);
-  const wanted = provider.kind === 'usable' ? provider.managedReplicas : undefined;
+  const wanted = wantedSize(snapshot, view);
   if (wanted === undefined) return [];
   const mistake = checkEtcdPods(cluster);
   if (mistake !== undefined) return [{ kind: 'refuse', ...mistake }];
@@ -68,6 +67,17 @@ export function keepStateProvider(snapshot: ClusterSnapshot): readonly Verdict[]
   };
   const step = planMembers(view, desired) ?? awaitQuorum(view, size);
   return [...applying, maintain(view), step].filter((verdict) => verdict !== undefined);
+}
+
+/**
+ * Instances can leave a state provider only while it runs. So if the spec has dropped the managed etcd during a
+ * hibernation, that etcd is started once more.
+ */
+function wantedSize(snapshot: ClusterSnapshot, { statefulSet }: EtcdView): number | undefined {
+  const provider = wantedProvider(snapshot);
+  const wanted = provider.kind === 'usable' ? provider.managedReplicas : undefined;
+  if (wanted !== undefined || statefulSet !== undefined) return wanted;
+  return configuredEtcdSize(snapshot) || undefined;
 }
 
 /**

@@ -5,11 +5,13 @@
  * each step. Kubernetes deletes surplus pods as soon as `replicas` drops, so the operator never lowers it past an
  * instance that is still in the cluster config, or while a pending config change could add that instance.
  */
+
 import type { StatefulSet } from '../../api/kube-object.ts';
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
 import { applyNeeded } from '../apply-needed.ts';
 import { clusterUuidOf, isIdentified, replicaSetUuidOf } from '../identity.ts';
 import { type PodSlot, podSlotsOf } from '../pods/pod-slots.ts';
+import { mayHoldUnreadConfig, rememberedSize } from '../pods/remembered-members.ts';
 import { isBootstrapped, mayHideConfig } from '../progress.ts';
 import { buildStatefulSet, checkInstancePods } from '../resources/build-stateful-set.ts';
 import { planRollout } from '../rollout/plan-rollout.ts';
@@ -26,7 +28,7 @@ export function keepStatefulSets(snapshot: ClusterSnapshot): readonly Verdict[] 
   return memberSets(snapshot)
     .filter(
       (replicaSet) =>
-        replicaSet.metadata.deletionTimestamp === undefined || hasLostPods(snapshot, replicaSet),
+        replicaSet.metadata.deletionTimestamp === undefined || needsPods(snapshot, replicaSet),
     )
     .flatMap((replicaSet) => keepStatefulSet(snapshot, replicaSet));
 }
@@ -42,14 +44,13 @@ export function hasInvalidPods(snapshot: ClusterSnapshot, name: string | undefin
 }
 
 /**
- * Whether the replica set is still in the cluster config although its StatefulSet is gone. This happens if the
- * ReplicaSet is deleted with `--cascade=foreground`, as some tools always do. Kubernetes then deletes the StatefulSet
- * and its pods at once, before the buckets are drained. The pods must be recreated on their PVCs to finish the drain.
+ * Whether a replica set that is being removed needs its pods, because it is or may be in the cluster config. They must be
+ * recreated on their PVCs to finish the drain after a hibernation, or after a deletion with `--cascade=foreground`.
  */
-function hasLostPods(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): boolean {
+function needsPods(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): boolean {
   const { replicasets } = readTopology(snapshot.config);
   const isKnown = replicasets[replicaSetUuidOf(snapshot, replicaSet)] !== undefined;
-  return isKnown && statefulSetOf(snapshot, replicaSet) === undefined;
+  return isKnown || mayHoldUnreadConfig(snapshot, replicaSet);
 }
 
 function keepStatefulSet(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): readonly Verdict[] {
@@ -64,11 +65,7 @@ function keepStatefulSet(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): rea
     ];
   }
   // No pods are created for a set that is being removed and never had any.
-  if (
-    isLeaving(snapshot, replicaSet) &&
-    found === undefined &&
-    !hasLostPods(snapshot, replicaSet)
-  ) {
+  if (isLeaving(snapshot, replicaSet) && found === undefined && !needsPods(snapshot, replicaSet)) {
     return [];
   }
   const replicas = chooseReplicas(snapshot, replicaSet, found);
@@ -112,9 +109,11 @@ function chooseReplicas(
   // Every instance in the cluster config gets a pod, even beyond `spec.replicas`. For example, a Cluster may have been
   // deleted and recreated with fewer replicas, while the PVC of a surplus instance holds the only copy of some rows.
   const known = slots.findLastIndex(({ server }) => server !== undefined) + 1;
-  const wanted = Math.max(replicaSet.spec.replicas, known);
+  const wanted = Math.max(replicaSet.spec.replicas, known, rememberedSize(snapshot, replicaSet));
   const present = found?.spec.replicas;
-  if (present === undefined || wanted >= present) return wanted;
+  if (present === undefined) return wanted;
+  if (replicaSet.metadata.deletionTimestamp !== undefined) return Math.max(present, known);
+  if (wanted >= present) return wanted;
   const last = slots[present - 1];
   return last !== undefined && mayVacate(snapshot, last) ? present - 1 : present;
 }

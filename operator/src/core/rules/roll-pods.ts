@@ -1,4 +1,5 @@
 /** Replaces pods that run outdated settings, as `rollout/plan-rollout.ts` decides. */
+import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
 import { planRollout } from '../rollout/plan-rollout.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import { type Verdict, wait } from '../verdict.ts';
@@ -18,4 +19,13 @@ export function rollPods(snapshot: ClusterSnapshot): readonly Verdict[] {
   // StatefulSet, so the status should show their rejection and not a wait that cannot end.
   const isStuck = hasInvalidPods(snapshot, status?.replicaSet);
   return isStuck ? verdicts.filter(({ kind }) => kind !== 'wait') : verdicts;
+}
+
+/** Whether the replica set keeps its surplus members for now, as `rollout/scale-down.ts` decides. */
+export function isRollingFirst(snapshot: ClusterSnapshot, { metadata, spec }: ReplicaSet): boolean {
+  if (spec.replicas !== 1) return false;
+  // A template's `replicas` reaches the ReplicaSet before its pod settings do.
+  if (snapshot.refusedActions.length === 0 && keepReplicaSets(snapshot).length > 0) return true;
+  const { rollingFirst, status } = planRollout(snapshot);
+  return rollingFirst.has(metadata.name) && !hasInvalidPods(snapshot, status?.replicaSet);
 }

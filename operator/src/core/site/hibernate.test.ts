@@ -3,7 +3,8 @@ import { describe, it } from 'node:test';
 import { buildCluster, EMPLOYEES } from '../../testing/cluster-objects.ts';
 import { CoordinatedWorld } from '../../testing/coordinated-world.ts';
 import { productionWorld, recover } from '../../testing/mishaps.ts';
-import { HANGING_IMAGE } from '../../testing/rollout-world.ts';
+import { ModelEtcdWorld } from '../../testing/model-etcd.ts';
+import { BROKEN_IMAGE, HANGING_IMAGE } from '../../testing/rollout-world.ts';
 import { hibernate } from './hibernate.ts';
 
 function run(world: CoordinatedWorld, rounds = 12): void {
@@ -127,5 +128,63 @@ describe('hibernation', () => {
     run(world);
     assert.equal(stateOf(world, 'SpecValid'), 'False HibernationLosesData');
     assert.equal(world.pods.size, 5);
+  });
+});
+
+describe('a cluster that is edited while it hibernates', () => {
+  const SETS = ['employees-storage-1', 'employees-storage-2'];
+
+  function wakeAfter(edit: (world: CoordinatedWorld) => unknown): CoordinatedWorld {
+    const world = productionWorld().declare({ hibernate: true }).run();
+    edit(world);
+    return world.run().declare({ hibernate: false }).run();
+  }
+
+  it('moves its buckets to a renamed template', () => {
+    const world = wakeAfter((one) => one.editTemplate('storage', { name: 'data' }));
+    assert.deepEqual(recover(world), []);
+    assert.ok(SETS.every((name) => !world.replicaSets.has(name)));
+  });
+
+  for (const fields of [{ count: 0 }, { replicas: 0 }]) {
+    it(`serves, and rejects the removal of all storages by ${JSON.stringify(fields)}`, () => {
+      const world = wakeAfter((one) => one.editTemplate('storage', fields));
+      assert.equal(stateOf(world, 'Stalled'), 'True LastStorage');
+      assert.equal(world.pods.size, 6);
+    });
+  }
+
+  it('gives a corrected image to ReplicaSets that were deleted', () => {
+    const world = wakeAfter((one) => {
+      for (const name of SETS) one.deleteReplicaSet(name);
+      one.declare({ image: BROKEN_IMAGE });
+    });
+    assert.deepEqual(recover(world), ['PodCrashing', 'LastStorage']);
+  });
+
+  it('is stalled by an image that hangs, and names it', () => {
+    const world = wakeAfter((one) => one.declare({ image: HANGING_IMAGE }));
+    assert.equal(stateOf(world, 'Stalled'), undefined);
+    world.nowMs += 600_000;
+    assert.match(world.run().condition('Stalled')?.message ?? '', /image employees:hanging/);
+    assert.deepEqual(recover(world), ['PodNotStarted']);
+  });
+
+  it('starts the managed etcd that its config still names, and then removes it', () => {
+    const failover = { stateProvider: { etcd: { managed: { replicas: 3 } } } };
+    const world = new ModelEtcdWorld(buildCluster({ failover }));
+    const raft = buildCluster({ failover: { mode: 'Raft' } }).spec.failover;
+    const sizes = [{}, { hibernate: true }, { hibernate: false, failover: raft }].map((fields) => {
+      world.editSpec((spec) => ({ ...spec, ...fields }));
+      return Array.from({ length: 12 }, () => {
+        world.reconcile();
+        return world.statefulSets.get('employees-etcd')?.spec.replicas;
+      });
+    });
+    assert.deepEqual(
+      sizes.map((seen) => seen.at(-1)),
+      [3, undefined, undefined],
+    );
+    assert.ok(sizes[2]?.includes(3));
   });
 });

@@ -1,4 +1,5 @@
 /** Builds the statuses of a cluster's ReplicaSets, and returns only those that have changed. */
+
 import { sameJson } from '@tonearm/runtime/config';
 import type { BucketProgress } from '../../api/v1alpha1/bucket-progress.ts';
 import type { ClusterStatus } from '../../api/v1alpha1/cluster.ts';
@@ -12,6 +13,7 @@ import { isIdentified, replicaSetUuidOf } from '../identity.ts';
 import { instancesOf } from '../lookup.ts';
 import { progressOf } from '../pods/long-work.ts';
 import { isPresent, type PodSlot, podSlotsOf } from '../pods/pod-slots.ts';
+import { withRememberedMembers } from '../pods/remembered-members.ts';
 import { mayHideConfig } from '../progress.ts';
 import { replicaSetSelector } from '../resources/labels.ts';
 import { planRollout } from '../rollout/plan-rollout.ts';
@@ -60,9 +62,13 @@ function buildStatus(
       .map(([label, value]) => `${label}=${value}`)
       .join(','),
     ...(leader === undefined ? {} : { leader }),
-    members: podSlotsOf(snapshot, replicaSet)
-      .filter((slot) => slot.instance !== undefined || slot.server !== undefined)
-      .map((slot) => describeSlot(snapshot, slot)),
+    members: withRememberedMembers(
+      snapshot,
+      replicaSet,
+      podSlotsOf(snapshot, replicaSet)
+        .filter((slot) => slot.instance !== undefined || slot.server !== undefined)
+        .map((slot) => describeSlot(snapshot, slot)),
+    ),
     ...(bucketCount === undefined ? {} : { bucketCount }),
     ...(draining === undefined ? {} : { draining }),
     ...progressOf(instancesOf(snapshot.instances, name)),

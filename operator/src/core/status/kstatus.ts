@@ -5,11 +5,13 @@
  * `Stalled` makes a pipeline fail at once and perhaps roll back. So it is reported only when a person has to act, and
  * nothing that the operator is still doing could remove the cause.
  */
+
 import type { Pod } from '../../api/kube-object.ts';
 import { LABELS } from '../../api/names.ts';
 import type { ClusterStatus } from '../../api/v1alpha1/cluster.ts';
 import type { Condition } from '../../api/v1alpha1/conditions.ts';
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
+import { findNeverStarted } from '../pods/never-started.ts';
 import { describeOomKill, oomKilledContainer } from '../pods/pod-faults.ts';
 import { BROKEN_STATES, podSlotsOf } from '../pods/pod-slots.ts';
 import type { MissingReferences } from '../references/missing-references.ts';
@@ -156,7 +158,8 @@ function findFailedChange(
     findBrokenInstance(snapshot, verdicts) ??
     snapshot.pods
       .filter((pod) => awaitedByPod(snapshot, pod) === undefined)
-      .flatMap((pod) => explainFailedPod(snapshot, pod))[0]
+      .flatMap((pod) => explainFailedPod(snapshot, pod))[0] ??
+    findNeverStarted(snapshot)
   );
 }
 

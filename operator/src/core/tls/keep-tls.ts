@@ -159,6 +159,7 @@ function requiresClientTls({ cluster }: ClusterSnapshot): boolean {
  */
 function needsProviderFiles(snapshot: ClusterSnapshot): boolean {
   if (providerSecretName(snapshot.cluster) !== undefined) return true;
+  if (snapshot.config === undefined && !isStarting(snapshot.cluster)) return true;
   const wanted = wantedProvider(snapshot);
   const present = readTopology(snapshot.config).failover.state_provider;
   return !isSameStore(present, wanted.kind === 'usable' ? wanted.config : undefined);
