@@ -8,13 +8,13 @@ export const BUCKETS = 24;
 /** The leader's lease TTL. It is long, so that it does not expire on a machine that is busy with other tests. */
 export const LEASE_SECONDS = 8;
 
-export function storageName(set: number): string {
-  return `${CLUSTER}-storage-${set}`;
+export function storageName(set: number, template = 'storage'): string {
+  return `${CLUSTER}-${template}-${set}`;
 }
 
-export function podsOf({ replicas, replicated }: Shape, set: number): readonly string[] {
+export function podsOf({ replicas, replicated, template }: Shape, set: number): readonly string[] {
   const length = replicas + (replicated.includes(set) ? 1 : 0);
-  return Array.from({ length }, (_, ordinal) => `${storageName(set)}-${ordinal}`);
+  return Array.from({ length }, (_, ordinal) => `${storageName(set, template)}-${ordinal}`);
 }
 
 export function imageOf({ imageTag }: Shape): string {
@@ -60,7 +60,7 @@ export function manifestOf(
           roles: ['failover-coordinator', 'crud-router', 'web'],
         },
         {
-          name: 'storage',
+          name: shape.template ?? 'storage',
           count: shape.sets,
           initialReplicas,
           roles: ['storage', 'expiration'],

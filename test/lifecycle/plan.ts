@@ -55,8 +55,10 @@ export function readStep(before: Shape, text: string, known = steps): PlannedSte
   if (step === undefined) return `the steps are ${known.map((one) => one.name).join(', ')}`;
   const choices = [...new Set(step.choices(before))];
   if (choices.length === 0) return 'it is not possible after the steps before it';
+  // There are too many combinations to list.
+  const simple = choices.filter((one) => !one.includes(','));
   if (!choices.includes(argument))
-    return `write ${choices.map((one) => textOf(step, one)).join(' or ')}`;
+    return `write ${simple.map((one) => textOf(step, one)).join(' or ')}`;
   if (plus !== undefined && step.startsWork !== true) return 'no step can overlap with it';
   return planStep(before, step, argument, plus !== undefined);
 }

@@ -9,6 +9,10 @@ export interface Shape {
   readonly last: string;
   readonly sets: number;
   readonly routers: number;
+  /** The name of the storages' template. Default: `storage`. */
+  readonly template?: string;
+  /** The last value of each field of the simulator's step `edit`. */
+  readonly edited?: Readonly<Record<string, string>>;
   /** The members with which a storage replica set starts. */
   readonly replicas: number;
   /** The numbers of the storage replica sets that have one more member. */

@@ -40,6 +40,11 @@ export const sampledSeeds: readonly SampledSeeds[] = [
     seeds: 30,
     least: { 'acknowledged writes': 9000, 'unknown writes': 5, 'samples with an alarm': 10 },
   },
+  {
+    scenario: 'product-edits',
+    shows: 'any edits end in the last spec or in Stalled, and keep the data',
+    seeds: 5,
+  },
   { scenario: 'cluster-forgets', shows: CLUSTER, seeds: 15 },
   { scenario: 'cluster-absence', shows: CLUSTER, seeds: 15 },
   { scenario: 'cluster-suspend', shows: CLUSTER, seeds: 15 },

@@ -7,7 +7,7 @@ import { eventualScenario } from './eventual-scenario.ts';
 import { membershipScenario } from './membership-scenario.ts';
 import { mergeScenario } from './merge-scenario.ts';
 import { modesScenario } from './modes-scenario.ts';
-import { productScenario } from './product/product-scenario.ts';
+import { editsScenario, productScenario } from './product/product-scenario.ts';
 import { replicationScenario } from './replication.ts';
 import type { Scenario } from './scenario.ts';
 
@@ -28,6 +28,7 @@ export const scenarios: readonly Scenario[] = [
   eventualScenario(undefined, 'disabled'),
   modesScenario(),
   productScenario(),
+  editsScenario,
   ...[...clusterFocuses, ...raftFocuses].map((focus) => clusterScenario({ focus })),
 ];
 

@@ -1,4 +1,5 @@
 /** Plays a script on real instances under the real operator, in the simulated world. */
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import { DISRUPTIONS, EVOLVING } from '../../lifecycle/expected-errors.ts';
 import { shopOf } from '../../lifecycle/fixtures/shop.ts';
@@ -12,6 +13,7 @@ import { inWorld, type World } from '../world/world.ts';
 import { checksOf } from './checks/all.ts';
 import { INSTANCE_ENVIRONMENT } from './checks/bounds.ts';
 import { membersOf } from './checks/truth.ts';
+import { MISSING_IMAGE } from './edits/edit.ts';
 import { MemoryDestination } from './memory-destination.ts';
 import { ProductCluster } from './product-cluster.ts';
 import type { Check, ProductBug, Run, Settings } from './run.ts';
@@ -83,7 +85,7 @@ class ProductRun implements Run {
     this.kube = Kubernetes.start({
       world,
       nodes: settings.nodes,
-      images: (_, environment) => shopOf(environment),
+      images: (image, environment) => (image === MISSING_IMAGE ? undefined : shopOf(environment)),
       environment: INSTANCE_ENVIRONMENT,
     });
     this.lifecycle = new Lifecycle(time.seed, time.trace, {

@@ -20,3 +20,16 @@ export function productScenario(loadBug?: () => Promise<ProductBug>): Scenario {
     },
   };
 }
+
+async function drawEdits(seed: number, options: DrawOptions): Promise<string> {
+  return (await import('./edits/draw-edits.ts')).drawEdits(seed, options);
+}
+
+/** The scenario `product`, with seeds that draw random edits of the manifest. */
+export const editsScenario: Scenario = {
+  ...productScenario(),
+  name: 'product-edits',
+  draw: drawEdits,
+  run: async (seed, script, logs) =>
+    productScenario().run(seed, script ?? (await drawEdits(seed, {})), logs),
+};

@@ -1,4 +1,5 @@
-/** The steps that a script may contain: those of the lifecycle test that need no real process, and two more. */
+/** The steps that a script may contain: those of the lifecycle test that need no real process, and a few more. */
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RESTARTING } from '../../lifecycle/expected-errors.ts';
 import { isCalm } from '../../lifecycle/shape.ts';
@@ -27,6 +28,8 @@ import {
 } from '../../lifecycle/steps/spec.ts';
 import { squeeze } from '../../lifecycle/steps/squeeze.ts';
 import { write } from '../../lifecycle/steps/write.ts';
+import { edit } from './edits/edit.ts';
+import { stalled } from './edits/stalled.ts';
 
 const NAP_MS = 15_000;
 /** These arguments of `hibernate` and `read-only` run the `tonearm` command. */
@@ -73,6 +76,7 @@ export const steps: readonly Step[] = [
   ...procedures,
   ...[kill, freeze, destinationDown, destinationUp, etcdDown, etcdUp],
   ...[write, fill, deleteRows, squeeze],
+  ...[edit, stalled],
 ];
 
 /** `idle 600s` lets the time pass without load. */

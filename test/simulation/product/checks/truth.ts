@@ -39,7 +39,7 @@ export function setsOf(run: Run): readonly SetTruth[] {
     const members = pods.flatMap((pod) => memberOf(run, pod) ?? []);
     return {
       name,
-      isStorage: labels?.[LABELS.template] === 'storage',
+      isStorage: labels?.[LABELS.template] !== 'router',
       pods: pods.slice(0, spec.replicas),
       members,
       leader: members.find(({ storage }) => storage.isWritable),
