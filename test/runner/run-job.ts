@@ -24,7 +24,7 @@ const WORKER = path.join(import.meta.dirname, 'worker.ts');
 const GRACE_MS = 5000;
 
 export async function runJob(
-  job: Pick<Job, 'files' | 'isForcedToExit'> & { readonly kind?: Kind },
+  job: Pick<Job, 'files' | 'isForcedToExit' | 'node'> & { readonly kind?: Kind },
   { root, limitMs, isLive }: JobOptions,
 ): Promise<JobOutcome> {
   const startedMs = performance.now();
@@ -33,7 +33,7 @@ export async function runJob(
   const env = { ...process.env, TONEARM_FORCE_EXIT: String(job.isForcedToExit === true) };
   const detached = job.kind === 'background';
   const child = fork(WORKER, files, {
-    ...{ cwd: root, env, detached },
+    ...{ cwd: root, env, detached, execPath: job.node ?? process.execPath },
     stdio: ['ignore', stdio, stdio, 'ipc'],
   });
   if (detached && child.pid !== undefined) lowerPriority(child.pid);

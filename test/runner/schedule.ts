@@ -41,6 +41,8 @@ export interface Job {
   /** A job that runs for more than this many minutes counts as hung. */
   readonly limitMinutes: number;
   readonly kind: Kind;
+  /** The Node that runs the files. Default: that of this process. */
+  readonly node?: string | undefined;
   /** Whether the worker exits after its last test even if connections are still open. */
   readonly isForcedToExit?: boolean;
 }

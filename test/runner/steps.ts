@@ -5,6 +5,7 @@
 import { execFileSync } from 'node:child_process';
 import { planLanes } from '../kubernetes/lanes.ts';
 import { SAMPLED_SUITES } from '../soak/sample.ts';
+import { installNewestNode, newestNode } from './newest-node.ts';
 import type { Job } from './schedule.ts';
 import { filesOf, isSoakFile, jobsOf, type Tier, tiers } from './tiers.ts';
 
@@ -19,6 +20,7 @@ function ciFilesOf(tier: Tier, root: string): readonly string[] {
 
 /** Installs and builds what the step's jobs need, once, so that they do not race to do it. */
 export async function prepareStep(step: Step, root: string): Promise<void> {
+  if (step === 'test') installNewestNode(root);
   if (step === 'soak') (await import('../support/etcd.ts')).findEtcd();
   else if (step === 'kubernetes' || step === 'containers') {
     const args = [...process.execArgv, ENTRIES[step], '--prepare'];
@@ -54,9 +56,10 @@ export function planStep(step: Step, root: string): readonly Job[] {
       }));
     default: {
       const tier = tiers[step === 'test' ? 'fast' : step];
+      const node = step === 'test' ? newestNode(root) : undefined;
       // Behind the jobs of all tiers, a background job may get little CPU time until the run ends.
       return jobsOf(tier, ciFilesOf(tier, root)).map((job) =>
-        job.kind === 'background' ? { ...job, limitMinutes: 90 } : job,
+        job.kind === 'background' ? { ...job, node, limitMinutes: 90 } : { ...job, node },
       );
     }
   }
