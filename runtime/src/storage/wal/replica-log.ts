@@ -186,6 +186,10 @@ export class ReplicaLog {
     return this.#recent.bytes;
   }
 
+  ageCache(): void {
+    this.#recent.age();
+  }
+
   /** The sequence number of the last WAL row that is known to survive a machine crash. */
   get syncedSequence(): number {
     return this.#syncedSequence;

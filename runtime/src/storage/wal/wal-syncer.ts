@@ -49,6 +49,7 @@ export class WalSyncer {
   }
 
   async #round(): Promise<void> {
+    this.#options.log().ageCache();
     await this.#sync(false);
     if (this.#state === 'due') this.start();
   }

@@ -28,6 +28,19 @@ describe('RecentBatches', () => {
     assert.deepEqual([rowsAfter(recent, 0), rowsAfter(recent, 1)], [undefined, [2]]);
   });
 
+  it('stops growing under a light load, long before it is full', () => {
+    const recent = new RecentBatches(1e9);
+    const bytes = Array.from({ length: 300 }, (_, round) => {
+      recent.age();
+      add(recent, 2 * round + 1, 2 * round + 2, 10);
+      return recent.bytes;
+    });
+    assert.equal(bytes[299], bytes[150]);
+    assert.equal(rowsAfter(recent, 400)?.length, 200);
+    for (let round = 0; round < 200; round++) recent.age();
+    assert.deepEqual([rowsAfter(recent, 598), rowsAfter(recent, 599)], [undefined, [600]]);
+  });
+
   it('reuses the room of truncated batches', () => {
     const recent = new RecentBatches(35_000);
     add(recent, 1, 100, 10_000);

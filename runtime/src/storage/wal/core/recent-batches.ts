@@ -8,11 +8,16 @@ import { type Batch, lastSequence } from './log-format.ts';
  */
 const BATCH_OVERHEAD_BYTES = 384;
 
+/** Under constant writes, this many rounds of the WAL syncer take five minutes. */
+const ROUNDS_KEPT = 100;
+
 type Batches = Pick<Queue<Batch>, 'at' | 'length'>;
 
 export class RecentBatches {
   readonly #maxBytes: number;
   readonly #batches = new Queue<Batch>();
+  /** The first row of the newest batch at each of the last calls of `age`. */
+  readonly #rounds = new Queue<number>();
   #bytes = 0;
 
   /** The last batch is kept even if it takes more memory than `maxBytes`. */
@@ -28,9 +33,22 @@ export class RecentBatches {
   add(batch: Batch): void {
     this.#batches.push(batch);
     this.#bytes += memoryOf(batch);
-    while (this.#bytes > this.#maxBytes && this.#batches.length > 1) {
-      this.#bytes -= memoryOf(this.#batches.shift() as Batch);
-    }
+    while (this.#bytes > this.#maxBytes && this.#batches.length > 1) this.#evict();
+  }
+
+  /**
+   * Evicts the batches that have outlived `ROUNDS_KEPT` calls. Under a light load, the cache would otherwise grow for
+   * hours, with rows that every reader already has.
+   */
+  age(): void {
+    this.#rounds.push(this.#batches.at(this.#batches.length - 1)?.firstSequence ?? 0);
+    if (this.#rounds.length <= ROUNDS_KEPT) return;
+    const oldest = this.#rounds.shift() ?? 0;
+    while ((this.#batches.first?.firstSequence ?? oldest) < oldest) this.#evict();
+  }
+
+  #evict(): void {
+    this.#bytes -= memoryOf(this.#batches.shift() as Batch);
   }
 
   /** Whether no row after `sequence` has been evicted. */
@@ -48,6 +66,7 @@ export class RecentBatches {
   truncate(sequence: number): void {
     const kept = [...this.#batches].filter((batch) => lastSequence(batch) <= sequence);
     this.#batches.clear();
+    this.#rounds.clear();
     this.#bytes = 0;
     for (const batch of kept) this.add(batch);
   }
