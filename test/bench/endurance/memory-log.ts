@@ -4,7 +4,6 @@ import path from 'node:path';
 import { CLUSTER } from '../../lifecycle/manifest.ts';
 import type { RunningCluster } from '../../lifecycle/running-cluster.ts';
 import { anonymousBytes, childrenOf } from '../../support/processes.ts';
-import { median } from '../statistics.ts';
 
 /** MiB by the name of the process. */
 export type Memory = Readonly<Record<string, number>>;
@@ -44,12 +43,13 @@ export class MemoryLog {
     this.#samples.push({ minute, memory });
   }
 
-  /** Returns medians, because a single sample depends on when garbage was last collected. */
+  /** Returns means, because a sample depends on when garbage was last collected, and on which instances lead. */
   between(fromMinute: number, toMinute: number): Memory {
     const samples = this.#samples.filter(
       ({ minute }) => fromMinute <= minute && minute <= toMinute,
     );
-    const medianOf = (name: string): number => median(samples.map(({ memory }) => memory[name]!));
-    return Object.fromEntries([...this.#pids.keys()].map((name) => [name, medianOf(name)]));
+    const meanOf = (name: string): number =>
+      samples.reduce((sum, { memory }) => sum + memory[name]!, 0) / samples.length;
+    return Object.fromEntries([...this.#pids.keys()].map((name) => [name, meanOf(name)]));
   }
 }
