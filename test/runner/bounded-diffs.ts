@@ -32,7 +32,9 @@ export function bounded(compare: Comparison): Comparison {
       if (error !== DIFFERENT) throw error;
     }
     const [left, right] = [linesOf(actual), linesOf(expected)];
-    if (left.length + right.length <= LINES_MAX) return compare(actual, expected, message);
+    // Node 26 rejects a message that is given as undefined.
+    const given: [] | [string] = message === undefined ? [] : [message];
+    if (left.length + right.length <= LINES_MAX) return compare(actual, expected, ...given);
     const at = Math.max(
       0,
       left.findIndex((line, index) => line !== right[index]),

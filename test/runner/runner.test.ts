@@ -35,7 +35,6 @@ describe('the test runner', () => {
       `it('a', () => {}); it('b', { skip: '${SOAK_ONLY}' }, () => {});`,
       "describe('c', { skip: 'no etcd' }, () => {}); it('d', (t) => t.skip());",
       "describe('e', () => { it('f', () => { throw 1; }); it('g', () => {}); });",
-      "it('h', () => {}); throw new Error('late');",
     ]);
     const refused = 'was skipped, which CI does not allow:';
     assert.deepEqual(
@@ -46,9 +45,18 @@ describe('the test runner', () => {
         ['0.mjs', 1, 1],
         ['1.mjs', 0, 0, `"c" ${refused} no etcd`, `"d" ${refused} no reason was given`],
         ['2.mjs', 1, 0, 'f'],
-        ['3.mjs', 1, 0, 'it did not load: Error: late'],
       ],
     );
+  });
+
+  // Node 24 runs the declared tests all the same, and Node 26 runs none.
+  it('fails a file that throws after it has declared a test', async () => {
+    const { results } = await run([
+      "it('a', () => {});",
+      "it('b', () => {}); throw new Error('late');",
+    ]);
+    const { failures = [] } = results.find(({ file }) => file === '1.mjs') ?? {};
+    assert.equal(failures.at(-1), 'it did not load: Error: late');
   });
 
   it('can end a job that leaves a handle open, after its hooks and its report', async () => {

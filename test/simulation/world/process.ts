@@ -24,6 +24,7 @@ export interface Scheduler {
   readonly readClock: () => number;
   schedule(delayMs: number, fire: () => void): QueuedEvent;
   cancel(event: QueuedEvent): void;
+  outside<T>(work: Promise<T>): Promise<T>;
 }
 
 const running = new AsyncLocalStorage<VirtualProcess>();

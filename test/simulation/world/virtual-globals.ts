@@ -4,6 +4,7 @@
  */
 import { AsyncResource } from 'node:async_hooks';
 import crypto from 'node:crypto';
+import files from 'node:fs/promises';
 import { syncBuiltinESMExports } from 'node:module';
 import timerPromises from 'node:timers/promises';
 import { TIMER_MS_MAX } from '../../../runtime/src/foundation/timer-delay.ts';
@@ -110,6 +111,12 @@ function clearing(name: string): Replacement {
   return [globalThis, name, clear];
 }
 
+/** Node 26 does not list these operations among its active requests, by which the scheduler notices real work. */
+function stoppingTime(name: 'readFile' | 'writeFile' | 'appendFile'): Replacement {
+  const real: (...args: never[]) => Promise<unknown> = files[name];
+  return during(files, name, ({ scheduler }, ...args) => scheduler.outside(real(...args)));
+}
+
 const VirtualDate: DateConstructor = new Proxy(Date, {
   construct: (real, args, target) =>
     Reflect.construct(
@@ -130,6 +137,7 @@ const REPLACEMENTS: readonly Replacement[] = [
   ...['clearTimeout', 'clearInterval', 'clearImmediate'].map(clearing),
   during(timerPromises, 'setTimeout', sleep),
   during(timerPromises, 'setImmediate', ({ clock }, value) => clock.sleep(0).then(() => value)),
+  ...(['readFile', 'writeFile', 'appendFile'] as const).map(stoppingTime),
   during(AbortSignal, 'timeout', timeoutSignal),
   during(AbortSignal, 'any', combineSignals),
   during(performance, 'now', ({ clock }) => clock.monotonicMs()),
