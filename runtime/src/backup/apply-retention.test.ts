@@ -80,9 +80,10 @@ describe('a retention run', () => {
     const { archive, locked, tried } = await open(t);
     for (let at = 0; at < 1000; at++) locked.add(`locked/${at}`);
     const deletion = new Deletion(archive, async () => undefined);
-    await deletion.remove([...locked, 'other/1']);
+    await deletion.remove([...locked].slice(0, 500));
+    await deletion.remove([...locked, 'other/1'].slice(500));
     assert.deepEqual(
-      [deletion.left.length, tried.length < 100, tried.at(-1)],
+      [deletion.leftCount, tried.length < 100, tried.at(-1)],
       [1000, true, 'other/1'],
     );
     const down = new Deletion(archive, () => Promise.reject(new Error('down')));

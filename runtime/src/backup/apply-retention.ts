@@ -1,10 +1,10 @@
-/** Deletes the objects of one cluster that its retention policy no longer keeps. */
+/** Deletes the objects of one cluster that its retention policy no longer keeps. It lists them a page at a time. */
 
 import type { BackupRetention } from '../contract/recovery/backup.ts';
 import type { Archive } from './archive.ts';
-import { Catalog } from './catalog.ts';
+import { Catalog, readBackup } from './catalog.ts';
 import { messageOf } from './core/failure.ts';
-import { backupOfKey, keys } from './core/layout.ts';
+import { keys, type Manifest } from './core/layout.ts';
 import { planRetention, type RetentionFacts } from './core/retention.ts';
 import { siteKeys } from './core/sites.ts';
 import { Deletion } from './deletion.ts';
@@ -25,10 +25,10 @@ export class IncompleteRetention extends Error {
   /** The IDs of the expired backups that still have objects. */
   readonly leftovers: readonly string[];
 
-  constructor({ left, firstError }: Deletion) {
-    const more = left.length > 1 ? ` (${left.length} objects are left)` : '';
+  constructor({ leftCount, leftBackups, firstError }: Deletion) {
+    const more = leftCount > 1 ? ` (${leftCount} objects are left)` : '';
     super(`${messageOf(firstError)}${more}`, { cause: firstError });
-    this.leftovers = backupsOf(left);
+    this.leftovers = [...leftBackups];
   }
 }
 
@@ -40,42 +40,45 @@ export async function applyRetention(
 ): Promise<void> {
   const facts = await readFacts(archive, scope);
   const deletion = new Deletion(archive, () => archive.list(keys.manifests(scope.clusterUuid)));
-  for (const group of ['receipts', 'manifests', 'others'] as const) {
-    const plan = planRetention(policy, { ...facts, undeletable: backupsOf(deletion.left) });
+  for (const group of ['receipts', 'manifests'] as const) {
+    const plan = planRetention(policy, { ...facts, undeletable: [...deletion.leftBackups] });
     await deletion.remove(plan[group]);
   }
-  if (deletion.left.length > 0) throw new IncompleteRetention(deletion);
-}
-
-function backupsOf(objects: readonly string[]): readonly string[] {
-  return [...new Set(objects.flatMap((key) => backupOfKey(key)?.id ?? []))];
+  const { others } = planRetention(policy, { ...facts, undeletable: [...deletion.leftBackups] });
+  const isAtRest = (key: string): boolean => !scope.running.some((id) => key.includes(`/${id}/`));
+  for (const prefixOf of [keys.allData, keys.allWal, keys.configs]) {
+    for await (const page of archive.pages(prefixOf(scope.clusterUuid)))
+      await deletion.remove(others(page).filter(isAtRest));
+  }
+  if (deletion.leftCount > 0) throw new IncompleteRetention(deletion);
 }
 
 async function readFacts(
   archive: Archive,
-  { clusterUuid, nowMs, running, leftovers = [] }: RetentionScope,
+  { clusterUuid, nowMs, leftovers = [] }: RetentionScope,
 ): Promise<RetentionFacts> {
-  const found = await (await Catalog.open(archive, clusterUuid)).readAll();
-  const readable = found.flatMap(({ manifest }) => manifest ?? []);
-  const unusable = await inParallel(readable, async (manifest) => {
-    const timeline = await readTimeline(archive, manifest, { untilMs: 0 });
-    return timeline.unusable === undefined ? [] : [manifest.id];
+  const { names } = await Catalog.open(archive, clusterUuid);
+  const found = await inParallel(names, async (name) => {
+    const { id, manifest } = await readBackup(archive, name);
+    const timeline = manifest && (await readTimeline(archive, manifest, { untilMs: 0 }));
+    return { id, manifest: manifest && withoutKeys(manifest), unusable: timeline?.unusable };
   });
   const present = new Set(await archive.list(keys.manifests(clusterUuid)));
   const unreadable = found.filter(
     ({ id, manifest }) => manifest === undefined && present.has(keys.manifest(clusterUuid, id)),
   );
-  const data = await archive.list(keys.allData(clusterUuid));
   const notes = await archive.list(siteKeys.standbys(clusterUuid));
   return {
     nowMs,
     leftovers,
-    manifests: readable,
-    unusable: unusable.flat(),
+    manifests: found.flatMap(({ manifest }) => manifest ?? []),
+    unusable: found.filter(({ unusable }) => unusable !== undefined).map(({ id }) => id),
     unreadable: unreadable.map(({ id }) => id),
-    data: data.filter((key) => !running.some((id) => key.includes(`/${id}/`))),
-    wal: await archive.list(keys.allWal(clusterUuid)),
     standbys: [...(await readStandbyNotes(archive, clusterUuid, notes)).values()],
-    configs: await archive.list(keys.configs(clusterUuid)),
   };
+}
+
+/** A manifest names an object for every 4 MiB of data, and the plan needs none of these names. */
+function withoutKeys(manifest: Manifest): Manifest {
+  return { ...manifest, parts: manifest.parts.map((part) => ({ ...part, snapshot: [], wal: [] })) };
 }

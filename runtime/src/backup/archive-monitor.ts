@@ -185,7 +185,10 @@ export class ArchiveMonitor {
       watch.health = NO_BACKUP;
       return;
     }
-    const timeline = await readTimeline(archive, found.manifest, { known: watch.known });
+    const timeline = await readTimeline(archive, found.manifest, {
+      known: watch.known,
+      isCondensed: true,
+    });
     const health = healthOf(timeline, nowMs, 1000 * watch.configured.archive_interval);
     const isEmpty =
       health.mayBeEmpty !== undefined && (await this.#options.isEmpty(health.mayBeEmpty));

@@ -11,14 +11,19 @@ import {
   FORMAT_VERSION,
 } from './core/object-format.ts';
 import { inParallel } from './in-parallel.ts';
-import type { Codec, ListHints, ObjectStore, Stores } from './object-store.ts';
+import {
+  type Codec,
+  KEYS_PER_PAGE,
+  type ListHints,
+  type ObjectStore,
+  type Stores,
+} from './object-store.ts';
 
 export interface ArchivedObject<T> {
   readonly header: T;
   readonly frames: readonly Batch[];
 }
 
-const KEYS_PER_PAGE = 1000;
 const keyedSchema = z.object({ key: z.string() });
 
 export class Archive {
@@ -114,6 +119,19 @@ export class Archive {
     const listed = await this.#store.list(prefix, this.#signal, hints);
     this.#reads += Math.max(1, Math.ceil(listed.length / KEYS_PER_PAGE));
     return listed;
+  }
+
+  /** Like `list`, for WAL chunks and other objects whose number has no bound. Loops over pages must not be nested. */
+  async *pages(prefix: string, hints?: ListHints): AsyncGenerator<readonly string[], undefined> {
+    if (this.#store.pages === undefined) {
+      yield await this.list(prefix, hints);
+      return;
+    }
+    for await (const page of this.#store.pages(prefix, this.#signal, hints)) {
+      this.#signal?.throwIfAborted();
+      this.#reads += 1;
+      yield page;
+    }
   }
 
   /** The names of the folders directly below a prefix. */

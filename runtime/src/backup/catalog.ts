@@ -12,6 +12,9 @@ import {
 } from './core/layout.ts';
 import { inParallel } from './in-parallel.ts';
 
+/** With more backup folders that lack a manifest, one listing of their cluster takes fewer requests than one for each. */
+const SINGLE_LISTINGS_MAX = 8;
+
 export interface BackupName {
   readonly clusterUuid: string;
   readonly id: string;
@@ -54,7 +57,7 @@ export class Catalog {
 
   read(name: BackupName): Promise<FoundBackup> {
     const key = keys.manifest(name.clusterUuid, name.id);
-    const found = this.#found.get(key) ?? this.#read(name, key);
+    const found = this.#found.get(key) ?? readBackup(this.archive, name);
     this.#found.set(key, found);
     return found;
   }
@@ -88,26 +91,26 @@ export class Catalog {
   ): Promise<FoundBackup | undefined> {
     return (await this.finishedBy(clusterUuid, atMs).next()).value;
   }
+}
 
-  async #read(name: BackupName, key: string): Promise<FoundBackup> {
-    const { archive } = this;
-    try {
-      const manifest = (await archive.find(key, manifestSchema))?.header;
-      if (manifest !== undefined) return { ...name, manifest, damage: undefined };
-      const receipt = await archive.find(keys.receipt(name.clusterUuid, name.id), receiptSchema);
-      // The receipt is a marker that a backup writes after its manifest. If it exists, the backup may have completed
-      // just after the first read, so the manifest is read again. If it is still missing, the backup is damaged.
-      const late = receipt && (await archive.read(key, manifestSchema));
-      return { ...name, manifest: late?.header, damage: undefined };
-    } catch (error) {
-      if (!isDamage(error)) throw error;
-      return { ...name, manifest: undefined, damage: error.message };
-    }
+export async function readBackup(archive: Archive, name: BackupName): Promise<FoundBackup> {
+  const key = keys.manifest(name.clusterUuid, name.id);
+  try {
+    const manifest = (await archive.find(key, manifestSchema))?.header;
+    if (manifest !== undefined) return { ...name, manifest, damage: undefined };
+    const receipt = await archive.find(keys.receipt(name.clusterUuid, name.id), receiptSchema);
+    // The receipt is a marker that a backup writes after its manifest. If it exists, the backup may have completed
+    // just after the first read, so the manifest is read again. If it is still missing, the backup is damaged.
+    const late = receipt && (await archive.read(key, manifestSchema));
+    return { ...name, manifest: late?.header, damage: undefined };
+  } catch (error) {
+    if (!isDamage(error)) throw error;
+    return { ...name, manifest: undefined, damage: error.message };
   }
 }
 
 /**
- * Lists the data objects of each cluster that has a backup folder without a manifest. Such a folder may be an
+ * Finds out which backup folders without a manifest have objects. Such a folder may be an
  * interrupted backup. But it may also be empty, because some S3 servers keep listing a folder after its last object was
  * deleted. Listing the objects tells the two cases apart.
  */
@@ -116,14 +119,21 @@ async function withObjects(
   folders: readonly string[],
   manifests: ReadonlySet<string>,
 ): Promise<readonly string[]> {
-  const clusters = folders
+  const open = folders
     .flatMap((folder) => backupOfKey(folder) ?? [])
-    .filter(({ clusterUuid, id }) => !manifests.has(keys.manifest(clusterUuid, id)))
-    .map(({ clusterUuid }) => clusterUuid);
-  const listed = await inParallel([...new Set(clusters)], (uuid) =>
-    archive.list(keys.allData(uuid)),
+    .filter(({ clusterUuid, id }) => !manifests.has(keys.manifest(clusterUuid, id)));
+  const prefixes = open.map(({ clusterUuid, id }) =>
+    open.length > SINGLE_LISTINGS_MAX ? keys.allData(clusterUuid) : keys.data(clusterUuid, id),
   );
-  return listed.flat();
+  const found = new Set<string>();
+  await inParallel([...new Set(prefixes)], async (prefix) => {
+    for await (const page of archive.pages(prefix)) {
+      for (const { clusterUuid, id } of page.flatMap((key) => backupOfKey(key) ?? []))
+        found.add(keys.data(clusterUuid, id));
+      if (found.has(prefix)) return;
+    }
+  });
+  return [...found];
 }
 
 /** Returns the folders below a prefix whose names are UUIDs, ignoring those that file managers and S3 tools leave. */

@@ -1,5 +1,7 @@
 import type { BackupLocation } from '../contract/recovery/backup.ts';
 
+export const KEYS_PER_PAGE = 1000;
+
 /** Ways to make a listing cheaper. A store may ignore them and return every key. */
 export interface ListHints {
   /** The caller needs only the keys that sort after this key. */
@@ -9,8 +11,6 @@ export interface ListHints {
    * folder as one key that ends with `/`.
    */
   readonly isShallow?: boolean;
-  /** Called with the keys so far after each page. The listing may stop when it returns true. */
-  readonly isEnough?: (keys: readonly string[]) => boolean;
 }
 
 /**
@@ -26,6 +26,11 @@ export interface ObjectStore {
   get(key: string, signal?: AbortSignal): Promise<Uint8Array | undefined>;
   /** Returns the sorted keys below `prefix`, which must end with `/`. */
   list(prefix: string, signal?: AbortSignal, hints?: ListHints): Promise<readonly string[]>;
+  /**
+   * Like `list`, for a prefix that may have any number of keys. The caller may delete the keys that it has seen, but must
+   * not wait for another call of `pages` meanwhile. A store without this method is listed as one page.
+   */
+  pages?(prefix: string, signal?: AbortSignal, hints?: ListHints): AsyncIterable<readonly string[]>;
   /** Deletes an object, and succeeds if it does not exist. */
   remove(key: string, signal?: AbortSignal): Promise<void>;
 }
@@ -40,4 +45,10 @@ export interface Codec {
 export interface Stores {
   readonly codec: Codec;
   open(location: BackupLocation): Promise<ObjectStore>;
+}
+
+export async function joinPages(pages: AsyncIterable<readonly string[]>): Promise<string[]> {
+  const all: string[] = [];
+  for await (const page of pages) all.push(...page);
+  return all;
 }

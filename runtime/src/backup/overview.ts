@@ -91,7 +91,10 @@ async function readPeriod(
 ): Promise<Period> {
   const { manifest, damage } = found;
   if (manifest === undefined) return { found, ranges: [], gaps: [], damage, doubts: [] };
-  const timeline = await readTimeline(archive, manifest, { untilMs: nextMs - 1 });
+  const timeline = await readTimeline(archive, manifest, {
+    untilMs: nextMs - 1,
+    isCondensed: true,
+  });
   const { ranges, unusable, epochs, evidence } = timeline;
   // A gap of kind `behind` is the time after the archived WAL ends. That is normal after the newest backup, and between
   // backups without WAL archiving. It is therefore reported only if archiving was on and a later backup exists.

@@ -7,6 +7,7 @@ import type { z } from 'zod';
 import type { Position } from '../contract/instance-status.ts';
 import { BEFORE_ALL } from '../storage/wal/core/term-history.ts';
 import type { Archive } from './archive.ts';
+import { condenseChunks } from './core/condense-chunks.ts';
 import type { ConfigEvidence, Evidence, SetEvidence } from './core/evidence.ts';
 import { type Inspected, isDamage } from './core/failure.ts';
 import {
@@ -35,6 +36,8 @@ export interface ReadOptions {
   readonly untilMs?: number;
   /** A cache of the headers of immutable objects by key, for a caller that reads the archive repeatedly. */
   readonly known?: Map<string, unknown>;
+  /** Keeps little memory however long the WAL is. The timeline then has the restorable times, but cannot be restored from. */
+  readonly isCondensed?: boolean;
 }
 
 export type HeadEvidence = Pick<SetEvidence, 'head' | 'headDamage'>;
@@ -81,12 +84,14 @@ class EvidenceReader {
   readonly #untilMs: number;
   readonly #known: Map<string, unknown>;
   readonly #usesWal: boolean;
+  readonly #isCondensed: boolean;
 
   constructor(archive: Archive, manifest: Manifest, options: ReadOptions) {
     this.#archive = archive;
     this.#manifest = manifest;
     this.#untilMs = options.untilMs ?? Number.POSITIVE_INFINITY;
     this.#known = options.known ?? new Map<string, unknown>();
+    this.#isCondensed = options.isCondensed === true;
     this.#usesWal = this.#untilMs >= manifest.finishedMs;
   }
 
@@ -218,13 +223,26 @@ class EvidenceReader {
     const { clusterUuid, finishedMs } = this.#manifest;
     const end = this.#partOf(uuid)?.end;
     const wal = { cluster: clusterUuid, set: uuid, head, lastMs: this.#untilMs + DATING_ERROR_MS };
-    if (isStorage) return listChunksFrom(this.#archive, { ...wal, from: end ?? BEFORE_ALL });
+    if (isStorage)
+      return listChunksFrom(this.#archive, {
+        ...wal,
+        from: end ?? BEFORE_ALL,
+        isCondensed: this.#isCondensed,
+      });
     // A replica set without buckets may have restarted with an empty WAL, which numbers its rows from the beginning
     // again. Keys sort by row number, so chunks of the old and the new WAL are then mixed, and all must be listed.
     const first = await listRows(this.#archive, wal, 0, 1);
     const starts = first.filter(({ from }) => from.sequence === 0);
     if (end === undefined || starts.some(({ atMs }) => atMs > finishedMs)) {
-      return chunksOf(await this.#archive.list(keys.wal(clusterUuid, uuid)));
+      // The WALs that had ended before the backup are not needed.
+      const sinceMs = Math.max(
+        0,
+        ...starts.map(({ atMs }) => atMs).filter((ms) => ms <= finishedMs),
+      );
+      return collectChunks(this.#archive, wal, {
+        first: 0,
+        keep: (page) => page.filter(({ atMs }) => atMs >= sinceMs),
+      });
     }
     const rest = await listChunksFrom(this.#archive, { ...wal, from: end });
     return [...starts, ...rest.filter(({ from }) => from.sequence > 0)];
@@ -249,18 +267,20 @@ interface WalRange {
   readonly head: Head | undefined;
   /** The listing may stop after this time. Default: it goes on to the end. */
   readonly lastMs?: number;
+  /** The listing may also stop once more than this many chunks continue `from`. */
+  readonly most?: number;
+  readonly isCondensed?: boolean;
 }
 
 /** Lists a replica set's WAL chunks, starting with the one that has the row after `from`, or somewhat earlier. */
 export async function listChunksFrom(archive: Archive, range: WalRange): Promise<readonly Chunk[]> {
-  const { cluster, set, from, head, lastMs = Number.POSITIVE_INFINITY } = range;
+  const { from, head } = range;
   let lowest = Math.max(0, from.sequence - LOOK_BACK_ROWS);
-  let chunks = chunksOf(
-    await archive.list(keys.wal(cluster, set), {
-      after: keys.walFrom(cluster, set, lowest),
-      isEnough: (listed) => hasReached(listed, from, lastMs),
-    }),
-  );
+  let chunks = await collectChunks(archive, range, {
+    first: lowest,
+    keep: (page) => (range.isCondensed === true ? condenseAfter(page, from) : page),
+    isEnough: (listed) => hasReached(listed, range),
+  });
   const isIdle = head !== undefined && samePosition(head.position, from);
   while (lowest > 0 && !isIdle && !chunks.some((chunk) => continues(chunk, from))) {
     const lower = Math.max(0, from.sequence - 16 * (from.sequence - lowest));
@@ -278,25 +298,55 @@ export async function listChunksFrom(archive: Archive, range: WalRange): Promise
 /** Lists the WAL chunks whose `from.sequence` is at least `first` and less than `end`. */
 async function listRows(
   archive: Archive,
-  { cluster, set }: Pick<WalRange, 'cluster' | 'set'>,
+  wal: Pick<WalRange, 'cluster' | 'set'>,
   first: number,
   end: number,
 ): Promise<readonly Chunk[]> {
-  const bound = keys.walFrom(cluster, set, end);
-  const listed = await archive.list(keys.wal(cluster, set), {
-    after: keys.walFrom(cluster, set, first),
-    isEnough: (found) => (found.at(-1) ?? '') >= bound,
+  const listed = await collectChunks(archive, wal, {
+    first,
+    keep: (page) => page.filter(({ from }) => from.sequence >= first),
+    isEnough: (found) => (found.at(-1)?.from.sequence ?? 0) >= end,
   });
-  return chunksOf(listed).filter(({ from }) => from.sequence >= first && from.sequence < end);
+  return listed.filter(({ from }) => from.sequence < end);
+}
+
+interface Collection {
+  /** The listing starts with the chunks after this row. */
+  readonly first: number;
+  readonly keep: (page: readonly Chunk[]) => readonly Chunk[];
+  readonly isEnough?: (kept: readonly Chunk[]) => boolean;
+}
+
+async function collectChunks(
+  archive: Archive,
+  { cluster, set }: Pick<WalRange, 'cluster' | 'set'>,
+  { first, keep, isEnough }: Collection,
+): Promise<readonly Chunk[]> {
+  const kept: Chunk[] = [];
+  const after = keys.walFrom(cluster, set, first);
+  for await (const page of archive.pages(keys.wal(cluster, set), { after })) {
+    for (const chunk of keep(chunksOf(page))) kept.push(chunk);
+    if (isEnough?.(kept) === true) break;
+  }
+  return kept.sort((a, b) => (a.key < b.key ? -1 : 1));
+}
+
+/** The search for the chunk that contains `from` needs the chunks up to there as they are. */
+function condenseAfter(page: readonly Chunk[], { sequence }: Position): readonly Chunk[] {
+  const at = page.findLastIndex(({ from }) => from.sequence <= sequence) + 1;
+  return [...page.slice(0, at), ...condenseChunks(page.slice(at))];
 }
 
 /**
- * Returns whether the listed chunks already cover the WAL from `from` until after `lastMs`, so that the listing can
+ * Returns whether the listed chunks already cover as much of the WAL after `from` as is wanted, so that the listing can
  * stop. The chunk that contains `from` may not be listed, so the check starts at the first chunk that ends after it.
  */
-function hasReached(listed: readonly string[], from: Position, lastMs: number): boolean {
-  if ((chunksOf(listed.slice(-1))[0]?.atMs ?? 0) <= lastMs) return false;
-  const chunks = chunksOf(listed);
+function hasReached(chunks: readonly Chunk[], range: WalRange): boolean {
+  const { from, lastMs = Number.POSITIVE_INFINITY, most = Number.POSITIVE_INFINITY } = range;
+  if ((chunks.at(-1)?.atMs ?? 0) <= lastMs && chunks.length <= most) return false;
   const first = chunks.find(({ to }) => to.term >= from.term && to.sequence > from.sequence);
-  return first !== undefined && followChain({ chunks, head: undefined }, first.to).untilMs > lastMs;
+  if (first === undefined) return false;
+  const chain = followChain({ chunks, head: undefined }, first.to);
+  // A chunk that is not listed yet may overlap some of these, and so shorten the chain.
+  return chain.untilMs > lastMs || chain.chunks.length > 2 * most;
 }

@@ -44,14 +44,14 @@ export async function verifyArchive(
     (manifests.length === 0 ? problems : warnings).add(describeIncomplete(archive, one));
   }
   if (found.length === 0) problems.add(`${archive.name} has no backup ${backup ?? 'at all'}.`);
-  const archived = backup === undefined ? await archivedObjects(archive) : [];
-  const objects = [...manifests.flatMap(objectsOf), ...archived];
-  for (const damage of await readAll(archive, objects, onProgress)) problems.add(damage);
+  const pages = (): AsyncIterable<readonly string[]> =>
+    pagesToRead(archive, manifests, backup === undefined);
+  const objects = await readAll(archive, pages, problems, onProgress);
   const findings = { problems, warnings };
   for (const manifest of manifests) await tryPlan(() => planBackup(archive, manifest), findings);
   if (backup === undefined) await checkTimes(catalog, manifests, findings);
   const backups = manifests.map(({ id }) => id);
-  return { backups, objects: objects.length, problems: [...problems], warnings: [...warnings] };
+  return { backups, objects, problems: [...problems], warnings: [...warnings] };
 }
 
 /** Reads the objects of one restore. Throws at the first that is missing or corrupt. */
@@ -113,23 +113,37 @@ async function tryPlan(
   }
 }
 
-/** Returns a sentence for each object that is missing or corrupt. */
+/** Adds a problem for each object that is missing or corrupt, and returns the number of objects. */
 async function readAll(
   archive: Archive,
-  objects: readonly string[],
+  pages: () => AsyncIterable<readonly string[]>,
+  problems: Set<string>,
   onProgress: VerifyOptions['onProgress'],
-): Promise<readonly string[]> {
-  let done = 0;
-  const read = await inParallel(objects, async (key) => {
-    const { damage } = await archive.inspect(key, z.unknown());
-    onProgress?.(++done, objects.length);
-    return damage ?? [];
-  });
-  return read.flat();
+): Promise<number> {
+  let [done, total] = [0, 0];
+  if (onProgress !== undefined) for await (const page of pages()) total += page.length;
+  for await (const page of pages()) {
+    const read = await inParallel(page, async (key) => {
+      const { damage } = await archive.inspect(key, z.unknown());
+      done += 1;
+      onProgress?.(done, Math.max(done, total));
+      return damage ?? [];
+    });
+    for (const damage of read.flat()) problems.add(damage);
+  }
+  return done;
 }
 
-async function archivedObjects(archive: Archive): Promise<readonly string[]> {
-  const wal = await archive.list('wal/');
-  const named = [...chunksOf(wal), ...configsOf(await archive.list('config/'))];
-  return [...named.map(({ key }) => key), ...wal.filter((key) => /\/(head|checkpoint)$/.test(key))];
+async function* pagesToRead(
+  archive: Archive,
+  manifests: readonly Manifest[],
+  withWal: boolean,
+): AsyncGenerator<readonly string[], void> {
+  for (const manifest of manifests) yield objectsOf(manifest);
+  if (!withWal) return;
+  for await (const page of archive.pages('wal/')) {
+    const heads = page.filter((key) => /\/(head|checkpoint)$/.test(key));
+    yield [...chunksOf(page).map(({ key }) => key), ...heads];
+  }
+  for await (const page of archive.pages('config/')) yield configsOf(page).map(({ key }) => key);
 }

@@ -22,7 +22,7 @@ import { BEFORE_ALL } from '../storage/wal/core/term-history.ts';
 import { Archive } from './archive.ts';
 import { archiveConfigs, type ConfigSource } from './archive-configs.ts';
 import { messageOf } from './core/failure.ts';
-import { chunksOf, type Head, headSchema, keys, type SetSeal } from './core/layout.ts';
+import { type Chunk, chunksOf, type Head, headSchema, keys, type SetSeal } from './core/layout.ts';
 import { Marks } from './core/marks.ts';
 import {
   type Configured,
@@ -387,8 +387,9 @@ export class WalArchiver {
     const key = keys.head(clusterUuid, replicaSetUuid);
     const { header } = await archive.inspect(key, headSchema);
     if (header !== undefined) return header;
-    const chunks = chunksOf(await archive.list(keys.wal(clusterUuid, replicaSetUuid)));
-    const last = chunks.findLast(({ to }) => storage.copies.store.history.has(to));
+    let last: Chunk | undefined;
+    for await (const page of archive.pages(keys.wal(clusterUuid, replicaSetUuid)))
+      last = chunksOf(page).findLast(({ to }) => storage.copies.store.history.has(to)) ?? last;
     if (last !== undefined) return { position: last.to, last: last.key, untilMs: last.atMs - 1 };
     // An empty head (the record of where the archived WAL ends) is written before the first chunk. If a reader later
     // finds chunks but no head, it therefore knows that the head was lost.

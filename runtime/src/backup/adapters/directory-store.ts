@@ -1,13 +1,16 @@
 /** Stores backup objects as files, in a directory that several machines may share. */
 import { randomUUID } from 'node:crypto';
-import { mkdir, open, readdir, readFile, rename, rm, rmdir } from 'node:fs/promises';
+import { mkdir, open, readFile, rename, rm, rmdir } from 'node:fs/promises';
 import path from 'node:path';
+import { setImmediate } from 'node:timers/promises';
 import { backupFailed, messageOf } from '../core/failure.ts';
-import type { ListHints, ObjectStore } from '../object-store.ts';
+import { joinPages, KEYS_PER_PAGE, type ListHints, type ObjectStore } from '../object-store.ts';
 import { explainAccess } from './directory-access.ts';
+import { sortedNames } from './sorted-names.ts';
 
 export class DirectoryStore implements ObjectStore {
   readonly name: string;
+  #listing: Promise<void> | undefined;
 
   constructor(root: string) {
     this.name = path.resolve(root);
@@ -42,10 +45,24 @@ export class DirectoryStore implements ObjectStore {
   }
 
   list(prefix: string, _signal?: AbortSignal, hints: ListHints = {}): Promise<readonly string[]> {
-    const { after = '', isShallow = false } = hints;
-    return this.#try('listed', prefix, async (folder) =>
-      (await walk(folder, prefix, isShallow)).filter((key) => key > after).sort(),
-    );
+    return joinPages(this.#walk(prefix, hints));
+  }
+
+  /** A file system returns names in no order, so a listing holds those of a whole folder. Listings therefore take turns. */
+  async *pages(
+    prefix: string,
+    _signal?: AbortSignal,
+    hints: ListHints = {},
+  ): AsyncGenerator<readonly string[], void> {
+    const earlier = this.#listing;
+    const own = Promise.withResolvers<undefined>();
+    this.#listing = own.promise;
+    try {
+      await earlier;
+      yield* this.#walk(prefix, hints);
+    } finally {
+      own.resolve(undefined);
+    }
   }
 
   remove(key: string): Promise<void> {
@@ -60,6 +77,25 @@ export class DirectoryStore implements ObjectStore {
     });
   }
 
+  async *#walk(prefix: string, hints: ListHints): AsyncGenerator<readonly string[], void> {
+    const { after = '', isShallow = false } = hints;
+    const afterName = after.startsWith(prefix) ? after.slice(prefix.length) : '';
+    const names = await this.#try('listed', prefix, (folder) =>
+      sortedNames(folder, (name) => name > afterName || name.endsWith('/')).catch(ignoreMissing),
+    );
+    const page: string[] = [];
+    for (const name of names ?? []) {
+      if (name.endsWith('/') && !isShallow) {
+        yield page.splice(0);
+        yield* this.#walk(`${prefix}${name}`, hints);
+      } else if (page.push(`${prefix}${name}`) === KEYS_PER_PAGE) {
+        yield page.splice(0);
+        await setImmediate();
+      }
+    }
+    yield page;
+  }
+
   async #try<T>(done: string, key: string, work: (file: string) => Promise<T>): Promise<T> {
     const file = path.join(this.name, key);
     try {
@@ -70,17 +106,6 @@ export class DirectoryStore implements ObjectStore {
       throw backupFailed(`${file} cannot be ${done}: ${cause}`, error);
     }
   }
-}
-
-async function walk(folder: string, prefix: string, isShallow = false): Promise<string[]> {
-  const entries = (await readdir(folder, { withFileTypes: true }).catch(ignoreMissing)) ?? [];
-  const found: string[][] = [];
-  for (const entry of entries) {
-    const key = `${prefix}${entry.name}`;
-    if (!entry.isDirectory()) found.push([key]);
-    else found.push(isShallow ? [`${key}/`] : await walk(path.join(folder, entry.name), `${key}/`));
-  }
-  return found.flat();
 }
 
 function ignoreMissing(error: NodeJS.ErrnoException): undefined {

@@ -7,15 +7,16 @@ import { isIP } from 'node:net';
 import {
   DeleteObjectCommand,
   GetObjectCommand,
+  ListObjectsV2Command,
+  type ListObjectsV2CommandInput,
   NoSuchKey,
   PutObjectCommand,
-  paginateListObjectsV2,
   S3Client,
   S3ServiceException,
 } from '@aws-sdk/client-s3';
 import type { BackupCredentials, S3Destination } from '../../contract/recovery/backup.ts';
 import { backupFailed, messageOf } from '../core/failure.ts';
-import type { ListHints, ObjectStore } from '../object-store.ts';
+import { joinPages, type ListHints, type ObjectStore } from '../object-store.ts';
 import { adviceFor } from './s3-advice.ts';
 import { IDLE_TIMEOUT_MS, openAgents } from './s3-agents.ts';
 import { regionOf, serverOf } from './s3-network.ts';
@@ -77,23 +78,34 @@ export class S3Store implements ObjectStore {
     });
   }
 
-  list(prefix: string, signal?: AbortSignal, hints: ListHints = {}): Promise<readonly string[]> {
-    return this.#try('listed', prefix, async (client) => {
-      const input = {
-        Bucket: this.#bucket,
-        Prefix: `${this.#prefix}${prefix}`,
-        ...(hints.after !== undefined && { StartAfter: `${this.#prefix}${hints.after}` }),
-        ...(hints.isShallow === true && { Delimiter: '/' }),
-      };
-      const found: string[] = [];
-      const pages = paginateListObjectsV2({ client }, input, abortedBy(signal));
-      for await (const { Contents = [], CommonPrefixes = [] } of pages) {
-        for (const { Key = '' } of Contents) found.push(Key.slice(this.#prefix.length));
-        for (const { Prefix = '' } of CommonPrefixes) found.push(Prefix.slice(this.#prefix.length));
-        if (hints.isEnough?.(found) === true) break;
-      }
-      return found.sort();
-    });
+  async list(prefix: string, signal?: AbortSignal, hints?: ListHints): Promise<readonly string[]> {
+    return (await joinPages(this.pages(prefix, signal, hints))).sort();
+  }
+
+  async *pages(
+    prefix: string,
+    signal?: AbortSignal,
+    hints: ListHints = {},
+  ): AsyncGenerator<readonly string[], void> {
+    const input: ListObjectsV2CommandInput = {
+      Bucket: this.#bucket,
+      Prefix: `${this.#prefix}${prefix}`,
+      ...(hints.after !== undefined && { StartAfter: `${this.#prefix}${hints.after}` }),
+      ...(hints.isShallow === true && { Delimiter: '/' }),
+    };
+    do {
+      const page = await this.#try('listed', prefix, (client) =>
+        client.send(new ListObjectsV2Command(input), abortedBy(signal)),
+      );
+      const { Contents = [], CommonPrefixes = [] } = page;
+      const found = [
+        ...Contents.map(({ Key }) => Key),
+        ...CommonPrefixes.map(({ Prefix }) => Prefix),
+      ];
+      // A substring keeps the text of the whole response in memory, so each key is copied.
+      yield structuredClone(found.map((key = '') => key.slice(this.#prefix.length))).sort();
+      input.ContinuationToken = page.NextContinuationToken;
+    } while ((input.ContinuationToken ?? '') !== '');
   }
 
   async remove(key: string, signal?: AbortSignal): Promise<void> {

@@ -20,9 +20,6 @@ export interface RetentionFacts {
   readonly unusable: readonly string[];
   /** The IDs of backups whose manifest cannot be read. They are kept, because a later release may have written them. */
   readonly unreadable: readonly string[];
-  readonly data: readonly string[];
-  readonly wal: readonly string[];
-  readonly configs: readonly string[];
   /** The notes of the cluster's standbys. What they have not applied is kept. Default: none. */
   readonly standbys?: readonly StandbyNote[];
   /** The IDs of backups that an earlier run has expired, so that what remains of them need not be a day old. */
@@ -31,15 +28,19 @@ export interface RetentionFacts {
   readonly undeletable?: readonly string[];
 }
 
+interface RetentionPlan {
+  readonly receipts: readonly string[];
+  readonly manifests: readonly string[];
+  /** Returns the keys to delete from any part of a listing of the cluster's data, WAL and configs. */
+  readonly others: (listed: readonly string[]) => readonly string[];
+}
+
 /**
  * Returns the keys to delete, in three groups. The caller must delete the backups' completion markers (`receipts`)
  * first, then `manifests`, then `others`. This order matters if the deletion is interrupted. A marker without its
  * manifest would be reported as damage, and a manifest without its data would look like a complete backup.
  */
-export function planRetention(
-  policy: BackupRetention,
-  facts: RetentionFacts,
-): Readonly<Record<'receipts' | 'manifests' | 'others', readonly string[]>> {
+export function planRetention(policy: BackupRetention, facts: RetentionFacts): RetentionPlan {
   const all = facts.manifests.toSorted((a, b) => b.finishedMs - a.finishedMs);
   // A backup that a wrong clock has dated in the future would otherwise displace every later one.
   const usable = all.filter(
@@ -52,16 +53,20 @@ export function planRetention(
   const receipts = new Set(expired.map(({ clusterUuid, id }) => keys.receipt(clusterUuid, id)));
   const ended = new Set([...expired.map(({ id }) => id), ...(facts.leftovers ?? [])]);
   const known = new Set([...kept.map(({ id }) => id), ...facts.unreadable]);
-  const data = facts.data.filter((key) => {
+  const isUnneededData = (key: string): boolean => {
     const id = backupOfKey(key)?.id;
     if (id === undefined || known.has(id) || receipts.has(key)) return false;
     return ended.has(id) || startOfBackup(id) < facts.nowMs - DAY_MS;
-  });
-  const archive = facts.unreadable.length > 0 ? [] : unneededArchive(kept, facts);
+  };
+  // The oldest backup needs the most, so it decides about most chunks at once.
+  const oldestFirst = kept.toReversed();
   return {
     receipts: [...receipts],
     manifests: expired.map(({ clusterUuid, id }) => keys.manifest(clusterUuid, id)),
-    others: [...data, ...archive],
+    others: (listed) => [
+      ...listed.filter(isUnneededData),
+      ...unneededArchive(listed, oldestFirst, facts),
+    ],
   };
 }
 
@@ -79,19 +84,25 @@ function keptCount(
   return Math.max(count ?? 1, within.length + 1);
 }
 
-function unneededArchive(kept: readonly Manifest[], facts: RetentionFacts): readonly string[] {
-  if (kept.length === 0) return [];
-  const chunks = chunksOf(facts.wal).filter(({ key, to, atMs }) =>
+function unneededArchive(
+  listed: readonly string[],
+  kept: readonly Manifest[],
+  facts: RetentionFacts,
+): readonly string[] {
+  if (kept.length === 0 || facts.unreadable.length > 0) return [];
+  // A backup has chunks of its own, which last as long as it does.
+  const archived = listed.filter((key) => !key.startsWith('data/'));
+  const chunks = chunksOf(archived).filter(({ key, to, atMs }) =>
     kept.every(({ clusterUuid, parts, startedMs, finishedMs }) => {
-      const part = parts.find(({ uuid }) => key.startsWith(keys.wal(clusterUuid, uuid)));
       if (atMs < startedMs - SKEW_MS) return true;
+      const part = parts.find(({ uuid }) => key.startsWith(keys.wal(clusterUuid, uuid)));
       // A chunk that was written after the backup is kept, even if its row numbers are below the backup's last row. The
       // replica set may have restarted with an empty WAL, which numbers its rows from the beginning again.
       if (part === undefined || atMs > finishedMs) return false;
       return to.sequence <= part.end.sequence && to.term <= part.end.term;
     }),
   );
-  const configs = configsOf(facts.configs).filter(({ version }) =>
+  const configs = configsOf(archived).filter(({ version }) =>
     kept.every(({ configVersion }) => version < configVersion),
   );
   const standbys = (facts.standbys ?? []).filter((note) => !isAbandoned(note, facts.nowMs));

@@ -66,10 +66,13 @@ it('retention keeps what a standby has not applied, until the standby is given u
     ...{ id: 'b', cluster: 'shop', clusterUuid: 'c', runtimeVersion: '', parts: [] },
     ...{ startedMs: 5 * dayMs, finishedMs: 5 * dayMs, config: '', configVersion: 3 },
   };
-  const facts = { manifests: [manifest], unusable: [], unreadable: [], data: [], wal, configs };
+  const facts = { manifests: [manifest], unusable: [], unreadable: [] };
   const standbys = [{ cluster: 'shop', untilMs: 2 * dayMs, configVersion: 2 }];
   const deletedOn = (day: number): readonly string[] =>
-    planRetention({ count: 1 }, { ...facts, standbys, nowMs: day * dayMs }).others;
+    planRetention({ count: 1 }, { ...facts, standbys, nowMs: day * dayMs }).others([
+      ...wal,
+      ...configs,
+    ]);
   assert.deepEqual(deletedOn(6), [wal[0], configs[0]]);
   assert.deepEqual(deletedOn(10), [...wal, ...configs]);
 });

@@ -32,7 +32,7 @@ describe('after all clocks were wrong', () => {
     const manifests = Object.entries({ old: -HOUR_MS, fresh: 0, future: HOUR_MS }).map(
       ([id, ms]) => ({ id, clusterUuid: 'c', finishedMs: START_MS + ms }) as Manifest,
     );
-    const empty = { unusable: [], unreadable: [], data: [], wal: [], configs: [] };
+    const empty = { unusable: [], unreadable: [] };
     const plan = planRetention({ count: 1 }, { ...empty, manifests, nowMs: START_MS });
     assert.deepEqual(plan.manifests, [keys.manifest('c', 'old')]);
   });

@@ -72,7 +72,7 @@ export class SourceArchive {
 
   async wal(set: FollowedSet, from: Position, head: Head | undefined): Promise<ReadWal> {
     const { headers } = this;
-    const where = { cluster: this.#source.uuid, set: set.uuid, from, head };
+    const where = { cluster: this.#source.uuid, set: set.uuid, from, head, most: CHUNKS_MAX };
     const isIdle = head === undefined || samePosition(head.position, from);
     const listed = isIdle ? [] : await listChunksFrom(this.#archive, where);
     const chain = followChain({ chunks: listed, head }, from);

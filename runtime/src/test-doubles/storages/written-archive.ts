@@ -9,13 +9,18 @@ import {
   type Manifest,
   type SavedConfig,
 } from '../../backup/core/layout.ts';
-import type { Codec, ListHints, ObjectStore } from '../../backup/object-store.ts';
+import {
+  type Codec,
+  joinPages,
+  KEYS_PER_PAGE,
+  type ListHints,
+  type ObjectStore,
+} from '../../backup/object-store.ts';
 import { vshardGroupSchema } from '../../contract/cluster-config.ts';
 import type { Position } from '../../contract/instance-status.ts';
 import { backupIdOf } from '../../contract/recovery/backup.ts';
 import type { Batch } from '../../storage/wal/core/log-format.ts';
 
-const KEYS_PER_PAGE = 1000;
 export const BUCKET_COUNT = 10;
 /** This codec skips compression, so it needs no thread pool and thousands of reads stay fast. */
 export const CODEC: Codec = {
@@ -31,6 +36,7 @@ class PagedStore implements ObjectStore {
   readonly #objects = new Map<string, Uint8Array>();
   #sorted: readonly string[] | undefined;
   requests = 0;
+  longestListing = 0;
 
   async put(key: string, bytes: Uint8Array): Promise<void> {
     this.#objects.set(key, bytes);
@@ -42,17 +48,27 @@ class PagedStore implements ObjectStore {
     return this.#objects.get(key);
   }
 
-  async list(prefix: string, _signal?: AbortSignal, hints: ListHints = {}): Promise<string[]> {
-    const listed: string[] = [];
+  async list(prefix: string, signal?: AbortSignal, hints?: ListHints): Promise<string[]> {
+    const listed = await joinPages(this.pages(prefix, signal, hints));
+    this.longestListing = Math.max(this.longestListing, listed.length);
+    return listed;
+  }
+
+  async *pages(
+    prefix: string,
+    _signal?: AbortSignal,
+    hints: ListHints = {},
+  ): AsyncGenerator<string[]> {
+    const page: string[] = [];
     this.requests += 1;
     for (const key of this.#scan(prefix, hints)) {
-      if (listed.length > 0 && listed.length % KEYS_PER_PAGE === 0) {
-        if (hints.isEnough?.(listed) === true) break;
+      if (page.length === KEYS_PER_PAGE) {
+        yield page.splice(0);
         this.requests += 1;
       }
-      listed.push(key);
+      page.push(key);
     }
-    return listed;
+    yield page;
   }
 
   *#scan(prefix: string, { after = '', isShallow }: ListHints): Generator<string> {
