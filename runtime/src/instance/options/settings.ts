@@ -7,6 +7,7 @@ import path from 'node:path';
 import { MEMORY_LIMIT_MIN_BYTES, rowMemoryFor } from '../../contract/capacity/memory-limit.ts';
 import { loadYaml, YamlError } from '../../contract/parsing/yaml.ts';
 import type { MountedFiles } from '../../foundation/mounted-files.ts';
+import { MEMORY_BYTES_MAX } from '../../storage/core/memory/memory-budget.ts';
 import { readCookies } from './cookie-file.ts';
 import { OptionError } from './core/cast-option.ts';
 import {
@@ -175,6 +176,10 @@ function warnOfMemory({ memoryLimitBytes, memoryBytes }: InstanceOptions): reado
     ];
   }
   const fitting = rowMemoryFor(memoryLimitBytes);
+  if (memoryBytes === MEMORY_BYTES_MAX && memoryBytes < fitting)
+    return [
+      'rows and indexes get 64 GiB, the most that one instance holds: add replica sets for more',
+    ];
   if (memoryBytes <= fitting) return [];
   return [
     `option "memtx_memory" is ${memoryBytes}, but only ${fitting} fit the memory limit of ${memoryLimitBytes} bytes: the instance may be killed before it reports MEMORY_FULL`,

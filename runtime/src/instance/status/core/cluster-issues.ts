@@ -9,6 +9,7 @@ import { MEMORY_SHARE_MAX } from '../../../contract/capacity/memory-use.ts';
 import type { Topology } from '../../../contract/cluster-config.ts';
 import type { GossipView, Issue } from '../../../contract/instance-status.ts';
 import { CLOCK_DELTA_MAX_MS } from '../../../membership/core/clock-vote.ts';
+import { adviseOnFullMemory } from '../../../storage/core/memory/memory-budget.ts';
 
 export interface ClusterView {
   readonly topology: Topology;
@@ -74,7 +75,7 @@ function fullMemory({ storage }: ClusterView): readonly Issue[] {
   const percent = Math.floor(part * 100);
   const message =
     `Rows and indexes take ${percent} % of memtx_memory; writes fail when it is full. ` +
-    'Delete rows, raise the memory limit (or memtx_memory, if it is set), or add replica sets.';
+    adviseOnFullMemory(storage.memoryLimitBytes);
   return [{ level: 'critical', topic: 'memory', message }];
 }
 

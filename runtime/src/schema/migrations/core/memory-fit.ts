@@ -9,7 +9,7 @@ import { z } from 'zod';
 import { rowMemoryFor } from '../../../contract/capacity/memory-limit.ts';
 import { blockBytes } from '../../../storage/core/memory/arena.ts';
 import { isHashable } from '../../../storage/core/memory/indexes/raw-hash.ts';
-import { writableBytes } from '../../../storage/core/memory/memory-budget.ts';
+import { MEMORY_BYTES_MAX, writableBytes } from '../../../storage/core/memory/memory-budget.ts';
 import type { MemoryTransaction } from '../../../storage/core/memory/memory-transaction.ts';
 import { completeDefinition } from '../../../storage/core/spaces/space-definition.ts';
 import type { SpaceShape } from '../../spaces/core/space-shape.ts';
@@ -164,9 +164,13 @@ export function explainMisfit(fit: MemoryFit): string {
   const wantedMib = roundUp((ADVICE_MARGIN * peakBytes) / MIB);
   let containerMib = wantedMib - (wantedMib % 64);
   while (rowMemoryFor(containerMib * MIB) < wantedMib * MIB) containerMib += 64;
+  const advice =
+    wantedMib * MIB > MEMORY_BYTES_MAX
+      ? 'One instance holds at most 64 GiB, so add replica sets'
+      : `Raise the memory limit to ${containerMib}Mi (or memtx_memory, if it is set, to ${wantedMib * MIB})`;
   return (
     `the copy of "${space}" needs at least ${Math.ceil(neededBytes / MIB)} MiB, and ${Math.floor(availableBytes / MIB)} MiB are free. ` +
-    `Raise the memory limit to ${containerMib}Mi (or memtx_memory, if it is set, to ${wantedMib * MIB}) before this rollout. ` +
+    `${advice} before this rollout. ` +
     'A field that is renamed with storedAs, or added with a constant default, needs no copy'
   );
 }

@@ -9,12 +9,24 @@
 import { errorNumber } from '../../../foundation/error-numbers.ts';
 import { ClusterError } from '../../../foundation/errors.ts';
 
+/**
+ * A tuple's handle has 32 bits and counts units of 16 bytes. No limit is higher than that, so the budget rejects a write
+ * before the handles run out, which could happen halfway through a transaction or on a follower.
+ */
+export const MEMORY_BYTES_MAX = 64 * 2 ** 30;
+
 /** 1/32 of the limit is reserved for allocations that do not check the budget. */
 const RESERVE_PART = 32;
 
 /** Returns how much of a limit writes may fill. */
 export function writableBytes(limitBytes: number): number {
   return limitBytes - limitBytes / RESERVE_PART;
+}
+
+export function adviseOnFullMemory(limitBytes: number): string {
+  return limitBytes === MEMORY_BYTES_MAX
+    ? 'One instance holds at most 64 GiB, whatever its memory limit is. Delete rows, or add replica sets.'
+    : 'Delete rows, raise the memory limit (or memtx_memory, if it is set), or add replica sets.';
 }
 
 export class MemoryBudget {
@@ -74,7 +86,7 @@ export class MemoryBudget {
   refuse(space: string): never {
     const advice = this.isFreeing()
       ? 'The memory of deleted rows is being compacted, so retry in a few seconds.'
-      : 'Delete rows, raise the memory limit (or the option, if it is set), or add replica sets. Deletes are still accepted.';
+      : `${adviseOnFullMemory(this.limitBytes)} Deletes are still accepted.`;
     throw new ClusterError('MEMORY_FULL', {
       message:
         `Nothing was written to "${space}": rows and indexes take ${this.#usedBytes} of the ` +
