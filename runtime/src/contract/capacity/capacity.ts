@@ -28,3 +28,6 @@ export interface Capacity extends Usage {
 export function shareOf({ used, limit }: Usage): number {
   return used >= limit ? 1 : used / limit;
 }
+
+/** A resource raises a warning from this share of its limit. The alert TonearmCapacityLow has the same threshold. */
+export const CAPACITY_WARNING_SHARE = 0.8;

@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { nodeFiles } from '../../foundation/node/node-files.ts';
+import { MemoryBudget } from '../../storage/core/memory/memory-budget.ts';
 import { OptionError } from './core/cast-option.ts';
 import { readSettings, type Settings, type SettingsSources } from './settings.ts';
 
@@ -86,6 +87,22 @@ describe('readSettings', () => {
     assert.match(warnings.join(), /"memtx_memory" is 314572800, but only 59768832 fit/);
     assert.deepEqual(read({ code, ...machine(1024) }).warnings, []);
     assert.deepEqual(read({ code, ...machine(0) }).warnings, []);
+  });
+
+  it('gives rows at most 64 GiB, and says so at the start and when they are full', () => {
+    for (const sources of [machine(131_072), { code: { memtx_memory: 2 ** 37 }, ...machine(0) }]) {
+      const { options, warnings } = read(sources);
+      assert.equal(options.memoryBytes, 2 ** 36);
+      assert.match(warnings.join(), /64 GiB, the most that one instance holds/);
+      const refuse = (): never => new MemoryBudget(options.memoryBytes).refuse('order');
+      assert.throws(refuse, { code: 'MEMORY_FULL', message: /at most 64 GiB.* add replica sets/ });
+    }
+  });
+
+  it('lets checkpoint_wal_threshold follow the data only if it is not set', () => {
+    const code = { checkpoint_wal_threshold: 256 * MIB };
+    const scales = [{}, { code }].map((sources) => read(sources).options.snapshots.scalesLogBytes);
+    assert.deepEqual(scales, [true, false]);
   });
 
   it('listens on IPv6 too where the host has it, unless http_host is given', () => {

@@ -12,6 +12,12 @@ import type { Clock } from '../../foundation/clock.ts';
 import type { Logger } from '../../foundation/logger.ts';
 import { liveMemoryBytes } from '../../storage/core/memory/live-memory.ts';
 import type { Disk } from '../../storage/disk.ts';
+import {
+  type SnapshotCost,
+  shrunkPauseMs,
+  type Volume,
+  whyWalIsDue,
+} from '../../storage/snapshot/core/snapshot-schedule.ts';
 import type { SnapshotInfo } from '../../storage/snapshot/snapshot-files.ts';
 import { DataPeak } from './data-peak.ts';
 import type { ReplicaStore } from './replica-store.ts';
@@ -22,10 +28,12 @@ export interface SnapshotLimits extends SnapshotTakeLimits {
   readonly snapshotIntervalMs: number;
   /** A snapshot is also taken when the WAL has grown by this much since the last (`checkpoint_wal_threshold`). */
   readonly snapshotLogBytes: number;
+  /** Makes `snapshotLogBytes` a minimum, above which the threshold follows the size of the data. */
+  readonly scalesSnapshotLog: boolean;
   /** The number of snapshots to keep (`checkpoint_count`). */
   readonly snapshotCount: number;
   /**
-   * The WAL size up to which old rows are always kept for lagging followers. Above it, they are kept only while the WAL
+   * The WAL that a lagging follower still needs is always kept up to this size. Above it, it is kept only while it
    * fits into `LAGGARD_LOG_SHARE` of the free disk space.
    */
   readonly laggardLogBytes: number;
@@ -36,6 +44,7 @@ export interface SnapshotLimits extends SnapshotTakeLimits {
 export const defaultSnapshotLimits: SnapshotLimits = {
   snapshotIntervalMs: 3_600_000,
   snapshotLogBytes: 256 * 1024 * 1024,
+  scalesSnapshotLog: false,
   snapshotCount: 2,
   laggardLogBytes: 1024 * 1024 * 1024,
   snapshotCheckMs: 1000,
@@ -50,12 +59,8 @@ export const defaultSnapshotLimits: SnapshotLimits = {
  */
 const RETRY_MS = 60_000;
 const WANTED_RETRY_MS = 5000;
-/**
- * A snapshot for data that has shrunk starts at least this long after the last one, and at least `SHRUNK_PAUSE_FACTOR`
- * times as long as that one took. A queue that fills and drains all day then spends little time on snapshots.
- */
-const SHRUNK_PAUSE_MS = 5000;
-const SHRUNK_PAUSE_FACTOR = 10;
+/** What a snapshot stores with each row, roughly. */
+const ROW_HEADER_BYTES = 4;
 /**
  * The share of free disk space that the WAL may use to keep rows for lagging followers. A follower falls far behind
  * while it loads a large snapshot, because it requests no rows meanwhile. If the rows that it needs next were trimmed,
@@ -190,16 +195,35 @@ export class ReplicaSnapshots {
     if (this.#wanted !== undefined) return this.#wanted;
     // Loading the leader's snapshot replaces the WAL, and the new WAL counts its bytes from zero.
     if (store.log.writtenBytes < this.#lastBytes) this.#lastBytes = 0;
-    if (store.log.writtenBytes - this.#lastBytes >= limits.snapshotLogBytes) {
+    const cost = this.#cost();
+    if (!limits.scalesSnapshotLog && cost.walBytes >= cost.leastWalBytes)
       return 'the WAL has grown';
-    }
-    return this.#dueAfter(clock.monotonicMs() - this.#lastMs);
+    return whyWalIsDue(cost, () => this.#volume()) ?? this.#dueByTime(cost);
   }
 
-  #dueAfter(sinceMs: number): string | undefined {
+  #cost(): SnapshotCost {
     const { store, limits } = this.#options;
-    const hasRested = sinceMs >= Math.max(SHRUNK_PAUSE_MS, SHRUNK_PAUSE_FACTOR * this.#lastTookMs);
-    if (hasRested && store.isUsable && this.#peak.hasShrunk) return 'the data has shrunk';
+    let snapshotBytes = 0;
+    for (const { tupleBytes, size, overlay } of store.engine.catalog.all())
+      snapshotBytes += tupleBytes + (overlay?.stored?.bytes ?? 0) + size * ROW_HEADER_BYTES;
+    const walBytes = store.log.writtenBytes - this.#lastBytes;
+    return { snapshotBytes, walBytes, leastWalBytes: limits.snapshotLogBytes };
+  }
+
+  #volume(): Volume {
+    const { store, disk, limits } = this.#options;
+    const ownBytes = store.snapshots.all.reduce((sum, { bytes }) => sum + bytes, store.log.bytes);
+    return { ...disk.space(), ownBytes, count: limits.snapshotCount };
+  }
+
+  #dueByTime(cost: SnapshotCost): string | undefined {
+    const { store, clock, limits } = this.#options;
+    const sinceMs = clock.monotonicMs() - this.#lastMs;
+    if (store.isUsable && this.#peak.hasShrunk) {
+      const freedBytes = this.#peak.bytes - liveMemoryBytes(store.engine);
+      if (sinceMs >= shrunkPauseMs(cost, freedBytes, this.#lastTookMs))
+        return 'the data has shrunk';
+    }
     const isTime = sinceMs >= limits.snapshotIntervalMs;
     return limits.snapshotIntervalMs > 0 && isTime ? 'the snapshot interval has passed' : undefined;
   }
@@ -250,32 +274,50 @@ export class ReplicaSnapshots {
     return taken;
   }
 
-  /** Removes old snapshots, and the WAL segments that no kept snapshot needs. */
+  /**
+   * Removes old snapshots, and the WAL segments that no kept snapshot needs. Deleting gigabytes takes seconds, and writes
+   * wait for the store's queue. So snapshots are deleted outside of it, and segments one in each turn.
+   */
   async #clear(): Promise<void> {
     const { store, clock, limits, logger } = this.#options;
+    const { snapshots } = store;
     await store.exclusively(async () => {
-      const { all } = store.snapshots;
-      for (const old of all.slice(0, Math.max(0, all.length - limits.snapshotCount))) {
-        if (!store.snapshots.isHeld(old.name, clock.monotonicMs())) {
-          await store.snapshots.remove(old);
-        }
+      for (const old of snapshots.all.slice(0, -limits.snapshotCount)) {
+        if (!snapshots.isHeld(old.name, clock.monotonicMs()))
+          snapshots.remove(old).catch((error: unknown) => store.fail(error));
       }
-      const [oldest] = store.snapshots.all;
-      this.#keepsFiles = store.snapshots.all.length > limits.snapshotCount;
-      // The WAL is not trimmed until `snapshotCount` snapshots exist. Before then, a damaged snapshot may have no older
-      // one to fall back on, and recovery would need the whole WAL.
-      if (oldest === undefined || store.snapshots.all.length < limits.snapshotCount) return;
-      const needed = this.#neededBehind();
-      this.#keepsFiles ||= needed < oldest.start.sequence;
-      const removed = await store.log.trim(Math.min(oldest.start.sequence, needed));
-      if (removed > 0) logger.info({ removed, first: store.log.first }, 'the WAL was trimmed');
     });
+    await snapshots.removed();
+    // This is decided once, because the rest of a WAL is of no use to a follower that has lost its first segment.
+    const waitsForFollowers = this.#walBytesAfter(this.#slowest()) <= this.#keptBytesMax();
+    let removed = 0;
+    while (await store.exclusively(() => this.#trimSegment(waitsForFollowers))) removed += 1;
+    if (removed > 0) logger.info({ removed, first: store.log.first }, 'the WAL was trimmed');
+  }
+
+  /** Removes the oldest WAL segment, or returns false if it is still needed. */
+  async #trimSegment(waitsForFollowers: boolean): Promise<boolean> {
+    const { store, limits } = this.#options;
+    const [oldest] = store.snapshots.all;
+    this.#keepsFiles = store.snapshots.all.length > limits.snapshotCount;
+    // The WAL is not trimmed until `snapshotCount` snapshots exist. Before then, a damaged snapshot may have no older
+    // one to fall back on, and recovery would need the whole WAL.
+    if (oldest === undefined || store.snapshots.all.length < limits.snapshotCount) return false;
+    const needed = waitsForFollowers ? this.#slowest() : Number.POSITIVE_INFINITY;
+    this.#keepsFiles ||= needed < oldest.start.sequence;
+    const last = store.log.segments[0]?.last ?? 0;
+    return (await store.log.trim(Math.min(oldest.start.sequence, needed, last))) > 0;
   }
 
   isKeptWalLarge(sequence: number): boolean {
-    const { snapshots, log } = this.#options.store;
+    const { snapshots } = this.#options.store;
     const isKept = sequence < (snapshots.all[0]?.start.sequence ?? 0);
-    return isKept && log.bytes > this.#keptBytesMax() / 2;
+    return isKept && this.#walBytesAfter(sequence) > this.#keptBytesMax() / 2;
+  }
+
+  #walBytesAfter(sequence: number): number {
+    const { segments } = this.#options.store.log;
+    return segments.reduce((sum, { last, bytes }) => (last > sequence ? sum + bytes : sum), 0);
   }
 
   #keptBytesMax(): number {
@@ -285,9 +327,7 @@ export class ReplicaSnapshots {
   }
 
   /** Returns the sequence number after which the WAL must be kept for followers. */
-  #neededBehind(): number {
-    const { store, slowestFollower } = this.#options;
-    const isTooLarge = store.log.bytes > this.#keptBytesMax();
-    return isTooLarge ? Number.POSITIVE_INFINITY : (slowestFollower() ?? Number.POSITIVE_INFINITY);
+  #slowest(): number {
+    return this.#options.slowestFollower() ?? Number.POSITIVE_INFINITY;
   }
 }

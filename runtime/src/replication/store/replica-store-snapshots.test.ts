@@ -350,6 +350,32 @@ describe('a store that joins', () => {
     assert.deepEqual((await new Fixture(restarted.disk).open()).ids(), upTo(next - 1));
   });
 
+  it('accepts writes while it deletes old files, and keeps the little WAL that a follower lacks', async (t) => {
+    const fixture = await withTwoSnapshots();
+    const { store, disk } = fixture;
+    await fixture.insert(1001, 1200);
+    const behind = store.end.sequence;
+    await fixture.insert(1201, 1240);
+    const snapshots = new ReplicaSnapshots({
+      ...{ store, clock: new SimulatedClock(), logger: silentLogger, disk: disk.mount() },
+      limits: { ...defaultSnapshotLimits, snapshotCount: 1, laggardLogBytes: store.log.bytes / 2 },
+      acknowledged: () => store.end.sequence,
+      slowestFollower: () => behind,
+    });
+    const remove = store.snapshots.remove.bind(store.snapshots);
+    let next = 2000;
+    // This deletion ends only after a write, so it would never end if it made writes wait.
+    const slow = t.mock.method(store.snapshots, 'remove', async (old: SnapshotInfo) => {
+      await remove(old);
+      await fixture.insert(++next, next);
+    });
+    await snapshots.take('now', new AbortController().signal);
+    for (const { result } of slow.mock.calls) await result;
+    assert.deepEqual([store.snapshots.all.length, fixture.ids().at(-1)], [1, 2002]);
+    const { first, last } = store.log.segments[0]!;
+    assert.ok(first <= behind + 1 && behind < last, `${first} to ${last}`);
+  });
+
   it('takes a snapshot when its new WAL has grown, however large the old WAL was', async () => {
     const leader = await (await new Fixture().open()).lead();
     const follower = await (await new Fixture().open()).lead();

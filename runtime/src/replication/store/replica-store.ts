@@ -371,6 +371,7 @@ export class ReplicaStore {
       await this.#keepLost(position.sequence);
       this.generation++;
       await this.#log.close();
+      await this.snapshots.removed();
       await commitJoin(disk, { name, end, keepsOld: this.isComplete });
       logger.info({ position, start, end }, 'replacing the data with a snapshot of the leader');
       await this.#recover({ sameBoot: true });

@@ -58,6 +58,7 @@ export class SnapshotFiles {
   readonly #heldUntilMs = new Map<string, number>();
   readonly #damaged = new Map<string, string>();
   readonly #pins = new Set<{ readonly name: string }>();
+  readonly #removals = new Set<Promise<void>>();
 
   constructor(disk: Disk) {
     this.#disk = disk;
@@ -143,14 +144,24 @@ export class SnapshotFiles {
     for (const path of this.#damaged.keys()) await this.#setAside(path);
   }
 
+  /** The snapshot leaves `all` at once, before its file is deleted. */
   async remove({ name, path }: SnapshotInfo): Promise<void> {
     this.#all = this.#all.filter((other) => other.name !== name);
     this.#heldUntilMs.delete(name);
-    await this.#disk.remove(path);
+    const removal = this.#disk.remove(path);
+    this.#removals.add(removal);
+    await removal;
+    this.#removals.delete(removal);
+  }
+
+  /** Waits until the files of all removed snapshots are gone. */
+  async removed(): Promise<void> {
+    await Promise.all(this.#removals);
   }
 
   /** Removes the snapshots that may contain changes after the WAL row `sequence`. */
   async removeBehind(sequence: number): Promise<void> {
+    await this.removed();
     // A condemned snapshot may have such changes too, and an unreadable one could become readable again.
     await this.setDamagedAside();
     const removed = this.#all.filter(({ end }) => end.sequence > sequence);

@@ -12,6 +12,7 @@ import {
 import { hostPortSchema, uuidSchema } from '../../../contract/cluster-config.ts';
 import type { GuestAccess } from '../../../contract/identity.ts';
 import { type TlsMode, tlsClientModes, tlsModes } from '../../../contract/security/tls.ts';
+import { MEMORY_BYTES_MAX } from '../../../storage/core/memory/memory-budget.ts';
 import { castOption, OptionError, type OptionType } from './cast-option.ts';
 import { normalizeOptionName, type OptionValue } from './parse-options.ts';
 
@@ -160,7 +161,7 @@ export const optionDefinitions = {
     type: 'number',
     default: 268_435_456,
     description:
-      'Memory limit for rows and indexes, in bytes. At least 32 MiB. Under a `memory_limit`, the default follows that limit.',
+      'Memory limit for rows and indexes, in bytes. At least 32 MiB, and at most 64 GiB are used. Under a `memory_limit`, the default follows that limit.',
   },
   guest_access: {
     type: 'string',
@@ -276,7 +277,8 @@ export const optionDefinitions = {
   checkpoint_wal_threshold: {
     type: 'number',
     default: 268_435_456,
-    description: 'Bytes of WAL since the last snapshot that trigger a new one. At least 1 MiB.',
+    description:
+      'Bytes of WAL since the last snapshot that trigger a new one. At least 1 MiB. Unless you set it, it [grows with the data](../guides/sizing.md#disk).',
   },
   wal_segment_size: {
     type: 'number',
@@ -344,6 +346,7 @@ export interface InstanceOptions {
     readonly intervalMs: number;
     readonly count: number;
     readonly logBytes: number;
+    readonly scalesLogBytes: boolean;
     readonly segmentBytes: number;
   };
   readonly logLevel: 'debug' | 'info' | 'warn' | 'error' | 'silent';
@@ -447,6 +450,7 @@ export function buildInstanceOptions(
       intervalMs: 1000 * readAtLeast(read, 'checkpoint_interval', 0),
       count: readAtLeast(read, 'checkpoint_count', 1),
       logBytes: readAtLeast(read, 'checkpoint_wal_threshold', 1024 * 1024),
+      scalesLogBytes: !given.has('checkpoint_wal_threshold'),
       segmentBytes: readAtLeast(read, 'wal_segment_size', 4096),
     },
     logLevel: readOneOf('log_level', logLevelName(read.text('log_level')), [
@@ -576,9 +580,11 @@ function logLevelName(text: string): string {
 }
 
 function readRowMemory(given: ReadonlyMap<string, OptionValue>, limitBytes: number): number {
-  return given.has('memtx_memory') || limitBytes === Infinity
-    ? readAtLeast(reader(given), 'memtx_memory', ROW_MEMORY_MIN_BYTES)
-    : rowMemoryFor(limitBytes);
+  const wanted =
+    given.has('memtx_memory') || limitBytes === Infinity
+      ? readAtLeast(reader(given), 'memtx_memory', ROW_MEMORY_MIN_BYTES)
+      : rowMemoryFor(limitBytes);
+  return Math.min(wanted, MEMORY_BYTES_MAX);
 }
 
 function readFunctionBudget(read: Reader): InstanceOptions['functionBudget'] {

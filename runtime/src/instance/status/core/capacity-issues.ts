@@ -1,9 +1,11 @@
 /** Raises a warning for each bounded resource that is nearly full, and a critical issue once requests fail for it. */
-import { CAPACITY_TOPIC, type Capacity, shareOf } from '../../../contract/capacity/capacity.ts';
+import {
+  CAPACITY_TOPIC,
+  CAPACITY_WARNING_SHARE,
+  type Capacity,
+  shareOf,
+} from '../../../contract/capacity/capacity.ts';
 import type { Issue } from '../../../contract/instance-status.ts';
-
-/** The alert TonearmCapacityLow has the same threshold. */
-const WARNING_SHARE = 0.8;
 
 interface Wording {
   readonly subject: string;
@@ -14,7 +16,7 @@ interface Wording {
 export function capacityIssues(capacities: readonly Capacity[]): readonly Issue[] {
   return capacities.flatMap((capacity): Issue[] => {
     const share = shareOf(capacity);
-    if (!capacity.isRejecting && share < WARNING_SHARE) return [];
+    if (!capacity.isRejecting && share < CAPACITY_WARNING_SHARE) return [];
     const { subject, whenFull, advice } = wordingOf(capacity);
     const message = capacity.isRejecting
       ? `${subject} is full, so ${whenFull}. ${advice}`

@@ -72,6 +72,7 @@ export function buildReplica(context: ReplicaSetContext, set: Needs): Replica {
       snapshotIntervalMs: snapshots.intervalMs,
       snapshotCount: snapshots.count,
       snapshotLogBytes: snapshots.logBytes,
+      scalesSnapshotLog: snapshots.scalesLogBytes,
     },
     storesData: () => set.storesData(),
     writers: () => set.buckets,
