@@ -52,6 +52,7 @@ export function itObeysKubectl(up: OperatedCluster): void {
 
   it('is shown by kubectl in tables and in full', async () => {
     const tables = await up.kubectl('get', 'tcl,trs,pods');
+    assert.match(tables, / AGE +PROGRESS$/m);
     for (const name of [
       'cluster.tonearm.dev/employees',
       'replicaset.tonearm.dev/employees-router-1',
