@@ -14,6 +14,7 @@ export type {
 } from './contract/admin/merge.ts';
 export { withPluginCommands } from './contract/admin/printed-commands.ts';
 export type { Verification } from './contract/admin/verify.ts';
+export { alarmDelayMs } from './contract/alarm-delay.ts';
 export {
   BUCKETS_DO_NOT_FIT,
   COPIES_TO_RECEIVE,
@@ -35,6 +36,7 @@ export {
   checkReportSchema,
   isWorse,
 } from './evolution/core/check-report.ts';
+export { isLostTailIssue } from './failover/core/lost-tail.ts';
 export { timerMs } from './foundation/timer-delay.ts';
 export { hasPaths, keysOf } from './storage/core/spaces/index-paths.ts';
 export { filledLength, withMissingValues } from './storage/core/spaces/missing-values.ts';

@@ -138,6 +138,8 @@ export interface TemplateMeta {
 export interface ContainerStatus {
   readonly name: string;
   readonly ready: boolean;
+  /** Whether it runs and has passed its startup probe. */
+  readonly started?: boolean;
   readonly restartCount: number;
   readonly state?: ContainerState;
   readonly lastState?: ContainerState;

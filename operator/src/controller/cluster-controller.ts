@@ -54,6 +54,7 @@ export class ClusterController {
   readonly #secrets: MountedSecrets;
   /** The UIDs of Clusters whose namespace is being deleted, by key. */
   readonly #terminating = new Map<string, string>();
+  readonly #symptoms = new Map<string, ClusterPlan['symptoms']>();
 
   constructor(options: ClusterControllerOptions) {
     this.#options = options;
@@ -84,6 +85,7 @@ export class ClusterController {
       refusedActions: refused.of(key),
       rewritten: refused.rewrittenOf(key),
       setRestore: setRestores?.of(key),
+      symptoms: this.#symptoms.get(key),
     });
     switch (observed.kind) {
       case 'gone':
@@ -91,6 +93,7 @@ export class ClusterController {
         refused.forget(key);
         setRestores?.forget(key);
         this.#secrets.forget(key);
+        this.#symptoms.delete(key);
         this.#options.publisher?.forget(key);
         await this.#reportMissing(key);
         return { kind: 'done' };
@@ -112,6 +115,7 @@ export class ClusterController {
     const { applier } = this.#options;
     await this.#secrets.refresh(key, snapshot);
     const plan = planCluster(snapshot);
+    this.#symptoms.set(key, plan.symptoms);
     this.#logTrace(key, plan);
     void this.#options.publisher?.publish(
       key,

@@ -170,7 +170,10 @@ class TlsWorld extends ModelEtcdWorld {
     const startedAt = this.#startedAt.get(pod.metadata.uid) ?? new Date(this.nowMs).toISOString();
     this.#startedAt.set(pod.metadata.uid, startedAt);
     const state = { running: { startedAt } };
-    const conditions = [{ type: 'Ready', status: ready ? 'True' : 'False' } as const];
+    const lastTransitionTime = new Date(this.nowMs).toISOString();
+    const conditions = [
+      { type: 'Ready', status: ready ? 'True' : 'False', lastTransitionTime } as const,
+    ];
     const containerStatuses = [{ name: 'etcd', ready, restartCount: 0, state }];
     return { ...pod, status: { ...pod.status, conditions, containerStatuses } };
   }
@@ -186,7 +189,8 @@ describe('a managed etcd whose CA was lost with both TLS Secrets', () => {
       for (let round = 0; round < 10; round++) world.reconcile();
       assert.equal(degraded(), 'No problems were found.');
       world.ca = 'second';
-      world.reconcile();
+      // The operator only reports at first, because its repair would come before the alarm.
+      for (let round = 0; round < 9; round++) world.reconcile(1);
       assert.match(degraded() ?? '', /etcd employees-etcd .* TLS connection/);
       for (let round = 0; round < 40; round++) {
         const isRepaired = world.snapshot().etcdStatuses.size === replicas;

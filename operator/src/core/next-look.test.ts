@@ -1,7 +1,7 @@
 /** Tests how soon a cluster is reconciled again. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { editStatus, settle, settledWorld } from '../testing/snapshots.ts';
+import { editStatus, planLasting, settle, settledWorld } from '../testing/snapshots.ts';
 import { idlePoll, planCluster } from './plan-cluster.ts';
 import type { ClusterSnapshot } from './snapshot.ts';
 
@@ -17,7 +17,7 @@ function nextLook(snapshot: ClusterSnapshot): number {
 
 /** Returns the snapshot with the planned statuses applied, so that the next plan has nothing new to report. */
 function told(snapshot: ClusterSnapshot): ClusterSnapshot {
-  const { status, replicaSetStatuses } = planCluster(snapshot);
+  const { status, replicaSetStatuses } = planLasting(snapshot);
   return {
     ...snapshot,
     cluster: { ...snapshot.cluster, status: status ?? snapshot.cluster.status },

@@ -13,6 +13,8 @@
 
 import type { ClusterStatus } from '../api/v1alpha1/cluster.ts';
 import type { ReplicaSetStatus } from '../api/v1alpha1/replica-set.ts';
+import { type Alarms, confirmAlarms } from './alarms/confirm-alarms.ts';
+import type { Symptoms } from './alarms/symptoms.ts';
 import { restoreData } from './backup/restore-data.ts';
 import { restoreLostSets } from './backup/restore-lost-sets.ts';
 import { gatherChange } from './gather-change.ts';
@@ -70,11 +72,9 @@ import type { ClusterSnapshot } from './snapshot.ts';
 import { memberSets } from './spec/wanted-sets.ts';
 import { buildClusterStatus } from './status/build-cluster-status.ts';
 import { buildReplicaSetStatuses } from './status/build-replica-set-status.ts';
-import { withFirstStartAwaited } from './status/first-start.ts';
 import { explainReplicaSet, isReplicaSetMoving } from './status/replica-set-facts.ts';
-import { withWakingAwaited } from './status/waking.ts';
 import { awaitTls, keepTls } from './tls/keep-tls.ts';
-import type { Action, Rule, Verdict } from './verdict.ts';
+import { type Action, POLL_MS, type Rule, type Verdict } from './verdict.ts';
 import { withholdRefused } from './withhold-refused.ts';
 
 const rules: readonly Rule[] = [
@@ -159,6 +159,8 @@ export interface ClusterPlan {
   readonly actions: readonly Action[];
   readonly requeueAfterMs: number;
   readonly trace: readonly TraceEntry[];
+  /** The next snapshot gets these back. */
+  readonly symptoms?: Symptoms;
 }
 
 /**
@@ -193,16 +195,25 @@ export function planCluster(snapshot: ClusterSnapshot): ClusterPlan {
   const open = isRefused ? verdicts.filter(({ kind }) => kind !== 'edit') : verdicts;
   const { verdicts: planned, retries } = withholdRefused(
     snapshot,
-    separateRemovalsFromCommits(
-      withFirstStartAwaited(snapshot, withoutHibernationNoise(open)),
-      change,
-    ),
+    separateRemovalsFromCommits(withoutHibernationNoise(open), change),
   );
-  const all = withWakingAwaited(snapshot, planned);
-  const status = buildClusterStatus(snapshot, all);
+  const alarms = confirmAlarms(snapshot, planned);
+  const { verdicts: all, doubt, symptoms } = alarms;
+  if (doubt !== undefined)
+    trace.push({
+      rule: confirmAlarms.name,
+      verdict: 'wait',
+      reason: 'Rechecking',
+      message: doubt.message,
+    });
+  const status = buildClusterStatus(snapshot, alarms);
   const told = {
     status,
-    replicaSetStatuses: buildReplicaSetStatuses(snapshot, all, status ?? snapshot.cluster.status),
+    replicaSetStatuses: buildReplicaSetStatuses(
+      snapshot,
+      alarms,
+      status ?? snapshot.cluster.status,
+    ),
   };
   const isNews = told.status !== undefined || told.replicaSetStatuses.size > 0;
   return {
@@ -211,8 +222,9 @@ export function planCluster(snapshot: ClusterSnapshot): ClusterPlan {
       ...all.flatMap((verdict) => (verdict.kind === 'act' ? verdict.actions : [])),
       ...retries,
     ],
-    requeueAfterMs: Math.min(chooseRequeue(all), isNews ? MOVING_POLL_MS : choosePoll(snapshot)),
+    requeueAfterMs: Math.min(chooseRequeue(alarms), isNews ? MOVING_POLL_MS : choosePoll(snapshot)),
     trace,
+    symptoms,
   };
 }
 
@@ -239,10 +251,10 @@ export function idlePoll({
   return Math.min(Math.max(perInstance * count, least), most);
 }
 
-function chooseRequeue(verdicts: readonly Verdict[]): number {
+function chooseRequeue({ verdicts, doubt }: Alarms): number {
   const delays = verdicts.map((verdict) => {
     if (verdict.kind === 'act') return MOVING_POLL_MS;
     return verdict.kind === 'wait' ? verdict.requeueAfterMs : TROUBLED_POLL_MS;
   });
-  return Math.min(IDLE_POLL_MS.most, ...delays);
+  return Math.min(doubt === undefined ? IDLE_POLL_MS.most : POLL_MS, ...delays);
 }

@@ -22,6 +22,7 @@ import type {
 } from '../api/kube-object.ts';
 import type { Cluster } from '../api/v1alpha1/cluster.ts';
 import type { ReplicaSet } from '../api/v1alpha1/replica-set.ts';
+import type { Symptoms } from './alarms/symptoms.ts';
 import type { EtcdStatus } from './etcd/facts.ts';
 import type { VolumeFacts } from './repair/volume-facts.ts';
 import type { TlsFacts } from './tls/facts.ts';
@@ -231,6 +232,8 @@ export interface ClusterSnapshot {
   readonly roles: readonly KnownRole[] | undefined;
   readonly restore?: RestoreFacts | undefined;
   readonly setRestore?: SetRestoreFacts | undefined;
+  /** It is undefined in this operator process's first reconcile of the cluster. */
+  readonly symptoms?: Symptoms | undefined;
   readonly lastChange: LastChange;
   readonly rejectedChanges: readonly RejectedChange[];
   readonly refusedActions: readonly RefusedAction[];
@@ -241,7 +244,7 @@ export interface ClusterSnapshot {
 /** What the operator keeps in memory from earlier reconciles. */
 export type Remembered = Pick<
   ClusterSnapshot,
-  'lastChange' | 'rejectedChanges' | 'refusedActions' | 'rewritten' | 'setRestore'
+  'lastChange' | 'rejectedChanges' | 'refusedActions' | 'rewritten' | 'setRestore' | 'symptoms'
 >;
 
 /** Returns the status that the instance reported, or undefined if it did not respond. */

@@ -18,6 +18,10 @@ export interface Reason<Word extends ReasonName = ReasonName> {
   readonly message: string;
   /** The Secret or ConfigMap whose absence is the cause, as in "Secret app". It may be about to be created. */
   readonly missing?: string;
+  /** The pod or the issue that a complaint is about. `alarms/confirm-alarms.ts` follows a problem by its subject. */
+  readonly subject?: string;
+  /** Set if no stall or lost request can be the cause, although the reason is that of a mere symptom. */
+  readonly isProven?: boolean;
 }
 
 /**
@@ -58,7 +62,7 @@ export type Verdict =
   | ({ readonly kind: 'hold' } & Reason)
   /** The desired state is rejected. The other rules still run. */
   | ({ readonly kind: 'refuse' } & Reason)
-  /** Something is wrong that the operator cannot repair. */
+  /** Something is wrong that the operator cannot repair. `alarms/confirm-alarms.ts` decides when it is reported. */
   | ({ readonly kind: 'complain' } & Reason)
   /** Skip the remaining rules of this reconcile. */
   | ({ readonly kind: 'stop'; readonly refused: boolean } & Reason);

@@ -54,7 +54,7 @@ export function recover(world: CoordinatedWorld): readonly string[] {
   for (let round = 0, stalled = 0; round < ROUNDS_MAX; round++) {
     world.reconcile();
     const status = kstatusOf(world.cluster);
-    if (status === 'Current') {
+    if (isCurrent(world)) {
       assertWorks(world);
       return decisions;
     }
@@ -73,6 +73,12 @@ export function recover(world: CoordinatedWorld): readonly string[] {
     stalled = 0;
   }
   return assert.fail(`a dead end after ${decisions.join()}: ${JSON.stringify(world.plan().trace)}`);
+}
+
+function isCurrent(world: CoordinatedWorld): boolean {
+  return (
+    kstatusOf(world.cluster) === 'Current' && world.condition('Degraded')?.reason !== 'Rechecking'
+  );
 }
 
 function assertWorks(world: CoordinatedWorld): void {

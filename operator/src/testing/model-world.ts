@@ -124,6 +124,7 @@ export class ModelWorld {
    */
   reconcile(steps = Number.POSITIVE_INFINITY, ticksMeanwhile = 0): ClusterPlan {
     const plan = this.plan();
+    this.remembered = { ...this.remembered, symptoms: plan.symptoms };
     for (let tick = 0; tick < ticksMeanwhile; tick++) this.tick();
     if (steps > 0) this.#applyStatuses(plan);
     for (const action of plan.actions.slice(0, Math.max(0, steps - 1))) this.#act(action);

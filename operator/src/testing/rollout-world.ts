@@ -74,7 +74,10 @@ export class RolloutWorld extends ModelWorld {
     for (let round = 0, quiet = 0; quiet < QUIET_ROUNDS; round++) {
       assert.ok(round < ROUNDS_MAX, `never at rest: ${JSON.stringify(this.plan().trace)}`);
       const { actions, status, trace } = this.reconcile();
-      const awaitsTime = trace.some(({ message }) => message.includes('has been the leader for'));
+      const awaitsTime = trace.some(
+        ({ reason, message }) =>
+          reason === 'Rechecking' || message.includes('has been the leader for'),
+      );
       quiet = actions.length === 0 && status === undefined && !awaitsTime ? quiet + 1 : 0;
     }
     return this;
@@ -112,9 +115,17 @@ export class RolloutWorld extends ModelWorld {
   #withContainer(bare: Pod): Pod {
     const creationTimestamp = this.#createdAt.get(bare.metadata.name) ?? '';
     const pod = { ...bare, metadata: { ...bare.metadata, creationTimestamp } };
-    if (!this.crashing.has(this.imageOf(pod.metadata.name))) return pod;
-    const state = { waiting: { reason: 'CrashLoopBackOff' } };
-    const containerStatuses = [{ name: 'instance', ready: false, restartCount: 3, state }];
+    const { name } = pod.metadata;
+    const isCrashing = this.crashing.has(this.imageOf(name));
+    const isStarting = (this.#startsIn.get(name) ?? 0) > 0 || this.imageOf(name) === HANGING_IMAGE;
+    if (!isCrashing && !isStarting) return pod;
+    const run = isCrashing
+      ? { restartCount: 3, state: { waiting: { reason: 'CrashLoopBackOff' } } }
+      : {
+          restartCount: 0,
+          state: { running: { startedAt: creationTimestamp } },
+        };
+    const containerStatuses = [{ name: 'instance', ready: false, ...run }];
     return { ...pod, status: { ...pod.status, containerStatuses } };
   }
 

@@ -5,7 +5,7 @@ import type { InstanceStatus, Topology } from '@tonearm/runtime/contract';
 import type { Cluster } from '../api/v1alpha1/cluster.ts';
 import type { ReplicaSet } from '../api/v1alpha1/replica-set.ts';
 import { closeDraft, openDraft } from '../core/config-draft.ts';
-import type { ClusterPlan } from '../core/plan-cluster.ts';
+import { type ClusterPlan, planCluster } from '../core/plan-cluster.ts';
 import type { ClusterSnapshot, InstanceFacts } from '../core/snapshot.ts';
 import type { Verdict } from '../core/verdict.ts';
 import { buildCluster } from './cluster-objects.ts';
@@ -23,6 +23,13 @@ export function settle(world: ModelWorld): ClusterPlan {
     if (actions.length === 0 && !isNews && !isWaiting) return plan;
   }
   return assert.fail(`not settled: ${JSON.stringify(world.plan().trace, null, 1)}`);
+}
+
+/** Returns the plan of an operator that has seen the snapshot's symptoms for long enough to believe them. */
+export function planLasting(snapshot: ClusterSnapshot): ClusterPlan {
+  const seen = [...(planCluster(snapshot).symptoms ?? [])];
+  const symptoms = new Map(seen.map(([subject, one]) => [subject, { ...one, lastedMs: 60_000 }]));
+  return planCluster({ ...snapshot, symptoms });
 }
 
 export function settledWorld(cluster: Cluster = buildCluster()): ModelWorld {

@@ -37,6 +37,7 @@ export async function awaitSettled(world: World, shape = world.shape): Promise<v
       assert.ok(isDone, `ReplicaSet ${metadata.name} has the status ${JSON.stringify(status)}.`);
     }
     await cluster.requireConditions(wanted);
+    assert.notEqual((await cluster.condition('Degraded'))?.reason, 'Rechecking');
   };
   // The timeout grows with the number of instances, because a rollout restarts them one at a time.
   const instances = shape.routers + shape.sets * shape.replicas + shape.replicated.length;

@@ -11,6 +11,12 @@ export const EXPLAINED_REASONS = [
       'Every bucket has an owner that accepts writes, and every role runs. `Degraded` reports other problems.',
   },
   {
+    names: ['Rechecking'],
+    meaning:
+      'An instance has missed a poll, or shows another symptom that is [not an alarm yet](#when-a-condition-turns-bad).',
+  },
+  { names: ['PodStarting'], meaning: 'A pod is new or is being replaced, and is not in sync yet.' },
+  {
     names: ['BucketsWithoutOwner'],
     meaning:
       'No replica set has some of the buckets. At a first start this passes. After a [loss](scaling.md#removing-a-replica-set-whose-data-is-lost), the message says how to recreate them.',
@@ -69,8 +75,7 @@ export const EXPLAINED_REASONS = [
   },
   {
     names: ['InstanceMissing', 'InstanceSilent', 'InstanceBroken', 'CriticalIssue'],
-    meaning:
-      'One instance has a problem. The others keep working. Until a new cluster is first `Ready`, and for at most a minute after its bootstrap, `InstanceSilent` counts as `Progressing`.',
+    meaning: 'One instance has a problem. The others keep working.',
   },
   {
     names: ['InstanceLostData', 'DataLost'],
@@ -112,7 +117,8 @@ export const EXPLAINED_REASONS = [
   },
   {
     names: ['ImageUnavailable'],
-    meaning: 'A pod cannot pull its image. Correct `spec.image` or `imagePullSecrets`.',
+    meaning:
+      'An image does not exist, or could not be pulled for 30 seconds. Correct `spec.image` or `imagePullSecrets`.',
   },
   {
     names: ['PodNotReady'],
@@ -121,7 +127,8 @@ export const EXPLAINED_REASONS = [
   },
   {
     names: ['PodCrashing'],
-    meaning: 'An instance has crashed three times or more. See the log of its previous run.',
+    meaning:
+      'An instance keeps crashing. See the log of its previous run. The Cluster is `Stalled` from the third restart.',
   },
   {
     names: ['PodRejected'],

@@ -149,7 +149,7 @@ describe('the managed etcd', () => {
   it('reports members that are only down, and touches no data', () => {
     const world = running(3);
     world.down.add(`${ETCD}-0`);
-    run(world);
+    for (let second = 0; second < 10; second++) world.reconcile();
     assert.match(
       condition(world, 'Degraded'),
       /^True EtcdMemberDown: etcd member employees-etcd-0/,

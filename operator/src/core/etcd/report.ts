@@ -45,7 +45,14 @@ export function explainEtcdWeakness(view: EtcdView): readonly Reason[] {
     // The next two filters keep the unhealthy members, except those that are still joining for the first time.
     .filter((slot) => !isHealthyVoter(slot))
     .filter(({ record, member }) => record !== undefined || member?.isLearner === false)
-    .map((slot): Reason => ({ reason: 'EtcdMemberDown', message: explainMember(slot) }));
+    .map(
+      (slot): Reason => ({
+        reason: 'EtcdMemberDown',
+        message: explainMember(slot),
+        subject: slot.name,
+        isProven: hasLostData(slot),
+      }),
+    );
   const large = maintainedMembers(view).find(isNearQuota);
   if (large === undefined) return down;
   const sizes = `${mebibytes(large.status.sizeBytes)} of its ${mebibytes(large.quotaBytes)} MiB quota`;
@@ -117,9 +124,13 @@ function troubleOfInstances({ instances }: ClusterSnapshot): string | undefined 
   return troubles.length * 2 > joined.length ? troubles[0] : undefined;
 }
 
+function hasLostData(slot: EtcdSlot): boolean {
+  return hasNewVolume(slot) || slot.member?.isLearner !== false;
+}
+
 function explainMember(slot: EtcdSlot): string {
-  const { name, pod, member } = slot;
-  if (hasNewVolume(slot) || member?.isLearner !== false) {
+  const { name, pod } = slot;
+  if (hasLostData(slot)) {
     return `etcd member ${name} has lost its data and is being replaced.`;
   }
   const state = pod !== undefined && isPodReady(pod) ? 'does not respond' : 'is not ready';

@@ -12,7 +12,6 @@ import { pvcName } from '../resources/names.ts';
 import { type Member, readSets } from '../rollout/members.ts';
 import { type ClusterSnapshot, type InstanceFacts, statusOf } from '../snapshot.ts';
 import { timeOf } from '../status/conditions.ts';
-import type { PodSlot } from './pod-slots.ts';
 
 /** A pod that is unavailable for this long without progress makes the cluster `Degraded`. */
 export const STANDSTILL_MS_MAX = 120_000;
@@ -70,13 +69,11 @@ export function lastProgressMs(snapshot: ClusterSnapshot, replicaSet?: string): 
 
 /**
  * Whether a recovery or a join that advances explains why the pod is not in sync. It does not excuse a follower that has
- * merely fallen behind, and does not end an alarm that already names the pod.
+ * merely fallen behind.
  */
-export function isLoadingData(snapshot: ClusterSnapshot, { name, status }: PodSlot): boolean {
-  if (status?.work === undefined) return false;
-  const degraded = snapshot.cluster.status?.conditions?.find(({ type }) => type === 'Degraded');
-  if (degraded?.status === 'True' && degraded.message.includes(` ${name} `)) return false;
-  const record = allRecords(snapshot).find(({ pod }) => pod === name);
+export function isLoadingData(snapshot: ClusterSnapshot, instance: InstanceFacts): boolean {
+  if (statusOf(instance)?.work === undefined) return false;
+  const record = allRecords(snapshot).find(({ pod }) => pod === instance.podName);
   if (record?.reached.some(({ step }) => /^(recovery|join)\b/.test(step)) !== true) return false;
   return snapshot.nowMs - Date.parse(record.lastProgressTime) <= STANDSTILL_MS_MAX;
 }

@@ -15,6 +15,7 @@ import {
   quote,
   schedulingFailure,
 } from '../pods/pod-faults.ts';
+import { startFailure } from '../pods/pod-runs.ts';
 import { BROKEN_STATES, isPresent, type PodSlot, podSlotsOf } from '../pods/pod-slots.ts';
 import { REFERENCE_GRACE_MS } from '../references/grace.ts';
 import { awaitedByPod } from '../references/pod-references.ts';
@@ -23,18 +24,6 @@ import type { ClusterSnapshot } from '../snapshot.ts';
 import { memberSets, statefulSetOf } from '../spec/wanted-sets.ts';
 import { mountsTls } from '../tls/state.ts';
 import { type Revisions, readRevisions, revisionOfPod } from './revisions.ts';
-
-/** A container that waits for one of these reasons will not recover without a change. */
-const FAILED_CONTAINER = [
-  'ImagePullBackOff',
-  'ErrImagePull',
-  'ErrImageNeverPull',
-  'InvalidImageName',
-  'CreateContainerConfigError',
-  'CreateContainerError',
-  'RunContainerError',
-  'CrashLoopBackOff',
-];
 
 export interface Member {
   readonly slot: PodSlot;
@@ -80,7 +69,7 @@ function readSet(
   const leader = leaderAmong(slots);
   const members = slots.map((slot): Member => {
     const pod = pods.find(({ metadata }) => metadata.name === slot.name);
-    const failure = pod === undefined ? undefined : failureOf(pod, slot);
+    const failure = pod === undefined ? undefined : failureOf(pod, slot, snapshot.nowMs);
     const missing = pod && awaitedByPod(snapshot, pod);
     return {
       slot,
@@ -117,20 +106,12 @@ function ageMs({ nowMs }: ClusterSnapshot, pod: Pod | undefined): number {
   return nowMs - Date.parse(pod?.metadata.creationTimestamp ?? '');
 }
 
-function failureOf(pod: Pod, slot: PodSlot): string | undefined {
+function failureOf(pod: Pod, slot: PodSlot, nowMs: number): string | undefined {
   if (pod.metadata.deletionTimestamp !== undefined) return undefined;
-  return containerFailure(pod) ?? instanceFailure(slot);
-}
-
-function containerFailure({ status: pod }: Pod): string | undefined {
-  for (const { name, state } of [
-    ...(pod?.initContainerStatuses ?? []),
-    ...(pod?.containerStatuses ?? []),
-  ]) {
-    const reason = state?.['waiting']?.reason ?? '';
-    if (FAILED_CONTAINER.includes(reason)) return `cannot start container ${name} (${reason})`;
-  }
-  return undefined;
+  const failure = startFailure(pod, nowMs);
+  return failure === undefined
+    ? instanceFailure(slot)
+    : `cannot start container ${failure.container} (${failure.reason})`;
 }
 
 function instanceFailure({ status }: PodSlot): string | undefined {

@@ -13,6 +13,7 @@ import {
   tell,
   topologyAfter,
 } from '../../testing/snapshots.ts';
+import { confirmAlarms } from '../alarms/confirm-alarms.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import { buildClusterStatus } from '../status/build-cluster-status.ts';
 import type { Verdict } from '../verdict.ts';
@@ -190,7 +191,10 @@ describe('joinInstances, instances that have lost their data', () => {
       (message): Verdict => ({ kind: 'complain', reason: 'CriticalIssue', message }),
     );
     const { conditions = [] } =
-      buildClusterStatus(snapshot, [...missed, ...joinInstances(snapshot)]) ?? {};
+      buildClusterStatus(
+        snapshot,
+        confirmAlarms(snapshot, [...missed, ...joinInstances(snapshot)]),
+      ) ?? {};
     assert.equal(conditions.find(({ type }) => type === 'Degraded')?.reason, 'InstanceLostData');
   });
 

@@ -1,9 +1,9 @@
 /** Reports the problems of instances. This rule repairs nothing, because the instances handle failover themselves. */
 
+import { isSymptomIssue } from '../alarms/findings.ts';
 import type { ReasonName } from '../alarms/reasons.ts';
 import { findShortages } from '../buckets/bucket-owners.ts';
 import { outOfSync } from '../failover/in-sync.ts';
-import { isLoadingData } from '../pods/long-work.ts';
 import { BROKEN_STATES, isPresent, type PodSlot, podSlotsOf } from '../pods/pod-slots.ts';
 import { planRollout } from '../rollout/plan-rollout.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
@@ -13,17 +13,13 @@ import { explainLateStart } from '../status/replica-set-facts.ts';
 import type { Verdict } from '../verdict.ts';
 import { reportClocks } from './report-clocks.ts';
 
-/** A follower is not reported as out of sync until its pod is this old, which gives a new pod time to catch up. */
-const CATCH_UP_MS = 15_000;
-
 export function reportHealth(snapshot: ClusterSnapshot): readonly Verdict[] {
   if (snapshot.config === undefined) return [];
   const sets = memberSets(snapshot).map((replicaSet) => podSlotsOf(snapshot, replicaSet));
   const { restarting } = planRollout(snapshot);
-  const isExpectedUp = ({ name }: PodSlot): boolean => !restarting.has(name);
-  const slots = sets
-    .flat()
-    .filter((slot) => slot.wanted && slot.server !== undefined && isExpectedUp(slot));
+  const members = sets.flat().filter((slot) => slot.wanted && slot.server !== undefined);
+  // The rolling update itself judges what its new pods report.
+  const slots = members.filter(({ name, status }) => status === undefined || !restarting.has(name));
   return [
     ...findShortages(snapshot)
       .filter(({ kind }) => kind === 'lost')
@@ -33,11 +29,7 @@ export function reportHealth(snapshot: ClusterSnapshot): readonly Verdict[] {
       .map(({ name }) => complain('ReplicaSetMissing', tellLostSet(name))),
     ...slots.flatMap((slot) => [...reportSlot(slot, slots)]),
     ...reportCriticalIssues(slots),
-    ...sets
-      .flatMap(outOfSync)
-      .filter(isExpectedUp)
-      .filter((slot) => !isLoadingData(snapshot, slot))
-      .flatMap((slot) => reportOutOfSync(snapshot, slot)),
+    ...sets.flatMap(outOfSync).flatMap(reportOutOfSync),
     ...memberSets(snapshot)
       .flatMap((each) => explainLateStart(snapshot, each) ?? [])
       .map(({ reason, message }) => complain(reason, message)),
@@ -50,12 +42,12 @@ export function reportHealth(snapshot: ClusterSnapshot): readonly Verdict[] {
  * Reports a running follower that is not in sync with its leader. `reportSlot` reports the followers that are missing,
  * unresponsive or broken.
  */
-function reportOutOfSync({ nowMs }: ClusterSnapshot, slot: PodSlot): readonly Verdict[] {
+function reportOutOfSync(slot: PodSlot): readonly Verdict[] {
   const { name, wanted, instance, status } = slot;
   if (!wanted || !isPresent(slot) || BROKEN_STATES.includes(status?.state ?? '')) return [];
-  if (instance?.terminating !== false || nowMs - instance.createdMs < CATCH_UP_MS) return [];
+  if (instance?.terminating !== false) return [];
   const message = `Instance ${name} is not in sync with its leader, so it cannot take over. See kubectl logs ${name}.`;
-  return [complain('FollowerNotInSync', message)];
+  return [complain('FollowerNotInSync', message, name)];
 }
 
 function* reportSlot(slot: PodSlot, slots: readonly PodSlot[]): Generator<Verdict> {
@@ -65,6 +57,7 @@ function* reportSlot(slot: PodSlot, slots: readonly PodSlot[]): Generator<Verdic
     yield complain(
       'InstanceMissing',
       `Instance ${name} has no pod; see kubectl describe sts/${set}.`,
+      name,
     );
   } else if ('skew' in instance.answer) {
     yield complain('ClockSkew', `Instance ${name} ${instance.answer.skew}`);
@@ -76,6 +69,7 @@ function* reportSlot(slot: PodSlot, slots: readonly PodSlot[]): Generator<Verdic
     yield complain(
       'InstanceSilent',
       `Instance ${name} does not respond${where}; see kubectl describe pod ${name} and kubectl logs ${name}.${stall ? ` ${stall.message}` : ''}`,
+      name,
     );
   } else if (BROKEN_STATES.includes(status.state)) {
     // A role usually fails on many instances at once, so identical errors are reported once.
@@ -86,7 +80,7 @@ function* reportSlot(slot: PodSlot, slots: readonly PodSlot[]): Generator<Verdic
     const names = alike.map((one) => one.name).join(', ');
     const who = alike.length === 1 ? `Instance ${names} is` : `Instances ${names} are`;
     const why = `${status.state}: ${status.error ?? 'no reason given'}`;
-    yield complain('InstanceBroken', `${who} in ${why.replace(/\.$/, '')}.`);
+    yield complain('InstanceBroken', `${who} in ${why.replace(/\.$/, '')}.`, name);
   }
 }
 
@@ -94,14 +88,16 @@ function* reportSlot(slot: PodSlot, slots: readonly PodSlot[]): Generator<Verdic
 function reportCriticalIssues(slots: readonly PodSlot[]): readonly Verdict[] {
   const reported = new Map<string, Verdict>();
   for (const { name, status } of slots.filter(isPresent)) {
-    for (const { level, message } of status?.issues ?? []) {
+    for (const issue of status?.issues ?? []) {
+      const { level, message } = issue;
+      const subject = isSymptomIssue(issue) ? message : undefined;
       if (level === 'critical' && !reported.has(message))
-        reported.set(message, complain('CriticalIssue', `Instance ${name}: ${message}`));
+        reported.set(message, complain('CriticalIssue', `Instance ${name}: ${message}`, subject));
     }
   }
   return [...reported.values()];
 }
 
-function complain(reason: ReasonName, message: string): Verdict {
-  return { kind: 'complain', reason, message };
+function complain(reason: ReasonName, message: string, subject?: string): Verdict {
+  return { kind: 'complain', reason, message, ...(subject !== undefined && { subject }) };
 }

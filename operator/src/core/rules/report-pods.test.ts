@@ -1,8 +1,13 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { Pod } from '../../api/kube-object.ts';
-import { editStatus, removePod, settledWorld, silence } from '../../testing/snapshots.ts';
-import { planCluster } from '../plan-cluster.ts';
+import {
+  editStatus,
+  planLasting,
+  removePod,
+  settledWorld,
+  silence,
+} from '../../testing/snapshots.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 
 const SET = 'employees-storage-1';
@@ -18,7 +23,7 @@ function withPod(snapshot: ClusterSnapshot, fields: Partial<Pod>): ClusterSnapsh
 }
 
 function degraded(snapshot: ClusterSnapshot): string {
-  const status = planCluster(snapshot).status ?? snapshot.cluster.status;
+  const status = planLasting(snapshot).status ?? snapshot.cluster.status;
   const found = status?.conditions?.find(({ type }) => type === 'Degraded');
   return `${found?.reason}: ${found?.message}`;
 }
@@ -31,7 +36,7 @@ describe('a rejected pod', () => {
         ...set,
         metadata: { ...set.metadata, annotations: { ...set.metadata.annotations, ...annotations } },
       }));
-      const { actions } = planCluster({ ...removePod(healthy, POD), statefulSets, podRejections });
+      const { actions } = planLasting({ ...removePod(healthy, POD), statefulSets, podRejections });
       return actions.flatMap((action) => (action.kind === 'retry-pods' ? action.name : []));
     };
     assert.deepEqual(retried({}), [SET]);

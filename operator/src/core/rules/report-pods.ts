@@ -1,11 +1,13 @@
-/** Quotes Kubernetes on the pods that it has rejected, cannot schedule, or has killed for lack of memory. */
+/** Quotes Kubernetes on the pods that it has rejected, cannot schedule, has killed for lack of memory, or keeps restarting. */
 import type { Pod } from '../../api/kube-object.ts';
+import { LABELS } from '../../api/names.ts';
 import {
   describeOomKill,
   oomKilledContainer,
   quote,
   schedulingFailure,
 } from '../pods/pod-faults.ts';
+import { crashLoopOf } from '../pods/pod-runs.ts';
 import { adviseReplacement } from '../repair/advice.ts';
 import { isNodeGone } from '../repair/copies.ts';
 import { planRollout } from '../rollout/plan-rollout.ts';
@@ -27,7 +29,7 @@ export function reportPods(snapshot: ClusterSnapshot): readonly Verdict[] {
     .toSorted((a, b) => a.metadata.name.localeCompare(b.metadata.name));
   return [
     ...[...podRejections].toSorted(([a], [b]) => a.localeCompare(b)).map(explainRejection),
-    ...pods.flatMap((pod) => explainOomKill(pod, nowMs) ?? []),
+    ...pods.flatMap((pod) => explainOomKill(pod, nowMs) ?? explainCrashLoop(pod, nowMs) ?? []),
     ...pods
       .filter(({ metadata }) => !restarting.has(metadata.name))
       .flatMap((pod) => explainUnschedulable(pod, snapshot) ?? []),
@@ -49,6 +51,16 @@ function explainOomKill(pod: Pod, nowMs: number): Reason | undefined {
   return { reason: 'OOMKilled', message };
 }
 
+function explainCrashLoop(pod: Pod, nowMs: number): Reason | undefined {
+  const { name, labels } = pod.metadata;
+  // The operator itself replaces an etcd member that keeps crashing.
+  if (labels?.[LABELS.replicaSet] === undefined) return undefined;
+  const container = crashLoopOf(pod, nowMs)?.name;
+  if (container === undefined) return undefined;
+  const message = `Pod ${name} keeps crashing; see kubectl logs ${name} -c ${container} --previous.`;
+  return { reason: 'PodCrashing', message, subject: name };
+}
+
 function explainUnschedulable(pod: Pod, snapshot: ClusterSnapshot): Reason | undefined {
   const { reason, message: why, lastTransitionTime = '' } = schedulingFailure(pod) ?? {};
   if (reason !== 'Unschedulable' || snapshot.nowMs - Date.parse(lastTransitionTime) < SCHEDULING_MS)
@@ -60,5 +72,5 @@ function explainUnschedulable(pod: Pod, snapshot: ClusterSnapshot): Reason | und
     ? adviseReplacement(snapshot, name, 'If the node of its volume is permanently lost')
     : '';
   const message = `Pod ${name} cannot be scheduled${quote(why)}.${advice}`;
-  return { reason: 'PodUnschedulable', message };
+  return { reason: 'PodUnschedulable', message, subject: name };
 }

@@ -74,15 +74,15 @@ describe('hibernation', () => {
     assert.deepEqual([...seen], ['False Waking', 'False Healthy']);
   });
 
-  it('is Degraded if it has not woken after five minutes', () => {
+  it('is Degraded if its instances have not started after two minutes', () => {
     const world = productionWorld();
     world.declare({ hibernate: true });
     run(world);
     world.declare({ hibernate: false, image: HANGING_IMAGE });
     run(world);
     assert.equal(stateOf(world, 'Degraded'), 'False Waking');
-    world.nowMs += 300_000;
-    run(world, 2);
+    world.nowMs += 120_000;
+    run(world, 6);
     assert.equal(stateOf(world, 'Degraded'), 'True ConfigUnknown');
   });
 

@@ -2,7 +2,10 @@
 
 import { isSameStore, sameJson } from '@tonearm/runtime/config';
 import type { ClusterStatus } from '../../api/v1alpha1/cluster.ts';
+import type { Alarms } from '../alarms/confirm-alarms.ts';
+import { WAKING } from '../alarms/expected.ts';
 import type { ReasonName } from '../alarms/reasons.ts';
+import { steadyClusterFact, steadyKstatus } from '../alarms/steady.ts';
 import { archiveCondition } from '../backup/archive-condition.ts';
 import { toJson } from '../config-draft.ts';
 import { explainProviderOutage } from '../etcd/report.ts';
@@ -31,17 +34,16 @@ import { listProblems } from './list-problems.ts';
 import { readiness } from './readiness.ts';
 import { summarize } from './replica-set-facts.ts';
 import { singlePointOfFailure } from './single-points-of-failure.ts';
-import { WAKING } from './waking.ts';
 
 export function buildClusterStatus(
   snapshot: ClusterSnapshot,
-  verdicts: readonly Verdict[],
+  alarms: Alarms,
 ): ClusterStatus | undefined {
   const before = snapshot.cluster.status;
   const generation = snapshot.cluster.metadata.generation ?? 0;
   // If a rejected spec stopped the reconcile, the status records no new decisions, such as the cluster's UUID. A
   // recorded UUID can never be changed, and the corrected spec may call for another one.
-  const stopped = verdicts.some((verdict) => verdict.kind === 'stop' && verdict.refused);
+  const stopped = alarms.verdicts.some((verdict) => verdict.kind === 'stop' && verdict.refused);
   const sets = memberSets(snapshot).map((replicaSet) => summarize(snapshot, replicaSet));
   const rebalancing = balanceProgress(snapshot);
   const rollout = planRollout(snapshot).status;
@@ -57,7 +59,7 @@ export function buildClusterStatus(
     ...repairsStatus(snapshot),
     ...tlsStatus(snapshot),
     ...standbyStatus(snapshot),
-    conditions: buildConditions(factsOf(snapshot, verdicts), {
+    conditions: buildConditions(factsOf(snapshot, alarms), {
       before: before?.conditions,
       owner: snapshot.cluster,
       nowMs: snapshot.nowMs,
@@ -108,21 +110,26 @@ function present(
   return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined));
 }
 
-function factsOf(snapshot: ClusterSnapshot, verdicts: readonly Verdict[]): readonly Fact[] {
+function factsOf(snapshot: ClusterSnapshot, alarms: Alarms): readonly Fact[] {
+  const { verdicts, doubt } = alarms;
   const hibernated = hibernation(snapshot, verdicts);
-  const outage = hibernated === undefined ? explainProviderOutage(snapshot) : undefined;
+  const outage = reportedOutage(snapshot, verdicts);
   const serving: Fact =
     hibernated === undefined
-      ? readiness(snapshot, verdicts)
+      ? steadyClusterFact(snapshot, readiness(snapshot, verdicts), doubt)
       : { ...hibernated, type: 'Ready', status: 'False' };
   const missing = findMissingReferences(snapshot, verdicts);
   // A hibernated cluster does not serve, but it has reached the state that its spec asks for.
-  const kstatus = clusterKstatus(snapshot, verdicts, hibernated ?? serving, missing);
+  const kstatus = steadyKstatus(
+    snapshot,
+    clusterKstatus(snapshot, verdicts, hibernated ?? serving, missing),
+    doubt,
+  );
   return [
     serving,
     upToDate(verdicts, outage),
     progressing(verdicts, missing),
-    withWarnings(degraded(snapshot, verdicts, hibernated ?? serving), snapshot),
+    withWarnings(degraded(snapshot, alarms, hibernated ?? serving), snapshot),
     specValid(verdicts),
     bootstrapped(snapshot),
     singlePointOfFailure(snapshot),
@@ -133,7 +140,20 @@ function factsOf(snapshot: ClusterSnapshot, verdicts: readonly Verdict[]): reado
     ...(hibernated === undefined ? [] : [hibernated]),
     ...(missing === undefined ? [] : [missing.condition]),
     ...(kstatus === undefined ? [] : [kstatus]),
-  ].map((fact) => withOutage(fact, outage));
+  ].map((fact) => withOutage(steadyClusterFact(snapshot, fact, doubt), outage));
+}
+
+/** Other conditions blame the state provider only once its outage, or the silence of all instances, is confirmed. */
+function reportedOutage(
+  snapshot: ClusterSnapshot,
+  verdicts: readonly Verdict[],
+): Reason | undefined {
+  const outage = explainProviderOutage(snapshot);
+  const isReported = verdicts.some(
+    ({ kind, reason }) =>
+      reason === outage?.reason || (kind === 'complain' && reason === 'ConfigUnknown'),
+  );
+  return isReported ? outage : undefined;
 }
 
 /** The conditions that an unavailable state provider can cause, with the status that they then have. */
@@ -174,7 +194,7 @@ function progressing(verdicts: readonly Verdict[], missing: MissingReferences | 
   return { type: 'Progressing', status: 'False', reason: 'Settled', message };
 }
 
-function degraded({ cluster }: ClusterSnapshot, verdicts: readonly Verdict[], serving: Fact): Fact {
+function degraded({ cluster }: ClusterSnapshot, { verdicts, doubt }: Alarms, serving: Fact): Fact {
   // An issue that an instance reports seldom gives the reason, because it often follows from what the operator has found.
   const complaints = lastly('CriticalIssue', verdicts)
     .filter(({ kind }) => kind === 'complain')
@@ -184,6 +204,8 @@ function degraded({ cluster }: ClusterSnapshot, verdicts: readonly Verdict[], se
   const [first] = complaints;
   if (first === undefined && verdicts.some(({ reason }) => reason === WAKING.reason))
     return { type: 'Degraded', status: 'False', ...WAKING };
+  if (first === undefined && doubt !== undefined)
+    return { type: 'Degraded', status: 'False', reason: 'Rechecking', message: doubt.message };
   if (first === undefined) {
     const message =
       serving.status === 'True'

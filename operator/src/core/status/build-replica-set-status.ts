@@ -4,7 +4,9 @@ import { sameJson } from '@tonearm/runtime/config';
 import type { BucketProgress } from '../../api/v1alpha1/bucket-progress.ts';
 import type { ClusterStatus } from '../../api/v1alpha1/cluster.ts';
 import type { Member, ReplicaSet, ReplicaSetStatus } from '../../api/v1alpha1/replica-set.ts';
+import type { Alarms, Doubt } from '../alarms/confirm-alarms.ts';
 import type { ReasonName } from '../alarms/reasons.ts';
+import { steadyReplicaSetFact } from '../alarms/steady.ts';
 import { isNear, secondsLeftOf, tellProgress } from '../buckets/bucket-progress.ts';
 import { countBuckets, explainBlockedMoves, rebalancerOf } from '../buckets/buckets.ts';
 import { drainProgress } from '../buckets/drain.ts';
@@ -20,20 +22,20 @@ import { planRollout } from '../rollout/plan-rollout.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import { isLeaving, memberSets } from '../spec/wanted-sets.ts';
 import { readGroups } from '../topology.ts';
-import type { Reason, Verdict } from '../verdict.ts';
-import { buildConditions, type Fact, factOf } from './conditions.ts';
+import type { Reason } from '../verdict.ts';
+import { buildConditions, conditionOf, type Fact, factOf } from './conditions.ts';
 import { replicaSetKstatus } from './kstatus.ts';
 import { explainReplicaSet, summarize } from './replica-set-facts.ts';
 
 export function buildReplicaSetStatuses(
   snapshot: ClusterSnapshot,
-  verdicts: readonly Verdict[],
+  { verdicts, doubt }: Alarms,
   clusterStatus: ClusterStatus | undefined,
 ): ReadonlyMap<string, ReplicaSetStatus> {
   const statuses = new Map<string, ReplicaSetStatus>();
   if (verdicts.some((verdict) => verdict.kind === 'stop' && verdict.refused)) return statuses;
   for (const replicaSet of memberSets(snapshot)) {
-    const status = buildStatus(snapshot, replicaSet, clusterStatus);
+    const status = buildStatus(snapshot, replicaSet, clusterStatus, doubt);
     const before = replicaSet.status;
     if (before !== undefined && sameJson(toJson(before), toJson(status))) continue;
     statuses.set(replicaSet.metadata.name, status);
@@ -45,6 +47,7 @@ function buildStatus(
   snapshot: ClusterSnapshot,
   replicaSet: ReplicaSet,
   clusterStatus: ClusterStatus | undefined,
+  doubt: Doubt | undefined,
 ): ReplicaSetStatus {
   const { name, generation = 0 } = replicaSet.metadata;
   const before = replicaSet.status;
@@ -72,7 +75,7 @@ function buildStatus(
     ...(bucketCount === undefined ? {} : { bucketCount }),
     ...(draining === undefined ? {} : { draining }),
     ...progressOf(instancesOf(snapshot.instances, name)),
-    conditions: buildConditions(factsOf(snapshot, replicaSet, clusterStatus), {
+    conditions: buildConditions(factsOf(snapshot, replicaSet, clusterStatus, doubt), {
       before: before?.conditions,
       owner: replicaSet,
       nowMs: snapshot.nowMs,
@@ -111,6 +114,7 @@ function factsOf(
   snapshot: ClusterSnapshot,
   replicaSet: ReplicaSet,
   clusterStatus: ClusterStatus | undefined,
+  doubt: Doubt | undefined,
 ): readonly Fact[] {
   const hibernated = clusterStatus?.conditions?.find(({ type }) => type === 'Hibernated');
   if (hibernated?.status === 'True') {
@@ -121,8 +125,13 @@ function factsOf(
       leaderElected(snapshot, replicaSet),
     ];
   }
-  const applied = upToDate(snapshot, replicaSet);
-  const facts = [ready(snapshot, replicaSet), applied, leaderElected(snapshot, replicaSet)];
+  const steady = (fact: Fact): Fact => steadyReplicaSetFact(replicaSet, fact, doubt);
+  const applied = steady(upToDate(snapshot, replicaSet));
+  const facts = [
+    steady(ready(snapshot, replicaSet)),
+    applied,
+    steady(leaderElected(snapshot, replicaSet)),
+  ];
   const progress = drainProgress(snapshot, replicaSet);
   if (isLeaving(snapshot, replicaSet) || progress !== undefined) {
     facts.push({
@@ -200,6 +209,6 @@ function leaderElected(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): Fact 
   }
   const message = `${leader} accepts writes.`;
   // A rolling update reads from `lastTransitionTime` how long this instance has led.
-  const isRestarted = replicaSet.status?.leader !== leader;
+  const isRestarted = conditionOf(replicaSet, 'LeaderElected')?.message !== message;
   return { type: 'LeaderElected', status: 'True', reason: 'Elected', message, isRestarted };
 }

@@ -52,6 +52,21 @@ export function buildConditions(facts: readonly Fact[], context: ConditionContex
   });
 }
 
+export function conditionOf(
+  { status }: Cluster | ReplicaSet,
+  wanted: ConditionType,
+): Condition | undefined {
+  return status?.conditions?.find(({ type }) => type === wanted);
+}
+
+/** Whether the message has this name, and not merely a longer one that begins with it. */
+export function mentions({ message }: Condition, name: string): boolean {
+  return message
+    .split(name)
+    .slice(1)
+    .some((rest) => !/^[\w-]/.test(rest));
+}
+
 /** Reads back a condition that the operator has written. */
 export function factOf({ type, status, reason, message }: Condition): Fact {
   return { type: type as ConditionType, status, reason: reason as ReasonName, message };

@@ -6,8 +6,7 @@ import { ANNOTATIONS } from '../../api/names.ts';
 import { buildCluster, EMPLOYEES } from '../../testing/cluster-objects.ts';
 import { type Kstatus, kstatusOf } from '../../testing/kstatus.ts';
 import { BROKEN_IMAGE, RolloutWorld } from '../../testing/rollout-world.ts';
-import { editStatus, silence } from '../../testing/snapshots.ts';
-import { planCluster } from '../plan-cluster.ts';
+import { editStatus, planLasting, silence } from '../../testing/snapshots.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import { reportInvalidCluster } from './report-invalid-cluster.ts';
 
@@ -27,7 +26,7 @@ function outcome(world: RolloutWorld, of = (): Kstatus => kstatusOf(world.cluste
 }
 
 function judge(snapshot: ClusterSnapshot): Kstatus {
-  const { status = snapshot.cluster.status } = planCluster(snapshot);
+  const { status = snapshot.cluster.status } = planLasting(snapshot);
   return kstatusOf({ ...snapshot.cluster, status });
 }
 

@@ -13,6 +13,7 @@ import type { Condition } from '../../api/v1alpha1/conditions.ts';
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
 import { findNeverStarted } from '../pods/never-started.ts';
 import { describeOomKill, oomKilledContainer } from '../pods/pod-faults.ts';
+import { crashLoopOf, startFailure } from '../pods/pod-runs.ts';
 import { BROKEN_STATES, podSlotsOf } from '../pods/pod-slots.ts';
 import type { MissingReferences } from '../references/missing-references.ts';
 import { awaitedByPod } from '../references/pod-references.ts';
@@ -79,7 +80,12 @@ const ROLLING = new Set([
 const NEEDS_SECTIONS = new Set(['ConfigRefused', 'InstanceBroken', 'RolloutFailed']);
 
 /** The kubelet reports these once it has failed to get an image, and they seldom end without an edit. */
-const NO_IMAGE = new Set(['ErrImageNeverPull', 'ImagePullBackOff', 'InvalidImageName']);
+const NO_IMAGE = new Set([
+  'ErrImageNeverPull',
+  'ErrImagePull',
+  'ImagePullBackOff',
+  'InvalidImageName',
+]);
 
 /** An instance ends in these states if it cannot use its files. The other errors are those of roles. */
 const UNREADABLE_STATES = ['InitError', 'BootError'];
@@ -188,27 +194,26 @@ export function isUnapplied(verdict: Verdict): boolean {
 
 /** A first installation and a scale-out are not rolling updates, so nothing else reports that their pods cannot start. */
 function explainFailedPod(snapshot: ClusterSnapshot, pod: Pod): readonly Reason[] {
-  const { metadata, status } = pod;
+  const { metadata } = pod;
   if (metadata.deletionTimestamp !== undefined) return [];
   const { name, labels } = metadata;
   // The operator itself replaces an etcd member that keeps crashing.
   const isInstance = labels?.[LABELS.replicaSet] !== undefined;
-  return (status?.containerStatuses ?? []).flatMap(({ state, restartCount }): Reason[] => {
-    const reason = state?.['waiting']?.reason ?? '';
-    if (NO_IMAGE.has(reason)) {
-      const message = `Pod ${name} cannot get its image (${reason}). See kubectl describe pod ${name}, then correct or revert the spec.`;
-      return [{ reason: 'ImageUnavailable', message }];
-    }
-    if (!isInstance || reason !== 'CrashLoopBackOff' || restartCount < CRASHES_MIN) return [];
-    const killed = oomKilledContainer(pod);
-    const advice = adviseOnFailure(snapshot, name);
-    const next = advice === undefined ? ', then correct or revert the spec.' : `. ${advice}`;
-    const message =
-      killed === undefined
-        ? `Pod ${name} keeps crashing. See kubectl logs ${name} --previous${next}`
-        : `Pod ${name} keeps crashing, because it ${describeOomKill(pod, killed)}. Raise its memory limit.`;
-    return [{ reason: 'PodCrashing', message }];
-  });
+  const { reason = '' } = startFailure(pod, snapshot.nowMs) ?? {};
+  if (NO_IMAGE.has(reason)) {
+    const message = `Pod ${name} cannot get its image (${reason}). See kubectl describe pod ${name}, then correct or revert the spec.`;
+    return [{ reason: 'ImageUnavailable', message }];
+  }
+  const { restartCount = 0 } = crashLoopOf(pod, snapshot.nowMs) ?? {};
+  if (!isInstance || restartCount < CRASHES_MIN) return [];
+  const killed = oomKilledContainer(pod);
+  const advice = adviseOnFailure(snapshot, name);
+  const next = advice === undefined ? ', then correct or revert the spec.' : `. ${advice}`;
+  const message =
+    killed === undefined
+      ? `Pod ${name} keeps crashing. See kubectl logs ${name} --previous${next}`
+      : `Pod ${name} keeps crashing, because it ${describeOomKill(pod, killed)}. Raise its memory limit.`;
+  return [{ reason: 'PodCrashing', message }];
 }
 
 /** Instances retry a role that has failed, so its error stalls a deployment only when it has lasted. */

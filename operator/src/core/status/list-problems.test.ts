@@ -11,11 +11,11 @@ const ADVICE = 'Run "tonearm repair disable a".';
 const PRINTED = 'Run "kubectl tonearm repair disable -n data --cluster employees a".';
 
 describe('listProblems', () => {
-  it('puts critical issues first, and hides only problems without a remedy', () => {
+  it('puts remedies first, then critical issues, and hides only problems without a remedy', () => {
     const others = ['A.', 'B.', 'C.', 'See kubectl logs d.', 'Run kubectl tonearm replace e.'];
     assert.equal(
       list(...others.map(ordinary), critical('F.'), critical(ADVICE)),
-      `${PRINTED} F. A. B. C. Run kubectl tonearm replace -n data e. And 1 more.`,
+      `${PRINTED} Run kubectl tonearm replace -n data e. F. A. B. C. And 1 more.`,
     );
   });
 

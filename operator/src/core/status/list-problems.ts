@@ -11,9 +11,17 @@ const ORDINARY_SHOWN = 3;
 const PROBLEM_LENGTH_MAX = 1800;
 /** The room for the last sentence, which counts the hidden problems. */
 const COUNT_LENGTH_MAX = 20;
+/** The remedy for these is an edit of the spec, which their messages describe without a command. */
+const NEEDS_EDIT: readonly Reason['reason'][] = [
+  'DataExceedsMemoryLimit',
+  'NoCoordinator',
+  'OOMKilled',
+  'RolledBack',
+  'RolloutFailed',
+];
 
 /**
- * Critical issues come first. They and the problems with a remedy are hidden only if they alone overflow the condition,
+ * The problems with a remedy come first, and then critical issues. Both are hidden only if they alone overflow the condition,
  * and then as a whole, because a command must not lose its warning. The first problem gives the condition its reason,
  * so it is always shown.
  */
@@ -21,8 +29,8 @@ export function listProblems(problems: readonly Reason[], cluster: Cluster): str
   const { name } = cluster.metadata;
   const all = problems.map(({ reason, message }, at) => {
     const text = shorten(completeCommands(message, namespaceOf(cluster), name), PROBLEM_LENGTH_MAX);
-    const isCritical = reason === 'CriticalIssue';
-    return { text, at, isCritical, urgency: 2 * Number(hasRemedy(text)) + Number(isCritical) };
+    const isWayOut = hasRemedy(text) || NEEDS_EDIT.includes(reason);
+    return { text, at, urgency: 2 * Number(isWayOut) + Number(reason === 'CriticalIssue') };
   });
   const wanted = all
     .filter(({ at, urgency }) => at < ORDINARY_SHOWN || urgency > 0)
@@ -33,10 +41,9 @@ export function listProblems(problems: readonly Reason[], cluster: Cluster): str
     room -= problem.text.length + 2;
     if (room >= 0) shown.push(problem);
   }
-  const texts = [
-    ...shown.filter(({ isCritical }) => isCritical).toSorted((a, b) => b.urgency - a.urgency),
-    ...shown.filter(({ isCritical }) => !isCritical).toSorted((a, b) => a.at - b.at),
-  ].map(({ text }) => text);
+  const texts = shown
+    .toSorted((a, b) => b.urgency - a.urgency || a.at - b.at)
+    .map(({ text }) => text);
   if (shown.length < all.length) texts.push(`And ${all.length - shown.length} more.`);
   // A problem may end with a command, which the next sentence must not seem to continue.
   return texts.reduce((list, text) => `${list}${/[.!?]$/.test(list) ? '' : ';'} ${text}`);

@@ -8,8 +8,7 @@ import { buildCluster, EMPLOYEES } from '../../testing/cluster-objects.ts';
 import { ETCD } from '../../testing/etcd-world.ts';
 import { ModelEtcdWorld } from '../../testing/model-etcd.ts';
 import { HANGING_IMAGE, RolloutWorld } from '../../testing/rollout-world.ts';
-import { editStatus, silence } from '../../testing/snapshots.ts';
-import { planCluster } from '../plan-cluster.ts';
+import { editStatus, planLasting, silence } from '../../testing/snapshots.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 
 const SET = 'employees-storage-2';
@@ -21,7 +20,7 @@ function running(): RolloutWorld {
 }
 
 function conditionIn(snapshot: ClusterSnapshot, type: string): Condition | undefined {
-  const { status = snapshot.cluster.status } = planCluster(snapshot);
+  const { status = snapshot.cluster.status } = planLasting(snapshot);
   return status?.conditions?.find((condition) => condition.type === type);
 }
 
@@ -236,7 +235,7 @@ describe('an instance that does not respond just after the bootstrap', () => {
   };
 
   it('is awaited, and the cluster is not Degraded', () => {
-    assert.deepEqual(conditionsAt(5000, false), ['Healthy', 'InstanceSilent']);
+    assert.deepEqual(conditionsAt(5000, false), ['Healthy', 'PodStarting']);
   });
 
   it('makes the cluster Degraded after a minute, or if it has been Ready', () => {

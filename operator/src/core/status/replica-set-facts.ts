@@ -133,11 +133,14 @@ function findUnfitLeader(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): Rea
   if (status === undefined) return undefined;
   const reason = 'ReplicaSetNotReady';
   const who = `${status.name}, the leader of ReplicaSet ${replicaSet.metadata.name}`;
-  if (status.isWalStuck) return { reason, message: `The disk of ${who}, does not respond.` };
+  if (status.isWalStuck)
+    return { reason, isProven: true, message: `The disk of ${who}, does not respond.` };
   const isUnreachable = snapshot.instances.some((one) =>
     statusOf(one)?.unreachableLeaders?.includes(status.uuid),
   );
-  return isUnreachable ? { reason, message: `Most routers cannot reach ${who}.` } : undefined;
+  return isUnreachable
+    ? { reason, isProven: true, message: `Most routers cannot reach ${who}.` }
+    : undefined;
 }
 
 /**
@@ -175,6 +178,7 @@ function findLeaderProblem(
   if (!isPending && !BROKEN_STATES.includes(state)) return undefined;
   return {
     reason: 'ReplicaSetNotReady',
+    isProven: true,
     message: `The leader of ReplicaSet ${replicaSet.metadata.name} has not applied its roles; see kubectl describe ${teller}.`,
   };
 }

@@ -1,0 +1,213 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import type { ContainerStatus } from '../../api/kube-object.ts';
+import { buildCluster, EMPLOYEES } from '../../testing/cluster-objects.ts';
+import { editStatus, removePod, settledWorld, silence } from '../../testing/snapshots.ts';
+import { planCluster } from '../plan-cluster.ts';
+import type { ClusterSnapshot } from '../snapshot.ts';
+import { timeOf } from '../status/conditions.ts';
+
+type Trouble = (snapshot: ClusterSnapshot) => ClusterSnapshot;
+
+const LEADER = 'employees-storage-1-0';
+const FOLLOWER = 'employees-storage-1-1';
+const OTHER = 'employees-storage-2-0';
+const replicaSets = EMPLOYEES.map((template) => ({ ...template, initialReplicas: 2 }));
+const healthy = settledWorld(buildCluster({ replicaSets })).snapshot();
+const at = (seconds: number): string => timeOf(healthy.nowMs + 1000 * seconds);
+
+/** An operator that keeps its statuses and its memory between polls. */
+class Operator {
+  state = healthy;
+
+  /** Polls once after each of these pauses in seconds. */
+  sees(trouble: Trouble, ...pauses: readonly number[]): this {
+    for (const seconds of pauses) {
+      const state = { ...this.state, nowMs: this.state.nowMs + 1000 * seconds };
+      const {
+        status = state.cluster.status,
+        replicaSetStatuses,
+        symptoms,
+      } = planCluster(trouble(state));
+      const sets = state.replicaSets.map((one) => ({
+        ...one,
+        status: replicaSetStatuses.get(one.metadata.name) ?? one.status,
+      }));
+      this.state = { ...state, symptoms, cluster: { ...state.cluster, status }, replicaSets: sets };
+    }
+    return this;
+  }
+
+  restarts(): this {
+    this.state = { ...this.state, symptoms: undefined };
+    return this;
+  }
+
+  says(...types: readonly string[]): string {
+    const { conditions = [] } = this.state.cluster.status ?? {};
+    const found = conditions.filter(({ type }) => types.includes(type));
+    return found.map(({ status, reason }) => `${status} ${reason}`).join(', ');
+  }
+
+  assertUnchanged(): void {
+    const statusesOf = ({ cluster, replicaSets: sets }: ClusterSnapshot) =>
+      [cluster, ...sets].map(({ status }) =>
+        status?.conditions?.map((one) => [one.type, one.status, one.lastTransitionTime]),
+      );
+    assert.deepEqual(statusesOf(this.state), statusesOf(healthy));
+  }
+}
+
+const nothing: Trouble = (snapshot) => snapshot;
+const silent =
+  (pod: string): Trouble =>
+  (snapshot) =>
+    silence(snapshot, pod);
+const allSilent: Trouble = (snapshot) => ({
+  ...snapshot.instances.reduce((all, { podName }) => silence(all, podName), snapshot),
+  config: undefined,
+  roles: undefined,
+});
+
+/** Gives the follower a container that started at second 0. */
+function container(fields: Partial<ContainerStatus>): Trouble {
+  const one = {
+    name: 'instance',
+    ready: false,
+    restartCount: 0,
+    state: { running: { startedAt: at(0) } },
+    ...fields,
+  };
+  const conditions = [
+    { type: 'Ready', status: one.ready ? 'True' : 'False', lastTransitionTime: at(0) } as const,
+  ];
+  const status = { phase: 'Running', conditions, containerStatuses: [one] };
+  return (snapshot) => ({
+    ...(one.ready ? snapshot : silence(snapshot, FOLLOWER)),
+    pods: snapshot.pods.map((pod) =>
+      pod.metadata.name === FOLLOWER
+        ? { ...pod, status, metadata: { ...pod.metadata, creationTimestamp: at(0) } }
+        : pod,
+    ),
+  });
+}
+
+const lastState = { terminated: { exitCode: 1, startedAt: at(-30), finishedAt: at(-10) } };
+
+describe('a symptom', () => {
+  it('changes no condition while it is new, or moves from one instance to another', () => {
+    const operator = new Operator();
+    for (const trouble of [silent(LEADER), silent(OTHER), nothing, allSilent, silent(FOLLOWER)])
+      operator.sees(trouble, 3, 3, 3).assertUnchanged();
+    assert.equal(operator.says('Degraded'), 'False Rechecking');
+  });
+
+  it('is reported once it has lasted, even if it changes meanwhile, and until it ends', () => {
+    const operator = new Operator()
+      .sees((one) => removePod(one, LEADER), 1, 4)
+      .sees(silent(LEADER), 4);
+    assert.equal(operator.says('Ready', 'Degraded'), 'False NoLeader, True InstanceSilent');
+    assert.equal(
+      operator.sees(nothing, 1).says('Ready', 'Degraded'),
+      'True Serving, False Healthy',
+    );
+    assert.equal(
+      operator.sees(allSilent, 1, 4, 4).says('Ready', 'Degraded'),
+      'Unknown ConfigUnknown, True ConfigUnknown',
+    );
+  });
+
+  it('is neither invented nor cleared by a stall or a restart of the operator', () => {
+    const operator = new Operator()
+      .sees(silent(LEADER), 1, 600)
+      .restarts()
+      .sees(silent(LEADER), 600);
+    operator.assertUnchanged();
+    const { status } = operator.sees(silent(LEADER), 4, 4).state.cluster;
+    assert.equal(operator.says('Degraded'), 'True InstanceSilent');
+    assert.deepEqual(operator.restarts().sees(silent(LEADER), 1).state.cluster.status, status);
+  });
+
+  it('keeps an edit from counting as deployed', () => {
+    const edited: Trouble = ({ cluster, ...rest }) =>
+      silence(
+        { ...rest, cluster: { ...cluster, metadata: { ...cluster.metadata, generation: 9 } } },
+        LEADER,
+      );
+    assert.match(
+      new Operator().sees(edited, 1, 1).says('Ready', 'Reconciling'),
+      /^True Serving, True /,
+    );
+  });
+});
+
+describe('a pod that starts', () => {
+  it('is progress for two minutes', () => {
+    const operator = new Operator().sees(container({}), 1, 50, 50);
+    assert.equal(operator.says('Progressing', 'Degraded'), 'True PodStarting, False Healthy');
+    assert.equal(operator.sees(container({}), 20, 4).says('Degraded'), 'True InstanceSilent');
+  });
+
+  it('hides no trouble of another pod, even during a wake', () => {
+    const operator = new Operator();
+    const { cluster } = healthy;
+    const conditions = cluster.status?.conditions?.map((one) =>
+      one.type === 'Degraded' ? { ...one, reason: 'Waking' } : one,
+    );
+    operator.state = {
+      ...healthy,
+      cluster: { ...cluster, status: { ...cluster.status, conditions } },
+    };
+    assert.equal(operator.sees(container({}), 1, 30).says('Degraded'), 'False Waking');
+    operator.sees((one) => silence(container({})(one), OTHER), 1, 4, 4);
+    assert.equal(operator.says('Degraded'), 'True InstanceSilent');
+  });
+
+  it('may fail to pull its image once, unless the image does not exist', () => {
+    const pull = (message: string): Trouble =>
+      container({ state: { waiting: { reason: 'ErrImagePull', message } } });
+    const operator = new Operator().sees(pull('503'), 1, 14);
+    assert.equal(operator.says('Stalled'), '');
+    assert.equal(operator.sees(pull('503'), 15).says('Stalled'), 'True ImageUnavailable');
+    assert.equal(
+      new Operator().sees(pull('not found'), 1).says('Stalled'),
+      'True ImageUnavailable',
+    );
+  });
+});
+
+describe('proof', () => {
+  it('of a crash is reported at once', () => {
+    assert.equal(
+      new Operator().sees(container({ restartCount: 1, lastState }), 1).says('Degraded'),
+      'True InstanceSilent',
+    );
+  });
+
+  it('of a crash loop stays until a run has outlived the last one', () => {
+    const operator = new Operator();
+    for (const ready of [false, true]) {
+      operator.restarts().sees(container({ restartCount: 3, lastState, ready }), 10);
+      assert.equal(operator.says('Degraded', 'Stalled'), 'True PodCrashing, True PodCrashing');
+    }
+    operator.sees(container({ restartCount: 3, lastState, ready: true }), 20);
+    assert.equal(operator.says('Degraded', 'Stalled'), 'False Healthy');
+  });
+
+  it('of a failed role stays while the role is retried', () => {
+    const operator = new Operator();
+    for (const state of ['OperationError', 'ConfiguringRoles'] as const) {
+      operator.sees((one) => editStatus(one, FOLLOWER, (status) => ({ ...status, state })), 1);
+      assert.equal(operator.says('Degraded'), 'True InstanceBroken');
+    }
+  });
+
+  it('outlasts a missed poll of the instance that gave it', () => {
+    const issues = [{ level: 'critical', topic: 'memory', message: 'Memory is full.' } as const];
+    const operator = new Operator().sees(
+      (one) => editStatus(one, LEADER, (status) => ({ ...status, issues })),
+      1,
+    );
+    assert.equal(operator.sees(silent(LEADER), 1).says('Degraded'), 'True CriticalIssue');
+  });
+});

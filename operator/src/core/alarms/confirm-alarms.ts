@@ -1,0 +1,154 @@
+/**
+ * The one rule for alarms. The rules of a reconcile complain about whatever they see now, and this file decides which
+ * complaints reach the conditions:
+ *
+ *     raised     There is proof, such as a crash or an error that an instance reports, or a symptom has lasted. The
+ *                alarm stays until nothing is wrong with its subject, even if the symptom changes.
+ *     expected   A start or an eviction explains the symptom (`expected.ts`), so it counts as progress.
+ *     doubtful   The symptom is new. Until it ends or has lasted, the conditions stay as they are (`steady.ts`).
+ *
+ * Only conditions wait, and never actions. How long a symptom has lasted is kept in memory, because time in which
+ * nobody looked proves nothing. A restarted operator takes the raised alarms from the conditions.
+ */
+import { alarmDelayMs } from '@tonearm/runtime/internal';
+import { modeOf } from '../failover/state-provider.ts';
+import type { ClusterSnapshot } from '../snapshot.ts';
+import { conditionOf, mentions } from '../status/conditions.ts';
+import { type Verdict, wait } from '../verdict.ts';
+import { findExpected, isFirstStart, WAKING, wasWaking } from './expected.ts';
+import { type Finding, findingsOf, isSymptomReason } from './findings.ts';
+import type { Symptom, Symptoms } from './symptoms.ts';
+
+/** What the conditions need to know while some symptom is doubtful. */
+export interface Doubt {
+  readonly message: string;
+  /** The subjects whose trouble is certain, because it is raised or expected. */
+  readonly certain: readonly Pick<Finding, 'scope' | 'subject'>[];
+}
+
+export interface Alarms {
+  /** The verdicts without the complaints that are not raised, and with a wait for what is expected. */
+  readonly verdicts: readonly Verdict[];
+  readonly doubt: Doubt | undefined;
+  readonly symptoms: Symptoms;
+}
+
+interface Judged extends Finding {
+  readonly state: 'raised' | 'expected' | 'doubtful';
+  readonly symptom: Symptom;
+}
+
+const NAMED_MAX = 3;
+
+export function confirmAlarms(snapshot: ClusterSnapshot, verdicts: readonly Verdict[]): Alarms {
+  const judged = judgeAll(snapshot, findingsOf(snapshot, verdicts));
+  const doubtful = judged.filter(({ state }) => state === 'doubtful');
+  const expected = judged.filter(({ state }) => state === 'expected');
+  const without = (hidden: readonly Judged[]): readonly Verdict[] => {
+    const complaints = new Set(hidden.map(({ complaint }) => complaint));
+    return verdicts.filter((verdict) => !complaints.has(verdict));
+  };
+  const raised = without([...doubtful, ...expected]);
+  // One outage has a series of symptoms, and the alarm must not lapse between two of them.
+  const before = conditionOf(snapshot.cluster, 'Degraded');
+  const continues = isSymptomReason(before?.reason) && !raised.some(isComplaint);
+  const shown = continues ? without(expected) : raised;
+  const isWaking = wasWaking(snapshot) && judged.length > 0 && !shown.some(isComplaint);
+  return {
+    verdicts: [
+      ...shown,
+      ...(isWaking ? [wait(WAKING.reason, WAKING.message)] : []),
+      ...expected.flatMap((one) => asProgress(snapshot, one)),
+    ],
+    doubt: describeDoubt(snapshot, judged),
+    symptoms: new Map(judged.map(({ subject, symptom }) => [subject, symptom])),
+  };
+}
+
+function isComplaint({ kind }: Verdict): boolean {
+  return kind === 'complain';
+}
+
+function delayOf({ cluster: { spec } }: ClusterSnapshot): number {
+  const { fencing, failoverTimeoutSeconds } = spec.failover;
+  return alarmDelayMs(
+    modeOf(spec.failover) === 'stateful' ? fencing.ttlSeconds : failoverTimeoutSeconds,
+  );
+}
+
+function judgeAll(snapshot: ClusterSnapshot, findings: readonly Finding[]): readonly Judged[] {
+  const proven = new Set(
+    findings
+      .filter((one) => one.isProven || wasRaised(snapshot, one))
+      .map(({ subject }) => subject),
+  );
+  const isExpected = findExpected(snapshot, proven);
+  const judged = findings.map((one) =>
+    judge(snapshot, one, proven.has(one.subject), isExpected(one)),
+  );
+  // During an outage, an instance's issue may hold the way out, so it does not wait.
+  const isDown = judged.some(({ scope, state }) => scope === 'service' && state === 'raised');
+  const isUrgent =
+    isDown && judged.some((one) => one.complaint !== undefined && one.state === 'raised');
+  return judged.map((one) =>
+    isUrgent && one.scope === 'issue' ? { ...one, state: 'raised' } : one,
+  );
+}
+
+function wasRaised(
+  { cluster, symptoms }: ClusterSnapshot,
+  { subject, complaint }: Finding,
+): boolean {
+  if (symptoms !== undefined) return symptoms.get(subject)?.isRaised === true;
+  const degraded = conditionOf(cluster, 'Degraded');
+  if (degraded?.status !== 'True' || complaint === undefined) return false;
+  if (complaint.subject === undefined) return degraded.reason === complaint.reason;
+  return mentions(degraded, subject);
+}
+
+function judge(
+  snapshot: ClusterSnapshot,
+  finding: Finding,
+  isProven: boolean,
+  isExpected: boolean,
+): Judged {
+  const { nowMs } = snapshot;
+  const delayMs = delayOf(snapshot);
+  const before = snapshot.symptoms?.get(finding.subject) ?? {
+    firstSeenMs: nowMs,
+    lastSeenMs: nowMs,
+    lastedMs: 0,
+  };
+  // The limit makes an alarm take three polls, even if the operator itself stalls or its clock jumps.
+  const stepMs = Math.min(Math.max(nowMs - before.lastSeenMs, 0), delayMs / 2);
+  const lastedMs = isExpected ? 0 : before.lastedMs + stepMs;
+  const isRaised = isProven || lastedMs >= delayMs;
+  const symptom = { firstSeenMs: before.firstSeenMs, lastSeenMs: nowMs, lastedMs, isRaised };
+  if (isRaised) return { ...finding, symptom, state: 'raised' };
+  return { ...finding, symptom, state: isExpected ? 'expected' : 'doubtful' };
+}
+
+function asProgress(
+  snapshot: ClusterSnapshot,
+  { scope, subject, complaint, symptom }: Judged,
+): readonly Verdict[] {
+  if (scope === 'pod')
+    return [wait('PodStarting', `Waiting for pod ${subject} to start and catch up.`)];
+  // A first start that takes long says what it waits for, such as an etcd with a wrong address.
+  const isSlow =
+    isFirstStart(snapshot) && snapshot.nowMs - symptom.firstSeenMs >= delayOf(snapshot);
+  return isSlow && complaint !== undefined ? [wait(complaint.reason, complaint.message)] : [];
+}
+
+function describeDoubt(snapshot: ClusterSnapshot, judged: readonly Judged[]): Doubt | undefined {
+  const doubtful = judged.filter(({ state }) => state === 'doubtful');
+  if (doubtful.length === 0) return undefined;
+  const pods = new Set(
+    doubtful.filter(({ scope }) => scope === 'pod').map(({ subject }) => subject),
+  );
+  const whom = pods.size === 0 || pods.size > NAMED_MAX ? 'the cluster' : [...pods].join(', ');
+  return {
+    message: `The operator is checking ${whom} again, and reports a problem that lasts ${delayOf(snapshot) / 1000} s.`,
+    certain: judged.filter(({ state }) => state !== 'doubtful'),
+  };
+}
