@@ -102,20 +102,27 @@ describe('a failing role', () => {
 });
 
 describe('an instance that stays down', () => {
-  it('is recorded once, by one live instance, unless it has left in order', () => {
+  it('is recorded once, by one live instance, unless it has left in order or is soon back', async () => {
     const events = recorder();
-    const watchers = [2, 3].map((n) => watchMembers(events, uuid(n)));
-    const gossip = (first: GossipStatus): void => {
-      const entries = [first, 'alive', 'alive'].map(
+    const clock = new SimulatedClock();
+    let entries: GossipEntry[] = [];
+    const options = { events, clock, topology: () => topology, entries: () => entries };
+    const watchers = [2, 3].map((n) =>
+      watchMembers({ ...options, uuid: uuid(n) }, new AbortController().signal),
+    );
+    const gossip = async (first: GossipStatus, forMs = 20_000): Promise<void> => {
+      entries = [first, 'alive', 'alive'].map(
         (status, at) =>
           ({ uri: '', status, incarnation: 1, payload: { uuid: uuid(at + 1) } }) as GossipEntry,
       );
-      for (const changed of watchers) changed(topology, entries);
+      for (const changed of watchers) changed();
+      await clock.advance(forMs);
     };
-    for (const status of ['alive', 'suspect', 'left'] as const) gossip(status);
+    await gossip('dead', 1500);
+    for (const status of ['alive', 'suspect', 'left'] as const) await gossip(status);
     assert.deepEqual(events.take(), []);
-    gossip('dead');
-    gossip('dead');
+    await gossip('dead');
+    await gossip('dead');
     assert.deepEqual(events.take(), [
       'instance.down i1 stopped responding: it has crashed, is frozen or is cut off',
     ]);

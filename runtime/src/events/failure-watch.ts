@@ -1,6 +1,9 @@
 /** Turns the error states of this instance, and the loss of other instances, into events. */
+
+import { alarmDelayMs } from '../contract/alarm-delay.ts';
 import type { Topology } from '../contract/cluster-config.ts';
 import type { InstanceStateName } from '../contract/instance-status.ts';
+import { Alarm } from '../foundation/async/alarm.ts';
 import type { Clock } from '../foundation/clock.ts';
 import type { GossipEntry } from '../membership/membership.ts';
 import type { Events } from './events.ts';
@@ -36,29 +39,65 @@ export function watchState(
   };
 }
 
+export interface MemberWatchOptions {
+  readonly events: Pick<Events, 'record'>;
+  readonly clock: Clock;
+  readonly uuid: string;
+  readonly topology: () => Topology;
+  readonly entries: () => readonly GossipEntry[];
+}
+
+/** Time is counted in steps of this length, so that a stall of this instance counts as one step. */
+const STEP_MS = 1000;
+
 /**
- * Returns a function to call whenever the gossiped member list changes. The function records an event when a member is
- * lost. A dead instance cannot report its own loss, so the live instance with the lowest UUID reports it.
+ * Returns a function to call whenever the gossiped member list changes. An event is recorded when a member stays lost for
+ * longer than a harmless stall. A dead instance cannot report its own loss, so the live one with the lowest UUID does.
  */
-export function watchMembers(
-  events: Pick<Events, 'record'>,
-  ownUuid: string,
-): (topology: Topology, entries: readonly GossipEntry[]) => void {
-  let recorded = new Set<string>();
-  return ({ servers }, entries) => {
-    if (!entries.some(({ status }) => status === 'dead')) return;
-    const members = entries.flatMap(({ payload: { uuid = '' }, status, incarnation }) => {
-      const server = servers[uuid];
-      if (typeof server !== 'object' || server.disabled) return [];
-      return [{ uuid, name: server.alias, status, id: `down-${uuid}-${incarnation}` }];
-    });
-    const alive = members.filter(({ status }) => status === 'alive').map(({ uuid }) => uuid);
-    if (alive.toSorted()[0] !== ownUuid) return;
-    const dead = members.filter(({ status }) => status === 'dead');
-    for (const { id, uuid, name } of dead.filter((one) => !recorded.has(one.id))) {
-      const message = `${name} stopped responding: it has crashed, is frozen or is cut off`;
-      events.record({ id, kind: 'instance.down', level: 'warning', message, details: { uuid } });
+export function watchMembers(options: MemberWatchOptions, signal: AbortSignal): () => void {
+  const { events, clock } = options;
+  /** How much longer each loss must last. One that has no time left is recorded already. */
+  let losses = new Map<string, number>();
+  const review = (passedMs: number): void => {
+    const before = losses;
+    losses = new Map();
+    for (const { id, uuid, name } of lossesToReport(options)) {
+      const leftMs = before.get(id) ?? delayOf(options.topology());
+      losses.set(id, leftMs - passedMs);
+      if (leftMs > passedMs) {
+        alarm.set(clock.monotonicMs() + STEP_MS);
+      } else if (leftMs > 0) {
+        const message = `${name} stopped responding: it has crashed, is frozen or is cut off`;
+        events.record({ id, kind: 'instance.down', level: 'warning', message, details: { uuid } });
+      }
     }
-    recorded = new Set(dead.map(({ id }) => id));
   };
+  const alarm = new Alarm(clock, () => review(STEP_MS));
+  signal.addEventListener('abort', () => alarm.clear(), { once: true });
+  return () => {
+    if (!signal.aborted) review(0);
+  };
+}
+
+/** Gossip has already waited for the failover timeout. A member that has resumed needs a moment more to say so. */
+function delayOf({ failover }: Topology): number {
+  const leaseSeconds = failover.mode === 'stateful' ? failover.fencing_ttl : 0;
+  return Math.max(alarmDelayMs(leaseSeconds) - 1000 * failover.failover_timeout, 0) + 2 * STEP_MS;
+}
+
+function lossesToReport(
+  options: MemberWatchOptions,
+): readonly { readonly id: string; readonly uuid: string; readonly name: string }[] {
+  const entries = options.entries();
+  if (!entries.some(({ status }) => status === 'dead')) return [];
+  const { servers } = options.topology();
+  const members = entries.flatMap(({ payload: { uuid = '' }, status, incarnation }) => {
+    const server = servers[uuid];
+    if (typeof server !== 'object' || server.disabled) return [];
+    return [{ uuid, name: server.alias, status, id: `down-${uuid}-${incarnation}` }];
+  });
+  const alive = members.filter(({ status }) => status === 'alive').map(({ uuid }) => uuid);
+  return alive.toSorted()[0] === options.uuid
+    ? members.filter(({ status }) => status === 'dead')
+    : [];
 }

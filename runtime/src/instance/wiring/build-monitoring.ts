@@ -71,6 +71,9 @@ export function buildRunRecord(context: InstanceContext, { guards, events }: Nee
 
 /** Records an event whenever gossip finds that an instance has failed or is back. */
 export function recordFailures(context: InstanceContext, { membership, events }: Needs): void {
-  const changed = watchMembers(events, context.uuid);
-  membership.service.onChange(() => changed(context.topology(), membership.service.entries()));
+  const { clock, uuid, topology, tasks } = context;
+  const { service } = membership;
+  service.onChange(
+    watchMembers({ events, clock, uuid, topology, entries: () => service.entries() }, tasks.signal),
+  );
 }
