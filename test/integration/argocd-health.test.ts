@@ -64,9 +64,10 @@ describe("Argo CD's health check", { skip: findConnector('net.box') === undefine
 
   it('reports a cluster whose instances are down', () => {
     const world = new RolloutWorld(buildCluster()).run();
-for (let second = 0; second < 9; second++) {
-    world.silent.add('employees-storage-1-1');
-    world.reconcile();}
+    for (let second = 0; second < 9; second++) {
+      world.silent.add('employees-storage-1-1');
+      world.reconcile();
+    }
     assert.match(healthOf(world.cluster), /^Degraded: .*employees-storage-1-1/);
   });
 });

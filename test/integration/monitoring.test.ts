@@ -50,11 +50,18 @@ function promtool(args: readonly string[], input = ''): void {
 }
 
 /** Runs test cases in promtool's format against the chart's rules. */
-function testRules(tests: readonly object[]): void {
+function testRules(tests: readonly object[], interval = '1m'): void {
   const folder = mkdtempSync(path.join(tmpdir(), 'tonearm-rules-'));
   try {
     const file = path.join(folder, 'test.yaml');
-    writeFileSync(file, stringify({ rule_files: [path.join(root, RULES_FILE)], tests }));
+    writeFileSync(
+      file,
+      stringify({
+        rule_files: [path.join(root, RULES_FILE)],
+        evaluation_interval: interval,
+        tests,
+      }),
+    );
     promtool(['test', 'rules', file]);
   } finally {
     rmSync(folder, { recursive: true });
@@ -146,6 +153,40 @@ describe('TonearmNoLeader and its panel', { skip: absent }, () => {
       ],
     }));
     testRules(tests);
+  });
+});
+
+describe('the alerts for instances that are down', { skip: absent }, () => {
+  it('ignore slow starts and missed scrapes, and outlast the restarts of a crash loop', () => {
+    // Each case has `up` and the uptime every 15 s, a time, and the alerts that then fire.
+    const cases = [
+      ['0x9 1x20', '', '135s', []],
+      ['1x4 0 0 1 0 0 1', '', '135s', []],
+      ['0x30', '', '6m', ['InstanceDown', 'NotStarted']],
+      ['1 0x6 1 1 0', '', '150s', ['InstanceDown', 'NoLeader']],
+      ['1 0x6 1x20', '', '4m', []],
+      ['1x20', '5 20 5 20 5 20 5+15x10', '3m', ['InstanceRestarting']],
+    ] as const;
+    testRules(
+      cases.map(([up, uptime, time, alerts]) => ({
+        interval: '15s',
+        input_series: [
+          { series: 'up{job="tonearm"}', values: up },
+          { series: 'tnt_info_uptime{job="tonearm"}', values: uptime },
+        ],
+        promql_expr_test: [
+          {
+            expr: 'count by (alertname) (ALERTS{alertstate="firing"})',
+            eval_time: time,
+            exp_samples: alerts.map((name) => ({
+              labels: `{alertname="Tonearm${name}"}`,
+              value: 1,
+            })),
+          },
+        ],
+      })),
+      '15s',
+    );
   });
 });
 

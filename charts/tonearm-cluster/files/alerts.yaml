@@ -1,18 +1,40 @@
 # Prometheus alerting rules for one cluster. The chart replaces the job name and the location of the runbooks.
+# `keep_firing_for` keeps a missed scrape or a restart from resolving an alert.
 groups:
   - name: tonearm
     rules:
       - alert: TonearmInstanceDown
-        expr: up{job="tonearm"} == 0
+        # A new pod has two minutes more for its start.
+        expr: up{job="tonearm"} == 0 and (max_over_time(up{job="tonearm"}[5m]) == 1 or up{job="tonearm"} offset 2m)
         for: 1m
+        keep_firing_for: 1m
         labels:
           severity: critical
         annotations:
           summary: 'Prometheus cannot scrape {{ $labels.instance }}.'
           runbook_url: docs/guides/alerts.md#tonearminstancedown
+      - alert: TonearmInstanceRestarting
+        expr: resets(tnt_info_uptime{job="tonearm"}[15m]) >= 3
+        for: 1m
+        keep_firing_for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.alias }} keeps restarting.'
+          runbook_url: docs/guides/alerts.md#tonearminstancerestarting
+      - alert: TonearmNotStarted
+        expr: absent_over_time(up{job="tonearm"}[1d]) or max by (job) (max_over_time(up{job="tonearm"}[1d])) == 0
+        for: 5m
+        keep_firing_for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'No instance of the cluster has started.'
+          runbook_url: docs/guides/alerts.md#tonearmnotstarted
       - alert: TonearmInstanceMissing
         expr: max by (job) (sum by (job, alias) (tonearm_members{job="tonearm", status!="alive"})) > 0
         for: 5m
+        keep_firing_for: 1m
         labels:
           severity: warning
         annotations:
@@ -21,6 +43,7 @@ groups:
       - alert: TonearmInstanceNotReady
         expr: tonearm_ready{job="tonearm"} == 0
         for: 15m
+        keep_firing_for: 1m
         labels:
           severity: warning
         annotations:
@@ -31,8 +54,10 @@ groups:
         expr: |-
           (group by (job, replicaset) (tonearm_leader_changes_total{job="tonearm"})
             unless on (job, replicaset) tonearm_leader{job="tonearm"} == 1)
-          or (absent(up{job="tonearm"}) or max by (job) (up{job="tonearm"}) == 0)
+          or ((absent(up{job="tonearm"}) or max by (job) (up{job="tonearm"}) == 0)
+            and on (job) max_over_time(up{job="tonearm"}[1d]) == 1)
         for: 1m
+        keep_firing_for: 1m
         labels:
           severity: critical
         annotations:
@@ -41,6 +66,7 @@ groups:
       - alert: TonearmFrequentFailovers
         expr: max by (job, replicaset) (increase(tonearm_leader_changes_total{job="tonearm"}[15m])) > 4
         for: 1m
+        keep_firing_for: 1m
         labels:
           severity: warning
         annotations:
@@ -49,6 +75,7 @@ groups:
       - alert: TonearmStateProviderUnavailable
         expr: tonearm_peer_leases{job="tonearm"} == 1
         for: 2m
+        keep_firing_for: 1m
         labels:
           severity: warning
         annotations:
@@ -57,6 +84,7 @@ groups:
       - alert: TonearmCriticalIssues
         expr: tnt_cartridge_issues{job="tonearm", level="critical"} > 0
         for: 1m
+        keep_firing_for: 1m
         labels:
           severity: critical
         annotations:
@@ -65,6 +93,7 @@ groups:
       - alert: TonearmWarningIssues
         expr: tnt_cartridge_issues{job="tonearm", level="warning"} > 0
         for: 15m
+        keep_firing_for: 1m
         labels:
           severity: warning
         annotations:
@@ -75,6 +104,7 @@ groups:
           max by (job) (tnt_cartridge_config_checksum{job="tonearm"})
           != min by (job) (tnt_cartridge_config_checksum{job="tonearm"})
         for: 5m
+        keep_firing_for: 1m
         labels:
           severity: warning
         annotations:
@@ -83,6 +113,7 @@ groups:
       - alert: TonearmReplicationLag
         expr: tnt_replication_lag{job="tonearm"} > 1
         for: 2m
+        keep_firing_for: 1m
         labels:
           severity: warning
         annotations:
@@ -91,6 +122,7 @@ groups:
       - alert: TonearmFollowerNotInSync
         expr: tonearm_in_sync{job="tonearm"} == 0 and on (job, alias) tonearm_leader{job="tonearm"} == 1
         for: 5m
+        keep_firing_for: 1m
         labels:
           severity: warning
         annotations:
@@ -99,6 +131,7 @@ groups:
       - alert: TonearmMemoryHigh
         expr: tnt_slab_quota_used{job="tonearm"} / tnt_slab_quota_size{job="tonearm"} > 0.8
         for: 10m
+        keep_firing_for: 1m
         labels:
           severity: warning
         annotations:
@@ -107,6 +140,7 @@ groups:
       - alert: TonearmMemoryFull
         expr: tnt_slab_quota_used{job="tonearm"} / tnt_slab_quota_size{job="tonearm"} > 0.9
         for: 1m
+        keep_firing_for: 1m
         labels:
           severity: critical
         annotations:
@@ -116,6 +150,7 @@ groups:
         # Streams have alerts of their own, which also consider how fast a backlog grows.
         expr: tonearm_capacity_used_ratio{job="tonearm", resource!="stream"} >= 0.8
         for: 2m
+        keep_firing_for: 1m
         labels:
           severity: warning
         annotations:
@@ -124,6 +159,7 @@ groups:
       - alert: TonearmDiskFull
         expr: tonearm_disk_free_bytes{job="tonearm"} / tonearm_disk_size_bytes{job="tonearm"} < 0.15
         for: 5m
+        keep_firing_for: 1m
         labels:
           severity: critical
         annotations:
@@ -132,6 +168,7 @@ groups:
       - alert: TonearmRebalancingBlocked
         expr: tonearm_rebalancer_waiting{job="tonearm"} == 1
         for: 15m
+        keep_firing_for: 1m
         labels:
           severity: warning
         annotations:
@@ -140,6 +177,7 @@ groups:
       - alert: TonearmEventLoopLag
         expr: tonearm_event_loop_lag_seconds{job="tonearm", quantile="0.99"} > 0.1
         for: 5m
+        keep_firing_for: 1m
         labels:
           severity: warning
         annotations:
@@ -150,6 +188,7 @@ groups:
           sum by (job, method, path) (rate(http_server_request_latency_count{job="tonearm", status=~"5.."}[5m]))
           / sum by (job, method, path) (rate(http_server_request_latency_count{job="tonearm"}[5m])) > 0.05
         for: 5m
+        keep_firing_for: 1m
         labels:
           severity: warning
         annotations:
@@ -160,6 +199,7 @@ groups:
           histogram_quantile(0.99, sum by (job, method, path, le) (
             rate(tonearm_http_request_duration_seconds_bucket{job="tonearm", path!~"/admin(/.*)?"}[5m]))) > 0.5
         for: 10m
+        keep_firing_for: 1m
         labels:
           severity: warning
         annotations:
@@ -168,6 +208,7 @@ groups:
       - alert: TonearmBackupStale
         expr: time() - max by (job) (tonearm_backup_last_success_timestamp_seconds{job="tonearm"}) > 26 * 3600
         for: 1h
+        keep_firing_for: 1m
         labels:
           severity: warning
         annotations:
@@ -176,6 +217,7 @@ groups:
       - alert: TonearmWalArchiveBehind
         expr: tonearm_wal_archive_lag_seconds{job="tonearm"} > 300 or tonearm_wal_archive_gap{job="tonearm"} == 1
         for: 5m
+        keep_firing_for: 1m
         labels:
           severity: warning
         annotations:
@@ -184,6 +226,7 @@ groups:
       - alert: TonearmStandbyBehind
         expr: tonearm_standby_lag_seconds{job="tonearm"} > 300 or tonearm_standby_failing{job="tonearm"} == 1
         for: 5m
+        keep_firing_for: 1m
         labels:
           severity: warning
         annotations:
@@ -192,6 +235,7 @@ groups:
       - alert: TonearmJobsDead
         expr: sum by (job, name) (tonearm_jobs{job="tonearm", state="dead"}) > 0
         for: 1m
+        keep_firing_for: 1m
         labels:
           severity: warning
         annotations:
@@ -200,6 +244,7 @@ groups:
       - alert: TonearmJobsWaiting
         expr: max by (job, name) (tonearm_jobs_oldest_ready_seconds{job="tonearm"}) > 300
         for: 5m
+        keep_firing_for: 1m
         labels:
           severity: warning
         annotations:
@@ -210,6 +255,7 @@ groups:
           sum by (job, name) (rate(tonearm_job_attempts_total{job="tonearm", outcome="failed"}[5m]))
           / sum by (job, name) (rate(tonearm_job_attempts_total{job="tonearm"}[5m])) > 0.25
         for: 10m
+        keep_firing_for: 1m
         labels:
           severity: warning
         annotations:
@@ -218,6 +264,7 @@ groups:
       - alert: TonearmJobsPostponed
         expr: sum by (job, name) (rate(tonearm_job_attempts_total{job="tonearm", outcome="postponed"}[2m])) > 0
         for: 15m
+        keep_firing_for: 1m
         labels:
           severity: warning
         annotations:
@@ -228,6 +275,7 @@ groups:
           max by (job, name) (
             tonearm_stream_backlog_bytes{job="tonearm"} / tonearm_stream_backlog_limit_bytes{job="tonearm"}) > 0.5
         for: 5m
+        keep_firing_for: 1m
         labels:
           severity: warning
         annotations:
@@ -240,6 +288,7 @@ groups:
             tonearm_stream_backlog_bytes{job="tonearm"} / tonearm_stream_backlog_limit_bytes{job="tonearm"} > 0.8
             or (tonearm_stream_backlog_bytes{job="tonearm"} / tonearm_stream_backlog_limit_bytes{job="tonearm"} > 0.25
               and predict_linear(tonearm_stream_backlog_bytes{job="tonearm"}[2m], 600) > tonearm_stream_backlog_limit_bytes{job="tonearm"}))
+        keep_firing_for: 1m
         labels:
           severity: critical
         annotations:
@@ -248,6 +297,7 @@ groups:
       - alert: TonearmStreamBehind
         expr: max by (job, name) (tonearm_stream_oldest_event_seconds{job="tonearm"}) > 300
         for: 5m
+        keep_firing_for: 1m
         labels:
           severity: warning
         annotations:
@@ -256,6 +306,7 @@ groups:
       - alert: TonearmStreamFailing
         expr: sum by (job, name) (rate(tonearm_stream_failures_total{job="tonearm"}[2m])) > 0
         for: 5m
+        keep_firing_for: 1m
         labels:
           severity: warning
         annotations:
