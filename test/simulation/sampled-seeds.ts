@@ -45,6 +45,12 @@ export const sampledSeeds: readonly SampledSeeds[] = [
     shows: 'any edits end in the last spec or in Stalled, and keep the data',
     seeds: 5,
   },
+  {
+    scenario: 'product-noise',
+    shows: 'short stalls, lost polls and slow starts raise no alarm',
+    seeds: 20,
+    least: { 'updates with a doubt': 20 },
+  },
   { scenario: 'cluster-forgets', shows: CLUSTER, seeds: 15 },
   { scenario: 'cluster-absence', shows: CLUSTER, seeds: 15 },
   { scenario: 'cluster-suspend', shows: CLUSTER, seeds: 15 },

@@ -7,6 +7,7 @@ import { eventualScenario } from './eventual-scenario.ts';
 import { membershipScenario } from './membership-scenario.ts';
 import { mergeScenario } from './merge-scenario.ts';
 import { modesScenario } from './modes-scenario.ts';
+import { noiseScenario } from './product/noise/noise-scenario.ts';
 import { editsScenario, productScenario } from './product/product-scenario.ts';
 import { replicationScenario } from './replication.ts';
 import type { Scenario } from './scenario.ts';
@@ -29,6 +30,7 @@ export const scenarios: readonly Scenario[] = [
   modesScenario(),
   productScenario(),
   editsScenario,
+  noiseScenario,
   ...[...clusterFocuses, ...raftFocuses].map((focus) => clusterScenario({ focus })),
 ];
 

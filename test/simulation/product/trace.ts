@@ -7,7 +7,7 @@ const WATCH_MS = 500;
 /** These conditions repeat what `UpToDate` says. */
 const REPEATING = ['Progressing', 'Reconciling'];
 
-export function traceConditions({ time, kube }: Run): void {
+export function traceConditions({ time, kube }: Pick<Run, 'time' | 'kube'>): void {
   const shown = new Map<string, string>();
   const show = (subject: string, state: string, details = ''): void => {
     if (shown.get(subject) !== state) time.trace(`  ${subject} is ${state}${details}`);
