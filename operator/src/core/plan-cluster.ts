@@ -197,8 +197,11 @@ export function planCluster(snapshot: ClusterSnapshot): ClusterPlan {
     snapshot,
     separateRemovalsFromCommits(withoutHibernationNoise(open), change),
   );
-  const alarms = confirmAlarms(snapshot, planned);
-  const { verdicts: all, doubt, symptoms } = alarms;
+  const alarms = confirmAlarms(
+    snapshot,
+    planned.filter((one) => one.kind !== 'act' || one.isUpkeep !== true),
+  );
+  const { doubt, symptoms } = alarms;
   if (doubt !== undefined)
     trace.push({
       rule: confirmAlarms.name,
@@ -219,7 +222,7 @@ export function planCluster(snapshot: ClusterSnapshot): ClusterPlan {
   return {
     ...told,
     actions: [
-      ...all.flatMap((verdict) => (verdict.kind === 'act' ? verdict.actions : [])),
+      ...planned.flatMap((verdict) => (verdict.kind === 'act' ? verdict.actions : [])),
       ...retries,
     ],
     requeueAfterMs: Math.min(chooseRequeue(alarms), isNews ? MOVING_POLL_MS : choosePoll(snapshot)),

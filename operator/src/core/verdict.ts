@@ -53,6 +53,8 @@ export type Verdict =
       readonly actions: readonly Action[];
       /** The problem to report if Kubernetes rejects an action. Without it, the spec counts as rejected. */
       readonly ifRefused?: Reason;
+      /** Set if the actions follow the cluster's health and apply no edit, so that the conditions do not show them. */
+      readonly isUpkeep?: boolean;
     } & Reason)
   /** Edit the cluster config. All edits of one reconcile are combined into one change. */
   | ({ readonly kind: 'edit'; readonly edit: Edit } & Reason<EditReason>)

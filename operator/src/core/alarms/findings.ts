@@ -2,9 +2,11 @@
 import type { Issue } from '@tonearm/runtime/contract';
 import { isLostTailIssue } from '@tonearm/runtime/internal';
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
+import { archiveCondition } from '../backup/archive-condition.ts';
 import { findNamed, instancesOf } from '../lookup.ts';
 import { hasCrashed, hasProcess } from '../pods/pod-runs.ts';
 import { isBootstrapped } from '../progress.ts';
+import { followingCondition } from '../site/following.ts';
 import { hibernation } from '../site/hibernate.ts';
 import { type ClusterSnapshot, statusOf } from '../snapshot.ts';
 import { memberSets } from '../spec/wanted-sets.ts';
@@ -55,7 +57,6 @@ export function findingsOf(
     .filter(({ kind }) => kind === 'complain')
     .flatMap((one) => ofComplaint(snapshot, one) ?? []);
   if (!isBootstrapped(snapshot) || hibernation(snapshot, verdicts) !== undefined) return complaints;
-  const lacksRoles = snapshot.config !== undefined && snapshot.roles === undefined;
   return [
     ...complaints,
     ...memberSets(snapshot)
@@ -64,10 +65,20 @@ export function findingsOf(
           each.spec.replicas > 0 && (snapshot.config === undefined || hasJoined(snapshot, each)),
       )
       .flatMap((each) => ofReplicaSet(snapshot, each) ?? []),
-    ...(lacksRoles
-      ? [{ scope: 'cluster', subject: 'RolesUnknown', isProven: false } as const]
-      : []),
+    ...unknownsOf(snapshot).map(
+      (subject): Finding => ({ scope: 'cluster', subject, isProven: false }),
+    ),
   ];
+}
+
+/** Returns the reasons that say only that a report is outstanding, as it is when a leader resumes after a stall. */
+function unknownsOf(snapshot: ClusterSnapshot): readonly ReasonName[] {
+  const { cluster, config, roles } = snapshot;
+  const reasons = [...archiveCondition(snapshot), ...followingCondition(snapshot)]
+    .filter(({ type }) => conditionOf(cluster, type)?.status === 'True')
+    .map(({ reason }) => reason)
+    .filter((reason) => reason === 'ArchiveStarting' || reason === 'Waiting');
+  return config !== undefined && roles === undefined ? [...reasons, 'RolesUnknown'] : reasons;
 }
 
 function ofComplaint({ pods }: ClusterSnapshot, complaint: Verdict): Finding | undefined {

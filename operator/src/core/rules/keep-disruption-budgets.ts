@@ -2,13 +2,13 @@
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
 import { applyNeeded } from '../apply-needed.ts';
 import { lacksProvider, leaderAmong, outOfSync } from '../failover/in-sync.ts';
+import { findNamed } from '../lookup.ts';
 import { podSlotsOf } from '../pods/pod-slots.ts';
 import { buildEtcdBudget, buildInstanceBudget } from '../resources/build-disruption-budget.ts';
 import { etcdName } from '../resources/names.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import { memberSets } from '../spec/wanted-sets.ts';
 import type { Verdict } from '../verdict.ts';
-import { act } from '../verdict.ts';
 
 /**
  * The fewest members for which etcd gets a PodDisruptionBudget. A smaller etcd cannot lose a member and keep its
@@ -34,7 +34,12 @@ export function keepDisruptionBudgets(snapshot: ClusterSnapshot): readonly Verdi
   ];
   if (actions.length === 0) return [];
   const message = `Applying ${actions.length} PodDisruptionBudgets.`;
-  return [act(actions, 'ApplyingDisruptionBudgets', message)];
+  const isUpkeep = actions.every(
+    (one) =>
+      one.kind === 'apply' &&
+      findNamed(snapshot.disruptionBudgets, one.intent.metadata.name) !== undefined,
+  );
+  return [{ kind: 'act', actions, isUpkeep, reason: 'ApplyingDisruptionBudgets', message }];
 }
 
 /**

@@ -38,7 +38,7 @@ export const noises: Readonly<Record<string, (run: NoisyRun, pod: string) => Pro
   async 'slow etcd'({ world, leaseMs }) {
     await sleep(leaseMs / 4).then(world.network.cut(world.etcd.host, '*'));
   },
-  async 'slow restart'(run, pod) {
+  async 'slow restart, unless it leads'(run, pod) {
     const isFollower = run.kube.processOf(pod)?.instance?.replicaSet?.storage.isWritable === false;
     if (!isFollower) return;
     run.phase = 'restart';
