@@ -6,12 +6,14 @@ import { PROGRESS_DEADLINE_SECONDS } from '../rollout/await-pods.ts';
 import { readSets } from '../rollout/members.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import type { Reason } from '../verdict.ts';
+import { lastProgressMs } from './long-work.ts';
 
 export function findNeverStarted(snapshot: ClusterSnapshot): Reason | undefined {
   const { cluster, config, instances, nowMs } = snapshot;
   if (instances.every(({ ready }) => ready)) return undefined;
   const seconds = cluster.spec.rollout?.progressDeadlineSeconds ?? PROGRESS_DEADLINE_SECONDS;
   const member = readSets(snapshot)
+    .filter(({ name }) => nowMs - lastProgressMs(snapshot, name) > seconds * 1000)
     .flatMap(({ members, revisions }) =>
       members.filter(({ slot }) => revisions.stable === undefined || (config && !slot.server)),
     )

@@ -3,6 +3,7 @@ import type { Pod } from '../../api/kube-object.ts';
 import type { RepairStatus } from '../../api/v1alpha1/repair.ts';
 import type { ReasonName } from '../alarms/reasons.ts';
 import { isTerminating } from '../etcd/view.ts';
+import { lastProgressMs } from '../pods/long-work.ts';
 import { quote, schedulingFailure } from '../pods/pod-faults.ts';
 import { pvcName } from '../resources/names.ts';
 import { isStranded } from '../rules/release-stranded-pods.ts';
@@ -76,7 +77,7 @@ function hasNoKubelet(snapshot: ClusterSnapshot, pod: Pod): boolean {
 }
 
 function awaitMember(
-  { nowMs }: ClusterSnapshot,
+  snapshot: ClusterSnapshot,
   { name, pod, claim, responds }: Copy,
   { since }: RepairStatus,
 ): Verdict {
@@ -84,6 +85,9 @@ function awaitMember(
     return wait(REPLACING, `Pod ${name} has a new volume, and has not caught up yet.`);
   const failure = pod && schedulingFailure(pod);
   const message = `Pod ${name} has not started on a new volume yet${quote(failure?.message)}; see kubectl describe pod/${name} pvc/${pvcName(name)}.`;
-  if (nowMs - Date.parse(since) < START_MS_MAX) return wait(REPLACING, message);
+  // A pod that restarts late in a long join has not failed to start.
+  const progressMs = lastProgressMs(snapshot, name.slice(0, name.lastIndexOf('-')));
+  if (snapshot.nowMs - Math.max(Date.parse(since), progressMs) < START_MS_MAX)
+    return wait(REPLACING, message);
   return { kind: 'complain', reason: REPAIR_STALLED, message };
 }
