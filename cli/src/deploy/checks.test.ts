@@ -50,7 +50,7 @@ describe('the manifest of a new cluster', () => {
 
   it('is validated without Kubernetes', () => {
     validate('metadata.namespace', 'not-created-yet');
-    assert.throws(() => validate('spec.failover.mdoe', 'Raft'), /is invalid.*spec\.failover\.mdoe/);
+    assert.throws(() => validate('spec.failover.mdoe', 'Raft'), /is invalid: spec\.failover\.mdoe/);
     const storage = { name: 'storage', roles: ['vshard-storage'] };
     assert.throws(() => validate('spec.replicaSets', [storage]), /a storage needs a volume/);
   });

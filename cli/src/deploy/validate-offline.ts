@@ -12,6 +12,9 @@ export function validateOffline(cluster: JsonObject): void {
   try {
     apply(store, withValueAt(cluster, ['metadata', 'namespace'], namespace), { namespace });
   } catch (error) {
-    throw new CommandError(`the Cluster is invalid: ${(error as Error).message}`);
+    const preamble = /^.*?(is invalid: |Kind=Cluster\): \.?)/;
+    throw new CommandError(
+      `the Cluster is invalid: ${(error as Error).message.replace(preamble, '')}`,
+    );
   }
 }
