@@ -111,8 +111,11 @@ async function describeCluster(options: TargetOptions): Promise<object> {
   const silent = cluster.replicaSets.flatMap(({ name, error }) =>
     error === null ? [] : [`  ${name}: ${error}`],
   );
-  if (silent.length === 0) return cluster;
-  throw new CommandError(['these replica sets could not be checked:', ...silent].join('\n'));
+  if (silent.length > 0)
+    throw new CommandError(['these replica sets could not be checked:', ...silent].join('\n'));
+  // Version 0.4.0 reports the rows of disk spaces only here. Without them, the check warns.
+  const sizes = await callAdmin(target, adminRequest('listSpaces')).catch(() => undefined);
+  return { ...cluster, spaces: sizes?.spaces };
 }
 
 async function runEntry(cwd: string, entry: string, folder: string): Promise<void> {

@@ -39,10 +39,15 @@ function deployment(limitMib: number, changes: Partial<Deployment> = {}): Deploy
   };
 }
 
-async function check(sets: readonly Deployment[], role: AnyRole, migrations: Migration[] = []) {
+async function check(
+  sets: readonly Deployment[],
+  role: AnyRole,
+  migrations: Migration[] = [],
+  spaces: unknown[] = [],
+) {
   const replicaSets = sets.map((each, at) => ({ name: `storage-${at + 1}`, deployment: each }));
   const report = await checkApplication(
-    { replicaSets },
+    { replicaSets, spaces },
     { roles: [role], migrations },
     systemClock,
   );
@@ -88,6 +93,7 @@ describe('checkApplication', () => {
       engine: 'memory' | 'disk',
       field: 'credit' | 'rate',
       disk?: Deployment['disk'],
+      rows: number | null = null,
     ) => {
       const declaration = { ...key, engine, fields: { ...fields, rate: 'number' } } as const;
       const before = defineSpace(declaration);
@@ -99,8 +105,12 @@ describe('checkApplication', () => {
       });
       const schema = { spaces: [wantedShape(before)], history: [], migrations: [] };
       const sets = [deployment(70, { roles: [describeRole(bank(before))], schema, disk })];
-      const declared = await check(sets, after);
-      assert.deepEqual(await check(sets, after, [migration]), declared);
+      const uuid = '00000000-0000-4000-8000-000000000001';
+      const sizes = [
+        { name: 'wallet', replicaSets: [{ uuid, name: 'storage-1', rows, bytes: null }] },
+      ];
+      const declared = await check(sets, after, [], sizes);
+      assert.deepEqual(await check(sets, after, [migration], sizes), declared);
       return `${declared.verdict}: ${declared.reasons}`;
     };
     const disk = (wallet: number, hasRowLimit: boolean) => ({
@@ -113,7 +123,9 @@ describe('checkApplication', () => {
     assert.match(await judge('disk', 'credit', disk(50_000, true)), /^online/);
     assert.match(await judge('disk', 'credit', disk(50_001, true)), /^unsafe.*0\.4\.0.*50001/);
     assert.match(await judge('disk', 'credit', disk(1e8, false)), /^unsafe.*Expand the volume/);
-    assert.match(await judge('disk', 'credit'), /^unsafe.*does not report/);
+    assert.match(await judge('disk', 'credit'), /^online.*size is unknown/s);
+    assert.match(await judge('disk', 'credit', undefined, 50_000), /^online.*built\.$/);
+    assert.match(await judge('disk', 'credit', undefined, 50_001), /^unsafe/);
     assert.match(await judge('disk', 'rate', disk(0, false)), /^unsafe.*cannot index/);
   });
 

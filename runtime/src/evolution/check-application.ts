@@ -1,5 +1,6 @@
 /** Predicts what a rollout of an application would do to a cluster, with the comparisons that its instances use. */
 import { z } from 'zod';
+import { spaceOverviewSchema } from '../contract/admin/spaces.ts';
 import type { Clock } from '../foundation/clock.ts';
 import type { Migration } from '../roles/api/define-migration.ts';
 import type { AnyRole, RoleDefinition } from '../roles/api/define-role.ts';
@@ -31,15 +32,20 @@ export interface Application {
 interface ReplicaSet extends RoleChange {
   readonly name: string;
   readonly deployment: Deployment;
+  readonly disk: NonNullable<Deployment['disk']>;
 }
 
 const clusterSchema = z.object({
   replicaSets: z.array(z.object({ name: z.string(), deployment: deploymentSchema })),
+  spaces: z.array(spaceOverviewSchema.pick({ name: true, replicaSets: true })).default([]),
 });
 
 const NO_UUID = '00000000-0000-4000-8000-000000000000';
 
-/** `cluster` is the response of `GET /admin/application`. Throws a `TypeError` if the application is invalid. */
+/**
+ * `cluster` is the response of `GET /admin/application`, with the `spaces` of `GET /admin/spaces`. Throws a `TypeError` if
+ * the application is invalid.
+ */
 export async function checkApplication(
   cluster: unknown,
   application: Application,
@@ -49,9 +55,14 @@ export async function checkApplication(
   checkDefinitions(definitions);
   const migrations = orderMigrations(application.migrations ?? []);
   const roles = definitions.map(describeRole);
-  const sets = clusterSchema
-    .parse(cluster)
-    .replicaSets.map((set): ReplicaSet => ({ ...set, ...roleChangeOf(set.deployment, roles) }));
+  const { replicaSets, spaces } = clusterSchema.parse(cluster);
+  const sets = replicaSets.map(
+    (set): ReplicaSet => ({
+      ...set,
+      ...roleChangeOf(set.deployment, roles),
+      disk: set.deployment.disk ?? diskOfOlderRuntime(set.name, spaces),
+    }),
+  );
   const ofSpaces: Finding[] = [];
   const code = { migrations, spaces: spacesOf(definitions) };
   for (const set of sets) ofSpaces.push(...(await checkSpaces(set, code, clock)));
@@ -70,6 +81,17 @@ export async function checkApplication(
       }),
     ),
   ]);
+}
+
+function diskOfOlderRuntime(
+  set: string,
+  spaces: z.infer<typeof clusterSchema>['spaces'],
+): ReplicaSet['disk'] {
+  const counts = spaces.flatMap(({ name, replicaSets }) => {
+    const rows = replicaSets.find((each) => each.name === set)?.rows;
+    return typeof rows === 'number' ? [[name, rows] as const] : [];
+  });
+  return { rows: Object.fromEntries(counts), roomBytes: Infinity, hasRowLimit: true };
 }
 
 async function checkSpaces(
@@ -98,7 +120,7 @@ async function checkSpaces(
   for (const space of all) if (judge.isPostponed(state, space)) refusals.delete(space.name);
   const plan = {
     ...{ replicaSet: name, state, memory, known, pending, rehearsal, refusals, next: declared },
-    disk: deployment.disk,
+    disk: set.disk,
     running: running.flatMap(({ spaces }) => spaces),
   };
   return [...spaceFindings(plan), ...migrationFindings(plan), ...streamFindings(set, plan)];

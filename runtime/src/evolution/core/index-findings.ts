@@ -12,7 +12,7 @@ import type { Deployment } from './deployment.ts';
 export interface IndexRoom {
   readonly replicaSet: string;
   readonly memory: MemoryFigures;
-  readonly disk: Deployment['disk'];
+  readonly disk: NonNullable<Deployment['disk']>;
 }
 
 const MIB = 2 ** 20;
@@ -55,8 +55,9 @@ export function diskTypeNotes(shape: SpaceShape): readonly Note[] {
 }
 
 function diskNotes({ disk, replicaSet }: IndexRoom, space: string, count: number): readonly Note[] {
-  if (disk === undefined) return [['unsafe', explainRowLimit(space, undefined)]];
-  const rows = disk.rows[space] ?? 0;
+  const rows = disk.rows[space];
+  if (rows === undefined)
+    return disk.hasRowLimit ? [['online', `Warning: ${explainRowLimit(space, rows)}`]] : [];
   if (disk.hasRowLimit && rows > BLOCKING_BUILD_ROWS)
     return [['unsafe', explainRowLimit(space, rows)]];
   const reason = explainNoRoom(space, rows * count, disk.roomBytes);

@@ -23,7 +23,7 @@ export interface PendingIndex {
 export const BLOCKING_BUILD_ROWS = 50_000;
 
 export function explainRowLimit(space: string, rows: number | undefined): string {
-  const size = rows === undefined ? 'That release does not report the size' : `It has ${rows}`;
+  const size = rows === undefined ? 'Its size is unknown' : `It has ${rows}`;
   return (
     `While an instance runs Tonearm 0.4.0 or earlier, disk space "${space}" takes a new index only if it has at most ${BLOCKING_BUILD_ROWS} rows. ` +
     `${size}. Upgrade all instances first, and add the index in the next release.`
