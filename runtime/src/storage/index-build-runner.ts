@@ -1,5 +1,5 @@
 /**
- * Runs an instance's index builds in time slices, one after another. It has no task or timer while there are none.
+ * Runs an instance's index builds in time slices, taking turns. It has no task or timer while there are none.
  *
  * A build outlives the request that began it for a while, so that a new leader continues where it was as a follower.
  */
@@ -100,9 +100,12 @@ export class IndexBuildRunner {
   /** Returns how long the slice took, or undefined if there was nothing to do. */
   #slice(): number | undefined {
     const { clock, limits, isDiskFull } = this.#options;
-    const build = this.builds.find(
-      ({ share, space }) => share < 1 && (space.engine !== 'disk' || isDiskFull?.('now') !== true),
-    );
+    const build = this.builds
+      .toSorted((a, b) => a.share - b.share)
+      .find(
+        ({ share, space }) =>
+          share < 1 && (space.engine !== 'disk' || isDiskFull?.('now') !== true),
+      );
     if (build === undefined) return undefined;
     const beganMs = clock.monotonicMs();
     const rows = STEP_ROWS[build.space.engine ?? 'memory'];
