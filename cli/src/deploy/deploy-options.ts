@@ -1,4 +1,6 @@
 /** The options of `tonearm deploy`. */
+
+import type { Timeout } from '../progress/progress-deadline.ts';
 import type { OutputOptions } from '../project/report.ts';
 
 export interface DeployOptions extends OutputOptions {
@@ -12,6 +14,5 @@ export interface DeployOptions extends OutputOptions {
   readonly check: boolean;
   readonly dryRun?: boolean;
   readonly yes?: boolean;
-  /** The limit of each wait, in milliseconds. 0 means no limit. */
-  readonly timeout: number;
+  readonly timeout: Timeout;
 }

@@ -4,7 +4,7 @@ import { CommandError } from '../command-error.ts';
 import { CLUSTER_LABEL, CLUSTERS } from '../kubectl/find-scope.ts';
 import type { Kubectl } from '../kubectl/kubectl.ts';
 import { lastWords } from '../progress/last-words.ts';
-import { ProgressDeadline, withProgress } from '../progress/progress-deadline.ts';
+import { ProgressDeadline, type Timeout, withProgress } from '../progress/progress-deadline.ts';
 import { progress } from '../project/report.ts';
 import { crashedPod, judgeCluster, judgeOperator, stallLimitMs, type Verdict } from './judge.ts';
 import { OPERATOR_NAMESPACE, OPERATOR_SELECTOR } from './operator.ts';
@@ -72,9 +72,9 @@ export async function hasNamespace(kubectl: Kubectl, name: string): Promise<bool
   return found !== '';
 }
 
-export function awaitOperator(kubectl: Kubectl, tag: string, timeoutMs: number): Promise<void> {
+export function awaitOperator(kubectl: Kubectl, tag: string, timeout: Timeout): Promise<void> {
   const there = kubectl.inNamespace(OPERATOR_NAMESPACE);
-  return poll(there, tag, timeoutMs, async () => {
+  return poll(there, tag, timeout, async () => {
     const pods = await there.list('pods', `--selector=${OPERATOR_SELECTOR}`, REQUEST_LIMIT);
     return { pods, verdict: judgeOperator(pods, tag) };
   });
@@ -84,10 +84,10 @@ export function awaitCluster(
   kubectl: Kubectl,
   name: string,
   tag: string,
-  timeoutMs: number,
+  timeout: Timeout,
 ): Promise<void> {
   const selector = `--selector=${CLUSTER_LABEL}=${name},tonearm.dev/replica-set`;
-  return poll(kubectl, tag, timeoutMs, async () => {
+  return poll(kubectl, tag, timeout, async () => {
     const cluster = await readCluster(kubectl, name);
     const pods = await kubectl.list('pods', selector, REQUEST_LIMIT);
     return { pods, cluster, verdict: judgeCluster(cluster, pods, tag) };
@@ -103,10 +103,10 @@ interface Observation {
 async function poll(
   kubectl: Kubectl,
   tag: string,
-  timeoutMs: number,
+  timeout: Timeout,
   observe: () => Promise<Observation>,
 ): Promise<void> {
-  const deadline = new ProgressDeadline(timeoutMs);
+  const deadline = new ProgressDeadline(timeout);
   let [shown, giveUpMs] = ['', Infinity];
   for (;;) {
     // A rollout outlasts a lost connection to the API server, so the wait does too.

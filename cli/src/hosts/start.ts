@@ -7,7 +7,7 @@ import { shareCompileCache } from '../compile-cache.ts';
 import { type Console, notify, relative } from '../console.ts';
 import { conditions, runtimeFile } from '../embedded/node/pods/images.ts';
 import { warmUpInstances } from '../embedded/warm-up.ts';
-import { ProgressDeadline } from '../progress/progress-deadline.ts';
+import { ProgressDeadline, type Timeout } from '../progress/progress-deadline.ts';
 import { type Application, openApplication, selectProcesses } from './application.ts';
 import { checkInstances, checkPorts } from './check-instances.ts';
 import { entryOf } from './entry-file.ts';
@@ -21,8 +21,7 @@ import { type PlannedStateboard, planStateboard } from './stateboard-launch.ts';
 
 export interface StartOptions extends LifecycleOptions {
   readonly daemonize?: boolean;
-  /** The timeout in milliseconds. 0 means no limit. */
-  readonly timeout: number;
+  readonly timeout: Timeout;
   readonly logPrefix: boolean;
   readonly allowUnknown?: boolean;
 }
@@ -137,7 +136,7 @@ function instanceLaunch(
 async function startOne(
   one: HostProcess,
   launch: Launch,
-  timeoutMs: number,
+  timeout: Timeout,
   console: Console,
 ): Promise<string> {
   const log = new LogReader(one.logFile);
@@ -149,7 +148,7 @@ async function startOne(
   };
   one.spawn(launch).once('error', (error) => lines.push(error.message));
   const startMs = performance.now();
-  const deadline = new ProgressDeadline(timeoutMs);
+  const deadline = new ProgressDeadline(timeout);
   while (!deadline.hasPassed) {
     await delay(POLL_MS);
     lines.push(...log.next());
@@ -162,7 +161,7 @@ async function startOne(
   }
   await stopAll([one], 'SIGKILL', 0);
   return fail(
-    `was not ready within ${timeoutMs / 1000} s, and was killed. A longer --timeout may help.`,
+    `was not ready within ${deadline.limitMs / 1000} s, and was killed. A longer --timeout may help.`,
   );
 }
 

@@ -4,7 +4,7 @@ import { CommandError } from '../command-error.ts';
 import { promoteThrough } from '../commands/failover/failover.ts';
 import { type Console, notify } from '../console.ts';
 import { printOutcomes } from '../hosts/lifecycle.ts';
-import { ProgressDeadline, withProgress } from '../progress/progress-deadline.ts';
+import { ProgressDeadline, type Timeout, withProgress } from '../progress/progress-deadline.ts';
 import {
   CLUSTERS,
   findScope,
@@ -24,8 +24,7 @@ export interface PromoteOptions extends KubectlOptions {
 
 export interface RestartOptions extends PromoteOptions {
   readonly wait: boolean;
-  /** The timeout in milliseconds. 0 means no limit. */
-  readonly timeout: number;
+  readonly timeout: Timeout;
 }
 
 const POLL_MS = 1000;
@@ -105,8 +104,8 @@ async function evict(kubectl: Kubectl, pod: Pod): Promise<void> {
   await kubectl.run(['create', '--raw', url, '--filename=-'], JSON.stringify(eviction));
 }
 
-async function waitForRestart(kubectl: Kubectl, before: Scope, timeoutMs: number): Promise<void> {
-  const deadline = new ProgressDeadline(timeoutMs);
+async function waitForRestart(kubectl: Kubectl, before: Scope, timeout: Timeout): Promise<void> {
+  const deadline = new ProgressDeadline(timeout);
   const old = new Set(before.pods.map(({ metadata }) => metadata.uid));
   let shown = '';
   while (!deadline.hasPassed) {

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { Command } from 'commander';
 import { addCompletionCommands } from '../commands/declarations/completion-commands.ts';
 import { EVAL_OPTION } from '../commands/declarations/console-commands.ts';
-import { parseCount, timeoutOption } from '../commands/declarations/host-commands.ts';
+import { parseCount, waitOption } from '../commands/declarations/host-commands.ts';
 import type { Console } from '../console.ts';
 import { explainTerms, HELP_FORMAT } from '../help-text.ts';
 import type { ConsoleOptions } from '../repl/run-console.ts';
@@ -92,11 +92,7 @@ function addClusterCommands(program: Command, console: Console): void {
   )
     .argument(...ANY)
     .option('--no-wait', 'return once the restart is requested')
-    .addOption(
-      timeoutOption(
-        'stop waiting (the restart continues) after this time without progress in loading data',
-      ).default(1_800_000, '30m'),
-    )
+    .addOption(waitOption('stop waiting (the restart continues) after this time', 30))
     .addOption(outputOption())
     .action(async (name: string | undefined, options: RestartOptions) => {
       const { restartPods } = await import('./operations.ts');
@@ -118,9 +114,7 @@ function addReplaceCommand(program: Command, console: Console): void {
     .argument('<pod>', 'the pod whose volume is replaced')
     .option('--no-wait', 'return once the old PVC is deleted')
     .addOption(
-      timeoutOption(
-        'stop waiting (a replacement that has started continues) after this time without progress in loading data',
-      ).default(1_800_000, '30m'),
+      waitOption('stop waiting (a replacement that has started continues) after this time', 30),
     )
     .addOption(outputOption())
     .action(async (pod: string, options: RestartOptions) => {

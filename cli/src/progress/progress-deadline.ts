@@ -1,23 +1,27 @@
-/** A `--timeout` that starts over whenever a recovery, a join, a restore or an index build advances. */
+/** The deadline of a command that waits. By default, it starts over whenever a recovery, a join, a restore or an index build advances. */
 import { listAt, textAt } from '../embedded/api/json.ts';
 
+/** A `--timeout` that the user gives is a total in milliseconds, where 0 means no limit. */
+export type Timeout = number | { readonly withoutProgressMs: number };
+
 export class ProgressDeadline {
-  readonly #timeoutMs: number;
+  readonly limitMs: number;
+  readonly #isTotal: boolean;
   readonly #seen = new Set<string>();
   #sinceMs = performance.now();
 
-  /** A timeout of 0 means no limit. */
-  constructor(timeoutMs: number) {
-    this.#timeoutMs = timeoutMs || Infinity;
+  constructor(timeout: Timeout) {
+    this.#isTotal = typeof timeout === 'number';
+    this.limitMs = typeof timeout === 'number' ? timeout || Infinity : timeout.withoutProgressMs;
   }
 
   get hasPassed(): boolean {
-    return performance.now() - this.#sinceMs >= this.#timeoutMs;
+    return performance.now() - this.#sinceMs >= this.limitMs;
   }
 
   /** Starts the time over, unless this point of the work has been reached before. */
   reached(point: string | undefined): void {
-    if (point === undefined || this.#seen.has(point)) return;
+    if (this.#isTotal || point === undefined || this.#seen.has(point)) return;
     this.#seen.add(point);
     this.#sinceMs = performance.now();
   }

@@ -3,7 +3,7 @@ import { type Command, Option } from 'commander';
 import type { Console } from '../../console.ts';
 import type { DeployOptions } from '../../deploy/deploy-options.ts';
 import { outputOption } from '../../target-options.ts';
-import { timeoutOption } from './host-commands.ts';
+import { waitOption } from './host-commands.ts';
 
 export function addDeployCommand(program: Command, console: Console): void {
   program
@@ -36,11 +36,7 @@ export function addDeployCommand(program: Command, console: Console): void {
     .option('--no-check', 'do not run `tonearm check` before a rollout')
     .option('--dry-run', 'print the commands, and change nothing')
     .option('--yes', 'do not ask before changing a cluster that is not local')
-    .addOption(
-      timeoutOption(
-        'stop waiting (the rollout continues) after this time without progress in loading data',
-      ).default(1_800_000, '30m'),
-    )
+    .addOption(waitOption('stop waiting (the rollout continues) after this time', 30))
     .addOption(outputOption())
     .addHelpText('after', EXAMPLES)
     .action(async (path: string, options: DeployOptions) =>

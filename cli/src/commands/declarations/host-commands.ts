@@ -34,9 +34,7 @@ export function addHostCommands(program: Command, console: Console): void {
       'run in the background, and return once the instances are ready; default: print their logs until Ctrl-C stops them',
     )
     .addOption(new Option('--foreground').conflicts('daemonize').hideHelp())
-    .addOption(
-      timeoutOption('with -d: kill an instance that is not ready after this time without progress'),
-    )
+    .addOption(waitOption('with -d: kill an instance that is not ready within this time', 1))
     .option(
       '--script <file>',
       "the application's entry file; default: the first that exists of main.ts, main.js, src/main.ts and dist/main.js",
@@ -135,10 +133,18 @@ export function addSelection(command: Command): Command {
     .option('--stateboard-only', 'include only the stateboard, and no instances');
 }
 
-export function timeoutOption(description: string): Option {
+function timeoutOption(description: string): Option {
   return new Option('--timeout <duration>', `${description}, such as 30s or 2m; 0 means no limit`)
     .argParser(parseDuration)
     .default(TIMEOUT_MS, '1m');
+}
+
+/** A `--timeout` whose default counts from the last progress in loading data. */
+export function waitOption(description: string, minutes: number): Option {
+  return timeoutOption(description).default(
+    { withoutProgressMs: minutes * 60_000 },
+    `${minutes}m without progress`,
+  );
 }
 
 /** Parses `90`, `90s` or `1m30s` into milliseconds. */
