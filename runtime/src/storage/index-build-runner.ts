@@ -18,7 +18,8 @@ export interface BuildRunnerOptions {
   readonly current: () => MemoryEngine | undefined;
   /** Returns how far the other members are, if this instance waits for them. */
   readonly othersShare?: () => number;
-  readonly isDiskFull?: (when?: 'now') => boolean;
+  /** Returns how many bytes of the volume new indexes may take. At 0, their builds pause. */
+  readonly diskRoom?: () => number;
   readonly onBegin?: () => void;
 }
 
@@ -99,13 +100,10 @@ export class IndexBuildRunner {
 
   /** Returns how long the slice took, or undefined if there was nothing to do. */
   #slice(): number | undefined {
-    const { clock, limits, isDiskFull } = this.#options;
+    const { clock, limits, diskRoom } = this.#options;
     const build = this.builds
       .toSorted((a, b) => a.share - b.share)
-      .find(
-        ({ share, space }) =>
-          share < 1 && (space.engine !== 'disk' || isDiskFull?.('now') !== true),
-      );
+      .find(({ share, space }) => share < 1 && (space.engine !== 'disk' || diskRoom?.() !== 0));
     if (build === undefined) return undefined;
     const beganMs = clock.monotonicMs();
     const rows = STEP_ROWS[build.space.engine ?? 'memory'];

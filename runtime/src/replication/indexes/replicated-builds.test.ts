@@ -203,7 +203,10 @@ for (const engine of ['memory', 'disk'] as const) {
     it('is abandoned by the follower when the rows violate it', async () => {
       const pair = await new Pair().start(engine);
       await pair.finish(pair.a.storage.write((tx) => tx.replace('s', [0, ROWS - 1])));
-      await assert.rejects(pair.finish(pair.addIndex(pair.a)), { code: 'DUPLICATE_KEY' });
+      await assert.rejects(pair.finish(pair.addIndex(pair.a)), {
+        code: 'DUPLICATE_KEY',
+        message: /primary key \[(0|29)\]/,
+      });
       await pair.clock.advance(200);
       assert.deepEqual(
         [...pair.b.builds].map(({ isOver }) => isOver),
@@ -220,8 +223,14 @@ describe('a new index of a disk space', () => {
     await pair.clock.advance(50);
     pair.a.storage.roomForIndexes = () => 100;
     await assert.rejects(pair.finish(added), { code: 'DISK_FULL', message: /Expand the volume/ });
+    await pair.clock.advance(200);
     pair.a.storage.roomForIndexes = () => 1e6;
-    await pair.finish(pair.addIndex(pair.a));
+    pair.b.storage.roomForIndexes = () => 0;
+    const again = pair.addIndex(pair.a);
+    await pair.clock.advance(1000);
+    assert.equal([...pair.b.builds].at(-1)?.share, 0);
+    pair.b.storage.roomForIndexes = () => 1e6;
+    await pair.finish(again);
     assert.ok(pair.b.hasIndex);
   });
 });

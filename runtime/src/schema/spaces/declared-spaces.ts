@@ -252,7 +252,7 @@ export class DeclaredSpaces {
       this.#adding = kind === 'working' ? wanted.name : undefined;
       // The previous failure stays in effect while the addition is retried.
       if (kind === 'working') return this.#failure;
-      this.#failure = `Space "${wanted.name}" cannot be changed as it is declared: ${reason} Correct the rows if they are the cause, by hand or in a migration, or restore the declaration.`;
+      this.#failure = `Space "${wanted.name}" cannot be changed as it is declared: ${reason} Correct the rows if they are the cause, by hand or in a migration, or restore the declaration. The leader keeps trying, and this error stays until an attempt succeeds.`;
       return this.#failure;
     }
     [this.#adding, this.#failure] = [undefined, undefined];

@@ -61,6 +61,8 @@ const WAIT_MS = 1000;
  * build.
  */
 const REST_RATIO = 10;
+/** Somebody who has corrected the rows waits no longer than this, or than the failed build took. */
+const REST_MS_MAX = 30_000;
 
 interface Job {
   readonly ended: Promise<Outcome>;
@@ -119,9 +121,9 @@ export class SpaceAdditions {
     const ended = this.#options.builds.run(async () => {
       const beganMs = clock.monotonicMs();
       const outcome = await this.#add(request);
-      const restMs =
-        outcome.kind === 'failed' ? WAIT_MS + REST_RATIO * (clock.monotonicMs() - beganMs) : 0;
-      job.expiresMs = clock.monotonicMs() + restMs;
+      const tookMs = clock.monotonicMs() - beganMs;
+      const restMs = WAIT_MS + Math.min(REST_RATIO * tookMs, Math.max(REST_MS_MAX, tookMs));
+      job.expiresMs = clock.monotonicMs() + (outcome.kind === 'failed' ? restMs : 0);
       return outcome;
     });
     const job = { ended, expiresMs: Number.POSITIVE_INFINITY };

@@ -9,7 +9,7 @@
  * is corrected later. The index is filled regardless, because a follower must create whatever its leader has logged.
  */
 import { ClusterError } from '../../../foundation/errors.ts';
-import { duplicateKey, type PendingIndex } from '../spaces/pending-index.ts';
+import { duplicateKey, nameRow, type PendingIndex } from '../spaces/pending-index.ts';
 import type { IndexDefinition, SpaceDefinition } from '../spaces/space-definition.ts';
 import { behindAll, compareKeys, joinKeys } from './index-keys.ts';
 import type { DiskContext } from './space-overlay.ts';
@@ -80,7 +80,7 @@ export class DiskIndexBuild implements PendingIndex {
     const [length, most] = [own.length + key.length, this.#rows.context.keyBytesMax];
     if (length > most) this.#fault = keyTooLong(`${this.space.name}.${name}`, length, most);
     else if (unique && unfilled === undefined && !keys.hasNil(tuple, at) && this.#find(own, key))
-      this.#fault = duplicateKey(this.space.name, name);
+      this.#fault = duplicateKey(this.space.name, name, nameRow(this.space, tuple, at));
   }
 
   requirePossible(): void {

@@ -1,6 +1,9 @@
 /** What the builds of indexes in memory and on disk have in common. */
 import { errorNumber } from '../../../foundation/error-numbers.ts';
 import { ClusterError } from '../../../foundation/errors.ts';
+import { decode } from '../../../net/core/msgpack/decode.ts';
+import { locateField } from '../memory/raw-values.ts';
+import { showValue } from './show-value.ts';
 import type { IndexDefinition, SpaceDefinition } from './space-definition.ts';
 
 /** An index that is built in steps, and kept up to date with writes, until `createIndex` attaches it. */
@@ -37,6 +40,20 @@ export function fitsFormat({ format }: SpaceDefinition, { parts }: IndexDefiniti
     if (found === undefined) return false;
     return path !== undefined || (found.type === type && found.isNullable === isNullable);
   });
+}
+
+export function showPrimaryKey(
+  { indexes }: SpaceDefinition,
+  tuple: Uint8Array,
+  at: number,
+): string {
+  const parts = indexes[0]?.parts ?? [];
+  return showValue(parts.map(({ field }) => decode(tuple, locateField(tuple, at, field))));
+}
+
+/** Names a row that violates a new index. Other fields than the primary key stay out of logs and conditions. */
+export function nameRow(space: SpaceDefinition, tuple: Uint8Array, at: number): string {
+  return `One such row has the primary key ${showPrimaryKey(space, tuple, at)}.`;
 }
 
 export function duplicateKey(space: string, index: string, reason?: string): ClusterError {

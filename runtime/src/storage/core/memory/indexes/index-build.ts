@@ -9,13 +9,16 @@
  * of the index are counted in the same way. The format of the space guarantees the types of all other parts.
  */
 import { assert } from '../../../../foundation/assert.ts';
-import { duplicateKey, type PendingIndex } from '../../spaces/pending-index.ts';
+import { duplicateKey, nameRow, type PendingIndex } from '../../spaces/pending-index.ts';
 import type { IndexDefinition, SpaceDefinition } from '../../spaces/space-definition.ts';
 import { MisfitRows } from '../paths/misfit-rows.ts';
 import { newIndex, PathIndex } from '../paths/path-index.ts';
 import { TupleCheck } from '../tuple-check.ts';
 import { KeyOrder } from './key-order.ts';
 import type { IndexMemory, MemoryIndex } from './memory-index.ts';
+
+/** More than one duplicate is remembered, because writes can correct rows during the build. */
+const EXAMPLES_MAX = 100;
 
 export interface BuiltSpace {
   /** The definition of the space, including the new index. */
@@ -42,6 +45,8 @@ export class IndexBuild implements PendingIndex {
   #isOver = false;
   /** How many rows in the new index repeat the key of another row. It stays 0 for an index that is not unique. */
   #duplicates = 0;
+  /** The handles of some rows that repeated a key when they were added. */
+  readonly #examples = new Set<number>();
   readonly #misfits: MisfitRows | undefined;
 
   constructor(memory: IndexMemory, space: BuiltSpace, definition: IndexDefinition) {
@@ -106,7 +111,8 @@ export class IndexBuild implements PendingIndex {
     }
     const error = this.#misfits?.error();
     if (error !== undefined) throw error;
-    if (this.#duplicates > 0) throw duplicateKey(this.space.name, this.definition.name);
+    if (this.#duplicates > 0)
+      throw duplicateKey(this.space.name, this.definition.name, this.#nameDuplicate());
   }
 
   /**
@@ -142,7 +148,9 @@ export class IndexBuild implements PendingIndex {
 
   #add(handle: number): void {
     this.#misfits?.add(handle);
-    this.#duplicates += this.#sharedKeys(handle);
+    const shared = this.#sharedKeys(handle);
+    this.#duplicates += shared;
+    if (shared > 0 && this.#examples.size < EXAMPLES_MAX) this.#examples.add(handle);
     this.index.add(handle);
   }
 
@@ -150,6 +158,19 @@ export class IndexBuild implements PendingIndex {
     this.index.remove(handle);
     this.#duplicates -= this.#sharedKeys(handle);
     this.#misfits?.remove(handle);
+    this.#examples.delete(handle);
+  }
+
+  #nameDuplicate(): string | undefined {
+    const { arena } = this.#memory;
+    for (const handle of [...this.#examples]) {
+      // Adding the row again tells whether the other row with its key still exists.
+      this.#take(handle);
+      this.#add(handle);
+      if (this.#examples.has(handle))
+        return nameRow(this.space, arena.chunkOf(handle), arena.startOf(handle));
+    }
+    return undefined;
   }
 
   /** Counts the keys of this tuple that a unique index already has. */

@@ -1,10 +1,8 @@
 /** Counts the stored rows that a new index with paths cannot take, so that its error can name one of them. */
 import type { ClusterError } from '../../../../foundation/errors.ts';
-import { decode } from '../../../../net/core/msgpack/decode.ts';
-import { showValue } from '../../spaces/show-value.ts';
+import { showPrimaryKey } from '../../spaces/pending-index.ts';
 import type { SpaceDefinition } from '../../spaces/space-definition.ts';
 import type { Arena } from '../arena.ts';
-import { locateField } from '../raw-values.ts';
 import type { PathIndex } from './path-index.ts';
 import { type Misfit, misfitError } from './row-entries.ts';
 
@@ -51,8 +49,6 @@ export class MisfitRows {
   }
 
   #showKey(handle: number): string {
-    const [bytes, start] = [this.#arena.chunkOf(handle), this.#arena.startOf(handle)];
-    const parts = this.#space.indexes[0]?.parts ?? [];
-    return showValue(parts.map(({ field }) => decode(bytes, locateField(bytes, start, field))));
+    return showPrimaryKey(this.#space, this.#arena.chunkOf(handle), this.#arena.startOf(handle));
   }
 }
