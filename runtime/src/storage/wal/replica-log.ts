@@ -18,10 +18,9 @@ import { renameDamaged } from '../damaged-files.ts';
 import type { AppendFile, Disk } from '../disk.ts';
 import {
   type Batch,
-  encodeBatch,
+  encodeBatches,
   encodeHeader,
   encodeInPlace,
-  joined,
   lastSequence,
   readSegment,
 } from './core/log-format.ts';
@@ -170,14 +169,7 @@ export class ReplicaLog {
    */
   async append(batches: readonly Batch[]): Promise<void> {
     const file = await this.#openFile();
-    const parts: Uint8Array[] = [];
-    let checksum = this.#checksum;
-    for (const batch of batches) {
-      const encoded = encodeBatch(batch, checksum, this.#syncedSequence);
-      parts.push(encoded.bytes);
-      ({ checksum } = encoded);
-    }
-    const bytes = joined(parts);
+    const { bytes, checksum } = encodeBatches(batches, this.#checksum, this.#syncedSequence);
     file.write(bytes);
     await this.#written(file, bytes.length, checksum, batches);
   }

@@ -99,6 +99,28 @@ export function encodeBatch(batch: Batch, previous: number, syncedSequence: numb
   return { bytes, checksum: frame(bytes, batch, previous, syncedSequence) };
 }
 
+/** Followers encode every response of their leader, and allocating a buffer costs more than filling it. */
+const shared = new Uint8Array(256 * 1024);
+
+/** Encodes consecutive batches, and returns the checksum of the last. The bytes are valid until the next call. */
+export function encodeBatches(
+  batches: readonly Batch[],
+  previous: number,
+  syncedSequence: number,
+): EncodedBatch {
+  const size = batches.reduce((sum, { payload }) => sum + FRAME + payload.length, 0);
+  const bytes = size <= shared.length ? shared.subarray(0, size) : new Uint8Array(size);
+  let checksum = previous;
+  let at = 0;
+  for (const batch of batches) {
+    const end = at + FRAME + batch.payload.length;
+    bytes.set(batch.payload, at + FRAME);
+    checksum = frame(bytes.subarray(at, end), batch, checksum, syncedSequence);
+    at = end;
+  }
+  return { bytes, checksum };
+}
+
 /**
  * Encodes a batch without copying its payload, by writing the batch header into the free bytes that `RowWriter.take`
  * leaves before the payload.
