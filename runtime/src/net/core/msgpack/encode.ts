@@ -240,7 +240,9 @@ export class MsgpackWriter {
   /** Copies bytes that are already MessagePack. Given a `view` of them, it copies short runs four bytes at a time. */
   raw(from: Uint8Array, start: number, end: number, view?: DataView): void {
     const size = end - start;
-    this.reserve(size);
+    // V8's mid-tier compiler checks the bounds of `setInt32` as if it wrote eight bytes. After one such false overrun,
+    // V8 never inlines the call again, and range reads stay a quarter slower for the life of the process.
+    this.reserve(view === undefined ? size : size + 4);
     const { bytes, length } = this;
     if (view !== undefined && size >= 4 && size <= SHORT_WORDS) {
       this.#copyWords(view, start, size);

@@ -258,3 +258,15 @@ describe('map keys', () => {
     assert.deepEqual([decode(bytes), decode(bytes)], [map, map]);
   });
 });
+
+describe('copying through a view', () => {
+  it('never writes the last four bytes of the buffer, which would deoptimize range reads', () => {
+    const row = Uint8Array.from({ length: 41 }, (_, at) => at);
+    for (let capacity = 38; capacity < 48; capacity++) {
+      const writer = new MsgpackWriter(capacity);
+      writer.raw(row, 0, row.length, new DataView(row.buffer));
+      assert.ok(writer.bytes.length >= writer.length + 4);
+      assert.deepEqual(writer.take(), row);
+    }
+  });
+});
