@@ -24,10 +24,11 @@ function fill(world: ModelWorld, percentPerBucket: number, isOnDisk = false): Mo
         (snapshot, { podName }) =>
           editStatus(snapshot, podName, (status) => {
             const liveBytes = percentPerBucket * (status.replicaSet?.bucketCount ?? 0);
+            // The PVC has 1Gi of a larger file system.
             const disk = {
-              neededBytes: liveBytes * 2 ** 30,
+              neededBytes: (liveBytes / 100) * 2 ** 30,
               freeBytes: 2 ** 30,
-              totalBytes: 100 * 2 ** 30,
+              totalBytes: 2 ** 40,
             };
             if (isOnDisk) return { ...status, disk };
             return { ...status, memory: { liveBytes, limitBytes: 100 } };

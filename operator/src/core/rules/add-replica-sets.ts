@@ -8,14 +8,16 @@
  */
 import { isFrozen } from '@tonearm/runtime/contract';
 import { usedShareOf } from '@tonearm/runtime/internal';
+import { parseQuantity } from '../../api/quantity.ts';
 import type { ReplicaSetTemplate } from '../../api/v1alpha1/cluster.ts';
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
 import { applyNeeded } from '../apply-needed.ts';
 import { countBuckets, rebalancerOf } from '../buckets/buckets.ts';
 import { replicaSetUuidOf } from '../identity.ts';
+import { findNamed } from '../lookup.ts';
 import { buildReplicaSet } from '../resources/build-replica-set.ts';
-import { templatedReplicaSetName } from '../resources/names.ts';
-import { type ClusterSnapshot, statusOf } from '../snapshot.ts';
+import { pvcName, templatedReplicaSetName } from '../resources/names.ts';
+import { type ClusterSnapshot, type InstanceFacts, statusOf } from '../snapshot.ts';
 import { storesBuckets } from '../spec/roles.ts';
 import { countOf, isLeaving, memberSets, wantedTemplated } from '../spec/wanted-sets.ts';
 import { isSettled, readTopology, writableLeader } from '../topology.ts';
@@ -107,14 +109,22 @@ function whyFull(
   }: NonNullable<ReplicaSetTemplate['autoscaling']>,
 ): { readonly cause: string; readonly limit: string } | undefined {
   const leader = writableLeader(snapshot, replicaSetUuidOf(snapshot, replicaSet));
-  const { memory, disk } = (leader && statusOf(leader)) ?? {};
+  if (leader === undefined) return undefined;
+  const memory = statusOf(leader)?.memory;
   const { name } = replicaSet.metadata;
   if (memory !== undefined && 100 * usedShareOf(memory) > memoryThresholdPercent) {
     const cause = `ReplicaSet ${name} uses more than ${memoryThresholdPercent}% of its memory for rows`;
     return { cause, limit: 'the memory limit' };
   }
-  const { neededBytes = 0, totalBytes = 0 } = disk ?? {};
-  if (totalBytes === 0 || 100 * neededBytes <= diskThresholdPercent * totalBytes) return undefined;
+  if (diskPercent(snapshot, leader) <= diskThresholdPercent) return undefined;
   const cause = `ReplicaSet ${name} needs more than ${diskThresholdPercent}% of its volume for rows`;
   return { cause, limit: 'volume.size' };
+}
+
+/** Of a file system that several volumes share, only the capacity of the PVC counts. */
+function diskPercent({ claims }: ClusterSnapshot, instance: InstanceFacts): number {
+  const { neededBytes = 0, totalBytes = 0 } = statusOf(instance)?.disk ?? {};
+  const capacity = findNamed(claims, pvcName(instance.podName))?.status?.capacity?.['storage'];
+  const limitBytes = Math.min(totalBytes, parseQuantity(capacity ?? totalBytes));
+  return limitBytes > 0 ? (100 * neededBytes) / limitBytes : 0;
 }
