@@ -18,6 +18,8 @@ monitoring:
     enabled: false
     # Names of alerts to leave out.
     disabled: []
+    # How long every alert outlasts its cause, such as 1m. This needs Prometheus 2.42 or newer.
+    keepFiringFor: ""
     # Where your team reads docs/guides/alerts.md. Each alert links to its section there.
     runbookUrl: docs/guides/alerts.md
     labels: {}

@@ -91,7 +91,7 @@ describe('the alert rules', () => {
   });
 
   it('use only metrics that exist', () => {
-    const known = new Set(['up', ...builtInMetrics.map(({ name }) => name)]);
+    const known = new Set(['up', 'ALERTS', ...builtInMetrics.map(({ name }) => name)]);
     const used = rules.flatMap(({ expr }) => expr.match(/\w+(?=\{)/g) ?? assert.fail(expr));
     assert.deepEqual(
       used.filter((name) => !known.has(name.replace(/_(count|bucket)$/, ''))),
@@ -163,7 +163,7 @@ describe('the alerts for instances that are down', { skip: absent }, () => {
       ['0x9 1x20', '', '135s', []],
       ['1x4 0 0 1 0 0 1', '', '135s', []],
       ['0x30', '', '6m', ['InstanceDown', 'NotStarted']],
-      ['1 0x6 1 1 0', '', '150s', ['InstanceDown', 'NoLeader']],
+      ['1 0x6 1 1 0', '', '150s', ['InstanceDown']],
       ['1 0x6 1x20', '', '4m', []],
       ['1x20', '5 20 5 20 5 20 5+15x10', '3m', ['InstanceRestarting']],
     ] as const;

@@ -1,13 +1,15 @@
 # Prometheus alerting rules for one cluster. The chart replaces the job name and the location of the runbooks.
-# `keep_firing_for` keeps a missed scrape or a restart from resolving an alert.
+# A rule that reads ALERTS keeps firing through a missed scrape or a restart. `keep_firing_for` would need Prometheus 2.42.
 groups:
   - name: tonearm
     rules:
       - alert: TonearmInstanceDown
         # A new pod has two minutes more for its start.
-        expr: up{job="tonearm"} == 0 and (max_over_time(up{job="tonearm"}[5m]) == 1 or up{job="tonearm"} offset 2m)
+        expr: |-
+          (up{job="tonearm"} == 0 and (max_over_time(up{job="tonearm"}[5m]) == 1 or up{job="tonearm"} offset 2m))
+          or (min_over_time(up{job="tonearm"}[1m]) == 0
+            and on (job, instance) ALERTS{job="tonearm", alertname="TonearmInstanceDown", alertstate="firing"})
         for: 1m
-        keep_firing_for: 1m
         labels:
           severity: critical
         annotations:
@@ -16,7 +18,6 @@ groups:
       - alert: TonearmInstanceRestarting
         expr: resets(tnt_info_uptime{job="tonearm"}[15m]) >= 3
         for: 1m
-        keep_firing_for: 1m
         labels:
           severity: warning
         annotations:
@@ -25,7 +26,6 @@ groups:
       - alert: TonearmNotStarted
         expr: absent_over_time(up{job="tonearm"}[1d]) or max by (job) (max_over_time(up{job="tonearm"}[1d])) == 0
         for: 5m
-        keep_firing_for: 1m
         labels:
           severity: critical
         annotations:
@@ -34,7 +34,6 @@ groups:
       - alert: TonearmInstanceMissing
         expr: max by (job) (sum by (job, alias) (tonearm_members{job="tonearm", status!="alive"})) > 0
         for: 5m
-        keep_firing_for: 1m
         labels:
           severity: warning
         annotations:
@@ -43,7 +42,6 @@ groups:
       - alert: TonearmInstanceNotReady
         expr: tonearm_ready{job="tonearm"} == 0
         for: 15m
-        keep_firing_for: 1m
         labels:
           severity: warning
         annotations:
@@ -57,7 +55,6 @@ groups:
           or ((absent(up{job="tonearm"}) or max by (job) (up{job="tonearm"}) == 0)
             and on (job) max_over_time(up{job="tonearm"}[1d]) == 1)
         for: 1m
-        keep_firing_for: 1m
         labels:
           severity: critical
         annotations:
@@ -66,7 +63,6 @@ groups:
       - alert: TonearmFrequentFailovers
         expr: max by (job, replicaset) (increase(tonearm_leader_changes_total{job="tonearm"}[15m])) > 4
         for: 1m
-        keep_firing_for: 1m
         labels:
           severity: warning
         annotations:
@@ -75,16 +71,17 @@ groups:
       - alert: TonearmStateProviderUnavailable
         expr: tonearm_peer_leases{job="tonearm"} == 1
         for: 2m
-        keep_firing_for: 1m
         labels:
           severity: warning
         annotations:
           summary: '{{ $labels.alias }} cannot reach the state provider.'
           runbook_url: docs/guides/alerts.md#tonearmstateproviderunavailable
       - alert: TonearmCriticalIssues
-        expr: tnt_cartridge_issues{job="tonearm", level="critical"} > 0
+        expr: |-
+          tnt_cartridge_issues{job="tonearm", level="critical"} > 0
+          or (max_over_time(tnt_cartridge_issues{job="tonearm", level="critical"}[1m]) > 0
+            and on (job, instance) ALERTS{job="tonearm", alertname="TonearmCriticalIssues", alertstate="firing"})
         for: 1m
-        keep_firing_for: 1m
         labels:
           severity: critical
         annotations:
@@ -93,7 +90,6 @@ groups:
       - alert: TonearmWarningIssues
         expr: tnt_cartridge_issues{job="tonearm", level="warning"} > 0
         for: 15m
-        keep_firing_for: 1m
         labels:
           severity: warning
         annotations:
@@ -104,7 +100,6 @@ groups:
           max by (job) (tnt_cartridge_config_checksum{job="tonearm"})
           != min by (job) (tnt_cartridge_config_checksum{job="tonearm"})
         for: 5m
-        keep_firing_for: 1m
         labels:
           severity: warning
         annotations:
@@ -113,7 +108,6 @@ groups:
       - alert: TonearmReplicationLag
         expr: tnt_replication_lag{job="tonearm"} > 1
         for: 2m
-        keep_firing_for: 1m
         labels:
           severity: warning
         annotations:
@@ -122,7 +116,6 @@ groups:
       - alert: TonearmFollowerNotInSync
         expr: tonearm_in_sync{job="tonearm"} == 0 and on (job, alias) tonearm_leader{job="tonearm"} == 1
         for: 5m
-        keep_firing_for: 1m
         labels:
           severity: warning
         annotations:
@@ -131,7 +124,6 @@ groups:
       - alert: TonearmMemoryHigh
         expr: tnt_slab_quota_used{job="tonearm"} / tnt_slab_quota_size{job="tonearm"} > 0.8
         for: 10m
-        keep_firing_for: 1m
         labels:
           severity: warning
         annotations:
@@ -140,7 +132,6 @@ groups:
       - alert: TonearmMemoryFull
         expr: tnt_slab_quota_used{job="tonearm"} / tnt_slab_quota_size{job="tonearm"} > 0.9
         for: 1m
-        keep_firing_for: 1m
         labels:
           severity: critical
         annotations:
@@ -150,7 +141,6 @@ groups:
         # Streams have alerts of their own, which also consider how fast a backlog grows.
         expr: tonearm_capacity_used_ratio{job="tonearm", resource!="stream"} >= 0.8
         for: 2m
-        keep_firing_for: 1m
         labels:
           severity: warning
         annotations:
@@ -159,7 +149,6 @@ groups:
       - alert: TonearmDiskFull
         expr: tonearm_disk_free_bytes{job="tonearm"} / tonearm_disk_size_bytes{job="tonearm"} < 0.15
         for: 5m
-        keep_firing_for: 1m
         labels:
           severity: critical
         annotations:
@@ -168,7 +157,6 @@ groups:
       - alert: TonearmRebalancingBlocked
         expr: tonearm_rebalancer_waiting{job="tonearm"} == 1
         for: 15m
-        keep_firing_for: 1m
         labels:
           severity: warning
         annotations:
@@ -177,7 +165,6 @@ groups:
       - alert: TonearmEventLoopLag
         expr: tonearm_event_loop_lag_seconds{job="tonearm", quantile="0.99"} > 0.1
         for: 5m
-        keep_firing_for: 1m
         labels:
           severity: warning
         annotations:
@@ -188,7 +175,6 @@ groups:
           sum by (job, method, path) (rate(http_server_request_latency_count{job="tonearm", status=~"5.."}[5m]))
           / sum by (job, method, path) (rate(http_server_request_latency_count{job="tonearm"}[5m])) > 0.05
         for: 5m
-        keep_firing_for: 1m
         labels:
           severity: warning
         annotations:
@@ -199,7 +185,6 @@ groups:
           histogram_quantile(0.99, sum by (job, method, path, le) (
             rate(tonearm_http_request_duration_seconds_bucket{job="tonearm", path!~"/admin(/.*)?"}[5m]))) > 0.5
         for: 10m
-        keep_firing_for: 1m
         labels:
           severity: warning
         annotations:
@@ -208,7 +193,6 @@ groups:
       - alert: TonearmBackupStale
         expr: time() - max by (job) (tonearm_backup_last_success_timestamp_seconds{job="tonearm"}) > 26 * 3600
         for: 1h
-        keep_firing_for: 1m
         labels:
           severity: warning
         annotations:
@@ -217,7 +201,6 @@ groups:
       - alert: TonearmWalArchiveBehind
         expr: tonearm_wal_archive_lag_seconds{job="tonearm"} > 300 or tonearm_wal_archive_gap{job="tonearm"} == 1
         for: 5m
-        keep_firing_for: 1m
         labels:
           severity: warning
         annotations:
@@ -226,7 +209,6 @@ groups:
       - alert: TonearmStandbyBehind
         expr: tonearm_standby_lag_seconds{job="tonearm"} > 300 or tonearm_standby_failing{job="tonearm"} == 1
         for: 5m
-        keep_firing_for: 1m
         labels:
           severity: warning
         annotations:
@@ -235,7 +217,6 @@ groups:
       - alert: TonearmJobsDead
         expr: sum by (job, name) (tonearm_jobs{job="tonearm", state="dead"}) > 0
         for: 1m
-        keep_firing_for: 1m
         labels:
           severity: warning
         annotations:
@@ -244,7 +225,6 @@ groups:
       - alert: TonearmJobsWaiting
         expr: max by (job, name) (tonearm_jobs_oldest_ready_seconds{job="tonearm"}) > 300
         for: 5m
-        keep_firing_for: 1m
         labels:
           severity: warning
         annotations:
@@ -255,7 +235,6 @@ groups:
           sum by (job, name) (rate(tonearm_job_attempts_total{job="tonearm", outcome="failed"}[5m]))
           / sum by (job, name) (rate(tonearm_job_attempts_total{job="tonearm"}[5m])) > 0.25
         for: 10m
-        keep_firing_for: 1m
         labels:
           severity: warning
         annotations:
@@ -264,7 +243,6 @@ groups:
       - alert: TonearmJobsPostponed
         expr: sum by (job, name) (rate(tonearm_job_attempts_total{job="tonearm", outcome="postponed"}[2m])) > 0
         for: 15m
-        keep_firing_for: 1m
         labels:
           severity: warning
         annotations:
@@ -275,7 +253,6 @@ groups:
           max by (job, name) (
             tonearm_stream_backlog_bytes{job="tonearm"} / tonearm_stream_backlog_limit_bytes{job="tonearm"}) > 0.5
         for: 5m
-        keep_firing_for: 1m
         labels:
           severity: warning
         annotations:
@@ -288,7 +265,6 @@ groups:
             tonearm_stream_backlog_bytes{job="tonearm"} / tonearm_stream_backlog_limit_bytes{job="tonearm"} > 0.8
             or (tonearm_stream_backlog_bytes{job="tonearm"} / tonearm_stream_backlog_limit_bytes{job="tonearm"} > 0.25
               and predict_linear(tonearm_stream_backlog_bytes{job="tonearm"}[2m], 600) > tonearm_stream_backlog_limit_bytes{job="tonearm"}))
-        keep_firing_for: 1m
         labels:
           severity: critical
         annotations:
@@ -297,7 +273,6 @@ groups:
       - alert: TonearmStreamBehind
         expr: max by (job, name) (tonearm_stream_oldest_event_seconds{job="tonearm"}) > 300
         for: 5m
-        keep_firing_for: 1m
         labels:
           severity: warning
         annotations:
@@ -306,7 +281,6 @@ groups:
       - alert: TonearmStreamFailing
         expr: sum by (job, name) (rate(tonearm_stream_failures_total{job="tonearm"}[2m])) > 0
         for: 5m
-        keep_firing_for: 1m
         labels:
           severity: warning
         annotations:

@@ -39,6 +39,9 @@ spec:
 {{- if $alerts.runbookUrl }}
 {{- $_ := set .annotations "runbook_url" (printf "%s#%s" $alerts.runbookUrl (lower .alert)) }}
 {{- end }}
+{{- if $alerts.keepFiringFor }}
+{{- $_ := set . "keep_firing_for" $alerts.keepFiringFor }}
+{{- end }}
 {{- if not (has .alert (default list $alerts.disabled)) }}
 {{- $rules = append $rules . }}
 {{- end }}
