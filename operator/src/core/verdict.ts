@@ -20,7 +20,7 @@ export interface Reason<Word extends ReasonName = ReasonName> {
   readonly missing?: string;
   /** The pod or the issue that a complaint is about. `alarms/confirm-alarms.ts` follows a problem by its subject. */
   readonly subject?: string;
-  /** Set if no stall or lost request can be the cause, although the reason is that of a mere symptom. */
+  /** Whether no stall or lost request can be the cause. Default: the reason decides. */
   readonly isProven?: boolean;
 }
 

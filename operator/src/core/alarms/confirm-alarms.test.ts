@@ -97,7 +97,7 @@ const lastState = { terminated: { exitCode: 1, startedAt: at(-30), finishedAt: a
 describe('a symptom', () => {
   it('changes no condition while it is new, or moves from one instance to another', () => {
     const operator = new Operator();
-    for (const trouble of [silent(LEADER), silent(OTHER), nothing, allSilent, silent(FOLLOWER)])
+    for (const trouble of [silent(LEADER), silent(OTHER), silent(FOLLOWER), nothing, allSilent])
       operator.sees(trouble, 3, 3, 3).assertUnchanged();
     assert.equal(operator.says('Degraded'), 'False Rechecking');
   });

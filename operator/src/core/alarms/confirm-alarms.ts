@@ -53,7 +53,8 @@ export function confirmAlarms(snapshot: ClusterSnapshot, verdicts: readonly Verd
   const before = conditionOf(snapshot.cluster, 'Degraded');
   const continues = isSymptomReason(before?.reason) && !raised.some(isComplaint);
   const shown = continues ? without(expected) : raised;
-  const isWaking = wasWaking(snapshot) && judged.length > 0 && !shown.some(isComplaint);
+  const isWaking =
+    wasWaking(snapshot) && doubtful.length + expected.length > 0 && !shown.some(isComplaint);
   return {
     verdicts: [
       ...shown,
@@ -132,12 +133,13 @@ function asProgress(
   snapshot: ClusterSnapshot,
   { scope, subject, complaint, symptom }: Judged,
 ): readonly Verdict[] {
+  if (complaint === undefined) return [];
   if (scope === 'pod')
     return [wait('PodStarting', `Waiting for pod ${subject} to start and catch up.`)];
   // A first start that takes long says what it waits for, such as an etcd with a wrong address.
   const isSlow =
     isFirstStart(snapshot) && snapshot.nowMs - symptom.firstSeenMs >= delayOf(snapshot);
-  return isSlow && complaint !== undefined ? [wait(complaint.reason, complaint.message)] : [];
+  return isSlow ? [wait(complaint.reason, complaint.message)] : [];
 }
 
 function describeDoubt(snapshot: ClusterSnapshot, judged: readonly Judged[]): Doubt | undefined {

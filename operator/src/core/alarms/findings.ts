@@ -25,7 +25,7 @@ export interface Finding {
   readonly complaint?: Verdict;
 }
 
-/** A complaint with any other reason is proof. */
+/** A complaint with any other reason is proof, unless it says otherwise. */
 const SYMPTOMS: Readonly<Partial<Record<ReasonName, Finding['scope']>>> = {
   ConfigChangeBlocked: 'cluster',
   ConfigUnknown: 'cluster',
@@ -45,8 +45,12 @@ export function isSymptomReason(reason = ''): boolean {
   return Object.hasOwn(SYMPTOMS, reason);
 }
 
-export function isSymptomIssue(issue: Issue): boolean {
-  return SYMPTOM_TOPICS.includes(issue.topic) && !isLostTailIssue(issue);
+/** Returns the subject of a critical issue that is only a symptom. It stays the same when the issue's details change. */
+export function subjectOfIssue(issue: Issue, instance: string): string | undefined {
+  const { topic, message } = issue;
+  if (!SYMPTOM_TOPICS.includes(topic) || isLostTailIssue(issue)) return undefined;
+  // Every instance reports this one, once for each replica set that is down.
+  return topic === 'unhealthy_replicasets' ? message : `Instance ${instance}:`;
 }
 
 export function findingsOf(
@@ -59,6 +63,10 @@ export function findingsOf(
   if (!isBootstrapped(snapshot) || hibernation(snapshot, verdicts) !== undefined) return complaints;
   return [
     ...complaints,
+    // A pod becomes ready again only some time after its stall.
+    ...snapshot.instances
+      .filter(({ ready }) => !ready)
+      .map(({ podName }): Finding => ({ scope: 'pod', subject: podName, isProven: false })),
     ...memberSets(snapshot)
       .filter(
         (each) =>
@@ -83,7 +91,7 @@ function unknownsOf(snapshot: ClusterSnapshot): readonly ReasonName[] {
 
 function ofComplaint({ pods }: ClusterSnapshot, complaint: Verdict): Finding | undefined {
   const { reason, subject, isProven = false } = complaint;
-  const scope = SYMPTOMS[reason];
+  const scope = SYMPTOMS[reason] ?? (complaint.isProven === false ? 'cluster' : undefined);
   if (subject === undefined) {
     // The reasons of one outage of the state provider alternate.
     const name = scope === 'provider' ? 'StateProvider' : reason;

@@ -118,7 +118,8 @@ function isDoubtful({ type, reason }: Fact, certain: Doubt['certain'], hasEdit: 
 function isRetrying({ instances }: ClusterSnapshot, alarm: Condition): boolean {
   if (!RETRIED.includes(alarm.reason)) return false;
   return instances.some((one) => {
-    const state = statusOf(one)?.state ?? 'ConfiguringRoles';
+    const { state = 'ConfiguringRoles', work } = statusOf(one) ?? {};
+    if (work !== undefined) return false;
     const isSame = !one.terminating && one.createdMs <= Date.parse(alarm.lastTransitionTime);
     return state === 'ConfiguringRoles' && isSame && mentions(alarm, one.podName);
   });

@@ -225,6 +225,10 @@ function complainOfLost(
     {
       kind: 'complain',
       reason: 'InstanceLostData',
+      // A ready member that has missed this poll may be the leader.
+      isProven: !podSlotsOf(snapshot, replicaSet).some(
+        ({ instance, status }) => instance?.ready === true && status === undefined,
+      ),
       message:
         `${names} of ReplicaSet ${name} came back without data, and no other instance of the replica set ` +
         'is writable: bring back one that has the rows; kubectl get pods -l ' +

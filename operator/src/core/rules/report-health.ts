@@ -1,6 +1,6 @@
 /** Reports the problems of instances. This rule repairs nothing, because the instances handle failover themselves. */
 
-import { isSymptomIssue } from '../alarms/findings.ts';
+import { subjectOfIssue } from '../alarms/findings.ts';
 import type { ReasonName } from '../alarms/reasons.ts';
 import { findShortages } from '../buckets/bucket-owners.ts';
 import { outOfSync } from '../failover/in-sync.ts';
@@ -90,7 +90,7 @@ function reportCriticalIssues(slots: readonly PodSlot[]): readonly Verdict[] {
   for (const { name, status } of slots.filter(isPresent)) {
     for (const issue of status?.issues ?? []) {
       const { level, message } = issue;
-      const subject = isSymptomIssue(issue) ? message : undefined;
+      const subject = subjectOfIssue(issue, name);
       if (level === 'critical' && !reported.has(message))
         reported.set(message, complain('CriticalIssue', `Instance ${name}: ${message}`, subject));
     }

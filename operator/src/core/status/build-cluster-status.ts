@@ -140,7 +140,7 @@ function factsOf(snapshot: ClusterSnapshot, alarms: Alarms): readonly Fact[] {
     ...(hibernated === undefined ? [] : [hibernated]),
     ...(missing === undefined ? [] : [missing.condition]),
     ...(kstatus === undefined ? [] : [kstatus]),
-  ].map((fact) => withOutage(steadyClusterFact(snapshot, fact, doubt), outage));
+  ].map((fact) => steadyClusterFact(snapshot, withOutage(fact, outage), doubt));
 }
 
 /** Other conditions blame the state provider only once its outage, or the silence of all instances, is confirmed. */

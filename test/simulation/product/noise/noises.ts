@@ -13,7 +13,9 @@ export interface NoisyRun extends Pick<Run, 'time' | 'world' | 'kube' | 'setting
 const LEASE_LEFT = 0.6;
 /** The operator loses one or two polls in this time. */
 const CUT_MS = 4500;
-const START_MS = [3000, 10_000, 10_000, 20_000, 20_000, 20_000, 20_000, 80_000];
+const START_MS = [2000, 10_000, 18_000];
+/** This outlasts the shortest alerts. It is rare, because it doubles the cost of a seed. */
+const LONG_START = { ms: 80_000, chance: 0.04 };
 
 export const noises: Readonly<Record<string, (run: NoisyRun, pod: string) => Promise<void>>> = {
   async stall({ kube, random, leaseMs }, pod) {
@@ -64,7 +66,7 @@ async function losePolls({ kube, world }: NoisyRun, pods: readonly string[]): Pr
 
 /** Keeps the pod's container from starting, as an image pull does, and returns for how long. */
 export function delayStart({ kube, random, time }: NoisyRun, pod: string): number {
-  const forMs = random.pick(START_MS);
+  const forMs = random.chance(LONG_START.chance) ? LONG_START.ms : random.pick(START_MS);
   time.trace(`${pod} cannot start for ${forMs / 1000} s`);
   setTimeout(kube.hold(pod), forMs);
   return forMs;
