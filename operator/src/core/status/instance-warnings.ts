@@ -19,6 +19,9 @@ const APPLICATION_TOPICS = [
   'clock',
 ];
 
+/** A warning that says this must not hide one that needs action. */
+const ROUTINE = 'This is normal during a rollout.';
+
 export function withWarnings(degraded: Fact, snapshot: ClusterSnapshot): Fact {
   if (degraded.reason !== 'Healthy') return degraded;
   const capacity = warningsOf(snapshot, [CAPACITY_TOPIC]);
@@ -29,12 +32,15 @@ export function withWarnings(degraded: Fact, snapshot: ClusterSnapshot): Fact {
 
 function warningsOf({ instances }: ClusterSnapshot, topics: readonly string[]): string | undefined {
   const statuses = instances.flatMap((instance) => statusOf(instance) ?? []);
-  const [first, ...others] = topics.flatMap((wanted) =>
+  const all = topics.flatMap((wanted) =>
     statuses.flatMap(({ name, issues }) =>
       issues
         .filter(({ topic }) => topic === wanted)
         .map(({ message }) => `Instance ${name}: ${message}`),
     ),
+  );
+  const [first, ...others] = all.toSorted(
+    (a, b) => Number(a.includes(ROUTINE)) - Number(b.includes(ROUTINE)),
   );
   return first !== undefined && others.length > 0 ? `${first} And ${others.length} more.` : first;
 }

@@ -45,6 +45,17 @@ export async function extendSpace(storage: BucketStorage, extension: Extension):
   }
 }
 
+const REST_RATIO = 10;
+const REST_MS_MAX = 30_000;
+
+/**
+ * Returns the pause after a failed addition that took `tookMs`. It keeps a build that fails near its end from running
+ * back to back, and does not make somebody who has corrected the rows wait for long.
+ */
+export function restAfter(tookMs: number): number {
+  return Math.min(REST_RATIO * tookMs, Math.max(REST_MS_MAX, tookMs));
+}
+
 function planOf(reader: Reader, { wanted, part, isAllowed }: Extension): SpacePlan | undefined {
   const state = readSchemaState(reader);
   const stored = named(state.spaces, wanted.name);

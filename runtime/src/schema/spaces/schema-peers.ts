@@ -44,7 +44,7 @@ import {
 } from './core/schema-state.ts';
 import { findShape } from './core/space-history.ts';
 import type { SpaceShape } from './core/space-shape.ts';
-import { extendSpace } from './extend-space.ts';
+import { extendSpace, restAfter } from './extend-space.ts';
 
 /** The position of this replica set in the sharded cluster: whether it is a storage, and which other storages exist. */
 export interface Placement {
@@ -85,11 +85,6 @@ const INHERIT_RETRY_MS = 100;
  */
 const FOUNDER_ASKS_MAX = 8;
 const ROUND_MS = 5000;
-/**
- * The pause after a round of comparing space definitions with a peer is at least this multiple of the round's duration.
- * Otherwise an index build that fails near its end would be repeated back to back.
- */
-const REST_RATIO = 10;
 
 export class SchemaPeers {
   readonly #options: SchemaPeersOptions;
@@ -175,7 +170,7 @@ export class SchemaPeers {
     const { clock, isServing, placement, heir, builds, logger } = this.#options;
     let tookMs = 0;
     while (!signal.aborted) {
-      await clock.sleep(Math.max(ROUND_MS, REST_RATIO * tookMs), signal).catch(() => undefined);
+      await clock.sleep(Math.max(ROUND_MS, restAfter(tookMs)), signal).catch(() => undefined);
       tookMs = 0;
       if (!isServing()) continue;
       const beganMs = clock.monotonicMs();
@@ -269,7 +264,8 @@ export class SchemaPeers {
       return undefined;
     } catch (error) {
       if (!(error instanceof ClusterError) || isTransient(error)) throw error;
-      return error.message;
+      if (error.code !== 'DUPLICATE_KEY') return error.message;
+      return `${error.message} Correct the rows here, or remove the index with dropIndex in a migration. Restoring the declaration does not remove it.`;
     }
   }
 

@@ -20,7 +20,7 @@ import { schemaMethods } from '../peer-methods.ts';
 import { defaultedAdditions, mayAdd } from './core/plan-declared.ts';
 import { readSchemaState, type SchemaState } from './core/schema-state.ts';
 import { createShape } from './core/space-shape.ts';
-import { extendSpace } from './extend-space.ts';
+import { extendSpace, restAfter } from './extend-space.ts';
 import { isTransient } from './schema-peers.ts';
 
 export interface SpaceAdditionsOptions {
@@ -55,14 +55,6 @@ type Outcome = PeerReply<typeof schemaMethods.add>;
  * must therefore be well below the two seconds after which crud calls time out.
  */
 const WAIT_MS = 1000;
-/**
- * After a failed index build, the next attempt is delayed by this multiple of the failed build's duration. The role
- * that declares the index fails too, and is retried often. Without the delay, each of those retries would start a new
- * build.
- */
-const REST_RATIO = 10;
-/** Somebody who has corrected the rows waits no longer than this, or than the failed build took. */
-const REST_MS_MAX = 30_000;
 
 interface Job {
   readonly ended: Promise<Outcome>;
@@ -121,8 +113,7 @@ export class SpaceAdditions {
     const ended = this.#options.builds.run(async () => {
       const beganMs = clock.monotonicMs();
       const outcome = await this.#add(request);
-      const tookMs = clock.monotonicMs() - beganMs;
-      const restMs = WAIT_MS + Math.min(REST_RATIO * tookMs, Math.max(REST_MS_MAX, tookMs));
+      const restMs = WAIT_MS + restAfter(clock.monotonicMs() - beganMs);
       job.expiresMs = clock.monotonicMs() + (outcome.kind === 'failed' ? restMs : 0);
       return outcome;
     });

@@ -321,7 +321,7 @@ function refuseSchema(space: string): never {
   throw new ClusterError('SCHEMA_CONFLICT', {
     message:
       `Space "${space}" is missing here, or its fields or indexes differ from those on the replica set that ` +
-      'sends its rows. The buckets will move once the definitions match.',
+      'sends its rows. The buckets will move once the definitions match. If this lasts, see the issues of both leaders.',
     details: { space },
   });
 }
