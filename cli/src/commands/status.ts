@@ -12,7 +12,7 @@ import { StateDirectory } from '../embedded/state-directory.ts';
 import type { SelectionOptions } from '../hosts/application.ts';
 import { meansApplication } from '../hosts/host-target.ts';
 import { printInstances } from '../hosts/lifecycle.ts';
-import { openMattersOf, warningOf } from '../progress/cluster-stage.ts';
+import { isOnlyChanging, openMattersOf, warningOf } from '../progress/cluster-stage.ts';
 import { failureIn } from '../progress/last-words.ts';
 import { namesApplication } from '../target-options.ts';
 import { printable } from '../terminal/columns.ts';
@@ -82,7 +82,10 @@ async function printClusters(
   );
   const failure = failureIn(await readItems(server + PODS), new StateDirectory(options.state).logs);
   if (failure !== undefined) matters.push(`  ${failure.text}`);
-  if (matters.length > 0) console.line(console.bold('Problems'));
+  const isWell =
+    failure === undefined &&
+    clusters.every((one) => isOnlyChanging(one) || openMattersOf(one).length === 0);
+  if (matters.length > 0) console.line(console.bold(isWell ? 'In progress' : 'Problems'));
   for (const line of matters) console.line(line);
   const warnings = clusters.flatMap((cluster) => warningOf(cluster) ?? []);
   if (warnings.length > 0) console.line(console.bold('Warnings'));

@@ -6,7 +6,7 @@ import { withPluginCommands } from '@tonearm/runtime/internal';
 import { renderOverview } from '../commands/failover/failover-table.ts';
 import { callAdmin } from '../connection/admin-client.ts';
 import type { Console } from '../console.ts';
-import { openMattersOf, warningOf } from '../progress/cluster-stage.ts';
+import { isOnlyChanging, openMattersOf, warningOf } from '../progress/cluster-stage.ts';
 import { columns, printable } from '../terminal/columns.ts';
 import { findScope, isLeader, isReady, replicaSetOf, type Scope } from './find-scope.ts';
 import { Kubectl, type KubectlOptions } from './kubectl.ts';
@@ -63,6 +63,7 @@ export async function printStatus(
     `${pod.restarts}`,
     pod.node ?? '-',
   ]);
+  const heading = failover !== null && isOnlyChanging(cluster) ? 'In progress' : 'Problems';
   const lines = [
     console.bold(
       `Cluster ${summary.namespace}/${summary.name} is ${summary.isReady ? 'ready' : 'not ready'}`,
@@ -74,7 +75,7 @@ export async function printStatus(
     ...(failover === null ? [] : ['', ...renderOverview(failover, console)]),
     ...(problems.length === 0
       ? []
-      : ['', console.bold('Problems'), ...problems.map((one) => `  ${printable(one)}`)]),
+      : ['', console.bold(heading), ...problems.map((one) => `  ${printable(one)}`)]),
     ...(warning === null ? [] : ['', console.bold('Warnings'), `  ${printable(warning)}`]),
   ];
   for (const line of lines) console.line(withPluginCommands(line, summary.namespace, summary.name));

@@ -1,6 +1,13 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { allRunSince, obstacleOf, openMattersOf, stageOf, warningOf } from './cluster-stage.ts';
+import {
+  allRunSince,
+  isOnlyChanging,
+  obstacleOf,
+  openMattersOf,
+  stageOf,
+  warningOf,
+} from './cluster-stage.ts';
 
 type Conditions = Readonly<Record<string, readonly [status: string, message?: string]>>;
 
@@ -106,6 +113,15 @@ describe('openMattersOf', () => {
       Degraded: ['False', 'z'],
     });
     assert.deepEqual(openMattersOf(settled), []);
+  });
+});
+
+describe('isOnlyChanging', () => {
+  it('holds during a rollout, unless something is wrong too', () => {
+    const yes: [string, string] = ['True', ''];
+    const rolling = { Ready: yes, SpecValid: yes, Progressing: yes };
+    assert.equal(isOnlyChanging(cluster(rolling)), true);
+    assert.equal(isOnlyChanging(cluster({ ...rolling, Degraded: yes })), false);
   });
 });
 

@@ -69,6 +69,12 @@ export function openMattersOf(cluster: unknown): readonly string[] {
   return [...new Set(messages)];
 }
 
+/** Whether the cluster serves, and nothing is open but a change that the operator is making. */
+export function isOnlyChanging(cluster: unknown): boolean {
+  const holds = (type: string): boolean => isTrue(cluster, type);
+  return ['Ready', 'SpecValid', 'Progressing'].every(holds) && !['Degraded', 'Stalled'].some(holds);
+}
+
 /** Returns the warning of an instance that `Degraded` quotes while it is false, or null. */
 export function warningOf(cluster: unknown): string | null {
   const message = conditionText(cluster, 'Degraded', 'message');
