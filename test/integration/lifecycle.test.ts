@@ -11,7 +11,7 @@ import { reasonAgainstMounting } from '../support/small-disk.ts';
 
 const STEPS = `
   restore:latest replicas:1=2 bad-function:loop overload merge:1
-  switch-site read-only hibernate lose-set:2 fill:add squeeze:sets squeeze:limit fill-disk:1 delete
+  switch-site read-only hibernate:no-sets lose-set:2 fill:add squeeze:sets squeeze:limit fill-disk:1 delete
 `;
 
 const skip = !putEtcdOnPath() && 'no etcd';

@@ -1,9 +1,11 @@
 /** Steps that make the cluster read-only or hibernate it, do something meanwhile, and then end that state. */
+
 import assert from 'node:assert/strict';
 import { awaitSettled } from '../checks/settled.ts';
 import { READ_ONLY, RESTARTING } from '../expected-errors.ts';
 import { counters } from '../fixtures/spaces.ts';
 import { local } from '../local-world.ts';
+import { manifestOf } from '../manifest.ts';
 import { isoTime } from '../patience.ts';
 import { fits, isCalm, type Shape } from '../shape.ts';
 import { onlyIf, type Step } from '../step.ts';
@@ -78,7 +80,7 @@ export const hibernate: Step = {
   name: 'hibernate',
   causes: (meanwhile) => [...RESTARTING, ...causedBy(meanwhile)],
   weight: 6,
-  choices: (shape) => possible(shape, ['', 'restart', 'setting', 'sets', 'migrate']),
+  choices: (shape) => possible(shape, ['', 'restart', 'setting', 'sets', 'migrate', 'no-sets']),
   next: edited,
   async run(world, meanwhile) {
     const { cluster, workload, manifest } = world;
@@ -90,6 +92,10 @@ export const hibernate: Step = {
     assert.deepEqual(await cluster.api.list('pods'), []);
     assert.ok((await workload.probe()) !== undefined, 'A hibernated cluster has accepted a write.');
     await requireArchived(world);
+    if (meanwhile === 'no-sets') {
+      await cluster.api.apply(manifestOf({ ...world.shape, sets: 0 }, world.destination.path));
+      await cluster.awaitConditions({ Stalled: 'True LastStorage' });
+    }
     if (meanwhile === 'restart') {
       await workload.stopLoad();
       await cluster.stop();

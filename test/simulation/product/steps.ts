@@ -32,8 +32,8 @@ import { edit } from './edits/edit.ts';
 import { stalled } from './edits/stalled.ts';
 
 const NAP_MS = 15_000;
-/** These arguments of `hibernate` and `read-only` run the `tonearm` command. */
-const NEED_PROCESSES: readonly string[] = ['import', 'restart'];
+/** These arguments of `hibernate` and `read-only` run the `tonearm` command, or repeat what `edit` covers. */
+const LEFT_OUT: readonly string[] = ['import', 'restart', 'no-sets'];
 
 /** Sets `spec.hibernate`, and clears it again however far the operator has got. */
 const nap: Step = {
@@ -66,7 +66,7 @@ export const procedures: readonly Step[] = [
   choices: (shape) =>
     onlyIf(
       isCalm(shape),
-      step.choices(shape).filter((one) => !NEED_PROCESSES.includes(one)),
+      step.choices(shape).filter((one) => !LEFT_OUT.includes(one)),
     ),
 }));
 
