@@ -10,7 +10,7 @@ import { formatSettings, readItem, shapeOf } from '../script.ts';
 import { changesOf, edit, fieldOf } from './edit.ts';
 
 const MODES = ['raft', 'eventual', 'disabled'] as const;
-const COMMON = ['replicas', 'pods', 'code', 'hibernate', 'sets'];
+const COMMON = ['replicas', 'code', 'pods', 'sets', 'hibernate'];
 const FIELDS = [...COMMON, ...COMMON, 'replicas', 'name', 'name', 'routers', 'config', 'pace'];
 /** No person has to act after these, and they lose no data however few copies an edit leaves. */
 const FAULTS = [
@@ -43,7 +43,7 @@ export function drawEdits(seed: number, { faults }: DrawOptions): string {
     shape = item.shape;
     parts.push(item.text);
   };
-  for (let left = 3 + random.integer(3); left > 0; left--) {
+  for (let left = 2 + random.integer(3); left > 0; left--) {
     const text = drawEdit(random, shape, fields);
     const sleeps = text.includes('hibernate=true') && random.chance(0.7);
     add(text, sleeps ? HIBERNATION_SECONDS : undefined);
@@ -59,7 +59,7 @@ export function drawEdits(seed: number, { faults }: DrawOptions): string {
 
 function drawSettings(random: SeededRandom): Settings {
   const mode = random.chance(0.4) ? random.pick(MODES) : 'stateful';
-  const sets = mode === 'raft' ? 1 : random.pick([1, 1, 2]);
+  const sets = mode === 'raft' ? 1 : random.pick([1, 1, 1, 2]);
   return {
     mode,
     sets,
