@@ -50,6 +50,13 @@ describe('a failed rollout', () => {
     });
   }
 
+  it('is corrected in a replica set whose template has been renamed since', () => {
+    const world = productionWorld().editTemplate('storage', { env: [{ name: 'A', value: 'bad' }] });
+    world.declare({ image: BROKEN_IMAGE }).run();
+    world.editTemplate('storage', { name: 'data', env: [] }).reconcile();
+    assert.deepEqual(world.replicaSets.get(SET)?.spec.env, []);
+  });
+
   it('keeps the only member that can lead, although it is surplus', () => {
     const world = productionWorld().declare({ image: NEW }).run();
     suffer(world.declare({ image: LEADER_FAILING_IMAGE }), ['reconcile', 25]);

@@ -200,9 +200,14 @@ function recordOf(set: Target, step: Step, isIdle: boolean): RevisionRecord {
  * The first settings of a replica set count as known-good once one member works with them. Without such settings, the
  * next update would have no canary and no rollback there.
  */
-function hasStarted({ members, outdated }: Target): boolean {
+function hasStarted({ members, outdated, replicaSet }: Target): boolean {
+  // `UpToDate` turns true with the join, so a new member counts at once. One that recovers its data may still fail.
+  const isNew = ({ slot }: Member): boolean =>
+    replicaSet.status?.members?.find(({ name }) => name === slot.name)?.state === 'Unconfigured';
+  const running = members.filter(({ slot, hasFailed }) => isPresent(slot) && !hasFailed);
   return (
-    outdated.length === 0 && members.some(({ slot, hasFailed }) => isPresent(slot) && !hasFailed)
+    outdated.length === 0 &&
+    running.some((one) => one.slot.status?.state === 'RolesConfigured' || isNew(one))
   );
 }
 

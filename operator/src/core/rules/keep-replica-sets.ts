@@ -6,13 +6,14 @@
  * such a ReplicaSet is deleted before then, it is recreated so that its pods come back and can be drained.
  */
 
-import { ANNOTATIONS, FINALIZER, LABELS } from '../../api/names.ts';
+import { ANNOTATIONS, FINALIZER } from '../../api/names.ts';
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
 import { applyNeeded } from '../apply-needed.ts';
-import { findNamed, instancesOf } from '../lookup.ts';
+import { findNamed } from '../lookup.ts';
 import { buildReplicaSet } from '../resources/build-replica-set.ts';
 import { MEMORY } from '../resources/names.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
+import { stuckTemplated } from '../spec/stuck-sets.ts';
 import {
   isTemplated,
   lostSets,
@@ -42,26 +43,6 @@ function lostTemplated(snapshot: ClusterSnapshot): readonly WantedTemplated[] {
   return lostSets(snapshot).flatMap(({ name, template }) =>
     template === undefined ? [] : [{ name, template }],
   );
-}
-
-/**
- * A ReplicaSet beyond the count keeps its spec while it is drained. But if its pods fail, it follows its template again,
- * because a correction could otherwise never reach it.
- */
-function stuckTemplated(snapshot: ClusterSnapshot): readonly WantedTemplated[] {
-  const { spec, status } = snapshot.cluster;
-  const counted = new Set(wantedTemplated(snapshot).map(({ name }) => name));
-  return memberSets(snapshot).flatMap((replicaSet) => {
-    const { name, labels } = replicaSet.metadata;
-    if (counted.has(name) || !isTemplated(snapshot, replicaSet)) return [];
-    const template = spec.replicaSets.find((one) => one.name === labels?.[LABELS.template]);
-    const isFailing =
-      status?.rollout?.failedPods?.some((one) => one.replicaSet === name) === true ||
-      instancesOf(snapshot.instances, name).some(
-        ({ ready, terminating }) => !ready && !terminating,
-      );
-    return template !== undefined && isFailing ? [{ name, template }] : [];
-  });
 }
 
 function keepTemplated(snapshot: ClusterSnapshot, wanted: WantedTemplated): readonly Action[] {
