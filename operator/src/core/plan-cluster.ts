@@ -17,6 +17,7 @@ import { type Alarms, confirmAlarms } from './alarms/confirm-alarms.ts';
 import type { Symptoms } from './alarms/symptoms.ts';
 import { restoreData } from './backup/restore-data.ts';
 import { restoreLostSets } from './backup/restore-lost-sets.ts';
+import { reportStuckBuckets } from './buckets/report-stuck-buckets.ts';
 import { gatherChange } from './gather-change.ts';
 import { separateRemovalsFromCommits } from './pods/pod-removals.ts';
 import { replaceVolumes, reportLostVolumes } from './repair/plan-repairs.ts';
@@ -86,6 +87,7 @@ const rules: readonly Rule[] = [
   reportHealth,
   reportNoCoordinator,
   reportSite,
+  reportStuckBuckets,
 
   // These rules decide whether the reconcile may proceed.
   settleIdentity,

@@ -113,7 +113,7 @@ describe('a symptom', () => {
     );
     assert.equal(
       operator.sees(allSilent, 1, 4, 4).says('Ready', 'Degraded'),
-      'Unknown ConfigUnknown, True ConfigUnknown',
+      'False ConfigUnknown, True ConfigUnknown',
     );
   });
 
@@ -141,7 +141,43 @@ describe('a symptom', () => {
   });
 });
 
+describe('buckets that have stopped moving', () => {
+  const stuck =
+    (lastError: string | null): Trouble =>
+    (snapshot) => {
+      const message = `9 buckets of group "default" need to move, but none has moved for 60 seconds: ${lastError}.`;
+      return editStatus(snapshot, 'employees-router-1-0', (status) => ({
+        ...status,
+        issues: [{ level: 'warning', topic: 'vshard', message }],
+        rebalancers: status.rebalancers.map((view) => ({
+          ...view,
+          state: 'moving',
+          left: 9,
+          lastError,
+        })),
+      }));
+    };
+
+  it('degrade the cluster and then stall it, unless the transfer is only slow', () => {
+    const operator = new Operator().sees(stuck(null), 1, 4, 4);
+    assert.equal(operator.says('Degraded'), 'False Healthy');
+    assert.equal(
+      operator.sees(stuck('no'), 1, 4, 4).says('Degraded', 'Stalled'),
+      'True RebalancingBlocked',
+    );
+    assert.equal(operator.sees(stuck('no'), 60).says('Stalled'), 'True RebalancingBlocked');
+    assert.equal(operator.sees(nothing, 1).says('Degraded', 'Stalled'), 'False Healthy');
+  });
+});
+
 describe('a pod that starts', () => {
+  it('is awaited even before it is recreated', () => {
+    assert.equal(
+      new Operator().sees((one) => removePod(one, FOLLOWER), 1).says('UpToDate', 'Degraded'),
+      'False PodStarting, False Rechecking',
+    );
+  });
+
   it('is progress for two minutes', () => {
     const operator = new Operator().sees(container({}), 1, 50, 50);
     assert.equal(operator.says('Progressing', 'Degraded'), 'True PodStarting, False Healthy');

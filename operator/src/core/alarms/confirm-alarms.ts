@@ -59,11 +59,16 @@ export function confirmAlarms(snapshot: ClusterSnapshot, verdicts: readonly Verd
     verdicts: [
       ...shown,
       ...(isWaking ? [wait(WAKING.reason, WAKING.message)] : []),
-      ...expected.flatMap((one) => asProgress(snapshot, one)),
+      ...[...expected, ...doubtful.filter(lacksPod)].flatMap((one) => asProgress(snapshot, one)),
     ],
     doubt: describeDoubt(snapshot, judged),
     symptoms: new Map(judged.map(({ subject, symptom }) => [subject, symptom])),
   };
+}
+
+/** Such a pod is certainly down. The only doubt is whether Kubernetes is about to recreate it. */
+function lacksPod({ complaint }: Finding): boolean {
+  return complaint?.reason === 'InstanceMissing';
 }
 
 function isComplaint({ kind }: Verdict): boolean {
@@ -151,6 +156,6 @@ function describeDoubt(snapshot: ClusterSnapshot, judged: readonly Judged[]): Do
   const whom = pods.size === 0 || pods.size > NAMED_MAX ? 'the cluster' : [...pods].join(', ');
   return {
     message: `The operator is checking ${whom} again, and reports a problem that lasts ${delayOf(snapshot) / 1000} s.`,
-    certain: judged.filter(({ state }) => state !== 'doubtful'),
+    certain: judged.filter((one) => one.state !== 'doubtful' || lacksPod(one)),
   };
 }

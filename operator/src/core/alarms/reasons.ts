@@ -206,6 +206,11 @@ export const EXPLAINED_REASONS = [
     meaning: 'Buckets are moving to match the weights, or away from a set that is being removed.',
   },
   {
+    names: ['RebalancingBlocked'],
+    meaning:
+      'No bucket [could move](rebalancing.md#when-rebalancing-stalls) for a minute. If nothing else is wrong, the Cluster is `Stalled` a minute later.',
+  },
+  {
     names: ['BucketsUnknown'],
     meaning:
       'A replica set without a leader [is not removed](scaling.md#removing-a-replica-set-whose-data-is-lost).',

@@ -99,7 +99,9 @@ function keptStall(
 ): Fact | undefined {
   const before = conditionOf(snapshot.cluster, 'Stalled');
   if (before === undefined || isAnyEdited(snapshot)) return undefined;
-  const isUnknown = doubt !== undefined && (fact === undefined || FROM_SILENCE.has(fact.reason));
+  const isUnknown =
+    doubt !== undefined &&
+    (fact === undefined || FROM_SILENCE.has(fact.reason) || before.reason === 'RebalancingBlocked');
   return isUnknown || isRetrying(snapshot, before) ? factOf(before) : undefined;
 }
 

@@ -165,8 +165,21 @@ function findFailedChange(
     snapshot.pods
       .filter((pod) => awaitedByPod(snapshot, pod) === undefined)
       .flatMap((pod) => explainFailedPod(snapshot, pod))[0] ??
-    findNeverStarted(snapshot)
+    findNeverStarted(snapshot) ??
+    findBlockedMoves(snapshot, verdicts)
   );
+}
+
+/** Any other problem, such as a leader that is down, may be what blocks the buckets, and may end by itself. */
+function findBlockedMoves(
+  snapshot: ClusterSnapshot,
+  verdicts: readonly Verdict[],
+): Reason | undefined {
+  const problems = verdicts.filter(
+    ({ kind, reason }) => kind === 'complain' && !ADVISORY.has(reason),
+  );
+  const isAlone = problems.every(({ reason }) => reason === 'RebalancingBlocked');
+  return isAlone && hasLasted(snapshot) ? problems[0] : undefined;
 }
 
 /** An instance that reports a repair says itself when that has stalled. */

@@ -29,10 +29,14 @@ import { explainReplicaSet, explainReplicaSets, hasJoined, STARTING } from './re
 export function readiness(snapshot: ClusterSnapshot, verdicts: readonly Verdict[]): Fact {
   const type = 'Ready';
   if (snapshot.config === undefined) {
-    const why = verdicts.find(({ kind }) => kind === 'stop' || kind === 'wait' || kind === 'act');
+    const why =
+      verdicts.find(({ reason }) => reason === 'ConfigUnknown') ??
+      verdicts.find(({ kind }) => kind === 'stop' || kind === 'wait' || kind === 'act');
     const message = why?.message ?? 'The cluster is being bootstrapped.';
+    // A ready pod may serve clients although the operator cannot reach it.
+    const status = snapshot.instances.some(({ ready }) => ready) ? 'Unknown' : 'False';
     return isBootstrapped(snapshot)
-      ? { type, status: 'Unknown', reason: 'ConfigUnknown', message }
+      ? { type, status, reason: 'ConfigUnknown', message }
       : { type, status: 'False', reason: why?.reason ?? 'Bootstrapping', message };
   }
   const problem = whySuperseded(snapshot) ?? findProblem(withRelayedStatuses(snapshot));
