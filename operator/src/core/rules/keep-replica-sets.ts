@@ -39,6 +39,13 @@ export function keepReplicaSets(snapshot: ClusterSnapshot): readonly Verdict[] {
   return [act(actions, 'ApplyingReplicaSets', `Applying ReplicaSet ${names.join(', ')}.`)];
 }
 
+/** Whether an edit of its template is about to reach the ReplicaSet, whose spec is therefore outdated. */
+export function awaitsTemplate(snapshot: ClusterSnapshot, { metadata }: ReplicaSet): boolean {
+  const wanted = wantedTemplated(snapshot).find(({ name }) => name === metadata.name);
+  if (wanted === undefined || snapshot.refusedActions.length > 0) return false;
+  return keepTemplated(snapshot, wanted).length > 0;
+}
+
 function lostTemplated(snapshot: ClusterSnapshot): readonly WantedTemplated[] {
   return lostSets(snapshot).flatMap(({ name, template }) =>
     template === undefined ? [] : [{ name, template }],

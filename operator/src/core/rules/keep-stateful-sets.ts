@@ -23,6 +23,7 @@ import { mountsTls } from '../tls/state.ts';
 import { isSettled, readTopology } from '../topology.ts';
 import type { Verdict } from '../verdict.ts';
 import { act, wait } from '../verdict.ts';
+import { awaitsTemplate } from './keep-replica-sets.ts';
 
 export function keepStatefulSets(snapshot: ClusterSnapshot): readonly Verdict[] {
   return memberSets(snapshot)
@@ -30,7 +31,13 @@ export function keepStatefulSets(snapshot: ClusterSnapshot): readonly Verdict[] 
       (replicaSet) =>
         replicaSet.metadata.deletionTimestamp === undefined || needsPods(snapshot, replicaSet),
     )
+    .filter((replicaSet) => !wouldStartOutdated(snapshot, replicaSet))
     .flatMap((replicaSet) => keepStatefulSet(snapshot, replicaSet));
+}
+
+/** A waking cluster must not start pods with the settings from before its hibernation, only to replace them at once. */
+function wouldStartOutdated(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): boolean {
+  return statefulSetOf(snapshot, replicaSet) === undefined && awaitsTemplate(snapshot, replicaSet);
 }
 
 /**

@@ -3,7 +3,7 @@ import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
 import { planRollout } from '../rollout/plan-rollout.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import { type Verdict, wait } from '../verdict.ts';
-import { keepReplicaSets } from './keep-replica-sets.ts';
+import { awaitsTemplate, keepReplicaSets } from './keep-replica-sets.ts';
 import { hasInvalidPods } from './keep-stateful-sets.ts';
 
 export function rollPods(snapshot: ClusterSnapshot): readonly Verdict[] {
@@ -22,10 +22,11 @@ export function rollPods(snapshot: ClusterSnapshot): readonly Verdict[] {
 }
 
 /** Whether the replica set keeps its surplus members for now, as `rollout/scale-down.ts` decides. */
-export function isRollingFirst(snapshot: ClusterSnapshot, { metadata, spec }: ReplicaSet): boolean {
+export function isRollingFirst(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): boolean {
+  const { metadata, spec } = replicaSet;
   if (spec.replicas !== 1) return false;
   // A template's `replicas` reaches the ReplicaSet before its pod settings do.
-  if (snapshot.refusedActions.length === 0 && keepReplicaSets(snapshot).length > 0) return true;
+  if (awaitsTemplate(snapshot, replicaSet)) return true;
   const { rollingFirst, status } = planRollout(snapshot);
   return rollingFirst.has(metadata.name) && !hasInvalidPods(snapshot, status?.replicaSet);
 }

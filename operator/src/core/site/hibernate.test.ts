@@ -154,6 +154,13 @@ describe('a cluster that is edited while it hibernates', () => {
     });
   }
 
+  it('starts each pod once, with the new settings of its template', () => {
+    const world = wakeAfter((one) =>
+      one.editTemplate('storage', { env: [{ name: 'A', value: '1' }] }),
+    );
+    assert.deepEqual([recover(world), world.steps], [[], []]);
+  });
+
   it('gives a corrected image to ReplicaSets that were deleted', () => {
     const world = wakeAfter((one) => {
       for (const name of SETS) one.deleteReplicaSet(name);

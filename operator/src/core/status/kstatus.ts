@@ -164,6 +164,7 @@ function findFailedChange(
     findBrokenInstance(snapshot, verdicts) ??
     snapshot.pods
       .filter((pod) => awaitedByPod(snapshot, pod) === undefined)
+      .toSorted((a, b) => (a.metadata.name < b.metadata.name ? -1 : 1))
       .flatMap((pod) => explainFailedPod(snapshot, pod))[0] ??
     findNeverStarted(snapshot) ??
     findBlockedMoves(snapshot, verdicts)
