@@ -4,6 +4,7 @@ import type { ContainerStatus } from '../../api/kube-object.ts';
 import { buildCluster, EMPLOYEES } from '../../testing/cluster-objects.ts';
 import { editStatus, removePod, settledWorld, silence } from '../../testing/snapshots.ts';
 import { planCluster } from '../plan-cluster.ts';
+import { failIfUnstable, readSets } from '../rollout/members.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import { timeOf } from '../status/conditions.ts';
 
@@ -228,6 +229,17 @@ describe('proof', () => {
     }
     operator.sees(container({ restartCount: 3, lastState, ready: true }), 20);
     assert.equal(operator.says('Degraded', 'Stalled'), 'False Healthy');
+  });
+
+  it('of a crash loop fails a ready pod only if a rolling update is trying it', () => {
+    const snapshot = container({ restartCount: 3, lastState, ready: true })(healthy);
+    const member = readSets(snapshot)
+      .flatMap(({ members }) => members)
+      .find(({ slot }) => slot.name === FOLLOWER)!;
+    assert.deepEqual(
+      [member.hasFailed, failIfUnstable(member, snapshot.nowMs).hasFailed],
+      [false, true],
+    );
   });
 
   it('of a failed role stays while the role is retried', () => {

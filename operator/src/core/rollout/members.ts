@@ -15,7 +15,7 @@ import {
   quote,
   schedulingFailure,
 } from '../pods/pod-faults.ts';
-import { startFailure } from '../pods/pod-runs.ts';
+import { crashLoopOf, startFailure } from '../pods/pod-runs.ts';
 import { BROKEN_STATES, isPresent, type PodSlot, podSlotsOf } from '../pods/pod-slots.ts';
 import { REFERENCE_GRACE_MS } from '../references/grace.ts';
 import { awaitedByPod } from '../references/pod-references.ts';
@@ -91,15 +91,17 @@ function readSet(
 }
 
 /**
- * Marks a member that has been OOM-killed as failed. It stays so after its container has restarted, because it looks
- * healthy between two kills.
+ * Marks a member that has been OOM-killed or keeps crashing as failed. It stays so after its container has restarted,
+ * because it looks healthy in between.
  */
-export function failIfOomKilled(member: Member): Member {
+export function failIfUnstable(member: Member, nowMs: number): Member {
   const { pod } = member;
+  if (pod === undefined || pod.metadata.deletionTimestamp !== undefined) return member;
   const killed = oomKilledContainer(pod);
-  if (pod === undefined || killed === undefined) return member;
-  if (pod.metadata.deletionTimestamp !== undefined) return member;
-  return { ...member, problem: describeOomKill(pod, killed), hasFailed: true };
+  if (killed !== undefined)
+    return { ...member, problem: describeOomKill(pod, killed), hasFailed: true };
+  if (member.hasFailed || crashLoopOf(pod, nowMs) === undefined) return member;
+  return { ...member, problem: 'keeps crashing', hasFailed: true };
 }
 
 function ageMs({ nowMs }: ClusterSnapshot, pod: Pod | undefined): number {
@@ -108,7 +110,8 @@ function ageMs({ nowMs }: ClusterSnapshot, pod: Pod | undefined): number {
 
 function failureOf(pod: Pod, slot: PodSlot, nowMs: number): string | undefined {
   if (pod.metadata.deletionTimestamp !== undefined) return undefined;
-  const failure = startFailure(pod, nowMs);
+  // A ready pod serves, so its earlier crashes must not let the update delete it out of turn.
+  const failure = slot.instance?.ready === true ? undefined : startFailure(pod, nowMs);
   return failure === undefined
     ? instanceFailure(slot)
     : `cannot start container ${failure.container} (${failure.reason})`;

@@ -31,7 +31,7 @@ import {
   standingFailures,
   withNewFailures,
 } from './failures.ts';
-import { failIfOomKilled, type Member, type RolloutSet, readSets } from './members.ts';
+import { failIfUnstable, type Member, type RolloutSet, readSets } from './members.ts';
 import { findMemoryHold, type MemoryHold } from './memory-fit.ts';
 import { returnToOldCode, whyNoRollback, withMigration } from './migrations.ts';
 import { awaitNewLeader } from './new-leader.ts';
@@ -74,7 +74,7 @@ export const planRollout = once(computePlan);
 function computePlan(snapshot: ClusterSnapshot): RolloutPlan {
   const all = readSets(snapshot);
   const rolledBack = activeRollback(snapshot, all);
-  const targets = all.map((set) => aim(set, rolledBack !== undefined));
+  const targets = all.map((set) => aim(set, rolledBack !== undefined, snapshot.nowMs));
   const sets = inOrder(snapshot, targets);
   const revision = revisionOfAll(all);
   const failures = rolledBack === undefined ? standingFailures(snapshot, targets) : [];
@@ -118,13 +118,13 @@ function recordFailedLeader(
   return failedLeader === undefined ? {} : { failedLeader };
 }
 
-function aim(set: RolloutSet, isRolledBack: boolean): Target {
+function aim(set: RolloutSet, isRolledBack: boolean, nowMs: number): Target {
   const { declared, stable } = set.revisions;
   const target = isRolledBack ? (stable ?? declared) : declared;
   const isOnTrial = stable !== undefined && stable.id !== target.id;
   const members = set.members.map((member) =>
     isOnTrial && member.revision === target.id
-      ? failIfOomKilled(withMigration(set, member))
+      ? failIfUnstable(withMigration(set, member), nowMs)
       : member,
   );
   const outdated = members.filter(
