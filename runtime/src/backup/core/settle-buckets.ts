@@ -67,7 +67,36 @@ const RANK: Readonly<Record<BucketStatus, number>> = {
   receiving: 0,
 };
 
+/** Neighbouring buckets that no run separates have the same history, so each such span is settled as one bucket. */
 export function settleBuckets(histories: readonly SetHistory[]): Settled {
+  const all = histories.flatMap(({ runs, changes }) => [runs, ...changes.map(([, , own]) => own)]);
+  const edges = new Set(all.flat().flatMap(([first, last]) => [first, last + 1]));
+  const starts = [...edges].sort((a, b) => a - b);
+  const spans = new Map(starts.map((id, span) => [id, span]));
+  const spanAt = (id: number): number => spans.get(id) as number;
+  const startOf = (span: number): number => starts[span] as number;
+  const toSpans = (runs: BucketRuns): BucketRuns =>
+    runs.map(([first, last, ...state]) => [spanAt(first), spanAt(last + 1) - 1, ...state]);
+  const idsOf = (span: number): number[] =>
+    Array.from({ length: startOf(span + 1) - startOf(span) }, (_, at) => startOf(span) + at);
+  const { sets, lost, doubled } = settleEach(
+    histories.map((history) => ({
+      ...history,
+      runs: toSpans(history.runs),
+      changes: history.changes.map(([before, last, runs]) => [before, last, toSpans(runs)]),
+    })),
+  );
+  return {
+    sets: sets.map(({ until, buckets }) => ({
+      until,
+      buckets: buckets.map(([first, last, fix]) => [startOf(first), startOf(last + 1) - 1, fix]),
+    })),
+    lost: lost.flatMap(idsOf),
+    doubled: doubled.flatMap(idsOf),
+  };
+}
+
+function settleEach(histories: readonly SetHistory[]): Settled {
   const cuts = histories.map(({ until }) => until);
   for (;;) {
     const tables = histories.map((history, set) => tableAt(history, cuts[set] ?? 0));
