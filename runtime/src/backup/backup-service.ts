@@ -31,6 +31,7 @@ import { messageOf } from './core/failure.ts';
 import { isoTime, keys, type Manifest, manifestSchema, totalOf } from './core/layout.ts';
 import { configuredHash } from './core/retention-outcomes.ts';
 import { backupSettingsOf } from './core/saved-config.ts';
+import { delegateBackup } from './delegate-backup.ts';
 import type { Stores } from './object-store.ts';
 import { type ClosedPeriods, overviewOf } from './overview.ts';
 import { backupMethods } from './peer-methods.ts';
@@ -73,6 +74,12 @@ export class BackupService {
   handlers(): InternalHandlers {
     return new Map([
       serve(backupMethods.jobs, async () => [...this.#jobs.values()]),
+      serve(backupMethods.base, async ({ configVersion }) => {
+        // An older config may name another destination.
+        if (this.#options.config().meta.version < configVersion)
+          throw new ClusterError('NOT_READY');
+        return (await this.#start(this.#baseTarget())).job;
+      }),
       serve(backupMethods.retention, ({ outcomes }) => this.retention.merge(outcomes)),
       serve(backupMethods.changed, async () => {
         this.#onChange();
@@ -95,10 +102,20 @@ export class BackupService {
    * running. It skips retention, so that a backup that nobody asked for never causes an older one to be deleted.
    */
   async takeBase(): Promise<BackupJob | undefined> {
-    if ((await this.#allJobs()).some(({ state }) => state === 'running')) return undefined;
-    const { job, ended } = await this.#start({ ...this.#resolve({}), retention: undefined });
+    const isBusy = async (): Promise<boolean> =>
+      (await this.#allJobs()).some(({ state }) => state === 'running');
+    if (await isBusy()) return undefined;
+    const delegated = await delegateBackup(this.#options, this.#options.tasks.signal);
+    if (delegated?.state === 'complete') return delegated;
+    // A failed backup is repeated here, because the storages may be the only instances that can reach the destination.
+    if (await isBusy()) return undefined;
+    const { job, ended } = await this.#start(this.#baseTarget());
     await ended;
     return job;
+  }
+
+  #baseTarget(): Target {
+    return { ...this.#resolve({}), retention: undefined };
   }
 
   /**

@@ -47,6 +47,11 @@ export const backupMethods = {
   cut: { name: 'backup.cut', input: EMPTY, output: cutSchema },
   copy: { name: 'backup.copy', input: copyRequestSchema, output: copyStateSchema },
   jobs: { name: 'backup.jobs', input: EMPTY, output: z.array(backupJobSchema) },
+  base: {
+    name: 'backup.base',
+    input: z.object({ configVersion: z.int() }),
+    output: backupJobSchema,
+  },
   changed: { name: 'backup.changed', input: EMPTY, output: EMPTY },
   destination: { name: 'backup.destination', input: destinationSchema, output: EMPTY },
   retention: {
