@@ -29,6 +29,7 @@ export const PRESENT: Cut = { acknowledgedByMs: Number.MAX_VALUE, sentByMs: Numb
 export class Ledger {
   readonly #writes = new Map<string, Write[]>();
   #lastAcknowledgedMs = 0;
+  #lastAppliedSentMs = 0;
 
   /** `contents` is what the cluster began with. */
   constructor(contents: Contents = new Map()) {
@@ -37,6 +38,11 @@ export class Ledger {
 
   get lastAcknowledgedMs(): number {
     return this.#lastAcknowledgedMs;
+  }
+
+  /** When the newest acknowledged write was sent. */
+  get lastAppliedSentMs(): number {
+    return this.#lastAppliedSentMs;
   }
 
   /**
@@ -67,6 +73,7 @@ export class Ledger {
 
   acknowledge(write: Write, nowMs: number): void {
     write.acknowledgedMs = nowMs;
+    this.#lastAppliedSentMs = Math.max(this.#lastAppliedSentMs, write.sentMs);
     this.#lastAcknowledgedMs = Math.max(this.#lastAcknowledgedMs, nowMs);
   }
 

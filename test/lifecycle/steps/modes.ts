@@ -111,8 +111,9 @@ export const hibernate: Step = {
 /** Checks that the stopped cluster has archived its last acknowledged write. */
 async function requireArchived({ cluster, workload, destination, shape }: World): Promise<void> {
   if (shape.isDestinationDown) return;
-  const { lastAcknowledgedMs } = workload.ledger;
+  // The client may read its last reply after the router has stopped, and the router's archive ends with that stop.
+  const sentMs = workload.ledger.lastAppliedSentMs;
   const reachMs = await destination.reachMs(cluster.uuid);
-  const message = `The archive ends at ${isoTime(reachMs)}, before a write at ${isoTime(lastAcknowledgedMs)}.`;
-  assert.ok(reachMs >= lastAcknowledgedMs, message);
+  const message = `The archive ends at ${isoTime(reachMs)}, before a write at ${isoTime(sentMs)}.`;
+  assert.ok(reachMs >= sentMs, message);
 }
