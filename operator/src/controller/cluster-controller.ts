@@ -54,7 +54,7 @@ export class ClusterController {
   readonly #secrets: MountedSecrets;
   /** The UIDs of Clusters whose namespace is being deleted, by key. */
   readonly #terminating = new Map<string, string>();
-  readonly #symptoms = new Map<string, ClusterPlan['symptoms']>();
+  readonly #seen = new Map<string, Pick<ClusterSnapshot, 'symptoms' | 'blockedMs'>>();
 
   constructor(options: ClusterControllerOptions) {
     this.#options = options;
@@ -85,7 +85,7 @@ export class ClusterController {
       refusedActions: refused.of(key),
       rewritten: refused.rewrittenOf(key),
       setRestore: setRestores?.of(key),
-      symptoms: this.#symptoms.get(key),
+      ...this.#seen.get(key),
     });
     switch (observed.kind) {
       case 'gone':
@@ -93,7 +93,7 @@ export class ClusterController {
         refused.forget(key);
         setRestores?.forget(key);
         this.#secrets.forget(key);
-        this.#symptoms.delete(key);
+        this.#seen.delete(key);
         this.#options.publisher?.forget(key);
         await this.#reportMissing(key);
         return { kind: 'done' };
@@ -112,22 +112,43 @@ export class ClusterController {
     snapshot: ClusterSnapshot,
     signal: AbortSignal,
   ): Promise<Reconciled> {
-    const { applier } = this.#options;
     await this.#secrets.refresh(key, snapshot);
     const plan = planCluster(snapshot);
-    this.#symptoms.set(key, plan.symptoms);
     this.#logTrace(key, plan);
     void this.#options.publisher?.publish(
       key,
       snapshot,
       plan.status ?? snapshot.cluster.status ?? {},
     );
-    const isAccepted = await applier.apply(plan, snapshot, signal);
+    const isAccepted = await this.#apply(key, plan, snapshot, signal);
     const afterMs = isAccepted ? plan.requeueAfterMs : REFUSED_RETRY_MS;
     // Each changed condition is recorded as a Kubernetes event. The new statuses are already stored at this point, so
     // the next reconcile does not record the same events again.
     this.#reportConditions(snapshot, plan);
     return { kind: 'requeue', afterMs };
+  }
+
+  /** Applies the plan, and remembers what the next reconcile needs in order to tell how long a symptom has lasted. */
+  async #apply(
+    key: string,
+    plan: ClusterPlan,
+    snapshot: ClusterSnapshot,
+    signal: AbortSignal,
+  ): Promise<boolean> {
+    const { applier, driver, clock } = this.#options;
+    const startedMs = clock.monotonicMs();
+    let isAccepted = false;
+    try {
+      isAccepted = await applier.apply(plan, snapshot, signal);
+      return isAccepted;
+    } finally {
+      const isUncommitted = ['aborted', 'undecided'].includes(driver.lastChange(key).kind);
+      const wasInVain = plan.actions.some(
+        ({ kind }) => (kind === 'change' && isUncommitted) || (kind === 'promote' && !isAccepted),
+      );
+      const blockedMs = wasInVain ? clock.monotonicMs() - startedMs : 0;
+      this.#seen.set(key, { symptoms: plan.symptoms, blockedMs });
+    }
   }
 
   /**

@@ -234,6 +234,8 @@ export interface ClusterSnapshot {
   readonly setRestore?: SetRestoreFacts | undefined;
   /** It is undefined in this operator process's first reconcile of the cluster. */
   readonly symptoms?: Symptoms | undefined;
+  /** How long the last reconcile waited in vain for a config change or a switchover, and so could not poll. */
+  readonly blockedMs?: number;
   readonly lastChange: LastChange;
   readonly rejectedChanges: readonly RejectedChange[];
   readonly refusedActions: readonly RefusedAction[];
@@ -244,7 +246,13 @@ export interface ClusterSnapshot {
 /** What the operator keeps in memory from earlier reconciles. */
 export type Remembered = Pick<
   ClusterSnapshot,
-  'lastChange' | 'rejectedChanges' | 'refusedActions' | 'rewritten' | 'setRestore' | 'symptoms'
+  | 'lastChange'
+  | 'rejectedChanges'
+  | 'refusedActions'
+  | 'rewritten'
+  | 'setRestore'
+  | 'symptoms'
+  | 'blockedMs'
 >;
 
 /** Returns the status that the instance reported, or undefined if it did not respond. */

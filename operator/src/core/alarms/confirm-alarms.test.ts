@@ -129,6 +129,12 @@ describe('a symptom', () => {
     assert.deepEqual(operator.restarts().sees(silent(LEADER), 1).state.cluster.status, status);
   });
 
+  it('has lasted if a config change has waited that long in vain', () => {
+    const blocked = (blockedMs: number): string =>
+      new Operator().sees((one) => ({ ...silence(one, LEADER), blockedMs }), 20).says('Degraded');
+    assert.deepEqual([2000, 20_000].map(blocked), ['False Rechecking', 'True InstanceSilent']);
+  });
+
   it('keeps an edit from counting as deployed', () => {
     const edited: Trouble = ({ cluster, ...rest }) =>
       silence(

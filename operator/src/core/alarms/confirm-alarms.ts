@@ -93,12 +93,20 @@ function judgeAll(snapshot: ClusterSnapshot, findings: readonly Finding[]): read
     judge(snapshot, one, proven.has(one.subject), isExpected(one)),
   );
   // During an outage, an instance's issue may hold the way out, so it does not wait.
-  const isDown = judged.some(({ scope, state }) => scope === 'service' && state === 'raised');
-  const isUrgent =
-    isDown && judged.some((one) => one.complaint !== undefined && one.state === 'raised');
+  const isUrgent = isOutage(judged);
   return judged.map((one) =>
     isUrgent && one.scope === 'issue' ? { ...one, state: 'raised' } : one,
   );
+}
+
+/** Whether a replica set is down, and a pod that starts is not the whole cause. */
+function isOutage(judged: readonly Judged[]): boolean {
+  const raised = judged.filter(({ state }) => state === 'raised');
+  if (!raised.some(({ scope }) => scope === 'service')) return false;
+  const mayBeStarting = judged.some(
+    ({ scope, state }) => state === 'expected' || (scope === 'pod' && state === 'doubtful'),
+  );
+  return !mayBeStarting || raised.some(({ complaint }) => complaint !== undefined);
 }
 
 function wasRaised(
@@ -118,7 +126,7 @@ function judge(
   isProven: boolean,
   isExpected: boolean,
 ): Judged {
-  const { nowMs } = snapshot;
+  const { nowMs, blockedMs = 0 } = snapshot;
   const delayMs = delayOf(snapshot);
   const before = snapshot.symptoms?.get(finding.subject) ?? {
     firstSeenMs: nowMs,
@@ -127,7 +135,8 @@ function judge(
   };
   // The limit makes an alarm take three polls, even if the operator itself stalls or its clock jumps.
   const stepMs = Math.min(Math.max(nowMs - before.lastSeenMs, 0), delayMs / 2);
-  const lastedMs = isExpected ? 0 : before.lastedMs + stepMs;
+  // A request that has failed after a long wait has watched the trouble for all that time.
+  const lastedMs = isExpected ? 0 : before.lastedMs + Math.max(stepMs, blockedMs);
   const isRaised = isProven || lastedMs >= delayMs;
   const symptom = { firstSeenMs: before.firstSeenMs, lastSeenMs: nowMs, lastedMs, isRaised };
   if (isRaised) return { ...finding, symptom, state: 'raised' };
