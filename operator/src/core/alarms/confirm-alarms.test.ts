@@ -206,10 +206,24 @@ describe('a pod that starts', () => {
     assert.equal(operator.says('Degraded'), 'True InstanceSilent');
   });
 
+  it('explains the issues of its own replica set only', () => {
+    const issues = [{ level: 'critical', topic: 'failover', message: 'Writes wait.' } as const];
+    const reportedBy = (pod: string): string =>
+      new Operator()
+        .sees(
+          (one) => editStatus(container({})(one), pod, (status) => ({ ...status, issues })),
+          1,
+          4,
+          4,
+        )
+        .says('Degraded');
+    assert.deepEqual([LEADER, OTHER].map(reportedBy), ['False Healthy', 'True CriticalIssue']);
+  });
+
   it('may fail to pull its image once, unless the image does not exist', () => {
     const pull = (message: string): Trouble =>
       container({ state: { waiting: { reason: 'ErrImagePull', message } } });
-    const operator = new Operator().sees(pull('503'), 1, 14);
+    const operator = new Operator().sees(pull('503'), 1, 74);
     assert.equal(operator.says('Stalled'), '');
     assert.equal(operator.sees(pull('503'), 15).says('Stalled'), 'True ImageUnavailable');
     assert.equal(

@@ -44,19 +44,25 @@ export function findExpected(
     (name) => !raised.has(name),
   );
   // Once every pod has loaded its data, what the instances still report about each other is no part of the start.
-  const isAnyAbsent = starting.some((name) => {
+  const absent = starting.filter((name) => {
     const instance = instances.find(({ podName }) => podName === name);
     const status = instance?.terminating === false ? statusOf(instance) : undefined;
     return status?.replicaSet == null || status.work !== undefined;
   });
-  return ({ scope, subject }) => {
+  return ({ scope, subject, complaint }) => {
     // `Ready` says whether clients are served, whatever the cause.
     if (scope === 'service' || scope === 'leader') return false;
     if (isFirstStart(snapshot)) return true;
     if (scope === 'pod') return starting.includes(subject);
     if (scope === 'provider') return starting.some((name) => isEtcdAwaited(snapshot, name));
-    return isAnyAbsent && (restarting.size > 0 || !isOverdue(subject));
+    const hasCause = absent.some((pod) => scope !== 'issue' || namesSetOf(pod, complaint?.message));
+    return hasCause && (restarting.size > 0 || !isOverdue(subject));
   };
+}
+
+/** Whether a message names the pod's replica set or any of its members, such as the one that reports the issue. */
+function namesSetOf(pod: string, message = ''): boolean {
+  return new RegExp(` ${pod.replace(/-\d+$/, '')}\\b`).test(message);
 }
 
 function isEtcdAwaited(snapshot: ClusterSnapshot, pod: string): boolean {

@@ -118,7 +118,7 @@ export const EXPLAINED_REASONS = [
   {
     names: ['ImageUnavailable'],
     meaning:
-      'An image does not exist, or could not be pulled for 30 seconds. Correct `spec.image` or `imagePullSecrets`.',
+      'An image does not exist, or could not be pulled for 90 seconds. Correct `spec.image` or `imagePullSecrets`.',
   },
   {
     names: ['PodNotReady'],

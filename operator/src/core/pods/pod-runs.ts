@@ -10,8 +10,8 @@ const CANNOT_START = [
   'RunContainerError',
 ];
 const PULL_FAILED = ['ErrImagePull', 'ImagePullBackOff'];
-/** The kubelet repeats a failed pull after 10 s, and a registry's error is often over by then. */
-const PULL_RETRY_MS = 30_000;
+/** This allows for a pull that times out after 30 s, the kubelet's pause of 10 s, and a second pull. */
+const PULL_RETRY_MS = 90_000;
 /** Registries and `tonearm up` use these words for an image that does not exist. */
 const NO_SUCH_IMAGE = /not found|manifest unknown|\bfolder\b/;
 
@@ -82,7 +82,7 @@ export function startFailure(
   pod: Pod,
   nowMs: number,
 ): { readonly container: string; readonly reason: string } | undefined {
-  const mayPullAgain = nowMs - Date.parse(pod.metadata.creationTimestamp ?? '') < PULL_RETRY_MS;
+  const mayPullAgain = nowMs - pullsSinceMs(pod) < PULL_RETRY_MS;
   for (const { name, state } of containersOf(pod)) {
     const { reason = '', message = '' } = state?.['waiting'] ?? {};
     const isFinal = !mayPullAgain || NO_SUCH_IMAGE.test(message);
@@ -91,6 +91,16 @@ export function startFailure(
   }
   const crashing = crashLoopOf(pod, nowMs);
   return crashing && { container: crashing.name, reason: 'CrashLoopBackOff' };
+}
+
+/** The first pull begins once the pod has a node, its volumes and its network. */
+function pullsSinceMs({ metadata, status }: Pod): number {
+  const steps = (status?.conditions ?? [])
+    .filter(({ type }) =>
+      ['PodScheduled', 'PodReadyToStartContainers', 'Initialized'].includes(type),
+    )
+    .flatMap(({ lastTransitionTime }) => lastTransitionTime ?? []);
+  return Math.max(...[metadata.creationTimestamp ?? '', ...steps].map((time) => Date.parse(time)));
 }
 
 function containersOf({ status }: Pod): readonly ContainerStatus[] {
