@@ -137,6 +137,10 @@ export class StorageCopies {
     return this.#snapshots.recoveryBytes;
   }
 
+  get snapshotReserveBytes(): number {
+    return this.#snapshots.reservedBytes;
+  }
+
   /** Takes snapshots when they are due, until the signal aborts. */
   run(signal: AbortSignal): Promise<void> {
     return this.#snapshots.run(signal);

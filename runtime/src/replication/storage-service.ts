@@ -206,6 +206,8 @@ export class StorageService {
       seenTerm: () => this.#seenTerm,
       engine: () => this.#rows.writable(),
       diskRoom: () => this.roomForIndexes(),
+      // A follower must build what its leader logs, even at the cost of its next snapshot.
+      lacksDiskRoom: () => this.roomForIndexes(0) === 0,
     });
   }
 
@@ -327,9 +329,11 @@ export class StorageService {
   }
 
   /** Returns how many bytes of the volume new indexes of disk spaces may take. */
-  roomForIndexes(): number {
+  roomForIndexes(snapshotBytes = this.copies.snapshotReserveBytes): number {
     const { disk, isDiskFull } = this.#options;
-    return isDiskFull?.() === true ? 0 : roomOnDisk(disk.space(), this.#rowDatabase?.measure());
+    return isDiskFull?.() === true
+      ? 0
+      : roomOnDisk(disk.space(), snapshotBytes, this.#rowDatabase?.measure());
   }
 
   engineStats(): EngineStats {

@@ -18,8 +18,8 @@ export interface BuildRunnerOptions {
   readonly current: () => MemoryEngine | undefined;
   /** Returns how far the other members are, if this instance waits for them. */
   readonly othersShare?: () => number;
-  /** Returns how many bytes of the volume new indexes may take. At 0, their builds pause. */
-  readonly diskRoom?: () => number;
+  /** Builds on disk pause while this returns true. */
+  readonly lacksDiskRoom?: () => boolean;
   readonly onBegin?: () => void;
 }
 
@@ -100,10 +100,12 @@ export class IndexBuildRunner {
 
   /** Returns how long the slice took, or undefined if there was nothing to do. */
   #slice(): number | undefined {
-    const { clock, limits, diskRoom } = this.#options;
+    const { clock, limits, lacksDiskRoom } = this.#options;
     const build = this.builds
       .toSorted((a, b) => a.share - b.share)
-      .find(({ share, space }) => share < 1 && (space.engine !== 'disk' || diskRoom?.() !== 0));
+      .find(
+        ({ share, space }) => share < 1 && (space.engine !== 'disk' || lacksDiskRoom?.() !== true),
+      );
     if (build === undefined) return undefined;
     const beganMs = clock.monotonicMs();
     const rows = STEP_ROWS[build.space.engine ?? 'memory'];

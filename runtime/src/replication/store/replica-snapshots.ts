@@ -18,6 +18,7 @@ import {
   type Volume,
   whyWalIsDue,
 } from '../../storage/snapshot/core/snapshot-schedule.ts';
+import { roomForSnapshots } from '../../storage/snapshot/require-room.ts';
 import type { SnapshotInfo } from '../../storage/snapshot/snapshot-files.ts';
 import { DataPeak } from './data-peak.ts';
 import type { ReplicaStore } from './replica-store.ts';
@@ -108,6 +109,11 @@ export class ReplicaSnapshots {
   get recoveryBytes(): number {
     if (this.#current() === undefined) return this.#peak.bytes;
     return liveMemoryBytes(this.#options.store.engine);
+  }
+
+  /** The free space that the next snapshot needs. It is 0 while one is being written, which is using that space. */
+  get reservedBytes(): number {
+    return this.#taking === undefined ? this.#cost().snapshotBytes : 0;
   }
 
   /** Starts a snapshot now, unless one is in progress or one has just failed. */
@@ -283,7 +289,8 @@ export class ReplicaSnapshots {
     const { snapshots } = store;
     await store.exclusively(async () => {
       for (const old of snapshots.all.slice(0, -limits.snapshotCount)) {
-        if (!snapshots.isHeld(old.name, clock.monotonicMs()))
+        const hasRoom = roomForSnapshots(this.#options.disk) >= this.#cost().snapshotBytes;
+        if (!snapshots.isHeld(old.name, clock.monotonicMs(), hasRoom))
           snapshots.remove(old).catch((error: unknown) => store.fail(error));
       }
     });

@@ -55,7 +55,7 @@ export class SnapshotFiles {
   readonly #disk: Disk;
   #all: readonly SnapshotInfo[] = [];
   /** By snapshot name, the time until which the snapshot must not be removed because a reader is still using it. */
-  readonly #heldUntilMs = new Map<string, number>();
+  readonly #heldUntilMs = new Map<string, { readonly always: number; readonly withRoom: number }>();
   readonly #damaged = new Map<string, string>();
   readonly #pins = new Set<{ readonly name: string }>();
   readonly #removals = new Set<Promise<void>>();
@@ -168,8 +168,9 @@ export class SnapshotFiles {
     for (const snapshot of removed.toReversed()) await this.remove(snapshot);
   }
 
-  hold(name: string, untilMs: number): void {
-    this.#heldUntilMs.set(name, untilMs);
+  /** After `untilMs`, the snapshot is held only while the volume has room for another. */
+  hold(name: string, untilMs: number, withRoomUntilMs = untilMs): void {
+    this.#heldUntilMs.set(name, { always: untilMs, withRoom: withRoomUntilMs });
   }
 
   /** Protects a snapshot from removal until the result is disposed of. */
@@ -179,9 +180,12 @@ export class SnapshotFiles {
     return { [Symbol.dispose]: () => void this.#pins.delete(pin) };
   }
 
-  isHeld(name: string, nowMs: number): boolean {
+  isHeld(name: string, nowMs: number, hasRoom = true): boolean {
     if ([...this.#pins].some((pin) => pin.name === name)) return true;
-    return (this.#heldUntilMs.get(name) ?? Number.NEGATIVE_INFINITY) > nowMs;
+    const untilMs = this.#heldUntilMs.get(name);
+    return (
+      untilMs !== undefined && (untilMs.always > nowMs || (hasRoom && untilMs.withRoom > nowMs))
+    );
   }
 
   async #setAside(path: string): Promise<void> {

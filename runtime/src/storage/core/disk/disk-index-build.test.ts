@@ -7,6 +7,7 @@ import { SeededRandom } from '../../../testing/seeded-random.ts';
 import type { Batch } from '../../wal/core/log-format.ts';
 import type { Transaction } from '../engine.ts';
 import { MemoryEngine } from '../memory/memory-engine.ts';
+import { roomOnDisk } from './index-room.ts';
 
 const format = [
   { name: 'id', type: 'unsigned' },
@@ -164,6 +165,19 @@ describe('the build of an index on disk', () => {
     assert.equal(steps().next().value, reached);
     instance.engine.endLoad();
     instance.hasWholeIndex();
+  });
+
+  it('leaves the room of the WAL and of the next snapshot, and reuses free pages', () => {
+    const MIB = 2 ** 20;
+    const room = (free: number, snapshot: number, pages = 4): number =>
+      roomOnDisk({ freeBytes: free * MIB, totalBytes: 1e10 }, snapshot * MIB, {
+        fileBytes: pages * MIB,
+        liveBytes: 0,
+      }) / MIB;
+    assert.deepEqual(
+      [room(3064, 2600), room(1000, 2600), room(1000, 2600, 500), room(64, 0)],
+      [400, 8, 500, 0],
+    );
   });
 
   it('is limited to 50,000 rows only beside an instance of 0.4.0', () => {
