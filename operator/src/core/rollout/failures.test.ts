@@ -57,6 +57,15 @@ describe('a failed rollout', () => {
     assert.deepEqual(world.replicaSets.get(SET)?.spec.env, []);
   });
 
+  it('ends once the replica sets of a renamed template work with its settings', () => {
+    const world = productionWorld()
+      .editTemplate('storage', { env: [{ name: 'A', value: '1' }] })
+      .declare({ image: BROKEN_IMAGE, rollout: { autoRollback: true } })
+      .run();
+    world.crashing.clear();
+    assert.deepEqual(recover(world.editTemplate('storage', { name: 'data' }).run()), []);
+  });
+
   it('keeps the only member that can lead, although it is surplus', () => {
     const world = productionWorld().declare({ image: NEW }).run();
     suffer(world.declare({ image: LEADER_FAILING_IMAGE }), ['reconcile', 25]);

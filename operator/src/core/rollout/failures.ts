@@ -33,7 +33,8 @@ function isDeclared(
 ): boolean {
   const failed = sets.find(({ name }) => name === replicaSet);
   if (failed !== undefined) return failed.revisions.declared.id === revision;
-  if (sets.some(({ revisions }) => revisions.declared.id === revision)) return true;
+  const alike = sets.filter(({ revisions }) => revisions.declared.id === revision);
+  if (alike.some(({ revisions }) => revisions.stable?.id !== revision)) return true;
   // The other templates share the Cluster's settings, such as the image, which are suspect until some set works with them.
   const before = cluster.status?.rollout?.revision;
   const isUnchanged = before === revisionOfAll(sets) || before === revisionOfAll(sets, revision);

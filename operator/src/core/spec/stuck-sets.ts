@@ -3,10 +3,12 @@
  * correction of the Cluster must still reach it. It then takes the pod settings of its template or, after a rename, of
  * the template with the same roles.
  */
+
 import { LABELS } from '../../api/names.ts';
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
 import { instancesOf } from '../lookup.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
+import { mentions } from '../status/conditions.ts';
 import { isLeaving, isTemplated, memberSets, type WantedTemplated } from './wanted-sets.ts';
 
 export function stuckTemplated(snapshot: ClusterSnapshot): readonly WantedTemplated[] {
@@ -45,6 +47,10 @@ function isStuck(
 ): boolean {
   const { failedPods = [], rolledBack } = status?.rollout ?? {};
   if ([...failedPods, rolledBack].some((failure) => failure?.replicaSet === name)) return true;
-  const isStalled = status?.conditions?.some(({ type }) => type === 'Stalled') === true;
-  return isStalled && instancesOf(instances, name).some(({ ready }) => !ready);
+  // A stall about other pods may mean that the template's settings are the broken ones.
+  const stall = status?.conditions?.find(({ type }) => type === 'Stalled');
+  if (stall === undefined) return false;
+  return instancesOf(instances, name).some(
+    ({ ready, podName }) => !ready && mentions(stall, podName),
+  );
 }
