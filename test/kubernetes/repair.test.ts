@@ -52,14 +52,20 @@ describe('a cluster that loses copies', {
     const folder = await field(await volumeOf(follower), '.spec.local.path');
     await withTraffic({ kubernetes, employees }, 'WAL damaged', async (traffic) => {
       const segment = globSync(`${folder}/**/log/*`).toSorted().at(-1) ?? assert.fail(folder);
-      flipLastBit(segment);
+      const snapshots = (): string[] => globSync(path.join(segment, '../../snapshot/*.snap'));
+      const earlier = snapshots();
+      const damaged = flipLastBit(segment);
       await traffic.goesOn();
       await employees.replacePod(follower);
       await redundant();
-      // The background rereading may find the damage before the restart does.
+      // The background rereading may find the damage first. It then writes a snapshot that replaces the segment, and
+      // renames the segment only later, which the restart can forestall.
       const name = path.basename(segment);
       const kept = [`${folder}/**/aside/**/${name}*`, `${segment}.damaged`];
-      assert.notDeepEqual(globSync(kept), []);
+      if (snapshots().some((one) => !earlier.includes(one))) kept.push(segment);
+      assert.ok(
+        globSync(kept).some((file) => file !== segment || readFileSync(file).includes(damaged)),
+      );
     });
   });
 
@@ -119,11 +125,12 @@ describe('a cluster that loses copies', {
   });
 });
 
-/** Changes the file in place, because the instance is still appending to it. */
-function flipLastBit(file: string): void {
+/** Changes the file in place, because the instance is still appending to it. Returns the bytes up to the damage. */
+function flipLastBit(file: string): Buffer {
   const bytes = readFileSync(file);
   const offset = bytes.findLastIndex((byte) => byte !== 0);
   const descriptor = openSync(file, 'r+');
   writeSync(descriptor, Uint8Array.of(bytes[offset]! ^ 1), 0, 1, offset);
   closeSync(descriptor);
+  return readFileSync(file).subarray(0, offset + 1);
 }
