@@ -1,6 +1,8 @@
 /** Measures what a quiet cluster keeps. The bounds are those of docs/reference/limits.md. */
+
 import { RESOURCES } from '@tonearm/operator/api';
 import type { Host } from '../../world/network/network.ts';
+import { fieldOf } from '../edits/edit.ts';
 import type { Run } from '../run.ts';
 import { type Member, membersOf, setsOf } from './truth.ts';
 
@@ -72,7 +74,14 @@ function keysOf(run: Run): readonly Usage[] {
   const { uuid } = run.lifecycle.cluster;
   const keys = run.world.etcd.entries().flatMap(({ key }) => key.split(`${uuid}/`)[1] ?? []);
   const kinds = Map.groupBy(keys, (key) => /^(leaders|lease|config\/decision)\//.exec(key)?.[1]);
-  const sets = setsOf(run).length;
+  // A cluster that has left its state provider cannot delete the keys of replica sets that it removes afterwards.
+  const hasLeft =
+    fieldOf(run.lifecycle.shape, 'mode') !== 'stateful' &&
+    run.lifecycle.shape.edited?.['mode'] !== undefined;
+  const everStored = run.kube
+    .list(RESOURCES.claims)
+    .filter(({ metadata }) => metadata.name.endsWith('-0'));
+  const sets = hasLeft ? everStored.length + 1 : setsOf(run).length;
   return [
     ['Appointments in etcd', kinds.get('leaders')?.length ?? 0, sets],
     ['Leases in etcd', kinds.get('lease')?.length ?? 0, sets],
