@@ -3,6 +3,7 @@ import { describe, it } from 'node:test';
 import { type CoordinatedWorld, LEADER_FAILING_IMAGE } from '../../testing/coordinated-world.ts';
 import { productionWorld, recover, suffer } from '../../testing/mishaps.ts';
 import { BROKEN_IMAGE, HANGING_IMAGE } from '../../testing/rollout-world.ts';
+import { planCluster } from '../plan-cluster.ts';
 
 const SET = 'employees-storage-1';
 const OLD = 'employees:1';
@@ -64,6 +65,20 @@ describe('a failed rollout', () => {
       .run();
     world.crashing.clear();
     assert.deepEqual(recover(world.editTemplate('storage', { name: 'data' }).run()), []);
+  });
+
+  it('is Stalled while its pod blocks a config change', () => {
+    const world = productionWorld().declare({ image: BROKEN_IMAGE }).run();
+    world.declare({ config: { limit: 1 } });
+    const wish = world.plan().actions.find((action) => action.kind === 'change')?.wish ?? '';
+    const lastChange = { kind: 'aborted', wish, reason: 'No majority.' } as const;
+    const symptom = { firstSeenMs: 0, lastSeenMs: 0, lastedMs: 60_000, isRaised: true };
+    const symptoms = new Map([['ConfigChangeBlocked', symptom]]);
+    const { status } = planCluster({ ...world.snapshot(), lastChange, symptoms });
+    assert.equal(
+      status?.conditions?.find(({ type }) => type === 'Stalled')?.reason,
+      'RolloutFailed',
+    );
   });
 
   it('keeps the only member that can lead, although it is surplus', () => {

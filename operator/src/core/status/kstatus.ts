@@ -141,8 +141,7 @@ function findStall(
   // The other verdicts may describe objects that this round replaces, such as ReplicaSets of the previous spec.
   if (verdicts.some(({ reason }) => reason === 'ApplyingReplicaSets')) return undefined;
   // No other action changes whether the data fits a memory limit, so that stall continues through them.
-  if (verdicts.some(({ kind }) => kind === 'act' || kind === 'edit'))
-    return verdicts.find(({ reason }) => reason === DATA_EXCEEDS_LIMIT);
+  if (isActing(verdicts)) return verdicts.find(({ reason }) => reason === DATA_EXCEEDS_LIMIT);
   const overdue = missing?.isOverdue === true ? missing.cause : undefined;
   // What stops the reconcile comes first, because the other problems may only follow from that.
   if (all.some((one) => one.kind === 'stop' && one.missing !== undefined))
@@ -150,6 +149,16 @@ function findStall(
   const lasting = verdicts.filter(({ reason }) => NEEDS_PERSON.has(reason));
   if (lasting.length > 0) return lasting.find(({ kind }) => kind === 'stop') ?? lasting[0];
   return overdue ?? findStalledRebuild(snapshot) ?? findFailedChange(snapshot, verdicts);
+}
+
+/** A config change that a failed pod blocks is retried forever, which must not hide that failure. */
+function isActing(verdicts: readonly Verdict[]): boolean {
+  const isBlocked = verdicts.some(
+    ({ kind, reason }) => kind === 'complain' && reason === 'ConfigChangeBlocked',
+  );
+  return verdicts.some(({ kind, reason }) =>
+    isBlocked ? kind === 'act' && reason !== 'ChangingConfig' : kind === 'act' || kind === 'edit',
+  );
 }
 
 function findFailedChange(
