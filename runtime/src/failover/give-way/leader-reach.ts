@@ -95,7 +95,9 @@ export class LeaderReach {
 
   async #watch(watched: Watched, signal: AbortSignal): Promise<void> {
     const { clock, topology } = this.#options;
-    const ttlMs = topology().failover.fencing_ttl * 1000;
+    const { mode, fencing_ttl: ttl, failover_timeout: timeout } = topology().failover;
+    // In the other modes, the failover timeout says how long a leader may stall.
+    const ttlMs = 1000 * (mode === 'stateful' ? ttl : timeout);
     const dueMs = clock.monotonicMs() + Math.max(PATIENCE_MS, ttlMs);
     for (let misses = 1; this.#shouldRespond(watched); misses++) {
       if (await this.#responds(watched.leader)) return;
