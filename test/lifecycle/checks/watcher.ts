@@ -3,7 +3,7 @@ import { STATUS_LAG_MS, untilPasses } from '../patience.ts';
 import { ACCOUNTS } from '../workload.ts';
 import type { World } from '../world.ts';
 
-/** A browser client needs this long to notice that its router has lost power, as docs/guides/browsers.md says. */
+/** A browser client needs this long to notice that its router has lost power, as docs/reference/browser.md says. */
 const SILENCE_MS = 45_000;
 
 /** The watcher ends at the stored values, has seen only values that were written, and never went back. */

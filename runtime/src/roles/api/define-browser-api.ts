@@ -1,4 +1,4 @@
-/** Declares which functions of a role browsers may call, and for whom (`docs/guides/browsers.md`). */
+/** Declares which functions of a role browsers may call, and for whom (`docs/reference/browser.md`). */
 import type { FastifyRequest } from 'fastify';
 import { didYouMean } from '../../foundation/suggest.ts';
 import {
