@@ -17,7 +17,7 @@ import { scenarios } from './simulation/scenarios.ts';
 import { SeedPool } from './simulation/seed-pool.ts';
 import { sweepSampledSeeds } from './simulation/sweep.ts';
 import { type RealSuite, realSuites, runRealSuite } from './soak/real-rounds.ts';
-import { findEtcd } from './support/etcd.ts';
+import { findEtcd } from './support/servers/etcd.ts';
 
 const USAGE = `npm run soak                       for an hour
 npm run soak -- --minutes=480      for a night

@@ -1,5 +1,5 @@
 /** Sends HTTP load to the employees example with wrk. Each route is warmed up before its first measurement. */
-import type { LocalCluster } from '../support/local-cluster.ts';
+import type { LocalCluster } from '../support/clusters/local-cluster.ts';
 import { cpuSecondsOf } from './targets/server-process.ts';
 import { runWrk } from './wrk.ts';
 

@@ -5,7 +5,7 @@
 import { execFileSync } from 'node:child_process';
 import { existsSync, rmSync, writeFileSync } from 'node:fs';
 import { isOnPath } from '../support/is-on-path.ts';
-import { findPostgres } from '../support/postgres.ts';
+import { findPostgres } from '../support/servers/postgres.ts';
 import type { SuiteName } from './arguments.ts';
 
 /** Debian packages run this script before starting a service, and exit code 101 forbids the start. */

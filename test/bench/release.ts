@@ -10,7 +10,7 @@ import { buildComparison, type SuiteResult } from './comparison.ts';
 import { Router } from './router.ts';
 import type { Session } from './session.ts';
 import { orderOfRound } from './statistics.ts';
-import { atMost } from './storage-plan.ts';
+import { atMost } from './storage/storage-plan.ts';
 import { Tonearm } from './targets/tonearm.ts';
 
 type Measure = () => Promise<number>;

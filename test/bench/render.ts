@@ -1,13 +1,13 @@
 /** Formats results as tables for a terminal of 100 columns. */
-import type { AdminFigure } from './admin.ts';
+import type { AdminFigure } from './cluster/admin.ts';
+import type { ShardsFigure } from './cluster/shards.ts';
 import type { Comparison, Goal, RatioChange, Unit } from './comparison.ts';
+import type { FailoverFigure } from './failover/failover.ts';
 import type { IdleRow } from './failover/idle.ts';
-import type { FailoverFigure } from './failover.ts';
-import type { Pause } from './pauses.ts';
-import type { RebalanceFigure } from './rebalance.ts';
+import type { RebalanceFigure } from './rebalance/rebalance.ts';
+import type { ScaleReport } from './scale/scale.ts';
 import type { Spread } from './scale/usage.ts';
-import type { ScaleReport } from './scale.ts';
-import type { ShardsFigure } from './shards.ts';
+import type { Pause } from './storage/pauses.ts';
 
 /** Runs differ by about 10% anyway, so a result is marked as worse only if it is below 90% of the earlier result. */
 const NOISE = 0.9;

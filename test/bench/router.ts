@@ -1,9 +1,9 @@
 /** Starts the example application with a router and one storage, and runs the suites' loads against it. */
 
-import { SHORT_LEASE_SECONDS } from '../support/first-config.ts';
-import { LocalCluster, type LocalClusterOptions } from '../support/local-cluster.ts';
-import { COOKIE } from '../support/local-instance.ts';
-import { startStateboard } from '../support/stateboard.ts';
+import { SHORT_LEASE_SECONDS } from '../support/clusters/first-config.ts';
+import { LocalCluster, type LocalClusterOptions } from '../support/clusters/local-cluster.ts';
+import { COOKIE } from '../support/clusters/local-instance.ts';
+import { startStateboard } from '../support/servers/stateboard.ts';
 import { despite, waitUntil } from '../support/wait-until.ts';
 import type { Address, Operation } from './client.ts';
 import { HttpLoad, type HttpOperation } from './http-load.ts';

@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { loadavg, tmpdir } from 'node:os';
 import path from 'node:path';
-import { findPostgres } from '../support/postgres.ts';
+import { findPostgres } from '../support/servers/postgres.ts';
 import type { BenchOptions, Competitor } from './arguments.ts';
 import { Client, type KeyKind, type Operation } from './client.ts';
 import { Subject } from './subject.ts';

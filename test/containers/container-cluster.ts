@@ -8,7 +8,7 @@ import { bucketIdStrCrc32 } from '../../runtime/src/sharding/core/bucket-id.ts';
 import { type Answer, asJson, sendAsAdmin } from '../../runtime/src/testing/admin-request.ts';
 import { firstSections } from '../../runtime/src/testing/cluster/first-config.ts';
 import { imageNames } from '../kubernetes/images/build-images.ts';
-import { employeesLayout } from '../support/first-config.ts';
+import { employeesLayout } from '../support/clusters/first-config.ts';
 import { despite, ignoring, UNANSWERED, UNREACHABLE, waitUntil } from '../support/wait-until.ts';
 import { Container, Networks } from './container.ts';
 import { SlowLink } from './slow-link.ts';

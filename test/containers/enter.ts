@@ -13,9 +13,9 @@ import path from 'node:path';
 import { parseArgs } from 'node:util';
 import { sweepCgroups } from '../kubernetes/box/cgroups.ts';
 import { run } from '../kubernetes/box/processes.ts';
-import { findEtcd } from '../support/etcd.ts';
 import { isOnPath } from '../support/is-on-path.ts';
 import { isAlive } from '../support/processes.ts';
+import { findEtcd } from '../support/servers/etcd.ts';
 import { cgroupName, isEngineThere } from './engine.ts';
 
 const root = path.resolve(import.meta.dirname, '..', '..');

@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { EmployeeWriter } from '../support/employee-writer.ts';
-import { LeaderWatch } from '../support/leader-watch.ts';
 import { despite, waitUntil } from '../support/wait-until.ts';
+import { EmployeeWriter } from '../support/workloads/employee-writer.ts';
+import { LeaderWatch } from '../support/workloads/leader-watch.ts';
 import { ContainerCluster } from './container-cluster.ts';
 
 /** The time after which any leader lease has expired, even one that had just been renewed. */

@@ -6,7 +6,14 @@ import { NodeStores } from '@tonearm/runtime/data';
 import { prepareRestore } from '../../cli/src/commands/backup/restore.ts';
 import { readManifests } from '../../cli/src/embedded/manifests.ts';
 import { packedFiles } from '../support/packed-folder.ts';
-import { hasS3, NO_METADATA, S3_BUCKET, S3_KEYS, type S3Server, startS3 } from '../support/s3.ts';
+import {
+  hasS3,
+  NO_METADATA,
+  S3_BUCKET,
+  S3_KEYS,
+  type S3Server,
+  startS3,
+} from '../support/servers/s3.ts';
 
 const fixtures = path.join(import.meta.dirname, '../local/fixtures');
 const OLDER_BACKUP = '20261228T233305Z-8e20674b';

@@ -15,11 +15,11 @@ import { spaceIdOf } from '../soak/row-checker.ts';
 import { judgeStaleRound, type StaleRound } from '../soak/stale-judge.ts';
 import { readRowKeys, StaleWriter } from '../soak/stale-writers.ts';
 import { tuplesOfTerm } from '../soak/term-rows.ts';
-import { findEtcd, type RealEtcd, startEtcd } from '../support/etcd.ts';
-import { LeaderWatch } from '../support/leader-watch.ts';
-import type { LocalInstance } from '../support/local-instance.ts';
-import { ReplicaSet } from '../support/replica-set.ts';
+import type { LocalInstance } from '../support/clusters/local-instance.ts';
+import { ReplicaSet } from '../support/clusters/replica-set.ts';
+import { findEtcd, type RealEtcd, startEtcd } from '../support/servers/etcd.ts';
 import { waitUntil } from '../support/wait-until.ts';
+import { LeaderWatch } from '../support/workloads/leader-watch.ts';
 
 const binary = findEtcd();
 const absent =

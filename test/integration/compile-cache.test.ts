@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { it } from 'node:test';
 import { freePorts } from '../../runtime/src/testing/free-ports.ts';
-import { LocalInstance, NOT_SERVING } from '../support/local-instance.ts';
+import { LocalInstance, NOT_SERVING } from '../support/clusters/local-instance.ts';
 import { despite, waitUntil } from '../support/wait-until.ts';
 
 it('the compile caches of the launcher and the instance survive kill -9', async () => {

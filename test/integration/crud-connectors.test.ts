@@ -6,16 +6,16 @@ import { after, before, describe, it, type TestContext } from 'node:test';
 import { HttpPeers } from '../../runtime/src/net/adapters/http-peers.ts';
 import { bucketRowsSchema } from '../../runtime/src/sharding/core/transfer-messages.ts';
 import { bodyOf } from '../../runtime/src/testing/admin-request.ts';
-import { LEADER_PENDING, untilSpaceExists } from '../support/crud-calls.ts';
-import { setUuid } from '../support/first-config.ts';
-import { IprotoClient } from '../support/iproto-client.ts';
+import { LEADER_PENDING, untilSpaceExists } from '../support/clients/crud-calls.ts';
+import { IprotoClient } from '../support/clients/iproto-client.ts';
+import { setUuid } from '../support/clusters/first-config.ts';
 import {
   type EditedTopology,
   LocalCluster,
   type LocalClusterOptions,
-} from '../support/local-cluster.ts';
-import { COOKIE, type LocalInstance } from '../support/local-instance.ts';
-import { type Stateboard, startStateboard } from '../support/stateboard.ts';
+} from '../support/clusters/local-cluster.ts';
+import { COOKIE, type LocalInstance } from '../support/clusters/local-instance.ts';
+import { type Stateboard, startStateboard } from '../support/servers/stateboard.ts';
 import { despite, waitUntil } from '../support/wait-until.ts';
 import {
   type CrudCase,

@@ -3,8 +3,8 @@ import { readFileSync, truncateSync } from 'node:fs';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { readLog } from '../soak/row-checker.ts';
-import type { LocalInstance } from '../support/local-instance.ts';
-import { reasonAgainstMounting } from '../support/small-disk.ts';
+import type { LocalInstance } from '../support/clusters/local-instance.ts';
+import { reasonAgainstMounting } from '../support/faults/small-disk.ts';
 import { waitUntil } from '../support/wait-until.ts';
 import { type SmallDiskSet, startOnSmallDisk } from './small-disk-set.ts';
 

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { rmSync, statfsSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { describe, it } from 'node:test';
-import { reasonAgainstMounting } from '../support/small-disk.ts';
+import { reasonAgainstMounting } from '../support/faults/small-disk.ts';
 import { waitUntil } from '../support/wait-until.ts';
 import { diskIssueOf, startOnSmallDisk } from './small-disk-set.ts';
 

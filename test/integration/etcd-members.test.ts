@@ -8,7 +8,12 @@ import {
   ProviderError,
   type StateProvider,
 } from '../../runtime/src/state-provider/state-provider.ts';
-import { type EtcdCluster, findEtcd, startEtcd, startEtcdCluster } from '../support/etcd.ts';
+import {
+  type EtcdCluster,
+  findEtcd,
+  startEtcd,
+  startEtcdCluster,
+} from '../support/servers/etcd.ts';
 import { despite, waitUntil } from '../support/wait-until.ts';
 
 const binary = findEtcd();

@@ -13,7 +13,7 @@ import { ProviderError } from '../../runtime/src/state-provider/state-provider.t
 import { freePorts } from '../../runtime/src/testing/free-ports.ts';
 import { describeStateProvider } from '../contract/state-provider.ts';
 import { createCa, issue, writeTlsDir } from '../support/certificates.ts';
-import { findEtcd, startEtcd } from '../support/etcd.ts';
+import { findEtcd, startEtcd } from '../support/servers/etcd.ts';
 import { eventually } from '../support/wait-until.ts';
 
 const binary = findEtcd();

@@ -8,7 +8,7 @@ import { after, before, describe, it } from 'node:test';
 import { itemsOf } from '../../cli/src/transfer/pages.ts';
 import type { CopyOptions } from '../../cli/src/transfer/tarantool/copy.ts';
 import { freePorts } from '../../runtime/src/testing/free-ports.ts';
-import { Transfers } from '../support/transfer.ts';
+import { Transfers } from '../support/clients/transfer.ts';
 import { findConnector } from './connectors/install.ts';
 
 const SOURCE = path.join(import.meta.dirname, 'fixtures/import-source.lua');

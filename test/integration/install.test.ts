@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { pathToFileURL } from 'node:url';
-import { TonearmUp } from '../support/tonearm-up.ts';
+import { TonearmUp } from '../support/clusters/tonearm-up.ts';
 import { assertPublishable, itIsInstalled, PACKAGES, root, run } from './journey/installation.ts';
 import { describeJourney } from './journey/journey.ts';
 

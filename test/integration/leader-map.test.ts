@@ -5,8 +5,8 @@ import { LeaderMap } from '../../runtime/src/failover/stateful/leader-map.ts';
 import { systemClock } from '../../runtime/src/foundation/clock.ts';
 import { silentLogger } from '../../runtime/src/foundation/logger.ts';
 import { EtcdStateProvider } from '../../runtime/src/state-provider/adapters/etcd/etcd-state-provider.ts';
-import { findEtcd, startEtcd } from '../support/etcd.ts';
-import { setUuid } from '../support/first-config.ts';
+import { setUuid } from '../support/clusters/first-config.ts';
+import { findEtcd, startEtcd } from '../support/servers/etcd.ts';
 import { waitUntil } from '../support/wait-until.ts';
 
 const binary = findEtcd();

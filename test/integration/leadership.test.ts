@@ -11,8 +11,8 @@ import type { StateProvider } from '../../runtime/src/state-provider/state-provi
 import { SimulatedDisk } from '../../runtime/src/test-doubles/simulated/simulated-disk.ts';
 import { SimulatedNetwork } from '../../runtime/src/test-doubles/simulated/simulated-peers.ts';
 import { SeededRandom } from '../../runtime/src/testing/seeded-random.ts';
-import { findEtcd, type RealEtcd, startEtcd } from '../support/etcd.ts';
 import { ModelStorage } from '../support/model-storage.ts';
+import { findEtcd, type RealEtcd, startEtcd } from '../support/servers/etcd.ts';
 import { waitUntil } from '../support/wait-until.ts';
 
 const binary = findEtcd();

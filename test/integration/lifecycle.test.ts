@@ -6,8 +6,8 @@ import assert from 'node:assert/strict';
 import { it } from 'node:test';
 import { parsePlan } from '../lifecycle/plan.ts';
 import { play } from '../lifecycle/play.ts';
-import { putEtcdOnPath } from '../support/etcd.ts';
-import { reasonAgainstMounting } from '../support/small-disk.ts';
+import { reasonAgainstMounting } from '../support/faults/small-disk.ts';
+import { putEtcdOnPath } from '../support/servers/etcd.ts';
 
 const STEPS = `
   restore:latest replicas:1=2 bad-function:loop overload merge:1

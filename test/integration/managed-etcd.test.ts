@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { after, describe, it } from 'node:test';
 import { buildCluster } from '../../operator/src/testing/cluster-objects.ts';
-import { findEtcd } from '../support/etcd.ts';
-import { RealEtcdWorld } from '../support/real-etcd-world.ts';
+import { findEtcd } from '../support/servers/etcd.ts';
+import { RealEtcdWorld } from '../support/servers/real-etcd-world.ts';
 
 const binary = findEtcd();
 const skip = binary === undefined && 'etcd is not installed';

@@ -11,9 +11,9 @@ import { defineRole, defineSpace, job, query, stream } from '@tonearm/runtime/ro
 import { startInstance } from '@tonearm/runtime/testing';
 import { parse, stringify } from 'yaml';
 import { builtInMetrics } from '../../runtime/src/metrics/built-in/built-in-metrics.ts';
-import { LocalCluster } from '../support/local-cluster.ts';
-import { hasPrometheus, type Prometheus, startPrometheus } from '../support/prometheus.ts';
-import { startStateboard } from '../support/stateboard.ts';
+import { LocalCluster } from '../support/clusters/local-cluster.ts';
+import { hasPrometheus, type Prometheus, startPrometheus } from '../support/servers/prometheus.ts';
+import { startStateboard } from '../support/servers/stateboard.ts';
 import { waitUntil } from '../support/wait-until.ts';
 
 interface Rule {

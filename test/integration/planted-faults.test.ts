@@ -17,9 +17,9 @@ import {
   streamsOverviewSchema,
 } from '@tonearm/runtime/contract';
 import { bodyOf } from '../../runtime/src/testing/admin-request.ts';
-import { FAULTS, type Fault } from '../support/faults.ts';
-import { LocalCluster } from '../support/local-cluster.ts';
-import { CONFIG_BUSY } from '../support/until-accepted.ts';
+import { CONFIG_BUSY } from '../support/clients/until-accepted.ts';
+import { LocalCluster } from '../support/clusters/local-cluster.ts';
+import { FAULTS, type Fault } from '../support/faults/faults.ts';
 import { despite, eventually, NOT_RUN } from '../support/wait-until.ts';
 import { culpritOf, PLACES, type Place } from './fixtures/planted/culprits.ts';
 import type { PlantedJob, storage } from './fixtures/planted/main.ts';

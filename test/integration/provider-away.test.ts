@@ -12,17 +12,17 @@ import type { StateProviderConfig } from '@tonearm/runtime/contract';
 import { SeededRandom } from '../../runtime/src/testing/seeded-random.ts';
 import { ROWS } from '../soak/crash-rounds.ts';
 import { type Loads, RowWriters } from '../soak/row-writers.ts';
+import type { LocalInstance } from '../support/clusters/local-instance.ts';
+import { ReplicaSet } from '../support/clusters/replica-set.ts';
+import { ProcessLink } from '../support/faults/process-link.ts';
 import {
   type EtcdMember,
   findEtcd,
   type RealEtcd,
   startEtcd,
   startEtcdCluster,
-} from '../support/etcd.ts';
-import type { LocalInstance } from '../support/local-instance.ts';
-import { ProcessLink } from '../support/process-link.ts';
-import { ReplicaSet } from '../support/replica-set.ts';
-import { startStateboardIn } from '../support/stateboard.ts';
+} from '../support/servers/etcd.ts';
+import { startStateboardIn } from '../support/servers/stateboard.ts';
 import { waitUntil } from '../support/wait-until.ts';
 
 const binary = findEtcd();

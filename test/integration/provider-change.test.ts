@@ -9,10 +9,10 @@ import { EtcdStateProvider } from '../../runtime/src/state-provider/adapters/etc
 import { SeededRandom } from '../../runtime/src/testing/seeded-random.ts';
 import { ROWS } from '../soak/crash-rounds.ts';
 import { type Loads, RowWriters } from '../soak/row-writers.ts';
-import { type EtcdCluster, findEtcd, startEtcdCluster } from '../support/etcd.ts';
-import { ReplicaSet } from '../support/replica-set.ts';
+import { ReplicaSet } from '../support/clusters/replica-set.ts';
+import { type EtcdCluster, findEtcd, startEtcdCluster } from '../support/servers/etcd.ts';
+import { startStateboard } from '../support/servers/stateboard.ts';
 import { isSoak } from '../support/soak.ts';
-import { startStateboard } from '../support/stateboard.ts';
 import { despite, waitUntil } from '../support/wait-until.ts';
 
 const binary = findEtcd();

@@ -15,8 +15,8 @@ import { systemClock } from '../../runtime/src/foundation/clock.ts';
 import { openRecords } from '../../runtime/src/launcher/open-records.ts';
 import { releaseHeld } from '../../runtime/src/launcher/release.ts';
 import { createStateProvider } from '../../runtime/src/state-provider/adapters/create-state-provider.ts';
-import { type EtcdCluster, findEtcd, startEtcdCluster } from '../support/etcd.ts';
-import { startStateboardIn } from '../support/stateboard.ts';
+import { type EtcdCluster, findEtcd, startEtcdCluster } from '../support/servers/etcd.ts';
+import { startStateboardIn } from '../support/servers/stateboard.ts';
 
 const binary = findEtcd();
 const absent =

@@ -8,10 +8,10 @@ import { startInstance } from '@tonearm/runtime/testing';
 import { mirror as mirrorRole } from '../../examples/shop/mirror/role.ts';
 import { shop } from '../../examples/shop/roles/shop.ts';
 import { customers, orders, wallets } from '../../examples/shop/roles/spaces.ts';
-import { hasPostgres, startPostgres } from '../support/postgres.ts';
 import { TONEARM } from '../support/programs.ts';
-import { MIRROR_USER, ShopMirror } from '../support/shop-mirror.ts';
+import { hasPostgres, startPostgres } from '../support/servers/postgres.ts';
 import { eventually } from '../support/wait-until.ts';
+import { MIRROR_USER, ShopMirror } from '../support/workloads/shop-mirror.ts';
 
 const skip = !hasPostgres() && 'no PostgreSQL';
 

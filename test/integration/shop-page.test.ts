@@ -4,7 +4,7 @@ import { createHmac } from 'node:crypto';
 import { after, before, describe } from 'node:test';
 import { startCluster, type TestCluster } from '@tonearm/runtime/testing';
 import type { Browser } from 'playwright-core';
-import { launchBrowser, prepareBrowser, stepsIn, Tab } from '../support/browser.ts';
+import { launchBrowser, prepareBrowser, stepsIn, Tab } from '../support/clients/browser.ts';
 
 const SECRET = 'the secret of the shop in this test';
 const PASSWORD = 'correct horse';

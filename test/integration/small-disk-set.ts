@@ -6,10 +6,10 @@ import type { Issue } from '../../runtime/src/contract/instance-status.ts';
 import { SeededRandom } from '../../runtime/src/testing/seeded-random.ts';
 import { ROWS } from '../soak/crash-rounds.ts';
 import { RowWriters } from '../soak/row-writers.ts';
-import { SHORT_LEASE_SECONDS } from '../support/first-config.ts';
-import type { LocalInstance } from '../support/local-instance.ts';
-import { ReplicaSet } from '../support/replica-set.ts';
-import { SmallDisk } from '../support/small-disk.ts';
+import { SHORT_LEASE_SECONDS } from '../support/clusters/first-config.ts';
+import type { LocalInstance } from '../support/clusters/local-instance.ts';
+import { ReplicaSet } from '../support/clusters/replica-set.ts';
+import { SmallDisk } from '../support/faults/small-disk.ts';
 
 const SEED = 1;
 

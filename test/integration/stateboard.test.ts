@@ -8,10 +8,10 @@ import path from 'node:path';
 import { after, describe, it } from 'node:test';
 import { StateboardStateProvider } from '../../runtime/src/state-provider/adapters/stateboard/stateboard-state-provider.ts';
 import { SeededRandom } from '../../runtime/src/testing/seeded-random.ts';
+import { reasonAgainstMounting, SmallDisk } from '../support/faults/small-disk.ts';
 import { STATEBOARD } from '../support/programs.ts';
-import { reasonAgainstMounting, SmallDisk } from '../support/small-disk.ts';
-import { startStateboardIn } from '../support/stateboard.ts';
-import { runStateboardKills } from '../support/stateboard-kills.ts';
+import { startStateboardIn } from '../support/servers/stateboard.ts';
+import { runStateboardKills } from '../support/servers/stateboard-kills.ts';
 import { ignoring } from '../support/wait-until.ts';
 
 const folder = mkdtempSync(path.join(tmpdir(), 'tonearm-stateboard-'));

@@ -2,8 +2,8 @@
 
 import { after, before, describe } from 'node:test';
 import { ROWS } from '../soak/crash-rounds.ts';
-import { SHORT_LEASE_SECONDS } from '../support/first-config.ts';
-import { ReplicaSet } from '../support/replica-set.ts';
+import { SHORT_LEASE_SECONDS } from '../support/clusters/first-config.ts';
+import { ReplicaSet } from '../support/clusters/replica-set.ts';
 import { describeConnectorPools } from './three-instances/connector-pools.ts';
 import { describeGossip } from './three-instances/gossip.ts';
 import { describeHungDisk } from './three-instances/hung-disk.ts';

@@ -10,7 +10,7 @@ import path from 'node:path';
 import { text } from 'node:stream/consumers';
 import { after, before, describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { THIN_OUT } from '../support/new-project.ts';
+import { THIN_OUT } from '../support/projects/new-project.ts';
 import { isSoak } from '../support/soak.ts';
 import { registryAddress } from './box/layout.ts';
 import { withKubernetes } from './cluster.ts';

@@ -15,7 +15,7 @@ import { availableParallelism } from 'node:os';
 import path from 'node:path';
 import { createInterface } from 'node:readline';
 import { parseArgs } from 'node:util';
-import { hasS3 } from '../support/s3.ts';
+import { hasS3 } from '../support/servers/s3.ts';
 import { waitUntil } from '../support/wait-until.ts';
 import { binariesFolder, ensureBinaries } from './box/binaries.ts';
 import { cacheFolder, type Layout, layoutOf, record, recorded } from './box/layout.ts';

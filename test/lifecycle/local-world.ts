@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import type { SmallDisk } from '../support/small-disk.ts';
+import type { SmallDisk } from '../support/faults/small-disk.ts';
 import { DirectoryDestination } from './directory-destination.ts';
 import { messageOf } from './patience.ts';
 import { RunningCluster } from './running-cluster.ts';

@@ -1,7 +1,7 @@
 /** `npm run lifecycle` runs a sequence of operations and faults, either random or given, on a real local cluster. */
 import { parseArgs } from 'node:util';
 import { useBundles } from '../runner/bundles.ts';
-import { putEtcdOnPath } from '../support/etcd.ts';
+import { putEtcdOnPath } from '../support/servers/etcd.ts';
 import { messageOf } from './patience.ts';
 import { formatPlan, type PlannedStep, parsePlan, randomPlan } from './plan.ts';
 import { play } from './play.ts';

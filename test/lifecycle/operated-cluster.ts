@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import type { Cluster } from '@tonearm/operator/api';
 import { type Client, connect } from '@tonearm/runtime/client';
 import type { InstanceStatus, RestoreTarget } from '@tonearm/runtime/contract';
-import type { EmbeddedApi } from '../support/embedded-api.ts';
+import type { EmbeddedApi } from '../support/clients/embedded-api.ts';
 import { despite, ignoring, type Probe, waitUntil } from '../support/wait-until.ts';
 import type { Destination } from './destination.ts';
 import { FAILING_OVER, POD_DOWN } from './expected-errors.ts';

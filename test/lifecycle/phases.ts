@@ -1,7 +1,7 @@
 /** The phases of a run, which are the same for real processes and for the simulator. */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { insertParcels } from '../support/parcel-pages.ts';
+import { insertParcels } from '../support/workloads/parcel-pages.ts';
 import { FULL_CHUNKS } from './ballast.ts';
 import { checks } from './checks/all.ts';
 import { awaitSettled } from './checks/settled.ts';

@@ -5,7 +5,7 @@ import { startCluster, type TestCluster, type TestInstance } from '@tonearm/runt
 import { key, requestType } from '../../runtime/src/net/core/iproto/protocol.ts';
 import type { Value } from '../../runtime/src/net/core/values/values.ts';
 import type { Fields } from '../../runtime/src/test-doubles/protocol/iproto-frames.ts';
-import { IprotoClient } from '../support/iproto-client.ts';
+import { IprotoClient } from '../support/clients/iproto-client.ts';
 import { despite, waitUntil } from '../support/wait-until.ts';
 
 const { SELECT, INSERT, REPLACE, UPDATE, UPSERT, DELETE, CALL, BEGIN } = requestType;

@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import path from 'node:path';
 import { describe, it } from 'node:test';
 import { startInstance } from '@tonearm/runtime/testing';
-import { ReplicaSet } from '../support/replica-set.ts';
-import { NO_SPACE_YET, untilAccepted } from '../support/until-accepted.ts';
+import { NO_SPACE_YET, untilAccepted } from '../support/clients/until-accepted.ts';
+import { ReplicaSet } from '../support/clusters/replica-set.ts';
 
 describe('PUT /admin/config', () => {
   it('lists the sections that it removed', async () => {

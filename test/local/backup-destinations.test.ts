@@ -16,16 +16,16 @@ import {
 import { withLocalProxy } from '../../cli/src/commands/backup/instance-location.ts';
 import { DirectoryStore } from '../../runtime/src/backup/adapters/directory-store.ts';
 import { S3Store } from '../../runtime/src/backup/adapters/s3-store.ts';
-import { LocalCluster } from '../support/local-cluster.ts';
-import type { LocalInstance } from '../support/local-instance.ts';
-import { NO_METADATA } from '../support/s3.ts';
+import { LocalCluster } from '../support/clusters/local-cluster.ts';
+import type { LocalInstance } from '../support/clusters/local-instance.ts';
+import { NO_METADATA } from '../support/servers/s3.ts';
 import {
   S3_DOMAIN,
   startFailingProxy,
   startHttpProxy,
   startTlsFront,
-} from '../support/s3-network.ts';
-import { startStrictBucket } from '../support/strict-bucket.ts';
+} from '../support/servers/s3-network.ts';
+import { startStrictBucket } from '../support/servers/strict-bucket.ts';
 import { eventually } from '../support/wait-until.ts';
 
 Object.assign(process.env, NO_METADATA);

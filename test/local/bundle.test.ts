@@ -27,7 +27,7 @@ import {
 } from '../../runtime/src/failover/lease/adapters/thread-data.ts';
 import { watchWords } from '../../runtime/src/foundation/guards/watch-words.ts';
 import { bareEnvironment } from '../support/programs.ts';
-import { startStateboard } from '../support/stateboard.ts';
+import { startStateboard } from '../support/servers/stateboard.ts';
 import type * as Probe from './fixtures/bundled/probe.ts';
 
 const root = path.resolve(import.meta.dirname, '../..');

@@ -8,9 +8,9 @@ import { promisify } from 'node:util';
 import { type Client, ClusterError, connect, type NewRowOf } from '@tonearm/runtime/client';
 import { employees } from '../../examples/employees/roles/employee-space.ts';
 import { freePorts } from '../../runtime/src/testing/free-ports.ts';
-import { MEDIUM_LEASE_SECONDS } from '../support/first-config.ts';
-import { LocalCluster } from '../support/local-cluster.ts';
-import { COOKIE } from '../support/local-instance.ts';
+import { MEDIUM_LEASE_SECONDS } from '../support/clusters/first-config.ts';
+import { LocalCluster } from '../support/clusters/local-cluster.ts';
+import { COOKIE } from '../support/clusters/local-instance.ts';
 import { waitUntil } from '../support/wait-until.ts';
 
 const root = path.resolve(import.meta.dirname, '../..');

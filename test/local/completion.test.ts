@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { it } from 'node:test';
-import { HostProject } from '../support/host-project.ts';
 import { isOnPath } from '../support/is-on-path.ts';
 import { TONEARM } from '../support/programs.ts';
+import { HostProject } from '../support/projects/host-project.ts';
 
 const needsBash = { skip: !isOnPath('bash') && 'no bash on the PATH' };
 

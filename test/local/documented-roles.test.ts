@@ -7,7 +7,7 @@ import { after, before, it } from 'node:test';
 import { type Client, connect } from '@tonearm/runtime/client';
 import { startCluster, type TestCluster } from '@tonearm/runtime/testing';
 import { bodyOf } from '../../runtime/src/testing/admin-request.ts';
-import { typeErrors, writeDocumentedApplication } from '../support/documented-roles.ts';
+import { typeErrors, writeDocumentedApplication } from '../support/projects/documented-roles.ts';
 import { waitUntil } from '../support/wait-until.ts';
 
 const KEYS = Array.from({ length: 20 }, (_, index) => `key-${index}`);

@@ -3,10 +3,10 @@ import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { defineRole } from '@tonearm/runtime/role';
 import { OneInstance } from '../../runtime/src/testing/one-instance.ts';
-import { LONG_LEASE_SECONDS } from '../support/first-config.ts';
-import { GraphqlClient } from '../support/graphql-client.ts';
-import { type Stateboard, startStateboard } from '../support/stateboard.ts';
-import { CONFIG_BUSY } from '../support/until-accepted.ts';
+import { GraphqlClient } from '../support/clients/graphql-client.ts';
+import { CONFIG_BUSY } from '../support/clients/until-accepted.ts';
+import { LONG_LEASE_SECONDS } from '../support/clusters/first-config.ts';
+import { type Stateboard, startStateboard } from '../support/servers/stateboard.ts';
 import { despite, waitUntil } from '../support/wait-until.ts';
 
 interface ReplicaSet {

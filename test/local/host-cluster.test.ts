@@ -5,10 +5,10 @@ import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { key, requestType } from '../../runtime/src/net/core/iproto/protocol.ts';
 import { freePorts } from '../../runtime/src/testing/free-ports.ts';
-import { HostProject } from '../support/host-project.ts';
-import { IprotoClient } from '../support/iproto-client.ts';
+import { IprotoClient } from '../support/clients/iproto-client.ts';
+import { FAILING_OVER, UNROUTED, untilAccepted } from '../support/clients/until-accepted.ts';
 import { processesIn } from '../support/processes.ts';
-import { FAILING_OVER, UNROUTED, untilAccepted } from '../support/until-accepted.ts';
+import { HostProject } from '../support/projects/host-project.ts';
 import { waitUntil } from '../support/wait-until.ts';
 
 const REPLICA_SETS = `router:

@@ -1,7 +1,7 @@
 /** Tests `tonearm import` and `export` on one cluster of two storage replica sets. */
 import { after, before, describe } from 'node:test';
 import { startCluster, type TestCluster } from '@tonearm/runtime/testing';
-import { Transfers } from '../support/transfer.ts';
+import { Transfers } from '../support/clients/transfer.ts';
 import { FILE_SPACES, fileSteps } from './import/files.ts';
 import { RESUME_SCHEMA, resumeSteps } from './import/resume.ts';
 

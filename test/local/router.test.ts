@@ -1,6 +1,6 @@
 /** Tests how the router of one cluster accepts clients and routes their calls. The last two suites end instances. */
 import path from 'node:path';
-import { shareCluster } from '../support/shared-cluster.ts';
+import { shareCluster } from '../support/clusters/shared-cluster.ts';
 import { CONNECTIONS_LIMIT, connectionsLimit } from './steps/connections-limit.ts';
 import { crudFastPath } from './steps/crud-fast-path.ts';
 import { rebuild } from './steps/rebuild.ts';

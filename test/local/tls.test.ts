@@ -14,10 +14,15 @@ import {
   statusOverTls,
   writeTlsDir,
 } from '../support/certificates.ts';
-import { LocalCluster } from '../support/local-cluster.ts';
-import { COOKIE } from '../support/local-instance.ts';
-import { startStateboardIn } from '../support/stateboard.ts';
-import { FAILING_OVER, NO_SPACE_YET, UNROUTED, untilAccepted } from '../support/until-accepted.ts';
+import {
+  FAILING_OVER,
+  NO_SPACE_YET,
+  UNROUTED,
+  untilAccepted,
+} from '../support/clients/until-accepted.ts';
+import { LocalCluster } from '../support/clusters/local-cluster.ts';
+import { COOKIE } from '../support/clusters/local-instance.ts';
+import { startStateboardIn } from '../support/servers/stateboard.ts';
 import { waitUntil } from '../support/wait-until.ts';
 
 const PEER_NAME = 'shop.example';

@@ -5,7 +5,7 @@ import path from 'node:path';
 import { after, describe, it } from 'node:test';
 import type { InstanceStatus } from '@tonearm/runtime/contract';
 import { parse } from 'yaml';
-import { OperatedCluster, POD_UNAVAILABLE } from '../support/operated-cluster.ts';
+import { OperatedCluster, POD_UNAVAILABLE } from '../support/clusters/operated-cluster.ts';
 import { environmentOf, isAlive, processesIn } from '../support/processes.ts';
 import { despite, eventually, UNREACHABLE } from '../support/wait-until.ts';
 

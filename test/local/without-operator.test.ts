@@ -8,7 +8,7 @@ import { describe, it } from 'node:test';
 import { promisify } from 'node:util';
 import { type KubernetesApi, startKubernetesApi } from '@tonearm/cli/embedded';
 import { crds } from '@tonearm/operator/api';
-import { needsKubectl } from '../support/tonearm-up.ts';
+import { needsKubectl } from '../support/clusters/tonearm-up.ts';
 import { waitUntil } from '../support/wait-until.ts';
 
 const TONEARM = { group: 'tonearm.dev', version: 'v1alpha1' };

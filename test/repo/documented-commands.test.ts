@@ -7,7 +7,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { describe, it } from 'node:test';
 import { parse } from 'yaml';
-import { readTutorial } from '../support/tutorial-blocks.ts';
+import { readTutorial } from '../support/projects/tutorial-blocks.ts';
 
 const root = path.resolve(import.meta.dirname, '../..');
 const pages = [
@@ -52,7 +52,7 @@ const FAILOVER = 'test/simulation/features/failover-command.test.ts';
 const CRUD = 'test/integration/crud-connectors.test.ts';
 const SCHEMA = 'test/local/in-process/schema.ts';
 const REBALANCE = 'test/simulation/features/steps/rebalance-command.ts';
-const UP = 'test/support/tonearm-up.ts';
+const UP = 'test/support/clusters/tonearm-up.ts';
 const SIMULATE = 'test/simulation/main.test.ts';
 
 const tested: readonly TestedCommand[] = [
@@ -197,7 +197,7 @@ const tested: readonly TestedCommand[] = [
   {
     command: 'curl -u "admin:$COOKIE" http://127.0.0.1:8081/admin/status',
     test: LAPTOP,
-    by: 'test/support/operated-cluster.ts',
+    by: 'test/support/clusters/operated-cluster.ts',
     words: ['/admin/status', 'admin:'],
   },
   { command: 'tonearm log verify DIRECTORY', test: LOG, words: ["'log', 'verify', root"] },

@@ -13,23 +13,23 @@ export async function installKubectlInCi(): Promise<void> {
 }
 
 export async function installServersAndConnectors(files: readonly string[]): Promise<void> {
-  const { findEtcd } = await import('../support/etcd.ts');
+  const { findEtcd } = await import('../support/servers/etcd.ts');
   findEtcd();
   await installKubectlInCi();
   if (files.some((file) => file.includes('monitoring'))) {
-    const { hasPrometheus } = await import('../support/prometheus.ts');
+    const { hasPrometheus } = await import('../support/servers/prometheus.ts');
     hasPrometheus();
   }
   if (files.some((file) => file.endsWith('install.test.ts')))
-    (await import('../support/packaging-tools.ts')).installPackagingTools();
+    (await import('../support/projects/packaging-tools.ts')).installPackagingTools();
   if (files.some((file) => file.includes('backup'))) {
-    const { hasS3 } = await import('../support/s3.ts');
+    const { hasS3 } = await import('../support/servers/s3.ts');
     hasS3();
   }
   if (files.some((file) => /shop-mirror|jobs-and-streams/.test(file)))
-    (await import('../support/postgres.ts')).hasPostgres();
+    (await import('../support/servers/postgres.ts')).hasPostgres();
   if (files.some((file) => /web-ui|shop-page/.test(file))) {
-    const { prepareBrowser } = await import('../support/browser.ts');
+    const { prepareBrowser } = await import('../support/clients/browser.ts');
     prepareBrowser();
   }
   if (!files.some((file) => /connectors|three-instances/.test(file))) return;

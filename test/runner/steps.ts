@@ -21,7 +21,7 @@ function ciFilesOf(tier: Tier, root: string): readonly string[] {
 /** Installs and builds what the step's jobs need, once, so that they do not race to do it. */
 export async function prepareStep(step: Step, root: string): Promise<void> {
   if (step === 'test') installNewestNode(root);
-  if (step === 'soak') (await import('../support/etcd.ts')).findEtcd();
+  if (step === 'soak') (await import('../support/servers/etcd.ts')).findEtcd();
   else if (step === 'kubernetes' || step === 'containers') {
     const args = [...process.execArgv, ENTRIES[step], '--prepare'];
     execFileSync(process.execPath, args, { cwd: root, stdio: ['ignore', 'inherit', 'inherit'] });

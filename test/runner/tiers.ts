@@ -130,7 +130,7 @@ const LOCAL = [
   'runtime/src/server/{adapters/iproto-listener,iproto/freed-rows,iproto/write-set}.test.ts',
   'runtime/src/sharding/buckets/{bucket-moves,writable-copy}.test.ts',
   'runtime/src/storage/core/disk/disk-engine.test.ts',
-  'runtime/src/storage/core/memory/{compactor,memory-engine,indexes/tree,paths/path-index}.test.ts',
+  'runtime/src/storage/core/memory/{allocation/compactor,memory-engine,indexes/tree,paths/path-index}.test.ts',
   'runtime/src/test-doubles/reference-engine/reference-engine.test.ts',
   'test/simulation/config/config-service.test.ts',
   'test/repo/checkout.test.ts',

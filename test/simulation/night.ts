@@ -106,7 +106,7 @@ class Night {
       if (this.#failed.length < FAILURES_SHOWN) this.#failed.push(failed);
       this.#options.print(sentenceOf(failed));
     }
-    this.#tellProgress();
+    this.#printProgress();
   }
 
   summary(): boolean {
@@ -127,7 +127,7 @@ class Night {
     return this.#failures === 0;
   }
 
-  #tellProgress(): void {
+  #printProgress(): void {
     const { nowMs, print, seeds } = this.#options;
     const now = nowMs();
     if (now - this.#toldMs < PROGRESS_MS) return;

@@ -2,7 +2,7 @@
  * Lists how many fixed seeds each scenario runs, and which events must occur across those runs. `npm run soak` runs all
  * the seeds. `npm run test:local` runs the first few, and continues until every event in `least` has occurred.
  */
-import { MODE_CHANGES } from './modes-scenario.ts';
+import { MODE_CHANGES } from './cluster/modes-scenario.ts';
 
 export interface SampledSeeds {
   readonly scenario: string;

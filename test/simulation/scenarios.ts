@@ -1,15 +1,15 @@
 import { backupScenario } from './backup/backup-scenario.ts';
 import { bucketsScenario } from './buckets/buckets-scenario.ts';
-import { clusterFocuses, raftFocuses } from './cluster-focuses.ts';
-import { clusterScenario } from './cluster-scenario.ts';
+import { clusterFocuses, raftFocuses } from './cluster/cluster-focuses.ts';
+import { clusterScenario } from './cluster/cluster-scenario.ts';
+import { modesScenario } from './cluster/modes-scenario.ts';
 import { configScenario } from './config/config-scenario.ts';
-import { eventualScenario } from './eventual-scenario.ts';
-import { membershipScenario } from './membership-scenario.ts';
-import { mergeScenario } from './merge-scenario.ts';
-import { modesScenario } from './modes-scenario.ts';
+import { eventualScenario } from './eventual/eventual-scenario.ts';
+import { mergeScenario } from './eventual/merge-scenario.ts';
+import { membershipScenario } from './membership/membership-scenario.ts';
 import { noiseScenario } from './product/noise/noise-scenario.ts';
 import { editsScenario, productScenario } from './product/product-scenario.ts';
-import { replicationScenario } from './replication.ts';
+import { replicationScenario } from './replication/replication.ts';
 import type { Scenario } from './scenario.ts';
 
 /** All scenarios. Both `npm run simulate` and `npm run soak` use this list. */

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { clusterBugs } from './cluster-bugs.ts';
-import { clusterScenario } from './cluster-scenario.ts';
-import { readScript, writeScript } from './cluster-script.ts';
+import { clusterBugs } from './cluster/bugs/cluster-bugs.ts';
+import { clusterScenario } from './cluster/cluster-scenario.ts';
+import { readScript, writeScript } from './cluster/cluster-script.ts';
 import type { Scenario } from './scenario.ts';
 import { shrink } from './shrink.ts';
 

@@ -6,10 +6,10 @@ import {
 } from '../../runtime/src/test-doubles/simulated/simulated-peers.ts';
 import { SeededRandom } from '../../runtime/src/testing/seeded-random.ts';
 import { SimulatedClock } from '../../runtime/src/testing/simulated-clock.ts';
-import { SimulatedInstance } from './replication-instance.ts';
-import { LeadershipStore } from './replication-leadership.ts';
-import { addRow } from './replication-rows.ts';
-import { StreamWatch } from './replication-stream.ts';
+import { SimulatedInstance } from './replication/replication-instance.ts';
+import { LeadershipStore } from './replication/replication-leadership.ts';
+import { addRow } from './replication/replication-rows.ts';
+import { StreamWatch } from './replication/replication-stream.ts';
 
 const [SET, A, B] = [0, 1, 2].map((last) => `00000000-0000-4000-8000-00000000000${last}`) as [
   string,

@@ -3,11 +3,11 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { SeededRandom } from '../../runtime/src/testing/seeded-random.ts';
-import type { RealEtcd } from '../support/etcd.ts';
-import { setUuid } from '../support/first-config.ts';
-import type { LocalCluster } from '../support/local-cluster.ts';
-import type { LocalInstance } from '../support/local-instance.ts';
-import type { ProcessLink } from '../support/process-link.ts';
+import { setUuid } from '../support/clusters/first-config.ts';
+import type { LocalCluster } from '../support/clusters/local-cluster.ts';
+import type { LocalInstance } from '../support/clusters/local-instance.ts';
+import type { ProcessLink } from '../support/faults/process-link.ts';
+import type { RealEtcd } from '../support/servers/etcd.ts';
 import { count } from './kill-round.ts';
 
 export interface ChaosBed {

@@ -8,8 +8,8 @@ import { key as field, requestType } from '../../runtime/src/net/core/iproto/pro
 import type { Value } from '../../runtime/src/net/core/values/values.ts';
 import type { Fields } from '../../runtime/src/test-doubles/protocol/iproto-frames.ts';
 import type { SeededRandom } from '../../runtime/src/testing/seeded-random.ts';
-import { IprotoClient, type IprotoReply } from '../support/iproto-client.ts';
-import { COOKIE, type LocalInstance } from '../support/local-instance.ts';
+import { IprotoClient, type IprotoReply } from '../support/clients/iproto-client.ts';
+import { COOKIE, type LocalInstance } from '../support/clusters/local-instance.ts';
 
 export interface Asked {
   readonly kind: 'read' | 'write' | 'append';

@@ -9,9 +9,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import type { ClusterConfig, InstanceStatus } from '@tonearm/runtime/contract';
-import type { LocalCluster } from '../support/local-cluster.ts';
-import type { LocalInstance } from '../support/local-instance.ts';
-import { NOT_SERVING } from '../support/local-instance.ts';
+import type { LocalCluster } from '../support/clusters/local-cluster.ts';
+import type { LocalInstance } from '../support/clusters/local-instance.ts';
+import { NOT_SERVING } from '../support/clusters/local-instance.ts';
 import { despite, ignoring, isOneOf, waitUntil } from '../support/wait-until.ts';
 import { count, type RealReport, type RealRounds } from './kill-round.ts';
 

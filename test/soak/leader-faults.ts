@@ -8,14 +8,14 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import type { SeededRandom } from '../../runtime/src/testing/seeded-random.ts';
-import { LEADER_PENDING } from '../support/crud-calls.ts';
-import { EmployeeWriter } from '../support/employee-writer.ts';
-import type { RealEtcd } from '../support/etcd.ts';
-import { LeaderWatch } from '../support/leader-watch.ts';
-import type { LocalCluster } from '../support/local-cluster.ts';
-import type { LocalInstance } from '../support/local-instance.ts';
-import { NOT_SERVING } from '../support/local-instance.ts';
+import { LEADER_PENDING } from '../support/clients/crud-calls.ts';
+import type { LocalCluster } from '../support/clusters/local-cluster.ts';
+import type { LocalInstance } from '../support/clusters/local-instance.ts';
+import { NOT_SERVING } from '../support/clusters/local-instance.ts';
+import type { RealEtcd } from '../support/servers/etcd.ts';
 import { despite, waitUntil } from '../support/wait-until.ts';
+import { EmployeeWriter } from '../support/workloads/employee-writer.ts';
+import { LeaderWatch } from '../support/workloads/leader-watch.ts';
 import { count, type RealReport, type RealRounds } from './kill-round.ts';
 
 type Fault = 'kill' | 'crash' | 'stop' | 'freeze' | 'freeze-etcd';

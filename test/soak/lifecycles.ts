@@ -1,7 +1,7 @@
 /** Runs the lifecycle test as a soak suite. Each round applies a new random sequence of operations and faults. */
 import { randomPlan } from '../lifecycle/plan.ts';
 import { play } from '../lifecycle/play.ts';
-import { putEtcdOnPath } from '../support/etcd.ts';
+import { putEtcdOnPath } from '../support/servers/etcd.ts';
 import { count, type RealReport, type RealRounds } from './kill-round.ts';
 
 const STEPS = 25;

@@ -11,13 +11,13 @@ import { systemClock } from '../../runtime/src/foundation/clock.ts';
 import { ClusterError, type ErrorCode } from '../../runtime/src/foundation/errors.ts';
 import { SeededRandom } from '../../runtime/src/testing/seeded-random.ts';
 import { BankClients, type BankRouter } from '../bank/bank-clients.ts';
-import { startEtcd } from '../support/etcd.ts';
-import { SHORT_LEASE_SECONDS } from '../support/first-config.ts';
-import { LeaderWatch } from '../support/leader-watch.ts';
-import { LocalCluster } from '../support/local-cluster.ts';
-import type { LocalInstance } from '../support/local-instance.ts';
-import { NOT_SERVING } from '../support/local-instance.ts';
+import { SHORT_LEASE_SECONDS } from '../support/clusters/first-config.ts';
+import { LocalCluster } from '../support/clusters/local-cluster.ts';
+import type { LocalInstance } from '../support/clusters/local-instance.ts';
+import { NOT_SERVING } from '../support/clusters/local-instance.ts';
+import { startEtcd } from '../support/servers/etcd.ts';
 import { ignoring, waitUntil } from '../support/wait-until.ts';
+import { LeaderWatch } from '../support/workloads/leader-watch.ts';
 import { count, type RealReport, type RealRounds } from './kill-round.ts';
 
 export interface MovingBucketsOptions {

@@ -1,9 +1,9 @@
 /** Lists the soak suites that use real processes. Each suite runs on its own cluster. */
 import path from 'node:path';
 import { SeededRandom } from '../../runtime/src/testing/seeded-random.ts';
-import { type RealEtcd, startEtcd } from '../support/etcd.ts';
-import { SHORT_LEASE_SECONDS } from '../support/first-config.ts';
-import { LocalCluster } from '../support/local-cluster.ts';
+import { SHORT_LEASE_SECONDS } from '../support/clusters/first-config.ts';
+import { LocalCluster } from '../support/clusters/local-cluster.ts';
+import { type RealEtcd, startEtcd } from '../support/servers/etcd.ts';
 import { runChaos } from './chaos.ts';
 import { runConfigKills } from './config-kills.ts';
 import { runCrashRounds } from './crash-rounds.ts';

@@ -7,9 +7,9 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { SeededRandom } from '../../runtime/src/testing/seeded-random.ts';
-import { SHORT_LEASE_SECONDS } from '../support/first-config.ts';
-import type { LocalInstance } from '../support/local-instance.ts';
-import { ReplicaSet } from '../support/replica-set.ts';
+import { SHORT_LEASE_SECONDS } from '../support/clusters/first-config.ts';
+import type { LocalInstance } from '../support/clusters/local-instance.ts';
+import { ReplicaSet } from '../support/clusters/replica-set.ts';
 import { OFTEN, ROWS } from './crash-rounds.ts';
 import { count, type RealReport, type RealRounds } from './kill-round.ts';
 import { RowWriters } from './row-writers.ts';

@@ -10,7 +10,7 @@ import {
   readHeader,
   readSegment,
 } from '../../runtime/src/storage/wal/core/log-format.ts';
-import type { IprotoClient } from '../support/iproto-client.ts';
+import type { IprotoClient } from '../support/clients/iproto-client.ts';
 import { waitUntil } from '../support/wait-until.ts';
 import type { Tuple } from './write-ledger.ts';
 

@@ -10,7 +10,7 @@ import { key, requestType } from '../../runtime/src/net/core/iproto/protocol.ts'
 import type { Value } from '../../runtime/src/net/core/values/values.ts';
 import type { Fields } from '../../runtime/src/test-doubles/protocol/iproto-frames.ts';
 import type { SeededRandom } from '../../runtime/src/testing/seeded-random.ts';
-import type { IprotoClient, IprotoReply } from '../support/iproto-client.ts';
+import type { IprotoClient, IprotoReply } from '../support/clients/iproto-client.ts';
 import type { Change, Tuple, WriteLedger } from './write-ledger.ts';
 
 /** A `full` load keeps the instance as busy as it can. A `steady` one sends a few hundred requests per second. */

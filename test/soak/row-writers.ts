@@ -4,9 +4,9 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { SeededRandom } from '../../runtime/src/testing/seeded-random.ts';
-import type { IprotoClient } from '../support/iproto-client.ts';
-import type { LocalInstance } from '../support/local-instance.ts';
-import type { ReplicaSet } from '../support/replica-set.ts';
+import type { IprotoClient } from '../support/clients/iproto-client.ts';
+import type { LocalInstance } from '../support/clusters/local-instance.ts';
+import type { ReplicaSet } from '../support/clusters/replica-set.ts';
 import { despite, waitUntil } from '../support/wait-until.ts';
 import { readRows, spaceIdOf } from './row-checker.ts';
 import { type Pace, RowLoad, Versions } from './row-load.ts';

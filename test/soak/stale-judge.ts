@@ -8,7 +8,7 @@
  *
  * The rows that the old leader applied are read from its WAL and from the rows truncated from that WAL.
  */
-import type { Leadership } from '../support/leader-watch.ts';
+import type { Leadership } from '../support/workloads/leader-watch.ts';
 import type { StaleWrite } from './stale-writers.ts';
 
 /** A period during which the leader definitely executed nothing. */

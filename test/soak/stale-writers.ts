@@ -5,7 +5,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { errorNumber } from '../../runtime/src/foundation/error-numbers.ts';
 import { key, requestType } from '../../runtime/src/net/core/iproto/protocol.ts';
-import type { IprotoClient, IprotoReply } from '../support/iproto-client.ts';
+import type { IprotoClient, IprotoReply } from '../support/clients/iproto-client.ts';
 
 export interface StaleWrite {
   readonly row: RowKey;

@@ -153,7 +153,7 @@ async function startOne(
     await delay(POLL_MS);
     lines.push(...log.next());
     if (one.pid === undefined) return fail('has exited:');
-    const progress = await progressOf(one, lines, performance.now() - startMs, deadline);
+    const progress = await checkStartup(one, lines, performance.now() - startMs, deadline);
     if (progress !== undefined)
       return progress.error === null
         ? progress.result
@@ -165,7 +165,7 @@ async function startOne(
   );
 }
 
-async function progressOf(
+async function checkStartup(
   one: HostProcess,
   lines: readonly string[],
   waitedMs: number,

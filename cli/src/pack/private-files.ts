@@ -42,13 +42,13 @@ const YAML = /\.ya?ml\b[^/]*$/i;
 const CODE = /\.[cm]?[jt]s$/;
 const SCANNED_BYTES_MAX = 16 * 1024 * 1024;
 
-export type Privacy = 'secret' | 'local data';
+export type ExclusionReason = 'secret' | 'local data';
 
 export function hasSecretName(file: string): boolean {
   return SECRET_FILE.test(path.basename(file));
 }
 
-export function privacyOfFolder(folder: string): Privacy | undefined {
+export function folderExclusionReason(folder: string): ExclusionReason | undefined {
   if (SECRET_FOLDER.test(path.basename(folder))) return 'secret';
   const isData = Object.entries(DATA_MARKS).some(([name, mark]) => {
     const file = path.join(folder, name);
@@ -62,7 +62,7 @@ export function privacyOfFolder(folder: string): Privacy | undefined {
  * for a source file that contains a private key: packing it would leak the key, and omitting it would break the
  * application.
  */
-export function privacyOfFile(root: string, file: string): Privacy | undefined {
+export function fileExclusionReason(root: string, file: string): ExclusionReason | undefined {
   if (hasSecretName(file)) return 'secret';
   if (LOCAL_FILE.test(file) || PACKAGE.test(file)) return 'local data';
   const text = textOf(path.join(root, file));

@@ -7,11 +7,16 @@ import path from 'node:path';
 import { CommandError } from '../command-error.ts';
 import { runProgram } from '../project/run-program.ts';
 import { gitRules, type Ignores, readLines } from './ignore-rules.ts';
-import { hasSecretName, type Privacy, privacyOfFile, privacyOfFolder } from './private-files.ts';
+import {
+  type ExclusionReason,
+  fileExclusionReason,
+  folderExclusionReason,
+  hasSecretName,
+} from './private-files.ts';
 
 export interface LeftOut {
   readonly path: string;
-  readonly reason: Privacy;
+  readonly reason: ExclusionReason;
 }
 
 export interface Sources {
@@ -37,9 +42,9 @@ export async function listSources({ root, local, ignores }: Selection): Promise<
   const leftOut: LeftOut[] = [];
   const secrets: string[] = [];
   const localTargets = [...local, ...targetsOf(local)];
-  const reasonOf = (file: string): Privacy | undefined => {
+  const reasonOf = (file: string): ExclusionReason | undefined => {
     if (localTargets.includes(path.resolve(root, file))) return 'local data';
-    return file === '.npmrc' || ignores(file) ? undefined : privacyOf(root, file);
+    return file === '.npmrc' || ignores(file) ? undefined : exclusionReason(root, file);
   };
   const visit = (folder: string, outer: Ignores): void => {
     const isUnwanted = byGit ?? withGitignore(root, folder, outer);
@@ -72,7 +77,7 @@ export function pruneBuilt(root: string, ignores: Ignores, folder = ''): LeftOut
   return readdirSync(path.join(root, folder), { withFileTypes: true }).flatMap((entry) => {
     const file = nameOf(folder, entry);
     if (entry.name === 'node_modules' || file === 'package.json') return [];
-    const reason = ignores(file) ? 'ignored' : privacyOf(root, file);
+    const reason = ignores(file) ? 'ignored' : exclusionReason(root, file);
     if (reason !== undefined) {
       rmSync(path.join(root, file), { recursive: true, force: true });
       return reason === 'ignored' ? [] : [{ path: file, reason }];
@@ -86,8 +91,10 @@ function nameOf(folder: string, entry: Dirent): string {
   return `${folder}${entry.name}${entry.isDirectory() ? '/' : ''}`;
 }
 
-function privacyOf(root: string, file: string): Privacy | undefined {
-  return file.endsWith('/') ? privacyOfFolder(path.join(root, file)) : privacyOfFile(root, file);
+function exclusionReason(root: string, file: string): ExclusionReason | undefined {
+  return file.endsWith('/')
+    ? folderExclusionReason(path.join(root, file))
+    : fileExclusionReason(root, file);
 }
 
 function isNeverSource(entry: Dirent): boolean {

@@ -12,7 +12,7 @@ import { ModelEtcdWorld } from '../testing/model-etcd.ts';
 import { BROKEN_IMAGE } from '../testing/rollout-world.ts';
 import { silence, tell } from '../testing/snapshots.ts';
 import { MEMORY } from './resources/names.ts';
-import { expelLastInstances } from './rules/expel-last-instances.ts';
+import { expelLastInstances } from './rules/topology/expel-last-instances.ts';
 import type { ClusterSnapshot } from './snapshot.ts';
 import { etcdTlsOf } from './tls/etcd-tls.ts';
 

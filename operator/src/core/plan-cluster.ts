@@ -21,49 +21,49 @@ import { reportStuckBuckets } from './buckets/report-stuck-buckets.ts';
 import { gatherChange } from './gather-change.ts';
 import { separateRemovalsFromCommits } from './pods/pod-removals.ts';
 import { replaceVolumes, reportLostVolumes } from './repair/plan-repairs.ts';
-import { addReplicaSets } from './rules/add-replica-sets.ts';
-import { assignBuckets } from './rules/assign-buckets.ts';
-import { awaitBalance } from './rules/await-balance.ts';
-import { awaitFirstInstances } from './rules/await-first-instances.ts';
-import { awaitLeavingPods } from './rules/await-leaving-pods.ts';
-import { correctStorageClasses } from './rules/correct-storage-classes.ts';
-import { declareReplicas } from './rules/declare-replicas.ts';
-import { expelLastInstances } from './rules/expel-last-instances.ts';
-import { finishChange } from './rules/finish-change.ts';
-import { growVolumes } from './rules/grow-volumes.ts';
-import { joinInstances } from './rules/join-instances.ts';
+import { finishChange } from './rules/config/finish-change.ts';
+import { keepFailover } from './rules/config/keep-failover.ts';
+import { keepLeaderSettings } from './rules/config/keep-leader-settings.ts';
+import { keepSections } from './rules/config/keep-sections.ts';
+import { keepSetConfig } from './rules/config/keep-set-config.ts';
+import { keepUsers } from './rules/config/keep-users.ts';
 import { keepCookie } from './rules/keep-cookie.ts';
 import { keepDisruptionBudgets } from './rules/keep-disruption-budgets.ts';
-import { keepFailover } from './rules/keep-failover.ts';
-import { keepLeaderSettings } from './rules/keep-leader-settings.ts';
 import { keepNetworkPolicy } from './rules/keep-network-policy.ts';
 import { keepReplicaSets } from './rules/keep-replica-sets.ts';
-import { keepSections } from './rules/keep-sections.ts';
 import { keepServices } from './rules/keep-services.ts';
-import { keepSetConfig } from './rules/keep-set-config.ts';
 import { keepStateProvider } from './rules/keep-state-provider.ts';
 import { keepStatefulSets } from './rules/keep-stateful-sets.ts';
-import { keepUsers } from './rules/keep-users.ts';
-import { leaveCordonedNodes } from './rules/leave-cordoned-nodes.ts';
-import { refuseTakenNames } from './rules/refuse-taken-names.ts';
-import { refuseUnfittingBuckets } from './rules/refuse-unfitting-buckets.ts';
-import { refuseUnsupported } from './rules/refuse-unsupported.ts';
-import { releaseStrandedPods } from './rules/release-stranded-pods.ts';
-import { removeReplicaSets } from './rules/remove-replica-sets.ts';
+import { awaitLeavingPods } from './rules/pods/await-leaving-pods.ts';
+import { leaveCordonedNodes } from './rules/pods/leave-cordoned-nodes.ts';
+import { releaseStrandedPods } from './rules/pods/release-stranded-pods.ts';
+import { retryRejectedPods } from './rules/pods/retry-rejected-pods.ts';
+import { rollPods } from './rules/pods/roll-pods.ts';
+import { refuseTakenNames } from './rules/refusals/refuse-taken-names.ts';
+import { refuseUnfittingBuckets } from './rules/refusals/refuse-unfitting-buckets.ts';
+import { refuseUnsupported } from './rules/refusals/refuse-unsupported.ts';
 import { removeUnusedEtcd } from './rules/remove-unused-etcd.ts';
-import { reportHealth } from './rules/report-health.ts';
-import { reportNoCoordinator } from './rules/report-no-coordinator.ts';
-import { reportNodes } from './rules/report-nodes.ts';
-import { reportPods } from './rules/report-pods.ts';
-import { reportStateProvider } from './rules/report-state-provider.ts';
-import { resizeVolumes } from './rules/resize-volumes.ts';
-import { retryRejectedPods } from './rules/retry-rejected-pods.ts';
-import { rollPods } from './rules/roll-pods.ts';
+import { reportHealth } from './rules/reports/report-health.ts';
+import { reportNoCoordinator } from './rules/reports/report-no-coordinator.ts';
+import { reportNodes } from './rules/reports/report-nodes.ts';
+import { reportPods } from './rules/reports/report-pods.ts';
+import { reportStateProvider } from './rules/reports/report-state-provider.ts';
 import { settleIdentity } from './rules/settle-identity.ts';
 import { skipWhenPaused } from './rules/skip-when-paused.ts';
 import { awaitEtcdStart, startEtcdMembers } from './rules/start-etcd-members.ts';
-import { tellExpelled } from './rules/tell-expelled.ts';
-import { withdrawAcceptedLoss } from './rules/withdraw-accepted-loss.ts';
+import { addReplicaSets } from './rules/topology/add-replica-sets.ts';
+import { assignBuckets } from './rules/topology/assign-buckets.ts';
+import { awaitBalance } from './rules/topology/await-balance.ts';
+import { awaitFirstInstances } from './rules/topology/await-first-instances.ts';
+import { declareReplicas } from './rules/topology/declare-replicas.ts';
+import { expelLastInstances } from './rules/topology/expel-last-instances.ts';
+import { joinInstances } from './rules/topology/join-instances.ts';
+import { removeReplicaSets } from './rules/topology/remove-replica-sets.ts';
+import { tellExpelled } from './rules/topology/tell-expelled.ts';
+import { withdrawAcceptedLoss } from './rules/topology/withdraw-accepted-loss.ts';
+import { correctStorageClasses } from './rules/volumes/correct-storage-classes.ts';
+import { growVolumes } from './rules/volumes/grow-volumes.ts';
+import { resizeVolumes } from './rules/volumes/resize-volumes.ts';
 import { awaitReadOnly } from './site/conditions.ts';
 import { reportSite } from './site/following.ts';
 import { hibernate, withoutHibernationNoise } from './site/hibernate.ts';
@@ -74,7 +74,7 @@ import { memberSets } from './spec/wanted-sets.ts';
 import { buildClusterStatus } from './status/build-cluster-status.ts';
 import { buildReplicaSetStatuses } from './status/build-replica-set-status.ts';
 import { explainReplicaSet, isReplicaSetMoving } from './status/replica-set-facts.ts';
-import { awaitTls, keepTls } from './tls/keep-tls.ts';
+import { awaitTls, reconcileCertificates } from './tls/keep-tls.ts';
 import { type Action, POLL_MS, type Rule, type Verdict } from './verdict.ts';
 import { withholdRefused } from './withhold-refused.ts';
 
@@ -99,7 +99,7 @@ const rules: readonly Rule[] = [
   // These rules maintain the Kubernetes objects.
   startEtcdMembers,
   keepCookie,
-  keepTls,
+  reconcileCertificates,
   correctStorageClasses,
   keepStateProvider,
   keepNetworkPolicy,

@@ -8,7 +8,7 @@ import {
   instanceJobRunsSchema,
 } from '../contract/admin/function-stats.ts';
 import { clusterConfigSchema } from '../contract/cluster-config.ts';
-import type { PlanExplanation } from '../crud/core/explain-plan.ts';
+import type { PlanExplanation } from '../crud/core/select/explain-plan.ts';
 import type { PeerMethods } from '../net/peer-method.ts';
 import { EMPTY, NO_RESULT, unchecked } from '../net/peer-method.ts';
 import type { SpaceStats } from '../storage/core/memory/engine-stats.ts';

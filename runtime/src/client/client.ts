@@ -3,7 +3,6 @@
 import { systemClock } from '../foundation/clock.ts';
 import { systemRandom } from '../foundation/random.ts';
 import type { Crud } from '../roles/api/crud.ts';
-import type { DefinedSpace } from '../roles/api/define-space.ts';
 import type { ChangeEvent, StoredChangeEvent, UpgradeRow } from '../roles/api/define-stream.ts';
 import type { AnyJob } from '../roles/api/defined-job.ts';
 import type {
@@ -11,7 +10,12 @@ import type {
   FunctionsOf,
   RoleWithFunctions,
 } from '../roles/api/function-client.ts';
-import { type TypedSpace, type TypedSpaceOptions, typedSpace } from '../roles/api/typed-space.ts';
+import type { DefinedSpace } from '../roles/api/spaces/define-space.ts';
+import {
+  type TypedSpace,
+  type TypedSpaceOptions,
+  typedSpace,
+} from '../roles/api/spaces/typed-space.ts';
 import type { DeclaredRows } from '../streams/declared-events.ts';
 import type { CallOptions, Calls } from './calls.ts';
 import { type ClientJob, ClientJobs } from './client-jobs.ts';

@@ -2,7 +2,6 @@ export { AppError } from '../foundation/app-error.ts';
 export { ClusterError, type ErrorCode } from '../foundation/errors.ts';
 export { DateTime } from '../net/core/values/datetime.ts';
 export { Decimal, decimal, type Rounding } from '../net/core/values/decimal.ts';
-export { type DefinedSpace, defineSpace } from '../roles/api/define-space.ts';
 export { type ChangeEvent, isChangeOf } from '../roles/api/define-stream.ts';
 export type {
   MutationCallOptions,
@@ -10,7 +9,14 @@ export type {
   WatchOptions,
 } from '../roles/api/function-client.ts';
 export type { Page } from '../roles/api/pages.ts';
-export type { ConditionOf, KeyOf, NewRowOf, OperationOf, RowOf } from '../roles/api/row-types.ts';
+export { type DefinedSpace, defineSpace } from '../roles/api/spaces/define-space.ts';
+export type {
+  ConditionOf,
+  KeyOf,
+  NewRowOf,
+  OperationOf,
+  RowOf,
+} from '../roles/api/spaces/row-types.ts';
 export type { CallOptions } from './calls.ts';
 export type { Client, ClientRole, ClientSpace, FunctionOptions } from './client.ts';
 export type { ClientJob } from './client-jobs.ts';

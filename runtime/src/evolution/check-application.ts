@@ -4,7 +4,7 @@ import { spaceOverviewSchema } from '../contract/admin/spaces.ts';
 import type { Clock } from '../foundation/clock.ts';
 import type { Migration } from '../roles/api/define-migration.ts';
 import type { AnyRole, RoleDefinition } from '../roles/api/define-role.ts';
-import type { DeclaredSpace } from '../roles/api/define-space.ts';
+import type { DeclaredSpace } from '../roles/api/spaces/define-space.ts';
 import { checkDefinitions } from '../roles/check-definitions.ts';
 import { repeatWarnings } from '../roles/role-jobs.ts';
 import { spacesOf } from '../roles/role-spaces.ts';

@@ -2,9 +2,9 @@
 import { describeFunction } from '../functions/core/versions/describe-function.ts';
 import { describeJob } from '../jobs/core/compare-jobs.ts';
 import type { RoleDefinition } from '../roles/api/define-role.ts';
-import type { DeclaredSpace } from '../roles/api/define-space.ts';
 import type { AnyStream } from '../roles/api/define-stream.ts';
-import { RowView } from '../roles/api/row-view.ts';
+import type { DeclaredSpace } from '../roles/api/spaces/define-space.ts';
+import { RowView } from '../roles/api/spaces/row-view.ts';
 import { dependenciesOf } from '../roles/role-functions.ts';
 import { wantedShape } from '../schema/spaces/wanted-shape.ts';
 import type {

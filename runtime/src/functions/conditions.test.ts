@@ -4,8 +4,8 @@ import { describe, it } from 'node:test';
 import { crudContext } from '../crud/router/crud-context.ts';
 import type { Crud, CrudCondition } from '../roles/api/crud.ts';
 import { selectPage } from '../roles/api/crud-pages.ts';
-import type { DefinedSpace } from '../roles/api/define-space.ts';
 import type { Page } from '../roles/api/pages.ts';
+import type { DefinedSpace } from '../roles/api/spaces/define-space.ts';
 import type { SpaceWriter } from '../roles/api/transaction.ts';
 import {
   type ModelQuery,

@@ -1,8 +1,8 @@
 /** Derives the `RowTerms` of a function from the declarations of the application's roles. */
 import type { AnyFunction } from '../roles/api/define-function.ts';
 import type { RoleDefinition } from '../roles/api/define-role.ts';
-import type { DefinedSpace } from '../roles/api/defined-space.ts';
-import { RowView } from '../roles/api/row-view.ts';
+import type { DefinedSpace } from '../roles/api/spaces/defined-space.ts';
+import { RowView } from '../roles/api/spaces/row-view.ts';
 import { fingerprintOf } from '../roles/core/describe-input.ts';
 import { ownVersionOf } from './core/versions/describe-function.ts';
 import type { RowTerms, SpaceRows } from './core/versions/row-terms.ts';

@@ -8,7 +8,7 @@ import { connect } from '../client/connect.ts';
 import { AppError } from '../foundation/app-error.ts';
 import { mutation, query, queryAll } from '../roles/api/define-function.ts';
 import { defineRole, type RoleDefinition } from '../roles/api/define-role.ts';
-import { defineSpace } from '../roles/api/define-space.ts';
+import { defineSpace } from '../roles/api/spaces/define-space.ts';
 import { checkDefinitions } from '../roles/check-definitions.ts';
 import { startRole } from '../testing/start-role.ts';
 import { compactCalls } from './core/compact-calls.ts';

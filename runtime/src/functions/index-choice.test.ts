@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { type DefinedSpace, defineSpace } from '../roles/api/define-space.ts';
 import type { Page } from '../roles/api/pages.ts';
+import { type DefinedSpace, defineSpace } from '../roles/api/spaces/define-space.ts';
 import { createSpace } from '../sharding/spaces/space-access.ts';
 import { SimulatedRowDatabase } from '../test-doubles/simulated/simulated-row-database.ts';
 import { EngineStorage } from '../test-doubles/storages/engine-storage.ts';

@@ -9,7 +9,7 @@ import { decode } from '../net/core/msgpack/decode.ts';
 import { plainValue } from '../net/core/msgpack/decode-exact.ts';
 import { Decimal } from '../net/core/values/decimal.ts';
 import { DEFAULT_SHARDING_FUNCTION } from '../sharding/core/sharding-functions.ts';
-import { locateField, MISSING } from '../storage/core/memory/raw-values.ts';
+import { locateField, MISSING } from '../storage/core/memory/tuples/raw-values.ts';
 import { type FieldFormat, fieldValue } from '../storage/core/spaces/field-types.ts';
 import { showValue } from '../storage/core/spaces/show-value.ts';
 import { type CallKey, isSamePart, showKey } from './core/call-key.ts';

@@ -1,16 +1,22 @@
 /** Plans a function's scan with crud's planner, and confines it to the call's sharding key. */
-import { rowComparison } from '../crud/core/compare-rows.ts';
+
 import { primaryOf } from '../crud/core/crud-space.ts';
+import {
+  judgement,
+  type RowFilter,
+  type RowJudge,
+  rowJudge,
+} from '../crud/core/filters/row-filters.ts';
+import { rowComparison } from '../crud/core/select/compare-rows.ts';
 import {
   type FilteredRange,
   fixedPrefix,
   isDownward,
   narrowRange,
-} from '../crud/core/narrow-range.ts';
-import { planSelect, type SelectPlan } from '../crud/core/plan-select.ts';
-import { givenKeys, resolveConditions } from '../crud/core/resolve-conditions.ts';
-import { judgement, type RowFilter, type RowJudge, rowJudge } from '../crud/core/row-filters.ts';
-import type { IndexRange } from '../crud/core/split-range.ts';
+} from '../crud/core/select/narrow-range.ts';
+import { planSelect, type SelectPlan } from '../crud/core/select/plan-select.ts';
+import { givenKeys, resolveConditions } from '../crud/core/select/resolve-conditions.ts';
+import type { IndexRange } from '../crud/core/select/split-range.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import { pooledCopy } from '../net/core/msgpack/pooled-copy.ts';
 import type { Value } from '../net/core/values/values.ts';
@@ -18,7 +24,12 @@ import type { OrderOptions } from '../roles/api/transaction.ts';
 import type { Condition } from '../storage/core/conditions.ts';
 import type { IteratorType } from '../storage/core/engine.ts';
 import type { MemoryTransaction } from '../storage/core/memory/memory-transaction.ts';
-import { integerAt, isNil, locateField, MISSING } from '../storage/core/memory/raw-values.ts';
+import {
+  integerAt,
+  isNil,
+  locateField,
+  MISSING,
+} from '../storage/core/memory/tuples/raw-values.ts';
 import { isMultikey } from '../storage/core/spaces/index-paths.ts';
 import type { IndexDefinition, IndexPart } from '../storage/core/spaces/space-definition.ts';
 import { chooseIndex } from './core/index-choice.ts';

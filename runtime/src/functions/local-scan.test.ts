@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { defineSpace } from '../roles/api/define-space.ts';
+import { defineSpace } from '../roles/api/spaces/define-space.ts';
 import type { Transaction } from '../roles/api/transaction.ts';
 import { createSpace } from '../sharding/spaces/space-access.ts';
 import { SimulatedRowDatabase } from '../test-doubles/simulated/simulated-row-database.ts';

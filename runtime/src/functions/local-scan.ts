@@ -1,7 +1,7 @@
 /** Reads the rows of one space that match conditions, in batches. There is no default limit. */
 
 import type { SuggestedIndexes } from '../contract/admin/function-stats.ts';
-import { judgement, type RowJudge } from '../crud/core/row-filters.ts';
+import { judgement, type RowJudge } from '../crud/core/filters/row-filters.ts';
 import type { ClusterError } from '../foundation/errors.ts';
 import { decodeRemembering } from '../net/core/msgpack/decode-remembering.ts';
 import type { Tuple } from '../net/core/values/values.ts';

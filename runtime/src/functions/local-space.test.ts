@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { before, describe, it } from 'node:test';
 import { z } from 'zod';
-import { defineSpace } from '../roles/api/define-space.ts';
 import type { Page } from '../roles/api/pages.ts';
+import { defineSpace } from '../roles/api/spaces/define-space.ts';
 import type { Transaction } from '../roles/api/transaction.ts';
 import { createSpace } from '../sharding/spaces/space-access.ts';
 import { EngineStorage } from '../test-doubles/storages/engine-storage.ts';

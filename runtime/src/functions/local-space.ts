@@ -1,11 +1,10 @@
 /** What `tx(space)` returns: the rows of one space within a function's transaction. */
 
-import { positionRow } from '../crud/core/page-position.ts';
+import { positionRow } from '../crud/core/select/page-position.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import { copyTuple } from '../net/core/msgpack/decode-exact.ts';
 import { exactItem } from '../net/core/values/remembered.ts';
 import { declaredError, type Written } from '../roles/api/declared-errors.ts';
-import { type DefinedSpace, isDeclaredSpace } from '../roles/api/define-space.ts';
 import type { AnyJob } from '../roles/api/defined-job.ts';
 import {
   listingOf,
@@ -14,7 +13,8 @@ import {
   readPageOptions,
   writeCursor,
 } from '../roles/api/pages.ts';
-import { checkUpdatedRow } from '../roles/api/space-validator.ts';
+import { type DefinedSpace, isDeclaredSpace } from '../roles/api/spaces/define-space.ts';
+import { checkUpdatedRow } from '../roles/api/spaces/space-validator.ts';
 import type { OrderOptions, ScanOptions, Transaction } from '../roles/api/transaction.ts';
 import { type Condition, parseConditions } from '../storage/core/conditions.ts';
 import type { UpdateOperation } from '../storage/core/engine.ts';

@@ -4,7 +4,7 @@ import { describe, it } from 'node:test';
 import { z } from 'zod';
 import type { ClusterError } from '../foundation/errors.ts';
 import { type AnyFunction, mutation, queryAll } from '../roles/api/define-function.ts';
-import { defineSpace } from '../roles/api/define-space.ts';
+import { defineSpace } from '../roles/api/spaces/define-space.ts';
 import { counters, type Version, World } from '../test-doubles/storages/mixed-world.ts';
 import { compareFunctions } from './core/versions/compare-functions.ts';
 import { describeFunction } from './core/versions/describe-function.ts';

@@ -1,6 +1,6 @@
 /** Reads the rows of a plan with `in` or a multikey index: one range after another, and each row once. */
-import { judgement, type RowFilter } from '../crud/core/row-filters.ts';
-import { type JudgedRange, scanRanges } from '../crud/core/scan-ranges.ts';
+import { judgement, type RowFilter } from '../crud/core/filters/row-filters.ts';
+import { type JudgedRange, scanRanges } from '../crud/core/select/scan-ranges.ts';
 import type { MemoryTransaction } from '../storage/core/memory/memory-transaction.ts';
 import type { RowSink } from '../storage/core/memory/stable-scan.ts';
 import type { LocalPlan } from './local-plan.ts';

@@ -3,7 +3,7 @@
  * others. Each run is one synchronous read, so the rows of a sharding key are always consistent.
  */
 import type { Clock } from '../foundation/clock.ts';
-import type { BucketTable } from '../storage/core/memory/bucket-table.ts';
+import type { BucketTable } from '../storage/core/memory/buckets/bucket-table.ts';
 import type { CallMeter } from './call-meter.ts';
 import type { SliceReply, SliceRequest } from './core/messages.ts';
 import { SLICE_MAX } from './core/slice-sizes.ts';

@@ -15,7 +15,7 @@ import { ClusterError } from '../foundation/errors.ts';
 import { decode } from '../net/core/msgpack/decode.ts';
 import type { MsgpackWriter } from '../net/core/msgpack/encode.ts';
 import { compareValues } from '../net/core/values/values.ts';
-import type { SpaceDefinition } from '../roles/api/space-definition.ts';
+import type { SpaceDefinition } from '../roles/api/spaces/space-definition.ts';
 import type { BucketStorage } from '../sharding/buckets/bucket-storage.ts';
 import { createSpaceIn } from '../sharding/spaces/space-access.ts';
 import { BUCKET_ID } from '../storage/core/buckets/sharding-metadata.ts';

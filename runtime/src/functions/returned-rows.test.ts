@@ -9,7 +9,7 @@ import { decode } from '../net/core/msgpack/decode.ts';
 import { encode } from '../net/core/msgpack/encode.ts';
 import type { Tuple } from '../net/core/values/values.ts';
 import { mutation, query, queryAll } from '../roles/api/define-function.ts';
-import { type DeclaredSpace, defineSpace } from '../roles/api/define-space.ts';
+import { type DeclaredSpace, defineSpace } from '../roles/api/spaces/define-space.ts';
 import type { Transaction } from '../roles/api/transaction.ts';
 import { compareShapes } from '../schema/spaces/core/compare-shapes.ts';
 import { wantedShape } from '../schema/spaces/wanted-shape.ts';

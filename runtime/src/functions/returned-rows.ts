@@ -12,7 +12,7 @@
 import { ClusterError } from '../foundation/errors.ts';
 import { decode } from '../net/core/msgpack/decode.ts';
 import type { AnyFunction } from '../roles/api/define-function.ts';
-import type { DefinedSpace } from '../roles/api/defined-space.ts';
+import type { DefinedSpace } from '../roles/api/spaces/defined-space.ts';
 import type { Transaction } from '../roles/api/transaction.ts';
 import type { MemoryTransaction } from '../storage/core/memory/memory-transaction.ts';
 import type { Caller } from './caller-versions.ts';

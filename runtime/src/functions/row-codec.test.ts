@@ -10,7 +10,7 @@ import { DateTime } from '../net/core/values/datetime.ts';
 import { decimal } from '../net/core/values/decimal.ts';
 import { EncodedValue } from '../net/core/values/encoded-value.ts';
 import type { Tuple } from '../net/core/values/values.ts';
-import type { DefinedSpace } from '../roles/api/define-space.ts';
+import type { DefinedSpace } from '../roles/api/spaces/define-space.ts';
 import type { OpenTransaction, UpdateOperation } from '../storage/core/engine.ts';
 import { MemoryEngine } from '../storage/core/memory/memory-engine.ts';
 import type { MemoryTransaction } from '../storage/core/memory/memory-transaction.ts';

@@ -5,7 +5,7 @@ import { lossyItem, readRemembering } from '../net/core/msgpack/decode-rememberi
 import { skip } from '../net/core/msgpack/skip.ts';
 import { type RememberedItem, rememberItems } from '../net/core/values/remembered.ts';
 import type { Value } from '../net/core/values/values.ts';
-import type { RowView, ViewField } from '../roles/api/row-view.ts';
+import type { RowView, ViewField } from '../roles/api/spaces/row-view.ts';
 import { fitsField } from '../storage/core/spaces/field-types.ts';
 import { valueOfNil } from '../storage/core/spaces/missing-values.ts';
 import type { SpaceDefinition } from '../storage/core/spaces/space-definition.ts';

@@ -3,17 +3,17 @@
  * scan collects its rows from there, and sorts them into the order of the index that was planned.
  */
 
-import { FirstEntry } from '../crud/core/first-entry.ts';
-import { compareKeys, type RowSlice, rowOrderOf, sortKey } from '../crud/core/merge-rows.ts';
-import { rangeFilters } from '../crud/core/narrow-range.ts';
-import { judgement, notNil, rowJudge } from '../crud/core/row-filters.ts';
-import { SplitRange } from '../crud/core/split-range.ts';
+import { judgement, notNil, rowJudge } from '../crud/core/filters/row-filters.ts';
+import { FirstEntry } from '../crud/core/select/first-entry.ts';
+import { compareKeys, type RowSlice, rowOrderOf, sortKey } from '../crud/core/select/merge-rows.ts';
+import { rangeFilters } from '../crud/core/select/narrow-range.ts';
+import { SplitRange } from '../crud/core/select/split-range.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import { MsgpackWriter } from '../net/core/msgpack/encode.ts';
 import { BUCKET_ID } from '../storage/core/buckets/sharding-metadata.ts';
 import type { MemoryTransaction } from '../storage/core/memory/memory-transaction.ts';
-import { integerAt, isNil, locateField } from '../storage/core/memory/raw-values.ts';
 import type { RowSink } from '../storage/core/memory/stable-scan.ts';
+import { integerAt, isNil, locateField } from '../storage/core/memory/tuples/raw-values.ts';
 import type { CallMeter } from './call-meter.ts';
 import type { LocalPlan } from './local-plan.ts';
 import type { RowBatches } from './local-scan.ts';

@@ -4,7 +4,7 @@ import { before, describe, it } from 'node:test';
 import { silentLogger } from '../foundation/logger.ts';
 import { decode } from '../net/core/msgpack/decode.ts';
 import { queryAll } from '../roles/api/define-function.ts';
-import { defineSpace } from '../roles/api/define-space.ts';
+import { defineSpace } from '../roles/api/spaces/define-space.ts';
 import type { ReadTransaction, Transaction } from '../roles/api/transaction.ts';
 import type { BucketCall } from '../sharding/buckets/bucket-call.ts';
 import { createSpace } from '../sharding/spaces/space-access.ts';

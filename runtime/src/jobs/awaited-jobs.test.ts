@@ -13,7 +13,7 @@ import type { Tuple } from '../net/core/values/values.ts';
 import { mutation } from '../roles/api/define-function.ts';
 import { job, mutationJob } from '../roles/api/define-job.ts';
 import { defineRole } from '../roles/api/define-role.ts';
-import { defineSpace } from '../roles/api/define-space.ts';
+import { defineSpace } from '../roles/api/spaces/define-space.ts';
 import type { Transaction } from '../roles/api/transaction.ts';
 import { bucketIdStrCrc32 } from '../sharding/core/bucket-id.ts';
 import { capableWhile } from '../test-doubles/capabilities.ts';

@@ -12,7 +12,7 @@ import { WakeUp } from '../foundation/async/wake-up.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import type { Receipts } from '../functions/receipts.ts';
 import type { MemoryTransaction } from '../storage/core/memory/memory-transaction.ts';
-import { AWAITED_MAX, isConclusive, type JobProgress, progressOf } from './core/job-progress.ts';
+import { AWAITED_MAX, isConclusive, type JobProgress, jobProgressOf } from './core/job-progress.ts';
 import { JOB_SPACE, type Job, jobId, readJobId } from './core/job-row.ts';
 import type { ProgressRequest } from './core/messages.ts';
 import { pausedBy } from './core/paused.ts';
@@ -112,12 +112,12 @@ export class AwaitedJobs {
     const read = (rows: MemoryTransaction): JobProgress[] => {
       if (!storage.buckets.isReadable(bucketId)) throw new ClusterError('WRONG_BUCKET');
       const hasJobs = rows.space(JOB_SPACE) !== undefined;
-      return ids.map((id) => (hasJobs ? this.#progressOf(rows, id) : { kind: 'missing', id }));
+      return ids.map((id) => (hasJobs ? this.#readJobProgress(rows, id) : { kind: 'missing', id }));
     };
     return storage.read(read, { consistency: 'acknowledged' });
   }
 
-  #progressOf(rows: MemoryTransaction, id: string): JobProgress {
+  #readJobProgress(rows: MemoryTransaction, id: string): JobProgress {
     const { storage, sections, clock } = this.#host;
     const ref = readJobId(id);
     const enqueued = this.#receipts.findJobEnd(rows, ref.bucketId, id);
@@ -125,6 +125,6 @@ export class AwaitedJobs {
     const job = new JobTable(rows, storage().buckets, clock.wallMs()).get(ref);
     if (job === undefined) return { kind: 'missing', id };
     const isPaused = pausedBy(sections(), 'jobs', this.#catalog.namesOf(job.name)) !== null;
-    return progressOf(id, { ...job, name: this.#catalog.currentName(job.name) }, isPaused);
+    return jobProgressOf(id, { ...job, name: this.#catalog.currentName(job.name) }, isPaused);
   }
 }

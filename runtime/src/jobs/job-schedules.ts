@@ -8,11 +8,11 @@
 import type { JobRun } from '../contract/admin/function-stats.ts';
 import type { RoleDefinition } from '../roles/api/define-role.ts';
 import type { AnyJob } from '../roles/api/defined-job.ts';
-import type { SpaceDefinition } from '../roles/api/space-definition.ts';
+import type { SpaceDefinition } from '../roles/api/spaces/space-definition.ts';
 import { storedNameOf } from '../roles/core/job-names.ts';
 import { BUCKET_ID } from '../storage/core/buckets/sharding-metadata.ts';
 import type { Reader, Transaction } from '../storage/core/engine.ts';
-import type { BucketTable } from '../storage/core/memory/bucket-table.ts';
+import type { BucketTable } from '../storage/core/memory/buckets/bucket-table.ts';
 import { readJobId } from './core/job-row.ts';
 import { checkInput } from './core/new-job.ts';
 import { isHarmful, scheduled } from './core/transitions.ts';

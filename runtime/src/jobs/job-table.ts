@@ -4,9 +4,9 @@ import { encode } from '../net/core/msgpack/encode.ts';
 import type { Tuple } from '../net/core/values/values.ts';
 import { readQueueName } from '../roles/core/job-names.ts';
 import type { SelectOptions, Transaction } from '../storage/core/engine.ts';
-import type { BucketTable } from '../storage/core/memory/bucket-table.ts';
+import { PAGE_BYTES } from '../storage/core/memory/allocation/size-classes.ts';
+import type { BucketTable } from '../storage/core/memory/buckets/bucket-table.ts';
 import type { MemoryTransaction } from '../storage/core/memory/memory-transaction.ts';
-import { PAGE_BYTES } from '../storage/core/memory/size-classes.ts';
 import { startsOf } from './core/at-most-once.ts';
 import {
   compensated,

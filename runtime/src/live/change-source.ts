@@ -5,7 +5,7 @@ import type { Random } from '../foundation/random.ts';
 import { type PeerRequest, type PeerResult, serve } from '../net/peer-method.ts';
 import type { InternalHandlers } from '../net/peers.ts';
 import type { StorageService } from '../replication/storage-service.ts';
-import { ChangedBuckets } from '../storage/core/memory/changed-buckets.ts';
+import { ChangedBuckets } from '../storage/core/memory/buckets/changed-buckets.ts';
 import { liveMethods } from './peer-methods.ts';
 
 export interface ChangeSourceOptions {

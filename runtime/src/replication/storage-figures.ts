@@ -1,6 +1,6 @@
 /** Storage statistics of an instance, for status reports and metrics. */
 import type { Position } from '../contract/instance-status.ts';
-import { liveMemoryBytes } from '../storage/core/memory/live-memory.ts';
+import { liveMemoryBytes } from '../storage/core/memory/allocation/live-memory.ts';
 import type { LeaderTerm } from './acknowledgement/leader-term.ts';
 import type { FollowerProgress } from './core/leader-progress.ts';
 import type { ReplicaStore } from './store/replica-store.ts';

@@ -28,7 +28,7 @@ import { serve } from '../net/peer-method.ts';
 import { type InternalHandlers, mergeHandlers } from '../net/peers.ts';
 import { CheckedRowDatabase } from '../storage/checked-row-database.ts';
 import { roomOnDisk } from '../storage/core/disk/index-room.ts';
-import type { BucketTable } from '../storage/core/memory/bucket-table.ts';
+import type { BucketTable } from '../storage/core/memory/buckets/bucket-table.ts';
 import { type EngineStats, engineStats } from '../storage/core/memory/engine-stats.ts';
 import { MemoryEngine } from '../storage/core/memory/memory-engine.ts';
 import type { MemoryTransaction } from '../storage/core/memory/memory-transaction.ts';

@@ -9,7 +9,7 @@ import type { Logger } from '../foundation/logger.ts';
 import type { Crud } from './api/crud.ts';
 import type { AnyFunction } from './api/define-function.ts';
 import type { AtomicRows, RoleContext } from './api/role-context.ts';
-import { withSpaces } from './api/typed-space.ts';
+import { withSpaces } from './api/spaces/typed-space.ts';
 import { typedBucketCalls, type Vshard } from './api/vshard.ts';
 
 type Restriction = (context: RoleContext) => RoleContext;

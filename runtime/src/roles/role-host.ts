@@ -20,8 +20,8 @@ import type { Logger } from '../foundation/logger.ts';
 import { markOrigin } from '../net/core/remote-stack.ts';
 import { PeerError } from '../net/peers.ts';
 import type { AnyRole, RoleDefinition, RoleFunction, RoleOptions } from './api/define-role.ts';
-import type { DeclaredSpace } from './api/define-space.ts';
 import type { RoleContext } from './api/role-context.ts';
+import type { DeclaredSpace } from './api/spaces/define-space.ts';
 import type { Services } from './api/typed-role.ts';
 import { checkDefinitions } from './check-definitions.ts';
 import {

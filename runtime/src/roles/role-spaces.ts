@@ -1,7 +1,7 @@
 /** The spaces that roles declare. Several roles may list the same declaration. */
 import { REFERENCE_SPACES_MAX } from '../storage/core/spaces/reference-spaces.ts';
 import type { RoleDefinition } from './api/define-role.ts';
-import { type DeclaredSpace, isDeclaredSpace } from './api/define-space.ts';
+import { type DeclaredSpace, isDeclaredSpace } from './api/spaces/define-space.ts';
 
 type Declaring = Pick<RoleDefinition, 'name' | 'spaces'>;
 

@@ -5,7 +5,7 @@ import { copyData } from '../foundation/copy-data.ts';
 import { readInput } from '../functions/core/function-values.ts';
 import { encode } from '../net/core/msgpack/encode.ts';
 import { decimal } from '../net/core/values/decimal.ts';
-import { rowToWrite, rowValidator } from './api/space-validator.ts';
+import { rowToWrite, rowValidator } from './api/spaces/space-validator.ts';
 import { configOf } from './typed-config.ts';
 import { parseSection } from './validate-role.ts';
 

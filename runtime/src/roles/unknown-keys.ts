@@ -8,13 +8,13 @@ import type { PartOptions } from '../storage/core/spaces/space-definition.ts';
 import type { AdminFunction } from './api/admin-function.ts';
 import type { Migration } from './api/define-migration.ts';
 import type { RoleDefinition } from './api/define-role.ts';
+import type { RoleTask } from './api/role-task.ts';
 import {
   type FieldDeclaration,
   type IndexDeclaration,
   isDeclaredSpace,
-} from './api/define-space.ts';
-import type { RoleTask } from './api/role-task.ts';
-import type { SpaceDefinition } from './api/space-definition.ts';
+} from './api/spaces/define-space.ts';
+import type { SpaceDefinition } from './api/spaces/space-definition.ts';
 
 /** The keys of `T` as a list; the compiler rejects a missing or an extra one. */
 export function keysOf<T>(keys: Record<keyof T, 0>): readonly string[] {

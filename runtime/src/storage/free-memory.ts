@@ -3,7 +3,7 @@
 import type { Condition } from '../foundation/async/condition.ts';
 import { inSlices } from '../foundation/async/slices.ts';
 import { collectSoon } from '../foundation/node/collect-soon.ts';
-import type { MemoryBudget } from './core/memory/memory-budget.ts';
+import type { MemoryBudget } from './core/memory/allocation/memory-budget.ts';
 import type { MemoryEngine } from './core/memory/memory-engine.ts';
 import type { EngineSliceOptions } from './engine-slices.ts';
 

@@ -1,8 +1,8 @@
 /** Gives the events of a stream the rows that its consumer declares. */
 import { ClusterError } from '../foundation/errors.ts';
-import { type DefinedSpace, isDeclaredSpace } from '../roles/api/define-space.ts';
 import type { RowChange, UpgradeRow } from '../roles/api/define-stream.ts';
-import { RowView } from '../roles/api/row-view.ts';
+import { type DefinedSpace, isDeclaredSpace } from '../roles/api/spaces/define-space.ts';
+import { RowView } from '../roles/api/spaces/row-view.ts';
 
 type Row = Readonly<Record<string, unknown>>;
 

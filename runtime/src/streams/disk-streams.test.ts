@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import { it } from 'node:test';
 import { connect } from '../client/connect.ts';
 import { defineRole } from '../roles/api/define-role.ts';
-import { defineSpace } from '../roles/api/define-space.ts';
 import { stream } from '../roles/api/define-stream.ts';
+import { defineSpace } from '../roles/api/spaces/define-space.ts';
 import { startInstance } from '../testing/start-instance.ts';
 
 it('a stream of a disk space has its changes with their old rows, and can copy it', async () => {

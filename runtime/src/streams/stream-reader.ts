@@ -10,7 +10,7 @@ import {
   type Layout,
   layoutOf,
 } from '../storage/core/capture/stream-spaces.ts';
-import type { BucketTable } from '../storage/core/memory/bucket-table.ts';
+import type { BucketTable } from '../storage/core/memory/buckets/bucket-table.ts';
 import type { BatchReceipt, Position, StoredBatch } from './core/batch.ts';
 import { type Budget, hasLeft, type StreamLog } from './stream-log.ts';
 

@@ -7,7 +7,7 @@
  */
 import { ClusterError } from '../foundation/errors.ts';
 import { EVENT_OVERHEAD_BYTES } from '../storage/core/capture/stream-spaces.ts';
-import type { BucketTable } from '../storage/core/memory/bucket-table.ts';
+import type { BucketTable } from '../storage/core/memory/buckets/bucket-table.ts';
 import type { EventList, Watched } from './core/batch.ts';
 import { type Budget, hasLeft, type StreamLog } from './stream-log.ts';
 import { Layouts } from './stream-reader.ts';

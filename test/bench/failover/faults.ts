@@ -1,9 +1,9 @@
 /** Defines the faults of the `failover` suite, and how each is undone. */
 
-import { setUuid } from '../../support/first-config.ts';
-import type { LocalCluster } from '../../support/local-cluster.ts';
-import type { LocalInstance } from '../../support/local-instance.ts';
-import type { ProcessLink } from '../../support/process-link.ts';
+import { setUuid } from '../../support/clusters/first-config.ts';
+import type { LocalCluster } from '../../support/clusters/local-cluster.ts';
+import type { LocalInstance } from '../../support/clusters/local-instance.ts';
+import type { ProcessLink } from '../../support/faults/process-link.ts';
 
 export interface Bed {
   readonly cluster: LocalCluster;

@@ -16,9 +16,9 @@ import { EtcdStateProvider } from '../../../runtime/src/state-provider/adapters/
 import { SimulatedDisk } from '../../../runtime/src/test-doubles/simulated/simulated-disk.ts';
 import { SimulatedNetwork } from '../../../runtime/src/test-doubles/simulated/simulated-peers.ts';
 import { SeededRandom } from '../../../runtime/src/testing/seeded-random.ts';
-import type { RealEtcd } from '../../support/etcd.ts';
-import { LocalCluster } from '../../support/local-cluster.ts';
+import { LocalCluster } from '../../support/clusters/local-cluster.ts';
 import { ModelStorage } from '../../support/model-storage.ts';
+import type { RealEtcd } from '../../support/servers/etcd.ts';
 import { waitUntil } from '../../support/wait-until.ts';
 
 export interface IdleRow {

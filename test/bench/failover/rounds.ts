@@ -3,10 +3,10 @@
  * leader accepts a write, the writes that failed, and the acknowledged writes that are missing afterwards.
  */
 import { setTimeout as delay } from 'node:timers/promises';
-import { LEADER_PENDING } from '../../support/crud-calls.ts';
-import type { LocalCluster } from '../../support/local-cluster.ts';
-import type { LocalInstance } from '../../support/local-instance.ts';
-import { NOT_SERVING } from '../../support/local-instance.ts';
+import { LEADER_PENDING } from '../../support/clients/crud-calls.ts';
+import type { LocalCluster } from '../../support/clusters/local-cluster.ts';
+import type { LocalInstance } from '../../support/clusters/local-instance.ts';
+import { NOT_SERVING } from '../../support/clusters/local-instance.ts';
 import { despite, waitUntil } from '../../support/wait-until.ts';
 import { type Bed, type Fault, type FaultName, faults } from './faults.ts';
 import { RouterLoad } from './router-load.ts';

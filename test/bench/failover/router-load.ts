@@ -2,7 +2,7 @@
  * Generates the write load from a role inside the router. This saves the CPU that thousands of HTTP requests per second
  * would take on a small machine. Beyond the router, the writes follow the same path as any client's.
  */
-import type { LocalCluster } from '../../support/local-cluster.ts';
+import type { LocalCluster } from '../../support/clusters/local-cluster.ts';
 import type { Acknowledged } from './steady-writes.ts';
 import type { Load, WriteLoadOptions } from './write-load.ts';
 

@@ -1,8 +1,8 @@
 /** The rounds of the `failover` suite that need their own cluster. */
 import { setTimeout as delay } from 'node:timers/promises';
-import type { RealEtcd } from '../../support/etcd.ts';
-import { LocalCluster } from '../../support/local-cluster.ts';
-import type { LocalInstance } from '../../support/local-instance.ts';
+import { LocalCluster } from '../../support/clusters/local-cluster.ts';
+import type { LocalInstance } from '../../support/clusters/local-instance.ts';
+import type { RealEtcd } from '../../support/servers/etcd.ts';
 import { ignoring, UNANSWERED, UNREACHABLE, waitUntil } from '../../support/wait-until.ts';
 import { faults } from './faults.ts';
 import { missingOf, type Round } from './rounds.ts';

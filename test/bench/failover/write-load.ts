@@ -1,7 +1,7 @@
 /** Writes employees over HTTP through one router at a steady rate, and has functions that analyze any such load. */
 import { Agent, request } from '../../../runtime/src/foundation/node/http-client.ts';
-import type { LocalCluster } from '../../support/local-cluster.ts';
-import { COOKIE } from '../../support/local-instance.ts';
+import type { LocalCluster } from '../../support/clusters/local-cluster.ts';
+import { COOKIE } from '../../support/clusters/local-instance.ts';
 import { type Acknowledged, type Employee, type Outcome, SteadyWrites } from './steady-writes.ts';
 
 export interface WriteLoadOptions {

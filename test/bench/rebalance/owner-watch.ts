@@ -1,9 +1,9 @@
 /** Repeatedly reads `_bucket` from the leaders of all storages, one after another, until it is stopped. */
 import { setTimeout as delay } from 'node:timers/promises';
 import { key, requestType } from '../../../runtime/src/net/core/iproto/protocol.ts';
-import { IprotoClient } from '../../support/iproto-client.ts';
-import type { LocalCluster } from '../../support/local-cluster.ts';
-import { COOKIE } from '../../support/local-instance.ts';
+import { IprotoClient } from '../../support/clients/iproto-client.ts';
+import type { LocalCluster } from '../../support/clusters/local-cluster.ts';
+import { COOKIE } from '../../support/clusters/local-instance.ts';
 import { type Reading, type SeenBucket, wrongOwners } from './owner-judge.ts';
 
 const ITERATE_ALL = 2;

@@ -1,7 +1,7 @@
 /** Collects what is needed to explain a slow or failed run: CPU use over time, logs and CPU profiles. */
 import { existsSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import type { LocalInstance } from '../../support/local-instance.ts';
+import type { LocalInstance } from '../../support/clusters/local-instance.ts';
 import { waitUntil } from '../../support/wait-until.ts';
 import type { Session } from '../session.ts';
 import { cpuBetween, cpuTimesOf } from './usage.ts';

@@ -16,10 +16,10 @@ import {
   topologyEntries,
 } from '../../../runtime/src/testing/cluster/first-config.ts';
 import { freePorts } from '../../../runtime/src/testing/free-ports.ts';
-import { employeesLayout, numberedSet, STORAGE_ROLE } from '../../support/first-config.ts';
-import { LaunchedCluster, realProcesses } from '../../support/launched-cluster.ts';
-import type { EditedTopology } from '../../support/local-cluster.ts';
-import { LocalInstance, NOT_SERVING } from '../../support/local-instance.ts';
+import { employeesLayout, numberedSet, STORAGE_ROLE } from '../../support/clusters/first-config.ts';
+import { LaunchedCluster, realProcesses } from '../../support/clusters/launched-cluster.ts';
+import type { EditedTopology } from '../../support/clusters/local-cluster.ts';
+import { LocalInstance, NOT_SERVING } from '../../support/clusters/local-instance.ts';
 import { isOneOf } from '../../support/wait-until.ts';
 import { describe, type Session } from '../session.ts';
 import { keepLog, profileEnvironment, reportWarnings, saveProfiles } from './evidence.ts';

@@ -1,6 +1,6 @@
 /** Reads the CPU time, memory and TCP connections of running instances from procfs. */
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
-import type { LocalInstance } from '../../support/local-instance.ts';
+import type { LocalInstance } from '../../support/clusters/local-instance.ts';
 import { childrenOf, cpuSecondsOf, residentBytesOf } from '../targets/server-process.ts';
 
 export interface Spread {

@@ -5,9 +5,9 @@ import path from 'node:path';
 import { text } from 'node:stream/consumers';
 import type { Cluster, ReplicaSet } from '@tonearm/operator/api';
 import { type Client, connect } from '@tonearm/runtime/client';
+import { TonearmUp } from '../../support/clusters/tonearm-up.ts';
 import { environmentOf } from '../../support/processes.ts';
 import { tonearmCommand } from '../../support/programs.ts';
-import { TonearmUp } from '../../support/tonearm-up.ts';
 import { despite, NOT_FOUND, type Probe, UNREACHABLE } from '../../support/wait-until.ts';
 import type { SizeOptions } from './size-options.ts';
 

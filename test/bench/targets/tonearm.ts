@@ -6,10 +6,10 @@
 import path from 'node:path';
 import type { InstanceStatus } from '@tonearm/runtime/contract';
 import { asJson, sendAsAdmin } from '../../../runtime/src/testing/admin-request.ts';
+import { NOT_SERVING } from '../../support/clusters/local-instance.ts';
 import { instanceCommand } from '../../support/instance-command.ts';
-import { NOT_SERVING } from '../../support/local-instance.ts';
 import { isAlive } from '../../support/processes.ts';
-import { type Stateboard, startStateboard } from '../../support/stateboard.ts';
+import { type Stateboard, startStateboard } from '../../support/servers/stateboard.ts';
 import { despite, waitUntil } from '../../support/wait-until.ts';
 import type { Address } from '../client.ts';
 import { childrenOf, cpuSecondsOf, residentBytesOf, ServerProcess } from './server-process.ts';

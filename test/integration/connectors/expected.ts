@@ -1,5 +1,5 @@
 /** The results that connectors must get, in the order in which the programs in this folder run the cases. */
-import { setUuid } from '../../support/first-config.ts';
+import { setUuid } from '../../support/clusters/first-config.ts';
 import type { ConnectorName } from './install.ts';
 
 export interface Seen {

@@ -5,9 +5,9 @@ import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import type { Readable, Writable } from 'node:stream';
 import { readRows, spaceIdOf } from '../../soak/row-checker.ts';
-import type { LocalInstance } from '../../support/local-instance.ts';
+import type { LocalInstance } from '../../support/clusters/local-instance.ts';
+import type { ReplicaSet } from '../../support/clusters/replica-set.ts';
 import { endWithTheTest } from '../../support/processes.ts';
-import type { ReplicaSet } from '../../support/replica-set.ts';
 import { waitUntil } from '../../support/wait-until.ts';
 import type { Connector } from './install.ts';
 

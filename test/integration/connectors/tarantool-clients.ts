@@ -5,10 +5,10 @@ import { key, requestType } from '../../../runtime/src/net/core/iproto/protocol.
 import type { Value } from '../../../runtime/src/net/core/values/values.ts';
 import { bucketIdStrCrc32 } from '../../../runtime/src/sharding/core/bucket-id.ts';
 import { bodyOf } from '../../../runtime/src/testing/admin-request.ts';
-import { call, untilSpaceExists } from '../../support/crud-calls.ts';
-import { IprotoClient } from '../../support/iproto-client.ts';
-import type { LocalCluster } from '../../support/local-cluster.ts';
-import { COOKIE } from '../../support/local-instance.ts';
+import { call, untilSpaceExists } from '../../support/clients/crud-calls.ts';
+import { IprotoClient } from '../../support/clients/iproto-client.ts';
+import type { LocalCluster } from '../../support/clusters/local-cluster.ts';
+import { COOKIE } from '../../support/clusters/local-instance.ts';
 
 const SCHEMA = `
 spaces:

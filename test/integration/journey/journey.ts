@@ -7,7 +7,7 @@ import { mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { after, describe, it } from 'node:test';
 import { freePorts } from '../../../runtime/src/testing/free-ports.ts';
-import { THIN_OUT } from '../../support/new-project.ts';
+import { THIN_OUT } from '../../support/projects/new-project.ts';
 import { despite, UNREACHABLE, waitUntil } from '../../support/wait-until.ts';
 import { itIsInstalled, PACKAGES } from './installation.ts';
 import { Tutorial } from './tutorial.ts';

@@ -5,8 +5,8 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { promisify } from 'node:util';
 import { freePorts } from '../../../runtime/src/testing/free-ports.ts';
-import { TonearmUp } from '../../support/tonearm-up.ts';
-import { blocksOf, edited, readTutorial } from '../../support/tutorial-blocks.ts';
+import { TonearmUp } from '../../support/clusters/tonearm-up.ts';
+import { blocksOf, edited, readTutorial } from '../../support/projects/tutorial-blocks.ts';
 
 export class Tutorial {
   readonly #sections = readTutorial().created.split(/^## /m).slice(1);

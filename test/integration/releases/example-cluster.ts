@@ -10,9 +10,9 @@ import {
 } from '../../../runtime/src/testing/cluster/first-config.ts';
 import { formCluster } from '../../../runtime/src/testing/cluster/form-cluster.ts';
 import { whyUnhealthy } from '../../../runtime/src/testing/cluster/judge-health.ts';
-import { numberedSet } from '../../support/first-config.ts';
-import { LaunchedCluster, realProcesses } from '../../support/launched-cluster.ts';
-import { type LocalInstance, NOT_SERVING } from '../../support/local-instance.ts';
+import { numberedSet } from '../../support/clusters/first-config.ts';
+import { LaunchedCluster, realProcesses } from '../../support/clusters/launched-cluster.ts';
+import { type LocalInstance, NOT_SERVING } from '../../support/clusters/local-instance.ts';
 import { despite } from '../../support/wait-until.ts';
 import { root } from './release.ts';
 

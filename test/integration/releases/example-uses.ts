@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { connect } from '@tonearm/runtime/client';
 import type { shop } from '../../../examples/shop/roles/shop.ts';
-import type { LocalInstance } from '../../support/local-instance.ts';
+import type { LocalInstance } from '../../support/clusters/local-instance.ts';
 import { despite, waitUntil } from '../../support/wait-until.ts';
 
 interface Visit {

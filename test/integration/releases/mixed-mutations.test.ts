@@ -12,11 +12,11 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { type Client, connect } from '@tonearm/runtime/client';
 import { functionStatsSchema } from '../../../runtime/src/contract/admin/function-stats.ts';
 import { RUNTIME_VERSION } from '../../../runtime/src/instance/runtime-version.ts';
+import { runTonearm } from '../../support/clients/tonearm-command.ts';
+import { LocalCluster } from '../../support/clusters/local-cluster.ts';
+import type { LocalInstance } from '../../support/clusters/local-instance.ts';
 import type { InstanceCommand } from '../../support/instance-command.ts';
-import { LocalCluster } from '../../support/local-cluster.ts';
-import type { LocalInstance } from '../../support/local-instance.ts';
 import { extractRuntime, hasCommit } from '../../support/released-runtime.ts';
-import { runTonearm } from '../../support/tonearm-command.ts';
 import { eventually, waitUntil } from '../../support/wait-until.ts';
 import type { counting } from '../fixtures/mixed-counters.ts';
 

@@ -6,7 +6,7 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import path from 'node:path';
-import type { TonearmUp } from '../../support/tonearm-up.ts';
+import type { TonearmUp } from '../../support/clusters/tonearm-up.ts';
 import { despite, waitUntil } from '../../support/wait-until.ts';
 
 /** Another suite can have chosen one of the ports at random, and may keep it until it ends. */

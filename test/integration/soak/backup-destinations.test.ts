@@ -19,14 +19,14 @@ import { rowsAfter } from '../../local/fixtures/releases/history.ts';
 import { ROWS_APPLICATION, Shop } from '../../local/fixtures/releases/shop.ts';
 import { spaces } from '../../local/fixtures/stored-formats/rows.ts';
 import { TONEARM } from '../../support/programs.ts';
-import { hasS3, NO_METADATA, S3_KEYS, type S3Server, startS3 } from '../../support/s3.ts';
+import { hasS3, NO_METADATA, S3_KEYS, type S3Server, startS3 } from '../../support/servers/s3.ts';
 import {
   type HttpProxy,
   S3_DOMAIN,
   startHttpProxy,
   startTlsFront,
   type TlsFront,
-} from '../../support/s3-network.ts';
+} from '../../support/servers/s3-network.ts';
 
 const root = path.resolve(import.meta.dirname, '../../..');
 const bucket = 'locked';

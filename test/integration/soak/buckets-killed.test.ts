@@ -1,12 +1,12 @@
 /** Kills the leader of either side of a bucket transfer under writes, with real processes and a real etcd. */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
-import { EmployeeWriter } from '../../support/employee-writer.ts';
-import { findEtcd, type RealEtcd, startEtcd } from '../../support/etcd.ts';
-import { SHORT_LEASE_SECONDS } from '../../support/first-config.ts';
-import { LocalCluster } from '../../support/local-cluster.ts';
-import { NOT_SERVING } from '../../support/local-instance.ts';
+import { SHORT_LEASE_SECONDS } from '../../support/clusters/first-config.ts';
+import { LocalCluster } from '../../support/clusters/local-cluster.ts';
+import { NOT_SERVING } from '../../support/clusters/local-instance.ts';
+import { findEtcd, type RealEtcd, startEtcd } from '../../support/servers/etcd.ts';
 import { ignoring, waitUntil } from '../../support/wait-until.ts';
+import { EmployeeWriter } from '../../support/workloads/employee-writer.ts';
 
 const binary = findEtcd();
 const absent =

@@ -2,9 +2,9 @@ import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { SeededRandom } from '../../../runtime/src/testing/seeded-random.ts';
 import { runConfigKills } from '../../soak/config-kills.ts';
-import { findEtcd, type RealEtcd, startEtcd } from '../../support/etcd.ts';
-import { SHORT_LEASE_SECONDS } from '../../support/first-config.ts';
-import { LocalCluster } from '../../support/local-cluster.ts';
+import { SHORT_LEASE_SECONDS } from '../../support/clusters/first-config.ts';
+import { LocalCluster } from '../../support/clusters/local-cluster.ts';
+import { findEtcd, type RealEtcd, startEtcd } from '../../support/servers/etcd.ts';
 
 const binary = findEtcd();
 const absent =

@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { ROWS } from '../../soak/crash-rounds.ts';
-import { SHORT_LEASE_SECONDS, setUuid } from '../../support/first-config.ts';
-import type { LocalInstance } from '../../support/local-instance.ts';
-import { ReplicaSet } from '../../support/replica-set.ts';
+import { SHORT_LEASE_SECONDS, setUuid } from '../../support/clusters/first-config.ts';
+import type { LocalInstance } from '../../support/clusters/local-instance.ts';
+import { ReplicaSet } from '../../support/clusters/replica-set.ts';
 import { findPool, poolNames } from '../connectors/install.ts';
 import { assertNothingLost, isTold, Pool } from '../connectors/pool.ts';
 

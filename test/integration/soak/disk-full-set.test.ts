@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import type { Loads } from '../../soak/row-writers.ts';
-import type { LocalInstance } from '../../support/local-instance.ts';
-import type { ReplicaSet } from '../../support/replica-set.ts';
-import { reasonAgainstMounting } from '../../support/small-disk.ts';
+import type { LocalInstance } from '../../support/clusters/local-instance.ts';
+import type { ReplicaSet } from '../../support/clusters/replica-set.ts';
+import { reasonAgainstMounting } from '../../support/faults/small-disk.ts';
 import { despite, UNREACHABLE, waitUntil } from '../../support/wait-until.ts';
 import { diskIssueOf, type SmallDiskSet, startOnSmallDisk } from '../small-disk-set.ts';
 

@@ -6,8 +6,8 @@ import assert from 'node:assert/strict';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { rebalancerOverviewSchema } from '@tonearm/runtime/contract';
-import { LEADER_PENDING, SPACE_PENDING } from '../../support/crud-calls.ts';
-import { LocalCluster } from '../../support/local-cluster.ts';
+import { LEADER_PENDING, SPACE_PENDING } from '../../support/clients/crud-calls.ts';
+import { LocalCluster } from '../../support/clusters/local-cluster.ts';
 import { despite, waitUntil } from '../../support/wait-until.ts';
 
 const BUCKETS = 1200;

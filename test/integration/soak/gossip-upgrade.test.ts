@@ -8,9 +8,9 @@ import path from 'node:path';
 import { it } from 'node:test';
 import { INCARNATION_MAX } from '../../../runtime/src/membership/core/entry.ts';
 import { encodePacket } from '../../../runtime/src/membership/core/packet.ts';
-import { NOT_SERVING } from '../../support/local-instance.ts';
+import { NOT_SERVING } from '../../support/clusters/local-instance.ts';
+import { ReplicaSet } from '../../support/clusters/replica-set.ts';
 import { extractRuntime } from '../../support/released-runtime.ts';
-import { ReplicaSet } from '../../support/replica-set.ts';
 import { despite, waitUntil } from '../../support/wait-until.ts';
 
 const root = path.resolve(import.meta.dirname, '../../..');

@@ -3,9 +3,9 @@ import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { after, before, describe, it } from 'node:test';
-import { HostProject } from '../../support/host-project.ts';
 import { killAtExit, processesIn } from '../../support/processes.ts';
 import { bareEnvironment, TONEARM } from '../../support/programs.ts';
+import { HostProject } from '../../support/projects/host-project.ts';
 import { despite, eventually, UNREACHABLE, waitUntil } from '../../support/wait-until.ts';
 
 describe('a cluster that is built command by command', () => {

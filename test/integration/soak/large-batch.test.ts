@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
-import { BATCH_ROWS, writeLargeBatch } from '../../support/large-batch.ts';
-import { LocalCluster } from '../../support/local-cluster.ts';
-import { startStateboard } from '../../support/stateboard.ts';
+import { LocalCluster } from '../../support/clusters/local-cluster.ts';
+import { startStateboard } from '../../support/servers/stateboard.ts';
+import { BATCH_ROWS, writeLargeBatch } from '../../support/workloads/large-batch.ts';
 
 it('a batch of a million rows changes no leader and fails no other write', async () => {
   await using running = new AsyncDisposableStack();

@@ -16,7 +16,7 @@ import { StorageService } from '../../../runtime/src/replication/storage-service
 import type { Reader } from '../../../runtime/src/storage/core/engine.ts';
 import { SimulatedDisk } from '../../../runtime/src/test-doubles/simulated/simulated-disk.ts';
 import { SeededRandom } from '../../../runtime/src/testing/seeded-random.ts';
-import { BadWire, GOOD_WIRE, type WireFaults } from '../../support/bad-wire.ts';
+import { BadWire, GOOD_WIRE, type WireFaults } from '../../support/faults/bad-wire.ts';
 import { overHttp, overPeerConnections, type PeersSetUp } from '../../support/peer-transports.ts';
 import { waitUntil } from '../../support/wait-until.ts';
 

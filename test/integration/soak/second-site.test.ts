@@ -17,7 +17,7 @@ import { CLIENT_TIMEOUT_MS, untilPasses } from '../../lifecycle/patience.ts';
 import { RunningCluster } from '../../lifecycle/running-cluster.ts';
 import { FIRST_SHAPE } from '../../lifecycle/shape.ts';
 import { CONFIG_KEY, NOTE_SECTION, Workload } from '../../lifecycle/workload.ts';
-import { hasS3, NO_METADATA, S3_BUCKET, S3_KEYS, startS3 } from '../../support/s3.ts';
+import { hasS3, NO_METADATA, S3_BUCKET, S3_KEYS, startS3 } from '../../support/servers/s3.ts';
 import { despite, ignoring, NOT_FOUND } from '../../support/wait-until.ts';
 
 /** Enough for a rebalancing to be under way when the cluster is sealed. */

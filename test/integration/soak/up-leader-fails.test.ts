@@ -4,7 +4,7 @@ import { writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { after, describe, it } from 'node:test';
 import { kstatusOf } from '../../../operator/src/testing/kstatus.ts';
-import { LONG_LEASE, OperatedCluster } from '../../support/operated-cluster.ts';
+import { LONG_LEASE, OperatedCluster } from '../../support/clusters/operated-cluster.ts';
 import { waitUntil } from '../../support/wait-until.ts';
 
 const manifest = {

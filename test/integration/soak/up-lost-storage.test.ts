@@ -8,8 +8,8 @@ import path from 'node:path';
 import { after, describe, it } from 'node:test';
 import type { ReplicaSet } from '@tonearm/operator/api';
 import { topologySchema, vshardGroupsSchema } from '@tonearm/runtime/contract';
-import { EXAMPLE, OperatedCluster } from '../../support/operated-cluster.ts';
-import { needsKubectl } from '../../support/tonearm-up.ts';
+import { EXAMPLE, OperatedCluster } from '../../support/clusters/operated-cluster.ts';
+import { needsKubectl } from '../../support/clusters/tonearm-up.ts';
 
 const LOST = 'employees-storage-2';
 

@@ -7,10 +7,10 @@ import { writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { after, describe, it } from 'node:test';
 import type { Cluster, ReplicaSet } from '@tonearm/operator/api';
-import type { EmployeeWriter } from '../../support/employee-writer.ts';
-import { exampleWithOneStorage, OperatedCluster } from '../../support/operated-cluster.ts';
-import { RowWatch } from '../../support/row-watch.ts';
-import { needsKubectl } from '../../support/tonearm-up.ts';
+import { exampleWithOneStorage, OperatedCluster } from '../../support/clusters/operated-cluster.ts';
+import { needsKubectl } from '../../support/clusters/tonearm-up.ts';
+import type { EmployeeWriter } from '../../support/workloads/employee-writer.ts';
+import { RowWatch } from '../../support/workloads/row-watch.ts';
 
 const BUCKETS = 3000;
 const WATCHED = 40;

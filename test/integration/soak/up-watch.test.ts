@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { symlinkSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { after, before, it } from 'node:test';
-import { TonearmUp } from '../../support/tonearm-up.ts';
+import { TonearmUp } from '../../support/clusters/tonearm-up.ts';
 
 const REPLICAS = 2;
 const INSTANCES = 1 + 2 * REPLICAS;

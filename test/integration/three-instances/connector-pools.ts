@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict';
 import { afterEach, describe, it } from 'node:test';
 import { bodyOf } from '../../../runtime/src/testing/admin-request.ts';
-import { call } from '../../support/crud-calls.ts';
-import { setUuid } from '../../support/first-config.ts';
-import type { ReplicaSet } from '../../support/replica-set.ts';
+import { call } from '../../support/clients/crud-calls.ts';
+import { setUuid } from '../../support/clusters/first-config.ts';
+import type { ReplicaSet } from '../../support/clusters/replica-set.ts';
 import { findPool, poolNames } from '../connectors/install.ts';
 import { assertNothingLost, isTold, Pool } from '../connectors/pool.ts';
 

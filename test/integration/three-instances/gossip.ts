@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { createSocket } from 'node:dgram';
 import { after, describe, it } from 'node:test';
-import type { LocalInstance } from '../../support/local-instance.ts';
-import { NOT_SERVING } from '../../support/local-instance.ts';
-import type { ReplicaSet } from '../../support/replica-set.ts';
+import type { LocalInstance } from '../../support/clusters/local-instance.ts';
+import { NOT_SERVING } from '../../support/clusters/local-instance.ts';
+import type { ReplicaSet } from '../../support/clusters/replica-set.ts';
 import { despite, waitUntil } from '../../support/wait-until.ts';
 
 export function describeGossip(started: () => ReplicaSet): void {

@@ -4,7 +4,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import path from 'node:path';
 import { describe, it } from 'node:test';
-import type { ReplicaSet } from '../../support/replica-set.ts';
+import type { ReplicaSet } from '../../support/clusters/replica-set.ts';
 import { eventually } from '../../support/wait-until.ts';
 
 /** 1024 is `F_SETLEASE`, which Node does not offer. The kernel breaks the lease after 45 s. */

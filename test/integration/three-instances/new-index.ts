@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import type { ReplicaSet } from '../../support/replica-set.ts';
+import type { ReplicaSet } from '../../support/clusters/replica-set.ts';
 import { eventually } from '../../support/wait-until.ts';
 
 export function describeNewIndex(started: () => ReplicaSet): void {

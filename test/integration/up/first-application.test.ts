@@ -5,9 +5,9 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { promisify } from 'node:util';
-import { LONG_LEASE } from '../../support/operated-cluster.ts';
-import { needsKubectl, TonearmUp } from '../../support/tonearm-up.ts';
-import { readTutorial } from '../../support/tutorial-blocks.ts';
+import { LONG_LEASE } from '../../support/clusters/operated-cluster.ts';
+import { needsKubectl, TonearmUp } from '../../support/clusters/tonearm-up.ts';
+import { readTutorial } from '../../support/projects/tutorial-blocks.ts';
 import { despite, eventually, UNREACHABLE } from '../../support/wait-until.ts';
 
 const root = path.resolve(import.meta.dirname, '../../..');

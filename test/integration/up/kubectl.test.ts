@@ -1,9 +1,9 @@
 /** Tests the machine's own kubectl, the plugin and `tonearm enter` on the example under the embedded Kubernetes. */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
-import { itOperatesTheCluster } from '../../support/kubectl-plugin.ts';
-import { exampleWithOneStorage, OperatedCluster } from '../../support/operated-cluster.ts';
-import { needsKubectl } from '../../support/tonearm-up.ts';
+import { itOperatesTheCluster } from '../../support/clients/kubectl-plugin.ts';
+import { exampleWithOneStorage, OperatedCluster } from '../../support/clusters/operated-cluster.ts';
+import { needsKubectl } from '../../support/clusters/tonearm-up.ts';
 import { itObeysKubectl } from './steps/kubectl.ts';
 
 describe('the example with kubectl', needsKubectl, () => {

@@ -4,7 +4,7 @@ import { writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { after, describe, it } from 'node:test';
 import { pathToFileURL } from 'node:url';
-import { TonearmUp } from '../../support/tonearm-up.ts';
+import { TonearmUp } from '../../support/clusters/tonearm-up.ts';
 
 const application = path.join(import.meta.dirname, '../../local/fixtures/mistaken-application');
 

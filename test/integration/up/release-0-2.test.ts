@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { ROWS_APPLICATION } from '../../local/fixtures/releases/shop.ts';
-import { sweepDamage } from '../../support/damage-sweep.ts';
+import { sweepDamage } from '../../support/faults/damage-sweep.ts';
 import { type Release, unpackRelease } from '../releases/release.ts';
 import { testBackups } from '../releases/stored-data.ts';
 import { testUpgrade } from '../releases/upgrade.ts';

@@ -1,6 +1,6 @@
 /** Changes the image and the credentials of two routers and two storages, while writes flow through the Service. */
 import { after, before, describe } from 'node:test';
-import { exampleWithOneStorage, OperatedCluster } from '../../support/operated-cluster.ts';
+import { exampleWithOneStorage, OperatedCluster } from '../../support/clusters/operated-cluster.ts';
 import { itChangesCredentials } from './steps/credentials.ts';
 import { itRollsBack } from './steps/image-rollout.ts';
 

@@ -9,9 +9,9 @@ import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { promisify } from 'node:util';
 import { hashDatabasePassword } from '@tonearm/runtime/config';
-import { LONG_LEASE, OperatedCluster } from '../../support/operated-cluster.ts';
+import { LONG_LEASE, OperatedCluster } from '../../support/clusters/operated-cluster.ts';
+import { needsKubectl } from '../../support/clusters/tonearm-up.ts';
 import { KUBECTL_PLUGIN } from '../../support/programs.ts';
-import { needsKubectl } from '../../support/tonearm-up.ts';
 
 const run = promisify(execFile);
 

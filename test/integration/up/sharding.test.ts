@@ -1,7 +1,7 @@
 /** Locks, adds, loses and fills the storages of two vshard groups, with as few processes as that takes. */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
-import { LONG_LEASE, OperatedCluster } from '../../support/operated-cluster.ts';
+import { LONG_LEASE, OperatedCluster } from '../../support/clusters/operated-cluster.ts';
 import { AUTOSCALED, itAutoscales } from './steps/autoscaling.ts';
 import { itAcceptsDataLoss } from './steps/data-loss.ts';
 

@@ -4,8 +4,8 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { after, describe, it } from 'node:test';
 import { processStartTime } from '@tonearm/cli/embedded';
+import { TonearmUp } from '../../support/clusters/tonearm-up.ts';
 import { TONEARM } from '../../support/programs.ts';
-import { TonearmUp } from '../../support/tonearm-up.ts';
 import { despite, NOT_FOUND, UNREACHABLE } from '../../support/wait-until.ts';
 
 const root = path.resolve(import.meta.dirname, '../../..');

@@ -10,8 +10,8 @@ import { after, before, describe } from 'node:test';
 import { defineRole } from '@tonearm/runtime/role';
 import type { Browser } from 'playwright-core';
 import { COOKIE, OneInstance } from '../../../runtime/src/testing/one-instance.ts';
-import { launchBrowser, prepareBrowser, stepsIn, Tab } from '../../support/browser.ts';
-import { GraphqlClient } from '../../support/graphql-client.ts';
+import { launchBrowser, prepareBrowser, stepsIn, Tab } from '../../support/clients/browser.ts';
+import { GraphqlClient } from '../../support/clients/graphql-client.ts';
 import { waitUntil } from '../../support/wait-until.ts';
 
 const html = (where: string): string => `<img src=x onerror=alert(1)><b>${where}</b>`;

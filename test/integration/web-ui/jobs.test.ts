@@ -5,7 +5,7 @@ import { defineRole, defineSpace, job, mutation, query, stream } from '@tonearm/
 import { type StartedInstance, startInstance } from '@tonearm/runtime/testing';
 import type { Browser } from 'playwright-core';
 import { z } from 'zod';
-import { launchBrowser, prepareBrowser, stepsIn, Tab } from '../../support/browser.ts';
+import { launchBrowser, prepareBrowser, stepsIn, Tab } from '../../support/clients/browser.ts';
 
 const ERROR = '<b>the mailer is down</b>';
 

@@ -7,9 +7,9 @@ import { after, before, describe } from 'node:test';
 import type { Browser, Locator } from 'playwright-core';
 import { bodyOf } from '../../../runtime/src/testing/admin-request.ts';
 import { freePorts } from '../../../runtime/src/testing/free-ports.ts';
-import { launchBrowser, prepareBrowser, stepsIn, Tab } from '../../support/browser.ts';
-import { COOKIE, LocalInstance, NOT_SERVING } from '../../support/local-instance.ts';
-import { startStateboardIn } from '../../support/stateboard.ts';
+import { launchBrowser, prepareBrowser, stepsIn, Tab } from '../../support/clients/browser.ts';
+import { COOKIE, LocalInstance, NOT_SERVING } from '../../support/clusters/local-instance.ts';
+import { startStateboardIn } from '../../support/servers/stateboard.ts';
 import { despite, waitUntil } from '../../support/wait-until.ts';
 
 const NAMES = ['router', 's1-master', 's1-replica', 's2-master', 's2-replica'] as const;

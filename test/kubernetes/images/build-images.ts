@@ -18,7 +18,7 @@ import {
 } from 'node:fs';
 import path from 'node:path';
 import { parse } from 'yaml';
-import { NO_METADATA } from '../../support/s3.ts';
+import { NO_METADATA } from '../../support/servers/s3.ts';
 import { cacheFolder } from '../box/layout.ts';
 import { pauseImage } from '../box/node-config.ts';
 import { run } from '../box/processes.ts';

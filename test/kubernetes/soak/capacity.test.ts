@@ -8,7 +8,7 @@ import { after, before, describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Backup, Cluster, Condition } from '@tonearm/operator/api';
 import { parse } from 'yaml';
-import { type S3Server, startS3 } from '../../support/s3.ts';
+import { type S3Server, startS3 } from '../../support/servers/s3.ts';
 import { despite, eventually } from '../../support/wait-until.ts';
 import { hostAddress } from '../box/layout.ts';
 import { withKubernetes } from '../cluster.ts';

@@ -1,6 +1,6 @@
 /** Tests `kubectl tonearm` with real port forwarding, `exec` and evictions. */
 import { after, before, describe } from 'node:test';
-import { itOperatesTheCluster } from '../../support/kubectl-plugin.ts';
+import { itOperatesTheCluster } from '../../support/clients/kubectl-plugin.ts';
 import { withKubernetes } from '../cluster.ts';
 import { Employees } from '../fixtures/employees.ts';
 

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { connect } from '@tonearm/runtime/client';
-import { type S3Server, startS3 } from '../../support/s3.ts';
+import { type S3Server, startS3 } from '../../support/servers/s3.ts';
 import { despite } from '../../support/wait-until.ts';
 import { hostAddress } from '../box/layout.ts';
 import { withKubernetes } from '../cluster.ts';

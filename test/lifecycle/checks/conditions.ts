@@ -1,5 +1,5 @@
 /** Checks queries by `in`, by a path and by a multikey index. Each check continues from the cursors of the previous step. */
-import { ParcelPages } from '../../support/parcel-pages.ts';
+import { ParcelPages } from '../../support/workloads/parcel-pages.ts';
 import { CLIENT_TIMEOUT_MS } from '../patience.ts';
 import type { World } from '../world.ts';
 

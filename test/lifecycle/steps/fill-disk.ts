@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { cpSync, lstatSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs';
 import path from 'node:path';
-import { reasonAgainstMounting, SmallDisk } from '../../support/small-disk.ts';
+import { reasonAgainstMounting, SmallDisk } from '../../support/faults/small-disk.ts';
 import { isOneOf } from '../../support/wait-until.ts';
 import { checkRows } from '../checks/rows.ts';
 import { awaitSettled } from '../checks/settled.ts';

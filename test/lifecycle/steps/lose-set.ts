@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { ANNOTATIONS, type ReplicaSet } from '@tonearm/operator/api';
 import { bucketMapSchema } from '@tonearm/runtime/contract';
 import { bucketIdStrCrc32 } from '../../../runtime/src/sharding/core/bucket-id.ts';
-import { bucketsOf, idsIn } from '../../support/ledger-writer.ts';
+import { bucketsOf, idsIn } from '../../support/workloads/ledger-writer.ts';
 import { rangesOf } from '../destination.ts';
 import { REBALANCING, RESTARTING } from '../expected-errors.ts';
 import { rowSpace } from '../fixtures/spaces.ts';

@@ -11,8 +11,8 @@ import {
   canonical,
   shortestMsgpack,
 } from '../../../runtime/src/test-doubles/fuzzing/arbitrary-msgpack.ts';
+import type { Transfers } from '../../support/clients/transfer.ts';
 import { TONEARM } from '../../support/programs.ts';
-import type { Transfers } from '../../support/transfer.ts';
 
 const hex = (text: string): Value => new EncodedValue(Buffer.from(text, 'hex'));
 const nullable = (fields: Readonly<Record<string, string>>): object[] =>

@@ -12,7 +12,7 @@ import { after, before, beforeEach, it } from 'node:test';
 import type { TestCluster } from '@tonearm/runtime/testing';
 import { decode, encode, type Tuple } from '@tonearm/runtime/wire';
 import type { ImportOptions } from '../../../cli/src/transfer/import-file.ts';
-import type { Transfers } from '../../support/transfer.ts';
+import type { Transfers } from '../../support/clients/transfer.ts';
 
 const MSGPACK = 'application/vnd.msgpack';
 const format = [

@@ -12,7 +12,7 @@ import {
 } from '@tonearm/runtime/role';
 import { z } from 'zod';
 import { COOKIE, OneInstance } from '../../../runtime/src/testing/one-instance.ts';
-import { Transfers } from '../../support/transfer.ts';
+import { Transfers } from '../../support/clients/transfer.ts';
 import { ignoring, waitUntil } from '../../support/wait-until.ts';
 
 const base = { name: 'user', primaryKey: ['id'], shardingKey: ['id'] } as const;

@@ -13,8 +13,8 @@ import {
 import type { Value } from '../../../runtime/src/net/core/values/values.ts';
 import type { Fields } from '../../../runtime/src/test-doubles/protocol/iproto-frames.ts';
 import { COOKIE, OneInstance } from '../../../runtime/src/testing/one-instance.ts';
-import { IprotoClient, type IprotoReply } from '../../support/iproto-client.ts';
-import { NO_SPACE_YET, UNROUTED, untilAccepted } from '../../support/until-accepted.ts';
+import { IprotoClient, type IprotoReply } from '../../support/clients/iproto-client.ts';
+import { NO_SPACE_YET, UNROUTED, untilAccepted } from '../../support/clients/until-accepted.ts';
 import { ignoring, waitUntil } from '../../support/wait-until.ts';
 
 const SPACES = ['orders', 'prices', 'inbox', 'salaries'];

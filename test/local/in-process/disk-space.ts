@@ -6,7 +6,7 @@ import { defineRole } from '@tonearm/runtime/role';
 import { key, requestType } from '../../../runtime/src/net/core/iproto/protocol.ts';
 import type { Value } from '../../../runtime/src/net/core/values/values.ts';
 import { COOKIE, OneInstance } from '../../../runtime/src/testing/one-instance.ts';
-import { IprotoClient } from '../../support/iproto-client.ts';
+import { IprotoClient } from '../../support/clients/iproto-client.ts';
 import { waitUntil } from '../../support/wait-until.ts';
 
 const VSPACE = 281;

@@ -1,6 +1,6 @@
 /** Values of every field type, each in the ways in which programs usually write it. */
 import { DateTime, type Decimal, decimal } from '@tonearm/runtime/role';
-import type { FieldSpec } from '../../../runtime/src/roles/api/space-declaration.ts';
+import type { FieldSpec } from '../../../runtime/src/roles/api/spaces/space-declaration.ts';
 
 export interface Spellings {
   /** Equal values of the field's own type. The first is the form in which a read returns it. */

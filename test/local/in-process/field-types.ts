@@ -22,7 +22,7 @@ import { z } from 'zod';
 import { isIndexable } from '../../../runtime/src/storage/core/spaces/field-types.ts';
 import { bodyOf } from '../../../runtime/src/testing/admin-request.ts';
 import { COOKIE, type OneInstance } from '../../../runtime/src/testing/one-instance.ts';
-import { Transfers } from '../../support/transfer.ts';
+import { Transfers } from '../../support/clients/transfer.ts';
 import { eventually } from '../../support/wait-until.ts';
 import { type FieldCase, fieldCases, type Spellings } from './field-type-cases.ts';
 import { startTwoReplicaSets } from './two-replica-sets.ts';

@@ -22,7 +22,7 @@ import {
   isRequiredArgument,
 } from 'graphql';
 import { COOKIE, OneInstance } from '../../../runtime/src/testing/one-instance.ts';
-import { GraphqlClient } from '../../support/graphql-client.ts';
+import { GraphqlClient } from '../../support/clients/graphql-client.ts';
 import { isOnPath } from '../../support/is-on-path.ts';
 
 const CALLERS = ['anonymous', 'viewer', 'editor', 'admin'] as const;

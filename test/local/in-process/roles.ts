@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { defineRole } from '@tonearm/runtime/role';
 import { OneInstance } from '../../../runtime/src/testing/one-instance.ts';
-import { CONFIG_BUSY, untilAccepted } from '../../support/until-accepted.ts';
+import { CONFIG_BUSY, untilAccepted } from '../../support/clients/until-accepted.ts';
 import { ignoring, UNREACHABLE, waitUntil } from '../../support/wait-until.ts';
 
 const hello = defineRole({

@@ -7,8 +7,8 @@ import { describe, it } from 'node:test';
 import { key, requestType } from '../../../runtime/src/net/core/iproto/protocol.ts';
 import type { Value } from '../../../runtime/src/net/core/values/values.ts';
 import { COOKIE, OneInstance } from '../../../runtime/src/testing/one-instance.ts';
-import { IprotoClient } from '../../support/iproto-client.ts';
-import { type CommandAnswer, runTonearm } from '../../support/tonearm-command.ts';
+import { IprotoClient } from '../../support/clients/iproto-client.ts';
+import { type CommandAnswer, runTonearm } from '../../support/clients/tonearm-command.ts';
 import { waitUntil } from '../../support/wait-until.ts';
 
 const root = path.resolve(import.meta.dirname, '../../..');

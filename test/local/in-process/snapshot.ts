@@ -3,7 +3,7 @@ import { describe, it } from 'node:test';
 import { isDeepStrictEqual } from 'node:util';
 import { defineRole } from '@tonearm/runtime/role';
 import { OneInstance } from '../../../runtime/src/testing/one-instance.ts';
-import { NO_SPACE_YET, untilAccepted } from '../../support/until-accepted.ts';
+import { NO_SPACE_YET, untilAccepted } from '../../support/clients/until-accepted.ts';
 import { waitUntil } from '../../support/wait-until.ts';
 
 const notes = defineRole({

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
-import { IprotoClient } from '../../support/iproto-client.ts';
-import { COOKIE } from '../../support/local-instance.ts';
-import type { SharedCluster } from '../../support/shared-cluster.ts';
+import { IprotoClient } from '../../support/clients/iproto-client.ts';
+import { COOKIE } from '../../support/clusters/local-instance.ts';
+import type { SharedCluster } from '../../support/clusters/shared-cluster.ts';
 import { ignoring, waitUntil } from '../../support/wait-until.ts';
 
 export const CONNECTIONS_LIMIT = 10;

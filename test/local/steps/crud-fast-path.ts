@@ -7,10 +7,10 @@ import { after, before, describe, it } from 'node:test';
 import { key, requestType } from '../../../runtime/src/net/core/iproto/protocol.ts';
 import type { Value } from '../../../runtime/src/net/core/values/values.ts';
 import type { Fields } from '../../../runtime/src/test-doubles/protocol/iproto-frames.ts';
-import { IprotoClient } from '../../support/iproto-client.ts';
-import { COOKIE } from '../../support/local-instance.ts';
-import type { SharedCluster } from '../../support/shared-cluster.ts';
-import { NO_SPACE_YET, UNROUTED, untilAccepted } from '../../support/until-accepted.ts';
+import { IprotoClient } from '../../support/clients/iproto-client.ts';
+import { NO_SPACE_YET, UNROUTED, untilAccepted } from '../../support/clients/until-accepted.ts';
+import { COOKIE } from '../../support/clusters/local-instance.ts';
+import type { SharedCluster } from '../../support/clusters/shared-cluster.ts';
 
 type Call = readonly [name: string, ...args: readonly Value[]];
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { LocalInstance, NOT_SERVING } from '../../support/local-instance.ts';
-import type { SharedCluster } from '../../support/shared-cluster.ts';
+import { LocalInstance, NOT_SERVING } from '../../support/clusters/local-instance.ts';
+import type { SharedCluster } from '../../support/clusters/shared-cluster.ts';
 import { despite, waitUntil } from '../../support/wait-until.ts';
 
 export function readiness(shared: SharedCluster): void {

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { globSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { describe, it } from 'node:test';
-import type { SharedCluster } from '../../support/shared-cluster.ts';
+import type { SharedCluster } from '../../support/clusters/shared-cluster.ts';
 
 const WAL = 'log/0000000000000001.xlog';
 

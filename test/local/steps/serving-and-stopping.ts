@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { before, describe, it } from 'node:test';
-import type { LocalCluster } from '../../support/local-cluster.ts';
-import type { SharedCluster } from '../../support/shared-cluster.ts';
+import type { LocalCluster } from '../../support/clusters/local-cluster.ts';
+import type { SharedCluster } from '../../support/clusters/shared-cluster.ts';
 import { waitUntil } from '../../support/wait-until.ts';
 
 const JANE = {

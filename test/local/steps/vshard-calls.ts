@@ -1,9 +1,9 @@
 /** Tests every way to call a bucket, with real processes of which some are frozen or dead. */
 import assert from 'node:assert/strict';
 import { before, describe, it } from 'node:test';
-import { setUuid } from '../../support/first-config.ts';
-import type { LocalCluster } from '../../support/local-cluster.ts';
-import type { SharedCluster } from '../../support/shared-cluster.ts';
+import { setUuid } from '../../support/clusters/first-config.ts';
+import type { LocalCluster } from '../../support/clusters/local-cluster.ts';
+import type { SharedCluster } from '../../support/clusters/shared-cluster.ts';
 import { waitUntil } from '../../support/wait-until.ts';
 
 const LEADER = 'storage-1-0';

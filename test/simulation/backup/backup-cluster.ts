@@ -9,15 +9,15 @@ import { SimulatedStore } from '../../../runtime/src/test-doubles/simulated/simu
 import type { BankRouter } from '../../bank/bank-clients.ts';
 import { BankProcess } from '../buckets/bank-process.ts';
 import { simulatedBankRouter } from '../buckets/simulated-bank-router.ts';
-import { type ClusterWorld, Machine, type ProcessParts } from '../cluster-machine.ts';
-import { stream } from '../cluster-script.ts';
+import { type ClusterWorld, Machine, type ProcessParts } from '../cluster/cluster-machine.ts';
+import { stream } from '../cluster/cluster-script.ts';
 import {
   appointedLeader,
   instanceUuid,
   reachedByUuid,
   setUuid,
   topologyOf,
-} from '../cluster-topology.ts';
+} from '../cluster/cluster-topology.ts';
 import { SimulatedDestination } from '../world/machine/simulated-destination.ts';
 import type { BackupBug } from './backup-bugs.ts';
 import { BackupProcess } from './backup-process.ts';

@@ -12,7 +12,7 @@ import { whyNotInSync } from '../../../runtime/src/instance/core/readiness.ts';
 import { BackupServices } from '../../../runtime/src/instance/wiring/backup-services.ts';
 import { type InternalHandlers, mergeHandlers } from '../../../runtime/src/net/peers.ts';
 import { ALL_CAPABILITIES } from '../../../runtime/src/test-doubles/capabilities.ts';
-import type { Machine, MoreServices, ProcessParts } from '../cluster-machine.ts';
+import type { Machine, MoreServices, ProcessParts } from '../cluster/cluster-machine.ts';
 import { PORT, type SimulatedConfig } from './simulated-config.ts';
 
 export interface BackupProcessOptions {

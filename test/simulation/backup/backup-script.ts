@@ -1,10 +1,10 @@
 /** Generates the script of one simulated backup run from a seed: its settings, and when each fault and event occurs. */
 import type { Json } from '../../../runtime/src/contract/json.ts';
 import type { NetworkFaults } from '../../../runtime/src/test-doubles/simulated/simulated-peers.ts';
-import { planFaults, planNetwork } from '../cluster-faults.ts';
-import type { ClusterFocus } from '../cluster-focuses.ts';
-import { type FaultEvent, stream } from '../cluster-script.ts';
-import { instanceUuid } from '../cluster-topology.ts';
+import type { ClusterFocus } from '../cluster/cluster-focuses.ts';
+import { type FaultEvent, stream } from '../cluster/cluster-script.ts';
+import { instanceUuid } from '../cluster/cluster-topology.ts';
+import { planFaults, planNetwork } from '../cluster/faults/cluster-faults.ts';
 import { OUTAGES, type Outage } from '../world/machine/simulated-destination.ts';
 
 export interface BackupScript {

@@ -9,7 +9,7 @@ import { SimulatedDisk } from '../../../runtime/src/test-doubles/simulated/simul
 import { SeededRandom } from '../../../runtime/src/testing/seeded-random.ts';
 import { SimulatedClock } from '../../../runtime/src/testing/simulated-clock.ts';
 import { faultsIn } from '../../bank/bank.ts';
-import { instanceUuid, setUuid } from '../cluster-topology.ts';
+import { instanceUuid, setUuid } from '../cluster/cluster-topology.ts';
 
 export interface RestoredRows {
   readonly name: string;

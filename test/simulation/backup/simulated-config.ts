@@ -12,7 +12,7 @@ import type { Json } from '../../../runtime/src/contract/json.ts';
 import { BACKUP_SECTION } from '../../../runtime/src/contract/recovery/backup.ts';
 import type { Clock } from '../../../runtime/src/foundation/clock.ts';
 import type { SeededRandom } from '../../../runtime/src/testing/seeded-random.ts';
-import type { Machine } from '../cluster-machine.ts';
+import type { Machine } from '../cluster/cluster-machine.ts';
 
 export interface ConfigChange {
   readonly config: ClusterConfig;

@@ -16,7 +16,7 @@ import {
   openSpace,
 } from '../../../runtime/src/sharding/spaces/space-access.ts';
 import { BANK, bankRole } from '../../bank/bank.ts';
-import type { Machine, MoreServices, ProcessParts } from '../cluster-machine.ts';
+import type { Machine, MoreServices, ProcessParts } from '../cluster/cluster-machine.ts';
 import type { BucketPlanting } from './bucket-bugs.ts';
 import { SHELVES, shelvesRole } from './shelves.ts';
 import { withWritableCopies } from './writable-copies.ts';

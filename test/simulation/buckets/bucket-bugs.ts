@@ -16,7 +16,7 @@ import {
   chunkSchema,
   endSchema,
 } from '../../../runtime/src/sharding/core/transfer-messages.ts';
-import type { BucketTable } from '../../../runtime/src/storage/core/memory/bucket-table.ts';
+import type { BucketTable } from '../../../runtime/src/storage/core/memory/buckets/bucket-table.ts';
 
 /** The faulty replacements for parts of one process. */
 export interface BucketPlanting {

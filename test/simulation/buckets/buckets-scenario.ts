@@ -11,18 +11,18 @@ import { SimulatedStore } from '../../../runtime/src/test-doubles/simulated/simu
 import type { SeededRandom } from '../../../runtime/src/testing/seeded-random.ts';
 import { SimulatedClock } from '../../../runtime/src/testing/simulated-clock.ts';
 import { BankClients, type BankRouter } from '../../bank/bank-clients.ts';
-import { ClusterFaults, planFaults, planNetwork } from '../cluster-faults.ts';
-import type { ClusterFocus } from '../cluster-focuses.ts';
-import { type ClusterWorld, Machine } from '../cluster-machine.ts';
-import { type ClusterScript, readScript, stream, writeScript } from '../cluster-script.ts';
-import { smallerClusters } from '../cluster-smaller.ts';
+import type { ClusterFocus } from '../cluster/cluster-focuses.ts';
+import { type ClusterWorld, Machine } from '../cluster/cluster-machine.ts';
+import { type ClusterScript, readScript, stream, writeScript } from '../cluster/cluster-script.ts';
+import { smallerClusters } from '../cluster/cluster-smaller.ts';
 import {
   appointedLeader,
   instanceUuid,
   reachedByUuid,
   setUuid,
   topologyOf,
-} from '../cluster-topology.ts';
+} from '../cluster/cluster-topology.ts';
+import { ClusterFaults, planFaults, planNetwork } from '../cluster/faults/cluster-faults.ts';
 import type { Scenario, ScenarioRun } from '../scenario.ts';
 import { BankProcess } from './bank-process.ts';
 import type { BucketBug } from './bucket-bugs.ts';

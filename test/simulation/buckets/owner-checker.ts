@@ -1,8 +1,8 @@
 /** Checks bucket ownership from outside, by looking at which leaders would accept a read or a write. */
-import type { BucketTable } from '../../../runtime/src/storage/core/memory/bucket-table.ts';
+import type { BucketTable } from '../../../runtime/src/storage/core/memory/buckets/bucket-table.ts';
 import { ACCOUNTS, faultsIn } from '../../bank/bank.ts';
 import type { Note } from '../../bank/bank-clients.ts';
-import type { Machine } from '../cluster-machine.ts';
+import type { Machine } from '../cluster/cluster-machine.ts';
 
 export interface OwnerCheckerOptions {
   /** The machines of each replica set. */

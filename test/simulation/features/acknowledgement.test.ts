@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { after, before, it } from 'node:test';
 import { key, requestType } from '../../../runtime/src/net/core/iproto/protocol.ts';
-import type { IprotoClient, IprotoReply } from '../../support/iproto-client.ts';
-import type { LocalInstance } from '../../support/local-instance.ts';
-import { ReplicaSet } from '../../support/replica-set.ts';
+import type { IprotoClient, IprotoReply } from '../../support/clients/iproto-client.ts';
+import type { LocalInstance } from '../../support/clusters/local-instance.ts';
+import { ReplicaSet } from '../../support/clusters/replica-set.ts';
 import { waitUntil } from '../../support/wait-until.ts';
 import { application } from './fixtures/acknowledgement-application.ts';
 import { startReplicaSet } from './support/clusters.ts';

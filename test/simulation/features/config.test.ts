@@ -1,6 +1,6 @@
 /** Tests config changes on one cluster. The last suite adds a replica set and kills a leader. */
-import { MEDIUM_LEASE_SECONDS } from '../../support/first-config.ts';
-import { shareCluster } from '../../support/shared-cluster.ts';
+import { MEDIUM_LEASE_SECONDS } from '../../support/clusters/first-config.ts';
+import { shareCluster } from '../../support/clusters/shared-cluster.ts';
 import { employees } from './fixtures/employees.ts';
 import { configCommand } from './steps/config-command.ts';
 import { configRefusals } from './steps/config-refusals.ts';

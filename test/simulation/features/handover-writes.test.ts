@@ -1,5 +1,5 @@
 /** Tests how a leader change affects clients. */
-import { shareCluster } from '../../support/shared-cluster.ts';
+import { shareCluster } from '../../support/clusters/shared-cluster.ts';
 import { employees } from './fixtures/employees.ts';
 import { describeCrudWrites } from './steps/crud-writes.ts';
 import { describeHttpWrites } from './steps/http-writes.ts';

@@ -5,7 +5,7 @@ import { commitJoin, JOIN_FOLDER } from '../../../runtime/src/storage/snapshot/s
 import { rowsApplication } from '../../soak/fixtures/rows.ts';
 import type { Pace } from '../../soak/row-load.ts';
 import { type Loads, RowWriters } from '../../soak/row-writers.ts';
-import { SHORT_LEASE_SECONDS } from '../../support/first-config.ts';
+import { SHORT_LEASE_SECONDS } from '../../support/clusters/first-config.ts';
 import { type SimulatedSet, startReplicaSet } from './support/clusters.ts';
 import { describeSimulated, world } from './support/simulated-suite.ts';
 

@@ -9,7 +9,7 @@ import { defineRole } from '@tonearm/runtime/role';
 import { assertRestored } from '../../integration/up/steps/restored.ts';
 import { create } from '../../local/fixtures/backup/migration.ts';
 import { rows, spaces } from '../../local/fixtures/stored-formats/rows.ts';
-import { sweepDamage } from '../../support/damage-sweep.ts';
+import { sweepDamage } from '../../support/faults/damage-sweep.ts';
 import { operatedCluster, SimulatedOperatedCluster } from './support/operated-cluster.ts';
 import { describeSimulated, world } from './support/simulated-suite.ts';
 

@@ -7,7 +7,7 @@ import { it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { LABELS, RESOURCES, type Resource } from '@tonearm/operator/api';
 import { kstatusOf } from '../../../operator/src/testing/kstatus.ts';
-import { exampleWithOneStorage } from '../../support/operated-cluster.ts';
+import { exampleWithOneStorage } from '../../support/clusters/operated-cluster.ts';
 import { operatedCluster } from './support/operated-cluster.ts';
 import { describeSimulated, world } from './support/simulated-suite.ts';
 

@@ -4,7 +4,7 @@ import { afterEach, before, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RESOURCES } from '@tonearm/operator/api';
 import type { Pod } from '../../../operator/src/api/kube-object.ts';
-import { exampleWithOneStorage } from '../../support/operated-cluster.ts';
+import { exampleWithOneStorage } from '../../support/clusters/operated-cluster.ts';
 import { commandsIn } from '../product/checks/printed-commands.ts';
 import { runKubectl } from '../world/kubernetes/kubectl.ts';
 import { operatedCluster } from './support/operated-cluster.ts';

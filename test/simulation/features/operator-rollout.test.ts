@@ -7,7 +7,7 @@ import {
   imagesOf,
   itRollsBack,
 } from '../../integration/up/steps/image-rollout.ts';
-import { exampleWithOneStorage } from '../../support/operated-cluster.ts';
+import { exampleWithOneStorage } from '../../support/clusters/operated-cluster.ts';
 import { operatedCluster } from './support/operated-cluster.ts';
 import { describeSimulated } from './support/simulated-suite.ts';
 

@@ -1,6 +1,6 @@
 /** Tests moving and losing buckets on one cluster. The last suite expels a replica set. */
 
-import { shareCluster } from '../../support/shared-cluster.ts';
+import { shareCluster } from '../../support/clusters/shared-cluster.ts';
 import { employees } from './fixtures/employees.ts';
 import { expelLostStorage } from './steps/expel-lost-storage.ts';
 import { fullStorages } from './steps/full-storages.ts';

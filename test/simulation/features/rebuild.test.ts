@@ -5,10 +5,10 @@ import { eventPageSchema, type InstanceStatus } from '@tonearm/runtime/contract'
 import { RESTART_CODE } from '../../../runtime/src/launcher/held.ts';
 import { rowsApplication } from '../../soak/fixtures/rows.ts';
 import { RowWriters } from '../../soak/row-writers.ts';
-import { SHORT_LEASE_SECONDS } from '../../support/first-config.ts';
-import { NOT_SERVING } from '../../support/local-instance.ts';
-import { exampleWithOneStorage } from '../../support/operated-cluster.ts';
-import { outputOf } from '../../support/tonearm-command.ts';
+import { outputOf } from '../../support/clients/tonearm-command.ts';
+import { SHORT_LEASE_SECONDS } from '../../support/clusters/first-config.ts';
+import { NOT_SERVING } from '../../support/clusters/local-instance.ts';
+import { exampleWithOneStorage } from '../../support/clusters/operated-cluster.ts';
 import { despite } from '../../support/wait-until.ts';
 import { commandsIn } from '../product/checks/printed-commands.ts';
 import { runKubectl } from '../world/kubernetes/kubectl.ts';

@@ -14,7 +14,7 @@ import { z } from 'zod';
 import { bucketOfCallKey } from '../../../runtime/src/functions/core/call-key.ts';
 import { key as keys, requestType } from '../../../runtime/src/net/core/iproto/protocol.ts';
 import { COOKIE } from '../../../runtime/src/testing/admin-request.ts';
-import { IprotoClient } from '../../support/iproto-client.ts';
+import { IprotoClient } from '../../support/clients/iproto-client.ts';
 import { eventually } from '../../support/wait-until.ts';
 import { type Release, ReleaseCluster } from './support/release-cluster.ts';
 import { describeSimulated } from './support/simulated-suite.ts';

@@ -9,16 +9,16 @@ import { rebalancerOverviewSchema } from '@tonearm/runtime/contract';
 import { key, requestType } from '../../../runtime/src/net/core/iproto/protocol.ts';
 import { bodyOf } from '../../../runtime/src/testing/admin-request.ts';
 import { application } from '../../local/fixtures/calls.ts';
-import { setUuid } from '../../support/first-config.ts';
-import { IprotoClient } from '../../support/iproto-client.ts';
-import { type EditedTopology, LocalCluster } from '../../support/local-cluster.ts';
-import { COOKIE } from '../../support/local-instance.ts';
+import { IprotoClient } from '../../support/clients/iproto-client.ts';
 import {
   FAILING_OVER,
   NO_SPACE_YET,
   UNROUTED,
   untilAccepted,
-} from '../../support/until-accepted.ts';
+} from '../../support/clients/until-accepted.ts';
+import { setUuid } from '../../support/clusters/first-config.ts';
+import { type EditedTopology, LocalCluster } from '../../support/clusters/local-cluster.ts';
+import { COOKIE } from '../../support/clusters/local-instance.ts';
 import { waitUntil } from '../../support/wait-until.ts';
 import { startLocalCluster } from './support/clusters.ts';
 import { describeSimulated } from './support/simulated-suite.ts';

@@ -11,11 +11,11 @@ import {
   topologySchema,
 } from '@tonearm/runtime/contract';
 import { bodyOf } from '../../../runtime/src/testing/admin-request.ts';
-import { bucketsOf, idsIn, LedgerWriter, readIds } from '../../support/ledger-writer.ts';
-import { insertParcels, ParcelPages } from '../../support/parcel-pages.ts';
+import { CONFIG_BUSY, untilAccepted } from '../../support/clients/until-accepted.ts';
 import { sampleOf } from '../../support/soak.ts';
-import { CONFIG_BUSY, untilAccepted } from '../../support/until-accepted.ts';
 import { eventually, waitUntil } from '../../support/wait-until.ts';
+import { bucketsOf, idsIn, LedgerWriter, readIds } from '../../support/workloads/ledger-writer.ts';
+import { insertParcels, ParcelPages } from '../../support/workloads/parcel-pages.ts';
 import { application } from './fixtures/parcels-application.ts';
 import { startCluster } from './support/clusters.ts';
 import { describeSimulated, world } from './support/simulated-suite.ts';

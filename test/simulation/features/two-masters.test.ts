@@ -8,8 +8,8 @@ import {
 } from '../../../runtime/src/contract/admin/merge.ts';
 import { key, requestType } from '../../../runtime/src/net/core/iproto/protocol.ts';
 import { spaceIdOf } from '../../soak/row-checker.ts';
-import { setUuid } from '../../support/first-config.ts';
-import { outputOf } from '../../support/tonearm-command.ts';
+import { outputOf } from '../../support/clients/tonearm-command.ts';
+import { setUuid } from '../../support/clusters/first-config.ts';
 import { eventually, waitUntil } from '../../support/wait-until.ts';
 import { notesApplication } from './fixtures/two-masters-application.ts';
 import { type SimulatedSet, startReplicaSet } from './support/clusters.ts';

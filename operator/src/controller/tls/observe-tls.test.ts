@@ -1,5 +1,5 @@
 /**
- * Tests `TlsObserver` and the rule `keepTls` together, with real certificates. The simulated pods load each change of
+ * Tests `TlsObserver` and the rule `reconcileCertificates` together, with real certificates. The simulated pods load each change of
  * the TLS Secret immediately.
  */
 import assert from 'node:assert/strict';
@@ -12,7 +12,7 @@ import { clusterLabels } from '../../core/resources/labels.ts';
 import type { ClusterSnapshot } from '../../core/snapshot.ts';
 import type { TlsFiles } from '../../core/tls/facts.ts';
 import { splitCertificates } from '../../core/tls/files.ts';
-import { keepTls } from '../../core/tls/keep-tls.ts';
+import { reconcileCertificates } from '../../core/tls/keep-tls.ts';
 import type { Intent, Verdict } from '../../core/verdict.ts';
 import { buildCluster, CLUSTER_UID } from '../../testing/cluster-objects.ts';
 import { createCaChain } from '../../testing/intermediate-ca.ts';
@@ -68,10 +68,10 @@ class World {
     return { ca: ca.cert, ...(await this.certificates.issue(ca, 'given', names)) };
   }
 
-  /** Runs the rule `keepTls` and applies its actions until there are none, and returns its last result. */
+  /** Runs the rule `reconcileCertificates` and applies its actions until there are none, and returns its last result. */
   async settle(): Promise<readonly Verdict[]> {
     for (let round = 0; round < 10; round++) {
-      const verdicts = keepTls(await this.#snapshot());
+      const verdicts = reconcileCertificates(await this.#snapshot());
       const actions = verdicts.flatMap((one) => (one.kind === 'act' ? one.actions : []));
       if (actions.length === 0) return verdicts;
       for (const action of actions) {

@@ -3,7 +3,7 @@ import { describe, it } from 'node:test';
 import { buildCluster } from '../../testing/cluster-objects.ts';
 import { RolloutWorld } from '../../testing/rollout-world.ts';
 import { editStatus, settledWorld } from '../../testing/snapshots.ts';
-import { keepSections } from '../rules/keep-sections.ts';
+import { keepSections } from '../rules/config/keep-sections.ts';
 import { wantedSections } from '../spec/wanted-sections.ts';
 import { backupSources, caOf, credentialsOf, locationOf } from './places.ts';
 

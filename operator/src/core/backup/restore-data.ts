@@ -17,7 +17,7 @@ import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
 import type { ReasonName } from '../alarms/reasons.ts';
 import type { Edit } from '../config-draft.ts';
 import { podSlotsOf } from '../pods/pod-slots.ts';
-import { refuseRoles } from '../rules/join-instances.ts';
+import { refuseRoles } from '../rules/topology/join-instances.ts';
 import { withoutVolume } from '../site/standby.ts';
 import type { ClusterSnapshot, RestoreFacts } from '../snapshot.ts';
 import { storesBuckets } from '../spec/roles.ts';

@@ -9,7 +9,7 @@ import {
 import { ANNOTATIONS } from '../../api/names.ts';
 import type { ModelWorld } from '../../testing/model-world.ts';
 import { editStatus, settledWorld, silence, tell } from '../../testing/snapshots.ts';
-import { joinInstances } from '../rules/join-instances.ts';
+import { joinInstances } from '../rules/topology/join-instances.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import type { Action } from '../verdict.ts';
 import { restoreLostSets } from './restore-lost-sets.ts';

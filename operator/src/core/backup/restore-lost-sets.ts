@@ -108,7 +108,7 @@ function advance(snapshot: ClusterSnapshot, sets: readonly ReplicaSet[]): readon
     const retry = last.mayRetry ? act([action], FAILED, message) : wait(FAILED, message);
     return [retry, { kind: 'complain', reason: FAILED, message }];
   }
-  const message = `${subject} has lost its data, and is being restored${progressOf(last?.restore)}.`;
+  const message = `${subject} has lost its data, and is being restored${describeRestoreProgress(last?.restore)}.`;
   return [act([action], RESTORING, message), { kind: 'complain', reason: RESTORING, message }];
 }
 
@@ -125,7 +125,7 @@ function findCoordinator(snapshot: ClusterSnapshot): string | undefined {
  * Formats the restore's target time and percentage for a status message. The percentage is rounded down to a multiple
  * of five, because each new value causes a write to the Kubernetes API.
  */
-function progressOf(restore: SetRestore | undefined): string {
+function describeRestoreProgress(restore: SetRestore | undefined): string {
   if (restore === undefined) return '';
   const { state, replicaSets, objects, totalObjects } = restore;
   const share = state === 'downloading' ? objects / Math.max(totalObjects, 1) : 1;

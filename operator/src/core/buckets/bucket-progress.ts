@@ -51,7 +51,7 @@ export function pollWhileMoving({ instances }: Pick<ClusterSnapshot, 'instances'
   return Math.min(Math.max(POLL_MS, instances.length * 20), 10_000);
 }
 
-export function tellProgress({ buckets, left, secondsLeft }: BucketProgress): string {
+export function describeBucketProgress({ buckets, left, secondsLeft }: BucketProgress): string {
   const duration = secondsLeft === undefined ? '' : `, about ${tellDuration(secondsLeft)}`;
   return `${left} of ${buckets} buckets left${duration}`;
 }

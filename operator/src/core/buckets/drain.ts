@@ -27,7 +27,7 @@ import { wantedGroups } from '../spec/wanted-groups.ts';
 import { comingTemplated, isLeaving, memberSets } from '../spec/wanted-sets.ts';
 import { readGroups, readTopology, writableLeader } from '../topology.ts';
 import { type Verdict, wait } from '../verdict.ts';
-import { measureProgress, pollWhileMoving, tellProgress } from './bucket-progress.ts';
+import { describeBucketProgress, measureProgress, pollWhileMoving } from './bucket-progress.ts';
 import { countBuckets, explainBlockedMoves, mayHaveBuckets, rebalancerOf } from './buckets.ts';
 
 /**
@@ -227,7 +227,7 @@ function awaitBuckets(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): Verdic
   }
   if (count.present === 0) return undefined;
   const progress = drainProgress(snapshot, replicaSet);
-  const progressText = progress === undefined ? '' : `: ${tellProgress(progress)}`;
+  const progressText = progress === undefined ? '' : `: ${describeBucketProgress(progress)}`;
   const group = readTopology(snapshot.config).replicasets[uuid]?.vshard_group ?? '';
   const message = `ReplicaSet ${name} is being drained${progressText}${explainBlockedMoves(rebalancerOf(snapshot, group))}.`;
   return wait('Draining', message, pollWhileMoving(snapshot));

@@ -80,11 +80,11 @@ export function isLoadingData(snapshot: ClusterSnapshot, instance: InstanceFacts
 
 export function workStatus(snapshot: ClusterSnapshot): Pick<ClusterStatus, 'work' | 'progress'> {
   const work = allRecords(snapshot);
-  return { ...(work.length > 0 && { work }), ...progressOf(snapshot.instances) };
+  return { ...(work.length > 0 && { work }), ...summarizeLongWork(snapshot.instances) };
 }
 
 /** Returns the column `PROGRESS` for these instances. */
-export function progressOf(instances: readonly InstanceFacts[]): { progress?: string } {
+export function summarizeLongWork(instances: readonly InstanceFacts[]): { progress?: string } {
   const [slowest, ...others] = instances
     .flatMap((one) =>
       (statusOf(one)?.work ?? []).slice(-1).map((work) => ({ pod: one.podName, work })),

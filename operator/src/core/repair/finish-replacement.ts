@@ -6,7 +6,7 @@ import { isTerminating } from '../etcd/view.ts';
 import { lastProgressMs } from '../pods/long-work.ts';
 import { quote, schedulingFailure } from '../pods/pod-faults.ts';
 import { pvcName } from '../resources/names.ts';
-import { isStranded } from '../rules/release-stranded-pods.ts';
+import { isStranded } from '../rules/pods/release-stranded-pods.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import { timeOf } from '../status/conditions.ts';
 import { act, type Verdict, wait } from '../verdict.ts';

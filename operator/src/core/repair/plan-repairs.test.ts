@@ -8,7 +8,7 @@ import { editSetSpec, editStatus, settle, settledWorld, silence } from '../../te
 import { successorsOf } from '../failover/switchover.ts';
 import { planCluster } from '../plan-cluster.ts';
 import { readSets } from '../rollout/members.ts';
-import { expelLastInstances } from '../rules/expel-last-instances.ts';
+import { expelLastInstances } from '../rules/topology/expel-last-instances.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import { identifyAction } from '../withhold-refused.ts';
 import { findStalledRebuild } from './advice.ts';

@@ -24,7 +24,7 @@ export function withMigration({ leader }: RolloutSet, member: Member): Member {
   if (failure !== undefined)
     return { ...member, problem: failure, hasFailed: true, migrating: 'failed' };
   if (slot !== leader || member.hasFailed) return member;
-  return { ...member, problem: progressOf(migration), migrating: 'running' };
+  return { ...member, problem: describeMigration(migration), migrating: 'running' };
 }
 
 function failureOf({ name, state, error }: Migration, { pod }: Member): string | undefined {
@@ -38,7 +38,7 @@ function failureOf({ name, state, error }: Migration, { pod }: Member): string |
 }
 
 /** The number of rows has two significant digits, because each new message is a write to the Kubernetes API. */
-function progressOf({ name, state, rows, error }: Migration): string {
+function describeMigration({ name, state, rows, error }: Migration): string {
   if (state !== 'running') return `is about to run migration "${name}"`;
   const scanned = rows === 0 ? '' : ` (about ${Number(rows.toPrecision(2))} rows so far)`;
   const why =

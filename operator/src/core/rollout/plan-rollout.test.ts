@@ -6,7 +6,7 @@ import { BROKEN_IMAGE, HANGING_IMAGE, RolloutWorld } from '../../testing/rollout
 import { editStatus, tell } from '../../testing/snapshots.ts';
 import { planCluster } from '../plan-cluster.ts';
 import { keepDisruptionBudgets } from '../rules/keep-disruption-budgets.ts';
-import { reportHealth } from '../rules/report-health.ts';
+import { reportHealth } from '../rules/reports/report-health.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 
 const OLD = 'employees:1';

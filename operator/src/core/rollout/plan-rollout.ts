@@ -90,7 +90,7 @@ function computePlan(snapshot: ClusterSnapshot): RolloutPlan {
   const status: RolloutStatus = {
     revision,
     outdatedInstances: outdated.size,
-    ...progressOf(step),
+    ...rolloutPositionOf(step),
     ...recordFailedLeader(snapshot, sets, step),
     ...(failedPods.length > 0 && { failedPods: [...failedPods] }),
     ...(failure === undefined ? {} : { rolledBack: failure }),
@@ -407,7 +407,7 @@ function reportRollback(failure: NonNullable<RolloutStatus['rolledBack']>): read
   return [{ kind: 'complain', reason: 'RolledBack', message }, hold('RolledBack', message)];
 }
 
-function progressOf({
+function rolloutPositionOf({
   sets = [],
   waitingFor,
 }: Step): Pick<RolloutStatus, 'replicaSet' | 'replicaSets' | 'waitingFor'> {

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { buildCluster } from '../../testing/cluster-objects.ts';
 import { settledWorld } from '../../testing/snapshots.ts';
-import { keepSections } from '../rules/keep-sections.ts';
+import { keepSections } from '../rules/config/keep-sections.ts';
 import type { ConfigSource } from '../snapshot.ts';
 import { managedSections, sectionOrigins, wantedSections } from './wanted-sections.ts';
 

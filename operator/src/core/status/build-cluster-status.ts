@@ -17,7 +17,7 @@ import { isBootstrapped } from '../progress.ts';
 import { findMissingReferences, type MissingReferences } from '../references/missing-references.ts';
 import { repairsStatus } from '../repair/plan-repairs.ts';
 import { planRollout } from '../rollout/plan-rollout.ts';
-import { balanceProgress } from '../rules/await-balance.ts';
+import { balanceProgress } from '../rules/topology/await-balance.ts';
 import { accessConditions } from '../site/conditions.ts';
 import { followingCondition, standbyStatus } from '../site/following.ts';
 import { hibernation } from '../site/hibernate.ts';

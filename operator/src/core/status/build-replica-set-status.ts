@@ -7,13 +7,13 @@ import type { Member, ReplicaSet, ReplicaSetStatus } from '../../api/v1alpha1/re
 import type { Alarms, Doubt } from '../alarms/confirm-alarms.ts';
 import type { ReasonName } from '../alarms/reasons.ts';
 import { steadyReplicaSetFact } from '../alarms/steady.ts';
-import { isNear, secondsLeftOf, tellProgress } from '../buckets/bucket-progress.ts';
+import { describeBucketProgress, isNear, secondsLeftOf } from '../buckets/bucket-progress.ts';
 import { countBuckets, explainBlockedMoves, rebalancerOf } from '../buckets/buckets.ts';
 import { drainProgress } from '../buckets/drain.ts';
 import { toJson } from '../config-draft.ts';
 import { isIdentified, replicaSetUuidOf } from '../identity.ts';
 import { instancesOf } from '../lookup.ts';
-import { progressOf } from '../pods/long-work.ts';
+import { summarizeLongWork } from '../pods/long-work.ts';
 import { isPresent, type PodSlot, podSlotsOf } from '../pods/pod-slots.ts';
 import { withRememberedMembers } from '../pods/remembered-members.ts';
 import { mayHideConfig } from '../progress.ts';
@@ -74,7 +74,7 @@ function buildStatus(
     ),
     ...(bucketCount === undefined ? {} : { bucketCount }),
     ...(draining === undefined ? {} : { draining }),
-    ...progressOf(instancesOf(snapshot.instances, name)),
+    ...summarizeLongWork(instancesOf(snapshot.instances, name)),
     conditions: buildConditions(factsOf(snapshot, replicaSet, clusterStatus, doubt), {
       before: before?.conditions,
       owner: replicaSet,
@@ -155,7 +155,10 @@ function explainDrain(
       : 'Its deletion cannot be undone.';
   if (progress !== undefined) {
     const hold = explainBlockedMoves(rebalancerOf(snapshot, spec.vshardGroup));
-    return { reason: 'MovingBuckets', message: `${tellProgress(progress)}${hold}. ${next}` };
+    return {
+      reason: 'MovingBuckets',
+      message: `${describeBucketProgress(progress)}${hold}. ${next}`,
+    };
   }
   const message = `The replica set is being removed; see kubectl describe tcl/${spec.clusterName} for what it is waiting for. ${next}`;
   return { reason: 'Leaving', message };

@@ -28,7 +28,7 @@ import {
 
 export const CA_KEY_FILE = 'ca.key';
 
-export function keepTls(snapshot: ClusterSnapshot): readonly Verdict[] {
+export function reconcileCertificates(snapshot: ClusterSnapshot): readonly Verdict[] {
   const { tls } = snapshot;
   if (tls === undefined || !needsFiles(snapshot)) return [];
   const { newCa, problem } = tls.offer;

@@ -1,7 +1,7 @@
 /** What a leader reports about its own spaces and rows. */
-import { explainPlan } from '../../crud/core/explain-plan.ts';
-import { planSelect } from '../../crud/core/plan-select.ts';
-import { RowScan } from '../../crud/core/scan-rows.ts';
+import { explainPlan } from '../../crud/core/select/explain-plan.ts';
+import { planSelect } from '../../crud/core/select/plan-select.ts';
+import { RowScan } from '../../crud/core/select/scan-rows.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import type { PeerRequest } from '../../net/peer-method.ts';

@@ -1,7 +1,7 @@
 /** Reads a page of a space's rows for the admin API. Values are converted to strings, so that JSON loses no digits. */
 import type { z } from 'zod';
 import type { RowsPage, rowsRequestSchema } from '../../contract/admin/spaces.ts';
-import type { PlanExplanation } from '../../crud/core/explain-plan.ts';
+import type { PlanExplanation } from '../../crud/core/select/explain-plan.ts';
 import { argumentsFromJson } from '../../crud/json/crud-json-arguments.ts';
 import { valueToJson } from '../../crud/json/crud-json-values.ts';
 import { ClusterError } from '../../foundation/errors.ts';

@@ -5,7 +5,7 @@
 import { decode } from '../../net/core/msgpack/decode.ts';
 import { skip } from '../../net/core/msgpack/skip.ts';
 import { type BucketRow, fromBucketTuple } from '../../storage/core/buckets/bucket-row.ts';
-import { fieldCount, firstField, integerAt } from '../../storage/core/memory/raw-values.ts';
+import { fieldCount, firstField, integerAt } from '../../storage/core/memory/tuples/raw-values.ts';
 import { rowKinds } from '../../storage/core/rows.ts';
 import { type Batch, lastSequence } from '../../storage/wal/core/log-format.ts';
 import type { BucketChange, BucketRuns } from './layout.ts';

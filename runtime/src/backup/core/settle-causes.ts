@@ -11,7 +11,7 @@
 import { CAUSE_MARK_FIELD, type Cause, causeIn, isBeyond } from '../../jobs/core/causes.ts';
 import { decode } from '../../net/core/msgpack/decode.ts';
 import type { Tuple } from '../../net/core/values/values.ts';
-import { isNil, locateField, MISSING } from '../../storage/core/memory/raw-values.ts';
+import { isNil, locateField, MISSING } from '../../storage/core/memory/tuples/raw-values.ts';
 import { type Batch, lastSequence } from '../../storage/wal/core/log-format.ts';
 import { storedTuplesOf } from './bucket-changes.ts';
 

@@ -7,7 +7,7 @@ import { CALL_RECEIPTS } from '../../functions/receipts.ts';
 import { mutation } from '../../roles/api/define-function.ts';
 import { mutationJob } from '../../roles/api/define-job.ts';
 import { defineRole } from '../../roles/api/define-role.ts';
-import { defineSpace } from '../../roles/api/define-space.ts';
+import { defineSpace } from '../../roles/api/spaces/define-space.ts';
 import { BUCKET_SPACE } from '../../storage/core/buckets/bucket-row.ts';
 import { lastSequence } from '../../storage/wal/core/log-format.ts';
 import { BUCKETS, JobWorld } from '../../test-doubles/storages/job-world.ts';

@@ -1,7 +1,7 @@
 /**
  * Defines how a container's memory limit is divided between stored rows and everything else: the launcher process, the
  * JavaScript heap, buffers and threads. The operator uses these numbers to reject a limit that is too low, and
- * instances use them to size `memtx_memory`, the memory for rows. They were measured with `test/bench/memory.ts`.
+ * instances use them to size `memtx_memory`, the memory for rows. They were measured with `test/bench/storage/memory.ts`.
  */
 const MIB = 2 ** 20;
 

@@ -7,8 +7,8 @@
 import type { Value } from '../../net/core/values/values.ts';
 import { BUCKET_ID } from '../../storage/core/buckets/sharding-metadata.ts';
 import { bucketFieldOf, type CrudSpace } from './crud-space.ts';
-import type { ResolvedCondition } from './resolve-conditions.ts';
-import { keysIn, type RowFilter } from './row-filters.ts';
+import { keysIn, type RowFilter } from './filters/row-filters.ts';
+import type { ResolvedCondition } from './select/resolve-conditions.ts';
 import { bucketOfKey, givenBucket, shardingFieldsOf } from './sharding-key.ts';
 
 export interface BucketChoice {

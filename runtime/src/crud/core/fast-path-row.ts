@@ -1,7 +1,7 @@
 /** Converts a MessagePack map to a tuple without decoding it. This is the fast path's version of `flatten`. */
 import { encode, type MsgpackWriter } from '../../net/core/msgpack/encode.ts';
 import { skip } from '../../net/core/msgpack/skip.ts';
-import { isNil } from '../../storage/core/memory/raw-values.ts';
+import { isNil } from '../../storage/core/memory/tuples/raw-values.ts';
 import { bucketFieldOf, type CrudSpace } from './crud-space.ts';
 import { isSame } from './fast-path-operations.ts';
 

@@ -11,7 +11,7 @@ import { isArrayAt, skip } from '../../net/core/msgpack/skip.ts';
 import type { Value } from '../../net/core/values/values.ts';
 import { bucketOfCrc } from '../../sharding/core/bucket-id.ts';
 import { DEFAULT_SHARDING_FUNCTION } from '../../sharding/core/sharding-functions.ts';
-import { fieldCount, firstField, isNil } from '../../storage/core/memory/raw-values.ts';
+import { fieldCount, firstField, isNil } from '../../storage/core/memory/tuples/raw-values.ts';
 import type { FieldType } from '../../storage/core/spaces/field-types.ts';
 import { bucketFieldOf, type CrudSpace, primaryOf } from './crud-space.ts';
 import { FastPathRow } from './fast-path-row.ts';

@@ -6,7 +6,7 @@
 import { z } from 'zod';
 import type { ErrorCode } from '../../foundation/errors.ts';
 import type { CrudSpace } from './crud-space.ts';
-import { filterSchema } from './filter-messages.ts';
+import { filterSchema } from './filters/filter-messages.ts';
 
 const bytesSchema = z.custom<Uint8Array>((value) => value instanceof Uint8Array, 'must be bytes');
 const fieldsSchema = z.array(z.int().min(0)).readonly().nullable();

@@ -15,7 +15,7 @@ import { isArrayAt, skip, skipMany } from '../../net/core/msgpack/skip.ts';
 import { DEFAULT_GROUP } from '../../sharding/buckets/bucket-call.ts';
 import type { BucketRoutes } from '../../sharding/router/core/bucket-routes.ts';
 import type { RouterRoutes } from '../../sharding/router/router-routes.ts';
-import { fieldCount, firstField } from '../../storage/core/memory/raw-values.ts';
+import { fieldCount, firstField } from '../../storage/core/memory/tuples/raw-values.ts';
 import { type FastPathOperation, isSame, operationAt } from '../core/fast-path-operations.ts';
 import { FastPathSpace } from '../core/fast-path-space.ts';
 import type { NotNullFields } from '../core/fields.ts';

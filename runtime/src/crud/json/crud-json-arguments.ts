@@ -1,10 +1,10 @@
 /** Converts the JSON arguments of a crud call to the types of the space's fields. */
 
 import { plainValue } from '../../net/core/msgpack/decode-exact.ts';
-import type { DeclaredSpace } from '../../roles/api/define-space.ts';
+import type { DeclaredSpace } from '../../roles/api/spaces/define-space.ts';
 import { type JsonCondition, parseConditions } from '../../storage/core/conditions.ts';
 import type { IndexPart, SpaceDefinition } from '../../storage/core/spaces/space-definition.ts';
-import { isUntypedPath, partNamed, partsCompared } from '../core/resolve-conditions.ts';
+import { isUntypedPath, partNamed, partsCompared } from '../core/select/resolve-conditions.ts';
 import { Batch } from '../router/batch.ts';
 import { plainNumbers } from './json-numbers.ts';
 import { type FieldPlaces, fieldPlaces, type JsonPlace, placeOf, readAt } from './json-place.ts';

@@ -2,9 +2,9 @@
  * Converts the JSON of a field, or of a value inside one. A nested value has the type that an index gives its path, or
  * else the one in the space's declaration. Without either, a string stays a string, whatever it looks like.
  */
-import type { DeclaredSpace } from '../../roles/api/define-space.ts';
-import { ANY_ITEM, stepsOfPath } from '../../roles/api/field-shapes.ts';
-import { NestedType } from '../../roles/api/nested-types.ts';
+import type { DeclaredSpace } from '../../roles/api/spaces/define-space.ts';
+import { ANY_ITEM, stepsOfPath } from '../../roles/api/spaces/field-shapes.ts';
+import { NestedType } from '../../roles/api/spaces/nested-types.ts';
 import type { PathStep } from '../../storage/core/field-path.ts';
 import type { FieldType } from '../../storage/core/spaces/field-types.ts';
 import { type PartPlace, pathOf } from '../../storage/core/spaces/index-paths.ts';

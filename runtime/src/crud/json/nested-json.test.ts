@@ -4,14 +4,14 @@ import { z } from 'zod';
 import { DateTime } from '../../net/core/values/datetime.ts';
 import { Decimal, decimal } from '../../net/core/values/decimal.ts';
 import type { Value } from '../../net/core/values/values.ts';
-import { defineSpace } from '../../roles/api/define-space.ts';
-import { typedSpace } from '../../roles/api/typed-space.ts';
+import { defineSpace } from '../../roles/api/spaces/define-space.ts';
+import { typedSpace } from '../../roles/api/spaces/typed-space.ts';
 import {
   bigIntegerSchema,
   binarySchema,
   dateTimeSchema,
   decimalSchema,
-} from '../../roles/api/value-schemas.ts';
+} from '../../roles/api/spaces/value-schemas.ts';
 import { completeDefinition } from '../../storage/core/spaces/space-definition.ts';
 import { ShardedStorages } from '../../test-doubles/storages/sharded-storages.ts';
 import { crudContext } from '../router/crud-context.ts';

@@ -12,7 +12,7 @@
 import type { Capabilities } from '../../contract/shared-capabilities.ts';
 import { Turns } from '../../foundation/async/turns.ts';
 import type { Clock } from '../../foundation/clock.ts';
-import type { DeclaredSpace } from '../../roles/api/define-space.ts';
+import type { DeclaredSpace } from '../../roles/api/spaces/define-space.ts';
 import type { RouterService } from '../../sharding/router/router-service.ts';
 import { type NotNullFields, noNotNullFields } from '../core/fields.ts';
 import type { FastPathTargets } from '../fast-path/fast-path-targets.ts';

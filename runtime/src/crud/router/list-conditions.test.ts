@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { z } from 'zod';
-import { defineSpace } from '../../roles/api/define-space.ts';
-import { typedSpace } from '../../roles/api/typed-space.ts';
+import { defineSpace } from '../../roles/api/spaces/define-space.ts';
+import { typedSpace } from '../../roles/api/spaces/typed-space.ts';
 import { operators, parseConditions } from '../../storage/core/conditions.ts';
 import { capableWhile } from '../../test-doubles/capabilities.ts';
 import { ShardedStorages } from '../../test-doubles/storages/sharded-storages.ts';

@@ -14,7 +14,7 @@ import { encodeWith, type MsgpackWriter } from '../../net/core/msgpack/encode.ts
 import { pooledCopy } from '../../net/core/msgpack/pooled-copy.ts';
 import { DEFAULT_GROUP } from '../../sharding/buckets/bucket-call.ts';
 import type { RouterService } from '../../sharding/router/router-service.ts';
-import { copyFields } from '../../storage/core/memory/copy-fields.ts';
+import { copyFields } from '../../storage/core/memory/tuples/copy-fields.ts';
 import type { CrudOptions } from '../core/call-options.ts';
 import type { CrudSpace } from '../core/crud-space.ts';
 import {

@@ -5,8 +5,8 @@ import { encode } from '../../net/core/msgpack/encode.ts';
 import { isMultikey } from '../../storage/core/spaces/index-paths.ts';
 import type { CrudOptions } from '../core/call-options.ts';
 import { type CommonSpace, hashesOf } from '../core/common-space.ts';
-import { writeFilter } from '../core/filter-messages.ts';
-import type { SelectPlan } from '../core/plan-select.ts';
+import { writeFilter } from '../core/filters/filter-messages.ts';
+import type { SelectPlan } from '../core/select/plan-select.ts';
 import type { CountRequest } from '../core/storage-messages.ts';
 
 /**

@@ -3,9 +3,9 @@
 import { ClusterError } from '../../foundation/errors.ts';
 import type { Condition } from '../../storage/core/conditions.ts';
 import type { CrudOptions } from '../core/call-options.ts';
-import { explainPlan, type PlanExplanation } from '../core/explain-plan.ts';
-import { joinRows, type RowSlice } from '../core/merge-rows.ts';
-import { planSelect } from '../core/plan-select.ts';
+import { explainPlan, type PlanExplanation } from '../core/select/explain-plan.ts';
+import { joinRows, type RowSlice } from '../core/select/merge-rows.ts';
+import { planSelect } from '../core/select/plan-select.ts';
 import { type CrudRows, rowsOf } from './crud-rows.ts';
 import type { CrudStats } from './crud-stats.ts';
 import { SelectCursor } from './select-cursor.ts';

@@ -4,16 +4,16 @@ import { ClusterError } from '../../foundation/errors.ts';
 import { MsgpackWriter } from '../../net/core/msgpack/encode.ts';
 import { skip } from '../../net/core/msgpack/skip.ts';
 import type { Condition } from '../../storage/core/conditions.ts';
-import { copyFields } from '../../storage/core/memory/copy-fields.ts';
+import { copyFields } from '../../storage/core/memory/tuples/copy-fields.ts';
 import { refuseOwnSpace } from '../../storage/core/spaces/own-spaces.ts';
 import { type IndexDefinition, orderParts } from '../../storage/core/spaces/space-definition.ts';
 import type { CrudOptions } from '../core/call-options.ts';
 import { hashesOf } from '../core/common-space.ts';
 import { type CrudSpace, primaryOf } from '../core/crud-space.ts';
 import { fieldNumbers, withHelpers } from '../core/fields.ts';
-import { isNewerFilter } from '../core/filter-messages.ts';
-import { compareKeys, type RowOrder, rowOrderOf, sortKey } from '../core/merge-rows.ts';
-import { planSelect } from '../core/plan-select.ts';
+import { isNewerFilter } from '../core/filters/filter-messages.ts';
+import { compareKeys, type RowOrder, rowOrderOf, sortKey } from '../core/select/merge-rows.ts';
+import { planSelect } from '../core/select/plan-select.ts';
 import { keyHashOf } from '../core/sharding-key.ts';
 import type {
   BorderRequest,

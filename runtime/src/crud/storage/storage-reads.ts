@@ -12,8 +12,8 @@ import { isMultikey } from '../../storage/core/spaces/index-paths.ts';
 import type { IndexDefinition } from '../../storage/core/spaces/space-definition.ts';
 import { bucketFilter } from '../core/choose-bucket.ts';
 import type { CrudSpace } from '../core/crud-space.ts';
-import { readFilter } from '../core/filter-messages.ts';
-import { RowScan } from '../core/scan-rows.ts';
+import { readFilter } from '../core/filters/filter-messages.ts';
+import { RowScan } from '../core/select/scan-rows.ts';
 import type {
   BorderRequest,
   CountRequest,

@@ -6,9 +6,15 @@
  * (team, number), the index (team, assignee) qualifies for `assignee = "ada"`. For `assignee > "ada"` it has another
  * order, so it is only suggested.
  */
-import { equalValue, fixedPrefix, isDownward, isSamePlace } from '../../crud/core/narrow-range.ts';
-import type { RowFilter } from '../../crud/core/row-filters.ts';
-import { type IndexRange, SplitRange } from '../../crud/core/split-range.ts';
+
+import type { RowFilter } from '../../crud/core/filters/row-filters.ts';
+import {
+  equalValue,
+  fixedPrefix,
+  isDownward,
+  isSamePlace,
+} from '../../crud/core/select/narrow-range.ts';
+import { type IndexRange, SplitRange } from '../../crud/core/select/split-range.ts';
 import { isMultikey, isMultikeyPart } from '../../storage/core/spaces/index-paths.ts';
 import {
   type IndexDefinition,

@@ -1,14 +1,15 @@
 /** Carries a scan over from one index to another: its range, its filters, and the position at which it starts. */
+
+import { keysIn, notNil, type RowFilter } from '../../crud/core/filters/row-filters.ts';
 import {
   equalValue,
   fixedPrefix,
   isSamePlace,
   narrowRange,
   rangeFilters,
-} from '../../crud/core/narrow-range.ts';
-import { positionOfValues } from '../../crud/core/page-position.ts';
-import { keysIn, notNil, type RowFilter } from '../../crud/core/row-filters.ts';
-import type { IndexRange } from '../../crud/core/split-range.ts';
+} from '../../crud/core/select/narrow-range.ts';
+import { positionOfValues } from '../../crud/core/select/page-position.ts';
+import type { IndexRange } from '../../crud/core/select/split-range.ts';
 import { decodeAs, exactKeys } from '../../net/core/msgpack/decode-exact.ts';
 import type { Tuple } from '../../net/core/values/values.ts';
 import { isMultikey, partValue } from '../../storage/core/spaces/index-paths.ts';

@@ -20,7 +20,7 @@ import { whileAdvancing, within } from '../../foundation/async/within.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import type { Logger } from '../../foundation/logger.ts';
-import type { DeclaredSpace } from '../../roles/api/define-space.ts';
+import type { DeclaredSpace } from '../../roles/api/spaces/define-space.ts';
 import type { RoleGoal, RoleHost } from '../../roles/role-host.ts';
 import type { WorkProgress } from '../../storage/work-progress.ts';
 import {

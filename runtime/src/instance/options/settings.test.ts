@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { nodeFiles } from '../../foundation/node/node-files.ts';
-import { MemoryBudget } from '../../storage/core/memory/memory-budget.ts';
+import { MemoryBudget } from '../../storage/core/memory/allocation/memory-budget.ts';
 import { OptionError } from './core/cast-option.ts';
 import { readSettings, type Settings, type SettingsSources } from './settings.ts';
 

@@ -7,7 +7,7 @@ import path from 'node:path';
 import { MEMORY_LIMIT_MIN_BYTES, rowMemoryFor } from '../../contract/capacity/memory-limit.ts';
 import { loadYaml, YamlError } from '../../contract/parsing/yaml.ts';
 import type { MountedFiles } from '../../foundation/mounted-files.ts';
-import { MEMORY_BYTES_MAX } from '../../storage/core/memory/memory-budget.ts';
+import { MEMORY_BYTES_MAX } from '../../storage/core/memory/allocation/memory-budget.ts';
 import { readCookies } from './cookie-file.ts';
 import { OptionError } from './core/cast-option.ts';
 import {

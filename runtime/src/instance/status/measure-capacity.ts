@@ -4,7 +4,7 @@ import { callUsage, keyUsage, type ReceiptLimits } from '../../functions/receipt
 import { JOB_SPACE } from '../../jobs/core/job-row.ts';
 import type { ReplicaStore } from '../../replication/store/replica-store.ts';
 import { volumeUsage } from '../../replication/store/volume-use.ts';
-import { liveMemoryBytes } from '../../storage/core/memory/live-memory.ts';
+import { liveMemoryBytes } from '../../storage/core/memory/allocation/live-memory.ts';
 import type { MemoryEngine } from '../../storage/core/memory/memory-engine.ts';
 import type { DiskWatch } from '../../storage/disk-watch.ts';
 

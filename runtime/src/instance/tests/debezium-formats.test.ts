@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { defineRole } from '../../roles/api/define-role.ts';
-import { defineSpace } from '../../roles/api/define-space.ts';
 import { stream } from '../../roles/api/define-stream.ts';
+import { defineSpace } from '../../roles/api/spaces/define-space.ts';
 import { SeededRandom } from '../../testing/seeded-random.ts';
 import { type StartedInstance, startInstance } from '../../testing/start-instance.ts';
 

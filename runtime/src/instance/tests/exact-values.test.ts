@@ -15,8 +15,8 @@ import { decimal } from '../../net/core/values/decimal.ts';
 import { EncodedValue } from '../../net/core/values/encoded-value.ts';
 import type { Numeric, Value } from '../../net/core/values/values.ts';
 import { defineRole } from '../../roles/api/define-role.ts';
-import { defineSpace } from '../../roles/api/define-space.ts';
 import type { RoleContext, SpaceRow } from '../../roles/api/role-context.ts';
+import { defineSpace } from '../../roles/api/spaces/define-space.ts';
 import {
   anyMsgpack,
   canonical,

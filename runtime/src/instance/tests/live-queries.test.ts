@@ -13,7 +13,7 @@ import { defineBrowserApi } from '../../roles/api/define-browser-api.ts';
 import { mutation, query, queryAll } from '../../roles/api/define-function.ts';
 import { mutationJob } from '../../roles/api/define-job.ts';
 import { defineRole } from '../../roles/api/define-role.ts';
-import { defineSpace } from '../../roles/api/define-space.ts';
+import { defineSpace } from '../../roles/api/spaces/define-space.ts';
 import { type StartedRole, startRole } from '../../testing/start-role.ts';
 
 const fields = { id: 'string', value: 'unsigned' } as const;

@@ -33,8 +33,8 @@ import { siteOf, standbyOf, standbyOfSuccessor } from '../../contract/recovery/s
 import { pausedBy } from '../../jobs/core/paused.ts';
 import { mutation, query } from '../../roles/api/define-function.ts';
 import { defineRole } from '../../roles/api/define-role.ts';
-import { defineSpace } from '../../roles/api/define-space.ts';
 import type { RoleContext } from '../../roles/api/role-context.ts';
+import { defineSpace } from '../../roles/api/spaces/define-space.ts';
 import { despite, eventually, NOT_FOUND } from '../../test-doubles/wait-until.ts';
 import { firstGroups, firstSections } from '../../testing/cluster/first-config.ts';
 import { OneInstance } from '../../testing/one-instance.ts';

@@ -5,8 +5,8 @@ import type { Client } from '../../client/client.ts';
 import { connect } from '../../client/connect.ts';
 import { decimal } from '../../net/core/values/decimal.ts';
 import { defineRole } from '../../roles/api/define-role.ts';
-import { defineSpace } from '../../roles/api/define-space.ts';
 import { stream } from '../../roles/api/define-stream.ts';
+import { defineSpace } from '../../roles/api/spaces/define-space.ts';
 import { type StartedInstance, startInstance } from '../../testing/start-instance.ts';
 
 const spaceOf = (name: string) =>

@@ -35,7 +35,7 @@ export type Unfinished =
   | { readonly kind: 'unrecorded' | 'too-many' };
 
 /** Describes a job that has no record of a success. `job` has its current name. */
-export function progressOf(id: string, job: Job, isPaused: boolean): JobProgress {
+export function jobProgressOf(id: string, job: Job, isPaused: boolean): JobProgress {
   const { name, state, error, compensationId } = job;
   if (state === 'done') return { kind: 'missing', id };
   if (state === 'dead') return { kind: 'dead', id, name, error: error ?? '', compensationId };

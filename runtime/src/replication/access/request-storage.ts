@@ -28,14 +28,14 @@ import type { MemoryIndex } from '../../storage/core/memory/indexes/memory-index
 import type { MemoryEngine } from '../../storage/core/memory/memory-engine.ts';
 import { MemorySchema } from '../../storage/core/memory/memory-schema.ts';
 import type { MemorySpace } from '../../storage/core/memory/memory-space.ts';
-import { positionOfItem } from '../../storage/core/memory/raw-paths.ts';
+import { iterators, type Range, Selection } from '../../storage/core/memory/selection.ts';
+import { positionOfItem } from '../../storage/core/memory/tuples/raw-paths.ts';
 import {
   fieldCount,
   firstField,
   isNil,
   locateField,
-} from '../../storage/core/memory/raw-values.ts';
-import { iterators, type Range, Selection } from '../../storage/core/memory/selection.ts';
+} from '../../storage/core/memory/tuples/raw-values.ts';
 import type { Integer } from '../../storage/core/spaces/sequences.ts';
 import type { SpaceDefinition } from '../../storage/core/spaces/space-definition.ts';
 import { encodeTuple } from '../../storage/core/spaces/tuple-bytes.ts';

@@ -7,7 +7,7 @@ import { isArrayAt, skip } from '../../net/core/msgpack/skip.ts';
 import type { MemoryIndex } from '../../storage/core/memory/indexes/memory-index.ts';
 import type { MemoryEngine } from '../../storage/core/memory/memory-engine.ts';
 import type { MemorySpace } from '../../storage/core/memory/memory-space.ts';
-import { fieldCount, firstField } from '../../storage/core/memory/raw-values.ts';
+import { fieldCount, firstField } from '../../storage/core/memory/tuples/raw-values.ts';
 import type { DataRequest, TupleSink } from '../../storage/iproto-storage.ts';
 import { findVisible, give } from '../../storage/stored-row.ts';
 

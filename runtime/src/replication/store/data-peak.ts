@@ -2,7 +2,10 @@
  * Tracks how much memory a restart would need. Recovery replays the WAL since the newest snapshot, and so passes through
  * the largest size that the data has had since then. A new snapshot brings the need down to the present size.
  */
-import { bytesBelowPeak, liveMemoryBytes } from '../../storage/core/memory/live-memory.ts';
+import {
+  bytesBelowPeak,
+  liveMemoryBytes,
+} from '../../storage/core/memory/allocation/live-memory.ts';
 import type { MemoryEngine } from '../../storage/core/memory/memory-engine.ts';
 
 /** A snapshot is worth taking once the data is below its peak by this share, and by this many bytes. */

@@ -10,7 +10,7 @@ import type { Issue } from '../../contract/instance-status.ts';
 import { WakeUp } from '../../foundation/async/wake-up.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import type { Logger } from '../../foundation/logger.ts';
-import { liveMemoryBytes } from '../../storage/core/memory/live-memory.ts';
+import { liveMemoryBytes } from '../../storage/core/memory/allocation/live-memory.ts';
 import type { Disk } from '../../storage/disk.ts';
 import {
   type SnapshotCost,

@@ -11,10 +11,10 @@ import { GuardOnly, type SchemaGuard } from '../core/schema-guard.ts';
 import type { Crud, CrudCondition, CrudManyResult, CrudPlan, CrudRow } from './crud.ts';
 import { selectPage } from './crud-pages.ts';
 import { declaredError, type Written } from './declared-errors.ts';
-import type { DeclaredSpace } from './define-space.ts';
 import type { Page, PageOptions } from './pages.ts';
-import { RowView } from './row-view.ts';
-import { checkAssignments, rowToWrite } from './space-validator.ts';
+import type { DeclaredSpace } from './spaces/define-space.ts';
+import { RowView } from './spaces/row-view.ts';
+import { checkAssignments, rowToWrite } from './spaces/space-validator.ts';
 
 type Operations = Parameters<Crud['update']>[2];
 

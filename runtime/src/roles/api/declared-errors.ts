@@ -6,7 +6,7 @@
  */
 import { ClusterError } from '../../foundation/errors.ts';
 import { fieldValue } from '../../storage/core/spaces/field-types.ts';
-import type { RowView, ViewField } from './row-view.ts';
+import type { RowView, ViewField } from './spaces/row-view.ts';
 
 type Row = Readonly<Record<string, unknown>>;
 

@@ -14,13 +14,13 @@ import type { MergeConflict, MergeResolution } from '../../contract/admin/merge.
 import type { Sections } from '../../contract/cluster-config.ts';
 import type { AdminFunction } from './admin-function.ts';
 import type { AnyFunctions } from './define-function.ts';
-import type { DeclaredSpace } from './define-space.ts';
 import type { AnyStream } from './define-stream.ts';
 import type { AnyJob } from './defined-job.ts';
 import type { RoleWithFunctions } from './function-client.ts';
 import type { RoleContext } from './role-context.ts';
 import type { RoleGraphql } from './role-graphql.ts';
 import type { RoleTask } from './role-task.ts';
+import type { DeclaredSpace } from './spaces/define-space.ts';
 import type { RoleConfig, RoleTypes } from './typed-role.ts';
 
 export interface RoleIssue {

@@ -1,7 +1,8 @@
 /** Defines the `streams` of a role, which report the changes of spaces (`docs/reference/streams.md`). */
-import type { DefinedSpace } from './defined-space.ts';
+
 import type { RoleContext } from './role-context.ts';
-import type { RowOf, StoredRowOf } from './row-types.ts';
+import type { DefinedSpace } from './spaces/defined-space.ts';
+import type { RowOf, StoredRowOf } from './spaces/row-types.ts';
 
 interface EventHeader {
   /** `<epoch>-<bucket>-<number>`. A repeated event has the same ID. */

@@ -48,14 +48,6 @@ export {
   type RoleIssue,
   type RoleOptions,
 } from './define-role.ts';
-export {
-  type DeclaredSpace,
-  type DefinedSpace,
-  defineSpace,
-  type FieldDeclaration,
-  type IndexDeclaration,
-  type InferredSpace,
-} from './define-space.ts';
 export { type AnyStream, type ChangeEvent, isChangeOf, stream } from './define-stream.ts';
 export type { AnyJob, DefinedJob, EnqueueOptions, ExternalJob, Jobs } from './defined-job.ts';
 export type {
@@ -65,7 +57,6 @@ export type {
   RoleWithFunctions,
   WatchOptions,
 } from './function-client.ts';
-export { keyOfRow } from './key-of-row.ts';
 export type { Metrics } from './metrics.ts';
 export type { Page, PageOptions } from './pages.ts';
 export type {
@@ -83,6 +74,15 @@ export type {
 export type { GraphqlField, GraphqlResolver, RoleGraphql } from './role-graphql.ts';
 export type { RoleRoutes, ZodTypeProvider } from './role-http.ts';
 export type { RoleTask, TaskRun } from './role-task.ts';
+export {
+  type DeclaredSpace,
+  type DefinedSpace,
+  defineSpace,
+  type FieldDeclaration,
+  type IndexDeclaration,
+  type InferredSpace,
+} from './spaces/define-space.ts';
+export { keyOfRow } from './spaces/key-of-row.ts';
 export type {
   ConditionOf,
   IndexKeyOf,
@@ -92,18 +92,18 @@ export type {
   OperationOf,
   RowOf,
   ShardingKeyOf,
-} from './row-types.ts';
-export type { FormatOf, IndexListOf } from './space-declaration.ts';
-export type { ReadTransaction, SpaceReader, SpaceWriter, Transaction } from './transaction.ts';
-export type { RoleClient, RoleConfig, RoleTypes, Services } from './typed-role.ts';
-export type { TypedSpace, TypedSpaceOptions } from './typed-space.ts';
+} from './spaces/row-types.ts';
+export type { FormatOf, IndexListOf } from './spaces/space-declaration.ts';
+export type { TypedSpace, TypedSpaceOptions } from './spaces/typed-space.ts';
 export {
   bigIntegerSchema,
   binarySchema,
   dateTimeSchema,
   decimalSchema,
   uuidSchema,
-} from './value-schemas.ts';
+} from './spaces/value-schemas.ts';
+export type { ReadTransaction, SpaceReader, SpaceWriter, Transaction } from './transaction.ts';
+export type { RoleClient, RoleConfig, RoleTypes, Services } from './typed-role.ts';
 export type {
   BucketKey,
   BucketKeyPart,

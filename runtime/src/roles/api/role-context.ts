@@ -12,9 +12,9 @@ import type { Jobs } from './defined-job.ts';
 import type { FunctionClient, RoleWithFunctions } from './function-client.ts';
 import type { Metrics } from './metrics.ts';
 import type { RoleHttp } from './role-http.ts';
-import type { SpaceDefinition } from './space-definition.ts';
+import type { SpaceDefinition } from './spaces/space-definition.ts';
+import type { TypedSpaces } from './spaces/typed-space.ts';
 import type { RoleClient, RoleConfig, RoleTypes, Services } from './typed-role.ts';
-import type { TypedSpaces } from './typed-space.ts';
 import type { CallOptions, Vshard } from './vshard.ts';
 
 export type { SpaceDefinition };

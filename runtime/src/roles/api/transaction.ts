@@ -1,7 +1,8 @@
 /** The types of `tx`, which gives a mutation or query typed, synchronous access to the rows on this storage. */
-import type { DefinedSpace } from './define-space.ts';
+
 import type { DefinedJob, EnqueueArguments, InsideEnqueueOptions } from './defined-job.ts';
 import type { Page, PageOptions } from './pages.ts';
+import type { DefinedSpace } from './spaces/define-space.ts';
 import type {
   ConditionOf,
   IndexKeyOf,
@@ -10,7 +11,7 @@ import type {
   NewRowOf,
   OperationOf,
   RowOf,
-} from './row-types.ts';
+} from './spaces/row-types.ts';
 
 export interface OrderOptions<Index = string> {
   /** The index that orders the rows. Default: the index of the first indexed condition, or else the primary index. */

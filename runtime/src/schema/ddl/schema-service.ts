@@ -32,7 +32,7 @@ import {
   tellDifference,
 } from './core/plan-schema.ts';
 import { parseSchema, readSchema, type WantedSchema } from './core/read-schema.ts';
-import { createMissing, readExisting } from './core/schema-rows.ts';
+import { createMissingParts, readExisting } from './core/schema-rows.ts';
 
 /** The names of the spaces and sequences that a schema would create. */
 export interface SchemaPreview {
@@ -129,7 +129,7 @@ export class SchemaService {
     if (!isSomething(found.missing)) return;
     await awaitPathSupport(this.#storage, found.missing.spaces);
     await this.#storage.write((transaction) => {
-      createMissing(transaction, missingParts(schema, readExisting(transaction)));
+      createMissingParts(transaction, missingParts(schema, readExisting(transaction)));
     });
   }
 
@@ -176,7 +176,7 @@ export class SchemaService {
     await awaitPathSupport(this.#storage, missing.spaces);
     try {
       await this.#storage.write((transaction) => {
-        createMissing(transaction, missing);
+        createMissingParts(transaction, missing);
         throw new TakenBack();
       });
     } catch (error) {

@@ -6,7 +6,7 @@
  * ahead of the scan position are changed too. Rows that they insert behind it are not changed.
  */
 
-import { placeOf } from '../../crud/core/scan-rows.ts';
+import { placeOf } from '../../crud/core/select/scan-rows.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import { plainValue } from '../../net/core/msgpack/decode-exact.ts';

@@ -1,10 +1,10 @@
 /** Lets the function of `remakeSpace` use the names, defaults and validators of a declared space. */
 import { rememberAs } from '../../net/core/values/remembered.ts';
 import type { RemakeRow } from '../../roles/api/define-migration.ts';
-import { isDeclaredSpace } from '../../roles/api/define-space.ts';
 import type { SpaceDefinition, SpaceRow } from '../../roles/api/role-context.ts';
-import { RowView } from '../../roles/api/row-view.ts';
-import { rowToWrite } from '../../roles/api/space-validator.ts';
+import { isDeclaredSpace } from '../../roles/api/spaces/define-space.ts';
+import { RowView } from '../../roles/api/spaces/row-view.ts';
+import { rowToWrite } from '../../roles/api/spaces/space-validator.ts';
 import { BUCKET_ID } from '../../storage/core/buckets/sharding-metadata.ts';
 
 /** Wraps `remake` for a declared space, so that rows get their defaults, are validated, and keep their `bucket_id`. */

@@ -9,7 +9,7 @@ import { skip } from '../../net/core/msgpack/skip.ts';
 import { EncodedValue } from '../../net/core/values/encoded-value.ts';
 import type { Migration } from '../../roles/api/define-migration.ts';
 import { createSpace } from '../../sharding/spaces/space-access.ts';
-import { locateField } from '../../storage/core/memory/raw-values.ts';
+import { locateField } from '../../storage/core/memory/tuples/raw-values.ts';
 import { canonical, shortestMsgpack } from '../../test-doubles/fuzzing/arbitrary-msgpack.ts';
 import { EngineStorage } from '../../test-doubles/storages/engine-storage.ts';
 import { MigrationService } from './migration-service.ts';

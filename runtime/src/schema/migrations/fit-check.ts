@@ -4,7 +4,7 @@
  * A `remake` function may drop rows or shrink them. So if a copy of the rows as they are would not fit, the function
  * is tried on a sample of them. The function comes from a rehearsal, so that the real run gets a fresh closure.
  */
-import { placeOf } from '../../crud/core/scan-rows.ts';
+import { placeOf } from '../../crud/core/select/scan-rows.ts';
 import { decodeRemembering } from '../../net/core/msgpack/decode-remembering.ts';
 import { encode, MsgpackWriter } from '../../net/core/msgpack/encode.ts';
 import type { Tuple } from '../../net/core/values/values.ts';
@@ -13,7 +13,7 @@ import type { SpaceRow } from '../../roles/api/role-context.ts';
 import type { BucketStorage } from '../../sharding/buckets/bucket-storage.ts';
 import { readRecords } from '../../sharding/core/migration-record.ts';
 import { requireSpace, toRow, toTuple } from '../../sharding/spaces/atomic-rows.ts';
-import { blockBytes } from '../../storage/core/memory/arena.ts';
+import { blockBytes } from '../../storage/core/memory/allocation/arena.ts';
 import type { MemoryTransaction } from '../../storage/core/memory/memory-transaction.ts';
 import { completeDefinition } from '../../storage/core/spaces/space-definition.ts';
 import { writeTuple } from '../../storage/core/spaces/write-values.ts';

@@ -81,7 +81,7 @@ export function makeMigrationContext(options: MigrationContextOptions): Migratio
         warnings: unknownSpaceKeys(definition),
         prepare: () => storage.makeReady(definition.name, { indexes: definition.indexes }),
         work: (transaction) => createSpaceIn(transaction, definition),
-        create: (transaction) => createMissing(transaction, definition),
+        create: (transaction) => createSpaceIfMissing(transaction, definition),
       }),
     alterSpace: (name, fields) =>
       change({
@@ -189,7 +189,10 @@ async function changeSpace(
  * Creates the space if it does not exist. This is never called for a space that is older than the migration. So if the
  * space exists, it was created later and already has the current format, and the step is recorded as skipped.
  */
-function createMissing(transaction: MemoryTransaction, definition: SpaceDefinition): StepRecord {
+function createSpaceIfMissing(
+  transaction: MemoryTransaction,
+  definition: SpaceDefinition,
+): StepRecord {
   const { name } = definition;
   if (transaction.space(name) !== undefined) return 'passed';
   createSpaceIn(transaction, definition);

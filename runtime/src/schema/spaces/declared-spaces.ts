@@ -9,7 +9,7 @@ import { Exclusive } from '../../foundation/async/exclusive.ts';
 import { WakeUp } from '../../foundation/async/wake-up.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import type { Logger } from '../../foundation/logger.ts';
-import type { DeclaredSpace } from '../../roles/api/define-space.ts';
+import type { DeclaredSpace } from '../../roles/api/spaces/define-space.ts';
 import type { BucketStorage } from '../../sharding/buckets/bucket-storage.ts';
 import type { Reader } from '../../storage/core/engine.ts';
 import { named } from './core/compare-shapes.ts';
@@ -110,7 +110,7 @@ export class DeclaredSpaces {
     const { storage, additions, declared } = this.#options;
     if (declared().length === 0) return;
     const shapes = this.#dueShapes(await storage.read(readSchemaState), declared());
-    await this.#createMissing(shapes);
+    await this.#createMissingSpaces(shapes);
     const state = await storage.read(readSchemaState);
     if (pendingMigrations(state, this.#known).length === 0) return;
     for (const wanted of await this.#judge.addable(state, shapes))
@@ -188,7 +188,7 @@ export class DeclaredSpaces {
       if (isLeader)
         this.#failedHere = state.migrations.find((each) => each.state === 'failed')?.name;
       let refusal = await this.#judge.refusalOf(state, shapes, this.#failedHere);
-      if (refusal === undefined && isLeader) await this.#createMissing(shapes);
+      if (refusal === undefined && isLeader) await this.#createMissingSpaces(shapes);
       // Just after a promotion, the storage is already writable while `isLeader` is still false. Nothing is added until
       // the two agree, which they do once the roles have been applied with `isLeader` true.
       const mayAsk = isCurrent && isLeader === storage.isWritable;
@@ -217,7 +217,7 @@ export class DeclaredSpaces {
     if (!this.#isSpreading) this.#spreadUntilMs = Number.NEGATIVE_INFINITY;
   }
 
-  async #createMissing(shapes: readonly SpaceShape[]): Promise<void> {
+  async #createMissingSpaces(shapes: readonly SpaceShape[]): Promise<void> {
     const { storage } = this.#options;
     const missingIn = (reader: Reader): readonly SpaceShape[] => {
       const state = readSchemaState(reader);

@@ -5,7 +5,7 @@
 
 import type { Capabilities } from '../../contract/shared-capabilities.ts';
 import type { Migration } from '../../roles/api/define-migration.ts';
-import type { DeclaredSpace } from '../../roles/api/define-space.ts';
+import type { DeclaredSpace } from '../../roles/api/spaces/define-space.ts';
 import { named } from './core/compare-shapes.ts';
 import {
   defaultedAdditions,

@@ -19,7 +19,7 @@ import type { Logger } from '../../foundation/logger.ts';
 import type { PeerReply, PeerResult } from '../../net/peer-method.ts';
 import { serve } from '../../net/peer-method.ts';
 import { type InternalHandlers, PeerError } from '../../net/peers.ts';
-import type { SpaceDefinition } from '../../roles/api/space-definition.ts';
+import type { SpaceDefinition } from '../../roles/api/spaces/space-definition.ts';
 import type { BucketStorage } from '../../sharding/buckets/bucket-storage.ts';
 import { BUCKET_SPACE } from '../../storage/core/buckets/bucket-row.ts';
 import type { Reader } from '../../storage/core/engine.ts';

@@ -11,8 +11,8 @@ import { encode } from '../../net/core/msgpack/encode.ts';
 import type { Value } from '../../net/core/values/values.ts';
 import { PeerError, type Peers } from '../../net/peers.ts';
 import { defineMigration, type Migration } from '../../roles/api/define-migration.ts';
-import { type DeclaredSpace, defineSpace } from '../../roles/api/define-space.ts';
-import type { SpaceDeclaration } from '../../roles/api/space-declaration.ts';
+import { type DeclaredSpace, defineSpace } from '../../roles/api/spaces/define-space.ts';
+import type { SpaceDeclaration } from '../../roles/api/spaces/space-declaration.ts';
 import { createSpace, openSpace } from '../../sharding/spaces/space-access.ts';
 import {
   BUCKET_SPACE,

@@ -1,5 +1,5 @@
-import { isDeclaredSpace } from '../../roles/api/define-space.ts';
-import { RowView } from '../../roles/api/row-view.ts';
+import { isDeclaredSpace } from '../../roles/api/spaces/define-space.ts';
+import { RowView } from '../../roles/api/spaces/row-view.ts';
 import { type SpaceOptions, type SpaceShape, shapeOfOptions } from './core/space-shape.ts';
 
 /** Returns the shape that code asks for. That of a declared space includes its constant defaults and renamed fields. */

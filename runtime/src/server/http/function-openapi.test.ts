@@ -3,8 +3,8 @@ import { describe, it } from 'node:test';
 import { z } from 'zod';
 import { decimal } from '../../net/core/values/decimal.ts';
 import { query } from '../../roles/api/define-function.ts';
-import { defineSpace } from '../../roles/api/define-space.ts';
-import { decimalSchema } from '../../roles/api/value-schemas.ts';
+import { defineSpace } from '../../roles/api/spaces/define-space.ts';
+import { decimalSchema } from '../../roles/api/spaces/value-schemas.ts';
 import { functionOpenApi } from './function-openapi.ts';
 
 type Schemas = Readonly<Record<string, z.core.JSONSchema.BaseSchema>>;

@@ -2,8 +2,8 @@
 import { encodeWith } from '../../net/core/msgpack/encode.ts';
 import { skip } from '../../net/core/msgpack/skip.ts';
 import type { Collation } from '../../net/core/values/collations.ts';
-import { kindOf } from '../../storage/core/memory/kind-of.ts';
 import { RowEntries } from '../../storage/core/memory/paths/row-entries.ts';
+import { kindOf } from '../../storage/core/memory/tuples/kind-of.ts';
 import {
   compareParts,
   fieldCount,
@@ -11,7 +11,7 @@ import {
   type Kind,
   locateField,
   type RawValue,
-} from '../../storage/core/memory/raw-values.ts';
+} from '../../storage/core/memory/tuples/raw-values.ts';
 import { hasPaths } from '../../storage/core/spaces/index-paths.ts';
 import type {
   IndexDefinition,

@@ -12,7 +12,7 @@ import { serve } from '../../net/peer-method.ts';
 import type { InternalHandlers } from '../../net/peers.ts';
 import { bucketMark } from '../../storage/core/buckets/bucket-cover.ts';
 import { bucketRefusal } from '../../storage/core/buckets/bucket-refusal.ts';
-import type { BucketTable } from '../../storage/core/memory/bucket-table.ts';
+import type { BucketTable } from '../../storage/core/memory/buckets/bucket-table.ts';
 import type { BucketRequest, BucketResult } from '../peer-methods.ts';
 import { bucketMethods } from '../peer-methods.ts';
 import type { BucketReferences } from './bucket-references.ts';

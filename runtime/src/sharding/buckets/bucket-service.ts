@@ -255,7 +255,7 @@ export class BucketService {
       for (let first = range.first; first <= range.last; first += BUCKETS_PER_TRANSACTION) {
         const last = Math.min(first + BUCKETS_PER_TRANSACTION - 1, range.last);
         const generation = 'generation' in range ? range.generation : 1;
-        await this.#createMissing({ first, last, generation });
+        await this.#createMissingBuckets({ first, last, generation });
       }
     }
   }
@@ -278,7 +278,7 @@ export class BucketService {
   }
 
   /** Creates the range's missing buckets in one transaction. A bucket that has moved elsewhere is not created. */
-  async #createMissing(range: Omit<RemadeRange, 'replicaset_uuid'>): Promise<void> {
+  async #createMissingBuckets(range: Omit<RemadeRange, 'replicaset_uuid'>): Promise<void> {
     const { storage } = this.#options;
     const { first, last, generation } = range;
     const isMissing = (row: BucketRow | undefined): boolean =>

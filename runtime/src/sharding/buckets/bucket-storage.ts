@@ -10,7 +10,7 @@ import {
   mayBecome,
   toBucketTuple,
 } from '../../storage/core/buckets/bucket-row.ts';
-import type { BucketTable } from '../../storage/core/memory/bucket-table.ts';
+import type { BucketTable } from '../../storage/core/memory/buckets/bucket-table.ts';
 import type { MemoryTransaction } from '../../storage/core/memory/memory-transaction.ts';
 import type { Pace } from '../rebalancer/pace.ts';
 import type { SpaceStorage } from '../spaces/space-access.ts';

@@ -1,5 +1,5 @@
 import type { MapResponse } from '../../storage/core/buckets/bucket-cover.ts';
-import type { BucketTable } from '../../storage/core/memory/bucket-table.ts';
+import type { BucketTable } from '../../storage/core/memory/buckets/bucket-table.ts';
 
 /**
  * Runs `work`, and returns its result together with `cover`: a count and checksum of the buckets that this instance

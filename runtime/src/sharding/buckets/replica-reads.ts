@@ -11,7 +11,7 @@ import { thrownBefore, thrownWithin } from '../../net/core/execution-proof.ts';
 import type { RoleContext, Space } from '../../roles/api/role-context.ts';
 import type { RoleHost } from '../../roles/role-host.ts';
 import { bucketRefusal } from '../../storage/core/buckets/bucket-refusal.ts';
-import type { BucketTable } from '../../storage/core/memory/bucket-table.ts';
+import type { BucketTable } from '../../storage/core/memory/buckets/bucket-table.ts';
 import type { BucketRequest } from '../peer-methods.ts';
 import type { WatchedCall } from '../spaces/row-warnings.ts';
 import { covered } from './covered-answer.ts';

@@ -10,7 +10,7 @@ import { z } from 'zod';
 import { uuidSchema } from '../../contract/cluster-config.ts';
 import { bucketStatuses } from '../../contract/sharding.ts';
 import { crc32 } from '../../foundation/node/native-bytes.ts';
-import type { RowsOfSpace } from '../../storage/core/memory/moving-rows.ts';
+import type { RowsOfSpace } from '../../storage/core/memory/buckets/moving-rows.ts';
 
 const bucketIdSchema = z.int().min(1);
 

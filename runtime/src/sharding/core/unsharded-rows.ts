@@ -5,7 +5,7 @@
 import { encode, encodeWith } from '../../net/core/msgpack/encode.ts';
 import { skip } from '../../net/core/msgpack/skip.ts';
 import type { Reader } from '../../storage/core/engine.ts';
-import { fieldCount, isNil, locateField } from '../../storage/core/memory/raw-values.ts';
+import { fieldCount, isNil, locateField } from '../../storage/core/memory/tuples/raw-values.ts';
 
 const PAGE_ROWS = 500;
 const PAGE_BYTES = 1024 * 1024;

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
 import { unknownMethod } from '../../net/peer-method.ts';
-import { measureBuckets, shardedShare } from '../../storage/core/memory/bucket-sizes.ts';
+import { measureBuckets, shardedShare } from '../../storage/core/memory/buckets/bucket-sizes.ts';
 import { typedCalls } from '../../test-doubles/protocol/typed-calls.ts';
 import { wireCopy } from '../../test-doubles/simulated/wire-copy.ts';
 import { A, B, BUCKETS, MovingBuckets, rows } from '../../test-doubles/storages/moving-buckets.ts';

@@ -5,7 +5,11 @@
 import type { OperationOutput } from '../../contract/operations/table.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import { PeerError } from '../../net/peers.ts';
-import type { BucketSize, SizeCursor, SizeSlice } from '../../storage/core/memory/bucket-sizes.ts';
+import type {
+  BucketSize,
+  SizeCursor,
+  SizeSlice,
+} from '../../storage/core/memory/buckets/bucket-sizes.ts';
 import type { BucketSurvey } from '../buckets/bucket-survey.ts';
 import { rebalancerMethods } from '../peer-methods.ts';
 

@@ -20,7 +20,7 @@ import { ClusterError } from '../../foundation/errors.ts';
 import type { Logger } from '../../foundation/logger.ts';
 import { serve } from '../../net/peer-method.ts';
 import { type InternalHandlers, PeerError } from '../../net/peers.ts';
-import type { SizeCursor, SizeSlice } from '../../storage/core/memory/bucket-sizes.ts';
+import type { SizeCursor, SizeSlice } from '../../storage/core/memory/buckets/bucket-sizes.ts';
 import type { BucketSurvey } from '../buckets/bucket-survey.ts';
 import { findStrays } from '../core/find-strays.ts';
 import { bucketMethods, rebalancerMethods } from '../peer-methods.ts';

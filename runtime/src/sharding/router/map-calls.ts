@@ -14,7 +14,7 @@ import {
 } from '../../storage/core/buckets/bucket-cover.ts';
 import { type BucketCall, DEFAULT_GROUP, requireBuckets } from '../buckets/bucket-call.ts';
 import type { ReplicaChoice } from './core/order-replicas.ts';
-import { refuseLost } from './router-attempt.ts';
+import { throwIfBucketsLost } from './router-attempt.ts';
 import type { RouterRoutes } from './router-routes.ts';
 
 /** The first retry delay, which is about as long as one step of a bucket transfer. */
@@ -64,7 +64,7 @@ export class MapCalls {
       // Followers that lag by different amounts can disagree about a move, so retries go to the leaders.
       choice = undefined;
       if (this.#clock.monotonicMs() + delayMs >= deadlineMs) {
-        refuseLost(this.#router.routes, call);
+        throwIfBucketsLost(this.#router.routes, call);
         throw new ClusterError('BUCKET_MOVING', {
           message: `Buckets kept moving for ${timeoutMs} ms, so the call could not see each bucket exactly once. Try again.`,
         });

@@ -4,7 +4,7 @@ import { describe, it } from 'node:test';
 import { within } from '../../foundation/async/within.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import { PeerError } from '../../net/peers.ts';
-import type { BucketTable } from '../../storage/core/memory/bucket-table.ts';
+import type { BucketTable } from '../../storage/core/memory/buckets/bucket-table.ts';
 import { typedCalls } from '../../test-doubles/protocol/typed-calls.ts';
 import { SimulatedClock } from '../../testing/simulated-clock.ts';
 import { BucketReferences } from '../buckets/bucket-references.ts';

@@ -15,7 +15,7 @@ import { coversAll } from '../../storage/core/buckets/bucket-cover.ts';
 import { DEFAULT_GROUP, requireBuckets } from '../buckets/bucket-call.ts';
 import { bucketMethods, RESERVATION_TIMEOUT_MS_MAX } from '../peer-methods.ts';
 import type { CalledReplicaSets, MapCall } from './map-calls.ts';
-import { refuseLost } from './router-attempt.ts';
+import { throwIfBucketsLost } from './router-attempt.ts';
 
 export interface MapWrite extends MapCall {
   /** The function runs only on the replica sets that own these buckets. Default: all replica sets. */
@@ -72,7 +72,7 @@ export class MapWrites {
       const held = await this.#reserve(call, leftMs);
       if (held.holds !== undefined) return this.#run(call, held, leftMs());
       if (leftMs() <= delayMs) {
-        refuseLost(this.#router.routes, call, call.bucketIds);
+        throwIfBucketsLost(this.#router.routes, call, call.bucketIds);
         throw new ClusterError(held.reason.code, {
           message: `Nothing was written within ${call.timeoutMs} ms: ${held.reason.message} It is safe to try again.`,
         });

@@ -119,7 +119,7 @@ export function lackingRole(replicaSet: string, role: string): Attempt {
  * Throws if any of the call's buckets is lost (no replica set has it). It is called when a call times out, so that the
  * error does not suggest a retry that cannot succeed.
  */
-export function refuseLost(
+export function throwIfBucketsLost(
   routes: Pick<RouterRoutes, 'whyLost'>,
   { group = DEFAULT_GROUP, timeoutMs }: Pick<BucketCall, 'group' | 'timeoutMs'>,
   bucketIds?: readonly number[],

@@ -34,7 +34,7 @@ import {
   lackingRole,
   notDone,
   overtaken,
-  refuseLost,
+  throwIfBucketsLost,
   wasUnanswered,
 } from './router-attempt.ts';
 import { RouterReplicas } from './router-replicas.ts';
@@ -233,7 +233,7 @@ export class RouterService {
     last: Extract<Attempt, { readonly reason: string }>,
     isUnanswered: boolean,
   ): never {
-    if (last.kind === 'moved') refuseLost(this.routes, call, [call.bucketId]);
+    if (last.kind === 'moved') throwIfBucketsLost(this.routes, call, [call.bucketId]);
     throw notDone(last, call.timeoutMs, isUnanswered);
   }
 

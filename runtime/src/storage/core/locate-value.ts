@@ -2,7 +2,7 @@
 import { decode } from '../../net/core/msgpack/decode.ts';
 import { skip, skipMany } from '../../net/core/msgpack/skip.ts';
 import type { PathStep } from './field-path.ts';
-import { MISSING } from './memory/raw-values.ts';
+import { MISSING } from './memory/tuples/raw-values.ts';
 import { mapStart } from './nested-update.ts';
 import { arrayStart, isText, itemCount } from './tuple-update-operations.ts';
 

@@ -1,6 +1,6 @@
 import { ClusterError } from '../../foundation/errors.ts';
 import type { BucketStorage } from '../../sharding/buckets/bucket-storage.ts';
-import type { BucketTable } from '../../storage/core/memory/bucket-table.ts';
+import type { BucketTable } from '../../storage/core/memory/buckets/bucket-table.ts';
 import type { EngineStorage } from './engine-storage.ts';
 
 /**

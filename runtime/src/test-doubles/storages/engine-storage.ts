@@ -1,7 +1,7 @@
 /** A leader's storage without a WAL or followers. Writes by roles and services take effect immediately. */
 
 import type { BucketStorage } from '../../sharding/buckets/bucket-storage.ts';
-import type { BucketTable } from '../../storage/core/memory/bucket-table.ts';
+import type { BucketTable } from '../../storage/core/memory/buckets/bucket-table.ts';
 import { MemoryEngine } from '../../storage/core/memory/memory-engine.ts';
 import type { MemoryTransaction } from '../../storage/core/memory/memory-transaction.ts';
 import type { SimulatedRowDatabase } from '../simulated/simulated-row-database.ts';

@@ -9,7 +9,7 @@ import { decode } from '../../net/core/msgpack/decode.ts';
 import { callOwn, type PeerMethod } from '../../net/peer-method.ts';
 import { type AnyFunction, query } from '../../roles/api/define-function.ts';
 import type { RoleDefinition } from '../../roles/api/define-role.ts';
-import { type DeclaredSpace, defineSpace } from '../../roles/api/define-space.ts';
+import { type DeclaredSpace, defineSpace } from '../../roles/api/spaces/define-space.ts';
 import type { BucketCall } from '../../sharding/buckets/bucket-call.ts';
 import { createSpace } from '../../sharding/spaces/space-access.ts';
 import { SeededRandom } from '../../testing/seeded-random.ts';

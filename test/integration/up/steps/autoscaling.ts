@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
 import type { Answer } from '../../../../runtime/src/testing/admin-request.ts';
-import type { OperatedCluster } from '../../../support/operated-cluster.ts';
+import type { OperatedCluster } from '../../../support/clusters/operated-cluster.ts';
 
 /** The name is so long that a row takes 40 KB. The memory limit leaves only 32 MiB for rows, so storages fill fast. */
 const ROW = { name: 'n'.repeat(40_000), department: 'd', position: 'p', salary: 1 };

@@ -10,8 +10,8 @@ import {
   OperatorTokens,
 } from '../../../../operator/src/adapters/operator-tokens.ts';
 import { asAdmin, servesAsPeer, statusOverTls } from '../../../support/certificates.ts';
-import type { EmployeeWriter } from '../../../support/employee-writer.ts';
-import { addressOf, type OperatedCluster } from '../../../support/operated-cluster.ts';
+import { addressOf, type OperatedCluster } from '../../../support/clusters/operated-cluster.ts';
+import type { EmployeeWriter } from '../../../support/workloads/employee-writer.ts';
 
 const KEYS = 'secret/tonearm-operator-keys';
 

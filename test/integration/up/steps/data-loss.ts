@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { before, it } from 'node:test';
 import type { ReplicaSet } from '@tonearm/operator/api';
-import type { OperatedCluster } from '../../../support/operated-cluster.ts';
+import type { OperatedCluster } from '../../../support/clusters/operated-cluster.ts';
 
 const NAME = 'employees-spare';
 const TARGET = `trs/${NAME}`;

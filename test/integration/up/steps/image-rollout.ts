@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { after, before, it } from 'node:test';
 import { kstatusOf } from '../../../../operator/src/testing/kstatus.ts';
-import type { EmployeeWriter } from '../../../support/employee-writer.ts';
-import type { OperatedCluster } from '../../../support/operated-cluster.ts';
+import type { OperatedCluster } from '../../../support/clusters/operated-cluster.ts';
+import type { EmployeeWriter } from '../../../support/workloads/employee-writer.ts';
 
 /** The image in the example's manifest. */
 export const IMAGE = 'localhost/tonearm/employees:dev';

@@ -8,7 +8,7 @@ import {
   exampleWithOneStorage,
   type OperatedCluster,
   POD_UNAVAILABLE,
-} from '../../../support/operated-cluster.ts';
+} from '../../../support/clusters/operated-cluster.ts';
 import { despite, UNREACHABLE } from '../../../support/wait-until.ts';
 
 const manifest = path.resolve(import.meta.dirname, '../../../../examples/employees/cluster.yaml');

@@ -4,9 +4,9 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { before, describe, it } from 'node:test';
 import { configHistorySchema, eventPageSchema } from '@tonearm/runtime/contract';
-import type { LocalCluster } from '../../../support/local-cluster.ts';
-import type { LocalInstance } from '../../../support/local-instance.ts';
-import type { SharedCluster } from '../../../support/shared-cluster.ts';
+import type { LocalCluster } from '../../../support/clusters/local-cluster.ts';
+import type { LocalInstance } from '../../../support/clusters/local-instance.ts';
+import type { SharedCluster } from '../../../support/clusters/shared-cluster.ts';
 import { waitUntil } from '../../../support/wait-until.ts';
 import { runTonearm } from '../support/tonearm-command.ts';
 

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { before, describe, it } from 'node:test';
 import type { ClusterConfig } from '@tonearm/runtime/contract';
-import { setUuid } from '../../../support/first-config.ts';
-import type { LocalCluster } from '../../../support/local-cluster.ts';
-import type { SharedCluster } from '../../../support/shared-cluster.ts';
+import { setUuid } from '../../../support/clusters/first-config.ts';
+import type { LocalCluster } from '../../../support/clusters/local-cluster.ts';
+import type { SharedCluster } from '../../../support/clusters/shared-cluster.ts';
 
 const STORAGE = setUuid(1);
 const STRANGER = '00000000-0000-4000-8000-0000000000ff';

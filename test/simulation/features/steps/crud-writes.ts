@@ -5,11 +5,11 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { mapBounded } from '../../../../operator/src/controller/bounded.ts';
 import type { Value } from '../../../../runtime/src/net/core/values/values.ts';
 import { bodyOf } from '../../../../runtime/src/testing/admin-request.ts';
-import { call, untilSpaceExists } from '../../../support/crud-calls.ts';
-import { SHORT_LEASE_SECONDS } from '../../../support/first-config.ts';
-import { IprotoClient } from '../../../support/iproto-client.ts';
-import type { LocalCluster } from '../../../support/local-cluster.ts';
-import { COOKIE } from '../../../support/local-instance.ts';
+import { call, untilSpaceExists } from '../../../support/clients/crud-calls.ts';
+import { IprotoClient } from '../../../support/clients/iproto-client.ts';
+import { SHORT_LEASE_SECONDS } from '../../../support/clusters/first-config.ts';
+import type { LocalCluster } from '../../../support/clusters/local-cluster.ts';
+import { COOKIE } from '../../../support/clusters/local-instance.ts';
 import { replaceableLeader, switchOver } from './leader-changes.ts';
 
 const AT_ONCE = 16;

@@ -1,16 +1,16 @@
 /** Tests manually expelling the only instance that has all acknowledged rows. */
 import assert from 'node:assert/strict';
 import { before, describe, it } from 'node:test';
-import { setUuid } from '../../../support/first-config.ts';
-import type { LocalCluster } from '../../../support/local-cluster.ts';
-import { type LocalInstance, NOT_SERVING } from '../../../support/local-instance.ts';
-import type { SharedCluster } from '../../../support/shared-cluster.ts';
 import {
   FAILING_OVER,
   NO_SPACE_YET,
   UNROUTED,
   untilAccepted,
-} from '../../../support/until-accepted.ts';
+} from '../../../support/clients/until-accepted.ts';
+import { setUuid } from '../../../support/clusters/first-config.ts';
+import type { LocalCluster } from '../../../support/clusters/local-cluster.ts';
+import { type LocalInstance, NOT_SERVING } from '../../../support/clusters/local-instance.ts';
+import type { SharedCluster } from '../../../support/clusters/shared-cluster.ts';
 import { despite, waitUntil } from '../../../support/wait-until.ts';
 
 /** Needs the application of `calls.ts`, a short lease, and one storage of two instances whose first leads. */

@@ -1,11 +1,11 @@
 /** Tests expelling a storage whose only instance is permanently lost, in a cluster that has no operator. */
 import assert from 'node:assert/strict';
 import { before, describe, it } from 'node:test';
-import { setUuid } from '../../../support/first-config.ts';
-import type { LocalCluster } from '../../../support/local-cluster.ts';
-import type { LocalInstance } from '../../../support/local-instance.ts';
-import type { SharedCluster } from '../../../support/shared-cluster.ts';
-import { CONFIG_BUSY, UNROUTED, untilAccepted } from '../../../support/until-accepted.ts';
+import { CONFIG_BUSY, UNROUTED, untilAccepted } from '../../../support/clients/until-accepted.ts';
+import { setUuid } from '../../../support/clusters/first-config.ts';
+import type { LocalCluster } from '../../../support/clusters/local-cluster.ts';
+import type { LocalInstance } from '../../../support/clusters/local-instance.ts';
+import type { SharedCluster } from '../../../support/clusters/shared-cluster.ts';
 import { waitUntil } from '../../../support/wait-until.ts';
 import { runTonearm } from '../support/tonearm-command.ts';
 

@@ -3,9 +3,9 @@ import assert from 'node:assert/strict';
 import { before, describe, it } from 'node:test';
 import { REPLICAS_LABEL } from '../../../../runtime/src/contract/capacity/bucket-intake.ts';
 import { bodyOf } from '../../../../runtime/src/testing/admin-request.ts';
-import type { LocalCluster } from '../../../support/local-cluster.ts';
-import type { SharedCluster } from '../../../support/shared-cluster.ts';
-import { outputOf } from '../../../support/tonearm-command.ts';
+import { outputOf } from '../../../support/clients/tonearm-command.ts';
+import type { LocalCluster } from '../../../support/clusters/local-cluster.ts';
+import type { SharedCluster } from '../../../support/clusters/shared-cluster.ts';
 import { eventually } from '../../../support/wait-until.ts';
 import { runTonearm } from '../support/tonearm-command.ts';
 

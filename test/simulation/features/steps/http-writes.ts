@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { before, describe, it } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { missingOf } from '../../../bench/failover/rounds.ts';
-import type { LocalCluster } from '../../../support/local-cluster.ts';
+import type { LocalCluster } from '../../../support/clusters/local-cluster.ts';
 import { writeEmployees } from '../fixtures/employees.ts';
 import { replaceableLeader, switchOver } from './leader-changes.ts';
 

@@ -1,8 +1,8 @@
 /** Changes the leader of a cluster's first storage replica set while clients write. */
 import { bodyOf } from '../../../../runtime/src/testing/admin-request.ts';
-import { setUuid } from '../../../support/first-config.ts';
-import type { LocalCluster } from '../../../support/local-cluster.ts';
-import type { LocalInstance } from '../../../support/local-instance.ts';
+import { setUuid } from '../../../support/clusters/first-config.ts';
+import type { LocalCluster } from '../../../support/clusters/local-cluster.ts';
+import type { LocalInstance } from '../../../support/clusters/local-instance.ts';
 import { despite } from '../../../support/wait-until.ts';
 
 /** On a busy machine, the follower can fall behind for a moment. It cannot be promoted until it has caught up. */

@@ -7,9 +7,9 @@ import {
   rebalancerOverviewSchema,
 } from '@tonearm/runtime/contract';
 import { bodyOf } from '../../../../runtime/src/testing/admin-request.ts';
-import type { LocalCluster } from '../../../support/local-cluster.ts';
-import type { SharedCluster } from '../../../support/shared-cluster.ts';
-import { type CommandAnswer, outputOf } from '../../../support/tonearm-command.ts';
+import { type CommandAnswer, outputOf } from '../../../support/clients/tonearm-command.ts';
+import type { LocalCluster } from '../../../support/clusters/local-cluster.ts';
+import type { SharedCluster } from '../../../support/clusters/shared-cluster.ts';
 import { eventually } from '../../../support/wait-until.ts';
 import { runTonearm } from '../support/tonearm-command.ts';
 

@@ -7,8 +7,8 @@ import { bodyOf } from '../../../../runtime/src/testing/admin-request.ts';
 import { missingOf } from '../../../bench/failover/rounds.ts';
 import type { Load } from '../../../bench/failover/write-load.ts';
 import { OwnerWatch } from '../../../bench/rebalance/owner-watch.ts';
-import type { LocalCluster } from '../../../support/local-cluster.ts';
-import type { SharedCluster } from '../../../support/shared-cluster.ts';
+import type { LocalCluster } from '../../../support/clusters/local-cluster.ts';
+import type { SharedCluster } from '../../../support/clusters/shared-cluster.ts';
 import { waitUntil } from '../../../support/wait-until.ts';
 import { writeEmployees } from '../fixtures/employees.ts';
 

@@ -9,9 +9,9 @@ import {
   readReplies,
   requestFrame,
 } from '../../../../runtime/src/test-doubles/protocol/iproto-frames.ts';
-import { setUuid } from '../../../support/first-config.ts';
-import type { LocalCluster } from '../../../support/local-cluster.ts';
-import type { LocalInstance } from '../../../support/local-instance.ts';
+import { setUuid } from '../../../support/clusters/first-config.ts';
+import type { LocalCluster } from '../../../support/clusters/local-cluster.ts';
+import type { LocalInstance } from '../../../support/clusters/local-instance.ts';
 import { waitUntil } from '../../../support/wait-until.ts';
 
 /** Watches `box.status` as connectors do: it acknowledges each event, so that the server sends the next one. */

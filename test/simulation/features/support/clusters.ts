@@ -7,9 +7,9 @@ import {
 } from '../../../../runtime/src/testing/cluster/cluster-options.ts';
 import { bootstrap, membersIn } from '../../../../runtime/src/testing/cluster/start-cluster.ts';
 import { TestCluster } from '../../../../runtime/src/testing/cluster/test-cluster.ts';
-import type { Hosting } from '../../../support/launched-cluster.ts';
-import { LocalCluster, type LocalClusterOptions } from '../../../support/local-cluster.ts';
-import { ReplicaSet, type ReplicaSetOptions } from '../../../support/replica-set.ts';
+import type { Hosting } from '../../../support/clusters/launched-cluster.ts';
+import { LocalCluster, type LocalClusterOptions } from '../../../support/clusters/local-cluster.ts';
+import { ReplicaSet, type ReplicaSetOptions } from '../../../support/clusters/replica-set.ts';
 import { SimulatedInstance } from './simulated-instance.ts';
 import { world } from './simulated-suite.ts';
 

@@ -8,8 +8,8 @@ import {
   firstSections,
 } from '../../../../runtime/src/testing/cluster/first-config.ts';
 import { whyUnhealthy } from '../../../../runtime/src/testing/cluster/judge-health.ts';
-import { BaseCluster } from '../../../support/base-cluster.ts';
-import { numberedSet } from '../../../support/first-config.ts';
+import { BaseCluster } from '../../../support/clusters/base-cluster.ts';
+import { numberedSet } from '../../../support/clusters/first-config.ts';
 import { SimulatedInstance } from './simulated-instance.ts';
 
 /** One version of the test application. It must have a role named `store`, which the storages run. */

@@ -6,7 +6,7 @@ import {
   LocalInstance,
   type LocalInstanceOptions,
   NOT_SERVING,
-} from '../../../support/local-instance.ts';
+} from '../../../support/clusters/local-instance.ts';
 import { despite, eventually } from '../../../support/wait-until.ts';
 import { type InstanceProcess, startInstance } from '../../world/machine/instance-process.ts';
 import { Machine } from '../../world/machine/machine.ts';

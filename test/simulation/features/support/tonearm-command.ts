@@ -1,8 +1,8 @@
 /** Runs the `tonearm` command as a process of the simulated world, without a terminal. Only one can run at a time. */
 import { buildProgram } from '../../../../cli/src/program.ts';
 import { exitCodeOf } from '../../../../cli/src/run-program.ts';
-import { COOKIE, type LocalInstance } from '../../../support/local-instance.ts';
-import type { CommandAnswer } from '../../../support/tonearm-command.ts';
+import type { CommandAnswer } from '../../../support/clients/tonearm-command.ts';
+import { COOKIE, type LocalInstance } from '../../../support/clusters/local-instance.ts';
 import { world } from './simulated-suite.ts';
 
 /** Node takes about this long to start the command. */

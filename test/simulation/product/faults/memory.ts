@@ -1,5 +1,8 @@
 /** A row that changes in one member's memory, where no checksum covers it. */
-import { fieldCount, firstField } from '../../../../runtime/src/storage/core/memory/raw-values.ts';
+import {
+  fieldCount,
+  firstField,
+} from '../../../../runtime/src/storage/core/memory/tuples/raw-values.ts';
 import { plantRow } from '../../../../runtime/src/test-doubles/storages/plant-row.ts';
 import { noteAltered } from '../checks/differing-rows.ts';
 import type { Fault } from '../run.ts';

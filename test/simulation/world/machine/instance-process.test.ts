@@ -9,7 +9,7 @@ import {
   sendAsAdmin,
 } from '../../../../runtime/src/testing/admin-request.ts';
 import { firstSections } from '../../../../runtime/src/testing/cluster/first-config.ts';
-import { setUuid } from '../../../support/first-config.ts';
+import { setUuid } from '../../../support/clusters/first-config.ts';
 import { waitUntil } from '../../../support/wait-until.ts';
 import { inWorld, type World } from '../world.ts';
 import { isLockRenewal } from './etcd.ts';

@@ -9,7 +9,7 @@ import { skip } from '../../../net/core/msgpack/skip.ts';
 import type { Tuple } from '../../../net/core/values/values.ts';
 import { type BucketRow, toBucketTuple } from '../../../storage/core/buckets/bucket-row.ts';
 import type { Reader } from '../../../storage/core/engine.ts';
-import { fieldCount, firstField } from '../../../storage/core/memory/raw-values.ts';
+import { fieldCount, firstField } from '../../../storage/core/memory/tuples/raw-values.ts';
 import { type Row, RowCodec, rowKinds } from '../../../storage/core/rows.ts';
 import {
   indexDefinition,

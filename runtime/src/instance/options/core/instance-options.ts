@@ -12,7 +12,7 @@ import {
 import { hostPortSchema, uuidSchema } from '../../../contract/cluster-config.ts';
 import type { GuestAccess } from '../../../contract/identity.ts';
 import { type TlsMode, tlsClientModes, tlsModes } from '../../../contract/security/tls.ts';
-import { MEMORY_BYTES_MAX } from '../../../storage/core/memory/memory-budget.ts';
+import { MEMORY_BYTES_MAX } from '../../../storage/core/memory/allocation/memory-budget.ts';
 import { castOption, OptionError, type OptionType } from './cast-option.ts';
 import { normalizeOptionName, type OptionValue } from './parse-options.ts';
 

@@ -9,7 +9,7 @@ import { MEMORY_SHARE_MAX } from '../../../contract/capacity/memory-use.ts';
 import type { Topology } from '../../../contract/cluster-config.ts';
 import type { GossipView, Issue } from '../../../contract/instance-status.ts';
 import { CLOCK_DELTA_MAX_MS } from '../../../membership/core/clock-vote.ts';
-import { adviseOnFullMemory } from '../../../storage/core/memory/memory-budget.ts';
+import { adviseOnFullMemory } from '../../../storage/core/memory/allocation/memory-budget.ts';
 
 export interface ClusterView {
   readonly topology: Topology;

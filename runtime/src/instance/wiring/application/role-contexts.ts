@@ -21,9 +21,8 @@ import type {
   RpcCallOptions,
   SpaceDefinition,
 } from '../../../roles/api/role-context.ts';
-
+import { withSpaces } from '../../../roles/api/spaces/typed-space.ts';
 import { roleClient } from '../../../roles/api/typed-role.ts';
-import { withSpaces } from '../../../roles/api/typed-space.ts';
 import type { RoleScope } from '../../../roles/role-host.ts';
 import { configOf } from '../../../roles/typed-config.ts';
 import { keyWarner, unknownSpaceKeys } from '../../../roles/unknown-keys.ts';

@@ -18,7 +18,7 @@ import { RebalancerService } from '../../../sharding/rebalancer/rebalancer-servi
 import { openSpace } from '../../../sharding/spaces/space-access.ts';
 import { StrandedSpaces } from '../../../sharding/spaces/stranded-spaces.ts';
 import { UniqueIndexWarnings } from '../../../sharding/spaces/unique-index-warnings.ts';
-import { measureBuckets, shardedShare } from '../../../storage/core/memory/bucket-sizes.ts';
+import { measureBuckets, shardedShare } from '../../../storage/core/memory/buckets/bucket-sizes.ts';
 import type { ReplicaSetContext } from './replica-set-context.ts';
 import type { SchemaServices } from './schema-services.ts';
 

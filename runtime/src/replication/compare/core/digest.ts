@@ -8,7 +8,7 @@ import { crc32 } from '../../../foundation/node/native-bytes.ts';
 import { behindAll, IndexKeys, joinKeys } from '../../../storage/core/disk/index-keys.ts';
 import type { MemoryEngine } from '../../../storage/core/memory/memory-engine.ts';
 import type { MemorySpace } from '../../../storage/core/memory/memory-space.ts';
-import { fieldCount } from '../../../storage/core/memory/raw-values.ts';
+import { fieldCount } from '../../../storage/core/memory/tuples/raw-values.ts';
 import type { Digest, Slice } from './messages.ts';
 
 interface KeyRange {

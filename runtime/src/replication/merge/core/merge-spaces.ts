@@ -115,14 +115,14 @@ export function createMergeSpaces(transaction: Transaction): void {
   }
 }
 
-export function progressOf(tuple: Tuple): Progress {
+export function decodeMergeProgress(tuple: Tuple): Progress {
   const [replicaSetUuid, term, next, missingUpTo, changed, blocked] = tuple;
   return { replicaSetUuid, term, next, missingUpTo, changed, blocked } as Progress;
 }
 
 export function readProgress(reader: Reader, set: string, term: number): Progress | undefined {
   const tuple = reader.space(PROGRESS_SPACE) && reader.get(PROGRESS_SPACE, [set, term]);
-  return tuple && progressOf(tuple);
+  return tuple && decodeMergeProgress(tuple);
 }
 
 export function writeProgress(transaction: Transaction, progress: Progress): void {

@@ -21,9 +21,9 @@ import type { KeyMark } from './key-marks.ts';
 import {
   type Change,
   type Conflict,
+  decodeMergeProgress,
   type Objection,
   PROGRESS_SPACE,
-  progressOf,
   type RowSchema,
 } from './merge-spaces.ts';
 import { type LostChange, type LostTransaction, useOf } from './read-lost.ts';
@@ -244,7 +244,7 @@ export class MergeWindow {
   /** Whether the row shows that its transaction merged an earlier transaction of the same lost WAL. */
   #isOwnProgress(row: WalRow): boolean {
     if (row.kind !== 'replace' || this.#nameOf(row.space) !== PROGRESS_SPACE) return false;
-    const { term, next } = progressOf(decode(row.bytes) as Tuple);
+    const { term, next } = decodeMergeProgress(decode(row.bytes) as Tuple);
     return this.#options.lineage.has({ term, sequence: next - 1 });
   }
 

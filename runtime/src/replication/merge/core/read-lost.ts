@@ -9,10 +9,10 @@ import type { Integer } from '../../../storage/core/spaces/sequences.ts';
 import {
   type BranchState,
   type Change,
+  decodeMergeProgress,
   type Objection,
   PROGRESS_SPACE,
   type Progress,
-  progressOf,
 } from './merge-spaces.ts';
 import { isCause } from './receipt-rows.ts';
 import { type DataRow, isData, type OtherRow, type WalTransaction } from './wal-rows.ts';
@@ -121,7 +121,7 @@ class LostReader {
     const space = this.#name(spaceId);
     const use = useOf(space);
     if (space === PROGRESS_SPACE && kind === 'replace')
-      this.copyOf = progressOf(decode(bytes) as Tuple);
+      this.copyOf = decodeMergeProgress(decode(bytes) as Tuple);
     if (space === VERSION_SPACE) {
       this.isReferenceCopy = (decode(bytes) as Tuple)[2] === true;
       this.objections.push(OF_REFERENCE);

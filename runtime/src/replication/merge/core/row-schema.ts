@@ -7,7 +7,7 @@ import { bytesToHex } from '@noble/hashes/utils.js';
 import { encode } from '../../../net/core/msgpack/encode.ts';
 import type { Reader } from '../../../storage/core/engine.ts';
 import type { MemoryEngine } from '../../../storage/core/memory/memory-engine.ts';
-import { fieldCount } from '../../../storage/core/memory/raw-values.ts';
+import { fieldCount } from '../../../storage/core/memory/tuples/raw-values.ts';
 import type { SpaceDefinition } from '../../../storage/core/spaces/space-definition.ts';
 import type { LostOrigin } from '../../../storage/wal/core/lost-file.ts';
 import type { Conflict } from './merge-spaces.ts';

@@ -7,7 +7,7 @@ import {
   integerAt,
   locateField,
   MISSING,
-} from '../../../storage/core/memory/raw-values.ts';
+} from '../../../storage/core/memory/tuples/raw-values.ts';
 import { TRANSACTION_MARK } from '../../../storage/core/row-writer.ts';
 import { type Row, RowCodec, rowKinds } from '../../../storage/core/rows.ts';
 import type { IndexPart } from '../../../storage/core/spaces/space-definition.ts';

@@ -7,7 +7,7 @@ import { MemoryEngine } from '../../../storage/core/memory/memory-engine.ts';
 import { describeSchema } from './describe-schema.ts';
 import { missingParts, refuseDifferences } from './plan-schema.ts';
 import { parseSchema, readSchema } from './read-schema.ts';
-import { createMissing, readExisting } from './schema-rows.ts';
+import { createMissingParts, readExisting } from './schema-rows.ts';
 
 const ID = { name: 'id', type: 'unsigned' };
 const PRIMARY = { name: 'pk', parts: ['id'] };
@@ -164,7 +164,7 @@ function apply(engine: MemoryEngine, schema: unknown): void {
     const wanted = readSchema(schema);
     const found = readExisting(transaction);
     refuseDifferences(wanted, found);
-    createMissing(transaction, missingParts(wanted, found));
+    createMissingParts(transaction, missingParts(wanted, found));
   });
 }
 

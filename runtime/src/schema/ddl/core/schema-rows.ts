@@ -22,7 +22,7 @@ export function readExisting(reader: Reader): ExistingSchema {
 }
 
 /** Creates all missing parts in the given transaction, so either all of them appear or none. */
-export function createMissing(transaction: Transaction, missing: MissingParts): void {
+export function createMissingParts(transaction: Transaction, missing: MissingParts): void {
   createMetadata(transaction);
   for (const { name, ...options } of missing.sequences) transaction.createSequence(name, options);
   for (const { name, options, indexes, sharding } of missing.spaces) {

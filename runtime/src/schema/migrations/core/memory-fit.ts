@@ -7,9 +7,12 @@
  */
 import { z } from 'zod';
 import { rowMemoryFor } from '../../../contract/capacity/memory-limit.ts';
-import { blockBytes } from '../../../storage/core/memory/arena.ts';
+import { blockBytes } from '../../../storage/core/memory/allocation/arena.ts';
+import {
+  MEMORY_BYTES_MAX,
+  writableBytes,
+} from '../../../storage/core/memory/allocation/memory-budget.ts';
 import { isHashable } from '../../../storage/core/memory/indexes/raw-hash.ts';
-import { MEMORY_BYTES_MAX, writableBytes } from '../../../storage/core/memory/memory-budget.ts';
 import type { MemoryTransaction } from '../../../storage/core/memory/memory-transaction.ts';
 import { completeDefinition } from '../../../storage/core/spaces/space-definition.ts';
 import type { SpaceShape } from '../../spaces/core/space-shape.ts';

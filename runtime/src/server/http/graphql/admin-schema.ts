@@ -12,22 +12,22 @@ import {
 import type { Logger } from '../../../foundation/logger.ts';
 import type { RoleDefinition } from '../../../roles/api/define-role.ts';
 import { configOperations } from './config-operations.ts';
-import { configSchema } from './config-schema.ts';
+import { configTypeDefs } from './config-schema.ts';
 import type { Execution } from './execution.ts';
 import { failoverOperations } from './failover-operations.ts';
-import { failoverSchema } from './failover-schema.ts';
+import { failoverTypeDefs } from './failover-schema.ts';
 import { type Binding, OPERATION_TYPES, type OperationType } from './operation.ts';
 import { topologyOperations } from './topology-operations.ts';
-import { topologySchema } from './topology-schema.ts';
+import { topologyTypeDefs } from './topology-schema.ts';
 import { userOperations } from './user-operations.ts';
-import { userSchema } from './user-schema.ts';
+import { userTypeDefs } from './user-schema.ts';
 
 interface Context {
   readonly execution: Execution;
 }
 type Args = Record<string, unknown>;
 
-const SOURCE = [topologySchema, failoverSchema, configSchema, userSchema].join('\n');
+const SOURCE = [topologyTypeDefs, failoverTypeDefs, configTypeDefs, userTypeDefs].join('\n');
 const TABLES = [topologyOperations, failoverOperations, configOperations, userOperations];
 
 /**

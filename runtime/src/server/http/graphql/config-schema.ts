@@ -1,5 +1,5 @@
 /** The GraphQL schema for config files and their history, the DDL schema, and events. */
-export const configSchema = /* GraphQL */ `
+export const configTypeDefs = /* GraphQL */ `
 extend type Apicluster {
   "The application's config files, or those that are named. Values from Secrets are masked, except for admins."
   config(sections: [String!]): [ConfigSection]!

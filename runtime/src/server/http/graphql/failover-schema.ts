@@ -1,5 +1,5 @@
 /** The GraphQL schema for failover and vshard. */
-export const failoverSchema = /* GraphQL */ `
+export const failoverTypeDefs = /* GraphQL */ `
 extend type Apicluster {
   "Whether the failover mode is other than disabled."
   failover: Boolean!

@@ -13,7 +13,7 @@ import { effectiveMode } from '../../../config/core/topology/effective-mode.ts';
 import type { InstanceStatus } from '../../../contract/instance-status.ts';
 import { gossipTimesOf } from '../../../membership/core/gossip-times.ts';
 import { defaultStorageLimits } from '../../../replication/storage-limits.ts';
-import { TUPLE_BYTES_MAX } from '../../../storage/core/memory/arena.ts';
+import { TUPLE_BYTES_MAX } from '../../../storage/core/memory/allocation/arena.ts';
 
 /**
  * A follower that has not asked for rows for this long counts as stopped. A healthy one asks at least once a second,

@@ -1,7 +1,7 @@
 /**
  * The GraphQL schema for servers and replica sets. It follows Cartridge's, and descriptions mark Tonearm's additions.
  */
-export const topologySchema = /* GraphQL */ `
+export const topologyTypeDefs = /* GraphQL */ `
 "An integer that may exceed 32 bits."
 scalar Long
 "Any JSON value."

@@ -1,5 +1,5 @@
 /** The GraphQL schema for users, API tokens and authentication settings. */
-export const userSchema = /* GraphQL */ `
+export const userTypeDefs = /* GraphQL */ `
 extend type Apicluster {
   auth_params: UserManagementAPI!
   "All users, or the one that is named. Those who are not admins may read only themselves."

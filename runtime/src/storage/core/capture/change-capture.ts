@@ -11,13 +11,13 @@ import { ClusterError } from '../../../foundation/errors.ts';
 import { decode } from '../../../net/core/msgpack/decode.ts';
 import { MsgpackWriter } from '../../../net/core/msgpack/encode.ts';
 import type { Tuple } from '../../../net/core/values/values.ts';
-import { type Arena, TUPLE_BYTES_MAX } from '../memory/arena.ts';
-import type { BucketTable } from '../memory/bucket-table.ts';
-import { walkBucket } from '../memory/bucket-walk.ts';
+import { type Arena, TUPLE_BYTES_MAX } from '../memory/allocation/arena.ts';
+import type { BucketTable } from '../memory/buckets/bucket-table.ts';
+import { walkBucket } from '../memory/buckets/bucket-walk.ts';
 import type { Catalog } from '../memory/catalog.ts';
 import type { MemorySpace } from '../memory/memory-space.ts';
-import { integerAt, locateField } from '../memory/raw-values.ts';
 import { iterators, type Range, Selection } from '../memory/selection.ts';
+import { integerAt, locateField } from '../memory/tuples/raw-values.ts';
 import {
   ACKNOWLEDGED_FIELD,
   COPYING_FIELD,

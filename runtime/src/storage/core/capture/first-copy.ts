@@ -4,8 +4,8 @@
  *
  * The copy only moves forward. So an event is judged rightly at any time before the copy next moves, and is marked then.
  */
-import { kindOf } from '../memory/kind-of.ts';
-import { compareParts, locateField } from '../memory/raw-values.ts';
+import { kindOf } from '../memory/tuples/kind-of.ts';
+import { compareParts, locateField } from '../memory/tuples/raw-values.ts';
 import type { IndexPart } from '../spaces/space-definition.ts';
 import { type Cursor, type EventTuple, OPERATION } from './stream-spaces.ts';
 

@@ -11,7 +11,7 @@
 import type { Position } from '../../../contract/instance-status.ts';
 import { assert } from '../../../foundation/assert.ts';
 import type { Batch } from '../../wal/core/log-format.ts';
-import type { Arena } from '../memory/arena.ts';
+import type { Arena } from '../memory/allocation/arena.ts';
 import type { MemorySpace } from '../memory/memory-space.ts';
 import { DiskOverlay } from './disk-overlay.ts';
 import type { OrderedStore } from './ordered-store.ts';

@@ -7,7 +7,7 @@
 import { MsgpackWriter } from '../../../net/core/msgpack/encode.ts';
 import { skip } from '../../../net/core/msgpack/skip.ts';
 import type { MemorySpace } from '../memory/memory-space.ts';
-import { fieldCount, locateField } from '../memory/raw-values.ts';
+import { fieldCount, locateField } from '../memory/tuples/raw-values.ts';
 import type { RowWriter } from '../row-writer.ts';
 import { behindAll, compareKeys, IndexKeys, joinKeys } from './index-keys.ts';
 import type { SpaceOverlay } from './space-overlay.ts';

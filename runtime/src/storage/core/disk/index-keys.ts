@@ -7,7 +7,7 @@
  */
 import { ClusterError } from '../../../foundation/errors.ts';
 import { skip } from '../../../net/core/msgpack/skip.ts';
-import { kindOf } from '../memory/kind-of.ts';
+import { kindOf } from '../memory/tuples/kind-of.ts';
 import {
   firstField,
   integerAt,
@@ -17,7 +17,7 @@ import {
   locateField,
   runLength,
   runStart,
-} from '../memory/raw-values.ts';
+} from '../memory/tuples/raw-values.ts';
 import type { IndexDefinition, IndexPart } from '../spaces/space-definition.ts';
 
 const NIL = 0;

@@ -3,7 +3,7 @@
  * other rows from disk on demand. The storage engine calls it, and `disk-overlay.ts` implements it.
  */
 
-import type { Arena } from '../memory/arena.ts';
+import type { Arena } from '../memory/allocation/arena.ts';
 import type { MemoryIndex } from '../memory/indexes/memory-index.ts';
 import type { PendingIndex } from '../spaces/pending-index.ts';
 import type { IndexDefinition } from '../spaces/space-definition.ts';

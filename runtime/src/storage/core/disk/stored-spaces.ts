@@ -10,7 +10,7 @@
 import type { Position } from '../../../contract/instance-status.ts';
 import { assert } from '../../../foundation/assert.ts';
 import { skip } from '../../../net/core/msgpack/skip.ts';
-import { fieldCount, firstField, integerAt } from '../memory/raw-values.ts';
+import { fieldCount, firstField, integerAt } from '../memory/tuples/raw-values.ts';
 import { type Row, RowCodec, rowKinds } from '../rows.ts';
 import { type IndexDefinition, sameIndex } from '../spaces/space-definition.ts';
 import { behindAll, compareKeys, joinKeys } from './index-keys.ts';

@@ -3,7 +3,7 @@ import { ClusterError } from '../../../foundation/errors.ts';
 import { BUCKET_SPACE } from '../buckets/bucket-row.ts';
 import type { Integer, SequenceDefinition } from '../spaces/sequences.ts';
 import type { SpaceDefinition } from '../spaces/space-definition.ts';
-import type { BucketTable } from './bucket-table.ts';
+import type { BucketTable } from './buckets/bucket-table.ts';
 import type { MemorySpace } from './memory-space.ts';
 
 /** The id of the first user space. Lower ids are reserved for Tarantool's system spaces. */

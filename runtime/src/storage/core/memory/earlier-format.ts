@@ -7,7 +7,7 @@ import { MsgpackWriter } from '../../../net/core/msgpack/encode.ts';
 import type { Tuple, Value } from '../../../net/core/values/values.ts';
 import { encodeKey, encodeTuple } from '../spaces/tuple-bytes.ts';
 import type { MemorySpace } from './memory-space.ts';
-import { locateField, MISSING } from './raw-values.ts';
+import { locateField, MISSING } from './tuples/raw-values.ts';
 
 /** Whether a `uuid` field holds a string, as in 0.1. `check.positions` must hold the tuple's field offsets. */
 export function isOfEarlierFormat({ check }: MemorySpace, bytes: Uint8Array): boolean {

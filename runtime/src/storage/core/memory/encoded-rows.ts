@@ -8,8 +8,8 @@ import type { MsgpackWriter } from '../../../net/core/msgpack/encode.ts';
 import type { Tuple } from '../../../net/core/values/values.ts';
 import type { MemoryRows } from './memory-rows.ts';
 import type { MemorySpace } from './memory-space.ts';
-import { integerAt, locateField } from './raw-values.ts';
 import { iterators, Selection } from './selection.ts';
+import { integerAt, locateField } from './tuples/raw-values.ts';
 
 export interface Sweep {
   /** An index whose first part is an integer. */

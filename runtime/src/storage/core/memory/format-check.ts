@@ -9,9 +9,9 @@ import { ClusterError } from '../../../foundation/errors.ts';
 import { skip } from '../../../net/core/msgpack/skip.ts';
 import type { ScanCursor, ScannedRows } from '../engine.ts';
 import type { SpaceDefinition } from '../spaces/space-definition.ts';
-import type { Arena } from './arena.ts';
-import { fieldCount, firstField, integerAt } from './raw-values.ts';
-import { TupleCheck } from './tuple-check.ts';
+import type { Arena } from './allocation/arena.ts';
+import { fieldCount, firstField, integerAt } from './tuples/raw-values.ts';
+import { TupleCheck } from './tuples/tuple-check.ts';
 
 const STEP_BYTES = 16 * 1024;
 

@@ -22,17 +22,17 @@ import type { Row } from '../rows.ts';
 import type { SpaceDefinition } from '../spaces/space-definition.ts';
 import { checkOperations, type EncodedTuple, updateTuple, upsertTuple } from '../tuple-update.ts';
 import type { EncodedOperations } from '../tuple-update-operations.ts';
-import { Arena } from './arena.ts';
-import { BucketTable } from './bucket-table.ts';
+import { Arena } from './allocation/arena.ts';
+import { Compactor } from './allocation/compactor.ts';
+import { DiscardedTuples } from './allocation/discarded-tuples.ts';
+import { MemoryBudget } from './allocation/memory-budget.ts';
+import { BucketTable } from './buckets/bucket-table.ts';
+import type { ChangedBuckets } from './buckets/changed-buckets.ts';
+import type { ChangedKeys } from './buckets/changed-keys.ts';
 import { Catalog } from './catalog.ts';
-import type { ChangedBuckets } from './changed-buckets.ts';
-import type { ChangedKeys } from './changed-keys.ts';
-import { Compactor } from './compactor.ts';
-import { DiscardedTuples } from './discarded-tuples.ts';
-import { MemoryBudget } from './memory-budget.ts';
 import { MemorySpace, type SpaceMemory } from './memory-space.ts';
-import { locateField, MISSING } from './raw-values.ts';
 import { ReferenceGuard } from './reference-guard.ts';
+import { locateField, MISSING } from './tuples/raw-values.ts';
 
 interface DataChange {
   readonly space: MemorySpace;

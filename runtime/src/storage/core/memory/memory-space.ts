@@ -23,7 +23,8 @@ import {
   sameIndex,
 } from '../spaces/space-definition.ts';
 import type { NamedFields } from '../tuple-update.ts';
-import type { BucketTable } from './bucket-table.ts';
+import type { BucketTable } from './buckets/bucket-table.ts';
+import { ShardedRows } from './buckets/sharded-rows.ts';
 import { FormatCheck } from './format-check.ts';
 import { IndexBuild } from './indexes/index-build.ts';
 import type { IndexMemory, MemoryIndex } from './indexes/memory-index.ts';
@@ -31,8 +32,7 @@ import { MisfitRows } from './paths/misfit-rows.ts';
 import { newIndex, PathIndex } from './paths/path-index.ts';
 import { type LocatedRow, misfitError } from './paths/row-entries.ts';
 import type { ReferenceGuard } from './reference-guard.ts';
-import { ShardedRows } from './sharded-rows.ts';
-import { KeyCheck, TupleCheck } from './tuple-check.ts';
+import { KeyCheck, TupleCheck } from './tuples/tuple-check.ts';
 import { findOtherSpelling } from './uuid-spellings.ts';
 
 export interface SpaceMemory extends IndexMemory {

@@ -31,24 +31,24 @@ import {
 } from '../spaces/space-definition.ts';
 import { encodeKey, encodeTuple } from '../spaces/tuple-bytes.ts';
 import { writeKey, writeTuple } from '../spaces/write-values.ts';
-import type { Arena } from './arena.ts';
-import { countHidden } from './bucket-walk.ts';
-import { encodedOperations } from './encoded-operations.ts';
+import type { Arena } from './allocation/arena.ts';
+import { liveMemoryBytes } from './allocation/live-memory.ts';
+import { countHidden } from './buckets/bucket-walk.ts';
+import { MovingRows } from './buckets/moving-rows.ts';
 import { EncodedRows } from './encoded-rows.ts';
 import { engineStats, type SpaceStats } from './engine-stats.ts';
 import type { MemoryIndex } from './indexes/memory-index.ts';
-import { liveMemoryBytes } from './live-memory.ts';
 import type { MemoryRows } from './memory-rows.ts';
 import { MemorySchema } from './memory-schema.ts';
 import type { MemorySpace } from './memory-space.ts';
-import { MovingRows } from './moving-rows.ts';
 import { PathIndex } from './paths/path-index.ts';
 import { PathScan } from './paths/path-scan.ts';
-import { fieldCount } from './raw-values.ts';
 import { ReferenceRows } from './reference-rows.ts';
 import { iterators, noOrder, Selection } from './selection.ts';
-import { type SimpleUpdate, writeSimpleUpdate } from './simple-update.ts';
 import { type StableRange, StableScan } from './stable-scan.ts';
+import { encodedOperations } from './tuples/encoded-operations.ts';
+import { fieldCount } from './tuples/raw-values.ts';
+import { type SimpleUpdate, writeSimpleUpdate } from './tuples/simple-update.ts';
 
 export class MemoryTransaction implements OpenTransaction {
   readonly touched = new Set<number>();

@@ -3,10 +3,10 @@ import { MsgpackWriter } from '../../../net/core/msgpack/encode.ts';
 import { skip } from '../../../net/core/msgpack/skip.ts';
 import type { Transaction } from '../engine.ts';
 import { readVersion, writeVersion } from '../spaces/reference-spaces.ts';
-import { findExactly } from './changed-keys.ts';
+import { findExactly } from './buckets/changed-keys.ts';
 import type { MemoryRows } from './memory-rows.ts';
 import type { MemorySpace } from './memory-space.ts';
-import { locateField } from './raw-values.ts';
+import { locateField } from './tuples/raw-values.ts';
 
 export class ReferenceRows {
   readonly #engine: MemoryRows;

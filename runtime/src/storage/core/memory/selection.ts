@@ -9,11 +9,11 @@ import { errorNumber } from '../../../foundation/error-numbers.ts';
 import { ClusterError } from '../../../foundation/errors.ts';
 import { isMultikey } from '../spaces/index-paths.ts';
 import type { IndexDefinition } from '../spaces/space-definition.ts';
+import type { ShardedRows } from './buckets/sharded-rows.ts';
 import type { MemoryIndex } from './indexes/memory-index.ts';
 import type { MemorySpace } from './memory-space.ts';
 import { PathIndex } from './paths/path-index.ts';
-import type { RawValue } from './raw-values.ts';
-import type { ShardedRows } from './sharded-rows.ts';
+import type { RawValue } from './tuples/raw-values.ts';
 
 /** The iterator numbers of the binary protocol. */
 export const iterators = { EQ: 0, REQ: 1, ALL: 2, LT: 3, LE: 4, GE: 5, GT: 6 } as const;

@@ -11,7 +11,7 @@ import { isUuidAt, isUuidText } from '../../../net/core/msgpack/extension.ts';
 import { skip } from '../../../net/core/msgpack/skip.ts';
 import type { IndexPart } from '../spaces/space-definition.ts';
 import type { MemoryIndex } from './indexes/memory-index.ts';
-import { isNil } from './raw-values.ts';
+import { isNil } from './tuples/raw-values.ts';
 
 const NO_TWIN = { orTwin: false };
 

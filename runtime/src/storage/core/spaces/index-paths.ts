@@ -7,7 +7,7 @@
  * through the same array, and an entry takes them from the same item.
  *
  * A scan reports its entry as `item`, the last argument of `RawVisitor` and `RowSink.take`: the zero-based index of the
- * first array item that gives the key. It is 0 for other indexes. `partValue` and `rawPart` (`memory/raw-paths.ts`)
+ * first array item that gives the key. It is 0 for other indexes. `partValue` and `rawPart` (`memory/tuples/raw-paths.ts`)
  * return the entry's key parts for that `item`.
  *
  * A scan resumes after a *position*, which is a tuple, as for every index. In the position of a multikey entry, the

@@ -2,7 +2,7 @@
 import { errorNumber } from '../../../foundation/error-numbers.ts';
 import { ClusterError } from '../../../foundation/errors.ts';
 import { decode } from '../../../net/core/msgpack/decode.ts';
-import { locateField } from '../memory/raw-values.ts';
+import { locateField } from '../memory/tuples/raw-values.ts';
 import { showValue } from './show-value.ts';
 import type { IndexDefinition, SpaceDefinition } from './space-definition.ts';
 

@@ -13,7 +13,7 @@ import { duplicateKey, nameRow, type PendingIndex } from '../../spaces/pending-i
 import type { IndexDefinition, SpaceDefinition } from '../../spaces/space-definition.ts';
 import { MisfitRows } from '../paths/misfit-rows.ts';
 import { newIndex, PathIndex } from '../paths/path-index.ts';
-import { TupleCheck } from '../tuple-check.ts';
+import { TupleCheck } from '../tuples/tuple-check.ts';
 import { KeyOrder } from './key-order.ts';
 import type { IndexMemory, MemoryIndex } from './memory-index.ts';
 

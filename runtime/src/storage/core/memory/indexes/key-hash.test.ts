@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { MemoryBudget } from '../memory-budget.ts';
+import { MemoryBudget } from '../allocation/memory-budget.ts';
 import { KeyHash } from './key-hash.ts';
 
 const equalTo = (wanted: number): { equals(handle: number): boolean } => ({

@@ -5,7 +5,7 @@
  * bits select a slot. A full segment is split on its own, so growth never blocks the instance for long. A slot stores
  * the full hash next to the handle, so a lookup reads a tuple only if the tuple's hash matches.
  */
-import type { MemoryBudget } from '../memory-budget.ts';
+import type { MemoryBudget } from '../allocation/memory-budget.ts';
 
 const SLOT_BITS = 10;
 const SLOTS = 1 << SLOT_BITS;

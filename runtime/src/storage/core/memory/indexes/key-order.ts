@@ -9,8 +9,8 @@
  * differ only in this way are called *twins*. `compareTwins` tells them apart.
  */
 import { type IndexDefinition, type IndexPart, orderParts } from '../../spaces/space-definition.ts';
-import type { Arena } from '../arena.ts';
-import { kindOf } from '../kind-of.ts';
+import type { Arena } from '../allocation/arena.ts';
+import { kindOf } from '../tuples/kind-of.ts';
 import {
   areOtherStrings,
   compareRaw,
@@ -21,7 +21,7 @@ import {
   type Kind,
   kinds,
   locateField,
-} from '../raw-values.ts';
+} from '../tuples/raw-values.ts';
 import { hashOfRun, hashRaw, mixed } from './raw-hash.ts';
 import type { SortKey } from './sort-key.ts';
 

@@ -3,9 +3,9 @@
  * key, if its key types can be hashed. Tuples are identified by handles (arena addresses), and 0 means no tuple.
  */
 import type { IndexDefinition, SpaceDefinition } from '../../spaces/space-definition.ts';
-import type { Arena } from '../arena.ts';
-import type { MemoryBudget } from '../memory-budget.ts';
-import { KeyCheck } from '../tuple-check.ts';
+import type { Arena } from '../allocation/arena.ts';
+import type { MemoryBudget } from '../allocation/memory-budget.ts';
+import { KeyCheck } from '../tuples/tuple-check.ts';
 import { inOrderOfMemory, STEP_ENTRIES, sortedEntries } from './bulk-sort.ts';
 import { KeyHash } from './key-hash.ts';
 import { KeyOrder } from './key-order.ts';

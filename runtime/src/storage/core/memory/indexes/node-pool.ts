@@ -5,7 +5,7 @@
  * Nodes are allocated in segments of 512, so the pool grows without copying existing nodes. The exception is the first
  * segment, which starts small and is reallocated until it has the full size.
  */
-import type { MemoryBudget } from '../memory-budget.ts';
+import type { MemoryBudget } from '../allocation/memory-budget.ts';
 
 export const NODE_BITS = 6;
 export const NODE_ENTRIES = 1 << NODE_BITS;

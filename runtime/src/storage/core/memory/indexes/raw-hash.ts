@@ -1,7 +1,7 @@
 /** Hashes MessagePack values. Equal values have equal hashes, whichever encoding they use. */
 import type { IndexDefinition } from '../../spaces/space-definition.ts';
-import { kindOf } from '../kind-of.ts';
-import { integerAt, type Kind, kinds, runLength, runStart, uint32 } from '../raw-values.ts';
+import { kindOf } from '../tuples/kind-of.ts';
+import { integerAt, type Kind, kinds, runLength, runStart, uint32 } from '../tuples/raw-values.ts';
 
 const FACTOR = 0x9e37_79b1;
 

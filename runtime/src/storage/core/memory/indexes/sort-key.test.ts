@@ -4,7 +4,7 @@ import { encode, encodeWith } from '../../../../net/core/msgpack/encode.ts';
 import { compareValues, type Value } from '../../../../net/core/values/values.ts';
 import { randomKeys } from '../../../../test-doubles/reference-engine/random-keys.ts';
 import { SeededRandom } from '../../../../testing/seeded-random.ts';
-import { compareRaw, type Kind, kinds } from '../raw-values.ts';
+import { compareRaw, type Kind, kinds } from '../tuples/raw-values.ts';
 import { KEY_BYTES_MAX, SortKey } from './sort-key.ts';
 
 function keyOf(kind: Kind, encoded: Uint8Array): { bytes: Buffer; isExact: boolean } {

@@ -11,7 +11,7 @@
  * Collated strings, `scalar` values and numbers that a double cannot represent have no exact encoding. A sort key stops
  * at the first such value. If two tuples have the same sort key up to there, only `KeyOrder.compare` can order them.
  */
-import { nanosecondsAt, secondsAt } from '../raw-extensions.ts';
+import { nanosecondsAt, secondsAt } from '../tuples/raw-extensions.ts';
 import {
   compareWithDouble,
   doubleAt,
@@ -22,7 +22,7 @@ import {
   runLength,
   runStart,
   uint32,
-} from '../raw-values.ts';
+} from '../tuples/raw-values.ts';
 
 /** The length of a hint: the bytes of a sort key that a tree entry stores as one number, for fast comparison. */
 export const HINT_BYTES = 6;

@@ -14,7 +14,7 @@
  * still in the tree, so it is updated whenever the child's first entry changes.
  */
 
-import type { MemoryBudget } from '../memory-budget.ts';
+import type { MemoryBudget } from '../allocation/memory-budget.ts';
 import type { SortedEntries } from './bulk-sort.ts';
 import type { KeyOrder } from './key-order.ts';
 import {

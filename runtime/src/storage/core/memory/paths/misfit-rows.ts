@@ -2,7 +2,7 @@
 import type { ClusterError } from '../../../../foundation/errors.ts';
 import { showPrimaryKey } from '../../spaces/pending-index.ts';
 import type { SpaceDefinition } from '../../spaces/space-definition.ts';
-import type { Arena } from '../arena.ts';
+import type { Arena } from '../allocation/arena.ts';
 import type { PathIndex } from './path-index.ts';
 import { type Misfit, misfitError } from './row-entries.ts';
 

@@ -18,10 +18,10 @@ import {
   type IndexDefinition,
   type IndexOptions,
 } from '../../spaces/space-definition.ts';
-import { copySortFields } from '../copy-fields.ts';
 import { MemoryEngine } from '../memory-engine.ts';
 import type { MemoryRowsOptions } from '../memory-rows.ts';
 import type { MemoryTransaction } from '../memory-transaction.ts';
+import { copySortFields } from '../tuples/copy-fields.ts';
 
 const ITERATORS: readonly IteratorType[] = ['EQ', 'REQ', 'GE', 'GT', 'LE', 'LT', 'ALL'];
 const zip = { field: 'address.geo.zip', type: 'unsigned', excludeNull: true } as const;

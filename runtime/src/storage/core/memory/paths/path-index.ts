@@ -12,11 +12,11 @@ import { ClusterError } from '../../../../foundation/errors.ts';
 import { skip } from '../../../../net/core/msgpack/skip.ts';
 import { hasPaths } from '../../spaces/index-paths.ts';
 import type { IndexDefinition, IndexPart, SpaceDefinition } from '../../spaces/space-definition.ts';
-import { Arena } from '../arena.ts';
+import { Arena } from '../allocation/arena.ts';
+import { PAGE_BYTES } from '../allocation/size-classes.ts';
 import { KeyOrder } from '../indexes/key-order.ts';
 import { type IndexMemory, MemoryIndex } from '../indexes/memory-index.ts';
-import { integerAt, locateField, type RawValue, uint32 } from '../raw-values.ts';
-import { PAGE_BYTES } from '../size-classes.ts';
+import { integerAt, locateField, type RawValue, uint32 } from '../tuples/raw-values.ts';
 import { type LocatedRow, type Misfit, RowEntries } from './row-entries.ts';
 
 const SPARE_BYTES = 1024 * 1024;

@@ -6,12 +6,12 @@ import { assert } from '../../../../foundation/assert.ts';
 import { MsgpackWriter } from '../../../../net/core/msgpack/encode.ts';
 import { skip } from '../../../../net/core/msgpack/skip.ts';
 import { writeKey } from '../../spaces/write-values.ts';
-import { copySortFields } from '../copy-fields.ts';
 import type { MemoryRows } from '../memory-rows.ts';
 import type { MemorySpace } from '../memory-space.ts';
-import type { RawValue } from '../raw-values.ts';
 import { entryAfter, isInRange, iterators, type Range, Selection } from '../selection.ts';
 import { BATCH_BYTES, type RowSink, type ScanOwner, type StableRange } from '../stable-scan.ts';
+import { copySortFields } from '../tuples/copy-fields.ts';
+import type { RawValue } from '../tuples/raw-values.ts';
 import type { PathIndex } from './path-index.ts';
 
 interface Found {

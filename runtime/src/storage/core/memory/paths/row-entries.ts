@@ -15,8 +15,8 @@ import type { PathStep } from '../../field-path.ts';
 import { locateValue } from '../../locate-value.ts';
 import { formatPartPath, isMultikeyPart, partName, pathOf } from '../../spaces/index-paths.ts';
 import type { IndexPart, SpaceDefinition } from '../../spaces/space-definition.ts';
-import { kindOf } from '../kind-of.ts';
-import { asKey } from '../raw-paths.ts';
+import { kindOf } from '../tuples/kind-of.ts';
+import { asKey } from '../tuples/raw-paths.ts';
 import {
   compareParts,
   compareRawTwins,
@@ -26,8 +26,8 @@ import {
   locateField,
   MISSING,
   type RawValue,
-} from '../raw-values.ts';
-import { typeNameAt, typeTest } from '../tuple-check.ts';
+} from '../tuples/raw-values.ts';
+import { typeNameAt, typeTest } from '../tuples/tuple-check.ts';
 
 /** A nested value that an index cannot take. */
 export interface Misfit {

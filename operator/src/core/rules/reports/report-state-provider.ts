@@ -1,0 +1,15 @@
+/**
+ * Reports problems of the state provider. They are listed before other problems, because an unavailable provider is
+ * usually the cause of those.
+ */
+import { explainEtcdWeakness, explainProviderOutage } from '../../etcd/report.ts';
+import { viewEtcd } from '../../etcd/view.ts';
+import type { ClusterSnapshot } from '../../snapshot.ts';
+import type { Verdict } from '../../verdict.ts';
+
+export function reportStateProvider(snapshot: ClusterSnapshot): readonly Verdict[] {
+  if (snapshot.config === undefined) return [];
+  const outage = explainProviderOutage(snapshot);
+  const problems = outage === undefined ? explainEtcdWeakness(viewEtcd(snapshot)) : [outage];
+  return problems.map((problem) => ({ kind: 'complain', ...problem }));
+}
