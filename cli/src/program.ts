@@ -24,7 +24,8 @@ import { addUiCommands } from './commands/declarations/ui-commands.ts';
 import { addUserCommands } from './commands/declarations/user-commands.ts';
 import { addVerifyCommand } from './commands/declarations/verify-commands.ts';
 import type { Console } from './console.ts';
-import { ALL_TERMS, explainTerms, HELP_FORMAT } from './help-text.ts';
+import { addOverview } from './help-overview.ts';
+import { HELP_FORMAT } from './help-text.ts';
 import { STATE_DIRECTORY } from './target-options.ts';
 
 // Each command imports its implementation lazily, because `tonearm kubeconfig` is used in shell prompts and scripts,
@@ -45,14 +46,12 @@ function stateOption(): Option {
 export function buildProgram(console: Console): Command {
   const program = new Command('tonearm')
     .description(
-      'Tonearm is a sharded, replicated database that runs your TypeScript application inside its server processes. This command creates such applications, and runs and administers their clusters. On one machine, `tonearm up` runs a cluster on a built-in imitation of Kubernetes, and `tonearm start` runs one as plain processes.',
+      'Tonearm is a sharded, replicated database that runs your TypeScript application inside its server processes.',
     )
     .version(readVersion())
     .showHelpAfterError('Run with --help for usage.')
     .exitOverride()
-    .configureHelp(HELP_FORMAT)
-    .addHelpText('after', EXAMPLES)
-    .addHelpText('after', explainTerms(...ALL_TERMS));
+    .configureHelp(HELP_FORMAT);
   addProjectCommands(program, console, stateOption);
   addDeployCommand(program, console);
   addLocalClusterCommands(program, console, stateOption);
@@ -78,23 +77,6 @@ export function buildProgram(console: Console): Command {
     const { instanceNamesOf, openApplication } = await import('./hosts/application.ts');
     return instanceNamesOf(openApplication({}));
   });
+  addOverview(program);
   return program;
 }
-
-const EXAMPLES = `
-Examples:
-  # Create a project, run it locally, and reload its code whenever a file is saved.
-  tonearm create shop && cd shop && npm install
-  tonearm up --watch
-  # Run the cluster that shop.yaml describes, with the code in ./shop.
-  tonearm up -f shop.yaml --app ./shop
-  # List the Cluster (tcl) and ReplicaSet (trs) resources and the pods of \`tonearm up\`.
-  export KUBECONFIG="$(tonearm kubeconfig)"
-  kubectl get tcl,trs,pods
-  # Show the leader of each replica set, and how the data is distributed.
-  tonearm failover status
-  tonearm rebalance status
-  # Stop \`tonearm up\`, and delete its data.
-  tonearm down --purge
-  # Start the instances that instances.yml lists in the background, without Kubernetes.
-  tonearm start -d`;
