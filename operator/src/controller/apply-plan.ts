@@ -10,7 +10,7 @@
 
 import type { KubeObject } from '../api/kube-object.ts';
 import { ANNOTATIONS, FIELD_MANAGERS, FINALIZER } from '../api/names.ts';
-import { groupVersion, RESOURCES, type Resource } from '../api/resources.ts';
+import { RESOURCES, type Resource } from '../api/resources.ts';
 import type { Cluster, ClusterStatus } from '../api/v1alpha1/cluster.ts';
 import type { ReplicaSet, ReplicaSetStatus } from '../api/v1alpha1/replica-set.ts';
 import { withMemory } from '../core/diff/needs-apply.ts';
@@ -35,6 +35,7 @@ import { type ClusterCaches, keyOfCluster } from './cluster-caches.ts';
 import type { RefusedActions } from './refused-actions.ts';
 import { encodeBase64 } from './secret-data.ts';
 import type { SetRestores } from './set-restores.ts';
+import { StatusWriter } from './status-writer.ts';
 import { etcdAccess } from './tls/access.ts';
 import { applyTls } from './tls/apply-tls.ts';
 
@@ -70,10 +71,12 @@ const WITHDRAWN = {
 } as const;
 
 export class PlanApplier {
+  readonly statuses: StatusWriter;
   readonly #options: PlanApplierOptions;
 
   constructor(options: PlanApplierOptions) {
     this.#options = options;
+    this.statuses = new StatusWriter(options.kube, options.recorder);
   }
 
   /**
@@ -99,12 +102,12 @@ export class PlanApplier {
 
   async tellCluster(object: Cluster, status: ClusterStatus): Promise<void> {
     const { caches } = this.#options;
-    await this.#applyStatus(RESOURCES.clusters, caches.clusters, { object, status });
+    caches.clusters.offer(await this.statuses.write(RESOURCES.clusters, object, status));
   }
 
   async tellReplicaSet(object: ReplicaSet, status: ReplicaSetStatus): Promise<void> {
     const { caches } = this.#options;
-    await this.#applyStatus(RESOURCES.replicaSets, caches.replicaSets, { object, status });
+    caches.replicaSets.offer(await this.statuses.write(RESOURCES.replicaSets, object, status));
   }
 
   async dropFinalizer(namespace: string, name: string): Promise<void> {
@@ -278,26 +281,6 @@ export class PlanApplier {
     const stored = await this.#options.kube.apply(resource, intent, options);
     cache?.offer(stored);
     return stored;
-  }
-
-  async #applyStatus<T extends KubeObject>(
-    resource: Resource<T>,
-    cache: ObjectCache<T>,
-    { object, status }: { readonly object: KubeObject; readonly status: unknown },
-  ): Promise<void> {
-    const intent = {
-      apiVersion: groupVersion(resource),
-      kind: resource.kind,
-      // With the UID, the write fails if the object has since been deleted and recreated under the same name.
-      metadata: {
-        name: object.metadata.name,
-        namespace: namespaceOf(object),
-        uid: object.metadata.uid,
-      },
-      status,
-    };
-    const options = { fieldManager: FIELD_MANAGERS.status, force: true };
-    cache.offer(await this.#options.kube.applyStatus(resource, intent, options));
   }
 
   /**

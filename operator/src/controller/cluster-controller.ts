@@ -78,7 +78,7 @@ export class ClusterController {
   }
 
   async #converge(key: string, signal: AbortSignal): Promise<Reconciled> {
-    const { observer, driver, refused, setRestores } = this.#options;
+    const { observer, applier, driver, refused, setRestores } = this.#options;
     const observed = await observer.observe(key, {
       lastChange: driver.lastChange(key),
       rejectedChanges: driver.rejectedChanges(key),
@@ -89,6 +89,7 @@ export class ClusterController {
     });
     switch (observed.kind) {
       case 'gone':
+        applier.statuses.forget(key);
         driver.forget(key);
         refused.forget(key);
         setRestores?.forget(key);
@@ -101,7 +102,7 @@ export class ClusterController {
         await this.#reportInvalid(observed.cluster, observed.reason);
         return { kind: 'done' };
       case 'snapshot':
-        return this.#carryOut(key, observed.snapshot, signal);
+        return this.#carryOut(key, applier.statuses.complete(observed.snapshot), signal);
       default:
         return observed satisfies never;
     }
