@@ -1,37 +1,43 @@
-/** Renders the `--help` of every command as one page, on which whatever many commands share stands once. */
-import type { Command, Option } from 'commander';
+/** Renders the `--help` of every command as Markdown, in which whatever several commands share stands once. */
+import type { Command } from 'commander';
 
 /** An option is listed once if at least this many commands describe it in the same words. */
 const COMMON_FROM = 4;
-/** A shorter list is repeated, because a reference to it would save nothing. */
-const REFERRED_FROM_WORDS = 25;
+/** A shorter text is repeated, because a reference to it would save nothing. */
+const REFERRED_FROM_WORDS = 9;
 /** A command that takes all options of a group names the group instead. */
 export const OPTION_GROUPS = {
   CONNECTION: ['--url', '--cookie-file', '--ca-file', '--cluster', '--state'],
   INSTANCES: ['--name', '--cfg', '--run-dir'],
+  KUBECTL: ['--namespace', '--context', '--kubeconfig'],
 };
-/** A usage line without arguments says no more than the section's heading. */
-const BARE_USAGE = /^Usage: [a-z -]+( \[options\])?( \[command\])?\n/;
 const EXAMPLES = /\nExamples?:(\n+ {2}.*)+/;
 const TERMS = /\nTerms:(\n {2}.*)+/;
+/** Each help page explains these words again, whereas the manual has a glossary. */
+const GLOSSES = / \((tables?|shards|application modules|permissions|see Terms)\)/g;
+/** The argument's own name already says what it names. */
+const NAMED_ARGUMENT = /^(?:the )?(names? or UUIDs?) of (?:the )?(?:instance|replica set)s?(?=;|$)/;
 
-export interface CliReference {
-  /** The common options, each with its flags and its description. */
-  readonly common: readonly (readonly [flags: string, description: string])[];
-  /** The names of the program's own commands. */
-  readonly commands: readonly string[];
-  readonly sections: readonly string[];
+/** An argument or an option. */
+interface Input {
+  readonly name: string;
+  readonly syntax: string;
+  readonly text: string;
 }
 
-export function describeProgram(program: Command): CliReference {
-  const common = commonOptions(program);
-  const commands = subcommandsOf(program).map((one) => one.name());
-  const seen = new Map<string, string>();
-  const sections = withSubcommands(program).flatMap((command) => [
-    `## ${titleOf(command)}`,
-    `\`\`\`text\n${referToRepeats(helpOf(command, common), titleOf(command), seen)}\n\`\`\``,
-  ]);
-  return { common: [...common], commands, sections };
+interface Page {
+  readonly common: readonly Input[];
+  /** Maps each text that has been printed to its command. */
+  readonly seen: Map<string, Command>;
+}
+
+/** Returns the list of a program's common options, followed by a section for each command. */
+export function describeProgram(program: Command): readonly string[] {
+  const page: Page = { common: commonOptions(program), seen: new Map() };
+  return [
+    page.common.map(({ syntax, text }) => `- \`${syntax}\`: ${prose(text)}`).join('\n'),
+    ...subcommandsOf(program).flatMap((command) => sectionsOf(command, page)),
+  ].filter((block) => block !== '');
 }
 
 function subcommandsOf(command: Command): readonly Command[] {
@@ -41,83 +47,130 @@ function subcommandsOf(command: Command): readonly Command[] {
     .filter((one) => one.name() !== 'help');
 }
 
-function withSubcommands(command: Command): readonly Command[] {
-  return [command, ...subcommandsOf(command).flatMap(withSubcommands)];
+function leavesOf(command: Command): readonly Command[] {
+  const subcommands = subcommandsOf(command);
+  return subcommands.length === 0 ? [command] : subcommands.flatMap(leavesOf);
 }
 
 function titleOf(command: Command): string {
   return command.parent === null ? command.name() : `${titleOf(command.parent)} ${command.name()}`;
 }
 
-/** Maps flags to their most frequent description. A command that describes them differently keeps its own text. */
-function commonOptions(program: Command): ReadonlyMap<string, string> {
-  const uses = withSubcommands(program).flatMap((command) => {
-    const help = command.createHelp();
-    return help
-      .visibleOptions(command)
-      .map((option) => [option.flags, help.optionDescription(option)] as const);
-  });
-  const groups = [...Map.groupBy(uses, (use) => use.join(' ')).values()];
-  const common = new Map<string, string>();
-  for (const group of groups.toSorted((a, b) => b.length - a.length)) {
-    const [flags, description] = group[0] ?? ['', ''];
-    if (group.length >= COMMON_FROM && !common.has(flags)) common.set(flags, description);
-  }
-  return common;
+function linkTo(command: Command): string {
+  return `[\`${command.name()}\`](#${titleOf(command).replaceAll(' ', '-')})`;
 }
 
-/**
- * Returns the help of a command as it is printed to a pipe, with its common options only named, and without examples.
- * Subcommands are not listed, because each has a section, and only the program itself defines the terms.
- */
-function helpOf(command: Command, common: ReadonlyMap<string, string>): string {
-  const usual = command.createHelp();
-  const isCommon = (option: Option): boolean =>
-    common.get(option.flags) === usual.optionDescription(option);
-  const options = usual.visibleOptions(command);
-  const named = options.filter((one) => isCommon(one) && one.long !== '--help');
-  const line = `\nCommon options: ${abbreviate(named).join(' ')}\n`;
-  let text = '';
-  command.configureOutput({
-    writeOut: (part) => {
-      text += part;
-    },
-    getOutHelpWidth: () => 80,
-    getOutHasColors: () => false,
+function argumentsOf(command: Command): readonly Input[] {
+  return command.registeredArguments.map((one) => {
+    const name = one.name() + (one.variadic ? '...' : '');
+    const syntax = one.required ? `<${name}>` : `[${name}]`;
+    const text = command.createHelp().argumentDescription(one).replace(NAMED_ARGUMENT, '$1');
+    return { name: syntax, syntax, text };
   });
-  command.configureHelp({
-    ...command.configureHelp(),
-    visibleOptions: () => options.filter((one) => !isCommon(one)),
-    visibleCommands: () => [],
-    formatHelp(_, helper) {
-      return usual.formatHelp(command, helper) + (named.length > 0 ? line : '');
-    },
+}
+
+function optionsOf(command: Command): readonly Input[] {
+  return command.options
+    .filter((one) => !one.hidden)
+    .map((one) => ({
+      name: one.long ?? one.flags,
+      syntax: one.flags,
+      text: command.createHelp().optionDescription(one),
+    }));
+}
+
+function keyOf({ syntax, text }: Input): string {
+  return `${syntax} ${text}`;
+}
+
+function isAmong(inputs: readonly Input[], input: Input): boolean {
+  return inputs.some((one) => keyOf(one) === keyOf(input));
+}
+
+/** Takes the most frequent description of each flag. A command that describes it differently keeps its own text. */
+function commonOptions(program: Command): readonly Input[] {
+  return [...Map.groupBy(leavesOf(program).flatMap(optionsOf), keyOf).values()]
+    .filter((uses) => uses.length >= COMMON_FROM)
+    .toSorted((a, b) => b.length - a.length)
+    .flatMap((uses) => uses.slice(0, 1))
+    .filter((input, at, all) => all.findIndex(({ name }) => name === input.name) === at);
+}
+
+/** `inherited` has the common options that the parent's section has named for all its subcommands. */
+function sectionsOf(command: Command, page: Page, inherited?: readonly Input[]): readonly string[] {
+  const subcommands = subcommandsOf(command);
+  const shared = page.common.filter((one) =>
+    leavesOf(command).every((leaf) => isAmong(optionsOf(leaf), one)),
+  );
+  const named = abbreviate(shared.filter((one) => !isAmong(inherited ?? [], one)));
+  const own = optionsOf(command).filter((one) => !isAmong(shared, one));
+  const isGroup = subcommands.length > 0;
+  const takes = named === '' ? '' : ` ${isGroup ? 'All subcommands take' : 'Takes'} ${named}.`;
+  return [
+    `${inherited === undefined ? '##' : '###'} ${titleOf(command)}`,
+    summaryOf(command) + takes,
+    listInputs([...argumentsOf(command), ...own], command, page).join('\n'),
+    ...notesOf(command, page),
+    ...subcommands.flatMap((one) => sectionsOf(one, page, shared)),
+  ];
+}
+
+function summaryOf(command: Command): string {
+  const text = prose(command.description()).replace(/^./, (first) => first.toUpperCase());
+  const aliases = command.aliases().map((alias) => ` Its alias is \`${alias}\`.`);
+  return `${text}.${aliases.join('')}`;
+}
+
+function listInputs(inputs: readonly Input[], command: Command, page: Page): string[] {
+  return inputs.map((input) => {
+    const first = firstUse(keyOf(input), command, page);
+    if (first !== undefined) return `- \`${input.name}\`: see ${linkTo(first)}`;
+    return `- \`${input.syntax}\`${input.text === '' ? '' : `: ${prose(input.text)}`}`;
   });
+}
+
+/** Returns the earlier command that has the same long text, and otherwise remembers this one. */
+function firstUse(text: string, command: Command, { seen }: Page): Command | undefined {
+  const first = seen.get(text);
+  if (first === undefined && text.split(/\s+/).length > REFERRED_FROM_WORDS)
+    seen.set(text, command);
+  return first;
+}
+
+/** Returns the paragraphs and aligned lists that `--help` prints after the options, without examples and terms. */
+function notesOf(command: Command, page: Page): readonly string[] {
+  const parts: string[] = [];
+  command.configureOutput({ writeOut: (part) => parts.push(part) });
+  command.configureHelp({ ...command.configureHelp(), formatHelp: () => '\n' });
   command.outputHelp();
-  const brief = command.parent === null ? text : text.replace(TERMS, '');
-  return brief
-    .replace(BARE_USAGE, '')
-    .replace(EXAMPLES, '')
-    .replaceAll(/\n{3,}/g, '\n\n')
-    .trim();
+  const notes = parts.join('').replace(TERMS, '').replace(EXAMPLES, '').trim();
+  return notes.split(/\n{2,}/).map((note) => {
+    if (!note.includes('\n  ')) return prose(note);
+    const first = firstUse(note, command, page);
+    if (first === undefined) return `\`\`\`text\n${note}\n\`\`\``;
+    return first === command.parent
+      ? ''
+      : `${prose(note.replace(/\n.*/s, ''))} see ${linkTo(first)}.`;
+  });
 }
 
-function abbreviate(options: readonly Option[]): readonly string[] {
-  const flags = options.map((option) => option.long ?? option.flags);
+function abbreviate(options: readonly Input[]): string {
+  const flags = options.map(({ name }) => name);
   const groups = Object.entries(OPTION_GROUPS).filter(([, members]) =>
     members.every((flag) => flags.includes(flag)),
   );
   const grouped = groups.flatMap(([, members]) => members);
-  return [...groups.map(([name]) => name), ...flags.filter((flag) => !grouped.includes(flag))];
+  const others = flags.filter((flag) => !grouped.includes(flag)).map((flag) => `\`${flag}\``);
+  return [...groups.map(([name]) => name), ...others].join(', ');
 }
 
-/** Replaces each list that an earlier command has with a reference. `seen` maps the earlier lists to their commands. */
-function referToRepeats(help: string, title: string, seen: Map<string, string>): string {
-  return help.replaceAll(/^(\S.*:)(?:\n {2}.*)+/gm, (list, heading: string) => {
-    const words = list.split(/\s+/);
-    const first = seen.get(words.join(' '));
-    if (first !== undefined) return `${heading} as for \`${first}\``;
-    if (words.length >= REFERRED_FROM_WORDS) seen.set(words.join(' '), title);
-    return list;
-  });
+/** Turns plain text into Markdown: flags and quoted commands become code, and markup characters are escaped. */
+export function prose(text: string): string {
+  return text
+    .replaceAll(GLOSSES, '')
+    .replaceAll(/"(tonearm [^"]+)"/g, '`$1`')
+    .replaceAll(/`[^`]*`|--[a-z][a-z-]*|[<*$\\]/g, (part) => {
+      if (part.length === 1) return `\\${part}`;
+      return part.startsWith('`') ? part : `\`${part}\``;
+    });
 }

@@ -4,16 +4,16 @@
  */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import type { Command } from 'commander';
 import { openConsole } from '../cli/src/console.ts';
+import { COMMANDS_BY_TASK } from '../cli/src/help-overview.ts';
 import { buildPlugin } from '../cli/src/kubectl/program.ts';
 import { buildProgram } from '../cli/src/program.ts';
-import { crds } from '../operator/src/api/crds.ts';
 import { EXPLAINED_REASONS } from '../operator/src/core/alarms/reasons.ts';
 import { errorCatalog } from '../runtime/src/foundation/errors.ts';
 import { optionDefinitions } from '../runtime/src/instance/options/core/instance-options.ts';
 import { builtInMetrics } from '../runtime/src/metrics/built-in/built-in-metrics.ts';
 import { describeProgram, OPTION_GROUPS } from './cli-reference.ts';
+import { resourcesPage } from './resource-reference.ts';
 
 const root = path.resolve(import.meta.dirname, '..');
 const HEADER =
@@ -33,22 +33,20 @@ function table(head: Row, rows: readonly Row[]): string {
 }
 
 function errorsPage(): string {
-  const rows = Object.entries(errorCatalog).map(([name, { status, message, hint }]) => [
-    code(name),
-    String(status),
-    message,
-    hint,
-  ]);
+  const lines = Object.entries(errorCatalog)
+    .map(([name, { status, message, hint }]) => `- ${code(name)} (${status}): ${message} ${hint}`)
+    .toSorted();
   return `# Errors
 
 A failed HTTP request returns JSON: \`{ "code", "message", "field"?, "details"? }\`. Codes are stable; messages are not.
-Status 503 guarantees that nothing was applied. Status 504 means that the request may have been applied.
+Each code is listed with its HTTP status. Status 503 guarantees that nothing was applied. Status 504 means that the request may have been applied.
 
-${table(['Code', 'HTTP', 'Meaning', 'What to do'], rows)}
+${lines.join('\n')}
 
 ## Errors from role functions
 
-A router resends a write only if no role function has started, which \`details.executed: false\` indicates. Errors that
+Unlike a [mutation](functions.md#retries), a call of an \`rpc\` function that writes is resent only if it has not started,
+which \`details.executed: false\` indicates. Errors that
 a function throws are passed on unchanged, with two exceptions. Both become \`OUTCOME_UNKNOWN\`, because the function may
 already have written:
 
@@ -59,12 +57,10 @@ Inside a function, and in the result of \`rpc.call\`, a code describes only the 
 }
 
 function optionsPage(): string {
-  const rows = Object.entries(optionDefinitions).map(([name, option]) => [
-    code(name),
-    option.type,
-    option.default === '' ? '' : code(String(option.default)),
-    option.description,
-  ]);
+  const lines = Object.entries(optionDefinitions).map(([name, option]) => {
+    const value = option.default === '' ? option.type : `default ${code(String(option.default))}`;
+    return `- ${code(name)} (${value}): ${option.description}`;
+  });
   return `# Instance options
 
 Options configure one process and are read at startup. From highest to lowest precedence, the sources are:
@@ -77,121 +73,53 @@ Options configure one process and are read at startup. From highest to lowest pr
 Names are case-insensitive, and \`-\` equals \`_\`. On Kubernetes, [set them with \`env\`](../guides/deploying-on-kubernetes.md#set-instance-options).
 Any other option belongs to the application, and roles read it from \`context.instance.options\`.
 
-${table(['Option', 'Type', 'Default', 'Description'], rows)}`;
+${lines.join('\n')}`;
 }
 
 function metricsPage(): string {
-  const rows = builtInMetrics.map(({ name, type, labels, group, help }) => [
-    code(name),
-    type,
-    labels.map(code).join(', '),
-    code(group),
-    help,
-  ]);
+  const sections = [...Map.groupBy(builtInMetrics, ({ group }) => group)].map(
+    ([group, metrics]) => {
+      const lines = metrics.map(({ name, type, labels, help }) => {
+        const series = labels.length > 0 ? `${name}{${labels.join(',')}}` : name;
+        return `- ${code(series)}${type === 'gauge' ? '' : ` (${type})`}: ${help.replace(/\.?$/, '.')}`;
+      });
+      return `## ${group}\n\n${lines.join('\n')}`;
+    },
+  );
   return `# Metrics
 
 Every instance serves these at \`GET /metrics\`, with its name in the label \`alias\` and its zone, if it has one, in
 \`zone\`. A metric that has no value on an instance is omitted. \`tnt_crud_*\` requires
-[crud statistics](crud.md#statistics). The groups are for \`include\` and \`exclude\`; see [Monitoring](../guides/monitoring.md).
+[crud statistics](crud.md#statistics). A metric is a gauge unless another type is given. The headings are the
+groups for \`include\` and \`exclude\`; see [Monitoring](../guides/monitoring.md).
 
-${table(['Metric', 'Type', 'Labels', 'Group', 'Description'], rows)}`;
-}
-
-interface Property {
-  readonly type?: string;
-  readonly description?: string;
-  readonly default?: unknown;
-  readonly enum?: readonly unknown[];
-  readonly required?: readonly string[];
-  readonly items?: Property;
-  readonly properties?: Readonly<Record<string, Property>>;
-}
-
-interface CrdSpec {
-  readonly group: string;
-  readonly names: { readonly kind: string; readonly shortNames: readonly string[] };
-  readonly versions: readonly {
-    readonly name: string;
-    readonly schema: { readonly openAPIV3Schema: Property };
-  }[];
-}
-
-function typeOf(property: Property): string {
-  if (property.enum !== undefined) return property.enum.map(String).map(code).join(', ');
-  if (property.items !== undefined) return `list of ${typeOf(property.items)}`;
-  return property.type ?? ('x-kubernetes-int-or-string' in property ? 'integer or string' : 'any');
-}
-
-/** `seen` maps each schema that has been listed to its path, so that a repeated one is only referred to. */
-function fieldRows(
-  parent: Property | undefined,
-  prefix: string,
-  seen: Map<string, string>,
-  place: string,
-): readonly Row[] {
-  return Object.entries(parent?.properties ?? {}).flatMap(([name, field]) => {
-    const given = JSON.stringify(field.default ?? {});
-    const otherwise = parent?.required?.includes(name) === true ? 'required' : '';
-    const cells = [code(prefix + name), typeOf(field), given === '{}' ? otherwise : code(given)];
-    const description = field.description ?? '';
-    const object = field.items ?? field;
-    if (object.properties === undefined) return [[...cells, description]];
-    const key = JSON.stringify([object.properties, object.required]);
-    const first = seen.get(key);
-    if (first !== undefined) return [[...cells, `${description} Same fields as ${first}.`.trim()]];
-    seen.set(key, `${code(prefix + name)} in ${place}`);
-    const inner = `${prefix}${name}${field.items === undefined ? '' : '[]'}.`;
-    return [[...cells, description], ...fieldRows(object, inner, seen, place)];
-  });
-}
-
-function resourcesPage(): string {
-  const seen = new Map<string, string>();
-  const sections = crds().flatMap((crd) => {
-    const { group, names, versions } = crd.spec as unknown as CrdSpec;
-    return versions.flatMap(({ name, schema: { openAPIV3Schema: schema } }) => [
-      `## ${names.kind}`,
-      `${code(`${group}/${name}`)}, short name ${names.shortNames.map(code).join(', ')}. ${schema.description ?? ''}`.trim(),
-      ...['spec', 'status'].flatMap((part) => [
-        `### ${names.kind} ${part}`,
-        table(
-          ['Field', 'Type', 'Default', 'Description'],
-          fieldRows(schema.properties?.[part], '', seen, `${names.kind} ${part}`),
-        ),
-      ]),
-    ]);
-  });
-  const intro = 'See [Deploying on Kubernetes](../guides/deploying-on-kubernetes.md) for usage.';
-  return ['# Custom resources', intro, ...sections].join('\n\n');
-}
-
-function programSections(program: Command): readonly string[] {
-  const { common, commands, sections } = describeProgram(program);
-  const name = program.name();
-  const links = commands.map((one) => `[${one}](#${name.replaceAll(' ', '-')}-${one})`);
-  const rows = common.map(([flags, description]) => [code(flags), description]);
-  return [
-    `## Commands and common options of ${name}`,
-    links.join(', '),
-    table(['Option', 'Meaning'], rows),
-    ...sections,
-  ];
+${sections.join('\n\n')}`;
 }
 
 function cliPage(): string {
   const console = openConsole();
   const groups = Object.entries(OPTION_GROUPS).map(
-    ([name, flags]) => `${name} stands for the common options ${flags.map(code).join(', ')}.`,
+    ([name, flags]) => `- ${name} stands for ${flags.map(code).join(', ')}.`,
   );
-  const intro = `In this repository, run \`tonearm\` as \`npm run tonearm --\`. It exits with 0 on success, 1 on failure and 2 on a
-usage error. [\`cli/README.md\`](../../cli/README.md) describes local clusters. A command's \`--help\` also has
-examples.`;
+  const tasks = Object.entries(COMMANDS_BY_TASK).map(([task, rows]) => [
+    task,
+    Object.keys(rows)
+      .join(', ')
+      .replaceAll(/[a-z-]+/g, '[$&](#tonearm-$&)'),
+  ]);
+  const intro = `Each command lists its \`<required>\` and \`[optional]\` arguments in order, and then its options. Its \`--help\` also has examples.
+It exits with 0 on success, 1 on failure and 2 on a usage error. In this repository, run \`tonearm\` as \`npm run tonearm --\`.
+[\`cli/README.md\`](../../cli/README.md) describes local clusters, and the [glossary](glossary.md) explains the terms.`;
   return [
     '# Command line',
     intro,
-    groups.join(' '),
-    ...programSections(buildProgram(console)),
-    ...programSections(buildPlugin(console)),
+    groups.join('\n'),
+    '## Commands and common options of tonearm',
+    table(['Task', 'Commands'], tasks),
+    ...describeProgram(buildProgram(console)),
+    '## Commands and common options of kubectl tonearm',
+    'The plugin also has the commands above that take `--kubernetes`, except `check`.',
+    ...describeProgram(buildPlugin(console)),
   ].join('\n\n');
 }
 

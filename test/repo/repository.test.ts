@@ -110,7 +110,7 @@ describe('the error catalogue', () => {
   it('is the same in the code and in docs/reference/errors.md, both ways', async () => {
     const { errorCatalog } = await import('../../runtime/src/foundation/errors.ts');
     const documented = [
-      ...read('docs/reference/errors.md').matchAll(/^\| `([A-Z_]+)` \| (\d+) \|/gm),
+      ...read('docs/reference/errors.md').matchAll(/^- `([A-Z_]+)` \((\d+)\):/gm),
     ].map((match) => `${match[1]} ${match[2]}`);
     const coded = Object.entries(errorCatalog).map(([code, { status }]) => `${code} ${status}`);
     assert.deepEqual(documented.toSorted(), coded.toSorted());
