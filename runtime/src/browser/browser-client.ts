@@ -5,10 +5,14 @@ import type { DefinedFunction } from '../roles/api/define-function.ts';
 import type { ApiError } from './api-error.ts';
 
 export interface ConnectOptions {
-  /** The bearer token. A function is called for each call and each connection, so it can return a renewed token. */
+  /** The bearer token. A function is called for each call and each request for watches, so it can return a renewed token. */
   readonly token?: string | (() => string | undefined | Promise<string | undefined>) | undefined;
   /** Set this to `'include'` to send cookies to another origin. */
   readonly credentials?: 'omit' | 'same-origin' | 'include';
+  /** The page's build, which is compared with the `build` of the API. */
+  readonly build?: string | undefined;
+  /** Called once when all routers have another build, and with that build. */
+  readonly onOutdated?: ((build: string) => void) | undefined;
   /** Replaces the global `fetch`, for example to add headers. */
   readonly fetch?: typeof fetch;
   /** The names of queries. Until a router has answered a call, the client takes every other function for a mutation. */

@@ -1,14 +1,23 @@
 /** Sends the client's HTTP requests, and reads their failures. */
 import type { FailedAttempt } from '../contract/browser-protocol.ts';
+import { ApiError } from './api-error.ts';
 import type { ConnectOptions } from './browser-client.ts';
+import { Builds } from './builds.ts';
+
+const BUILD_MS = 10_000;
 
 export class Transport {
+  readonly builds: Builds;
   readonly #url: string;
   readonly #options: ConnectOptions;
 
   constructor(url: string, options: ConnectOptions) {
     this.#url = url.replace(/\/$/, '');
     this.#options = options;
+    this.builds = new Builds(
+      options,
+      async () => (await this.ask('/build', {}, BUILD_MS))['build'],
+    );
   }
 
   /** Rejects when `signal` aborts, even if the application's function never returns. */
@@ -21,7 +30,7 @@ export class Transport {
     });
   }
 
-  post(
+  async post(
     path: string,
     body: object,
     token: string | undefined,
@@ -31,7 +40,17 @@ export class Transport {
     const headers: Record<string, string> = { 'content-type': 'application/json' };
     if (token !== undefined) headers['authorization'] = `Bearer ${token}`;
     const request = { method: 'POST', headers, body: JSON.stringify(body), credentials, signal };
-    return send(this.#url + path, request);
+    const response = await send(this.#url + path, request);
+    this.builds.saw(response.headers.get('tonearm-build'));
+    return response;
+  }
+
+  /** Sends one request with the current token, and returns the JSON of a success. */
+  async ask(path: string, body: object, timeoutMs: number): Promise<Record<string, unknown>> {
+    const signal = AbortSignal.timeout(timeoutMs);
+    const response = await this.post(path, body, await this.token(signal), signal);
+    if (!response.ok) throw new ApiError(await failureOf(response));
+    return Object(await response.json()) as Record<string, unknown>;
   }
 }
 

@@ -1,36 +1,35 @@
 /**
- * Keeps all watches of a client on one connection, and replaces the connection when it fails or the watches change.
+ * Keeps all watches of a client on one connection, because HTTP/1.1 allows a browser only six. Short requests start and
+ * stop watches on it, one request at a time. If the routers cannot make such a change, the connection is replaced.
  *
- * A watcher never goes back in time, because a connection is abandoned before the next one is requested, and a router
- * reads the first result of a watch only after it has received the request.
+ * A watcher never goes back in time, because a router reads the first result of a watch only after it has received the
+ * request, and a connection is abandoned before the next one is requested. Only a renewal overlaps two connections, and
+ * there the new router ends the old stream before it reads.
  */
-import type { BrowserWatch, WatchEvent } from '../contract/browser-protocol.ts';
-import { ApiError, asApiError } from './api-error.ts';
+import { type ApiError, asApiError } from './api-error.ts';
 import type { WatchOptions } from './browser-client.ts';
-import { backoffMs, failureOf, snapshot, type Transport } from './transport.ts';
+import { ResponseTimeout } from './response-timeout.ts';
+import { backoffMs, snapshot, type Transport } from './transport.ts';
+import { WatchConnection } from './watch-connection.ts';
+import { type OnResult, Watcher } from './watcher.ts';
 
-interface Watcher extends WatchOptions {
-  readonly asked: BrowserWatch;
-  readonly onResult: (result: unknown) => void;
-  /** The JSON of the last result. A new connection repeats that result, which the application need not see again. */
-  last?: string;
-  isStale?: boolean;
-}
-
-const CONNECT_MS = 15_000;
-/** A connection is dead after this many heartbeat intervals without data. */
-const SILENT_HEARTBEATS = 2.25;
-/** A browser fires a longer timer at once. */
-const TIMER_MS_MAX = 2 ** 31 - 1;
-const RECONNECT_DELAY_MS_MAX = 10_000;
+const RETRY_DELAY_MS_MAX = 10_000;
 /** A connection that has lasted this long resets the backoff. */
-const STABLE_MS = 5000;
+const STABLE_MS = 1000;
+/** A connection gets this long for its first results before a change replaces it, so that changes cannot starve a watch. */
+const FIRST_RESULTS_MS = 2000;
+/** Changes that get no response may be waiting for the very socket that the stream holds. */
+const UNANSWERED_CHANGES_MAX = 3;
 
 export class Watches {
   readonly #transport: Transport;
   readonly #watchers = new Set<Watcher>();
-  #connection: AbortController | undefined;
+  readonly #responseTimeout = new ResponseTimeout();
+  #connection: WatchConnection | undefined;
+  /** During a renewal, the old connection delivers results until the new one has opened. */
+  #previous: WatchConnection | undefined;
   #timer: ReturnType<typeof setTimeout> | undefined;
+  #renewal: ReturnType<typeof setTimeout> | undefined;
   #failures = 0;
 
   constructor(transport: Transport) {
@@ -40,122 +39,145 @@ export class Watches {
   add(
     name: string,
     input: unknown,
-    onResult: Watcher['onResult'],
-    options: WatchOptions = {},
+    onResult: OnResult,
+    options: WatchOptions & { readonly client?: string | undefined } = {},
   ): () => void {
     if (typeof onResult !== 'function')
       throw new TypeError(`${name}.watch takes the input first, and then a function for results.`);
-    const watcher = { ...options, asked: { name, input: snapshot(input) }, onResult };
+    const asked = { name, input: snapshot(input), client: options.client };
+    const watcher = new Watcher(asked, onResult, { ...options });
     this.#watchers.add(watcher);
-    this.#reconnect(0);
-    return () => {
-      if (this.#watchers.delete(watcher)) this.#reconnect(0);
-    };
+    this.#schedule(0);
+    return () => this.#end(watcher);
+  }
+
+  #end(watcher: Watcher, error?: ApiError): void {
+    if (!this.#watchers.delete(watcher)) return;
+    this.#schedule(0);
+    watcher.end(error);
   }
 
   /** Even a delay of 0 lets the changes of one event loop turn share a request. */
-  #reconnect(delayMs: number): void {
-    this.#connection?.abort();
-    this.#connection = undefined;
+  #schedule(delayMs: number): void {
     clearTimeout(this.#timer);
-    if (this.#watchers.size > 0) this.#timer = setTimeout(() => void this.#connect(), delayMs);
+    this.#timer = setTimeout(() => this.#reconcile(), this.#watchers.size > 0 ? delayMs : 0);
+  }
+
+  /** Takes the next step towards a connection that serves exactly the current watchers. */
+  #reconcile(): void {
+    const connection = this.#connection;
+    if (this.#watchers.size === 0) this.#disconnect();
+    else if (connection === undefined) void this.#connect();
+    else if (connection.openedMs !== undefined && !connection.isChanging) {
+      const { start, stop } = connection.differenceTo(this.#watchers);
+      if (start.length + stop.length === 0) return;
+      const waitMs = connection.openedMs + FIRST_RESULTS_MS - performance.now();
+      if (connection.id !== undefined) void this.#change(connection, connection.id, start, stop);
+      else if (waitMs > 0 && !connection.isAnswered) this.#schedule(waitMs);
+      else this.#reconnect(0);
+    }
+  }
+
+  #disconnect(): void {
+    clearTimeout(this.#renewal);
+    this.#connection?.close();
+    this.#connection = undefined;
+    this.#closePrevious();
+  }
+
+  #closePrevious(): void {
+    this.#previous?.close();
+    this.#previous = undefined;
+    for (const watcher of this.#watchers) watcher.disconnected();
+  }
+
+  #reconnect(delayMs: number): void {
+    this.#disconnect();
+    this.#schedule(delayMs);
   }
 
   async #connect(): Promise<void> {
-    const connection = new AbortController();
+    const previous = this.#connection;
+    const resultsBefore = previous?.results;
+    const connection = new WatchConnection(this.#transport, {
+      onOpen: ({ hasReplaced }) => {
+        // If the old stream went on, it may have delivered a later result than the first of the new one.
+        if (hasReplaced === true || previous?.results === resultsBefore) this.#opened(connection);
+        else this.#reconnect(0);
+      },
+      onFailed: (watcher, error) => this.#end(watcher, error),
+      onAnswered: () => this.#schedule(0),
+    });
+    this.#previous = previous;
     this.#connection = connection;
     const watchers = [...this.#watchers];
-    let openedMs = Infinity;
-    let silenceMs = CONNECT_MS;
-    const giveUp = (): void => connection.abort(new Error('the connection has gone silent.'));
-    let watchdog = setTimeout(giveUp, silenceMs);
-    const receive = (event: WatchEvent): void => {
-      if ('heartbeatMs' in event)
-        silenceMs = Math.min(SILENT_HEARTBEATS * event.heartbeatMs, TIMER_MS_MAX);
-      else if (this.#connection === connection) this.#deliver(watchers[event.at], event);
-    };
-    try {
-      for await (const events of this.#request(watchers, connection.signal)) {
-        openedMs = Math.min(openedMs, performance.now());
-        events.forEach(receive);
-        clearTimeout(watchdog);
-        watchdog = setTimeout(giveUp, silenceMs);
-      }
-    } catch (thrown) {
-      if (this.#connection === connection) this.#lost(watchers, asApiError(thrown));
-    } finally {
-      clearTimeout(watchdog);
-    }
-    if (this.#connection !== connection) return;
-    if (performance.now() - openedMs > STABLE_MS) this.#failures = 0;
-    this.#reconnect(backoffMs(this.#failures++, RECONNECT_DELAY_MS_MAX));
+    const error = await connection.run(watchers, previous?.id).then(() => undefined, asApiError);
+    if (connection === this.#previous) this.#closePrevious();
+    else if (connection === this.#connection) this.#lost(connection, watchers, error);
   }
 
-  /** Yields the complete events of each chunk of the response. */
-  async *#request(watchers: readonly Watcher[], signal: AbortSignal): AsyncGenerator<WatchEvent[]> {
-    const token = await this.#transport.token(signal);
-    const body = { watches: watchers.map(({ asked }) => asked) };
-    const response = await this.#transport.post('/watch', body, token, signal);
-    const isStream = response.headers.get('content-type')?.startsWith('text/event-stream');
-    if (isStream !== true || response.body === null) throw new ApiError(await failureOf(response));
-    const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
-    let rest = '';
-    for (let chunk = await reader.read(); !chunk.done; chunk = await reader.read()) {
-      const lines = chunk.value.split('\n');
-      lines[0] = rest + (lines[0] ?? '');
-      rest = lines.pop() ?? '';
-      yield lines
-        .filter((line) => line.startsWith('data:'))
-        .map((line) => JSON.parse(line.slice('data:'.length)) as WatchEvent);
-    }
+  #opened({ id }: WatchConnection): void {
+    this.#closePrevious();
+    this.#schedule(0);
+    const renewalMs = this.#responseTimeout.nextRenewalMs();
+    if (id !== undefined && renewalMs !== undefined)
+      this.#renewal = setTimeout(() => void this.#connect(), renewalMs);
   }
 
-  #deliver(watcher: Watcher | undefined, event: WatchEvent): void {
-    if (watcher === undefined) return;
-    if ('failed' in event) this.#fail(watcher, new ApiError(event.failed));
-    else if ('stale' in event) this.#markStale(watcher, new ApiError(event.stale));
-    else if ('result' in event && this.#watchers.has(watcher)) {
-      const json = JSON.stringify(event.result);
-      if (json === watcher.last && watcher.isStale !== true) return;
-      watcher.last = json;
-      watcher.isStale = false;
-      notify(watcher.onResult, event.result);
-    }
+  #lost(connection: WatchConnection, asked: readonly Watcher[], error?: ApiError): void {
+    const ageMs = performance.now() - (connection.openedMs ?? Infinity);
+    if (ageMs > STABLE_MS) this.#failures = 0;
+    this.#reconnect(backoffMs(this.#failures++, RETRY_DELAY_MS_MAX));
+    // A stream that worked until now was probably ended by a proxy or a rollout, and the next one will soon be there.
+    if (ageMs > STABLE_MS && !connection.isSilent) this.#responseTimeout.connectionEnded(ageMs);
+    else if (error !== undefined) this.#report(asked, error);
   }
 
   /** A load balancer may respond with 404 while it has no router, so only other refusals end the watches. */
-  #lost(watchers: readonly Watcher[], error: ApiError): void {
-    const { status, code } = error;
-    const isPassing = [408, 429].includes(status) || (status === 404 && code === 'NETWORK_ERROR');
-    const isFinal = status >= 400 && status < 500 && !isPassing;
-    for (const watcher of watchers) {
-      if (isFinal) this.#fail(watcher, error);
-      else this.#markStale(watcher, error);
+  #report(asked: readonly Watcher[], error: ApiError): void {
+    const hasNoRouter = error.status === 404 && error.code === 'NETWORK_ERROR';
+    if (error.status === 413) this.#endLargest(asked, error);
+    else if (isRefusal(error) && !hasNoRouter) for (const one of asked) this.#end(one, error);
+    else for (const watcher of [...this.#watchers]) watcher.markStale(error);
+  }
+
+  async #change(
+    connection: WatchConnection,
+    id: string,
+    start: readonly Watcher[],
+    stop: number[],
+  ): Promise<void> {
+    connection.isChanging = true;
+    const outcome = await connection.change(id, start, stop).catch(asApiError);
+    connection.isChanging = false;
+    if (connection !== this.#connection) return;
+    this.#schedule(0);
+    if (outcome === true) connection.failedChanges = 0;
+    else if (outcome === false) connection.id = undefined;
+    else if (outcome.status === 413 && start.length > 0) this.#endLargest(start, outcome);
+    else this.#changeFailed(connection, outcome);
+  }
+
+  /** A router of version 0.4.0 lacks the route, and refuses every change. */
+  #changeFailed(connection: WatchConnection, error: ApiError): void {
+    const failures = ++connection.failedChanges;
+    if (isRefusal(error) || (error.status === 0 && failures >= UNANSWERED_CHANGES_MAX)) {
+      connection.id = undefined;
+      return;
     }
+    this.#schedule(backoffMs(failures, RETRY_DELAY_MS_MAX));
+    if (failures > 1)
+      for (const watcher of connection.differenceTo(this.#watchers).start) watcher.markStale(error);
   }
 
-  #markStale(watcher: Watcher, error: ApiError): void {
-    if (watcher.isStale === true || !this.#watchers.has(watcher)) return;
-    watcher.isStale = true;
-    if (watcher.onStale !== undefined) notify(watcher.onStale, error);
-  }
-
-  #fail(watcher: Watcher, error: ApiError): void {
-    if (this.#watchers.delete(watcher)) notify(watcher.onError ?? throwUncaught, error);
-  }
-}
-
-/** An exception in one of the application's callbacks must not end the connection that other watches share. */
-function notify<T>(callback: (value: T) => void, value: T): void {
-  try {
-    callback(value);
-  } catch (error) {
-    throwUncaught(error);
+  /** The others of a request that was too large are then sent again. */
+  #endLargest(watchers: readonly Watcher[], error: ApiError): void {
+    const sizeOf = ({ asked }: Watcher): number => JSON.stringify(asked).length;
+    const [largest] = watchers.toSorted((a, b) => sizeOf(b) - sizeOf(a));
+    if (largest !== undefined) this.#end(largest, error);
   }
 }
 
-function throwUncaught(error: unknown): void {
-  queueMicrotask(() => {
-    throw error;
-  });
+function isRefusal({ status }: ApiError): boolean {
+  return status >= 400 && status < 500 && status !== 408 && status !== 429;
 }

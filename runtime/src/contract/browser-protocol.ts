@@ -54,15 +54,43 @@ export interface FailedAttempt extends BrowserFailure, ListedQueries {
   readonly clock?: number;
 }
 
-/** An item of `{ watches }`, the body of `POST <prefix>/watch`. */
 export interface BrowserWatch {
   readonly name: string;
   readonly input?: unknown;
+  /** The ID of the client, whose mutations the `stamp` of each result reports. */
+  readonly client?: string | undefined;
 }
 
-/** The data of a server-sent event in the response. `at` is the position of a watch in the request. */
+/** The body of `POST <prefix>/watch`. The `at` of each watch is its position. */
+export interface WatchRequest {
+  readonly watches: readonly BrowserWatch[];
+  /** Asks for the stream's ID. */
+  readonly isChangeable?: boolean | undefined;
+  /** The ID of a stream to end before the first results are read. */
+  readonly replaces?: string | undefined;
+}
+
+/** The body of `POST <prefix>/watch/change`, which any router accepts. It is answered with `{ isChanged }`. */
+export interface WatchChange {
+  readonly stream: string;
+  /** Each `at` is higher than all that the stream has had, so a repeated request starts nothing. */
+  readonly start: readonly (BrowserWatch & { readonly at: number })[];
+  readonly stop: readonly number[];
+}
+
+/** The first event of a stream, which is then repeated. Routers up to version 0.4.0 send only `heartbeatMs`. */
+export interface StreamHeartbeat {
+  readonly heartbeatMs: number;
+  readonly stream?: string | undefined;
+  /** Whether the stream in `replaces` has ended. */
+  readonly hasReplaced?: boolean | undefined;
+  /** This router's build. `POST <prefix>/build` returns the `{ build }` of all routers, which is null while they differ. */
+  readonly build?: string | undefined;
+}
+
+/** The data of a server-sent event in the response. */
 export type WatchEvent =
-  | { readonly heartbeatMs: number }
-  | { readonly at: number; readonly result: unknown }
+  | StreamHeartbeat
+  | { readonly at: number; readonly result: unknown; readonly stamp?: unknown }
   | { readonly at: number; readonly stale: BrowserFailure }
   | { readonly at: number; readonly failed: BrowserFailure };

@@ -7,13 +7,14 @@ export interface WatchCall {
   readonly input: unknown;
   readonly user: string;
   readonly group?: string | undefined;
+  readonly client?: string | undefined;
   /** Such watches may use half of `watch_memory`, so that they cannot keep out users who have logged in. */
   readonly isAnonymous?: boolean | undefined;
 }
 
 export type WatchUpdate =
   /** The query's result in MessagePack. */
-  | { readonly kind: 'result'; readonly result: Uint8Array }
+  | { readonly kind: 'result'; readonly result: Uint8Array; readonly stamp?: unknown }
   /** The last result may be out of date. The watch goes on, and a result follows once the query can run again. */
   | { readonly kind: 'stale'; readonly error: ClusterError }
   /** The query has failed, and the watch has ended. */

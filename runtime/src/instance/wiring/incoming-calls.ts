@@ -90,6 +90,7 @@ export class IncomingCalls {
       ...instance.webUi.handlers(instance.replicaSet?.storage),
       ...instance.functions.storage.handlers(),
       ...instance.functions.changeSource.handlers(),
+      ...instance.functions.browserRouters.handlers(),
       ...instance.work.handlers(),
       ...instance.configAdmin.handlers(),
       ...instance.events.handlers(),

@@ -73,6 +73,8 @@ export interface BrowserApiOptions<Functions, User, Rules> {
   readonly functions: Rules;
   /** The vshard group. It is needed only if replica sets of several groups run the role. */
   readonly group?: string;
+  /** Identifies the application's pages, for example by a commit. Pages with another `build` get `onOutdated`. */
+  readonly build?: string | undefined;
   readonly limits?: Partial<BrowserLimits>;
 }
 
@@ -89,6 +91,7 @@ export interface BrowserApi<Functions = unknown, Rules = unknown> {
   readonly authenticate: Authenticate<EndUser> | undefined;
   readonly functions: ReadonlyMap<string, ExposedFunction>;
   readonly group: string | undefined;
+  readonly build: string | undefined;
   readonly limits: BrowserLimits;
   /** This property only carries types, and is never set at run time. */
   readonly '~types'?: { readonly functions: Functions; readonly rules: Rules };
@@ -100,11 +103,12 @@ export function defineBrowserApi<
   const Rules extends RulesFor<Functions, User>,
   User extends EndUser = EndUser,
 >(options: BrowserApiOptions<Functions, User, Rules>): BrowserApi<Functions, Rules> {
-  const { name, role, authenticate, group } = options;
+  const { name, role, authenticate, group, build } = options;
   const fail = (problem: string): never => {
     throw new TypeError(`The browser API ${JSON.stringify(name)} is invalid: ${problem}`);
   };
   if (typeof name !== 'string' || name === '') fail('name must be a non-empty string.');
+  checkBuild(build, fail);
   const defined = new Map(Object.entries((role.functions ?? {}) as AnyFunctions));
   const functions = new Map<string, ExposedFunction>();
   for (const [fn, rule] of Object.entries(options.functions as Record<string, AnyRule>)) {
@@ -122,7 +126,13 @@ export function defineBrowserApi<
     if (!Number.isInteger(value) || value < 1 || value > LIMIT_MAX)
       fail(`limits.${limit} must be an integer from 1 to ${LIMIT_MAX}.`);
   }
-  return { name, role: role.name, authenticate, functions, group, limits };
+  return { name, role: role.name, authenticate, functions, group, build, limits };
+}
+
+/** The build travels in an HTTP header. */
+function checkBuild(build: unknown, fail: (problem: string) => never): void {
+  if (build === undefined || (typeof build === 'string' && /^[!-~]{1,200}$/.test(build))) return;
+  fail('build must be a string of 1 to 200 ASCII characters without spaces.');
 }
 
 function problemOfRule(

@@ -163,7 +163,17 @@ function contextOfRole(
       watches,
       expose: (api) => async (app) => {
         const browser = await import('../../../server/http/browser/browser-routes.ts');
-        browser.addBrowserRoutes(app, { api, functions, watches, failures, clock, random, signal });
+        browser.addBrowserRoutes(app, {
+          api,
+          functions,
+          watches,
+          failures,
+          clock,
+          random,
+          signal,
+          role: scope.role,
+          routers: instance.functions.browserRouters,
+        });
       },
       jobs: instance.work.jobRouter.forUser(user),
       schema: routers.schema,

@@ -1,5 +1,6 @@
 /** Wires mutations, queries and live queries, on the router's side and on the storage's. */
 
+import { gossipOf } from '../../../failover/give-way/router-survey.ts';
 import { FunctionRouter } from '../../../functions/function-router.ts';
 import { FunctionStorage } from '../../../functions/function-storage.ts';
 import { ReceiptReleases } from '../../../functions/receipt-releases.ts';
@@ -11,13 +12,16 @@ import { CopyWaits } from '../../../reference/copy-waits.ts';
 import { FailureLog } from '../../../roles/failure-log.ts';
 import { FunctionStats } from '../../../roles/function-stats.ts';
 import type { RoleHost } from '../../../roles/role-host.ts';
+import { BrowserRouters } from '../../../server/http/browser/browser-routers.ts';
 import type { InstanceContext } from '../context.ts';
+import type { InstanceMembership } from '../instance-membership.ts';
 import { joined, type ReplicaSetServices } from '../replica-set/replica-set-services.ts';
 import type { CodeGuards } from './code-guards.ts';
 import type { JobServices } from './job-services.ts';
 import type { Routers } from './routers.ts';
 
 interface Needs {
+  readonly membership: InstanceMembership;
   readonly tracing: Tracing | undefined;
   readonly guards: CodeGuards;
   readonly routers: Routers;
@@ -32,6 +36,7 @@ export class FunctionServices {
   readonly router: FunctionRouter;
   readonly storage: FunctionStorage;
   readonly watches: WatchService;
+  readonly browserRouters: BrowserRouters;
   readonly changeSource: ChangeSource;
 
   constructor(context: InstanceContext, instance: Needs) {
@@ -49,6 +54,13 @@ export class FunctionServices {
       clock,
       limits: settings.watchLimits,
       code: () => instance.roles.definitions,
+    });
+    this.browserRouters = new BrowserRouters({
+      ...context,
+      peers: instance.routers.leaders.peers,
+      runsRole: (of, role) =>
+        instance.roles.enabled(context.topology().replicasets[of]?.roles ?? []).includes(role),
+      isDown: (uuid) => gossipOf(instance.membership.service, uuid) === undefined,
     });
     this.changeSource = new ChangeSource({ storage: () => instance.replicaSet?.storage, random });
     this.storage = new FunctionStorage({

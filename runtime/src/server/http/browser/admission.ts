@@ -25,12 +25,15 @@ export type Admit = (name: string, input: unknown) => Promise<Admitted>;
 /** Returns the check for the calls of one request. It authenticates at most once, and only if a function needs it. */
 export function admissionOf(api: BrowserApi, request: FastifyRequest, clock: Clock): Admit {
   let authenticated: Promise<EndUser> | undefined;
+  return admissionFor(api, () => (authenticated ??= authenticate(api, request, clock)));
+}
+
+export function admissionFor(api: BrowserApi, userOf: () => Promise<EndUser>): Admit {
   return async (name, given) => {
     const { definition, rule } = api.functions.get(name) ?? notExposed(name);
     const call = { role: api.role, name, definition };
     if (rule === 'public') return { ...call, input: given, user: ANONYMOUS, endUser: undefined };
-    authenticated ??= authenticate(api, request, clock);
-    const endUser = await authenticated;
+    const endUser = await userOf();
     const { userField, allow } = rule;
     const input = userField === undefined ? given : withUser(given, userField, endUser.sub);
     const parsed = readInput(definition.input, encodeValue(input, 'input'));
@@ -51,7 +54,7 @@ function notExposed(name: string): never {
   throw new ClusterError('ROLE_FUNCTION_UNKNOWN', { message });
 }
 
-async function authenticate(
+export async function authenticate(
   api: BrowserApi,
   request: FastifyRequest,
   clock: Clock,

@@ -1,4 +1,4 @@
-/** The two routes of `context.http.expose`. `contract/browser-protocol.ts` describes their messages. */
+/** The routes of `context.http.expose`. `contract/browser-protocol.ts` describes their messages. */
 import type { FastifyInstance, FastifyRequest, onRequestHookHandler } from 'fastify';
 import type { BrowserFailure, FailedAttempt } from '../../../contract/browser-protocol.ts';
 import { ClusterError, renderError } from '../../../foundation/errors.ts';
@@ -6,13 +6,16 @@ import { asClusterError } from '../../../net/internal-calls.ts';
 import type { FailureLog } from '../../../roles/failure-log.ts';
 import { retirementOf } from '../app-retirement.ts';
 import { publicErrorOf } from '../public-error.ts';
-import { admissionOf } from './admission.ts';
+import { admissionOf, authenticate } from './admission.ts';
 import { type CallServices, runCall } from './browser-calls.ts';
 import { BrowserWatches, type WatchServices } from './browser-watches.ts';
+import { addBuildRoute } from './build-route.ts';
 import { resultJson } from './watch-stream.ts';
 
 export interface BrowserRoutesOptions extends CallServices, WatchServices {
   readonly failures: FailureLog;
+  /** The role that exposes the API. */
+  readonly role: string;
   /** Aborts when the exposing role stops. */
   readonly signal: AbortSignal;
 }
@@ -47,7 +50,7 @@ export function addBrowserRoutes(app: FastifyInstance, options: BrowserRoutesOpt
     return reply.code(failed.status).send(JSON.stringify(failed));
   });
 
-  const watches = new BrowserWatches(options);
+  const watches = new BrowserWatches(options, app.prefix);
   const ends = [options.signal, retirementOf(app).signal];
   const close = (): void => {
     watches.close();
@@ -57,13 +60,19 @@ export function addBrowserRoutes(app: FastifyInstance, options: BrowserRoutesOpt
   app.addHook('onClose', async () => close());
 
   app.post('/watch', route, async (request, reply) => {
-    const stream = await watches.open(admissionOf(api, request, clock), request.body, (thrown) =>
-      describe(request, thrown),
-    );
+    const userOf = () => authenticate(api, request, clock);
+    const stream = await watches.open(userOf, request.body, (thrown) => describe(request, thrown));
     if (request.raw.socket.destroyed) stream.finish();
     reply.raw.once('close', () => stream.destroy());
     return reply.headers(STREAM_HEADERS).send(stream);
   });
+
+  app.post('/watch/change', route, async (request) => ({
+    isChanged: await watches.change(() => authenticate(api, request, clock), request.body),
+  }));
+
+  const survey = () => options.routers.commonBuild(watches.name, options.role);
+  addBuildRoute(app, route, { build: api.build, clock, survey });
 }
 
 /**

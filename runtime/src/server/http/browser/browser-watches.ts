@@ -1,87 +1,184 @@
-/**
- * Opens the watches of one API's browsers, within the API's limits. A request lists all watches of its browser, and a
- * browser that wants other watches sends a new request. No router needs to know of another's connections.
- */
+/** Opens and changes the streams of one API's browsers, within the API's limits. */
 import { z } from 'zod';
-import type { BrowserFailure, BrowserWatch } from '../../../contract/browser-protocol.ts';
+import type {
+  BrowserFailure,
+  BrowserWatch,
+  WatchChange,
+  WatchRequest,
+} from '../../../contract/browser-protocol.ts';
 import { parseBody } from '../../../contract/parsing/parse-body.ts';
 import type { Clock } from '../../../foundation/clock.ts';
 import { ClusterError } from '../../../foundation/errors.ts';
 import type { Random } from '../../../foundation/random.ts';
 import type { Watch, Watches } from '../../../live/watch.ts';
-import type { BrowserApi } from '../../../roles/api/define-browser-api.ts';
-import type { Admit, Admitted } from './admission.ts';
-import { type OpenWatch, WatchStream } from './watch-stream.ts';
+import type { BrowserApi, EndUser } from '../../../roles/api/define-browser-api.ts';
+import { type Admitted, admissionFor } from './admission.ts';
+import { AdmittedWatch } from './admitted-watch.ts';
+import type { BrowserRouters, Endpoint, Login } from './browser-routers.ts';
+import { changeSchema, streamIdSchema, watchSchema } from './peer-methods.ts';
+import { type StreamedWatch, WatchStream } from './watch-stream.ts';
 
-const watchesSchema = z.object({
-  watches: z
-    .array(
-      z.object({
-        name: z.string(),
-        input: z.unknown().optional(),
-      }) satisfies z.ZodType<BrowserWatch>,
-    )
-    .min(1),
-});
+const requestSchema = z.object({
+  watches: z.array(watchSchema).min(1),
+  isChangeable: z.boolean().optional(),
+  replaces: streamIdSchema.optional(),
+}) satisfies z.ZodType<WatchRequest>;
 
 export interface WatchServices {
   readonly api: BrowserApi;
   readonly watches: Watches;
   readonly clock: Clock;
   readonly random: Random;
+  readonly routers: BrowserRouters;
 }
 
-export class BrowserWatches {
+interface Connection {
+  readonly stream: WatchStream;
+  /** The user of the latest request that was authenticated. Its ID never changes. */
+  user?: EndUser;
+  /** A watch with a lower `at` comes from a repeated or overtaken request. */
+  nextAt: number;
+}
+
+export class BrowserWatches implements Endpoint {
+  readonly name: string;
+  readonly build: string | undefined;
   readonly #services: WatchServices;
-  readonly #streams = new Set<WatchStream>();
+  readonly #connections = new Map<string, Connection>();
   readonly #countsByUser = new Map<string, number>();
   #isClosed = false;
 
-  constructor(services: WatchServices) {
+  constructor(services: WatchServices, prefix: string) {
     this.#services = services;
+    this.name = `${prefix} ${services.api.name}`;
+    this.build = services.api.build;
+    services.routers.endpoints.add(this);
   }
 
   async open(
-    admit: Admit,
+    authenticate: () => Promise<EndUser>,
     body: unknown,
     describe: (thrown: unknown) => BrowserFailure,
   ): Promise<WatchStream> {
-    const { api, clock, random } = this.#services;
-    const { heartbeatMs, connectionMs, watchesPerConnection } = api.limits;
-    const asked = parseBody(watchesSchema, body).watches;
-    // The lifetimes vary, so that browsers that have connected together do not all come back together.
-    let endsAtMs = clock.wallMs() + connectionMs * (1 - random.fraction() / 4);
-    const watches: OpenWatch[] = [];
-    for (const { name, input } of asked.slice(0, watchesPerConnection)) {
-      try {
-        const admitted = await admit(name, input);
-        endsAtMs = Math.min(endsAtMs, 1000 * (admitted.endUser?.exp ?? Infinity));
-        watches.push((onUpdate) => this.#openCounted(admitted, onUpdate));
-      } catch (thrown) {
-        // The browser sends the request again if the check itself has failed, for example at an identity provider.
-        if (!(thrown instanceof ClusterError) || thrown.status >= 500) throw thrown;
-        watches.push(refuse(thrown));
-      }
-    }
-    if (asked.length > watches.length) {
-      const message = `A connection may have ${watchesPerConnection} watches. Stop some, or raise limits.watchesPerConnection.`;
-      const tooMany = refuse(new ClusterError('REQUEST_INVALID', { field: 'watches', message }));
-      while (watches.length < asked.length) watches.push(tooMany);
-    }
+    const { api, clock, random, routers } = this.#services;
+    const { heartbeatMs, connectionMs } = api.limits;
+    const { watches, isChangeable, replaces } = parseBody(requestSchema, body);
+    const login = await this.#logIn(watches, authenticate);
+    const hasReplaced =
+      replaces === undefined ? undefined : await routers.finish(this.name, replaces);
     if (this.#isClosed)
       throw new ClusterError('NOT_READY', { message: 'This router is stopping or reloading.' });
-    const lifetimeMs = Math.max(1, endsAtMs - clock.wallMs());
-    const stream = new WatchStream({ clock, watches, describe, heartbeatMs, lifetimeMs });
-    this.#streams.add(stream);
-    return stream.once('close', () => this.#streams.delete(stream));
+    const id = routers.newStreamId();
+    const heartbeat = {
+      heartbeatMs,
+      build: api.build,
+      hasReplaced,
+      stream: isChangeable === true ? id : undefined,
+    };
+    const stream = new WatchStream({ clock, describe, heartbeat });
+    // The lifetimes vary, so that browsers that have connected together do not all come back together.
+    stream.endBy(clock.wallMs() + connectionMs * (1 - random.fraction() / 4));
+    this.#connections.set(id, { stream, nextAt: 0 });
+    const start = watches.map((watch, at) => ({ ...watch, at }));
+    this.apply({ stream: id, start, stop: [] }, login);
+    return stream.once('close', () => this.#connections.delete(id));
+  }
+
+  /** Changes a stream of any router. After false, the browser replaces its stream. */
+  async change(authenticate: () => Promise<EndUser>, body: unknown): Promise<boolean> {
+    const change = parseBody(changeSchema, body);
+    const login = await this.#logIn(change.start, authenticate);
+    return this.#services.routers.change(this.name, change, login);
+  }
+
+  apply({ stream: id, start, stop }: WatchChange, login: Login): boolean {
+    const connection = this.#connections.get(id);
+    if (connection === undefined || !this.#accepts(connection, start, login)) return false;
+    const { stream } = connection;
+    if (login.user !== undefined) {
+      connection.user = login.user;
+      stream.endBy(1000 * (login.user.exp ?? Infinity));
+    }
+    for (const at of stop) {
+      connection.nextAt = Math.max(connection.nextAt, at + 1);
+      stream.stop(at);
+    }
+    for (const asked of start) {
+      if (asked.at < connection.nextAt) continue;
+      connection.nextAt = asked.at + 1;
+      stream.start(asked.at, (onUpdate) => this.#watchOf(connection, asked, login, onUpdate));
+    }
+    return true;
+  }
+
+  finish(id: string): void {
+    this.#connections.get(id)?.stream.finish();
   }
 
   close(): void {
     this.#isClosed = true;
-    for (const stream of this.#streams) stream.finish();
+    this.#services.routers.endpoints.delete(this);
+    for (const { stream } of this.#connections.values()) stream.finish();
   }
 
-  #openCounted({ role, name, input, user, endUser }: Admitted, onUpdate: () => void): Watch {
+  async #logIn(
+    asked: readonly BrowserWatch[],
+    authenticate: () => Promise<EndUser>,
+  ): Promise<Login> {
+    try {
+      return this.#needsUser(asked) ? { user: await authenticate() } : {};
+    } catch (thrown) {
+      // The browser sends the request again if the check itself has failed, for example at an identity provider.
+      if (!(thrown instanceof ClusterError) || thrown.status >= 500) throw thrown;
+      return { refusal: thrown.message };
+    }
+  }
+
+  #needsUser(asked: readonly BrowserWatch[]): boolean {
+    const { functions } = this.#services.api;
+    return asked.some(({ name }) => typeof functions.get(name)?.rule === 'object');
+  }
+
+  #accepts({ stream, user }: Connection, start: readonly BrowserWatch[], login: Login): boolean {
+    // A stream beyond its limit holds refusals that its browser has not read, and those must not pile up.
+    if (stream.isFinished || stream.size > this.#services.api.limits.watchesPerConnection)
+      return false;
+    // During a rollout, the router that got the request may have other rules.
+    if (login.user === undefined && login.refusal === undefined) return !this.#needsUser(start);
+    return user === undefined || user.sub === login.user?.sub;
+  }
+
+  #watchOf(
+    connection: Connection,
+    { name, input, client }: BrowserWatch,
+    { refusal = 'Log in to call this function.' }: Login,
+    onUpdate: () => void,
+  ): StreamedWatch {
+    const { api, clock } = this.#services;
+    const { watchesPerConnection, heartbeatMs } = api.limits;
+    if (connection.stream.size >= watchesPerConnection) return tooMany(watchesPerConnection);
+    const rule = api.functions.get(name)?.rule;
+    const admit = admissionFor(api, async () => {
+      if (connection.user !== undefined) return connection.user;
+      throw new ClusterError('UNAUTHORIZED', { message: refusal });
+    });
+    return new AdmittedWatch({
+      clock,
+      onUpdate,
+      hasAllow: typeof rule === 'object' && rule.allow !== undefined,
+      retryMs: heartbeatMs,
+      admit: async () => {
+        const admitted = await admit(name, input);
+        return (notify) => this.#openCounted(admitted, client, notify);
+      },
+    });
+  }
+
+  #openCounted(
+    { role, name, input, user, endUser }: Admitted,
+    client: string | undefined,
+    onUpdate: () => void,
+  ): Watch {
     const { group, limits } = this.#services.api;
     // Public watches all have the same user. Their limit leaves room on the router for those who have logged in.
     const limit = endUser === undefined ? 'publicWatches' : 'watchesPerUser';
@@ -91,7 +188,7 @@ export class BrowserWatches {
       });
     const isAnonymous = endUser === undefined;
     const watch = this.#services.watches.open(
-      { role, name, input, user, group, isAnonymous },
+      { role, name, input, user, group, client, isAnonymous },
       onUpdate,
     );
     this.#count(user, 1);
@@ -111,8 +208,13 @@ export class BrowserWatches {
   }
 }
 
-function refuse(error: ClusterError): OpenWatch {
-  return () => {
-    throw error;
+function tooMany(limit: number): StreamedWatch {
+  const message = `A connection may have ${limit} watches. Stop some, or raise limits.watchesPerConnection.`;
+  return {
+    take: () => ({
+      kind: 'failed',
+      error: new ClusterError('REQUEST_INVALID', { field: 'watches', message }),
+    }),
+    close: () => undefined,
   };
 }

@@ -17,15 +17,12 @@ function open(test: TestContext) {
   };
   const stream = new WatchStream({
     clock: systemClock,
-    watches: [
-      (onUpdate) => {
-        notify = onUpdate;
-        return { take, close: () => state.closes++ };
-      },
-    ],
     describe: () => assert.fail('no watch fails'),
-    heartbeatMs: 60_000,
-    lifetimeMs: 60_000,
+    heartbeat: { heartbeatMs: 60_000 },
+  });
+  stream.start(0, (onUpdate) => {
+    notify = onUpdate;
+    return { take, close: () => state.closes++ };
   });
   test.after(() => stream.destroy());
   const publish = (value: unknown): void => {

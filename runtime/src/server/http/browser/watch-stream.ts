@@ -5,29 +5,26 @@
  * update. A browser that stops reading therefore holds a few results in memory, however many there are later.
  */
 import { Readable } from 'node:stream';
-import type { BrowserFailure, WatchEvent } from '../../../contract/browser-protocol.ts';
+import type { BrowserFailure, StreamHeartbeat } from '../../../contract/browser-protocol.ts';
 import { valueToJson } from '../../../crud/json/crud-json-values.ts';
 import type { Clock } from '../../../foundation/clock.ts';
-import type { Watch } from '../../../live/watch.ts';
+import type { WatchUpdate } from '../../../live/watch.ts';
 import { decode } from '../../../net/core/msgpack/decode.ts';
 
-/** Opens one watch, or throws why it cannot be opened. */
-export type OpenWatch = (onUpdate: () => void) => Watch;
+export type StreamedUpdate =
+  | Extract<WatchUpdate, { readonly kind: 'result' }>
+  | { readonly kind: 'stale' | 'failed'; readonly error: unknown };
+
+/** A `Watch` whose errors can be anything that the application has thrown. */
+export interface StreamedWatch {
+  take(): StreamedUpdate | undefined;
+  close(): void;
+}
 
 export interface WatchStreamOptions {
   readonly clock: Clock;
-  readonly watches: readonly OpenWatch[];
   readonly describe: (thrown: unknown) => BrowserFailure;
-  readonly heartbeatMs: number;
-  readonly lifetimeMs: number;
-}
-
-interface Slot {
-  readonly at: number;
-  readonly open: OpenWatch;
-  watch?: Watch;
-  /** Why the watch could not be opened, until that has been sent. */
-  refusal?: WatchEvent | undefined;
+  readonly heartbeat: StreamHeartbeat;
 }
 
 /** A browser gets this long to read the end of the stream, and is then disconnected. */
@@ -45,24 +42,53 @@ export function resultJson(result: Uint8Array): string {
 export class WatchStream extends Readable {
   readonly #options: WatchStreamOptions;
   /** The watches that have not ended. */
-  readonly #slots: Set<Slot>;
+  readonly #watches = new Map<number, StreamedWatch>();
   /** The watches that have something to send, oldest first, so that a busy one cannot starve the others. */
-  readonly #due = new Set<Slot>();
+  readonly #due = new Set<number>();
   readonly #finished = new AbortController();
   #isHeartbeatDue = true;
   #mayPush = false;
+  #endsAtMs = Infinity;
 
   constructor(options: WatchStreamOptions) {
     super({ highWaterMark: 1 });
     this.#options = options;
-    this.#slots = new Set(options.watches.map((open, at) => ({ at, open })));
-    this.#after(options.lifetimeMs, () => this.finish());
-    this.#beat();
+    this.#after(options.heartbeat.heartbeatMs, () => this.#beat());
+  }
+
+  get size(): number {
+    return this.#watches.size;
+  }
+
+  get isFinished(): boolean {
+    return this.#finished.signal.aborted;
+  }
+
+  start(at: number, open: (onUpdate: () => void) => StreamedWatch): void {
+    const onUpdate = (): void => {
+      this.#due.add(at);
+      this.#send();
+    };
+    this.#watches.set(at, open(onUpdate));
+    onUpdate();
+  }
+
+  stop(at: number): void {
+    this.#watches.get(at)?.close();
+    this.#watches.delete(at);
+    this.#due.delete(at);
+  }
+
+  /** Makes the stream end at this wall time at the latest. */
+  endBy(wallMs: number): void {
+    if (wallMs >= this.#endsAtMs) return;
+    this.#endsAtMs = wallMs;
+    this.#after(Math.max(1, wallMs - this.#options.clock.wallMs()), () => this.finish());
   }
 
   /** Ends the response. The browser then connects again, perhaps to another router. */
   finish(): void {
-    if (this.#finished.signal.aborted) return;
+    if (this.isFinished) return;
     this.#release();
     this.push(null);
     void this.#options.clock.sleep(LAST_READ_MS).then(() => this.destroy());
@@ -80,44 +106,22 @@ export class WatchStream extends Readable {
 
   #release(): void {
     this.#finished.abort();
-    for (const slot of this.#slots) this.#drop(slot);
+    for (const at of this.#watches.keys()) this.stop(at);
   }
 
   #after(delayMs: number, work: () => void): void {
     this.#options.clock.sleep(delayMs, this.#finished.signal).then(work, () => undefined);
   }
 
-  #drop(slot: Slot): void {
-    if (this.#slots.delete(slot)) slot.watch?.close();
-  }
-
-  /** Sends a heartbeat, and tries to open the watches that a limit has kept out so far. */
   #beat(): void {
-    this.#after(this.#options.heartbeatMs, () => this.#beat());
-    for (const slot of this.#slots) if (slot.watch === undefined) this.#open(slot);
+    this.#after(this.#options.heartbeat.heartbeatMs, () => this.#beat());
     this.#isHeartbeatDue = true;
-    this.#send();
-  }
-
-  #open(slot: Slot): void {
-    try {
-      slot.watch = slot.open(() => {
-        this.#due.add(slot);
-        this.#send();
-      });
-      slot.refusal = undefined;
-    } catch (thrown) {
-      const { at } = slot;
-      const failure = this.#options.describe(thrown);
-      const mayPass = failure.status === 429 || failure.status === 503;
-      slot.refusal = mayPass ? { at, stale: failure } : { at, failed: failure };
-      if (!mayPass) this.#drop(slot);
-      this.#due.add(slot);
-    }
+    if (this.size === 0) this.finish();
+    else this.#send();
   }
 
   #send(): void {
-    if (!this.#mayPush || this.#finished.signal.aborted) return;
+    if (!this.#mayPush || this.isFinished) return;
     const data = this.#next();
     if (data === undefined) return;
     this.#mayPush = false;
@@ -127,24 +131,26 @@ export class WatchStream extends Readable {
   #next(): string | undefined {
     if (this.#isHeartbeatDue) {
       this.#isHeartbeatDue = false;
-      return JSON.stringify({ heartbeatMs: this.#options.heartbeatMs });
+      return JSON.stringify(this.#options.heartbeat);
     }
-    for (const slot of this.#due) {
-      this.#due.delete(slot);
-      const data = this.#take(slot);
+    for (const at of this.#due) {
+      this.#due.delete(at);
+      const data = this.#take(at);
       if (data !== undefined) return data;
     }
-    if (this.#slots.size === 0) this.finish();
+    // A stream that has an ID stays until its next heartbeat, because a change may be on its way.
+    if (this.size === 0 && this.#options.heartbeat.stream === undefined) this.finish();
     return undefined;
   }
 
-  #take(slot: Slot): string | undefined {
-    const { at, watch, refusal } = slot;
-    if (refusal !== undefined) return JSON.stringify(refusal);
-    const update = watch?.take();
+  #take(at: number): string | undefined {
+    const update = this.#watches.get(at)?.take();
     if (update === undefined) return undefined;
-    if (update.kind === 'result') return `{"at":${at},"result":${resultJson(update.result)}}`;
-    if (update.kind === 'failed') this.#drop(slot);
+    if (update.kind === 'result') {
+      const stamp = update.stamp === undefined ? '' : `,"stamp":${JSON.stringify(update.stamp)}`;
+      return `{"at":${at},"result":${resultJson(update.result)}${stamp}}`;
+    }
+    if (update.kind === 'failed') this.stop(at);
     return JSON.stringify({ at, [update.kind]: this.#options.describe(update.error) });
   }
 }
