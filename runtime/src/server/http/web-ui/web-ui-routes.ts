@@ -36,8 +36,13 @@ export function webUiRoutes(options: WebUiOptions): FastifyPluginAsync {
   const { pages, prefix, platform, ...settings } = options;
   const shown = pages.filter(({ name }) => !settings.hiddenPages.includes(name));
   const plugin: FastifyPluginAsync = async (app) => {
-    const isFree = (url: string): boolean =>
-      (app.findRoute({ method: 'GET', url }) as unknown) === null;
+    const isFree = (url: string): boolean => {
+      const found = app.findRoute({ method: 'GET', url }) as {
+        params: Record<string, unknown>;
+      } | null;
+      // A route for all paths, with which a role serves a page and its files, does not claim this one.
+      return found === null || found.params['*'] === url || found.params['*'] === url.slice(1);
+    };
     const paths = ['/admin', '/admin/ui/settings', '/admin/ui/x', '/admin/ui/pages/x'];
     if (!paths.every(isFree)) return;
     app.get('/admin', (request, reply) => sendPage(platform, request, reply));
