@@ -88,6 +88,7 @@ export class InstanceHttp {
       application: routes,
       fallbacks: [cartridgeSessionRoutes(auth), webUi.pageRoutes].concat(ofFunctions ?? []),
       adminPrefix: this.#context.settings.webUi.prefix,
+      trustedProxies: this.#context.settings.trustedProxies,
       isRunning: (role) => roles.isRunning(role),
       // A request stays with the application that it arrived at, even if roles start before it is handled.
       missing: () => health.ofRoles().reason || (isCurrent() ? '' : 'the roles are changing'),

@@ -35,6 +35,8 @@ export interface HttpAppOptions {
   readonly fallbacks?: readonly FastifyPluginAsync[];
   /** If not empty, everything at `/admin` is served under this path too. */
   readonly adminPrefix?: string;
+  /** The addresses and ranges whose `X-Forwarded-*` headers count. Default: none. */
+  readonly trustedProxies?: readonly string[];
   /** Returns whether a role is running. The routes of a role that is stopping or has stopped get no more requests. */
   readonly isRunning?: (role: string) => boolean;
   /**
@@ -72,9 +74,10 @@ async function assemble(
   options: HttpAppOptions,
   compilers: FastifyServerOptions,
 ): Promise<{ readonly app: FastifyInstance; readonly checksHeaders: boolean }> {
-  const { failures } = options;
+  const { failures, trustedProxies = [] } = options;
   const app = fastify({
     logger: false,
+    trustProxy: trustedProxies.length > 0 && [...trustedProxies],
     routerOptions: { ignoreTrailingSlash: true, maxParamLength: PARAMETER_LENGTH_MAX },
     frameworkErrors: (error, _request, reply) => void answerError(error, reply, failures),
     ...compilers,

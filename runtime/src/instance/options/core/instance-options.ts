@@ -15,6 +15,7 @@ import { type TlsMode, tlsClientModes, tlsModes } from '../../../contract/securi
 import { MEMORY_BYTES_MAX } from '../../../storage/core/memory/allocation/memory-budget.ts';
 import { castOption, OptionError, type OptionType } from './cast-option.ts';
 import { normalizeOptionName, type OptionValue } from './parse-options.ts';
+import { readTrustedProxies } from './trusted-proxies.ts';
 
 interface OptionDefinition {
   readonly type: OptionType;
@@ -175,6 +176,12 @@ export const optionDefinitions = {
     description:
       'Send the message of an unexpected error to anonymous callers. With `false`, which new applications set, they get a [reference to the log](../guides/security.md#error-messages) instead.',
   },
+  trusted_proxies: {
+    type: 'string',
+    default: '',
+    description:
+      'Comma-separated IP addresses or CIDR ranges of reverse proxies. For their requests, `request.ip`, login throttling and the audit log use the address in `X-Forwarded-For`.',
+  },
   connections_limit: {
     type: 'number',
     default: 10_000,
@@ -325,6 +332,7 @@ export interface InstanceOptions {
   readonly memoryBytes: number;
   readonly guestAccess: GuestAccess;
   readonly exposesErrors: boolean;
+  readonly trustedProxies: readonly string[];
   readonly connectionsLimit: number;
   readonly watchLimits: { readonly watches: number; readonly bytes: number };
   readonly callroWrites: boolean;
@@ -430,6 +438,7 @@ export function buildInstanceOptions(
     memoryBytes: readRowMemory(given, memoryLimitBytes),
     guestAccess: readOneOf('guest_access', read.text('guest_access'), ['none', 'read', 'write']),
     exposesErrors: read.flag('expose_errors'),
+    trustedProxies: readTrustedProxies(read.text('trusted_proxies')),
     connectionsLimit: readAtLeast(read, 'connections_limit', 1),
     watchLimits: {
       watches: readAtLeast(read, 'watch_limit', 0),

@@ -300,7 +300,7 @@ function basicLoginOf({ headers: { authorization = '' } }: FastifyRequest): Logi
   return { username: text.slice(0, colon), password: text.slice(colon + 1) };
 }
 
-/** Returns the client's IP address. `X-Forwarded-For` is ignored, because any client can set it. */
+/** Returns the client's IP address. `X-Forwarded-For` counts only from `trusted_proxies`, because any client can set it. */
 function addressOf(request: FastifyRequest): string {
-  return request.socket.remoteAddress ?? '';
+  return request.socket.remoteAddress === undefined ? '' : request.ip;
 }
