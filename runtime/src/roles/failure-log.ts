@@ -61,6 +61,10 @@ export class FailureLog {
     this.#options = options;
   }
 
+  get exposesErrors(): boolean {
+    return this.#options.exposesErrors !== false;
+  }
+
   /** Logs an error unless its place has reached the limit, and returns the reference. */
   record(place: FailurePlace, error: unknown): string {
     if (error instanceof Error) this.#recorded.add(error);
@@ -104,13 +108,13 @@ export class FailureLog {
   ): ClusterError {
     if (!isServerError(error)) return error;
     const reference = this.record(place, thrown);
-    const isHidden = isAnonymous && this.#options.exposesErrors === false;
+    const isHidden = isAnonymous && !this.exposesErrors;
     return isHidden ? withReference(error, reference) : error;
   }
 
   /** Returns what a health probe, which is anonymous, may say about the error that keeps the instance from serving. */
   answerProbe(route: string, text: string): string {
-    if (this.#options.exposesErrors !== false) return text;
+    if (this.exposesErrors) return text;
     if (this.#ofState?.text !== text)
       this.#ofState = { text, reference: this.record({ route }, text) };
     return referenceMessage('The instance has failed.', this.#ofState.reference);

@@ -5,7 +5,7 @@ import { AppError, receivedAppError } from '../../foundation/app-error.ts';
 import { ClusterError, isErrorCode, renderError } from '../../foundation/errors.ts';
 import { decodeRemembering } from './msgpack/decode-remembering.ts';
 import { extensionType } from './msgpack/extension.ts';
-import { attachRemoteStack } from './remote-stack.ts';
+import { attachRemoteStack, markDecoded } from './remote-stack.ts';
 import { DateTime, dateTimeBytes, dateTimeFromBytes } from './values/datetime.ts';
 import { Decimal, decimalBytes, decimalFromBytes } from './values/decimal.ts';
 import { EncodedValue } from './values/encoded-value.ts';
@@ -82,13 +82,13 @@ export function errorToSend(error: ClusterError): InternalError {
 
 export function errorReceived({ code, message, field, details }: InternalError): ClusterError {
   const appError = code === 'ROLE_FAILED' ? details?.[APP_ERROR] : undefined;
-  return (
+  return markDecoded(
     (appError === undefined ? undefined : receivedAppError({ ...appError, field }, message)) ??
-    new ClusterError(isErrorCode(code) ? code : 'INTERNAL', {
-      message,
-      ...(field === undefined || field === null ? {} : { field }),
-      ...(details === undefined || details === null ? {} : { details }),
-    })
+      new ClusterError(isErrorCode(code) ? code : 'INTERNAL', {
+        message,
+        ...(field === undefined || field === null ? {} : { field }),
+        ...(details === undefined || details === null ? {} : { details }),
+      }),
   );
 }
 

@@ -13,6 +13,19 @@ const origins = new WeakMap<object, string>();
 /** Errors from other instances whose stack does not include the local caller's frames yet. */
 const received = new WeakSet<object>();
 
+const decoded = new WeakSet<object>();
+
+/** Notes that an error was read from a peer's reply or from a receipt. */
+export function markDecoded<Failure extends Error>(error: Failure): Failure {
+  decoded.add(error);
+  return error;
+}
+
+/** Returns whether a role's function or another instance has raised the error. */
+export function isOfCallee(error: Error): boolean {
+  return origins.has(error) || decoded.has(error);
+}
+
 export function markOrigin(error: unknown, origin: string): void {
   if (error instanceof Error) origins.set(error, origin);
 }

@@ -2,11 +2,22 @@ import type { FastifyRequest } from 'fastify';
 import { callerOf } from '../../auth/route-rights.ts';
 import type { ClusterError } from '../../foundation/errors.ts';
 import type { FailureLog } from '../../roles/failure-log.ts';
+import { hideInternals } from './browser/hide-internals.ts';
 
 /** Returns the error that the caller of an HTTP request may see. `thrown` is the original, which is what gets logged. */
 export type PublicError = (error: ClusterError, thrown: unknown) => ClusterError;
 
+/** The `config` of the routes of a browser API. */
+export const FOR_BROWSERS: object = { isForBrowsers: true };
+
 export function publicErrorOf(failures: FailureLog, request: FastifyRequest): PublicError {
+  const logged = loggedErrorOf(failures, request);
+  if (failures.exposesErrors || !('isForBrowsers' in Object(request.routeOptions.config)))
+    return logged;
+  return (error, thrown) => hideInternals(logged(error, thrown));
+}
+
+function loggedErrorOf(failures: FailureLog, request: FastifyRequest): PublicError {
   return (error, thrown) => {
     if (error.status < 500) return error;
     const { method, routeOptions } = request;

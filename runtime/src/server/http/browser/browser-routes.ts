@@ -5,7 +5,7 @@ import { ClusterError, renderError } from '../../../foundation/errors.ts';
 import { asClusterError } from '../../../net/internal-calls.ts';
 import type { FailureLog } from '../../../roles/failure-log.ts';
 import { retirementOf } from '../app-retirement.ts';
-import { publicErrorOf } from '../public-error.ts';
+import { FOR_BROWSERS, publicErrorOf } from '../public-error.ts';
 import { admissionOf, authenticate } from './admission.ts';
 import { type CallServices, runCall } from './browser-calls.ts';
 import { BrowserWatches, type WatchServices } from './browser-watches.ts';
@@ -30,7 +30,7 @@ const STREAM_HEADERS = {
 
 export function addBrowserRoutes(app: FastifyInstance, options: BrowserRoutesOptions): void {
   const { api, failures, clock } = options;
-  const route = { bodyLimit: api.limits.bodyBytes, onRequest: requireJson };
+  const route = { bodyLimit: api.limits.bodyBytes, onRequest: requireJson, config: FOR_BROWSERS };
   const describe = (request: FastifyRequest, thrown: unknown): BrowserFailure => {
     const error = publicErrorOf(failures, request)(asClusterError(thrown), thrown);
     return { ...renderError(error), status: error.status };

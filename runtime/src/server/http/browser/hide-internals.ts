@@ -1,0 +1,41 @@
+/** Removes the names of instances, addresses and spaces from an error that a browser gets with `expose_errors: false`. */
+import { AppError } from '../../../foundation/app-error.ts';
+import { ClusterError, type ErrorCode, errorCatalog } from '../../../foundation/errors.ts';
+import { isOfCallee } from '../../../net/core/remote-stack.ts';
+import { referenceMessage } from '../../../roles/core/describe-failure.ts';
+
+/** If the router raises one of these, it describes the request, and the page's author needs its message. */
+const OF_THE_REQUEST: ReadonlySet<ErrorCode> = new Set([
+  'FORBIDDEN',
+  'REQUEST_INVALID',
+  'ROLE_FUNCTION_UNKNOWN',
+  'TOO_MANY_ATTEMPTS',
+  'UNAUTHORIZED',
+]);
+/** A hook, `authenticate` or `allow` can use crud, which rejects some requests on the router. */
+const NAMES_A_SPACE = /\b(space|index) ["']/i;
+const PUBLIC_DETAILS = [
+  'applied',
+  'result',
+  'jobId',
+  'jobName',
+  'isCompensated',
+  'retryAfter',
+  'reference',
+];
+
+export function hideInternals(error: ClusterError): ClusterError {
+  const { code, field } = error;
+  const isOfRequest =
+    OF_THE_REQUEST.has(code) && !isOfCallee(error) && !NAMES_A_SPACE.test(error.message);
+  if (isOfRequest || error instanceof AppError) return error;
+  const kept = Object.entries(error.details ?? {}).filter(([key]) => PUBLIC_DETAILS.includes(key));
+  const details = Object.fromEntries(kept);
+  const { reference } = details;
+  const { message } = errorCatalog[code];
+  return new ClusterError(code, {
+    message: typeof reference === 'string' ? referenceMessage(message, reference) : message,
+    ...(code === 'TUPLE_INVALID' && field !== undefined && { field }),
+    ...(kept.length > 0 && { details }),
+  });
+}
