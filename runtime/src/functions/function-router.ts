@@ -29,6 +29,8 @@ import { mutationUnknown, readCallOptions } from './core/call-options.ts';
 import type { SpentReceipt } from './core/client-protocol.ts';
 import { encodeResult, encodeValue, readInput } from './core/function-values.ts';
 import {
+  type CallRule,
+  guardedName,
   type MutationRequest,
   type Outcome,
   openOutcome,
@@ -104,6 +106,8 @@ export interface FunctionCall {
   readonly name: string;
   readonly input: unknown;
   readonly user: string;
+  /** Set for a browser's call of a function that has a guard. */
+  readonly rule?: CallRule | undefined;
   /** The caller's options, not validated yet. */
   readonly options: MutationCallOptions | undefined;
   /** Set by a client that retries by itself, perhaps through another router. */
@@ -481,6 +485,7 @@ export class FunctionRouter {
     const waitMs = route.timeoutMs;
     const { fingerprint } = this.#namesOf(call, definition);
     const request = { input, user, key, bucketId, waitMs, fingerprint };
+    if (call.rule !== undefined) Object.assign(request, { rule: call.rule });
     this.#addTermsIfAsked(call, definition, route, request);
     return request;
   }
@@ -517,7 +522,8 @@ export class FunctionRouter {
     const isAbsent =
       isOwnError(error, 'ROLE_FUNCTION_UNKNOWN') && error.message.includes(`"${route.fn}"`);
     if (!isAbsent || call.key !== undefined) return undefined;
-    return waitForCode(names.full, `has no ${definition.kind} "${call.name}"`);
+    const kind = call.rule?.guard === undefined ? definition.kind : `guarded ${definition.kind}`;
+    return waitForCode(names.full, `has no ${kind} "${call.name}"`);
   }
 
   get #storagesCheck(): boolean {
@@ -537,7 +543,8 @@ export class FunctionRouter {
   }
 
   #routeOf(call: FunctionCall, definition: AnyFunction): Route {
-    const { role, onStorage: fn } = this.#namesOf(call, definition);
+    const { role, onStorage } = this.#namesOf(call, definition);
+    const fn = call.rule?.guard === undefined ? onStorage : guardedName(onStorage);
     const { timeoutMs, group = this.groupOf(role) } = readCallOptions(
       call.options,
       definition.kind,
@@ -643,6 +650,7 @@ function attemptOf(sending: Sending, timeoutMs: number): BucketCall {
     waitMs,
     fingerprint,
   };
+  if (sending.call.rule !== undefined) Object.assign(sent, { rule: sending.call.rule });
   if (terms !== undefined) sent.terms = terms;
   if (rows !== undefined) sent.rows = rows;
   if (sending.call.options?.waitFor === 'mutationJobs') sent.awaitsJobs = true;

@@ -25,6 +25,7 @@ import type { FunctionStats } from '../roles/function-stats.ts';
 import type { BucketStorage } from '../sharding/buckets/bucket-storage.ts';
 import { isStreamSpace } from '../storage/core/capture/stream-spaces.ts';
 import type { MemoryTransaction } from '../storage/core/memory/memory-transaction.ts';
+import { type AccessCheck, accessCheckOf, withheldOutcome } from './access-guards.ts';
 import type { CallMeter } from './call-meter.ts';
 import { CallerVersions } from './caller-versions.ts';
 import { isTooLate } from './core/attempt-times.ts';
@@ -32,7 +33,9 @@ import { callKeyOf, isSameKey, showKey } from './core/call-key.ts';
 import { endUserOf } from './core/end-user.ts';
 import { encodeResult, readInput } from './core/function-values.ts';
 import {
+  callRuleSchema,
   failure,
+  guardedName,
   type MutationRequest,
   mutationRequestSchema,
   type Outcome,
@@ -56,6 +59,7 @@ import type { CallerRows } from './core/versions/translate-rows.ts';
 import { callFingerprintOf, describeRows } from './describe-rows.ts';
 import { FunctionBudgets, isBudgetExceeded } from './function-budgets.ts';
 import { FunctionScopes } from './function-scopes.ts';
+import type { KeyedCall } from './key-scope.ts';
 import { addJobs, openTransaction, type TransactionJobs } from './local-space.ts';
 import { functionMethods } from './peer-methods.ts';
 import { ReadSlice } from './read-slice.ts';
@@ -89,7 +93,13 @@ export interface Target {
   readonly section: string;
   readonly context: RoleContext;
   readonly rows?: ReturnedRows | undefined;
+  readonly guard?: AccessCheck;
+  /** Makes a run end after the guard, because the call has a receipt. */
+  readonly isReplay?: true;
 }
+
+/** A function, or a write of the runtime, which has no guard. */
+type Committed = Target | (Pick<Target, 'fn' | 'rows'> & { readonly guard?: undefined });
 
 interface PartRequest extends QueryAllRequest {
   readonly readSlice: ReadSlice | undefined;
@@ -232,14 +242,19 @@ export class FunctionStorage {
     section = role,
     functions = {},
   }: RoleDefinition): Map<string, RoleFunction> {
-    const entries = Object.entries(functions).map(([name, definition]) => {
+    const entries = Object.entries(functions).flatMap(([name, definition]) => {
       const fn = `${role}.${name}`;
       let callers: CallerVersions | undefined;
       const entry = (context: RoleContext, request: unknown): Promise<unknown> => {
         callers ??= this.#callersOf(definition);
-        return this.#serve({ fn, definition, section, context }, callers, request);
+        return this.#serve(
+          withGuard({ fn, definition, section, context }, request),
+          callers,
+          request,
+        );
       };
-      return [storageName(definition.kind, name), entry] as const;
+      const served = storageName(definition.kind, name);
+      return [served, guardedName(served)].map((each) => [each, entry] as const);
     });
     return new Map(entries);
   }
@@ -300,11 +315,7 @@ export class FunctionStorage {
     return this.#commit(target, request, (transaction) => [true, run(transaction)]);
   }
 
-  async #commit(
-    target: Pick<Target, 'fn' | 'rows'>,
-    request: MutationRequest,
-    work: Work,
-  ): Promise<Outcome> {
+  async #commit(target: Committed, request: MutationRequest, work: Work): Promise<Outcome> {
     try {
       try {
         return await this.#once(target, request, work);
@@ -316,10 +327,7 @@ export class FunctionStorage {
         return await this.#once(target, request, ifShrinking(work, thrown), true);
       }
     } catch (thrown) {
-      // A run that has used up its budget may have outlasted the router's wait, so the next attempt may be on its way.
-      const isOnlyAttempt =
-        !request.isRepeat && !request.isIdempotencyKey && !isBudgetExceeded(thrown);
-      if (isOnlyAttempt || isOfTheStorage(thrown)) throw thrown;
+      if (isOnlyAttempt(request, thrown) || isOfTheStorage(thrown)) throw thrown;
       // Another attempt of this call may still arrive, and could succeed after the caller was told that the call had
       // failed. To prevent that, the failure is recorded as the call's outcome.
       this.#options.failures?.recordOnce(target.fn, thrown);
@@ -333,15 +341,18 @@ export class FunctionStorage {
    * recorded an outcome, that one is returned instead.
    */
   #once(
-    { fn, rows }: Pick<Target, 'fn' | 'rows'>,
+    target: Committed,
     request: MutationRequest,
     work: Work,
     mayUseReserve = false,
   ): Promise<Outcome> {
+    const { fn, rows } = target;
     const receipts = this.receipts;
     const slot = receipts.slotOf(fn, request);
     const attempt = (transaction: MemoryTransaction): Outcome => {
       const earlier = this.#earlier(transaction, slot);
+      const refusal = earlier && this.#refuseReplay(target, request, transaction, earlier);
+      if (refusal !== undefined) return refusal;
       if (earlier !== undefined)
         return rows
           ? this.#replay(transaction, slot, earlier, { fn, caller: rows.caller })
@@ -360,6 +371,25 @@ export class FunctionStorage {
       ? (transaction) => transaction.withReserve(() => attempt(transaction))
       : attempt;
     return this.#options.storage().write(write, { timeoutMs: request.waitMs });
+  }
+
+  /** Runs the guard of a call that has a receipt, and returns what a refused user gets instead. The receipt stays. */
+  #refuseReplay(
+    target: Committed,
+    request: MutationRequest,
+    transaction: MemoryTransaction,
+    [isApplied]: Outcome,
+  ): Outcome | undefined {
+    if (target.guard === undefined) return undefined;
+    try {
+      this.runIn({ ...target, rows: undefined, isReplay: true }, request, transaction);
+      return undefined;
+    } catch (thrown) {
+      if (isOfTheStorage(thrown)) throw thrown;
+      this.#options.failures?.recordOnce(target.fn, thrown);
+      const isOfThisCall = isApplied && (request.isRepeat || !request.isIdempotencyKey);
+      return failure(errorToSend(isOfThisCall ? withheldOutcome(target.fn) : asRoleError(thrown)));
+    }
   }
 
   /** Runs `work`, and adds the jobs that it has enqueued to its outcome. They can be awaited while its receipt lasts. */
@@ -391,7 +421,7 @@ export class FunctionStorage {
 
   /** Runs the function within its budget, and records the run in the statistics. */
   runIn(target: Target, request: RunRequest, engine: MemoryTransaction): Uint8Array {
-    const { stats } = this.#options;
+    const stats = target.isReplay ? undefined : this.#options.stats;
     const { fn, job, definition } = target;
     const counters = stats?.of(job === undefined ? definition.kind : 'job', job ?? fn);
     const budgets = this.#budgets;
@@ -430,7 +460,7 @@ export class FunctionStorage {
     engine: MemoryTransaction,
     meter: CallMeter,
   ): Uint8Array {
-    const { fn, definition, rows } = target;
+    const { fn, definition } = target;
     const terms = termsOf(definition, request);
     const input =
       target.job === undefined
@@ -439,16 +469,31 @@ export class FunctionStorage {
     if (!('key' in request)) return this.#runPart(target, request, input, { engine, meter });
     const keyed = { fn, key: request.key, bucketId: request.bucketId, user: request.user };
     requireSameKey(target, input, request);
+    target.guard?.(
+      openTransaction(engine, { fn, keyed, mayWrite: false, meter, isGuard: true }),
+      input,
+    );
+    if (target.isReplay) return new Uint8Array();
+    const encoded = this.#runKeyed(target, keyed, input, { engine, meter });
+    if (terms !== undefined) requireFit(fn, terms, encoded);
+    return encoded;
+  }
+
+  #runKeyed(
+    target: Target,
+    keyed: KeyedCall & { readonly user: string },
+    input: unknown,
+    { engine, meter }: { readonly engine: MemoryTransaction; readonly meter: CallMeter },
+  ): Uint8Array {
+    const { fn, definition, rows } = target;
     const mayWrite = definition.kind === 'mutation';
     const call = { fn, keyed, mayWrite, meter, buckets: undefined };
     const tx = rows?.open(engine, call) ?? openTransaction(engine, call);
     const jobs = mayWrite ? this.#options.jobs?.() : undefined;
     if (jobs !== undefined) addJobs(tx, jobs, engine, { call: keyed, meter });
-    const result = definition.run(tx, input, this.#contextOf(target, request.user));
+    const result = definition.run(tx, input, this.#contextOf(target, keyed.user));
     refuseThenable(result);
-    const encoded = rows?.encode(result) ?? encodeResult(definition.output, result);
-    if (terms !== undefined) requireFit(fn, terms, encoded);
-    return encoded;
+    return rows?.encode(result) ?? encodeResult(definition.output, result);
   }
 
   #runPart(
@@ -484,6 +529,22 @@ export class FunctionStorage {
       config: (schema) => parsedConfig(schema, context.config.get(section)),
     };
   }
+}
+
+/** The request's `rule` is not in its schema, because one more field there makes every parsed request larger. */
+function withGuard(target: Target, request: unknown): Target {
+  const { user, rule } = Object(request) as { readonly user?: unknown; readonly rule?: unknown };
+  const parsed = rule === undefined ? undefined : callRuleSchema.parse(rule);
+  const guard = accessCheckOf(target, String(user), parsed);
+  return guard === undefined ? target : { ...target, guard };
+}
+
+/** Returns whether a failed mutation needs no receipt, because no other attempt of the call can arrive. */
+function isOnlyAttempt({ isRepeat, isIdempotencyKey }: MutationRequest, thrown: unknown): boolean {
+  // A run that has used up its budget may have outlasted the router's wait, so the next attempt may be on its way.
+  if (isRepeat || isBudgetExceeded(thrown)) return false;
+  // A guard's refusal does not use up the key, so the user can repeat the call after being admitted.
+  return !isIdempotencyKey || isOwnError(thrown, 'FORBIDDEN');
 }
 
 /** Prepares a call for its caller's version, or throws the request for the caller's terms. */

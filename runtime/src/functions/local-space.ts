@@ -37,6 +37,7 @@ export interface RunningCall {
   /** The call's sharding key and bucket. It is undefined for a query over all keys. */
   readonly keyed: KeyedCall | undefined;
   readonly mayWrite: boolean;
+  readonly isGuard?: true;
   readonly meter: CallMeter;
   /** The buckets that one slice of a query over all keys may see, in ascending order. */
   readonly buckets?: readonly number[] | undefined;
@@ -403,7 +404,9 @@ class LocalSpace {
     const { fn, mayWrite } = this.#call;
     const { name } = this.#layout;
     if (!mayWrite) {
-      const message = `${fn} is a query, and cannot write to space "${name}". Make it a mutation.`;
+      const message = this.#call.isGuard
+        ? `The guard of ${fn} cannot write to space "${name}".`
+        : `${fn} is a query, and cannot write to space "${name}". Make it a mutation.`;
       throw new ClusterError('WRITE_IN_READ_CALL', { message });
     }
     if (this.#scope !== undefined) return this.#scope;

@@ -107,12 +107,21 @@ export class WatchService implements Watches {
     ];
   }
 
-  #queryOf({ role, name, user, group: asked, input: given, isAnonymous }: WatchCall): SharedQuery {
+  #queryOf({
+    role,
+    name,
+    user,
+    rule,
+    group: asked,
+    input: given,
+    isAnonymous,
+  }: WatchCall): SharedQuery {
     const bytes = encodeValue(given, 'input', true);
     requireSmallInput(`${role}.${name}`, bytes.length);
-    const call = { role, name, user, input: decode(bytes), group: asked, isAnonymous };
+    const call = { role, name, user, rule, input: decode(bytes), group: asked, isAnonymous };
     const { group, bucketId } = this.#locate(call);
-    const key = JSON.stringify([group, role, name, user]) + textOfBytes(bytes);
+    const key =
+      JSON.stringify([group, role, name, user, ...(rule ? [rule] : [])]) + textOfBytes(bytes);
     const known = this.#queries.get(key);
     if (known !== undefined) return known;
     const query = new SharedQuery(key, { ...call, group });
@@ -172,7 +181,7 @@ export class WatchService implements Watches {
   }
 
   async #run(query: SharedQuery): Promise<ClusterError | undefined> {
-    const { role, name, input, user, group } = query.call;
+    const { role, name, input, user, rule, group } = query.call;
     try {
       // A reload can change `by`.
       const { bucketId } = this.#locate(query.call);
@@ -180,7 +189,7 @@ export class WatchService implements Watches {
         this.#unfile(query);
         this.#file(query, bucketId);
       }
-      const call = { role, name, input, user, options: { group }, needsLeader: true };
+      const call = { role, name, input, user, rule, options: { group }, needsLeader: true };
       this.#store(query, await this.#options.functions.call(call));
       return undefined;
     } catch (thrown) {

@@ -1,11 +1,14 @@
 /** What the surfaces of live queries (roles, the binary protocol and HTTP) see of a watch. */
 import type { ClusterError } from '../foundation/errors.ts';
+import type { CallRule } from '../functions/core/messages.ts';
 
 export interface WatchCall {
   readonly role: string;
   readonly name: string;
   readonly input: unknown;
   readonly user: string;
+  /** Watches under different rules do not share their runs, because each run includes the guard. */
+  readonly rule?: CallRule | undefined;
   readonly group?: string | undefined;
   readonly client?: string | undefined;
   /** Such watches may use half of `watch_memory`, so that they cannot keep out users who have logged in. */

@@ -299,7 +299,7 @@ export class RoleHost {
     const call = measureRpc(isRpc ? named : entry, counters, this.#options.clock);
     if (mode === 'write')
       return { call: this.#tellingErrors(role, fn, call), context, isMutation: !isRpc };
-    if (!isRpc && fn.startsWith('query.'))
+    if (!isRpc && /^(guarded\.)?query\./.test(fn))
       return { call: this.#tellingErrors(role, fn, call), context, isQuery: true };
     const guard = this.#options.allowsCallroWrites === true ? warnOfWrites : rejectWrites;
     const restrict = readOnlyContexts(context, guard(`${role}.${fn}`, context.logger));

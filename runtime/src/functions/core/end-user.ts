@@ -5,6 +5,9 @@
  */
 const PREFIX = 'end-user:';
 
+/** The `user` of a public function. */
+export const ANONYMOUS = 'browser:anonymous';
+
 export function userOfEndUser(id: string): string {
   return PREFIX + id;
 }

@@ -76,6 +76,10 @@ export const mutationRequestSchema = z.compile(
   }),
 );
 
+/** The browser API through which a call came, and the fingerprint of its guard (see `../access-guards.ts`). */
+export const callRuleSchema = z.object({ api: z.string(), guard: z.string().optional() });
+
+export type CallRule = z.infer<typeof callRuleSchema>;
 export type QueryAllRequest = z.infer<typeof queryAllRequestSchema>;
 export type Part = z.infer<typeof partSchema>;
 export type SliceRequest = z.infer<typeof sliceRequestSchema>;
@@ -123,4 +127,12 @@ export function openOutcome([isSuccess, bytes]: Outcome): Uint8Array {
  */
 export function storageName(kind: string, name: string): string {
   return `${kind}.${name}`;
+}
+
+/**
+ * Returns the name for a call that has a guard. Version 0.4.0 would ignore the request's `rule`, and it replays receipts
+ * for any name that starts with `mutation.`.
+ */
+export function guardedName(onStorage: string): string {
+  return `guarded.${onStorage}`;
 }

@@ -7,6 +7,7 @@ import {
   type DefinedFunction,
   reference,
 } from './define-function.ts';
+import { type Exposure, type Guard, recordExposure } from './exposures.ts';
 import type { RoleWithFunctions } from './function-client.ts';
 
 /** An authenticated person. The names are those of a JSON Web Token, so its verified claims can be returned unchanged. */
@@ -17,12 +18,14 @@ export interface EndUser {
   readonly exp?: number | undefined;
 }
 
-/** Admits authenticated users. Unless it has `allow`, the call's sharding key must be the user's ID. */
+/** Admits authenticated users. Unless it has `guard` or `allow`, the call's sharding key must be the user's ID. */
 export interface UserRule<User, Input> {
   /** The field of the input that the router sets to the user's ID. The browser leaves it out. */
   readonly userField?: keyof NonNullable<Input> & string;
   /** Returns whether the user may make this call. It gets the validated input, and replaces the check of the key. */
   readonly allow?: (user: User, input: Input) => boolean | Promise<boolean>;
+  /** Decides from the rows of the call's key, and again with each result of a watch. It replaces the check of the key. */
+  readonly guard?: Guard<Input>;
 }
 
 type RulesFor<Functions, User> = {
@@ -83,6 +86,7 @@ export type AnyRule = 'public' | UserRule<EndUser, Readonly<Record<string, unkno
 export interface ExposedFunction {
   readonly definition: AnyFunction;
   readonly rule: AnyRule;
+  readonly exposure: Exposure;
 }
 
 export interface BrowserApi<Functions = unknown, Rules = unknown> {
@@ -97,7 +101,10 @@ export interface BrowserApi<Functions = unknown, Rules = unknown> {
   readonly '~types'?: { readonly functions: Functions; readonly rules: Rules };
 }
 
-/** Defines an API for `context.http.expose`. Throws a `TypeError` for a rule that could not protect its function. */
+/**
+ * Defines an API for `context.http.expose`. Call it at the top level of a module, so that storages know its guards too.
+ * Throws a `TypeError` for a rule that could not protect its function.
+ */
 export function defineBrowserApi<
   Functions,
   const Rules extends RulesFor<Functions, User>,
@@ -117,7 +124,7 @@ export function defineBrowserApi<
       fail(`the role "${role.name}" has no function "${fn}"${didYouMean(fn, [...defined.keys()])}`);
     const problem = problemOfRule(rule, definition, authenticate !== undefined);
     if (problem !== undefined) fail(`functions.${fn} ${problem}`);
-    functions.set(fn, { definition, rule });
+    functions.set(fn, { definition, rule, exposure: exposureOf(name, `${role.name}.${fn}`, rule) });
   }
   const limits = { ...DEFAULT_LIMITS, ...options.limits };
   for (const [limit, value] of Object.entries(limits)) {
@@ -126,6 +133,7 @@ export function defineBrowserApi<
     if (!Number.isInteger(value) || value < 1 || value > LIMIT_MAX)
       fail(`limits.${limit} must be an integer from 1 to ${LIMIT_MAX}.`);
   }
+  recordExposures(functions.values());
   return { name, role: role.name, authenticate, functions, group, build, limits };
 }
 
@@ -135,6 +143,15 @@ function checkBuild(build: unknown, fail: (problem: string) => never): void {
   fail('build must be a string of 1 to 200 ASCII characters without spaces.');
 }
 
+function recordExposures(functions: Iterable<ExposedFunction>): void {
+  for (const { definition, exposure } of functions) recordExposure(definition, exposure);
+}
+
+function exposureOf(api: string, fn: string, rule: AnyRule): Exposure {
+  const isPublic = rule === 'public';
+  return { fn, api, isPublic, guard: isPublic ? undefined : rule.guard };
+}
+
 function problemOfRule(
   rule: unknown,
   definition: AnyFunction,
@@ -142,22 +159,37 @@ function problemOfRule(
 ): string | undefined {
   if (rule === 'public') return undefined;
   if (typeof rule !== 'object' || rule === null)
-    return 'must be "public", or an object with userField or allow.';
-  const { userField, allow, ...others } = rule as Readonly<Record<string, unknown>>;
+    return 'must be "public", or an object with userField, guard or allow.';
+  const { userField, allow, guard, ...others } = rule as Readonly<Record<string, unknown>>;
   const [other] = Object.keys(others);
-  if (other !== undefined) return `has "${other}", but a rule has only userField and allow.`;
+  if (other !== undefined) return `has "${other}", but a rule has only userField, guard and allow.`;
   if (!authenticates) return 'is not public, so the API needs authenticate.';
-  if (allow !== undefined && typeof allow !== 'function')
-    return 'has an allow that is no function.';
-  const problem = allow === undefined ? whyAllowIsNeeded(definition) : undefined;
+  const problem = problemOfChecks('guard' in rule ? { allow, guard } : { allow }, definition);
   if (problem !== undefined || userField === undefined) return problem;
   return problemOfUserField(userField, definition.input);
+}
+
+function problemOfChecks(
+  checks: { readonly allow: unknown; readonly guard?: unknown },
+  definition: AnyFunction,
+): string | undefined {
+  const { allow, guard } = checks;
+  if (allow !== undefined && typeof allow !== 'function')
+    return 'has an allow that is no function.';
+  if (!('guard' in checks)) return allow === undefined ? whyAllowIsNeeded(definition) : undefined;
+  // An undefined guard is rejected too, because a misspelt name would otherwise leave the function open.
+  if (typeof guard !== 'function') return 'has a guard that is no function.';
+  if (guard.constructor.name === 'AsyncFunction')
+    return 'has an async guard, but a transaction cannot wait. Do asynchronous checks in allow.';
+  if (definition.kind === 'queryAll')
+    return 'has no sharding key whose rows a guard could read. Use allow.';
+  return undefined;
 }
 
 function whyAllowIsNeeded({ kind, by }: AnyFunction): string | undefined {
   if (kind === 'queryAll') return 'reads the rows of all users, so it needs allow.';
   if (by === reference)
-    return 'runs on the reference spaces, which belong to no user, so it needs allow.';
+    return 'runs on the reference spaces, which belong to no user, so it needs allow or guard.';
   return undefined;
 }
 

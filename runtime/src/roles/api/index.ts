@@ -50,6 +50,7 @@ export {
 } from './define-role.ts';
 export { type AnyStream, type ChangeEvent, isChangeOf, stream } from './define-stream.ts';
 export type { AnyJob, DefinedJob, EnqueueOptions, ExternalJob, Jobs } from './defined-job.ts';
+export type { Guard } from './exposures.ts';
 export type {
   FunctionClient,
   MutationCallOptions,

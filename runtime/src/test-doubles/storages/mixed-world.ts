@@ -1,7 +1,7 @@
 /** Connects routers and storages that run different versions of the function `r.f`, over one engine. */
 import { ClusterError } from '../../foundation/errors.ts';
 import { silentLogger } from '../../foundation/logger.ts';
-import { FunctionRouter } from '../../functions/function-router.ts';
+import { type FunctionCall, FunctionRouter } from '../../functions/function-router.ts';
 import { FunctionStorage } from '../../functions/function-storage.ts';
 import { StorageVersions } from '../../functions/storage-versions.ts';
 import { decodeInternal, encodeInternal } from '../../net/core/internal-codec.ts';
@@ -38,6 +38,8 @@ export class World {
   storages: Version[];
   /** Makes the messages look as they do if one side runs 0.3.0. */
   hasOldRuntime = false;
+  /** The storage names that the storages' runtime knows. */
+  servedNames = /./;
   onSleep = (): unknown => undefined;
   readonly sent: object[] = [];
   readonly asked: string[] = [];
@@ -64,7 +66,10 @@ export class World {
   }
 
   /** Returns a function that calls through a router with this version. */
-  caller(version: Version): (input?: unknown, options?: object) => Promise<unknown> {
+  caller(
+    version: Version,
+    more: Partial<FunctionCall> = {},
+  ): (input?: unknown, options?: object) => Promise<unknown> {
     const [role, clock] = [roleOf(version), this.#clock];
     const router = {
       bucketCount: () => 1,
@@ -94,7 +99,7 @@ export class World {
       random: new SeededRandom(this.sent.length),
     });
     return async (input, options) =>
-      decode(await functions.call({ role: 'r', name: 'f', input, user: 'u', options }));
+      decode(await functions.call({ role: 'r', name: 'f', input, user: 'u', options, ...more }));
   }
 
   async commits(): Promise<unknown> {
@@ -117,7 +122,8 @@ export class World {
     const [storage, role] = this.#storageOf(version);
     const entry = storage.entryOf(role, fn) ?? storage.absentEntryOf(role, fn);
     const message = `Role "r" has no function "${fn}".`;
-    if (entry === undefined) throw new ClusterError('ROLE_FUNCTION_UNKNOWN', { message });
+    if (entry === undefined || !this.servedNames.test(fn))
+      throw new ClusterError('ROLE_FUNCTION_UNKNOWN', { message });
     const request = decodeInternal(Uint8Array.from(encodeInternal(args[0]))) as object;
     this.sent.push(request);
     const unread = this.hasOldRuntime && { fingerprint: undefined, terms: undefined };

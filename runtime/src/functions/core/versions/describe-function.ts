@@ -62,7 +62,7 @@ export function describeFunction(fn: FunctionCode): FunctionDescription {
   };
 }
 
-function parsedFingerprint(callback: object): string {
+export function parsedFingerprint(callback: object): string {
   return fingerprintOf(parseCallback(callback).tokens);
 }
 

@@ -2,13 +2,12 @@
 import type { FastifyRequest } from 'fastify';
 import type { Clock } from '../../../foundation/clock.ts';
 import { ClusterError } from '../../../foundation/errors.ts';
-import { userOfEndUser } from '../../../functions/core/end-user.ts';
+import { callRuleOf } from '../../../functions/access-guards.ts';
+import { ANONYMOUS, userOfEndUser } from '../../../functions/core/end-user.ts';
 import { encodeValue, isPlainObject, readInput } from '../../../functions/core/function-values.ts';
+import type { CallRule } from '../../../functions/core/messages.ts';
 import type { BrowserApi, EndUser } from '../../../roles/api/define-browser-api.ts';
 import { type AnyFunction, reference } from '../../../roles/api/define-function.ts';
-
-/** The `user` of a public function. No name of a database user has a colon. */
-const ANONYMOUS = 'browser:anonymous';
 
 export interface Admitted {
   readonly role: string;
@@ -16,6 +15,8 @@ export interface Admitted {
   readonly input: unknown;
   readonly user: string;
   readonly definition: AnyFunction;
+  /** The storage has yet to run the guard, so every call and watch must pass this on. */
+  readonly rule: CallRule | undefined;
   /** Undefined for a public function. */
   readonly endUser: EndUser | undefined;
 }
@@ -30,15 +31,15 @@ export function admissionOf(api: BrowserApi, request: FastifyRequest, clock: Clo
 
 export function admissionFor(api: BrowserApi, userOf: () => Promise<EndUser>): Admit {
   return async (name, given) => {
-    const { definition, rule } = api.functions.get(name) ?? notExposed(name);
-    const call = { role: api.role, name, definition };
+    const { definition, rule, exposure } = api.functions.get(name) ?? notExposed(name);
+    const call = { role: api.role, name, definition, rule: callRuleOf(definition, exposure) };
     if (rule === 'public') return { ...call, input: given, user: ANONYMOUS, endUser: undefined };
     const endUser = await userOf();
-    const { userField, allow } = rule;
+    const { userField, allow, guard } = rule;
     const input = userField === undefined ? given : withUser(given, userField, endUser.sub);
     const parsed = readInput(definition.input, encodeValue(input, 'input'));
-    if (allow === undefined) requireOwnKey(name, definition.by?.(parsed), endUser.sub);
-    else {
+    if ((allow ?? guard) === undefined) requireOwnKey(name, definition.by?.(parsed), endUser.sub);
+    if (allow !== undefined) {
       // Only `true` admits the call, in case untyped code returns a row or a message.
       const answer: unknown = await allow(endUser, parsed as never);
       if (answer !== true)
@@ -106,6 +107,6 @@ function requireOwnKey(name: string, key: unknown, id: string): void {
   const isInteger = typeof part === 'number' || typeof part === 'bigint';
   if (more.length === 0 && (isInteger ? String(part) : part) === id) return;
   throw new ClusterError('FORBIDDEN', {
-    message: `The sharding key of this call is not the user's ID. To let users reach other keys, the API must expose ${name} with "allow".`,
+    message: `The sharding key of this call is not the user's ID. To let users reach other keys, the API must expose ${name} with "guard" or "allow".`,
   });
 }

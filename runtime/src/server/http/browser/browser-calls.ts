@@ -11,6 +11,7 @@ import { parseBody } from '../../../contract/parsing/parse-body.ts';
 import { isOwnError } from '../../../foundation/app-error.ts';
 import type { Clock } from '../../../foundation/clock.ts';
 import { ClusterError } from '../../../foundation/errors.ts';
+import { isWithheld } from '../../../functions/access-guards.ts';
 import { isFresh } from '../../../functions/core/attempt-times.ts';
 import { readCallOptions } from '../../../functions/core/call-options.ts';
 import type { FunctionCall, FunctionRouter } from '../../../functions/function-router.ts';
@@ -101,7 +102,7 @@ function queriesOf({ functions }: BrowserApi): readonly string[] {
 
 function scopedCall(
   api: BrowserApi,
-  { role, name, input, user, definition, endUser }: Admitted,
+  { role, name, input, user, rule, definition, endUser }: Admitted,
   { options = {}, attempt }: z.output<typeof callSchema>,
 ): FunctionCall {
   readCallOptions(options, definition.kind);
@@ -117,6 +118,7 @@ function scopedCall(
     name,
     input,
     user,
+    rule,
     options: { ...options, idempotencyKey, group: api.group },
     attempt: attempt && {
       id: hashOf(api.name, user, name, attempt.id),
@@ -134,6 +136,7 @@ function hashOf(...parts: readonly string[]): string {
  * browsers and proxies resend requests by themselves, so an unmarked copy of this attempt may have run.
  */
 function verdictOf(error: ClusterError, isMutation: boolean): Verdict {
+  if (isWithheld(error)) return 'final';
   if (isOwnError(error, 'OUTCOME_UNKNOWN') || maySucceedSoon(error))
     return isMutation ? 'unknown' : 'again';
   // A call that was shed has not looked for a receipt, so it says nothing about earlier attempts.

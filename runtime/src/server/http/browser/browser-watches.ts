@@ -175,7 +175,7 @@ export class BrowserWatches implements Endpoint {
   }
 
   #openCounted(
-    { role, name, input, user, endUser }: Admitted,
+    { role, name, input, user, rule, endUser }: Admitted,
     client: string | undefined,
     onUpdate: () => void,
   ): Watch {
@@ -188,7 +188,7 @@ export class BrowserWatches implements Endpoint {
       });
     const isAnonymous = endUser === undefined;
     const watch = this.#services.watches.open(
-      { role, name, input, user, group, client, isAnonymous },
+      { role, name, input, user, rule, group, client, isAnonymous },
       onUpdate,
     );
     this.#count(user, 1);

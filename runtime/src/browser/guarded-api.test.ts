@@ -1,0 +1,183 @@
+/** Tests guards, hidden errors and trusted proxies on one real instance. */
+import assert from 'node:assert/strict';
+import { after, before, describe, it } from 'node:test';
+import type { FastifyRequest } from 'fastify';
+import { z } from 'zod';
+import { ClusterError } from '../foundation/errors.ts';
+import {
+  defineBrowserApi,
+  defineRole,
+  defineSpace,
+  type Guard,
+  mutation,
+  query,
+  queryAll,
+} from '../roles/api/index.ts';
+import { eventually } from '../test-doubles/wait-until.ts';
+import { type StartedRole, startRole } from '../testing/index.ts';
+import { type ApiError, connect } from './index.ts';
+
+const members = defineSpace({
+  name: 'secret_member',
+  fields: { team: 'string', id: 'string' },
+  primaryKey: ['team', 'id'],
+  shardingKey: ['team'],
+});
+const ofMember = {
+  input: z.object({ team: z.string(), id: z.string() }),
+  by: ({ team }: { team: string }) => team,
+};
+const functions = {
+  join: mutation({ ...ofMember, run: (tx, row) => tx(members).insert(row) }),
+  leave: mutation({ ...ofMember, run: (tx, { team, id }) => tx(members).delete([team, id]) }),
+  size: query({ ...ofMember, run: (tx) => tx(members).count() }),
+  find: query({ ...ofMember, run: (tx, { team, id }) => tx(members).getOrThrow([team, id]) }),
+  misuse: query({
+    ...ofMember,
+    run() {
+      throw new ClusterError('REQUEST_INVALID', { message: 'secret_member has no such index.' });
+    },
+  }),
+  all: queryAll({ run: () => 1, merge: () => 1 }),
+};
+const store = defineRole({ name: 'store', spaces: [members], functions });
+
+function authenticate({ headers }: FastifyRequest) {
+  const sub = headers.authorization?.split(' ')[1] ?? '';
+  if (sub !== 'unlucky') return { sub };
+  throw new ClusterError('NO_LEADER', { message: 'secret-0 is down.', details: { uri: 'secret' } });
+}
+
+const guard: Guard<{ team: string }> = (tx, user, { team }) =>
+  tx(members).get([team, user.sub]) !== undefined;
+const teams = defineBrowserApi({
+  name: 'teams',
+  role: store,
+  authenticate,
+  functions: {
+    join: { guard, allow: (_user, { id }) => id !== 'banned' },
+    leave: { guard, userField: 'id' },
+    size: { guard, userField: 'id' },
+    find: { guard: (tx, { sub }, { team }) => tx(members).get([team, sub]) !== undefined },
+    misuse: 'public',
+  },
+});
+const staff = defineBrowserApi({
+  name: 'staff',
+  role: store,
+  authenticate,
+  functions: { size: { allow: () => true, userField: 'id' } },
+});
+const web = defineRole({
+  name: 'web',
+  init: ({ http }) =>
+    http.register(async (app) => {
+      await app.register(http.expose(teams), { prefix: '/teams' });
+      await app.register(http.expose(staff), { prefix: '/staff' });
+      app.get('/*', async ({ ip }) => ({ ip }));
+    }),
+});
+
+describe('a page for teams', () => {
+  let instance: StartedRole<typeof functions>;
+  const clientOf = (token: string, api = 'teams', send = fetch) =>
+    connect<typeof teams>(`${instance.url}/${api}`, { token, fetch: send });
+  const found = (team: string) => instance.context.call(store).join({ team, id: 'ada' });
+
+  before(async () => {
+    const options = { expose_errors: false, trusted_proxies: '127.0.0.0/8, ::1' };
+    instance = await startRole(store, { with: [web], options });
+  });
+  after(() => instance.stop());
+
+  it('needs both guard and allow to pass', async () => {
+    await found('a');
+    await assert.rejects(clientOf('eve').join({ team: 'a', id: 'eve' }), { code: 'FORBIDDEN' });
+    await assert.rejects(clientOf('ada').join({ team: 'a', id: 'banned' }), { code: 'FORBIDDEN' });
+    assert.equal(await clientOf('ada').size({ team: 'a' }), 1);
+  });
+
+  it("ends a removed member's watch, but not an equal one under another rule", async (test) => {
+    await found('b');
+    const seen = { staff: [] as unknown[], teams: [] as unknown[] };
+    for (const [api, list] of Object.entries(seen)) {
+      const onError = ({ code }: ApiError) => list.push(code);
+      test.after(
+        clientOf('ada', api).size.watch({ team: 'b' }, (size) => list.push(size), { onError }),
+      );
+      await eventually('the first result', async () => assert.deepEqual(list, [1]));
+    }
+    await clientOf('ada').leave({ team: 'b' });
+    await eventually('the removal', async () =>
+      assert.deepEqual(seen, { staff: [1, 0], teams: [1, 'FORBIDDEN'] }),
+    );
+  });
+
+  it('stops retrying a mutation that has removed its own caller', async () => {
+    await found('c');
+    let count = 0;
+    const lossy: typeof fetch = async (url, request) => {
+      const response = await fetch(url, request);
+      if (!response.url.endsWith('/leave') || count++ > 0) return response;
+      await response.text();
+      throw new TypeError('Failed to fetch');
+    };
+    await assert.rejects(clientOf('ada', 'teams', lossy).leave({ team: 'c' }), {
+      code: 'OUTCOME_UNKNOWN',
+    });
+    assert.equal(count, 2);
+  });
+
+  it('rejects a guard that could not run', () => {
+    const api = { name: 'x', role: store, authenticate };
+    const waiting = () =>
+      // @ts-expect-error A guard is synchronous.
+      defineBrowserApi({ ...api, functions: { size: { guard: async () => true } } });
+    assert.throws(waiting, /functions\.size has an async guard/);
+    // @ts-expect-error The function's input has no team.
+    assert.throws(() => defineBrowserApi({ ...api, functions: { all: { guard } } }), /Use allow/);
+    const size = { allow: () => true, guard: undefined as never };
+    assert.throws(() => defineBrowserApi({ ...api, functions: { size } }), /no function/);
+  });
+
+  it('names no instance or space to browsers, but explains a wrong input', async () => {
+    await found('d');
+    for (const [name, user, id, code] of [
+      ['find', 'ada', 'nobody', 'NOT_FOUND'],
+      ['misuse', 'ada', 'ada', 'REQUEST_INVALID'],
+      ['find', 'unlucky', 'ada', 'NO_LEADER'],
+    ] as const) {
+      const input = { team: 'd', id };
+      const { promise, resolve } = Promise.withResolvers<unknown>();
+      const stop = clientOf(user)[name].watch(input, resolve, {
+        onError: resolve,
+        onStale: resolve,
+      });
+      const headers = { authorization: `Bearer ${user}` };
+      const { body } = await instance.request(
+        'POST',
+        `/teams/call/${name}`,
+        { input },
+        { headers },
+      );
+      for (const error of [await promise.finally(stop), body] as ApiError[]) {
+        assert.equal(error.code, code);
+        assert.doesNotMatch(error.message + JSON.stringify(error), /secret/);
+      }
+    }
+    const wrong = clientOf('ada').misuse({ team: 1 as never, id: '' });
+    await assert.rejects(wrong, { field: 'team', message: /^team: / });
+    await assert.rejects(found('d'), /secret_member/);
+  });
+
+  it("takes the client's address from a trusted proxy, and not from the client", async () => {
+    const headers = { 'x-forwarded-for': '192.0.2.1, 192.0.2.2' };
+    assert.deepEqual(await (await fetch(`${instance.url}/any`, { headers })).json(), {
+      ip: '192.0.2.2',
+    });
+  });
+
+  it('keeps the Web UI beside a route for all paths', async () => {
+    assert.match(await (await fetch(`${instance.url}/admin`)).text(), /Tonearm/);
+  });
+});
