@@ -11,6 +11,7 @@ import { spacesOf } from '../roles/role-spaces.ts';
 import { orderMigrations } from '../schema/migrations/core/order-migrations.ts';
 import { pendingMigrations } from '../schema/spaces/core/schema-state.ts';
 import { ReleaseJudge } from '../schema/spaces/release-judge.ts';
+import { browserFindings } from './core/browser-findings.ts';
 import { type CheckReport, type Finding, reportOf } from './core/check-report.ts';
 import {
   functionFindings,
@@ -71,6 +72,7 @@ export async function checkApplication(
     ...sets.flatMap(roleFindings),
     ...ofSpaces,
     ...sets.flatMap(functionFindings),
+    ...sets.flatMap(browserFindings),
     ...jobFindings(sets, stored),
     ...repeatWarnings(definitions).map(
       ({ job: name, warning }): Finding => ({

@@ -1,8 +1,11 @@
 /** Describes a role's declarations as JSON, which another version of the application can compare with its own. */
+import { guardFingerprint } from '../functions/access-guards.ts';
 import { describeFunction } from '../functions/core/versions/describe-function.ts';
+import { mayReturnRows } from '../functions/core/versions/source/plain-results.ts';
 import { describeJob } from '../jobs/core/compare-jobs.ts';
 import type { RoleDefinition } from '../roles/api/define-role.ts';
 import type { AnyStream } from '../roles/api/define-stream.ts';
+import { exposuresOf } from '../roles/api/exposures.ts';
 import type { DeclaredSpace } from '../roles/api/spaces/define-space.ts';
 import { RowView } from '../roles/api/spaces/row-view.ts';
 import { dependenciesOf } from '../roles/role-functions.ts';
@@ -23,9 +26,32 @@ export function describeRole(role: RoleDefinition): RoleDescription {
     functions: Object.fromEntries(
       Object.entries(functions).map(([each, fn]) => [each, describeFunction(fn)]),
     ),
+    exposed: describeExposed(role),
     jobs: jobs.map(describeJob),
     streams: streams.map(describeStream),
   };
+}
+
+function describeExposed({
+  name: role,
+  spaces = [],
+  functions = {},
+}: RoleDefinition): RoleDescription['exposed'] {
+  const fields = new Set(
+    spaces.flatMap((space) => RowView.of(space).fields.map(({ name }) => name)),
+  );
+  const entries = Object.entries(functions).flatMap(([name, fn]) => {
+    const guards = exposuresOf(fn, `${role}.${name}`).map(
+      ({ api, guard }) => [api, guard === undefined ? null : guardFingerprint(guard)] as const,
+    );
+    if (guards.length === 0) return [];
+    const exposed = {
+      guards: Object.fromEntries(guards),
+      mayReturnRows: mayReturnRows(fn.run, fields),
+    };
+    return [[name, exposed] as const];
+  });
+  return Object.fromEntries(entries);
 }
 
 function describeStream({ name, spaces, run, upgrade, whenFull }: AnyStream): StreamDescription {

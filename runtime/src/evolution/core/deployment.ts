@@ -24,12 +24,21 @@ const streamSchema = z.object({
 });
 export type StreamDescription = z.infer<typeof streamSchema>;
 
+const exposedSchema = z.object({
+  /** For each browser API that exposes the function, the fingerprint of its guard. */
+  guards: z.record(z.string(), z.string().nullable()),
+  mayReturnRows: z.boolean(),
+});
+export type ExposedDescription = z.infer<typeof exposedSchema>;
+
 const roleSchema = z.object({
   name: z.string(),
   dependencies: z.array(z.string()).readonly(),
   isPermanent: z.boolean(),
   spaces: z.array(declarationSchema).readonly(),
   functions: z.record(z.string(), z.custom<FunctionDescription>()),
+  /** The functions that browsers may call. Version 0.4.0 does not send it. */
+  exposed: z.record(z.string(), exposedSchema).optional(),
   jobs: z.array(z.custom<JobDescription>()).readonly(),
   streams: z.array(streamSchema).readonly().default([]),
 });

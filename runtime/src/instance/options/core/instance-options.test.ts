@@ -84,3 +84,9 @@ describe('validateCookie', () => {
     assert.match(validateCookie('') ?? '', /empty/);
   });
 });
+
+it('trusts no proxy by default, and rejects a list that is malformed or trusts everybody', () => {
+  assert.deepEqual(build({}).trustedProxies, []);
+  for (const wrong of ['true', '10.0.0.0/33', '::1, ingress', '0.0.0.0/0'])
+    assert.throws(() => build({ trusted_proxies: wrong }), /option "trusted_proxies" must list/);
+});
