@@ -13,6 +13,7 @@ export type {
   ResolvedConflicts,
 } from './contract/admin/merge.ts';
 export { withPluginCommands } from './contract/admin/printed-commands.ts';
+export type { BusiestKeys, FunctionList, LargestKeys } from './contract/admin/support.ts';
 export type { Verification } from './contract/admin/verify.ts';
 export { alarmDelayMs } from './contract/alarm-delay.ts';
 export {

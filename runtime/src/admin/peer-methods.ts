@@ -7,6 +7,7 @@ import {
   instanceFunctionsSchema,
   instanceJobRunsSchema,
 } from '../contract/admin/function-stats.ts';
+import { instanceBusyKeysSchema, setLargestKeysSchema } from '../contract/admin/support.ts';
 import { clusterConfigSchema } from '../contract/cluster-config.ts';
 import type { PlanExplanation } from '../crud/core/select/explain-plan.ts';
 import type { PeerMethods } from '../net/peer-method.ts';
@@ -61,6 +62,14 @@ export const adminMethods = {
   /** Instances of version 0.3.0 lack this method and the next. */
   functionStats: { name: 'admin.functionStats', input: EMPTY, output: instanceFunctionsSchema },
   jobRuns: { name: 'admin.jobRuns', input: EMPTY, output: instanceJobRunsSchema },
+  /** Instances of version 0.4.0 lack this method and the next two. */
+  busyKeys: { name: 'admin.busyKeys', input: EMPTY, output: instanceBusyKeysSchema },
+  largestKeys: {
+    name: 'admin.largestKeys',
+    input: z.object({ limit: z.int().min(1), seconds: z.number() }),
+    output: setLargestKeysSchema,
+  },
+  profile: { name: 'admin.profile', input: z.object({ seconds: z.number() }), output: z.string() },
   spaces: { name: 'admin.spaces', input: EMPTY, output: unchecked<readonly LocalSpace[]>() },
   rows: { name: 'admin.rows', input: scanSchema, output: unchecked<FoundRows>() },
 } satisfies PeerMethods;

@@ -4,6 +4,7 @@ import { COORDINATOR_ROLE } from '../config/core/topology/coordinator-role.ts';
 import type { VshardGroups } from '../contract/cluster-config.ts';
 import { CRUD_STORAGE } from '../crud/router/storage-calls.ts';
 import { crudStorageFunctions } from '../crud/storage/storage-functions.ts';
+import type { CrudKeys } from '../crud/top/crud-keys.ts';
 import type { Clock } from '../foundation/clock.ts';
 import type { FunctionStorage } from '../functions/function-storage.ts';
 import { type AnyRole, defineRole, type RoleIssue } from '../roles/api/define-role.ts';
@@ -35,6 +36,7 @@ export interface BuiltInRolesOptions {
    * Stores the receipts of mutations (recorded outcomes that keep a retry from running twice), and deletes old ones.
    */
   readonly functions?: Pick<FunctionStorage, 'prepare' | 'sweep' | 'sweepIntervalMs'>;
+  readonly crudKeys?: CrudKeys;
   readonly work?: StorageWork;
   /** Fetches the reference rows that a new or restored replica set lacks. */
   readonly prepareReferences?: () => Promise<void>;

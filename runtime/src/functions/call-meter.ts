@@ -3,7 +3,7 @@
  * batch of a scan. Once a limit is exceeded, every report throws and so does `finish`, so catching the error is useless.
  */
 
-import type { SuggestedIndexes } from '../contract/admin/function-stats.ts';
+import type { RunDetails, SuggestedIndexes } from '../contract/admin/function-stats.ts';
 import type { Clock } from '../foundation/clock.ts';
 import type { ClusterError } from '../foundation/errors.ts';
 import {
@@ -50,6 +50,12 @@ const PROBE_EVERY_OPERATIONS = 32;
 /** Skipping fewer rows than this is not what makes a run slow. */
 const SKIPPED_ROWS_MIN = 100;
 
+/** Names the indexes of one space. */
+export interface ScannedSpace {
+  readonly name: string;
+  readonly view: { declaredIndex(stored: string): string };
+}
+
 export class CallMeter {
   operations = 0;
   scannedRows = 0;
@@ -68,6 +74,7 @@ export class CallMeter {
   #skipped:
     | Map<string, { readonly suggestion: SuggestedIndexes; readonly rows: number }>
     | undefined;
+  #indexes: { readonly space: ScannedSpace; readonly index: string; rows: number }[] | undefined;
 
   /** Without `run`, the meter only counts. */
   constructor(run?: MeteredRun) {
@@ -87,6 +94,12 @@ export class CallMeter {
     return most !== undefined && most.rows >= SKIPPED_ROWS_MIN ? most.suggestion : undefined;
   }
 
+  /** The index in which the run has scanned the most rows. */
+  get busiestIndex(): RunDetails['index'] {
+    const most = this.#indexes?.reduce((a, b) => (b.rows > a.rows ? b : a));
+    return most && { space: most.space.name, name: most.space.view.declaredIndex(most.index) };
+  }
+
   /** Fails the run like an exceeded limit: nothing commits, even if the function catches the error. Returns the error. */
   fail(error: ClusterError): ClusterError {
     this.#exceeded ??= error;
@@ -103,6 +116,14 @@ export class CallMeter {
     this.readBytes += bytes;
     this.scannedRows += rows;
     this.#check(0);
+  }
+
+  /** Attributes scanned rows to an index, by its stored name. */
+  used(space: ScannedSpace, index: string, rows: number): void {
+    this.#indexes ??= [];
+    const known = this.#indexes.find((each) => each.space === space && each.index === index);
+    if (known === undefined) this.#indexes.push({ space, index, rows });
+    else known.rows += rows;
   }
 
   /** Counts the rows that did not match in a scan for which there is a narrower index. */

@@ -4,6 +4,7 @@
  */
 
 import type { z } from 'zod';
+import type { BusyKeys } from '../crud/top/busy-keys.ts';
 import { AppError, isOwnError } from '../foundation/app-error.ts';
 import type { Clock } from '../foundation/clock.ts';
 import type { ClockTrust } from '../foundation/clock-trust.ts';
@@ -65,6 +66,7 @@ import { functionMethods } from './peer-methods.ts';
 import { ReadSlice } from './read-slice.ts';
 import { type ReceiptLimits, type ReceiptSlot, Receipts } from './receipts.ts';
 import { ReturnedRows, replayRows } from './returned-rows.ts';
+import { detailsOf } from './run-details.ts';
 
 export interface FunctionStorageOptions {
   /** The storage of the replica set that the instance has joined. */
@@ -74,6 +76,7 @@ export interface FunctionStorageOptions {
   readonly clockTrust?: ClockTrust;
   readonly failures?: FailureLog;
   readonly stats?: FunctionStats;
+  readonly busyKeys?: BusyKeys;
   readonly limits: ReceiptLimits;
   /** Default: the limits of an instance that has no successor and no memory limit. */
   readonly budgets?: FunctionBudgets;
@@ -422,8 +425,11 @@ export class FunctionStorage {
   /** Runs the function within its budget, and records the run in the statistics. */
   runIn(target: Target, request: RunRequest, engine: MemoryTransaction): Uint8Array {
     const stats = target.isReplay ? undefined : this.#options.stats;
+    const { busyKeys } = this.#options;
     const { fn, job, definition } = target;
     const counters = stats?.of(job === undefined ? definition.kind : 'job', job ?? fn);
+    const key = 'key' in request ? request.key : undefined;
+    if (busyKeys?.isDue() === true) busyKeys.record(key, job ?? fn);
     const budgets = this.#budgets;
     const leftMs = this.#options.leftMs?.();
     const run = budgets.start(fn, budgets.limitsOf(definition, leftMs), engine);
@@ -440,12 +446,16 @@ export class FunctionStorage {
           job === undefined ? leftMs : undefined,
         ),
       );
-      counters?.returned(meter.elapsedMs, meter.scannedRows, meter.suggestedIndexes);
+      counters?.returned(
+        meter.elapsedMs,
+        meter.scannedRows,
+        detailsOf(meter, meter.elapsedMs, key),
+      );
       return result;
     } catch (error) {
       keepDoubt(target, error);
       const elapsedMs = budgets.clock.monotonicMs() - startedMs;
-      counters?.threw(elapsedMs, meter.scannedRows, error, meter.suggestedIndexes);
+      counters?.threw(elapsedMs, meter.scannedRows, error, detailsOf(meter, elapsedMs, key));
       throw error;
     }
   }

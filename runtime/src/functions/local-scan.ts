@@ -6,7 +6,7 @@ import type { ClusterError } from '../foundation/errors.ts';
 import { decodeRemembering } from '../net/core/msgpack/decode-remembering.ts';
 import type { Tuple } from '../net/core/values/values.ts';
 import type { RowSink, StableScan } from '../storage/core/memory/stable-scan.ts';
-import type { CallMeter } from './call-meter.ts';
+import type { CallMeter, ScannedSpace } from './call-meter.ts';
 import type { LocalPlan } from './local-plan.ts';
 import type { Row, RowReader } from './row-decoder.ts';
 
@@ -21,6 +21,7 @@ export type RowBatches = Pick<StableScan, 'isOver' | 'read'>;
 export interface ScanSource {
   readonly batches: RowBatches;
   readonly meter: CallMeter;
+  readonly space: ScannedSpace;
   readonly decoder: RowReader;
   /** The likely value of the first field of the sharding key. */
   readonly key: unknown;
@@ -34,6 +35,7 @@ export class LocalScan implements RowSink {
   readonly #scan: RowBatches;
   readonly #judge: RowJudge | undefined;
   readonly #first: number;
+  readonly #index: string;
   #rows: Row[] = [];
   #taken = 0;
   #bytes = 0;
@@ -48,6 +50,7 @@ export class LocalScan implements RowSink {
     this.#scan = source.batches;
     this.#judge = plan.judge;
     this.#first = first;
+    this.#index = plan.index.name;
   }
 
   all(): Row[] {
@@ -101,7 +104,8 @@ export class LocalScan implements RowSink {
     this.#bytes = 0;
     const takenBefore = this.#taken;
     const looked = this.#scan.read(limit, this);
-    const { meter, suggestion } = this.#source;
+    const { meter, space, suggestion } = this.#source;
+    meter.used(space, this.#index, looked);
     if (suggestion !== undefined) meter.skipped(looked - (this.#taken - takenBefore), suggestion);
     if (this.#misfit !== undefined) throw meter.fail(this.#misfit);
     meter.scanned(looked, this.#bytes);

@@ -351,7 +351,8 @@ class LocalSpace {
     const key = this.#scope?.call.key[0];
     const batches = this.#slice?.open(plan) ?? openRows(this.#engine, space, plan);
     const suggestion = planned.suggested && this.#layout.suggestionOf(planned.suggested);
-    const source = { batches, meter: this.#call.meter, decoder: this.#decoder, key, suggestion };
+    const { meter } = this.#call;
+    const source = { batches, meter, space: this.#layout, decoder: this.#decoder, key, suggestion };
     return new LocalScan(source, plan, first);
   }
 

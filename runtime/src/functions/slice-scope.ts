@@ -100,7 +100,11 @@ export class SliceScope {
     const { engine, layout, meter } = this.#source;
     const range = { index: { name: BUCKET_ID }, iterator: 'GE', key: [firstBucket] } as const;
     const scan = engine.openScan(layout.name, range);
-    while (!scan.isOver) meter.scanned(scan.read(BATCH_ROWS, { take }), 0);
+    while (!scan.isOver) {
+      const rows = scan.read(BATCH_ROWS, { take });
+      meter.used(layout, BUCKET_ID, rows);
+      meter.scanned(rows, 0);
+    }
   }
 
   #bucketAt(bytes: Uint8Array, start: number): number {

@@ -3,6 +3,7 @@
  * provides its own. `npm run check` fails if code of an instance reaches the world in another way.
  */
 import type { RequestListener } from 'node:http';
+import type { ProfileCpu } from '../admin/support/cpu-profiles.ts';
 import type { CryptoPlatform } from '../auth/scrypt-auth-crypto.ts';
 import type { Stores } from '../backup/object-store.ts';
 import type { StateProviderConfig } from '../contract/cluster-config.ts';
@@ -69,6 +70,7 @@ export interface Threads {
     tlsDir?: string,
     addresses?: KnownAddresses,
   ): LeaseRenewals;
+  readonly profileCpu: ProfileCpu;
   startWatchdog(options: WatchdogOptions): void;
   /** Returns what the previous process was running if it ended during a stall, and forgets it. */
   takeLastStall(workdir: string): Stall | undefined;

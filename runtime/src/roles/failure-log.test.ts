@@ -98,7 +98,7 @@ describe('FunctionStats', () => {
     rare.threw(1, 0, new AppError('SOLD_OUT'));
     rare.threw(1, 0, new ClusterError('BUCKET_MOVING'));
     const suggested = { space: 'issue', names: ['due'] };
-    rare.returned(50, 3, suggested);
+    rare.returned(50, 3, { suggestedIndexes: suggested });
     for (let at = 0; at < 100; at++) flooding.threw(1, 0, new ClusterError('WRONG_SHARDING_KEY'));
     const { functions, slow, failed } = stats.report();
     assert.deepEqual(functions[1], {

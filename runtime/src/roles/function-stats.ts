@@ -5,8 +5,8 @@
 import {
   type InstanceFunctions,
   type NotableRun,
+  type RunDetails,
   SLOW_RUN_MS,
-  type SuggestedIndexes,
 } from '../contract/admin/function-stats.ts';
 import type { Clock } from '../foundation/clock.ts';
 import { asClusterError } from '../net/internal-calls.ts';
@@ -45,19 +45,14 @@ export class FunctionCounters {
     this.#options = options;
   }
 
-  returned(elapsedMs: number, scannedRows: number, suggestedIndexes?: SuggestedIndexes): void {
+  returned(elapsedMs: number, scannedRows: number, details?: RunDetails): void {
     this.#count(elapsedMs, scannedRows);
     if (elapsedMs >= SLOW_RUN_MS)
-      keep(this.slowRuns, this.#describe(elapsedMs, scannedRows, suggestedIndexes));
+      keep(this.slowRuns, this.#describe(elapsedMs, scannedRows, details));
   }
 
   /** Also logs an error with status 500, except that of a job, which is logged with the job's ID. */
-  threw(
-    elapsedMs: number,
-    scannedRows: number,
-    thrown: unknown,
-    suggestedIndexes?: SuggestedIndexes,
-  ): void {
+  threw(elapsedMs: number, scannedRows: number, thrown: unknown, details?: RunDetails): void {
     this.#count(elapsedMs, scannedRows);
     const error = asClusterError(thrown);
     // Status 503 means that the call is repeated elsewhere or later, as when its bucket is moving.
@@ -68,7 +63,7 @@ export class FunctionCounters {
     const isLogged = this.kind !== 'job' && isServerError(error);
     const reference = isLogged ? this.#options.failures.record({ fn: this.name }, thrown) : null;
     const run = {
-      ...this.#describe(elapsedMs, scannedRows, suggestedIndexes),
+      ...this.#describe(elapsedMs, scannedRows, details),
       error: codeOf(thrown),
       reference,
     };
@@ -86,15 +81,10 @@ export class FunctionCounters {
     (this.buckets[at] as number)++;
   }
 
-  #describe(
-    elapsedMs: number,
-    scannedRows: number,
-    suggestedIndexes?: SuggestedIndexes,
-  ): NotableRun {
+  #describe(elapsedMs: number, scannedRows: number, details?: RunDetails): NotableRun {
     const { name, kind } = this;
     const at = this.#options.clock.wallMs();
-    const run = { name, kind, at, elapsedMs, scannedRows, error: null, reference: null };
-    return suggestedIndexes === undefined ? run : { ...run, suggestedIndexes };
+    return { name, kind, at, elapsedMs, scannedRows, error: null, reference: null, ...details };
   }
 }
 

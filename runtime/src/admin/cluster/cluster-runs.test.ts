@@ -30,13 +30,22 @@ function instance(uuid: string, at: number): ClusterRuns {
   return new ClusterRuns({
     uuid,
     peers,
-    topology: () => ({ servers: { ...servers, gone: 'expelled' } }) as unknown as Topology,
+    topology: () =>
+      ({ servers: { ...servers, gone: 'expelled' }, replicasets: {} }) as unknown as Topology,
     functions: () => figuresAt(at),
+    busyKeys: () => ({ calls: 100, keys: [{ key: '7', calls: at, sources: [uuid] }] }),
     jobs: async () => [{ name: 'tidy', completed: 2, lastCronAt: null, nextCronAt: at }],
   });
 }
 
 describe('ClusterRuns', () => {
+  it('adds up the calls of a key, and names an older instance as missing', async () => {
+    const { calls, keys, missing } = await instance('own', 70).busiestKeys(10);
+    assert.equal(calls, 200);
+    assert.partialDeepStrictEqual(keys, [{ key: '7', calls: 150, sources: ['own', 'peer'] }]);
+    assert.ok(missing.includes('old'));
+  });
+
   it('adds up the functions, lists the newest runs, and names who is missing', async () => {
     const { functions, slow, missing } = await instance('own', 70).functions();
     assert.deepEqual(functions, [

@@ -1,4 +1,4 @@
-/** Collects the statistics of functions and jobs from every instance of the cluster. */
+/** Collects the statistics of functions, keys and jobs from every instance of the cluster. */
 import { ZodError } from 'zod';
 import type {
   ClusterFunctions,
@@ -6,12 +6,13 @@ import type {
   JobRun,
   JobRuns,
 } from '../../contract/admin/function-stats.ts';
+import type { BusiestKeys, InstanceBusyKeys } from '../../contract/admin/support.ts';
 import type { Topology } from '../../contract/cluster-config.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import { callPeer, serve } from '../../net/peer-method.ts';
 import { type InternalHandlers, PeerError, type Peers } from '../../net/peers.ts';
 import { adminMethods } from '../peer-methods.ts';
-import { mergeFunctions, mergeJobRuns, type Reply } from './core/merge-runs.ts';
+import { mergeBusyKeys, mergeFunctions, mergeJobRuns, type Reply } from './core/merge-runs.ts';
 
 const LIMIT = { timeoutMs: 2000 };
 
@@ -20,6 +21,7 @@ interface Options {
   readonly peers: Peers;
   readonly topology: () => Topology;
   readonly functions: () => InstanceFunctions;
+  readonly busyKeys: () => InstanceBusyKeys;
   readonly jobs: () => Promise<readonly JobRun[]>;
 }
 
@@ -31,9 +33,10 @@ export class ClusterRuns {
   }
 
   handlers(): InternalHandlers {
-    const { functions, jobs } = this.#options;
+    const { functions, busyKeys, jobs } = this.#options;
     return new Map([
       serve(adminMethods.functionStats, async () => functions()),
+      serve(adminMethods.busyKeys, async () => busyKeys()),
       serve(adminMethods.jobRuns, jobs),
     ]);
   }
@@ -45,6 +48,13 @@ export class ClusterRuns {
     return mergeFunctions(await this.#survey(async () => functions(), ask));
   }
 
+  async busiestKeys(limit: number): Promise<BusiestKeys> {
+    const { peers, busyKeys } = this.#options;
+    const ask = (address: string): Promise<InstanceBusyKeys> =>
+      callPeer(peers, address, adminMethods.busyKeys, {}, LIMIT);
+    return mergeBusyKeys(await this.#survey(async () => busyKeys(), ask), limit);
+  }
+
   async jobs(): Promise<JobRuns> {
     const { peers, jobs } = this.#options;
     const ask = (address: string): Promise<readonly JobRun[]> =>
@@ -52,18 +62,20 @@ export class ClusterRuns {
     return mergeJobRuns(await this.#survey(jobs, ask));
   }
 
-  /** Asks every enabled instance. One of version 0.3.0 or older rejects the call, and so counts as missing. */
+  /** Asks every enabled instance. One whose version lacks the method rejects the call, and so counts as missing. */
   #survey<Figures>(
     own: () => Promise<Figures>,
     ask: (address: string) => Promise<Figures>,
   ): Promise<readonly Reply<Figures>[]> {
-    const servers = Object.entries(this.#options.topology().servers).flatMap(([uuid, server]) =>
+    const topology = this.#options.topology();
+    const servers = Object.entries(topology.servers).flatMap(([uuid, server]) =>
       server === 'expelled' || server.disabled ? [] : [{ ...server, uuid }],
     );
     return Promise.all(
-      servers.map(async ({ uuid, alias, http_uri: address }) => {
+      servers.map(async ({ uuid, alias, http_uri: address, replicaset_uuid: set }) => {
         const reply = uuid === this.#options.uuid ? own() : ask(address);
-        return { instance: alias, figures: await reply.catch(asMissing) };
+        const replicaSet = topology.replicasets[set]?.alias ?? set;
+        return { instance: alias, replicaSet, figures: await reply.catch(asMissing) };
       }),
     );
   }

@@ -8,6 +8,8 @@ import { decodeAs, exactTuple } from '../../net/core/msgpack/decode-exact.ts';
 import { skip } from '../../net/core/msgpack/skip.ts';
 import type { Tuple } from '../../net/core/values/values.ts';
 import { PeerError } from '../../net/peers.ts';
+import type { DeclaredSpace } from '../../roles/api/spaces/define-space.ts';
+import { RowView } from '../../roles/api/spaces/row-view.ts';
 import { parseConditions } from '../../storage/core/conditions.ts';
 import { partName } from '../../storage/core/spaces/index-paths.ts';
 import { isOwnSpace } from '../../storage/core/spaces/own-spaces.ts';
@@ -20,6 +22,7 @@ interface Options {
   readonly leaders: Leaders;
   readonly crud: Pick<CrudRouter, 'selects' | 'info'>;
   readonly hasCrud: (roles: readonly string[]) => boolean;
+  readonly declared: (space: string) => DeclaredSpace | undefined;
 }
 
 interface Source {
@@ -47,7 +50,7 @@ export class DataAdmin {
   }
 
   async spaces(): Promise<SpacesOverview> {
-    const { leaders, hasCrud } = this.#options;
+    const { leaders, hasCrud, declared } = this.#options;
     const sets = Object.entries(leaders.topology().replicasets).toSorted(([, a], [, b]) =>
       a.alias.localeCompare(b.alias, 'en', { numeric: true }),
     );
@@ -59,7 +62,7 @@ export class DataAdmin {
       for (const local of typeof found === 'string' ? [] : found) {
         const group = local.shardingKey === null ? null : set.vshard_group;
         const key = JSON.stringify([local.definition.name, group]);
-        const space = spaces.get(key) ?? describe(local, group);
+        const space = spaces.get(key) ?? describe(local, group, declared(local.definition.name));
         space.isRouted &&= hasCrud(set.roles);
         addSizes(space, local, { uuid, name: set.alias });
         spaces.set(key, space);
@@ -121,7 +124,15 @@ export class DataAdmin {
   }
 }
 
-function describe({ definition, shardingKey }: LocalSpace, group: string | null): SpaceOverview {
+function describe(
+  { definition, shardingKey }: LocalSpace,
+  group: string | null,
+  declared: DeclaredSpace | undefined,
+): SpaceOverview {
+  const fields = declared === undefined ? [] : RowView.of(declared).fields;
+  const renamed = fields.flatMap(({ name, stored }) =>
+    name === stored ? [] : [[stored, name] as const],
+  );
   const { name, format, indexes, engine = 'memory' } = definition;
   return {
     name,
@@ -137,6 +148,7 @@ function describe({ definition, shardingKey }: LocalSpace, group: string | null)
       parts: index.parts.map((part) => partName(format, part)),
       bytes: null,
     })),
+    ...(renamed.length > 0 && { declaredNames: Object.fromEntries(renamed) }),
     replicaSets: [],
   };
 }

@@ -22,6 +22,9 @@ import type { ClusterAdmin } from '../cluster/cluster-admin.ts';
 import type { ClusterRuns } from '../cluster/cluster-runs.ts';
 import type { DataAdmin } from '../data/data-admin.ts';
 import type { JobAdmin } from '../data/job-admin.ts';
+import type { CpuProfiles } from '../support/cpu-profiles.ts';
+import type { LargestKeysFinder } from '../support/largest-keys.ts';
+import type { ManualCalls } from '../support/manual-calls.ts';
 
 export interface AdminServices {
   /** The admin API, acting on behalf of the caller. */
@@ -37,6 +40,9 @@ export interface AdminServices {
   readonly jobs: JobAdmin;
   readonly activity: ClusterActivity;
   readonly runs: ClusterRuns;
+  readonly calls: ManualCalls;
+  readonly largestKeys: LargestKeysFinder;
+  readonly profiles: CpuProfiles;
   readonly backups: BackupService;
   readonly restore: RestoreService;
   readonly lostSets: LostSetService;

@@ -11,6 +11,7 @@ import { jobImplementations } from './jobs.ts';
 import { mergeImplementations } from './merge.ts';
 import { monitoringImplementations } from './monitoring.ts';
 import { shardingImplementations } from './sharding.ts';
+import { supportImplementations } from './support.ts';
 import { topologyImplementations } from './topology.ts';
 import { verifyImplementations } from './verify.ts';
 
@@ -25,6 +26,7 @@ export const implementations: Implementations<AdminOperations> = {
   ...mergeImplementations,
   ...monitoringImplementations,
   ...shardingImplementations,
+  ...supportImplementations,
   ...topologyImplementations,
   ...verifyImplementations,
 };

@@ -23,7 +23,7 @@ export type FunctionTotals = z.infer<typeof functionTotalsSchema>;
 const suggestedIndexesSchema = z.object({ space: z.string(), names: z.array(z.string()) });
 export type SuggestedIndexes = z.infer<typeof suggestedIndexesSchema>;
 
-/** A slow or failed run. It has no input and no error message, because either may hold personal data or secrets. */
+/** A slow or failed run. It has no input and no error message, because either may hold secrets. */
 const notableRunSchema = z.object({
   name: z.string(),
   kind: z.string(),
@@ -31,6 +31,10 @@ const notableRunSchema = z.object({
   at: z.number(),
   elapsedMs: z.number(),
   scannedRows: z.number(),
+  /** The sharding key of a slow run, as JSON. It must reach only callers who may read rows. */
+  key: z.string().optional(),
+  /** The index in which a slow run scanned the most rows. */
+  index: z.object({ space: z.string(), name: z.string() }).optional(),
   /** Each narrows one of the run's scans if the function names it, which may change the order of the rows. */
   suggestedIndexes: suggestedIndexesSchema.optional(),
   /** The error's code or class, or null if the run succeeded. */
@@ -39,6 +43,7 @@ const notableRunSchema = z.object({
   reference: z.string().nullable(),
 });
 export type NotableRun = z.infer<typeof notableRunSchema>;
+export type RunDetails = Pick<NotableRun, 'key' | 'index' | 'suggestedIndexes'>;
 
 export const instanceFunctionsSchema = z.object({
   functions: z.array(functionTotalsSchema),

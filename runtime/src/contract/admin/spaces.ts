@@ -20,6 +20,8 @@ export const spaceOverviewSchema = z.object({
       bytes: z.number().nullable(),
     }),
   ),
+  /** The names that the application's code gives to renamed fields, by their stored names. */
+  declaredNames: z.record(z.string(), z.string()).optional(),
   /** The row count and size that each leader reports. Sizes include indexes, and are null for a disk space. */
   replicaSets: z.array(
     z.object({

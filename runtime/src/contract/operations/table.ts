@@ -15,6 +15,7 @@ import { jobOperations } from './jobs.ts';
 import { mergeOperations } from './merge.ts';
 import { monitoringOperations } from './monitoring.ts';
 import { shardingOperations } from './sharding.ts';
+import { supportOperations } from './support.ts';
 import { topologyOperations } from './topology.ts';
 import { verifyOperations } from './verify.ts';
 
@@ -29,6 +30,7 @@ export type AdminOperations = typeof instanceOperations &
   typeof jobOperations &
   typeof backupOperations &
   typeof monitoringOperations &
+  typeof supportOperations &
   typeof authOperations &
   typeof apiOperations;
 
@@ -44,6 +46,7 @@ export const adminOperations: AdminOperations = {
   ...jobOperations,
   ...backupOperations,
   ...monitoringOperations,
+  ...supportOperations,
   ...authOperations,
   ...apiOperations,
 };

@@ -17,6 +17,7 @@ import {
   writeManyRequestSchema,
   writeRequestSchema,
 } from '../core/storage-messages.ts';
+import type { CrudKeys } from '../top/crud-keys.ts';
 import { StorageReads } from './storage-reads.ts';
 import { shardedSpaces } from './storage-spaces.ts';
 import { StorageWrites } from './storage-writes.ts';
@@ -26,6 +27,7 @@ export interface CrudStorageOptions {
   /** Whether the rows of a bucket can be read on this replica set. */
   readonly hasBucket: (id: number) => boolean;
   readonly clock: Clock;
+  readonly crudKeys?: CrudKeys;
   /** `crud.check_bucket_id` of the cluster config. Default false. */
   readonly checksBucket?: () => boolean;
 }
@@ -34,10 +36,11 @@ export function crudStorageFunctions({
   storage,
   hasBucket,
   clock,
+  crudKeys,
   checksBucket = () => false,
 }: CrudStorageOptions): Readonly<Record<string, RoleFunction>> {
-  const reads = new StorageReads({ storage, hasBucket, clock });
-  const writes = new StorageWrites({ storage, checksBucket, turns: new Turns(clock) });
+  const reads = new StorageReads({ storage, hasBucket, clock, crudKeys });
+  const writes = new StorageWrites({ storage, checksBucket, crudKeys, turns: new Turns(clock) });
   return {
     get: answering((request) => reads.get(getRequestSchema.parse(request))),
     border: answering((request) => reads.border(borderRequestSchema.parse(request))),

@@ -24,6 +24,7 @@ import type {
   SelectResult,
   Stale,
 } from '../core/storage-messages.ts';
+import type { CrudKeys } from '../top/crud-keys.ts';
 import { LongScans } from './long-scans.ts';
 import { type MadeFor, openCrudSpace } from './storage-spaces.ts';
 
@@ -31,6 +32,7 @@ export interface StorageReadsOptions {
   readonly storage: () => SpaceStorage;
   readonly hasBucket: (id: number) => boolean;
   readonly clock: Clock;
+  readonly crudKeys?: CrudKeys | undefined;
 }
 
 /** A scan works for `SLICE_MS`, and then pauses for `PAUSE_RATIO` times as long. */
@@ -49,6 +51,7 @@ export class StorageReads {
   }
 
   async get(request: GetRequest): Promise<RowsResult | Stale> {
+    this.#options.crudKeys?.read(request);
     return this.#read(request, (reader, space) => {
       const primary = indexOf(space, space.definition.indexes[0]?.name ?? '');
       const key = decodeAs(exactKeys, request.key) as Tuple;
@@ -115,7 +118,8 @@ export class StorageReads {
     >,
     patienceMs: number,
   ): Promise<RowScan | Stale> {
-    const { clock } = this.#options;
+    const { clock, crudKeys } = this.#options;
+    crudKeys?.read(request);
     const deadlineMs = clock.monotonicMs() + patienceMs;
     const seenMax = request.seenMax ?? Number.POSITIVE_INFINITY;
     let scan: RowScan | undefined;

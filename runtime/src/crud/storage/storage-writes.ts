@@ -37,6 +37,7 @@ import type {
   WriteManyResult,
   WriteRequest,
 } from '../core/storage-messages.ts';
+import type { CrudKeys } from '../top/crud-keys.ts';
 import { openCrudSpace } from './storage-spaces.ts';
 
 type Operations = readonly UpdateOperation[];
@@ -46,6 +47,7 @@ export interface StorageWritesOptions {
   readonly checksBucket: () => boolean;
   /** The queue that gives each large batch request its own turn of the event loop, so other work runs in between. */
   readonly turns: Turns;
+  readonly crudKeys?: CrudKeys | undefined;
 }
 
 export class StorageWrites {
@@ -57,7 +59,8 @@ export class StorageWrites {
 
   async write(request: WriteRequest): Promise<RowsResult | Stale> {
     refuseOwnSpace(request.space);
-    const { storage } = this.#options;
+    const { storage, crudKeys } = this.#options;
+    crudKeys?.write(request);
     const values = decodeAs(exactTuple, request.values) as Tuple;
     const operations =
       request.operations === null ? [] : (decodeAs(exactOperations, request.operations) as never);

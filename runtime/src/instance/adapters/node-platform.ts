@@ -14,6 +14,7 @@ import { openDataDirectory } from '../../storage/adapters/node-data-directory.ts
 import type { Platform } from '../platform.ts';
 import { startWatchdog, takeLastStall } from '../watchdog/adapters/watchdog.ts';
 import { nodeNetwork } from './node-network.ts';
+import { profileCpu } from './profile-cpu.ts';
 
 export const nodePlatform: Platform = {
   clock: systemClock,
@@ -29,6 +30,7 @@ export const nodePlatform: Platform = {
         scrypt(password, salt, bytes, cost, (error, key) => (error ? reject(error) : resolve(key)));
       }),
     openRenewals: (config, tlsDir, addresses) => new ThreadRenewals(config, tlsDir, addresses),
+    profileCpu,
     startWatchdog,
     takeLastStall,
   },

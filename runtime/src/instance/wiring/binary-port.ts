@@ -62,6 +62,7 @@ export function buildBinaryPort(context: InstanceContext, instance: Needs): Ipro
     queries: () => functions.router.queries(),
     callInternally: incoming.calls.answer,
     fastPath,
+    crudKeys: functions.crudKeys,
     leaderLink: () => {
       const address = forwarder.target();
       return address === undefined ? undefined : peers.connections.calls.to(address);

@@ -4,12 +4,16 @@ import { ClusterActivity } from '../../admin/cluster/cluster-activity.ts';
 import { ClusterRuns } from '../../admin/cluster/cluster-runs.ts';
 import { DataAdmin } from '../../admin/data/data-admin.ts';
 import { localDataHandlers } from '../../admin/data/local-data.ts';
+import { CpuProfiles } from '../../admin/support/cpu-profiles.ts';
+import { LargestKeysFinder } from '../../admin/support/largest-keys.ts';
+import { ManualCalls } from '../../admin/support/manual-calls.ts';
 import { CRUD_STORAGE } from '../../crud/router/storage-calls.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import type { MetricsService } from '../../metrics/metrics-service.ts';
 import { type InternalHandlers, mergeHandlers } from '../../net/peers.ts';
 import type { StorageService } from '../../replication/storage-service.ts';
 import type { RoleHost } from '../../roles/role-host.ts';
+import { findSpace } from '../../roles/role-spaces.ts';
 import { checkPages } from '../../server/http/web-ui/application-pages.ts';
 import { webUiRoutes } from '../../server/http/web-ui/web-ui-routes.ts';
 import type { FunctionServices } from './application/function-services.ts';
@@ -31,6 +35,9 @@ export class WebUiServices {
   readonly pageRoutes: FastifyPluginAsync;
   readonly activity: ClusterActivity;
   readonly runs: ClusterRuns;
+  readonly calls: ManualCalls;
+  readonly largestKeys: LargestKeysFinder;
+  readonly profiles: CpuProfiles;
   readonly data: DataAdmin;
   readonly #clock: Clock;
 
@@ -54,11 +61,20 @@ export class WebUiServices {
       peers,
       topology: leaders.topology,
       functions: () => functions.stats.report(),
+      busyKeys: () => functions.busyKeys.report(),
       jobs: () => work.jobs.runs(),
     });
+    this.calls = new ManualCalls(functions.router, host);
+    this.largestKeys = new LargestKeysFinder({ ...context, leaders });
+    this.profiles = new CpuProfiles({ ...context, peers, profileCpu: platform.threads.profileCpu });
     const hasCrud = (roles: readonly string[]): boolean =>
       host.enabled(roles).includes(CRUD_STORAGE);
-    this.data = new DataAdmin({ leaders, crud, hasCrud });
+    this.data = new DataAdmin({
+      leaders,
+      crud,
+      hasCrud,
+      declared: (name) => findSpace(host.definitions.values(), name),
+    });
     this.pageRoutes = webUiRoutes({
       platform,
       name: settings.clusterName || settings.appName,
@@ -71,6 +87,12 @@ export class WebUiServices {
 
   handlers(storage: StorageService | undefined): InternalHandlers {
     const local = storage === undefined ? [] : localDataHandlers(storage, this.#clock);
-    return mergeHandlers(this.activity.handlers(), this.runs.handlers(), local);
+    return mergeHandlers(
+      this.activity.handlers(),
+      this.runs.handlers(),
+      this.profiles.handlers(),
+      storage === undefined ? [] : this.largestKeys.handlers(storage),
+      local,
+    );
   }
 }

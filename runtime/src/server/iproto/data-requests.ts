@@ -6,6 +6,7 @@
  */
 
 import { accessOfRequest, type Grantee, requireSpace } from '../../auth/core/grants.ts';
+import type { CrudKeys } from '../../crud/top/crud-keys.ts';
 import { errorNumber } from '../../foundation/error-numbers.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import type { AwaitedRow } from '../../net/core/iproto/awaited-row.ts';
@@ -33,12 +34,14 @@ type Requester = Grantee & { readonly isPeer?: boolean };
 
 export class DataRequests {
   readonly #storage: IprotoStorage;
+  readonly #crudKeys: CrudKeys | undefined;
   readonly #reader = new MsgpackReader(new Uint8Array(1));
   /** The space names by id, cached for one schema version. */
   #names: ReadonlyMap<number, string> = new Map();
   #schemaVersion = -1;
 
-  constructor(storage: IprotoStorage) {
+  constructor(storage: IprotoStorage, crudKeys?: CrudKeys) {
+    this.#crudKeys = crudKeys;
     this.#storage = storage;
   }
 
@@ -53,6 +56,7 @@ export class DataRequests {
       });
     }
     refuseOwnSpace(this.#nameOf(request.space));
+    if (request.bucketId !== 0) this.#crudKeys?.plainWrite(request);
     switch (request.type) {
       case requestType.INSERT:
         return this.#storage.insert(request, reply);
@@ -110,6 +114,7 @@ export class DataRequests {
 
   #selectRows(request: IprotoRequest, reply: ReplyWriter, user: Grantee): AwaitedRow {
     this.#requireGrant(request, user);
+    if (request.bucketId !== 0) this.#crudKeys?.plainRead(request);
     return this.#storage.select(request, reply);
   }
 

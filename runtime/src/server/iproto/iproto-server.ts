@@ -4,6 +4,7 @@
  */
 
 import type { FastPath } from '../../crud/fast-path/fast-path.ts';
+import type { CrudKeys } from '../../crud/top/crud-keys.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import type { Logger } from '../../foundation/logger.ts';
@@ -45,6 +46,7 @@ export interface IprotoServerOptions {
   /** Serves calls from other instances. Without it, the server accepts no internal calls. */
   readonly callInternally?: InternalCall;
   readonly fastPath?: FastPath;
+  readonly crudKeys?: CrudKeys;
   /** Returns the connection over which writes are forwarded to the leader. Without it, writes are never forwarded. */
   readonly leaderLink?: IprotoContext['leaderLink'];
   readonly users: IprotoUsers;
@@ -106,7 +108,7 @@ export class IprotoServer {
       clock,
       instance,
       limits: { ...defaultLimits, ...options.limits },
-      data: new DataRequests(storage),
+      data: new DataRequests(storage, options.crudKeys),
       events: new Events(),
       waiting: deferred.waiting,
       counters: this.#counters,

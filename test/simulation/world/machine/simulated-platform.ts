@@ -61,6 +61,7 @@ export function simulatedPlatform(
           );
         },
       }),
+      profileCpu: (during) => during().then(() => '{}'),
       startWatchdog: () => undefined,
       takeLastStall: () => undefined,
     },

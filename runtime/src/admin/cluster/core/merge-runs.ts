@@ -1,4 +1,4 @@
-/** Combines the instances' figures about functions and jobs. */
+/** Combines the instances' figures about functions, keys and jobs. */
 import {
   type ClusterFunctions,
   type FunctionTotals,
@@ -7,9 +7,11 @@ import {
   type JobRuns,
   SLOW_RUN_MS,
 } from '../../../contract/admin/function-stats.ts';
+import type { BusiestKeys, InstanceBusyKeys } from '../../../contract/admin/support.ts';
 
 export interface Reply<Figures> {
   readonly instance: string;
+  readonly replicaSet: string;
   /** Undefined if the instance did not respond, or keeps no such figures. */
   readonly figures: Figures | undefined;
 }
@@ -33,6 +35,28 @@ export function mergeFunctions(replies: readonly Reply<InstanceFunctions>[]): Cl
     slow: newest('slow'),
     failed: newest('failed'),
     slowMs: SLOW_RUN_MS,
+    missing: missingOf(replies),
+  };
+}
+
+export function mergeBusyKeys(
+  replies: readonly Reply<InstanceBusyKeys>[],
+  limit: number,
+): BusiestKeys {
+  const all = replies.flatMap(
+    ({ replicaSet, figures }) => figures?.keys.map((key) => ({ ...key, replicaSet })) ?? [],
+  );
+  const keys = [...Map.groupBy(all, ({ replicaSet, key }) => `${replicaSet} ${key}`).values()].map(
+    (parts) =>
+      parts.reduce((a, b) => ({
+        ...a,
+        calls: a.calls + b.calls,
+        sources: [...new Set([...a.sources, ...b.sources])],
+      })),
+  );
+  return {
+    calls: replies.reduce((sum, { figures }) => sum + (figures?.calls ?? 0), 0),
+    keys: keys.sort((a, b) => b.calls - a.calls).slice(0, limit),
     missing: missingOf(replies),
   };
 }

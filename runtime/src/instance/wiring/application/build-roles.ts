@@ -100,6 +100,7 @@ function allRoles(
       buckets: () => instance.replicaSet?.buckets,
       storage: () => joined(instance.replicaSet).buckets.storage,
       checksBucket: () => checksBucketId(config()?.sections[CRUD_SECTION]),
+      crudKeys: instance.functions.crudKeys,
       functions: instance.functions.storage,
       work: instance.work,
       prepareReferences: async () => instance.replicaSet?.reference.prepare(),

@@ -1,6 +1,8 @@
 /** Wires mutations, queries and live queries, on the router's side and on the storage's. */
 
 import { gossipOf } from '../../../failover/give-way/router-survey.ts';
+import { BusyKeys } from '../../../crud/top/busy-keys.ts';
+import { CrudKeys } from '../../../crud/top/crud-keys.ts';
 import { FunctionRouter } from '../../../functions/function-router.ts';
 import { FunctionStorage } from '../../../functions/function-storage.ts';
 import { ReceiptReleases } from '../../../functions/receipt-releases.ts';
@@ -33,6 +35,8 @@ interface Needs {
 export class FunctionServices {
   readonly failures: FailureLog;
   readonly stats: FunctionStats;
+  readonly busyKeys: BusyKeys;
+  readonly crudKeys: CrudKeys;
   readonly router: FunctionRouter;
   readonly storage: FunctionStorage;
   readonly watches: WatchService;
@@ -47,6 +51,11 @@ export class FunctionServices {
       sections: () => config()?.sections,
     });
     this.stats = new FunctionStats({ clock, failures: this.failures });
+    this.busyKeys = new BusyKeys(clock);
+    this.crudKeys = new CrudKeys(this.busyKeys, () => {
+      const storage = instance.replicaSet?.storage;
+      return storage?.requests.isReadable === true ? storage.copies.store.engine : undefined;
+    });
     this.router = buildRouter(context, instance);
     this.watches = new WatchService({
       functions: this.router,
@@ -66,6 +75,7 @@ export class FunctionServices {
     this.storage = new FunctionStorage({
       failures: this.failures,
       stats: this.stats,
+      busyKeys: this.busyKeys,
       storage: () => joined(instance.replicaSet).storage,
       roles: () => instance.roles.definitions.values(),
       clock: context.started.applicationClock ?? clock,

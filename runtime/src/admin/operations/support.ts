@@ -1,0 +1,12 @@
+import type { supportOperations } from '../../contract/operations/support.ts';
+import type { Implementations } from './implementation.ts';
+
+export const supportImplementations: Implementations<typeof supportOperations> = {
+  listApplicationFunctions: (_, { calls }) => ({ functions: calls.list() }),
+  runFunction: async ({ caller, input }, { calls }) => ({ result: await calls.run(caller, input) }),
+  getBusiestKeys: ({ input }, { runs }) => runs.busiestKeys(input.limit),
+  getLargestKeys: ({ input }, { largestKeys }) => largestKeys.find(input),
+  profileInstance: async ({ input }, { profiles }) => ({
+    profile: await profiles.of(input.instance, input.seconds),
+  }),
+};

@@ -1,0 +1,47 @@
+/** Runs the application's mutations and queries for `tonearm call` and the Web UI, as `POST /functions/…` would. */
+import { type Identity, requireRight } from '../../auth/core/identity.ts';
+import type { FunctionList, FunctionRun } from '../../contract/admin/support.ts';
+import type { Json } from '../../contract/json.ts';
+import { valueFromJson, valueToJson } from '../../crud/json/crud-json-values.ts';
+import { parseKeepingNumbers } from '../../crud/json/json-numbers.ts';
+import { ClusterError } from '../../foundation/errors.ts';
+import type { FunctionRouter } from '../../functions/function-router.ts';
+import { decode } from '../../net/core/msgpack/decode.ts';
+import type { RoleHost } from '../../roles/role-host.ts';
+
+export class ManualCalls {
+  readonly #router: FunctionRouter;
+  readonly #roles: Pick<RoleHost, 'definitions'>;
+
+  constructor(router: FunctionRouter, roles: Pick<RoleHost, 'definitions'>) {
+    this.#router = router;
+    this.#roles = roles;
+  }
+
+  list(): FunctionList['functions'] {
+    return [...this.#roles.definitions].flatMap(([role, { functions = {} }]) =>
+      Object.entries(functions).map(([name, { kind, description = null }]) => {
+        return { name: `${role}/${name}`, kind, description };
+      }),
+    );
+  }
+
+  async run(caller: Identity, { function: full, input, ...options }: FunctionRun): Promise<Json> {
+    // The statistics name a function `<role>.<function>`, so that spelling is accepted too.
+    const at = Math.max(full.lastIndexOf('/'), full.lastIndexOf('.'));
+    const [role, name] = [full.slice(0, at), full.slice(at + 1)];
+    const call = { role, name, input: parseInput(input), user: caller.name, options };
+    if (this.#router.kindOf(call) === 'mutation') requireRight(caller, 'write', 'A mutation');
+    return valueToJson(decode(await this.#router.call(call)));
+  }
+}
+
+function parseInput(text: string | undefined): unknown {
+  try {
+    return text === undefined ? undefined : valueFromJson(undefined, parseKeepingNumbers(text));
+  } catch (error) {
+    if (error instanceof ClusterError) throw error;
+    const message = 'input: must be JSON, such as {"id": 7}, or a string in double quotes';
+    throw new ClusterError('REQUEST_INVALID', { field: 'input', message });
+  }
+}

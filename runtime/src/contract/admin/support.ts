@@ -1,0 +1,70 @@
+/** The bodies behind `tonearm call` and `tonearm top`. */
+import { z } from 'zod';
+
+export const TOP_KEYS_MAX = 100;
+export const SUPPORT_SECONDS_MAX = 120;
+
+export const functionListSchema = z.object({
+  functions: z.array(
+    z.object({
+      /** `<role>/<function>`. */
+      name: z.string(),
+      kind: z.string(),
+      description: z.string().nullable(),
+    }),
+  ),
+});
+export type FunctionList = z.infer<typeof functionListSchema>;
+
+export const functionRunSchema = z.strictObject({
+  function: z.string().regex(/^.+[/.][^/.]+$/, 'must be ROLE/FUNCTION'),
+  input: z.string().optional().describe('JSON in a string, so that numbers keep all their digits.'),
+  group: z.string().optional(),
+  idempotencyKey: z.string().optional(),
+});
+export type FunctionRun = z.infer<typeof functionRunSchema>;
+
+const busyKeySchema = z.object({
+  /** The sharding key as JSON. */
+  key: z.string(),
+  /** An estimate from a sample. */
+  calls: z.number(),
+  /** Some of the functions, jobs and crud spaces through which the key was called. */
+  sources: z.array(z.string()),
+});
+
+export const instanceBusyKeysSchema = z.object({ calls: z.number(), keys: z.array(busyKeySchema) });
+export type InstanceBusyKeys = z.infer<typeof instanceBusyKeysSchema>;
+
+export const busiestKeysSchema = z.object({
+  /** All calls of the last one to two minutes that named a key. */
+  calls: z.number(),
+  keys: z.array(busyKeySchema.extend({ replicaSet: z.string() })),
+  /** The instances that did not respond, or whose version does not sample keys. */
+  missing: z.array(z.string()),
+});
+export type BusiestKeys = z.infer<typeof busiestKeysSchema>;
+
+const largeKeySchema = z.object({
+  key: z.string(),
+  rows: z.number(),
+  /** The size of the rows, without indexes. */
+  bytes: z.number(),
+  /** Some of the spaces that have rows of the key. */
+  spaces: z.array(z.string()),
+});
+export type LargeKey = z.infer<typeof largeKeySchema>;
+
+export const setLargestKeysSchema = z.object({
+  keys: z.array(largeKeySchema),
+  isComplete: z.boolean(),
+});
+export type SetLargestKeys = z.infer<typeof setLargestKeysSchema>;
+
+export const largestKeysSchema = z.object({
+  keys: z.array(largeKeySchema.extend({ replicaSet: z.string() })),
+  /** The replica sets that had no time to read every row. */
+  partial: z.array(z.string()),
+  missing: z.array(z.object({ name: z.string(), error: z.string() })),
+});
+export type LargestKeys = z.infer<typeof largestKeysSchema>;

@@ -1,0 +1,63 @@
+/** Operations for support work. Those that return keys need the same right as `readRows`. */
+import { z } from 'zod';
+import {
+  busiestKeysSchema,
+  functionListSchema,
+  functionRunSchema,
+  largestKeysSchema,
+  SUPPORT_SECONDS_MAX,
+  TOP_KEYS_MAX,
+} from '../admin/support.ts';
+import type { Declarations } from './declaration.ts';
+
+const limit = z.coerce.number().int().min(1).max(TOP_KEYS_MAX).default(10);
+
+export const supportOperations = {
+  listApplicationFunctions: {
+    summary: "List the application's mutations and queries",
+    route: 'GET /admin/call',
+    right: 'read',
+    output: functionListSchema,
+  },
+  runFunction: {
+    summary: 'Run a query, or with the write right a mutation',
+    route: 'POST /admin/call',
+    right: 'read',
+    input: functionRunSchema,
+    output: z.object({ result: z.unknown() }),
+    audit: ['function', 'group'],
+  },
+  getBusiestKeys: {
+    summary: 'Get the sharding keys with the most recent calls',
+    route: 'GET /admin/top/busiest',
+    right: 'read',
+    input: z.object({ limit }),
+    output: busiestKeysSchema,
+  },
+  getLargestKeys: {
+    summary: 'Find the sharding keys with the most data',
+    route: 'GET /admin/top/largest',
+    right: 'read',
+    input: z.object({
+      limit,
+      seconds: z.coerce
+        .number()
+        .positive()
+        .max(SUPPORT_SECONDS_MAX)
+        .default(5)
+        .describe('How long each leader may read rows.'),
+    }),
+    output: largestKeysSchema,
+  },
+  profileInstance: {
+    summary: 'Record a CPU profile of an instance',
+    route: 'POST /admin/profile',
+    right: 'admin',
+    input: z.strictObject({
+      instance: z.string().describe('A name or a UUID.'),
+      seconds: z.number().positive().max(SUPPORT_SECONDS_MAX).default(10),
+    }),
+    output: z.object({ profile: z.string().describe('The text of a .cpuprofile file.') }),
+    audit: ['instance', 'seconds'],
+  },
+} as const satisfies Declarations;
