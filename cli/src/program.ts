@@ -19,6 +19,7 @@ import { addRepairCommands } from './commands/declarations/repair-commands.ts';
 import { addReplicaSetCommands } from './commands/declarations/replicaset-commands.ts';
 import { addSchemaCommands } from './commands/declarations/schema-commands.ts';
 import { addStreamCommands } from './commands/declarations/stream-commands.ts';
+import { addSupportCommands } from './commands/declarations/support-commands.ts';
 import { addTransferCommands } from './commands/declarations/transfer-commands.ts';
 import { addUiCommands } from './commands/declarations/ui-commands.ts';
 import { addUserCommands } from './commands/declarations/user-commands.ts';
@@ -62,6 +63,7 @@ export function buildProgram(console: Console): Command {
   addRebalanceCommands(program, console, stateOption);
   addRepairCommands(program, console, stateOption);
   addVerifyCommand(program, console, stateOption);
+  addSupportCommands(program, console, stateOption);
   addSchemaCommands(program, console, stateOption);
   addTransferCommands(program, console, stateOption);
   addJobCommands(program, console, stateOption);

@@ -139,6 +139,25 @@ describe('tonearm deploy in a created project', { skip }, () => {
     assert.equal((await kubernetes.list('pod', operatorNamespace)).length, 1);
   });
 
+  it('imports, calls, ranks, exports and profiles with --kubernetes', async () => {
+    const tonearm = (line: string): string =>
+      `node_modules/.bin/tonearm ${line} --kubernetes ${NAMESPACE}/shop`;
+    const [, found = '', top = '', exported = '', profile = ''] = await runPrinted(
+      [
+        `echo '{"id": "b", "text": "Wholemeal bread"}' | ${tonearm('import note - --format jsonl')}`,
+        tonearm(`call app.roles.storage/findNote '"b"'`),
+        tonearm('top'),
+        tonearm('export note'),
+        `${tonearm('profile shop-storage-1-0 cpu.json --seconds 1')} >&2 && cat cpu.json && rm cpu.json`,
+      ],
+      { cwd: tools.project, env: tools.env },
+    );
+    assert.deepEqual(JSON.parse(found), { id: 'b', text: 'Wholemeal bread' });
+    assert.match(top, /^"b" .*findNote[^]*^Largest keys:[^]*^"b" .* note$/m);
+    assert.match(exported, /Wholemeal bread/);
+    assert.match(profile, /^\{"nodes":\[.*"samples":\[\d/);
+  });
+
   it('rolls out an edit with no failed write, and keeps the operator and a changed weight', async () => {
     const patch = [{ op: 'replace', path: '/spec/replicaSets/1/weight', value: 2 }];
     await kubectl('patch', 'tcl/shop', '--type=json', '-p', JSON.stringify(patch));

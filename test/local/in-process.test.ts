@@ -15,3 +15,4 @@ import './in-process/roles.ts';
 import './in-process/schema.ts';
 import './in-process/snapshot.ts';
 import './in-process/start-instance.ts';
+import './in-process/support-commands.ts';

@@ -29,6 +29,9 @@ const HELP: Readonly<Record<string, string>> = {
   PROMOTION_PENDING: 'See "tonearm failover status".',
 };
 
+/** The request got no response, so it may or may not have been carried out. */
+export class NoResponse extends CommandError {}
+
 export async function callAdmin<T>(
   target: AdminTarget,
   { method, path, body, text = textOf(body), answer, signal }: AdminCall<T>,
@@ -87,7 +90,7 @@ export async function send(
     if (tls !== undefined) return await sendOverTls(new URL(url).host, tls)(path, init);
     return await (target.send?.(path, init) ?? fetch(`${url}${path}`, init));
   } catch (error) {
-    throw new CommandError(describeFailure(url, error as Error));
+    throw new NoResponse(describeFailure(url, error as Error));
   }
 }
 

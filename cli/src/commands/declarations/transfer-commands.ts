@@ -2,7 +2,7 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { Console } from '../../console.ts';
 import { explainTerms } from '../../help-text.ts';
-import { addTargetOptions, groupOption } from '../../target-options.ts';
+import { addKubernetesOption, addTargetOptions, groupOption } from '../../target-options.ts';
 import type { ExportOptions } from '../../transfer/export.ts';
 import type { ImportOptions } from '../../transfer/import-file.ts';
 import type { CopyOptions } from '../../transfer/tarantool/copy.ts';
@@ -27,10 +27,12 @@ export function addTransferCommands(
   stateOption: () => Option,
 ): void {
   const add = (name: string, description: string): Command =>
-    addTargetOptions(program.command(name).description(description), stateOption, {
-      output:
-        'how to print the final report with the row counts; for the format of the data, see --format',
-    }).addOption(groupOption());
+    addKubernetesOption(
+      addTargetOptions(program.command(name).description(description), stateOption, {
+        output:
+          'how to print the final report with the row counts; for the format of the data, see --format',
+      }),
+    ).addOption(groupOption());
   const format = (fallback: string): Option =>
     new Option(
       '--format <format>',
@@ -198,6 +200,8 @@ const EXPORT_EXAMPLES = `
 Examples:
   # Export the space customer as JSON Lines, which keeps every value and type.
   tonearm export customer customers.jsonl
+  # Export it from a cluster on Kubernetes.
+  tonearm export customer customers.jsonl --kubernetes default/shop
   # Export it for a spreadsheet.
   tonearm export customer customers.csv --bom
   # Export the space order to standard output, and compress it.

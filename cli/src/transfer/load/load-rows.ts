@@ -238,7 +238,8 @@ function onInterruption(say: () => void): Disposable {
     say();
     process.kill(process.pid, signal);
   };
-  for (const signal of signals) process.once(signal, handle);
+  // With --kubernetes, an earlier listener exits the process, so this one must come first.
+  for (const signal of signals) process.prependOnceListener(signal, handle);
   return {
     [Symbol.dispose]: () => {
       for (const signal of signals) process.off(signal, handle);

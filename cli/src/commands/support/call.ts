@@ -1,0 +1,43 @@
+/** Implements `tonearm call`. */
+import { text } from 'node:stream/consumers';
+import { adminRequest } from '@tonearm/runtime/contract';
+import { CommandError } from '../../command-error.ts';
+import { callAdmin, NoResponse } from '../../connection/admin-client.ts';
+import { findTarget, type TargetOptions } from '../../connection/admin-target.ts';
+import type { Console } from '../../console.ts';
+import { columns } from '../../terminal/columns.ts';
+
+export interface CallOptions extends TargetOptions {
+  readonly output: 'table' | 'json';
+  readonly group?: string;
+  readonly idempotencyKey?: string;
+}
+
+export async function listFunctions(options: CallOptions, console: Console): Promise<void> {
+  const target = await findTarget(options, process.env);
+  const list = await callAdmin(target, adminRequest('listApplicationFunctions'));
+  const rows = list.functions.map(({ name, kind, description }) => [name, kind, description ?? '']);
+  if (options.output === 'json') console.line(JSON.stringify(list, undefined, 2));
+  else for (const line of columns(['FUNCTION', 'KIND', 'DESCRIPTION'], rows)) console.line(line);
+}
+
+export async function callFunction(
+  name: string,
+  given: string | undefined,
+  options: CallOptions,
+  console: Console,
+): Promise<void> {
+  const { group, idempotencyKey } = options;
+  const input = given === '-' ? await text(process.stdin) : given;
+  const target = await findTarget(options, process.env);
+  const request = adminRequest('runFunction', { function: name, input, group, idempotencyKey });
+  try {
+    const { result } = await callAdmin(target, request);
+    console.line(JSON.stringify(result, undefined, 2));
+  } catch (error) {
+    if (!(error instanceof NoResponse)) throw error;
+    throw new CommandError(
+      `${error.message}\nIf a mutation reached the instance, it may have been applied. Check before you repeat it, unless it had an --idempotency-key.`,
+    );
+  }
+}
