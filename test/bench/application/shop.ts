@@ -10,6 +10,7 @@ import type { Session } from '../session.ts';
 import { orderOfRound } from '../statistics.ts';
 import { type Shop, startPostgresShop, startTonearmShop } from '../targets/shops.ts';
 import { runWrk, type WrkResult } from '../wrk.ts';
+import { samplingMicros } from './key-sampling.ts';
 
 interface Entrant {
   readonly name: string;
@@ -57,7 +58,7 @@ export async function runShop(session: Session): Promise<SuiteResult> {
       for (const { entrant, samples } of orderOfRound(sides, round))
         samples.push(await run(entrant, load));
     }
-    comparisons.push(...compare(name, sides));
+    comparisons.push(...compare(name, sides), samplingShare(name, sides[0]?.samples));
   }
   for (const [shop, count] of responses) {
     const orders = await shop.orders();
@@ -100,6 +101,20 @@ async function measure(
   const cpu = `µs of CPU: HTTP ${http}, leader ${leader}, follower ${follower}`;
   session.say(`${title}: ${name} ${result.opsPerSecond.toFixed(0)}/s; ${cpu}`);
   return { ...result, cpuMicros: micros.reduce((sum, figure) => sum + figure, 0) };
+}
+
+function samplingShare(name: string, samples: readonly Sample[] = []): Comparison {
+  return buildComparison({
+    id: `${name} key sampling`,
+    title: `${name}, key sampling's share of the CPU`,
+    against: '',
+    unit: 'percent',
+    goal: { bound: 'at-most', value: 2, of: 'ours' },
+    ours: samples.map(
+      ({ opsPerSecond, cpuMicros }) => (100 * samplingMicros(opsPerSecond)) / cpuMicros,
+    ),
+    theirs: [],
+  });
 }
 
 function compare(
