@@ -11,7 +11,7 @@ const ERROR = '<b>the mailer is down</b>';
 
 const notes = defineSpace({
   name: 'note',
-  fields: { id: 'string' },
+  fields: { id: { type: 'string', storedAs: 'old_id' } },
   primaryKey: ['id'],
   shardingKey: ['id'],
 });
@@ -161,16 +161,35 @@ describe('the Jobs and Functions pages', { skip: !prepareBrowser() && 'needs chr
     await tab.sees(/^0 B$/, tab.field('Change streams'));
   });
 
-  step('shows the totals of functions, and a slow and failed call without its input', async () => {
-    assert.equal((await instance.request('POST', '/functions/app/crawl', 'Mallory')).status, 500);
+  step(
+    'shows the totals of functions, a slow call with its key, and no error message',
+    async () => {
+      assert.equal((await instance.request('POST', '/functions/app/crawl', 'Mallory')).status, 500);
+      await tab.follow('Functions');
+      const writes = tab.field('Totals by function').getByRole('row', { name: /^app\.write/ });
+      await tab.sees(/^5$/, writes);
+      await tab.sees('TypeError', tab.field('Recent failed calls'));
+      await tab.sees('app.crawl', tab.field('Recent slow calls'));
+      await tab.sees('"Mallory"', tab.field('Recent slow calls'));
+      assert.doesNotMatch(await tab.describe(), /Nobody|incomplete/);
+      await tab.audit('functions', ['light', 'dark']);
+      await tab.assertFitsPhone();
+    },
+  );
+
+  step('runs a mutation, and finds its key and its row', async () => {
+    await tab.field('Input').fill('7');
+    await tab.press('Run mutation');
+    await tab.sees(/string/, tab.page.getByRole('alert'));
+    await tab.field('Input').fill('"Acme, Inc."');
+    await tab.press('Run mutation');
+    await tab.sees('Result');
+    await tab.follow('Data');
+    await tab.follow('Keys');
+    await tab.sees('"Acme, Inc."', tab.field('Busiest keys'));
+    await tab.press('Measure');
+    await tab.field('Largest keys').getByRole('link').first().click();
     await tab.follow('Functions');
-    const writes = tab.field('Totals by function').getByRole('row', { name: /^app\.write/ });
-    await tab.sees(/^5$/, writes);
-    await tab.sees('TypeError', tab.field('Recent failed calls'));
-    await tab.sees('app.crawl', tab.field('Recent slow calls'));
-    assert.doesNotMatch(await tab.describe(), /Mallory|incomplete/);
-    await tab.audit('functions', ['light', 'dark']);
-    await tab.assertFitsPhone();
   });
 
   step('names the instances that are missing from the figures', async () => {

@@ -34,7 +34,7 @@ const builtIn: Readonly<Record<BuiltInPage, readonly [title: string, view: View]
   data: ['Data', loaded(async () => (await import('../pages/data/data-page.tsx')).DataPage)],
   functions: [
     'Functions',
-    loaded(async () => (await import('../pages/functions-page.tsx')).FunctionsPage),
+    loaded(async () => (await import('../pages/functions/functions-page.tsx')).FunctionsPage),
   ],
   jobs: ['Jobs', loaded(async () => (await import('../pages/jobs/jobs-page.tsx')).JobsPage)],
   activity: [

@@ -6,10 +6,12 @@ import { Card, Page, Stat, Table, Tabs, useChoice } from '../../components/layou
 import { Empty, Loaded, Notice } from '../../components/states.tsx';
 import { bytes, compact, count, NONE, plural, sum } from '../../format.ts';
 import { href, useRoute } from '../../shell/route.ts';
+import { declaredName } from './declared-name.ts';
 import { Migrations } from './migrations.tsx';
 import { Rows } from './rows.tsx';
+import { Busiest, Largest } from './top-keys.tsx';
 
-const TABS = ['spaces', 'migrations'] as const;
+const TABS = ['spaces', 'keys', 'migrations'] as const;
 const VIEWS = ['rows', 'structure'] as const;
 
 const rowsOf = (space: SpaceOverview): number => sum(space.replicaSets.map(({ rows }) => rows));
@@ -19,7 +21,14 @@ export function DataPage(): ReactNode {
   return (
     <Page title="Data">
       <Tabs label="Views" param="tab" choices={TABS} />
-      {tab === 'spaces' ? <Spaces /> : <Migrations />}
+      {tab === 'spaces' && <Spaces />}
+      {tab === 'keys' && (
+        <>
+          <Busiest />
+          <Largest />
+        </>
+      )}
+      {tab === 'migrations' && <Migrations />}
     </Page>
   );
 }
@@ -113,7 +122,10 @@ function Space({ space }: { space: SpaceOverview }): ReactNode {
           <Stat
             label="Sharding"
             value={space.group ?? 'Local'}
-            note={space.shardingKey && `by ${space.shardingKey.join(', ')}`}
+            note={
+              space.shardingKey &&
+              `by ${space.shardingKey.map((name) => declaredName(space, name)).join(', ')}`
+            }
           />
         </dl>
       </Card>
@@ -130,8 +142,8 @@ function Structure({ space }: { space: SpaceOverview }): ReactNode {
         <Table label="Indexes" columns={['Name', 'Fields', 'Type', '>Size']}>
           {space.indexes.map((index) => (
             <tr key={index.name}>
-              <th scope="row">{index.name}</th>
-              <td>{index.parts.join(', ')}</td>
+              <th scope="row">{declaredName(space, index.name)}</th>
+              <td>{index.parts.map((name) => declaredName(space, name)).join(', ')}</td>
               <td>{index.unique ? `${index.type}, unique` : index.type}</td>
               <td className="number">{bytes(index.bytes)}</td>
             </tr>
@@ -142,7 +154,12 @@ function Structure({ space }: { space: SpaceOverview }): ReactNode {
         <Table label="Fields" columns={['Name', 'Type']}>
           {space.fields.map(({ name, type, isNullable }) => (
             <tr key={name}>
-              <th scope="row">{name}</th>
+              <th scope="row">
+                {declaredName(space, name)}
+                {declaredName(space, name) !== name && (
+                  <span className="muted"> stored as {name}</span>
+                )}
+              </th>
               <td>{isNullable ? `${type}, nullable` : type}</td>
             </tr>
           ))}

@@ -12,6 +12,7 @@ import { Empty, Loaded } from '../../components/states.tsx';
 import { plural } from '../../format.ts';
 import { setParams, useRoute } from '../../shell/route.ts';
 import { type Condition, OPERATORS, parseConditions } from './conditions.ts';
+import { declaredName } from './declared-name.ts';
 
 interface Query {
   readonly conditions: readonly Condition[];
@@ -62,7 +63,9 @@ function QueryForm({ space, query }: { space: SpaceOverview; query: Query }): Re
             onChange={({ target }) => change(conditions.with(at, [operator, target.value, value]))}
           >
             {operands.map((name) => (
-              <option key={name}>{name}</option>
+              <option key={name} value={name}>
+                {declaredName(space, name)}
+              </option>
             ))}
           </select>
           <select
@@ -158,7 +161,7 @@ function Results({ space, query }: { space: SpaceOverview; query: Query }): Reac
               }
             />
           ) : (
-            <RowTable fields={fields} rows={rows} />
+            <RowTable fields={fields.map((name) => declaredName(space, name))} rows={rows} />
           )}
           <div className="pager">
             <span className="muted">

@@ -1,11 +1,13 @@
 /** Shows the totals of each function in the whole cluster, and its recent failed and slow calls. */
 import type { ClusterFunctions } from '@tonearm/runtime/internal';
 import type { ReactNode } from 'react';
-import { useGet } from '../api/queries.ts';
-import { Badge, Card, Page, Table } from '../components/layout.tsx';
-import { MissingInstances } from '../components/missing-instances.tsx';
-import { Empty, Loaded } from '../components/states.tsx';
-import { count, dateTime, duration, NONE } from '../format.ts';
+import { useGet } from '../../api/queries.ts';
+import { KeyLink } from '../../components/key-link.tsx';
+import { Badge, Card, Page, Table } from '../../components/layout.tsx';
+import { MissingInstances } from '../../components/missing-instances.tsx';
+import { Empty, Loaded } from '../../components/states.tsx';
+import { count, dateTime, duration, NONE } from '../../format.ts';
+import { RunFunction } from './run-function.tsx';
 
 const TOTAL_COLUMNS = [
   'Name',
@@ -21,9 +23,11 @@ const TOTAL_COLUMNS = [
 const RUN_COLUMNS = [
   'Time',
   'Name',
+  'Key',
   'Instance',
   '>Duration',
   '>Scanned rows',
+  'Index used',
   'Index to ask for',
   'Error',
   'Reference',
@@ -35,6 +39,7 @@ export function FunctionsPage(): ReactNode {
   const query = useGet<ClusterFunctions>('function-stats', REFRESH_MS);
   return (
     <Page title="Functions">
+      <RunFunction />
       <Loaded query={query}>
         {(stats) => (
           <>
@@ -121,9 +126,19 @@ function drawRun(run: ClusterFunctions['slow'][number]): ReactNode {
     <tr key={`${instance} ${name} ${at} ${elapsedMs}`}>
       <td>{dateTime(at)}</td>
       <th scope="row">{name}</th>
+      <td>{run.key === undefined ? NONE : <KeyLink text={run.key} />}</td>
       <td>{instance}</td>
       <td className="number">{duration(elapsedMs / 1000)}</td>
       <td className="number">{kind === 'rpc' ? NONE : count(scannedRows)}</td>
+      <td>
+        {run.index === undefined ? (
+          NONE
+        ) : (
+          <>
+            <code>{run.index.name}</code> of {run.index.space}
+          </>
+        )}
+      </td>
       <td>
         {suggestedIndexes === undefined ? (
           NONE
