@@ -422,14 +422,20 @@ export class FunctionStorage {
     return earlier[2] === undefined ? [true, result] : [true, result, earlier[2]];
   }
 
+  /** Counts a run for `tonearm top`, and returns its key. */
+  #sampleKey({ fn, job }: Target, request: RunRequest): QueryRequest['key'] | undefined {
+    const { busyKeys } = this.#options;
+    const key = 'key' in request ? request.key : undefined;
+    if (busyKeys?.isDue() === true) busyKeys.record(key, job ?? fn);
+    return key;
+  }
+
   /** Runs the function within its budget, and records the run in the statistics. */
   runIn(target: Target, request: RunRequest, engine: MemoryTransaction): Uint8Array {
     const stats = target.isReplay ? undefined : this.#options.stats;
-    const { busyKeys } = this.#options;
     const { fn, job, definition } = target;
     const counters = stats?.of(job === undefined ? definition.kind : 'job', job ?? fn);
-    const key = 'key' in request ? request.key : undefined;
-    if (busyKeys?.isDue() === true) busyKeys.record(key, job ?? fn);
+    const key = this.#sampleKey(target, request);
     const budgets = this.#budgets;
     const leftMs = this.#options.leftMs?.();
     const run = budgets.start(fn, budgets.limitsOf(definition, leftMs), engine);

@@ -261,6 +261,10 @@ it('runs each mutation once through leader kills, beside instances of 0.3.0', {
     },
   );
 
+  const instance = cluster.routers[0]!.name;
+  const profile = await cluster.routers[1]!.request('POST', '/admin/profile', { instance });
+  assert.match(JSON.stringify(profile.body), /cannot record a profile/);
+
   const set = (await cluster.routers[1]!.status()).replicaSet?.uuid;
   const merge = await cluster.routers[1]!.request('POST', '/admin/repair/merge', {
     replicaSet: set,

@@ -144,16 +144,19 @@ describe('the support commands', () => {
       user: 'admin',
       password: COOKIE,
     });
-    await client.insertMany(
+    await context.crud.insertMany(
       'visit',
       Array.from({ length: 700 }, (_, id) => [id < 600 ? 7 : id, id, null]),
     );
-    for (const crud of [client, context.crud]) {
-      await crud.insert('visit', [8, 1, null]);
-      await Promise.all([crud.get('visit', [8, 1]), crud.get('visit', [8, 2])]);
-      await crud.select('visit', [['=', 'site', 8]], { first: 5 });
-      await crud.select('visit', [['>', 'site', 8]], { first: 5 });
-      await crud.delete('visit', [8, 1]);
+    const crud = (name: string, ...args: unknown[]): Promise<unknown> =>
+      client.call(`crud.${name}`, ['visit', ...args]);
+    // Calls with and without options take different paths, and so does the first select.
+    for (const options of [[], [{ fields: ['id'] }]]) {
+      await crud('insert', [8, 1, null], ...options);
+      await Promise.all([1, 2].map((id) => crud('get', [8, id], ...options)));
+      for (const operator of ['=', '>'])
+        await crud('select', [[operator, 'site', 8]], { first: 5 });
+      await crud('delete', [8, 1], ...options);
     }
     const { busiest, largest } = await top();
     assert.deepEqual(busiest.keys[0], {

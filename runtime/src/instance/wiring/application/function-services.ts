@@ -1,8 +1,8 @@
 /** Wires mutations, queries and live queries, on the router's side and on the storage's. */
 
-import { gossipOf } from '../../../failover/give-way/router-survey.ts';
 import { BusyKeys } from '../../../crud/top/busy-keys.ts';
 import { CrudKeys } from '../../../crud/top/crud-keys.ts';
+import { gossipOf } from '../../../failover/give-way/router-survey.ts';
 import { FunctionRouter } from '../../../functions/function-router.ts';
 import { FunctionStorage } from '../../../functions/function-storage.ts';
 import { ReceiptReleases } from '../../../functions/receipt-releases.ts';
