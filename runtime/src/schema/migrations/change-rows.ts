@@ -16,10 +16,11 @@ import { exactItem, exactPart } from '../../net/core/values/remembered.ts';
 import type { Tuple, Value } from '../../net/core/values/values.ts';
 import type { ChangeRow } from '../../roles/api/define-migration.ts';
 import type { SpaceRow } from '../../roles/api/role-context.ts';
-import type { StepRecord } from '../../sharding/core/migration-record.ts';
+import { type StepRecord, usedSpaces } from '../../sharding/core/migration-record.ts';
 import { type TransactionRows, toRow, toTuple } from '../../sharding/spaces/atomic-rows.ts';
 import type { Transaction } from '../../storage/core/engine.ts';
 import type { MemoryTransaction } from '../../storage/core/memory/memory-transaction.ts';
+import { isOwnSpace } from '../../storage/core/spaces/own-spaces.ts';
 import { showValue } from '../../storage/core/spaces/show-value.ts';
 import type { SpaceDefinition } from '../../storage/core/spaces/space-definition.ts';
 import { keepBuckets } from './keep-buckets.ts';
@@ -102,7 +103,12 @@ export async function changeRows(steps: MigrationSteps, work: RowsToChange): Pro
       const next: StepRecord =
         space === undefined ? 'passed' : changeBatch(transaction, space, batch);
       tookMs = clock.monotonicMs() - beganMs;
-      return { ...record, steps: { ...record.steps, [key]: next } };
+      const others = transaction
+        .spaces()
+        .filter(({ id }) => transaction.touched.has(id))
+        .map((one) => one.name)
+        .filter((one) => one !== name && !isOwnSpace(one));
+      return { ...record, steps: { ...record.steps, ...usedSpaces(others), [key]: next } };
     });
     await clock.sleep(tookMs, signal);
   }

@@ -40,6 +40,8 @@ export interface MigrationContextOptions {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly signal: AbortSignal;
+  /** Collects the names that the migration passes to `space`. */
+  readonly opened?: Set<string>;
 }
 
 /** A migration step that changes the definition of one space. */
@@ -73,7 +75,10 @@ export function makeMigrationContext(options: MigrationContextOptions): Migratio
     instance,
     logger,
     signal,
-    space: (name) => ({ ...openSpace(storage, name, limits), ...seedingWrites(options, name) }),
+    space(name) {
+      options.opened?.add(name);
+      return { ...openSpace(storage, name, limits), ...seedingWrites(options, name) };
+    },
     createSpace: (definition) =>
       change({
         name: definition.name,

@@ -23,6 +23,7 @@ import {
   readRecords,
   recordLong,
   recordNew,
+  usedSpaces,
   viewMigrations,
 } from '../../sharding/core/migration-record.ts';
 import type { Reader } from '../../storage/core/engine.ts';
@@ -260,7 +261,7 @@ export class MigrationService {
     const { clock } = this.#options;
     const { name } = migration;
     const logger = this.#options.logger.child({ migration: name });
-    const options = { ...this.#options, name, signal, logger };
+    const options = { ...this.#options, name, signal, logger, opened: new Set<string>() };
     const now = (): string => new Date(clock.wallMs()).toISOString();
     this.#ran.add(name);
     try {
@@ -272,7 +273,12 @@ export class MigrationService {
         await migration.up(makeMigrationContext(options));
       });
       if (failure === undefined) {
-        await this.#record(options, { state: 'done', ended: now(), error: null });
+        await this.#record(options, {
+          state: 'done',
+          ended: now(),
+          error: null,
+          steps: usedSpaces(options.opened),
+        });
         logger.info({}, 'a migration was applied');
         return 'done';
       }
@@ -345,7 +351,7 @@ export class MigrationService {
     await steps.change((transaction, before) => {
       if (change.state === 'done' && before.name === this.#names.at(-1)) forgetSeeded(transaction);
       const record = before.state === 'pending' ? restoreSeeded(transaction, before) : before;
-      return { ...record, ...change };
+      return { ...record, ...change, steps: { ...record.steps, ...change.steps } };
     });
     await this.#look();
   }

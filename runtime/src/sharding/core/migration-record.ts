@@ -65,6 +65,13 @@ export function writeRecord(transaction: Transaction, record: MigrationRecord): 
   transaction.replace(MIGRATION_SPACE, row);
 }
 
+/** Returns steps that record which spaces a migration's own code has used, so that older rows are not restored into them. */
+export function usedSpaces(names: Iterable<string>): Record<string, StepRecord> {
+  return Object.fromEntries(
+    [...names].map((name) => [`use-space ${JSON.stringify(name)}`, 'passed']),
+  );
+}
+
 /** Sets `isLong` on the running migrations, so that later leaders start roles without waiting for them to finish. */
 export function recordLong(transaction: Transaction): void {
   for (const record of readRecords(transaction)) {
