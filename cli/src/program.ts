@@ -11,6 +11,7 @@ import { addDeployCommand } from './commands/declarations/deploy-command.ts';
 import { addFailoverCommands } from './commands/declarations/failover-commands.ts';
 import { addHostCommands } from './commands/declarations/host-commands.ts';
 import { addJobCommands } from './commands/declarations/job-commands.ts';
+import { addKeyCommands } from './commands/declarations/key-commands.ts';
 import { addLocalClusterCommands } from './commands/declarations/local-cluster-commands.ts';
 import { addLogCommands } from './commands/declarations/log-commands.ts';
 import { addProjectCommands } from './commands/declarations/project-commands.ts';
@@ -66,6 +67,7 @@ export function buildProgram(console: Console): Command {
   addSupportCommands(program, console, stateOption);
   addSchemaCommands(program, console, stateOption);
   addTransferCommands(program, console, stateOption);
+  addKeyCommands(program, console, stateOption);
   addJobCommands(program, console, stateOption);
   addStreamCommands(program, console, stateOption);
   addConfigCommands(program, console, stateOption);

@@ -6,6 +6,15 @@
  */
 export { describeUnsealedTakeover } from './backup/core/takeover-message.ts';
 export type { ClusterFunctions, JobRuns } from './contract/admin/function-stats.ts';
+export {
+  changesNothing,
+  type ExportedKey,
+  exportedKeySchema,
+  type KeyCopy,
+  type KeyRestore,
+  type SavedKey,
+  savedKeySchema,
+} from './contract/admin/keys.ts';
 export type {
   ListedConflict,
   MergeSide,

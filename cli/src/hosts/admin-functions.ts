@@ -2,21 +2,15 @@
  * Implements `tonearm admin`, which lists and calls admin functions. These are maintenance commands that an application
  * defines in its roles (its modules).
  */
-import { createInterface } from 'node:readline';
-import { Readable } from 'node:stream';
-import {
-  type AdminFunctionInfo,
-  adminCallLineSchema,
-  adminRequest,
-  type Json,
-} from '@tonearm/runtime/contract';
+import { type AdminFunctionInfo, adminRequest, type Json } from '@tonearm/runtime/contract';
 import { normalizeOptionName } from '@tonearm/runtime/host';
 import { z } from 'zod';
 import { CommandError } from '../command-error.ts';
-import { callAdmin, refusal, send } from '../connection/admin-client.ts';
+import { callAdmin } from '../connection/admin-client.ts';
 import type { AdminTarget } from '../connection/admin-credentials.ts';
 import { findTarget, type TargetOptions } from '../connection/admin-target.ts';
 import { callGraphql } from '../connection/graphql-client.ts';
+import { callWithOutput } from '../connection/live-output.ts';
 import { localServer } from '../connection/local-api.ts';
 import type { Console } from '../console.ts';
 import { targetAt } from '../repl/open-console.ts';
@@ -172,37 +166,17 @@ async function findLocalPods(options: AdminOptions): Promise<readonly AdminTarge
     }));
 }
 
-async function call(
+function call(
   { target, info }: Offer,
   args: Readonly<Record<string, unknown>>,
   onPrint: (line: string) => void,
 ): Promise<Json> {
-  const { method, path, body } = adminRequest('callFunction', info.name, { args });
-  const response = await send(target, path, {
-    method,
-    headers: {
-      authorization: target.authorization,
-      'content-type': 'application/json',
-      accept: 'application/x-ndjson',
-    },
-    body: JSON.stringify(body),
-  });
-  if (!response.ok || response.body === null) {
-    const { message } = refusal(
-      target.url + path,
-      response.status,
-      await response.json().catch(() => undefined),
-    );
-    throw new CommandError(message, response.status === 400 ? USAGE : 1);
-  }
-  for await (const text of createInterface(Readable.fromWeb(response.body))) {
-    if (text === '') continue;
-    const line = adminCallLineSchema.parse(JSON.parse(text));
-    if ('result' in line) return line.result;
-    if ('error' in line) throw new CommandError(`${line.error.message} (${line.error.code})`);
-    onPrint(line.print);
-  }
-  throw new CommandError(`the connection closed before ${info.name} returned`);
+  return callWithOutput(
+    target,
+    adminRequest('callFunction', info.name, { args }),
+    info.name,
+    onPrint,
+  );
 }
 
 function linesOf(result: Json): readonly string[] {

@@ -64,7 +64,10 @@ function chooseFormat(file: string, options: ExportOptions): { format: Format; d
 }
 
 /** Writes the export to a temporary file and then renames it, so that a failed export leaves an earlier file intact. */
-async function save(file: string, text: () => AsyncGenerator<string>): Promise<void> {
+export async function save(
+  file: string,
+  text: () => AsyncIterable<string> | Iterable<string>,
+): Promise<void> {
   const present = statSync(file, { throwIfNoEntry: false });
   if (present?.isFile() === false) return pipeline(text, createWriteStream(file));
   const final = present === undefined ? file : realpathSync(file);

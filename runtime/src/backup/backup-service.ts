@@ -212,6 +212,16 @@ export class BackupService {
     return overview;
   }
 
+  /** Opens the destination that `overview` lists. */
+  async openArchive(signal: AbortSignal | undefined): Promise<Archive> {
+    const { stores, tasks } = this.#options;
+    const location = await this.#listedLocation();
+    if (location !== undefined) return Archive.open(stores, location, signal ?? tasks.signal);
+    const message =
+      'The cluster has no backup destination, so its past is not archived. Set spec.backup.';
+    throw new ClusterError('STATE_FORBIDS', { message });
+  }
+
   #closedPeriods({ name }: Archive): ClosedPeriods {
     const nowMs = this.#options.clock.monotonicMs();
     if (this.#closed?.name !== name || nowMs - this.#closed.sinceMs > CLOSED_PERIODS_MS) {

@@ -8,6 +8,7 @@ import { failoverImplementations } from './failover.ts';
 import type { Implementations } from './implementation.ts';
 import { instanceImplementations } from './instance.ts';
 import { jobImplementations } from './jobs.ts';
+import { keyImplementations } from './keys.ts';
 import { mergeImplementations } from './merge.ts';
 import { monitoringImplementations } from './monitoring.ts';
 import { shardingImplementations } from './sharding.ts';
@@ -23,6 +24,7 @@ export const implementations: Implementations<AdminOperations> = {
   ...failoverImplementations,
   ...instanceImplementations,
   ...jobImplementations,
+  ...keyImplementations,
   ...mergeImplementations,
   ...monitoringImplementations,
   ...shardingImplementations,

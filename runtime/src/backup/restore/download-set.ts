@@ -29,6 +29,8 @@ export interface Download {
   readonly onObject: () => void;
 }
 
+type SetSource = Pick<Download, 'archive' | 'set' | 'onObject'>;
+
 const SEGMENT_BYTES = 16 * 1024 * 1024;
 const BUCKETS_PER_BATCH = 5000;
 
@@ -81,22 +83,36 @@ async function writeSnapshot(download: Download, history: TermHistory): Promise<
 }
 
 async function writeWal(download: Download, log: ReplicaLog): Promise<void> {
-  const { archive, set } = download;
-  for await (const { key, frames } of readAhead(download, set.wal, chunkHeaderSchema)) {
-    const after = log.end.sequence;
-    const batches = frames
-      .filter((batch) => lastSequence(batch) > after && lastSequence(batch) <= set.until)
-      .map((batch): Batch => ({ ...batch, term: termOf(download, batch.term) }));
-    if (batches[0] === undefined) continue;
-    if (batches[0].firstSequence !== after + 1) {
+  for await (const batches of walBatches(download))
+    await log.append(batches.map((batch) => ({ ...batch, term: termOf(download, batch.term) })));
+}
+
+/** Yields the batches of the snapshot, and then those of the WAL. */
+export async function* batchesOf(source: SetSource): AsyncGenerator<Batch> {
+  for await (const { frames } of readAhead(source, source.set.snapshot, pieceHeaderSchema))
+    yield* frames;
+  for await (const batches of walBatches(source)) yield* batches;
+}
+
+/** Yields the WAL from the start of the snapshot to the last restored row, and throws at a gap. */
+async function* walBatches(source: SetSource): AsyncGenerator<readonly Batch[]> {
+  const { archive, set } = source;
+  let end = set.snapshotStart.sequence;
+  for await (const { key, frames } of readAhead(source, set.wal, chunkHeaderSchema)) {
+    const after = end;
+    const batches = frames.filter(
+      (batch) => lastSequence(batch) > after && lastSequence(batch) <= set.until,
+    );
+    const last = batches.at(-1);
+    if (last === undefined) continue;
+    if (batches[0]?.firstSequence !== after + 1) {
       throw backupDamaged(`${archive.nameOf(key)} does not continue the WAL after row ${after}.`);
     }
-    await log.append(batches);
+    end = lastSequence(last);
+    yield batches;
   }
-  if (log.end.sequence === set.until) return;
-  throw backupDamaged(
-    `The WAL of ${set.name} ends at row ${log.end.sequence}, and not at ${set.until}.`,
-  );
+  if (end === set.until) return;
+  throw backupDamaged(`The WAL of ${set.name} ends at row ${end}, and not at ${set.until}.`);
 }
 
 async function appendRows(log: ReplicaLog, term: number, all: Iterator<Row>): Promise<void> {
@@ -146,7 +162,7 @@ function* continuingRows(
 
 /** Yields the objects in order, and fetches the next one while the caller writes the current one. */
 async function* readAhead(
-  { archive, onObject }: Download,
+  { archive, onObject }: SetSource,
   keys: readonly string[],
   schema: z.ZodType,
 ): AsyncGenerator<{ readonly key: string; readonly frames: readonly Batch[] }> {

@@ -12,6 +12,7 @@ import type { ArgumentsOf, Declaration, OutputOf } from './declaration.ts';
 import { failoverOperations } from './failover.ts';
 import { instanceOperations } from './instance.ts';
 import { jobOperations } from './jobs.ts';
+import { keyOperations } from './keys.ts';
 import { mergeOperations } from './merge.ts';
 import { monitoringOperations } from './monitoring.ts';
 import { shardingOperations } from './sharding.ts';
@@ -28,6 +29,7 @@ export type AdminOperations = typeof instanceOperations &
   typeof verifyOperations &
   typeof dataOperations &
   typeof jobOperations &
+  typeof keyOperations &
   typeof backupOperations &
   typeof monitoringOperations &
   typeof supportOperations &
@@ -44,6 +46,7 @@ export const adminOperations: AdminOperations = {
   ...verifyOperations,
   ...dataOperations,
   ...jobOperations,
+  ...keyOperations,
   ...backupOperations,
   ...monitoringOperations,
   ...supportOperations,

@@ -4,7 +4,9 @@ import { AdminFunctions } from '../../admin/admin-functions.ts';
 import { buildAdminApi } from '../../admin/admin-service.ts';
 import { ClusterAdmin } from '../../admin/cluster/cluster-admin.ts';
 import type { ConfigAdmin } from '../../admin/config/config-admin.ts';
+import { KeyAdmin } from '../../admin/keys/key-admin.ts';
 import { Operations } from '../../admin/operations/operations.ts';
+import { lineageOf } from '../../backup/core/saved-config.ts';
 import type { ConfigService } from '../../config/config-service.ts';
 import type { InstanceStatus } from '../../contract/instance-status.ts';
 import type { EventService } from '../../events/event-service.ts';
@@ -73,6 +75,15 @@ export function buildOperations(context: InstanceContext, instance: Needs): Oper
     application: () => collectDeployments(leaders),
     data: webUi.data,
     jobs: instance.work.admin,
+    keys: new KeyAdmin({
+      ...context,
+      router: instance.routers.buckets,
+      openArchive: (signal) => backups.openArchive(signal),
+      lineage: () => ({
+        clusterUuid: context.identity.clusterUuid,
+        ...lineageOf(context.config()?.sections ?? {}),
+      }),
+    }),
     activity: webUi.activity,
     runs: webUi.runs,
     calls: webUi.calls,

@@ -1,6 +1,7 @@
 /** Collects the methods that other instances can call, over HTTP or the binary protocol. */
 import { z } from 'zod';
 import type { ConfigAdmin } from '../../admin/config/config-admin.ts';
+import { KeyStorage } from '../../admin/keys/key-storage.ts';
 import { adminMethods } from '../../admin/peer-methods.ts';
 import type { ConfigService } from '../../config/config-service.ts';
 import { type InstanceStatus, statusFor } from '../../contract/instance-status.ts';
@@ -92,6 +93,9 @@ export class IncomingCalls {
       ...instance.functions.changeSource.handlers(),
       ...instance.functions.browserRouters.handlers(),
       ...instance.work.handlers(),
+      ...(instance.replicaSet
+        ? new KeyStorage(instance.replicaSet.storage, this.#context.clock).handlers()
+        : []),
       ...instance.configAdmin.handlers(),
       ...instance.events.handlers(),
       ...instance.backups.backups.handlers(),

@@ -1,0 +1,93 @@
+/** Implements `tonearm key show` and `tonearm key export`. */
+import { pipeline } from 'node:stream/promises';
+import { adminRequest } from '@tonearm/runtime/contract';
+import {
+  type ExportedKey,
+  exportedKeySchema,
+  type KeyCopy,
+  withMissingValues,
+} from '@tonearm/runtime/internal';
+import { skip } from '@tonearm/runtime/wire';
+import { callAdmin } from '../../connection/admin-client.ts';
+import { type AdminTarget, findTarget, type TargetOptions } from '../../connection/admin-target.ts';
+import { callWithOutput } from '../../connection/live-output.ts';
+import { type Console, notify } from '../../console.ts';
+import { columns, printable } from '../../terminal/columns.ts';
+import { save } from '../../transfer/export.ts';
+import type { Field } from '../../transfer/fields.ts';
+import { jsonLine } from '../../transfer/formats/json-text.ts';
+import { countRows } from '../../transfer/progress.ts';
+
+export interface KeyOptions extends TargetOptions {
+  readonly output: 'table' | 'json';
+  readonly space?: readonly string[];
+  readonly group?: string;
+  readonly time?: string;
+}
+
+export async function showKey(key: string, options: KeyOptions, console: Console): Promise<void> {
+  const request = adminRequest('showKey', { key, spaces: options.space, group: options.group });
+  const overview = await callAdmin(await findTarget(options, process.env), request);
+  const used = overview.matches.filter(({ spaces }) => spaces.some(({ rows }) => rows > 0));
+  const blocks = (used.length > 0 ? used : overview.matches).map((match) => {
+    const rows = match.spaces.map((one) => [
+      one.name,
+      one.shardingKey.join(', '),
+      `${one.rows}`,
+      `${one.bytes}`,
+    ]);
+    const jobs = match.pendingJobs.map(({ name, count }) => `${count} ${name}`);
+    return [
+      printable(
+        `Key ${match.key} is in bucket ${match.bucketId} of group ${match.group}, on ${match.replicaSet}.`,
+      ),
+      ...columns(['SPACE', 'SHARDING KEY', 'ROWS', 'BYTES'], rows),
+      printable(`Pending jobs: ${jobs.join(', ') || 'none'}`),
+    ].join('\n');
+  });
+  console.line(options.output === 'json' ? JSON.stringify(overview, null, 2) : blocks.join('\n\n'));
+}
+
+export async function exportKey(
+  key: string,
+  file: string,
+  options: KeyOptions,
+  console: Console,
+): Promise<void> {
+  const { copy, ...about } = await fetchKey(await findTarget(options, process.env), key, options);
+  const text = (): Generator<string> => linesOf(copy);
+  await (file === '-' ? pipeline(text, process.stdout, { end: false }) : save(file, text));
+  for (const warning of about.warnings) notify(`Warning: ${printable(warning)}`);
+  const spaces = copy.spaces.map(({ name, rows }) => ({ name, rows }));
+  const rows = spaces.reduce((sum, space) => sum + space.rows, 0);
+  const summary =
+    options.output === 'json'
+      ? JSON.stringify({ ...about, file, rows, spaces }, null, 2)
+      : `${countRows(rows)} as of ${about.time} exported${file === '-' ? '' : ` to ${file}`}.`;
+  if (file === '-') notify(summary);
+  else console.line(summary);
+}
+
+export async function fetchKey(
+  target: AdminTarget,
+  key: string,
+  { space: spaces, group, time }: KeyOptions,
+): Promise<ExportedKey> {
+  if (time === undefined)
+    return callAdmin(target, adminRequest('exportKey', { key, spaces, group }));
+  const request = adminRequest('exportArchivedKey', { key, spaces, group, time });
+  return exportedKeySchema.parse(
+    await callWithOutput(target, request, 'the search of the archive', notify),
+  );
+}
+
+function* linesOf({ spaces }: KeyCopy): Generator<string> {
+  for (const { name, fields, tuples } of spaces) {
+    const bytes = Buffer.from(tuples, 'base64');
+    for (let start = 0, end = 0; start < bytes.length; start = end) {
+      end = skip(bytes, start);
+      const row = withMissingValues(fields ?? [], { bytes, start, end }).bytes;
+      yield `{"$space":${JSON.stringify(name)},${jsonLine(fields as readonly Field[], row, []).slice(1)}`;
+    }
+  }
+}

@@ -1,0 +1,140 @@
+/** Implements `tonearm key restore`: it fetches the past rows, shows a dry run, saves the present rows, and applies. */
+import { readFileSync, writeFileSync } from 'node:fs';
+import { adminRequest } from '@tonearm/runtime/contract';
+import {
+  changesNothing,
+  type ExportedKey,
+  type KeyRestore,
+  type SavedKey,
+  savedKeySchema,
+} from '@tonearm/runtime/internal';
+import { CommandError } from '../../command-error.ts';
+import { callAdmin } from '../../connection/admin-client.ts';
+import { findTarget } from '../../connection/admin-target.ts';
+import { type Console, notify } from '../../console.ts';
+import { STATE_DIRECTORY } from '../../target-options.ts';
+import { columns, printable } from '../../terminal/columns.ts';
+import { confirm } from '../../terminal/confirm.ts';
+import { fetchKey, type KeyOptions } from './key.ts';
+
+export interface RestoreKeyOptions extends KeyOptions {
+  readonly file?: string;
+  readonly save?: string;
+  readonly dryRun?: boolean;
+  readonly yes?: boolean;
+  /** Whether the command runs as `kubectl tonearm`. */
+  readonly isPlugin: boolean;
+}
+
+const USAGE = 2;
+/** An instance waits for a failover before it reports the outcome. */
+const RESTORE_MS = 180_000;
+const NOT_UNDONE =
+  'Jobs, and transfers that involved other keys, are not undone. Pending jobs will run on the restored rows.';
+
+export async function restoreKey(
+  key: string,
+  options: RestoreKeyOptions,
+  console: Console,
+): Promise<void> {
+  if ((options.time ?? options.file) === undefined)
+    throw new CommandError('give --time, or --file to undo an earlier restore', USAGE);
+  const target = await findTarget(options, process.env);
+  const saved =
+    options.file === undefined
+      ? await fetchKey(target, key, options)
+      : readUndoFile(options.file, key);
+  const send = (expected?: number): Promise<KeyRestore> =>
+    callAdmin(target, {
+      ...adminRequest('restoreKey', { ...saved, expected }),
+      signal: AbortSignal.timeout(RESTORE_MS),
+    });
+  const plan = await send();
+  const { group, time } = saved;
+  const { spaces, present } = plan;
+  const warnings = [...saved.warnings, ...plan.warnings, NOT_UNDONE];
+  const rows = spaces.map((one) => [one.name, one.inserted, one.changed, one.deleted].map(String));
+  const describe = (outcome: string): string =>
+    [
+      printable(`Key ${key} ${outcome} ${time}.`),
+      ...columns(['SPACE', 'INSERT', 'CHANGE', 'DELETE'], rows),
+      ...warnings.map((text) => `Warning: ${printable(text)}`),
+    ].join('\n');
+  const print = (outcome: string, more: object): void =>
+    console.line(
+      options.output === 'json'
+        ? JSON.stringify({ key, group, time, ...more, spaces, warnings }, null, 2)
+        : describe(outcome),
+    );
+  if (changesNothing(plan)) {
+    print('already has the rows of', { state: 'unchanged' });
+    return;
+  }
+  if (options.dryRun === true || present === null) {
+    print('would be restored to', { state: 'planned' });
+    return;
+  }
+  const now = new Date().toISOString();
+  if (options.yes !== true) await confirm(describe('will be restored to'), 'restore');
+  const undoFile = options.save ?? `key-${now.replaceAll(/[-:.]/g, '')}.undo.json`;
+  writeUndoFile(undoFile, { key, group, time: now, copy: present });
+  const undoCommand = undoCommandOf(key, undoFile, options);
+  // This is printed first, because the command may be interrupted after the cluster has applied the restore.
+  notify(`The present rows are saved. To undo the restore, run:\n  ${undoCommand}`);
+  await send(present.checksum);
+  print('was restored to', { state: 'restored', undoFile, undoCommand });
+}
+
+function writeUndoFile(file: string, saved: SavedKey): void {
+  try {
+    writeFileSync(file, `${JSON.stringify(saved)}\n`, { flag: 'wx', mode: 0o600, flush: true });
+  } catch (error) {
+    throw new CommandError(
+      `nothing was restored, because the present rows cannot be saved (${(error as Error).message}): name a new file with --save`,
+    );
+  }
+}
+
+function readUndoFile(file: string, key: string): ExportedKey {
+  let saved: SavedKey;
+  try {
+    const bytes = readFileSync(file);
+    const encoding = { 255: 'utf-16le', 254: 'utf-16be' }[bytes[0] ?? 0];
+    saved = savedKeySchema.parse(JSON.parse(new TextDecoder(encoding).decode(bytes)));
+  } catch (error) {
+    const { syscall, message } = error as NodeJS.ErrnoException;
+    const why =
+      syscall === undefined ? 'it must be an undo file, exactly as a restore saved it' : message;
+    throw new CommandError(`--file ${file} cannot be read: ${why}`, USAGE);
+  }
+  if (saved.key === key) return { ...saved, warnings: [] };
+  throw new CommandError(
+    printable(`${file} has the rows of the key ${saved.key}, and not of ${key}`),
+    USAGE,
+  );
+}
+
+export function undoCommandOf(key: string, file: string, options: RestoreKeyOptions): string {
+  const { url, cookieFile, caFile, cluster, kubernetes, context, kubeconfig, state, isPlugin } =
+    options;
+  const [namespace, name] = kubernetes?.split('/') ?? [];
+  const target = isPlugin
+    ? { namespace, cluster: name, context, kubeconfig }
+    : {
+        url,
+        'cookie-file': cookieFile,
+        'ca-file': caFile,
+        cluster,
+        kubernetes,
+        context,
+        state: state === STATE_DIRECTORY ? undefined : state,
+      };
+  const flags = Object.entries({ file, ...target }).flatMap(([flag, value]) =>
+    value === undefined ? [] : [`--${flag}`, value],
+  );
+  const words = key.startsWith('-') ? [...flags, '--', key] : [key, ...flags];
+  const quoted = words.map((word) =>
+    /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`,
+  );
+  return `${isPlugin ? 'kubectl ' : ''}tonearm key restore ${quoted.join(' ')}`;
+}

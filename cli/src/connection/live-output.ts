@@ -1,0 +1,42 @@
+import { createInterface } from 'node:readline';
+import { Readable } from 'node:stream';
+import { type AdminRequest, adminCallLineSchema, type Json } from '@tonearm/runtime/contract';
+import { CommandError } from '../command-error.ts';
+import { refusal, send } from './admin-client.ts';
+import type { AdminTarget } from './admin-credentials.ts';
+
+const USAGE = 2;
+
+/** Calls an operation that prints lines while it runs, without a timeout. `name` stands for it in an error. */
+export async function callWithOutput(
+  target: AdminTarget,
+  { method, path, body }: AdminRequest<unknown>,
+  name: string,
+  onPrint: (line: string) => void,
+): Promise<Json> {
+  const response = await send(target, path, {
+    method,
+    headers: {
+      authorization: target.authorization,
+      'content-type': 'application/json',
+      accept: 'application/x-ndjson',
+    },
+    body: JSON.stringify(body),
+  });
+  if (!response.ok || response.body === null) {
+    const { message } = refusal(
+      target.url + path,
+      response.status,
+      await response.json().catch(() => undefined),
+    );
+    throw new CommandError(message, response.status === 400 ? USAGE : 1);
+  }
+  for await (const text of createInterface(Readable.fromWeb(response.body))) {
+    if (text === '') continue;
+    const line = adminCallLineSchema.parse(JSON.parse(text));
+    if ('result' in line) return line.result;
+    if ('error' in line) throw new CommandError(`${line.error.message} (${line.error.code})`);
+    onPrint(line.print);
+  }
+  throw new CommandError(`the connection closed before ${name} returned`);
+}

@@ -1,0 +1,318 @@
+/**
+ * Shows, exports and restores the rows of one sharding key, from any instance.
+ *
+ * A restore is one transaction on the key's leader, which commits only if the rows still have the checksum of its dry run.
+ * It is never sent again once it may have been applied.
+ */
+import type { Archive } from '../../backup/archive.ts';
+import {
+  changesNothing,
+  type ExportedKey,
+  type KeyOverview,
+  type KeyRequest,
+  type KeyRestore,
+  type KeyRestoreRequest,
+} from '../../contract/admin/keys.ts';
+import type { Topology } from '../../contract/cluster-config.ts';
+import type { CrudSpace } from '../../crud/core/crud-space.ts';
+import type { Clock } from '../../foundation/clock.ts';
+import { ClusterError } from '../../foundation/errors.ts';
+import type { PeerInput, PeerMethod, PeerReply } from '../../net/peer-method.ts';
+import { PeerError } from '../../net/peers.ts';
+import { requireBuckets } from '../../sharding/buckets/bucket-call.ts';
+import type { RouterService } from '../../sharding/router/router-service.ts';
+import { isOwnSpace } from '../../storage/core/spaces/own-spaces.ts';
+import { type Lineage, ownerIn, planOwnPast, replaySet } from './archived-key.ts';
+import { KeyReplay, type PastRows } from './core/key-replay.ts';
+import { type SpaceRows, toCopy } from './core/key-rows.ts';
+import { keyedSpace } from './core/keyed-space.ts';
+import {
+  byBucket,
+  byMeaning,
+  type Candidate,
+  chooseSpaces,
+  groupedBy,
+  keyFieldsOf,
+  keyInJson,
+  type Some,
+} from './core/meanings.ts';
+import { type KeyPlace, keyMethods } from './peer-methods.ts';
+
+interface Options {
+  readonly router: RouterService;
+  readonly clock: Clock;
+  readonly topology: () => Topology;
+  readonly storesBuckets: (roles: readonly string[]) => boolean;
+  readonly openArchive: (signal: AbortSignal | undefined) => Promise<Archive>;
+  readonly lineage: () => Lineage;
+}
+
+interface Live {
+  readonly signal: AbortSignal | undefined;
+  readonly print: ((line: string) => void) | undefined;
+}
+
+type GroupSpace = CrudSpace & { readonly group: string };
+
+const CALL_MS = 30_000;
+const RETRY_MS = 250;
+/** These errors prove that nothing was written. */
+const PASSING: readonly string[] = [
+  'WRONG_BUCKET',
+  'BUCKET_MOVING',
+  'NOT_LEADER',
+  'NO_LEADER',
+  'NOT_READY',
+];
+
+export class KeyAdmin {
+  readonly #options: Options;
+
+  constructor(options: Options) {
+    this.#options = options;
+  }
+
+  async show(request: KeyRequest): Promise<KeyOverview> {
+    const { candidates } = await this.#find(request);
+    return { matches: await this.#measure(request, candidates) };
+  }
+
+  async export(request: KeyRequest): Promise<ExportedKey> {
+    const { key } = request;
+    const { candidates } = await this.#find(request);
+    const spaces = chooseSpaces(candidates, request, await this.#hasRows(request, candidates));
+    if (spaces === undefined) throw notFound(`The key ${key} has no rows.`);
+    const copy = await this.#retry(() =>
+      this.#askOwner(spaces, keyMethods.read, this.#placeOf(key, spaces)),
+    );
+    const time = new Date(this.#options.clock.wallMs()).toISOString();
+    return { key, group: spaces[0].group, time, copy, warnings: [] };
+  }
+
+  async exportArchived(
+    request: KeyRequest & { readonly time: string },
+    { signal, print }: Live,
+  ): Promise<ExportedKey> {
+    const { openArchive, lineage, clock } = this.#options;
+    const { key } = request;
+    const { candidates, all } = await this.#find(request);
+    const hasRows = await this.#hasRows(request, candidates);
+    const archive = await openArchive(signal);
+    const plan = await planOwnPast(archive, lineage(), request.time);
+    const found: (Candidate & { readonly saved: SpaceRows; readonly past: PastRows })[] = [];
+    for (const spaces of byBucket(candidates)) {
+      const place = this.#placeOf(key, spaces);
+      const names = all.flatMap(({ group, definition }) =>
+        group === spaces[0].group ? definition.name : [],
+      );
+      const replay = new KeyReplay(
+        spaces,
+        names.filter((name) => !place.spaces.includes(name)),
+      );
+      await replaySet({ archive, set: ownerIn(plan, spaces[0]), clock, print }, replay);
+      const past = replay.finish(place);
+      found.push(
+        ...spaces.map((space, at) => ({ ...space, saved: past.spaces[at] as SpaceRows, past })),
+      );
+    }
+    const warnings = [...new Set(found.flatMap(({ past }) => past.warnings))];
+    const chosen = chooseSpaces(found, request, (space) => space.saved.rows > 0 || hasRows(space));
+    if (chosen === undefined)
+      throw notFound(
+        [`The key ${key} has no rows, and had none at ${plan.time}.`, ...warnings].join(' '),
+      );
+    const copy = toCopy(
+      chosen.map(({ saved }) => saved),
+      chosen[0].past.migrations,
+    );
+    return { key, group: chosen[0].group, time: plan.time, copy, warnings };
+  }
+
+  async restore({ key, group, copy, expected }: KeyRestoreRequest): Promise<KeyRestore> {
+    const { candidates } = await this.#find({
+      key,
+      group,
+      spaces: copy.spaces.map(({ name }) => name),
+    });
+    const send = (checksum: number | null): Promise<KeyRestore> =>
+      this.#askOwner(candidates, keyMethods.restore, {
+        ...this.#placeOf(key, candidates),
+        copy,
+        expected: checksum,
+      });
+    if (expected === undefined) return this.#retry(() => send(null));
+    try {
+      return await this.#retry(() => send(expected), isNotApplied);
+    } catch (error) {
+      if (!isUnknown(error)) throw error;
+      const left = await this.#retry(() => send(null)).catch(() => undefined);
+      if (left !== undefined && changesNothing(left)) return { ...left, present: null };
+      throw new ClusterError('OUTCOME_UNKNOWN', {
+        message:
+          "The key's leader did not confirm the restore, which was applied completely or not at all. Run it again to see what differs.",
+        cause: error,
+      });
+    }
+  }
+
+  /** Returns the spaces in which the key can have rows, and all sharded spaces. */
+  async #find({
+    key,
+    group,
+    spaces,
+  }: KeyRequest): Promise<{ candidates: Some<Candidate>; all: readonly GroupSpace[] }> {
+    const { router } = this.#options;
+    if (group !== undefined) requireBuckets(router, group);
+    const all = await this.#retry(() => this.#listSpaces(group));
+    const candidates = all.flatMap((space) => {
+      const keyed = keyedSpace(space, { key, bucketCount: router.bucketCount(space.group) });
+      return keyed && spaces?.includes(keyed.name) !== false
+        ? { ...keyed, group: space.group }
+        : [];
+    });
+    const missing = spaces?.find((name) => !candidates.some((one) => one.name === name));
+    const [first, ...rest] = candidates;
+    if (first !== undefined && missing === undefined) return { candidates: [first, ...rest], all };
+    const known = all.map(
+      ({ definition, sharding }) => `${definition.name} (${sharding.key.join(', ')})`,
+    );
+    throw new ClusterError('NOT_FOUND', {
+      field: missing === undefined ? 'key' : 'spaces',
+      message: `There is no sharded space ${missing === undefined ? '' : `"${missing}" `}whose sharding key can be ${key}. The sharded spaces are: ${known.join(', ') || 'none'}.`,
+    });
+  }
+
+  /** One replica set of each group must respond, so the outage of one that does not store the key is no obstacle. */
+  async #listSpaces(only: string | undefined): Promise<GroupSpace[]> {
+    const { topology, storesBuckets } = this.#options;
+    const storages = Object.entries(topology().replicasets).flatMap(
+      ([uuid, { roles, vshard_group: group }]) =>
+        storesBuckets(roles) && group === (only ?? group) ? { uuid, group } : [],
+    );
+    const groups = groupedBy(storages, ({ group }) => [group]).map(async (sets) => {
+      const asked = sets.map(({ uuid }) => this.#ask(uuid, keyMethods.spaces, {}));
+      const spaces = (await Promise.allSettled(asked)).flatMap((one) =>
+        one.status === 'fulfilled' ? one.value : [],
+      );
+      if (spaces.length === 0) await Promise.all(asked);
+      return groupedBy(spaces, ({ definition }) => [definition.name]).map(([space]) => ({
+        ...space,
+        group: sets[0].group,
+      }));
+    });
+    return (await Promise.all(groups))
+      .flat()
+      .filter(({ definition }) => !isOwnSpace(definition.name))
+      .sort((a, b) => a.definition.name.localeCompare(b.definition.name, 'en'));
+  }
+
+  #measure({ key }: KeyRequest, candidates: readonly Candidate[]): Promise<KeyOverview['matches']> {
+    const { router } = this.#options;
+    const matches = byMeaning(candidates).map(async (spaces) => {
+      const { sizes, pendingJobs } = await this.#retry(() =>
+        this.#askOwner(spaces, keyMethods.measure, this.#placeOf(key, spaces)),
+      );
+      const [first] = spaces;
+      const { group, bucketId } = first;
+      return {
+        key: keyInJson(first),
+        group,
+        bucketId,
+        replicaSet: router.nameOf(router.ownerOf(bucketId, group) ?? ''),
+        pendingJobs,
+        shardingKey: keyFieldsOf(first),
+        spaces: sizes.map((size, at) => ({
+          ...size,
+          shardingKey: keyFieldsOf(spaces[at] ?? first),
+        })),
+      };
+    });
+    return Promise.all(matches);
+  }
+
+  async #hasRows(
+    request: KeyRequest,
+    candidates: readonly Candidate[],
+  ): Promise<(space: Candidate) => boolean> {
+    const matches = await this.#measure(request, candidates);
+    return (space) =>
+      matches.some(
+        ({ group, spaces }) =>
+          group === space.group && spaces.some(({ name, rows }) => name === space.name && rows > 0),
+      );
+  }
+
+  #placeOf(key: string, spaces: Some<Candidate>): KeyPlace {
+    const [{ group, bucketId }] = spaces;
+    const bucketCount = this.#options.router.bucketCount(group);
+    return { key, bucketId, bucketCount, spaces: spaces.map(({ name }) => name) };
+  }
+
+  async #askOwner<M extends PeerMethod>(
+    [{ group, bucketId }]: Some<Candidate>,
+    method: M,
+    body: PeerInput<M>,
+  ): Promise<PeerReply<M>> {
+    const { router } = this.#options;
+    try {
+      const owner = router.ownerOf(bucketId, group);
+      if (owner !== undefined) return await this.#ask(owner, method, body, CALL_MS);
+      throw new ClusterError('WRONG_BUCKET', {
+        message: `No replica set has reported that it has bucket ${bucketId}.`,
+      });
+    } catch (error) {
+      if (isNotApplied(error)) router.routes.doubt(group);
+      throw error;
+    }
+  }
+
+  #ask<M extends PeerMethod>(
+    uuid: string,
+    method: M,
+    body: PeerInput<M>,
+    timeoutMs?: number,
+  ): Promise<PeerReply<M>> {
+    const { router } = this.#options;
+    return router.ask(uuid, method, body, timeoutMs).catch((error: unknown) => {
+      if (!(error instanceof ClusterError) || error.code !== 'NOT_FOUND') throw error;
+      const message = `The leader of ${router.nameOf(uuid)} is starting, or runs version 0.4.0 or earlier. Try again after the rollout.`;
+      throw new ClusterError('NOT_READY', { message });
+    });
+  }
+
+  async #retry<T>(
+    call: () => Promise<T>,
+    mayRepeat = (error: unknown): boolean => isNotApplied(error) || isUnknown(error),
+  ): Promise<T> {
+    const { clock } = this.#options;
+    const endMs = clock.monotonicMs() + CALL_MS;
+    for (;;) {
+      try {
+        return await call();
+      } catch (error) {
+        if (!mayRepeat(error)) throw error;
+        await clock.sleep(RETRY_MS);
+        if (clock.monotonicMs() < endMs) continue;
+        throw error instanceof PeerError
+          ? new ClusterError('NO_LEADER', {
+              message: `A leader does not respond: ${error.message}`,
+            })
+          : error;
+      }
+    }
+  }
+}
+
+function isNotApplied(error: unknown): boolean {
+  if (error instanceof PeerError) return error.kind === 'not-sent';
+  return error instanceof ClusterError && PASSING.includes(error.code);
+}
+
+function isUnknown(error: unknown): boolean {
+  if (error instanceof PeerError) return error.kind === 'unknown';
+  return error instanceof ClusterError && error.code === 'OUTCOME_UNKNOWN';
+}
+
+function notFound(message: string): ClusterError {
+  return new ClusterError('NOT_FOUND', { field: 'key', message });
+}

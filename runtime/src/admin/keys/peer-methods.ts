@@ -1,0 +1,31 @@
+/** The calls to the leader that stores a key. Instances of version 0.4.0 lack them. */
+import { z } from 'zod';
+import { keyCopySchema, keyRestoreSchema } from '../../contract/admin/keys.ts';
+import type { CrudSpace } from '../../crud/core/crud-space.ts';
+import { EMPTY, type PeerMethods, unchecked } from '../../net/peer-method.ts';
+
+const placeSchema = z.object({
+  key: z.string(),
+  bucketCount: z.int().min(1),
+  bucketId: z.int().min(1),
+  spaces: z.array(z.string()),
+});
+export type KeyPlace = z.infer<typeof placeSchema>;
+
+export const keyMethods = {
+  spaces: { name: 'keys.spaces', input: EMPTY, output: unchecked<readonly CrudSpace[]>() },
+  measure: {
+    name: 'keys.measure',
+    input: placeSchema,
+    output: z.object({
+      sizes: z.array(z.object({ name: z.string(), rows: z.int(), bytes: z.int() })),
+      pendingJobs: z.array(z.object({ name: z.string(), count: z.int() })),
+    }),
+  },
+  read: { name: 'keys.read', input: placeSchema, output: keyCopySchema },
+  restore: {
+    name: 'keys.restore',
+    input: placeSchema.extend({ copy: keyCopySchema, expected: z.int().nullable() }),
+    output: keyRestoreSchema,
+  },
+} satisfies PeerMethods;

@@ -1,0 +1,14 @@
+import type { keyOperations } from '../../contract/operations/keys.ts';
+import type { Implementations } from './implementation.ts';
+
+export const keyImplementations: Implementations<typeof keyOperations> = {
+  showKey: ({ input }, { keys }) => keys.show(input),
+  exportKey: ({ input }, { keys }) => keys.export(input),
+  exportArchivedKey: async ({ input, signal, openOutput }, { keys }) => ({
+    result: await keys.exportArchived(input, { signal, print: openOutput?.() }),
+  }),
+  restoreKey: ({ input, skipAudit }, { keys }) => {
+    if (input.expected === undefined) skipAudit();
+    return keys.restore(input);
+  },
+};

@@ -1,0 +1,94 @@
+/** The requests and responses of `tonearm key`, which works on the rows that share one sharding key. */
+import { z } from 'zod';
+
+export const keyRequestSchema = z.strictObject({
+  /** The key as a person types it: `7`, `acme`, `"7"` for only the string, or `["eu", 7]`. */
+  key: z.string().min(1).max(4096),
+  spaces: z.array(z.string()).min(1).optional(),
+  group: z.string().optional(),
+});
+export type KeyRequest = z.infer<typeof keyRequestSchema>;
+
+export const keyOverviewSchema = z.object({
+  /** One entry for each thing that the key can mean, such as customer 7 and order 7. */
+  matches: z.array(
+    z.object({
+      /** The key in JSON. */
+      key: z.string(),
+      group: z.string(),
+      bucketId: z.int(),
+      replicaSet: z.string(),
+      pendingJobs: z.array(z.object({ name: z.string(), count: z.int() })),
+      /** The sharding key of the first space. */
+      shardingKey: z.array(z.string()),
+      spaces: z.array(
+        z.object({
+          name: z.string(),
+          shardingKey: z.array(z.string()),
+          rows: z.int(),
+          bytes: z.int(),
+        }),
+      ),
+    }),
+  ),
+});
+export type KeyOverview = z.infer<typeof keyOverviewSchema>;
+
+const fieldSchema = z.object({
+  name: z.string(),
+  type: z.string(),
+  isNullable: z.boolean(),
+  collation: z.string().exactOptional(),
+  missingValue: z.string().exactOptional(),
+});
+
+/** The rows of a key at one time. The undo file of a restore holds this as JSON, so later releases must read it. */
+export const keyCopySchema = z.object({
+  version: z.literal(1),
+  /** The migrations that these rows have been through. */
+  migrations: z.array(z.string()),
+  spaces: z.array(
+    z.object({
+      name: z.string(),
+      /** The format, or null if the space did not exist. */
+      fields: z.array(fieldSchema).nullable(),
+      rows: z.int().min(0),
+      /** The tuples in MessagePack, one after another, in Base64. */
+      tuples: z.string(),
+    }),
+  ),
+  /** The CRC-32 of the names and tuples of the spaces. */
+  checksum: z.int(),
+});
+export type KeyCopy = z.infer<typeof keyCopySchema>;
+
+export const savedKeySchema = z.object({
+  key: keyRequestSchema.shape.key,
+  group: z.string(),
+  time: z.string(),
+  copy: keyCopySchema,
+});
+export type SavedKey = z.infer<typeof savedKeySchema>;
+
+export const exportedKeySchema = savedKeySchema.extend({ warnings: z.array(z.string()) });
+export type ExportedKey = z.infer<typeof exportedKeySchema>;
+
+export const keyRestoreRequestSchema = savedKeySchema.extend({
+  /** The checksum of the present rows, which a dry run has returned. Without it, the request is a dry run. */
+  expected: z.int().optional(),
+});
+export type KeyRestoreRequest = z.infer<typeof keyRestoreRequestSchema>;
+
+export const keyRestoreSchema = z.object({
+  spaces: z.array(
+    z.object({ name: z.string(), inserted: z.int(), changed: z.int(), deleted: z.int() }),
+  ),
+  warnings: z.array(z.string()),
+  /** The present rows, which only a dry run returns. */
+  present: keyCopySchema.nullable(),
+});
+export type KeyRestore = z.infer<typeof keyRestoreSchema>;
+
+export function changesNothing({ spaces }: KeyRestore): boolean {
+  return spaces.every(({ inserted, changed, deleted }) => inserted + changed + deleted === 0);
+}
