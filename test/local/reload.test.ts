@@ -124,6 +124,24 @@ describe('reloading roles', () => {
     await eventually('the new result', async () => assert.equal(latest, 'new'));
   });
 
+  it('applies the guard of the new code, and forgets the old one', async () => {
+    const api = `
+const api = defineBrowserApi({
+  name: 'guarded',
+  role,
+  authenticate: ({ query }) => ({ sub: query.user }),
+  functions: { word: { guard: (_tx, user) => user.sub === word } },
+});`;
+    write('roles/role.ts', role('context.http.register(context.http.expose(api));') + api);
+    const statusOf = async (user: string) =>
+      (await cluster.request('POST', `/call/word?user=${user}`, {})).status;
+    await reload();
+    assert.deepEqual([await statusOf('old'), await statusOf('new')], [200, 403]);
+    write('roles/word.ts', "export const word: string = 'new';");
+    await reload();
+    assert.deepEqual([await statusOf('old'), await statusOf('new')], [403, 200]);
+  });
+
   const mistakes: readonly (readonly [string, string, string, RegExp])[] = [
     ['a syntax error', 'roles/word.ts', '\nexport const word = ;', /^roles\/word.ts:2: Expression/],
     [
