@@ -14,6 +14,7 @@ const OF_THE_REQUEST: ReadonlySet<ErrorCode> = new Set([
 ]);
 /** A hook, `authenticate` or `allow` can use crud, which rejects some requests on the router. */
 const NAMES_A_SPACE = /\b(space|index) ["']/i;
+const STALE = 'The call waits for matching code or a schema change on the server. Try again.';
 const PUBLIC_DETAILS = [
   'applied',
   'result',
@@ -32,7 +33,7 @@ export function hideInternals(error: ClusterError): ClusterError {
   const kept = Object.entries(error.details ?? {}).filter(([key]) => PUBLIC_DETAILS.includes(key));
   const details = Object.fromEntries(kept);
   const { reference } = details;
-  const { message } = errorCatalog[code];
+  const message = code === 'SCHEMA_STALE' ? STALE : errorCatalog[code].message;
   return new ClusterError(code, {
     message: typeof reference === 'string' ? referenceMessage(message, reference) : message,
     ...(code === 'TUPLE_INVALID' && field !== undefined && { field }),
