@@ -20,10 +20,12 @@ const pages = [
   ...[
     'docs/internals/simulation.md',
     'docs/reference/schema.md',
-    'docs/guides/rebalancing.md',
+    'docs/reference/failover.md',
     'docs/reference/crud.md',
   ],
   'docs/guides/scaling.md',
+  'docs/guides/etcd.md',
+  'docs/guides/connecting.md',
   'docs/guides/troubleshooting.md',
   'docs/guides/failover.md',
 ];
@@ -152,6 +154,12 @@ const tested: readonly TestedCommand[] = [
     test: FAILOVER,
     words: ["tonearm(['promote', 'storage-1-1', "],
   },
+  ...['status', 'promote', 'logs', 'ui'].map((verb) => ({
+    command: `kubectl tonearm ${verb}…`,
+    test: KUBECTL,
+    by: 'test/support/clients/kubectl-plugin.ts',
+    words: [`'${verb}', `],
+  })),
   { command: 'tonearm failover pause', test: FAILOVER, words: ["tonearm(['pause'])"] },
   { command: 'tonearm failover resume', test: FAILOVER, words: ["tonearm(['resume'])"] },
   { command: 'tonearm rebalance status', test: REBALANCE, words: ["tonearm(['status'])"] },

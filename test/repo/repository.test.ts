@@ -132,9 +132,9 @@ describe('the error catalogue', () => {
 });
 
 describe('the condition reasons', () => {
-  it('in docs/guides/troubleshooting.md all exist in the operator', () => {
+  it('in docs/reference/conditions.md all exist in the operator', () => {
     const [table] =
-      /^\| Reason \| Meaning \|\n(\|.*\n)+/m.exec(read('docs/guides/troubleshooting.md')) ??
+      /^\| Reason \| Meaning \|\n(\|.*\n)+/m.exec(read('docs/reference/conditions.md')) ??
       assert.fail();
     const named = [...table.matchAll(/`([A-Z][A-Za-z]+)`/g)].map((match) => match[1] ?? '');
     const product = sources

@@ -155,7 +155,7 @@ export type StateProviderConfig = z.infer<typeof stateProviderSchema>;
 const secondsSchema = z.number().min(0).max(86_400);
 
 /**
- * The settings for choosing leaders (see `docs/guides/failover.md`). Times are in seconds. The rules that involve
+ * The settings for choosing leaders (see `docs/reference/failover.md`). Times are in seconds. The rules that involve
  * several fields are in `config/core/topology/validate-failover.ts`.
  */
 export const failoverSchema = z

@@ -1,6 +1,6 @@
 /**
  * The options of a vshard group. They have the same names as in Cartridge and vshard, to make migration easier.
- * `docs/guides/rebalancing.md` lists them.
+ * `docs/guides/scaling.md` sends users here for the list.
  */
 import { z } from 'zod';
 

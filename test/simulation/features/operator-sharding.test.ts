@@ -1,4 +1,4 @@
-/** Adds, loses and fills storages of the cluster in `docs/guides/rebalancing.md`. Each step builds on the one before. */
+/** Adds, loses and fills storages of the cluster in `docs/guides/scaling.md`. Each step builds on the one before. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
@@ -8,13 +8,14 @@ import { itAcceptsDataLoss } from '../../integration/up/steps/data-loss.ts';
 import { operatedCluster } from './support/operated-cluster.ts';
 import { describeSimulated } from './support/simulated-suite.ts';
 
-const GUIDE = path.resolve(import.meta.dirname, '../../../docs/guides/rebalancing.md');
+const GUIDE = path.resolve(import.meta.dirname, '../../../docs/guides/scaling.md');
 
 describeSimulated('sharding under the operator', () => {
   const up = operatedCluster();
   before(async () => {
     const page = readFileSync(GUIDE, 'utf8');
-    const manifest = /^```yaml\n([\s\S]*?)^```/m.exec(page)?.[1] ?? assert.fail('no manifest');
+    const manifest =
+      /^```yaml\n(apiVersion:[\s\S]*?)^```/m.exec(page)?.[1] ?? assert.fail('no manifest');
     // The guide's 3000 buckets would only take longer to move.
     const small = manifest.replace('bucketCount: 3000', 'bucketCount: 600');
     // `bucketCount` is for the group `default`, which has no storage until the last step.

@@ -1,9 +1,9 @@
 /**
  * Every reason that a condition can have. Users' scripts and alerts match these names, so none is ever renamed.
- * `npm run generate` writes the table in `docs/guides/troubleshooting.md` from this file.
+ * `npm run generate` writes the table in `docs/reference/conditions.md` from this file.
  */
 
-/** Each meaning is Markdown, with links relative to `docs/guides/`. */
+/** Each meaning is Markdown, with links relative to `docs/reference/`. */
 export const EXPLAINED_REASONS = [
   {
     names: ['Serving'],
@@ -19,7 +19,7 @@ export const EXPLAINED_REASONS = [
   {
     names: ['BucketsWithoutOwner'],
     meaning:
-      'No replica set has some of the buckets. At a first start this passes. After a [loss](scaling.md#removing-a-replica-set-whose-data-is-lost), the message says how to recreate them.',
+      'No replica set has some of the buckets. At a first start this passes. After a [loss](../guides/restoring-a-replica-set.md#without-a-backup), the message says how to recreate them.',
   },
   {
     names: ['NoLeader', 'ReplicaSetNotReady'],
@@ -41,7 +41,7 @@ export const EXPLAINED_REASONS = [
       'RolesUnknown',
     ],
     meaning:
-      'Pods are still starting, or cannot start. The pods of a new etcd [wait for each other](etcd.md). A change of failover mode or state provider waits for all instances.',
+      'Pods are still starting, or cannot start. The pods of a new etcd [wait for each other](../guides/etcd.md). A change of failover mode or state provider waits for all instances.',
   },
   {
     names: ['PodNotStarted'],
@@ -64,14 +64,15 @@ export const EXPLAINED_REASONS = [
       'NoSpareVoter',
       'FailoverDisabled',
     ],
-    meaning: 'See [Single points of failure](production.md#single-points-of-failure).',
+    meaning:
+      'See [Single points of failure](../guides/troubleshooting.md#single-points-of-failure).',
   },
   { names: ['NoInstances'], meaning: '`spec.replicaSets` asks for no instances.' },
   { names: ['CookieLost'], meaning: 'The cookie Secret was deleted while instances still use it.' },
   {
     names: ['ClockSkew'],
     meaning:
-      "The operator's [clock](self-repair.md#a-clock-is-wrong) differs from the API server's or from that of an older instance, or lies outside a certificate's validity. Synchronize the nodes' clocks.",
+      "The operator's [clock](../guides/self-repair.md#a-clock-is-wrong) differs from the API server's or from that of an older instance, or lies outside a certificate's validity. Synchronize the nodes' clocks.",
   },
   {
     names: ['InstanceMissing', 'InstanceSilent', 'InstanceBroken', 'CriticalIssue'],
@@ -80,11 +81,11 @@ export const EXPLAINED_REASONS = [
   {
     names: ['InstanceLostData', 'DataLost'],
     meaning:
-      'An instance came back with an empty disk. It rejoins if another instance has the data, or once you accept that the others may lack its last rows. If none has, [restore the replica set](restoring-a-replica-set.md). `DataLost` means that the whole cluster is blank.',
+      'An instance came back with an empty disk. It rejoins if another instance has the data, or once you accept that the others may lack its last rows. If none has, [restore the replica set](../guides/restoring-a-replica-set.md). `DataLost` means that the whole cluster is blank.',
   },
   {
     names: ['RestoringReplicaSet', 'ReplicaSetRestoreFailed'],
-    meaning: 'See [Restoring a replica set](restoring-a-replica-set.md).',
+    meaning: 'See [Restoring a replica set](../guides/restoring-a-replica-set.md).',
   },
   {
     names: ['ReplicaSetMissing'],
@@ -99,7 +100,7 @@ export const EXPLAINED_REASONS = [
   {
     names: ['ConfigLocked', 'ConfigChangeBlocked', 'ConfigUnknown'],
     meaning:
-      'A config change is in progress, or a required instance is unreachable. If it is lost, see [Repairs](#repairs).',
+      'A config change is in progress, or a required instance is unreachable. If it is lost, see [Repairs](../guides/troubleshooting.md#repairs).',
   },
   {
     names: ['ConfigSourceUnusable', 'SectionReserved', 'SectionNameInvalid'],
@@ -113,7 +114,7 @@ export const EXPLAINED_REASONS = [
   {
     names: ['PodReferenceMissing', 'NotFound'],
     meaning:
-      'A Secret or ConfigMap that a pod or the spec refers to does not exist. The Cluster becomes `Stalled` [after 5 minutes](gitops.md#secrets-that-arrive-late).',
+      'A Secret or ConfigMap that a pod or the spec refers to does not exist. The Cluster becomes `Stalled` [after 5 minutes](../guides/gitops.md#secrets-that-arrive-late).',
   },
   {
     names: ['ImageUnavailable'],
@@ -142,12 +143,12 @@ export const EXPLAINED_REASONS = [
   {
     names: ['NodeNotReady', 'ReleasingStrandedPod'],
     meaning:
-      'A [node is lost](production.md#losing-a-node), or a pod without data is being force-deleted from it.',
+      'A [node is lost](../guides/production.md#losing-a-node), or a pod without data is being force-deleted from it.',
   },
   {
     names: ['NodeGone', 'ReplacingVolume', 'VolumeReplaced'],
     meaning:
-      'A volume was local to a deleted Node, or [is being replaced](self-repair.md#a-node-is-gone).',
+      'A volume was local to a deleted Node, or [is being replaced](../guides/self-repair.md#a-node-is-gone).',
   },
   {
     names: ['ReplacementBlocked'],
@@ -156,21 +157,21 @@ export const EXPLAINED_REASONS = [
   },
   {
     names: ['RepairStalled'],
-    meaning: 'A [repair](self-repair.md) needs a person. The message has the command.',
+    meaning: 'A [repair](../guides/self-repair.md) needs a person. The message has the command.',
   },
   {
     names: ['VolumeLimitReached', 'VolumeCannotGrow'],
-    meaning: 'A volume with `maxSize` [does not grow](self-repair.md#a-volume-fills-up).',
+    meaning: 'A volume with `maxSize` [does not grow](../guides/disks.md).',
   },
   {
     names: ['OOMKilled'],
     meaning:
-      'A container ran out of memory. The reason stays for five minutes after the restart. Raise the [memory limit](production.md#memory).',
+      'A container ran out of memory. The reason stays for five minutes after the restart. Raise the [memory limit](../guides/production.md#memory).',
   },
   {
     names: ['CapacityLow'],
     meaning:
-      'A bounded resource is [nearly full](alerts.md#tonearmcapacitylow). `Degraded` stays false.',
+      'A bounded resource is [nearly full](../guides/alerts.md#tonearmcapacitylow). `Degraded` stays false.',
   },
   {
     names: ['SpecInvalid'],
@@ -208,27 +209,27 @@ export const EXPLAINED_REASONS = [
   {
     names: ['RebalancingBlocked'],
     meaning:
-      'No bucket [could move](rebalancing.md#when-rebalancing-stalls) for a minute. If nothing else is wrong, the Cluster is `Stalled` a minute later.',
+      'No bucket [could move](../guides/scaling.md#when-rebalancing-stalls) for a minute. If nothing else is wrong, the Cluster is `Stalled` a minute later.',
   },
   {
     names: ['BucketsUnknown'],
     meaning:
-      'A replica set without a leader [is not removed](scaling.md#removing-a-replica-set-whose-data-is-lost).',
+      'A replica set without a leader [is not removed](../guides/restoring-a-replica-set.md#without-a-backup).',
   },
   {
     names: ['UnresolvedConflicts', 'MergingLostRows'],
     meaning:
-      'A removal or a rollout would discard [writes that are not merged yet](merging.md#before-you-scale-in-or-roll-out).',
+      'A removal or a rollout would discard [writes that are not merged yet](../guides/merging.md#before-you-scale-in-or-roll-out).',
   },
   {
     names: ['UnshardedRows'],
     meaning:
-      'A drained replica set has [rows in unsharded spaces](scaling.md#unsharded-spaces) that no other storage has.',
+      'A drained replica set has [rows in unsharded spaces](../guides/scaling.md#unsharded-spaces) that no other storage has.',
   },
   {
     names: ['BucketsDoNotFit'],
     meaning:
-      'A replica set has [too little memory or disk](rebalancing.md#when-rebalancing-stalls) for its share of the buckets.',
+      'A replica set has [too little memory or disk](../guides/scaling.md#when-rebalancing-stalls) for its share of the buckets.',
   },
   {
     names: ['LastStorage', 'CannotDrain'],
@@ -242,20 +243,22 @@ export const EXPLAINED_REASONS = [
       'SwitchingOver',
       'PodsRunOldTemplate',
     ],
-    meaning: 'A [rolling update](upgrades.md) is in progress.',
+    meaning: 'A [rolling update](../guides/rolling-updates.md) is in progress.',
   },
   {
     names: ['RolloutPaused', 'AwaitingCanaryApproval', 'AwaitingSwitchover'],
-    meaning: 'The rolling update [waits for you](upgrades.md#controlling-the-pace).',
+    meaning:
+      'The rolling update [waits for you](../guides/rolling-updates.md#controlling-the-pace).',
   },
   {
     names: ['RolloutFailed', 'RolledBack'],
     meaning:
-      'A pod or a [migration](upgrades.md#migrations) failed during a rolling update. Correct or revert the spec.',
+      'A pod or a [migration](../guides/rolling-updates.md#migrations) failed during a rolling update. Correct or revert the spec.',
   },
   {
     names: ['DataExceedsMemoryLimit'],
-    meaning: 'The data does not fit a [lower memory limit](upgrades.md#lowering-the-memory-limit).',
+    meaning:
+      'The data does not fit a [lower memory limit](../guides/rolling-updates.md#lowering-the-memory-limit).',
   },
   {
     names: ['CanaryUnknown'],
@@ -264,11 +267,11 @@ export const EXPLAINED_REASONS = [
   {
     names: ['WaitingForRollout', 'RolloutWouldLoseData'],
     meaning:
-      'A new role, or a storage without a volume, [waits in a rolling update](upgrades.md#the-order).',
+      'A new role, or a storage without a volume, [waits in a rolling update](../guides/rolling-updates.md).',
   },
   {
     names: ['FollowerNotInSync', 'LeavingCordonedNode'],
-    meaning: 'See [Readiness and node drains](upgrades.md#readiness-and-node-drains).',
+    meaning: 'See [Draining a node](../guides/pods.md#draining-a-node).',
   },
   {
     names: ['BucketCountFixed', 'StorageClassFixed', 'VolumeShrinkUnsupported'],
@@ -281,16 +284,16 @@ export const EXPLAINED_REASONS = [
   },
   {
     names: ['PodTemplateInvalid'],
-    meaning: 'A [`podTemplate`](production.md#pod-settings) is invalid.',
+    meaning: 'A [`podTemplate`](../guides/pods.md) is invalid.',
   },
   {
     names: ['MemoryLimitTooSmall'],
-    meaning: '`resources.limits.memory` is below the [minimum](production.md#memory).',
+    meaning: '`resources.limits.memory` is below the [minimum](../guides/production.md#memory).',
   },
   {
     names: ['AddingReplicaSet', 'AutoscalingLimitReached'],
     meaning:
-      'A storage is above its [autoscaling](scaling.md#autoscaling) threshold. At the limit, raise `maxCount`, the memory limit or `volume.size`.',
+      'A storage is above its [autoscaling](../guides/scaling.md#autoscaling) threshold. At the limit, raise `maxCount`, the memory limit or `volume.size`.',
   },
   {
     names: ['AutoscalingUnsupported'],
@@ -308,11 +311,12 @@ export const EXPLAINED_REASONS = [
       'RemovingEtcd',
       'StartingEtcd',
     ],
-    meaning: 'The operator is working on the [managed etcd](etcd.md#managed-etcd).',
+    meaning: 'The operator is working on the [managed etcd](../guides/etcd.md#managed-etcd).',
   },
   {
     names: ['EtcdMemberDown'],
-    meaning: 'An [etcd member](etcd.md#managed-etcd) is down, and the others still have a quorum.',
+    meaning:
+      'An [etcd member](../guides/etcd.md#managed-etcd) is down, and the others still have a quorum.',
   },
   {
     names: ['EtcdUnreachable'],
@@ -338,7 +342,7 @@ export const EXPLAINED_REASONS = [
       'TlsUnsupported',
     ],
     meaning:
-      'An instance is too old for a [change of state provider](etcd.md#changing-the-state-provider), the [S3 settings](backup-destinations.md#s3), `allRw` or [TLS](tls.md). Update `spec.image`.',
+      'An instance is too old for a [change of state provider](../guides/etcd.md#changing-the-state-provider), the [S3 settings](../guides/backup.md#s3), `allRw` or [TLS](../guides/tls.md). Update `spec.image`.',
   },
   {
     names: ['HandingOver', 'WaitingForLeader'],
@@ -360,7 +364,7 @@ export const EXPLAINED_REASONS = [
   {
     names: ['AutoMergeUnsupported'],
     meaning:
-      '[`autoMerge`](merging.md#merge-automatically) is set outside mode `eventual`, on a storage, or while an instance runs a version without it.',
+      '[`autoMerge`](../guides/merging.md#merge-automatically) is set outside mode `eventual`, on a storage, or while an instance runs a version without it.',
   },
   {
     names: ['FencingModeUnsupported'],
@@ -373,16 +377,16 @@ export const EXPLAINED_REASONS = [
   {
     names: ['TlsDisabled', 'EnablingTls', 'CreatingCa', 'UpdatingTls'],
     meaning:
-      'Internal traffic is not encrypted, or the operator is changing the [TLS](tls.md) mode or certificates.',
+      'Internal traffic is not encrypted, or the operator is changing the [TLS](../guides/tls.md) mode or certificates.',
   },
   {
     names: ['RequestingCertificate', 'WaitingForCertificate'],
     meaning:
-      'cert-manager has not issued the certificate yet. If the issuer rejects the key or a name, [change the request](tls.md#your-own-certificates).',
+      'cert-manager has not issued the certificate yet. If the issuer rejects the key or a name, [change the request](../guides/tls.md#your-own-certificates).',
   },
   {
     names: ['TlsSecretInvalid'],
-    meaning: 'A [Secret with certificates](tls.md#your-own-certificates) cannot be used.',
+    meaning: 'A [Secret with certificates](../guides/tls.md#your-own-certificates) cannot be used.',
   },
   {
     names: ['NameTaken'],
@@ -399,7 +403,7 @@ export const EXPLAINED_REASONS = [
   },
   {
     names: ['Restoring', 'RestoreFailed', 'RestoreMismatch'],
-    meaning: 'See [Restoring](backup.md#restoring).',
+    meaning: 'See [Restoring](../guides/restoring.md).',
   },
   {
     names: [
@@ -412,7 +416,7 @@ export const EXPLAINED_REASONS = [
       'Hibernating',
       'HibernationWaits',
     ],
-    meaning: 'See [Read-only mode and hibernation](read-only-and-hibernation.md).',
+    meaning: 'See [Read-only mode and hibernation](../guides/read-only-and-hibernation.md).',
   },
   {
     names: [
@@ -438,7 +442,7 @@ export const EXPLAINED_REASONS = [
       'SealNameUsed',
       'SealNeedsArchive',
     ],
-    meaning: 'See [A second site](second-site.md).',
+    meaning: 'See [A second site](../guides/second-site.md).',
   },
   {
     names: [
@@ -450,7 +454,7 @@ export const EXPLAINED_REASONS = [
       'NoBaseBackup',
       'NotConfigured',
     ],
-    meaning: 'See [WAL archiving](backup.md#wal-archiving).',
+    meaning: 'See [WAL archiving](../guides/backup.md#wal-archiving).',
   },
   {
     names: ['ClaimsExist', 'ClaimsAmbiguous', 'ClaimsUnused', 'CookieMissing'],

@@ -9,7 +9,7 @@ const TIMEOUT_MS = 2000;
 /** The time for the calls that follow the decision, and for the sampling. */
 const SLACK_MS = 700;
 
-/** The times of docs/guides/failover.md. */
+/** The times of docs/reference/failover.md. */
 const LIMITS_MS: Readonly<Record<Run['settings']['mode'], number>> = {
   // A renewal of the coordinator's lock fails after a third of the TTL, and restarts the wait.
   stateful: TIMEOUT_MS / 3 + 1.1 * TIMEOUT_MS + SLACK_MS,

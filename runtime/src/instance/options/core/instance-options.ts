@@ -244,7 +244,7 @@ export const optionDefinitions = {
     type: 'string',
     default: 'console.sock',
     description:
-      'Owner-only Unix socket for the [console](../guides/console.md) and the admin API, relative to `workdir`. Empty disables it.',
+      'Owner-only Unix socket for the [console](../guides/connecting.md#the-console) and the admin API, relative to `workdir`. Empty disables it.',
   },
   console_remote: {
     type: 'boolean',
