@@ -26,6 +26,8 @@ export interface ConnectionListener {
 export class WatchConnection {
   /** The router's ID of the stream. Without one, the connection's watches cannot be changed. */
   id: string | undefined;
+  /** A proxy counts its response timeout from the request. */
+  readonly requestedMs: number = performance.now();
   /** When the first event arrived, on the monotonic clock. */
   openedMs: number | undefined;
   isSilent = false;

@@ -116,20 +116,23 @@ export class Watches {
     else if (connection === this.#connection) this.#lost(connection, watchers, error);
   }
 
-  #opened({ id }: WatchConnection): void {
+  #opened({ id, requestedMs }: WatchConnection): void {
     this.#closePrevious();
     this.#schedule(0);
-    const renewalMs = this.#responseTimeout.nextRenewalMs();
-    if (id !== undefined && renewalMs !== undefined)
+    const renewalMs =
+      requestedMs + (this.#responseTimeout.nextRenewalMs() ?? 0) - performance.now();
+    if (id !== undefined && renewalMs > 0)
       this.#renewal = setTimeout(() => void this.#connect(), renewalMs);
   }
 
   #lost(connection: WatchConnection, asked: readonly Watcher[], error?: ApiError): void {
-    const ageMs = performance.now() - (connection.openedMs ?? Infinity);
-    if (ageMs > STABLE_MS) this.#failures = 0;
+    const { requestedMs, openedMs = Infinity, isSilent } = connection;
+    const nowMs = performance.now();
+    const wasStable = nowMs - openedMs > STABLE_MS;
+    if (wasStable) this.#failures = 0;
     this.#reconnect(backoffMs(this.#failures++, RETRY_DELAY_MS_MAX));
     // A stream that worked until now was probably ended by a proxy or a rollout, and the next one will soon be there.
-    if (ageMs > STABLE_MS && !connection.isSilent) this.#responseTimeout.connectionEnded(ageMs);
+    if (wasStable && !isSilent) this.#responseTimeout.connectionEnded(nowMs - requestedMs);
     else if (error !== undefined) this.#report(asked, error);
   }
 
