@@ -3,7 +3,14 @@ import assert from 'node:assert/strict';
 import { after, before, it, type TestContext } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type ConnectOptions, connect } from '@tonearm/runtime/browser';
-import { defineBrowserApi, defineRole, defineSpace, mutation, query } from '@tonearm/runtime/role';
+import {
+  AppError,
+  defineBrowserApi,
+  defineRole,
+  defineSpace,
+  mutation,
+  query,
+} from '@tonearm/runtime/role';
 import { z } from 'zod';
 import { eventually } from '../../support/wait-until.ts';
 import { type SimulatedCluster, startCluster } from './support/clusters.ts';
@@ -44,7 +51,10 @@ const apiOf = (build: string) =>
     role: store,
     build,
     limits: { bodyBytes: 2000 },
-    authenticate: ({ headers }) => ({ sub: headers.authorization ?? 'ada' }),
+    authenticate({ headers: { authorization: sub = 'ada' } }) {
+      if (sub === 'Bearer debtor') throw new AppError('UNPAID', { status: 402 });
+      return { sub };
+    },
     functions: {
       add: 'public',
       read: { allow: ({ sub }, id) => sub === 'ada' && (answers.get(id)?.() ?? true) },
@@ -191,6 +201,8 @@ describeSimulated("a page's watches", () => {
     await sees(first, [0]);
     login.token = 'bob';
     await sees([first, watch('second').seen], [[0, 'ended 403'], ['ended 403']]);
+    login.token = 'debtor';
+    await sees(watch('third').seen, ['ended 402']);
   });
 
   it("learn a proxy's response timeout, and then miss no result", async (test) => {

@@ -23,6 +23,11 @@ const RECHECK_MS = 30_000;
 const SLOW_CHECK_MS = 10_000;
 const FIRST_RETRY_MS = 1000;
 
+/** Returns whether a check has said no. After any other exception, it may yet say yes. */
+export function isRefusal(thrown: unknown): thrown is ClusterError {
+  return thrown instanceof ClusterError && thrown.status < 500 && thrown.status !== 429;
+}
+
 export class AdmittedWatch implements StreamedWatch {
   readonly #options: AdmittedWatchOptions;
   readonly #closed = new AbortController();
@@ -55,7 +60,7 @@ export class AdmittedWatch implements StreamedWatch {
       this.#failures = 0;
       if (hasAllow) this.#checkAfter(RECHECK_MS);
     } catch (error) {
-      const isFinal = error instanceof ClusterError && error.status < 500 && error.status !== 429;
+      const isFinal = isRefusal(error);
       this.#report({ kind: isFinal ? 'failed' : 'stale', error });
       if (!isFinal)
         this.#checkAfter(Math.min(FIRST_RETRY_MS * 2 ** this.#failures++, retryMs, RECHECK_MS));

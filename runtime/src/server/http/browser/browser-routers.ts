@@ -10,6 +10,7 @@ import { enabledServers } from '../../../config/core/read-sections.ts';
 import type { WatchChange } from '../../../contract/browser-protocol.ts';
 import type { Topology } from '../../../contract/cluster-config.ts';
 import type { Random } from '../../../foundation/random.ts';
+import type { errorToSend } from '../../../net/core/internal-codec.ts';
 import { callPeer, serve } from '../../../net/peer-method.ts';
 import type { InternalHandlers, Peers } from '../../../net/peers.ts';
 import type { EndUser } from '../../../roles/api/define-browser-api.ts';
@@ -18,7 +19,7 @@ import { browserMethods, changeSchema } from './peer-methods.ts';
 /** The outcome of `authenticate`. It is empty if the request has only public watches. */
 export interface Login {
   readonly user?: EndUser;
-  readonly refusal?: string;
+  readonly refusal?: ReturnType<typeof errorToSend>;
 }
 
 /** An API under one prefix on this router. */

@@ -11,9 +11,10 @@ import type { Clock } from '../../../foundation/clock.ts';
 import { ClusterError } from '../../../foundation/errors.ts';
 import type { Random } from '../../../foundation/random.ts';
 import type { Watch, Watches } from '../../../live/watch.ts';
+import { errorReceived, errorToSend } from '../../../net/core/internal-codec.ts';
 import type { BrowserApi, EndUser } from '../../../roles/api/define-browser-api.ts';
 import { type Admitted, admissionFor } from './admission.ts';
-import { AdmittedWatch } from './admitted-watch.ts';
+import { AdmittedWatch, isRefusal } from './admitted-watch.ts';
 import type { BrowserRouters, Endpoint, Login } from './browser-routers.ts';
 import { changeSchema, streamIdSchema, watchSchema } from './peer-methods.ts';
 import { type StreamedWatch, WatchStream } from './watch-stream.ts';
@@ -129,8 +130,8 @@ export class BrowserWatches implements Endpoint {
       return this.#needsUser(asked) ? { user: await authenticate() } : {};
     } catch (thrown) {
       // The browser sends the request again if the check itself has failed, for example at an identity provider.
-      if (!(thrown instanceof ClusterError) || thrown.status >= 500) throw thrown;
-      return { refusal: thrown.message };
+      if (!isRefusal(thrown)) throw thrown;
+      return { refusal: errorToSend(thrown) };
     }
   }
 
@@ -151,7 +152,7 @@ export class BrowserWatches implements Endpoint {
   #watchOf(
     connection: Connection,
     { name, input, client }: BrowserWatch,
-    { refusal = 'Log in to call this function.' }: Login,
+    { refusal }: Login,
     onUpdate: () => void,
   ): StreamedWatch {
     const { api, clock } = this.#services;
@@ -160,7 +161,7 @@ export class BrowserWatches implements Endpoint {
     const rule = api.functions.get(name)?.rule;
     const admit = admissionFor(api, async () => {
       if (connection.user !== undefined) return connection.user;
-      throw new ClusterError('UNAUTHORIZED', { message: refusal });
+      throw refusal === undefined ? new ClusterError('UNAUTHORIZED') : errorReceived(refusal);
     });
     return new AdmittedWatch({
       clock,
