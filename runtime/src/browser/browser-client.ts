@@ -33,6 +33,25 @@ export interface MutationOptions extends CallOptions {
    * `JOB_OUTCOME_UNKNOWN`, the mutation itself has been applied.
    */
   readonly waitFor?: 'mutationJobs' | undefined;
+  /** Changes the results of this client's watches at once. Each change lasts until a result includes the mutation, or the call fails. */
+  readonly optimistic?: ((local: LocalResults) => void) | undefined;
+  /** Called when the mutation has been applied, and all watches of its key have delivered a result that includes it. */
+  readonly onIncluded?: (() => void) | undefined;
+}
+
+/** The results of a client's watches. `change` is called again for each new result, so it must have no side effects. */
+export interface LocalResults {
+  /** Changes every watch of a query. */
+  update<Input, Result>(
+    query: Watchable<Input, Result>,
+    change: (result: Result, input: Input) => NoInfer<Result>,
+  ): void;
+  /** Changes the watches of a query that have this input. */
+  update<Input, Result>(
+    query: Watchable<Input, Result>,
+    input: NoInfer<Input>,
+    change: (result: Result) => NoInfer<Result>,
+  ): void;
 }
 
 export interface WatchOptions {

@@ -2,9 +2,18 @@
  * Sends a call again, through any router, until it has an outcome or its time is up. All attempts have the same ID,
  * under which the storage records the outcome of a mutation, so the mutation takes effect once.
  */
-import type { BrowserCall, FailedAttempt, ListedQueries } from '../contract/browser-protocol.ts';
+import type {
+  BrowserCall,
+  BrowserFailure,
+  CallAnswer,
+  ListedQueries,
+  Turn,
+} from '../contract/browser-protocol.ts';
 import { ApiError, asApiError } from './api-error.ts';
 import type { MutationOptions } from './browser-client.ts';
+import { CallOrder, type OpenCall } from './call-order.ts';
+import { type LaneLookups, lookUpLanes } from './lane-lookups.ts';
+import type { OwnWrites } from './own-writes.ts';
 import { backoffMs, failureOf, snapshot, type Transport } from './transport.ts';
 
 const TIMEOUT_MS_DEFAULT = 10_000;
@@ -13,58 +22,147 @@ const TIMEOUT_MS_MAX = 60_000;
 const REPLY_MS = 1000;
 const RETRY_DELAY_MS_MAX = 1000;
 
-type Answer = { readonly result: unknown } | FailedAttempt;
+const NOT_SENT: BrowserFailure = {
+  code: 'OUT_OF_ORDER',
+  status: 409,
+  message: 'The call was not sent, because it was still waiting for an earlier mutation.',
+};
+
+type Success = Extract<CallAnswer, { readonly result: unknown }>;
+
+interface Sending {
+  readonly call: OpenCall;
+  readonly id: string;
+  readonly options: object;
+  readonly leftMs: () => number;
+  /** Aborts when no further attempt may begin. */
+  readonly waiting: AbortSignal;
+  /** The controller of the current attempt. */
+  attempt: AbortController;
+  isRepeat: boolean;
+}
 
 export class Calls {
   readonly #transport: Transport;
+  readonly #order: CallOrder;
+  readonly #writes: OwnWrites;
   /** The cluster's clock minus the browser's. A router reports its time when it finds the estimate wrong. */
   #clockOffsetMs = 0;
   #queries: readonly string[];
   #needsQueries = true;
 
-  constructor(transport: Transport, queries: readonly string[] = []) {
+  constructor(
+    transport: Transport,
+    writes: OwnWrites,
+    client: string,
+    queries: readonly string[] = [],
+  ) {
     if (!Array.isArray(queries)) {
       const message = 'queries must be an array of function names.';
       throw new ApiError({ code: 'REQUEST_INVALID', status: 400, field: 'queries', message });
     }
     this.#queries = queries;
     this.#transport = transport;
+    this.#writes = writes;
+    const lookups: LaneLookups = {
+      ask: (input, token, signal) => this.#attempt('$lanes', { input }, token, signal),
+      onAnswer: () => this.#order.changed(),
+    };
+    this.#order = new CallOrder({
+      client,
+      isQuery: (name) => this.#queries.includes(name),
+      lookUp: (calls) => lookUpLanes(lookups, calls),
+    });
   }
 
-  async call(name: string, given: unknown, options: MutationOptions = {}): Promise<unknown> {
-    const { timeoutMs = TIMEOUT_MS_DEFAULT, signal: ofCaller, ...others } = options;
+  async call(name: string, input: unknown, options: MutationOptions = {}): Promise<unknown> {
+    const {
+      timeoutMs = TIMEOUT_MS_DEFAULT,
+      signal,
+      optimistic: _update,
+      onIncluded: _done,
+      ...others
+    } = options;
     requireTimeout(timeoutMs);
-    const leftMs = countdown(timeoutMs);
-    const timeout = AbortSignal.timeout(Math.ceil(timeoutMs) + REPLY_MS);
-    const signal = AbortSignal.any([timeout, ofCaller].filter((one) => one !== undefined));
-    const input = snapshot(given);
-    const id = randomId();
-    // All attempts use one token. A retry in the name of another user would not find the receipt.
-    const token = await this.#transport.token(signal);
-    let isRepeat = false;
-    for (let failures = 0, forMs = Math.max(1, leftMs()); ; failures++) {
-      const isQuery = this.#queries.includes(name);
-      const attempt = {
-        id,
-        isRepeat,
-        isQuery,
-        needsQueries: this.#needsQueries,
-        sentAt: Date.now() + this.#clockOffsetMs,
-      };
-      const body = { input, options: { ...others, timeoutMs: forMs }, attempt };
-      const answer = await this.#attempt(name, body, token, signal);
-      if (!('verdict' in answer)) return answer.result;
-      if (answer.verdict === 'final') throw new ApiError(answer);
-      if (answer.verdict === 'unknown') isRepeat = true;
-      const delayMs = backoffMs(failures, RETRY_DELAY_MS_MAX);
-      const mayRetry = answer.verdict !== 'refused' && !signal.aborted && leftMs() > delayMs;
-      if (mayRetry) await new Promise((resolve) => setTimeout(resolve, delayMs));
-      forMs = leftMs();
-      if (!mayRetry || forMs <= 0) throw this.#errorOf(name, answer, isRepeat);
+    signal?.throwIfAborted();
+    const call = this.#order.open(name, snapshot(input));
+    const waiting = new AbortController();
+    const sending: Sending = {
+      call,
+      id: randomId(),
+      options: others,
+      leftMs: countdown(timeoutMs),
+      waiting: waiting.signal,
+      attempt: new AbortController(),
+      isRepeat: false,
+    };
+    const stop = (): void => {
+      const reason: unknown = signal?.reason ?? timeoutError();
+      waiting.abort(reason);
+      sending.attempt.abort(reason);
+    };
+    const timers = [
+      setTimeout(() => waiting.abort(timeoutError()), timeoutMs),
+      setTimeout(stop, timeoutMs + REPLY_MS),
+    ];
+    signal?.addEventListener('abort', stop);
+    try {
+      this.#writes.begin(call, options);
+      // All attempts use one token. A retry in the name of another user would not find the receipt.
+      call.login = { token: await this.#transport.token(waiting.signal) };
+      const { result, lane } = await this.#send(sending);
+      this.#writes.applied(call, lane);
+      return result;
+    } catch (error) {
+      if (isApplied(error)) this.#writes.applied(call, undefined);
+      else this.#writes.failed(call);
+      throw error;
+    } finally {
+      for (const timer of timers) clearTimeout(timer);
+      signal?.removeEventListener('abort', stop);
+      this.#order.close(call);
     }
   }
 
-  #errorOf(name: string, last: FailedAttempt, mayHaveRun: boolean): ApiError {
+  async #send(sending: Sending): Promise<Success> {
+    const { call, leftMs, waiting } = sending;
+    let last: BrowserFailure | undefined;
+    for (let failures = 0; ; failures++) {
+      const turn = await this.#order.turn(call, sending.attempt, waiting);
+      // A first attempt is made even with the shortest timeout, but not after a laptop has slept through it.
+      if (turn === undefined || leftMs() <= (failures === 0 ? -REPLY_MS : 0)) break;
+      const answer = await this.#sendOnce(sending, turn);
+      if (!('verdict' in answer)) return answer;
+      if (answer.verdict === 'final') throw new ApiError(answer);
+      if (answer.verdict === 'unknown') sending.isRepeat = true;
+      last = answer;
+      const delayMs = backoffMs(failures, RETRY_DELAY_MS_MAX);
+      if (answer.verdict === 'refused' || waiting.aborted || leftMs() <= delayMs) break;
+      sending.attempt = new AbortController();
+      await this.#order.pause(call, turn, delayMs);
+    }
+    throw this.#errorOf(sending, last);
+  }
+
+  #sendOnce(sending: Sending, turn: Turn): Promise<CallAnswer> {
+    const { call, id, isRepeat, leftMs } = sending;
+    const isQuery = this.#queries.includes(call.name);
+    const attempt = {
+      id,
+      isRepeat,
+      isQuery,
+      needsQueries: this.#needsQueries,
+      sentAt: Date.now() + this.#clockOffsetMs,
+      turn: isQuery || call.isUnordered === true ? undefined : turn,
+    };
+    const options = { ...sending.options, timeoutMs: Math.max(1, leftMs()) };
+    const body = { input: call.input, options, attempt };
+    return this.#attempt(call.name, body, call.login?.token, sending.attempt.signal);
+  }
+
+  #errorOf({ call, isRepeat: mayHaveRun }: Sending, failure: BrowserFailure | undefined): ApiError {
+    const { name, lookupFailure } = call;
+    const last = failure ?? lookupFailure ?? NOT_SENT;
     if (!mayHaveRun || this.#queries.includes(name)) return new ApiError(last);
     const message = `${name} may or may not have been applied. Repeat a mutation only if it had an idempotency key, with the same key.`;
     return new ApiError({ code: 'OUTCOME_UNKNOWN', status: 504, message }, new ApiError(last));
@@ -74,6 +172,7 @@ export class Calls {
     if (!Array.isArray(queries)) return;
     this.#queries = queries;
     this.#needsQueries = false;
+    this.#order.changed();
   }
 
   async #attempt(
@@ -81,7 +180,7 @@ export class Calls {
     body: BrowserCall,
     token: string | undefined,
     signal: AbortSignal,
-  ): Promise<Answer> {
+  ): Promise<CallAnswer> {
     try {
       const path = `/call/${encodeURIComponent(name)}`;
       const response = await this.#transport.post(path, body, token, signal);
@@ -92,15 +191,24 @@ export class Calls {
         return failure;
       }
       // A captive portal or a fallback page also responds with status 200.
-      const answer = Object(await response.json()) as object;
+      const answer = Object(await response.json()) as { readonly lane?: number } & ListedQueries;
       this.#learn(answer);
-      if ('result' in answer) return { result: answer.result };
+      if ('result' in answer) return { result: answer.result, lane: answer.lane };
       throw new Error('the response has no result.');
     } catch (thrown) {
       const { code, message, status } = asApiError(thrown);
       return { code, message, status, verdict: 'unknown' };
     }
   }
+}
+
+function timeoutError(): Error {
+  return new DOMException('The call has timed out.', 'TimeoutError');
+}
+
+/** The wait for a mutation's jobs can fail after the mutation has been applied. */
+function isApplied(error: unknown): boolean {
+  return error instanceof ApiError && error.details?.['applied'] === true;
 }
 
 function requireTimeout(timeoutMs: number): void {
@@ -120,7 +228,7 @@ function countdown(timeoutMs: number): () => number {
 }
 
 /** Browsers offer `crypto.randomUUID` only to pages that use HTTPS. */
-function randomId(): string {
+export function randomId(): string {
   const bytes = crypto.getRandomValues(new Uint8Array(16));
   return Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join('');
 }

@@ -1,7 +1,8 @@
 /** The client for browsers. This folder uses only web APIs, and imports only types from the rest of the runtime. */
 
 import type { ApiTypes, BrowserClient, ConnectOptions } from './browser-client.ts';
-import { Calls } from './calls.ts';
+import { Calls, randomId } from './calls.ts';
+import { OwnWrites } from './own-writes.ts';
 import { Transport } from './transport.ts';
 import { Watches } from './watches.ts';
 
@@ -11,16 +12,19 @@ export function connect<Api extends ApiTypes>(
   options: ConnectOptions = {},
 ): BrowserClient<Api> {
   const transport = new Transport(url, options);
-  const calls = new Calls(transport, options.queries);
-  const watches = new Watches(transport);
   // Each method is made once, because UI frameworks compare functions by identity.
   const methods = new Map<string, object>();
+  const nameOf = (method: unknown): string | undefined =>
+    [...methods].find(([, own]) => own === method)?.[0];
+  const client = randomId();
+  const writes = new OwnWrites(new Watches(transport), client, nameOf);
+  const calls = new Calls(transport, writes, client, options.queries);
   const get = (_target: object, name: string | symbol): object | undefined => {
     // Without `then`, the client is not mistaken for a promise when an async function returns it.
     if (typeof name !== 'string' || name === 'then' || name === 'toJSON') return undefined;
     const method =
       methods.get(name) ??
-      Object.assign(calls.call.bind(calls, name), { watch: watches.add.bind(watches, name) });
+      Object.assign(calls.call.bind(calls, name), { watch: writes.watch.bind(writes, name) });
     methods.set(name, method);
     return method;
   };

@@ -4,6 +4,7 @@ export type {
   BrowserClient,
   CallOptions,
   ConnectOptions,
+  LocalResults,
   MutationOptions,
   WatchOptions,
 } from './browser-client.ts';

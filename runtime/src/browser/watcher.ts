@@ -1,10 +1,10 @@
 /** One watch of the application, and what it has been told. It outlives the connections that serve it. */
-import type { BrowserWatch } from '../contract/browser-protocol.ts';
+import type { BrowserWatch, Stamp } from '../contract/browser-protocol.ts';
 import { type ApiError, asApiError } from './api-error.ts';
 import type { WatchOptions } from './browser-client.ts';
 import { notify, throwUncaught } from './notify.ts';
 
-export type OnResult = (result: unknown, stamp?: unknown) => void;
+export type OnResult = (result: unknown, stamp: Stamp | undefined) => void;
 
 /** A watch that has lost its connection is stale unless the next one confirms its result within this time. */
 const GRACE_MS = 2000;
@@ -25,7 +25,7 @@ export class Watcher {
     this.#options = options;
   }
 
-  deliver(result: unknown, stamp: unknown): void {
+  deliver(result: unknown, stamp: Stamp | undefined): void {
     this.#endGrace();
     const json = JSON.stringify([result, stamp]);
     if (this.#hasEnded || (json === this.#last && !this.#isStale)) return;

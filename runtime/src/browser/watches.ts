@@ -42,8 +42,6 @@ export class Watches {
     onResult: OnResult,
     options: WatchOptions & { readonly client?: string | undefined } = {},
   ): () => void {
-    if (typeof onResult !== 'function')
-      throw new TypeError(`${name}.watch takes the input first, and then a function for results.`);
     const asked = { name, input: snapshot(input), client: options.client };
     const watcher = new Watcher(asked, onResult, { ...options });
     this.#watchers.add(watcher);

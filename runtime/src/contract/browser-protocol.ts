@@ -22,7 +22,28 @@ export interface BrowserAttempt {
   readonly isQuery?: boolean | undefined;
   /** Asks the router to list the queries. */
   readonly needsQueries?: boolean | undefined;
+  readonly turn?: Turn | undefined;
 }
+
+/**
+ * The place of a mutation among the calls of its client. Mutations keep their order within a *lane*, which depends on
+ * their sharding key. A call of `$lanes` takes a list of `{ name, input }`, and returns the lane of each, or null.
+ */
+export interface Turn {
+  /** 32 random hexadecimal digits, which are never sent to another client. */
+  readonly client: string;
+  readonly number: number;
+  /** The number of the call that must run first, or 0. */
+  readonly after: number;
+}
+
+/** The lane of a watch, and the number of the client's last mutation in that lane that a result includes, or 0. */
+export type Stamp = readonly [lane: number, turn: number];
+
+/** The response to a call. It has the lane of a mutation that had a turn. */
+export type CallAnswer =
+  | { readonly result: unknown; readonly lane?: number | undefined }
+  | FailedAttempt;
 
 /** A part of the response to a call. Routers up to version 0.4.0 do not send it. */
 export interface ListedQueries {
@@ -91,6 +112,6 @@ export interface StreamHeartbeat {
 /** The data of a server-sent event in the response. */
 export type WatchEvent =
   | StreamHeartbeat
-  | { readonly at: number; readonly result: unknown; readonly stamp?: unknown }
+  | { readonly at: number; readonly result: unknown; readonly stamp?: Stamp }
   | { readonly at: number; readonly stale: BrowserFailure }
   | { readonly at: number; readonly failed: BrowserFailure };

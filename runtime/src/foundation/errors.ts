@@ -210,6 +210,11 @@ const catalog = {
     message: 'The idempotency key was already used with another function or input.',
     hint: 'Nothing was applied. Use a new key for a new request.',
   },
+  OUT_OF_ORDER: {
+    status: 409,
+    message: 'The mutation was still waiting for an earlier one of the same browser client.',
+    hint: 'Nothing was applied. Call it again when the earlier mutations have ended.',
+  },
   REQUEST_EXPIRED: {
     status: 503,
     message:

@@ -9,6 +9,7 @@
  * A call that the storage's version of the application would misread is also sent again until its deadline (see
  * `core/versions/other-version.ts`).
  */
+import type { Turn } from '../contract/browser-protocol.ts';
 import type { Topology } from '../contract/cluster-config.ts';
 import { isOwnError } from '../foundation/app-error.ts';
 import type { Clock } from '../foundation/clock.ts';
@@ -29,6 +30,7 @@ import { mutationUnknown, readCallOptions } from './core/call-options.ts';
 import type { SpentReceipt } from './core/client-protocol.ts';
 import { encodeResult, encodeValue, readInput } from './core/function-values.ts';
 import {
+  asStamped,
   type CallRule,
   guardedName,
   type MutationRequest,
@@ -38,7 +40,9 @@ import {
   type QueryAllRequest,
   type QueryRequest,
   readPart,
+  type StampedResult,
   storageName,
+  type WatchingClients,
 } from './core/messages.ts';
 import { routeInput } from './core/routed-input.ts';
 import { ownVersionOf } from './core/versions/describe-function.ts';
@@ -97,6 +101,9 @@ export interface JobWaits {
 export interface ClientAttempt {
   readonly id: string;
   readonly isRepeat: boolean;
+  readonly turn?: Turn | undefined;
+  /** The router sets this once a mutation with a turn has an outcome. */
+  bucketId?: number;
   /** The router sets this if the call's receipt is no longer needed once the client has the outcome. */
   spent?: SpentReceipt;
 }
@@ -117,6 +124,8 @@ export interface FunctionCall {
   /** Makes a query ignore `preferReplica`. A follower's rows could take a watcher back in time. */
   readonly needsLeader?: boolean;
 }
+
+type StampedCall = FunctionCall & { readonly clients?: WatchingClients | undefined };
 
 type Route = Pick<BucketCall, 'role' | 'fn' | 'timeoutMs'> & { readonly group: string };
 
@@ -207,6 +216,12 @@ export class FunctionRouter {
     }
   }
 
+  /** Runs a keyed query, and reads in the same transaction which mutations of these browser clients its result includes. */
+  callStamped(call: FunctionCall, clients: WatchingClients | undefined): Promise<StampedResult> {
+    const stamped: StampedCall = { ...call, clients };
+    return this.call(stamped).then(asStamped);
+  }
+
   /** Throws if the function is unknown. */
   kindOf(call: FunctionCall): AnyFunction['kind'] {
     return (this.find(call.role, call.name) ?? this.#unknown(call)).kind;
@@ -246,10 +261,11 @@ export class FunctionRouter {
     });
   }
 
-  #query(call: FunctionCall, definition: AnyFunction): Promise<unknown> {
+  #query(call: StampedCall, definition: AnyFunction): Promise<unknown> {
     const { clock, callHere } = this.#options;
     const route = this.#routeOf(call, definition);
     const request = this.#keyedRequest(call, definition, route);
+    if (call.clients !== undefined) Object.assign(request, { clients: call.clients });
     const deadlineMs = clock.monotonicMs() + route.timeoutMs;
     const pending = { call, definition, route, request, deadlineMs };
     const here = prefersReplica(pending) ? undefined : callHere(readOf(pending, route.timeoutMs));
@@ -275,7 +291,7 @@ export class FunctionRouter {
       requireFit(
         this.#namesOf(call, definition).full,
         ownVersionOf(definition),
-        result as Uint8Array,
+        asStamped(result).result,
       );
       return result;
     });
@@ -445,6 +461,7 @@ export class FunctionRouter {
       if (call.attempt === undefined) this.release(receipt);
       else call.attempt.spent = receipt;
     }
+    if (call.attempt?.turn !== undefined) call.attempt.bucketId = request.bucketId;
     return openOutcome(outcome);
   }
 
@@ -651,6 +668,7 @@ function attemptOf(sending: Sending, timeoutMs: number): BucketCall {
     fingerprint,
   };
   if (sending.call.rule !== undefined) Object.assign(sent, { rule: sending.call.rule });
+  if (sending.call.attempt?.turn !== undefined) sent.turn = sending.call.attempt.turn;
   if (terms !== undefined) sent.terms = terms;
   if (rows !== undefined) sent.rows = rows;
   if (sending.call.options?.waitFor === 'mutationJobs') sent.awaitsJobs = true;

@@ -44,7 +44,10 @@ import {
   type QueryRequest,
   queryAllRequestSchema,
   queryRequestSchema,
+  type StampedResult,
   storageName,
+  turnSchema,
+  watchingClientsSchema,
 } from './core/messages.ts';
 import { takeInput } from './core/routed-input.ts';
 import { ownVersionOf } from './core/versions/describe-function.ts';
@@ -67,6 +70,7 @@ import { ReadSlice } from './read-slice.ts';
 import { type ReceiptLimits, type ReceiptSlot, Receipts } from './receipts.ts';
 import { ReturnedRows, replayRows } from './returned-rows.ts';
 import { detailsOf } from './run-details.ts';
+import { lastTurns, Turns } from './turns.ts';
 
 export interface FunctionStorageOptions {
   /** The storage of the replica set that the instance has joined. */
@@ -124,6 +128,7 @@ const OF_THE_STORAGE: ReadonlySet<ErrorCode> = new Set([
   'DISK_FULL',
   'MEMORY_FULL',
   'OUTCOME_UNKNOWN',
+  'OUT_OF_ORDER',
   'READ_ONLY',
   'REQUEST_EXPIRED',
   'STATE_FORBIDS',
@@ -137,12 +142,14 @@ export class FunctionStorage {
   readonly #entries = new WeakMap<RoleDefinition, ReadonlyMap<string, RoleFunction>>();
   readonly #budgets: FunctionBudgets;
   readonly #scopes: FunctionScopes;
+  readonly #turns: Turns;
   #hasReceipts = false;
 
   constructor(options: FunctionStorageOptions) {
     this.#options = options;
     this.#scopes = new FunctionScopes(options.isTraced === true);
     this.#budgets = options.budgets ?? new FunctionBudgets({ clock: options.clock });
+    this.#turns = new Turns(options.storage, options.clock);
     this.receipts = new Receipts(options.limits, options.clock);
   }
 
@@ -269,33 +276,47 @@ export class FunctionStorage {
 
   #serve(called: Target, callers: CallerVersions, given: unknown): Promise<unknown> {
     const { kind } = called.definition;
-    if (kind === 'mutation') {
-      const mutation: MutationRequest = mutationRequestSchema.parse(given);
-      if ((given as MutationRequest).awaitsJobs === true) mutation.awaitsJobs = true;
-      const target = forCaller(called, callers, mutation, mutation.isIdempotencyKey);
-      const work: Work = (engine) => [true, this.runIn(target, mutation, engine)];
-      return (
-        target.rows?.serve(() => this.#commit(target, mutation, work)) ??
-        this.#commit(target, mutation, work)
-      );
-    }
+    if (kind === 'mutation') return this.#serveMutation(called, callers, given);
+    if (kind === 'query') return this.#serveQuery(called, callers, given);
     const storage = this.#options.storage();
-    if (kind === 'query') {
-      const query = queryRequestSchema.parse(given);
-      const target = forCaller(called, callers, query, false);
-      const options = query.waitMs === undefined ? undefined : { timeoutMs: query.waitMs };
-      const read = (reader: MemoryTransaction): Uint8Array => {
-        const result = this.runIn(target, query, reader);
-        reader.markQueried();
-        return result;
-      };
-      return target.rows?.serve(() => storage.read(read, options)) ?? storage.read(read, options);
-    }
     const request = queryAllRequestSchema.parse(given);
     const target = forCaller(called, callers, request, false);
     const read = (): Promise<unknown> =>
       storage.read((reader) => this.#readPart(target, request, reader));
     return target.rows?.serve(read) ?? read();
+  }
+
+  #serveMutation(called: Target, callers: CallerVersions, given: unknown): Promise<Outcome> {
+    const mutation: MutationRequest = mutationRequestSchema.parse(given);
+    const { awaitsJobs, turn } = given as MutationRequest;
+    if (awaitsJobs === true) mutation.awaitsJobs = true;
+    const target = forCaller(called, callers, mutation, mutation.isIdempotencyKey);
+    const work: Work = (engine) => [true, this.runIn(target, mutation, engine)];
+    const commit = (): Promise<Outcome> =>
+      target.rows?.serve(() => this.#commit(target, mutation, work)) ??
+      this.#commit(target, mutation, work);
+    if (turn === undefined) return commit();
+    mutation.turn = turnSchema.parse(turn);
+    return this.#turns.run(mutation.bucketId, mutation.turn, commit);
+  }
+
+  #serveQuery(called: Target, callers: CallerVersions, given: unknown): Promise<unknown> {
+    const storage = this.#options.storage();
+    const query = queryRequestSchema.parse(given);
+    const { clients } = given as { readonly clients?: unknown };
+    const target = forCaller(called, callers, query, false);
+    const options = query.waitMs === undefined ? undefined : { timeoutMs: query.waitMs };
+    const read = (reader: MemoryTransaction): Uint8Array | StampedResult => {
+      const result = this.runIn(target, query, reader);
+      // This precedes the read of the turns, or every receipt would make the watches of its bucket run again.
+      reader.markQueried();
+      if (clients === undefined) return result;
+      return {
+        result,
+        turns: lastTurns(reader, query.bucketId, watchingClientsSchema.parse(clients)),
+      };
+    };
+    return target.rows?.serve(() => storage.read(read, options)) ?? storage.read(read, options);
   }
 
   #readPart(target: Target, request: QueryAllRequest, reader: MemoryTransaction): unknown {
@@ -363,10 +384,7 @@ export class FunctionStorage {
       if (isTooLate(request.deadline, this.#options.clock.wallMs()))
         throw new ClusterError('REQUEST_EXPIRED');
       receipts.requireRoom(transaction, slot);
-      const outcome =
-        request.awaitsJobs === true
-          ? this.#listingJobs(transaction, slot, work)
-          : work(transaction);
+      const outcome = this.#runFirst(transaction, request, slot, work);
       receipts.record(transaction, slot, outcome, outcome[0] ? rows?.noted : undefined);
       return outcome;
     };
@@ -393,6 +411,19 @@ export class FunctionStorage {
       const isOfThisCall = isApplied && (request.isRepeat || !request.isIdempotencyKey);
       return failure(errorToSend(isOfThisCall ? withheldOutcome(target.fn) : asRoleError(thrown)));
     }
+  }
+
+  /** Runs a call that has no receipt. */
+  #runFirst(
+    transaction: MemoryTransaction,
+    { awaitsJobs, bucketId, turn }: MutationRequest,
+    slot: ReceiptSlot,
+    work: Work,
+  ): Outcome {
+    const run: Work = awaitsJobs === true ? (rows) => this.#listingJobs(rows, slot, work) : work;
+    return turn === undefined
+      ? run(transaction)
+      : this.#turns.take(transaction, bucketId, turn, run);
   }
 
   /** Runs `work`, and adds the jobs that it has enqueued to its outcome. They can be awaited while its receipt lasts. */
@@ -556,11 +587,16 @@ function withGuard(target: Target, request: unknown): Target {
 }
 
 /** Returns whether a failed mutation needs no receipt, because no other attempt of the call can arrive. */
-function isOnlyAttempt({ isRepeat, isIdempotencyKey }: MutationRequest, thrown: unknown): boolean {
+function isOnlyAttempt(
+  { isRepeat, isIdempotencyKey, turn }: MutationRequest,
+  thrown: unknown,
+): boolean {
   // A run that has used up its budget may have outlasted the router's wait, so the next attempt may be on its way.
   if (isRepeat || isBudgetExceeded(thrown)) return false;
+  // A failure that is recorded also takes its turn, so the calls that follow it go on at once.
+  if (!isIdempotencyKey) return turn === undefined;
   // A guard's refusal does not use up the key, so the user can repeat the call after being admitted.
-  return !isIdempotencyKey || isOwnError(thrown, 'FORBIDDEN');
+  return isOwnError(thrown, 'FORBIDDEN');
 }
 
 /** Prepares a call for its caller's version, or throws the request for the caller's terms. */

@@ -6,21 +6,38 @@
  */
 import type { ClusterError } from '../foundation/errors.ts';
 import { isSameBytes } from '../foundation/node/native-bytes.ts';
+import type { LastTurns, WatchingClients } from '../functions/core/messages.ts';
 import type { Watch, WatchCall, WatchUpdate } from './watch.ts';
+
+/** With more watching clients, a run reads the turns of all clients that have recently written to the bucket. */
+const LISTED_CLIENTS_MAX = 64;
 
 export class SharedWatch implements Watch {
   /** Whether the watcher has been given, or can take, the query's current result. */
   hasResult = false;
   isStale = false;
+  /** The number of the client's last mutation that the watcher has been told of. */
+  turn = 0;
   readonly firstRun: number;
+  readonly client: string | undefined;
   readonly #onUpdate: () => void;
   readonly #onClose: (watch: SharedWatch) => void;
   #update: WatchUpdate | undefined;
 
-  constructor(firstRun: number, onUpdate: () => void, onClose: (watch: SharedWatch) => void) {
+  constructor(
+    firstRun: number,
+    onUpdate: () => void,
+    onClose: (watch: SharedWatch) => void,
+    client?: string,
+  ) {
+    this.client = client;
     this.firstRun = firstRun;
     this.#onUpdate = onUpdate;
     this.#onClose = onClose;
+  }
+
+  turnIn(turns: ReadonlyMap<string, number> | undefined): number | undefined {
+    return this.client === undefined ? undefined : turns && (turns.get(this.client) ?? 0);
   }
 
   offer(update: WatchUpdate): void {
@@ -65,6 +82,14 @@ export class SharedQuery {
     return 2 * this.key.length + (this.result?.result.length ?? 0);
   }
 
+  /** The browser clients that watch, if there are any. */
+  get clients(): WatchingClients | undefined {
+    const clients = new Set<string>();
+    for (const { client } of this.watches)
+      if (client !== undefined && clients.add(client).size > LISTED_CLIENTS_MAX) return 'all';
+    return clients.size === 0 ? undefined : [...clients];
+  }
+
   /** Ends the current run, and returns whether another is needed. */
   ended(): boolean {
     const isOutdated = this.state === 'outdated';
@@ -73,14 +98,20 @@ export class SharedQuery {
   }
 
   /** Passes on the result of the current run to the watches that lack it. */
-  succeeded(bytes: Uint8Array): void {
+  succeeded(bytes: Uint8Array, lastTurns?: LastTurns): void {
     const known = this.result;
     const isSame = known !== undefined && isSameBytes(known.result, bytes);
     // The bytes may be part of a connection's buffer, which a view would keep in memory.
     const update = isSame ? known : { kind: 'result' as const, result: new Uint8Array(bytes) };
     this.result = update;
-    for (const watch of this.watches)
-      if (watch.firstRun <= this.runs && !(isSame && watch.hasResult)) watch.offer(update);
+    const turns = lastTurns && new Map(lastTurns);
+    for (const watch of this.watches) {
+      if (watch.firstRun > this.runs) continue;
+      const turn = watch.turnIn(turns);
+      if (isSame && watch.hasResult && (turn ?? 0) <= watch.turn) continue;
+      watch.turn = turn ?? 0;
+      watch.offer(turn === undefined ? update : { ...update, stamp: [this.bucketId, turn] });
+    }
   }
 
   /** Tells each watch once that its result may be out of date. */

@@ -10,6 +10,7 @@ import type { Clock } from '../foundation/clock.ts';
 import type { ClusterError } from '../foundation/errors.ts';
 import { textOfBytes } from '../foundation/node/native-bytes.ts';
 import { encodeValue } from '../functions/core/function-values.ts';
+import type { StampedResult } from '../functions/core/messages.ts';
 import type { FunctionRouter } from '../functions/function-router.ts';
 import { decode } from '../net/core/msgpack/decode.ts';
 import { asClusterError } from '../net/internal-calls.ts';
@@ -30,7 +31,7 @@ import { SharedQuery, SharedWatch } from './shared-query.ts';
 import type { Watch, WatchCall, Watches } from './watch.ts';
 
 export interface WatchServiceOptions {
-  readonly functions: Pick<FunctionRouter, 'call' | 'locate' | 'kindOf'>;
+  readonly functions: Pick<FunctionRouter, 'callStamped' | 'locate' | 'kindOf'>;
   readonly router: Pick<RouterService, 'ask' | 'leaderOf' | 'routes'>;
   readonly clock: Clock;
   readonly limits: WatchLimits;
@@ -76,7 +77,12 @@ export class WatchService implements Watches {
     const { limits } = this.#options;
     if (this.#watches >= limits.watches) throw tooManyWatches(limits);
     const query = this.#queryOf(call);
-    const watch = new SharedWatch(query.runs + 1, onUpdate, (own) => this.#close(query, own));
+    const watch = new SharedWatch(
+      query.runs + 1,
+      onUpdate,
+      (own) => this.#close(query, own),
+      call.client,
+    );
     query.watches.add(watch);
     this.#watches += 1;
     this.#queue.request(query);
@@ -190,7 +196,7 @@ export class WatchService implements Watches {
         this.#file(query, bucketId);
       }
       const call = { role, name, input, user, rule, options: { group }, needsLeader: true };
-      this.#store(query, await this.#options.functions.call(call));
+      this.#store(query, await this.#options.functions.callStamped(call, query.clients));
       return undefined;
     } catch (thrown) {
       const error = asClusterError(thrown);
@@ -200,11 +206,11 @@ export class WatchService implements Watches {
     }
   }
 
-  #store(query: SharedQuery, result: Uint8Array): void {
+  #store(query: SharedQuery, { result, turns }: StampedResult): void {
     if (query.watches.size === 0) return;
     requireSmallResult(`${query.call.role}.${query.call.name}`, result.length);
     this.#charge(query, result.length - (query.result?.result.length ?? 0));
-    query.succeeded(result);
+    query.succeeded(result, turns);
   }
 
   /** Accounts for a change in a query's memory, or throws if that does not fit. */

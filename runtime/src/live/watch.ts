@@ -1,4 +1,5 @@
 /** What the surfaces of live queries (roles, the binary protocol and HTTP) see of a watch. */
+import type { Stamp } from '../contract/browser-protocol.ts';
 import type { ClusterError } from '../foundation/errors.ts';
 import type { CallRule } from '../functions/core/messages.ts';
 
@@ -17,7 +18,7 @@ export interface WatchCall {
 
 export type WatchUpdate =
   /** The query's result in MessagePack. */
-  | { readonly kind: 'result'; readonly result: Uint8Array; readonly stamp?: unknown }
+  | { readonly kind: 'result'; readonly result: Uint8Array; readonly stamp?: Stamp }
   /** The last result may be out of date. The watch goes on, and a result follows once the query can run again. */
   | { readonly kind: 'stale'; readonly error: ClusterError }
   /** The query has failed, and the watch has ended. */

@@ -16,6 +16,8 @@
 export const TIMEOUT_MS_DEFAULT = 10_000;
 /** The longest timeout of a call. It is limited because the call's recorded outcome must be stored for even longer. */
 export const TIMEOUT_MS_MAX = 600_000;
+/** A browser's longer timeout is rejected and not shortened, because it would then retry after the receipt has expired. */
+export const BROWSER_TIMEOUT_MS_MAX = 60_000;
 
 const CLIENT_SLACK_MS = 5000;
 const STORAGE_SLACK_MS = 10_000;

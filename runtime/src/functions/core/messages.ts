@@ -1,5 +1,6 @@
 /** The request that a router sends to a storage to run a mutation or query, and the storage's reply. */
 import { z } from 'zod';
+import type { Turn } from '../../contract/browser-protocol.ts';
 import type { ClusterError } from '../../foundation/errors.ts';
 import {
   decodeInternal,
@@ -80,6 +81,27 @@ export const mutationRequestSchema = z.compile(
 export const callRuleSchema = z.object({ api: z.string(), guard: z.string().optional() });
 
 export type CallRule = z.infer<typeof callRuleSchema>;
+export const turnSchema = z.object({
+  client: z.string().regex(/^[0-9a-f]{32}$/),
+  number: z.int().min(1),
+  after: z.int().min(0),
+}) satisfies z.ZodType<Turn>;
+
+/** A query with the field `clients` is answered with a `StampedResult`. Version 0.4.0 replies with only the bytes. */
+export const watchingClientsSchema = z.union([z.literal('all'), z.array(z.string()).readonly()]);
+
+export type WatchingClients = z.infer<typeof watchingClientsSchema>;
+export type LastTurns = readonly (readonly [client: string, number: number])[];
+
+export interface StampedResult {
+  readonly result: Uint8Array;
+  readonly turns?: LastTurns;
+}
+
+export function asStamped(reply: unknown): StampedResult {
+  return reply instanceof Uint8Array ? { result: reply } : (reply as StampedResult);
+}
+
 export type QueryAllRequest = z.infer<typeof queryAllRequestSchema>;
 export type Part = z.infer<typeof partSchema>;
 export type SliceRequest = z.infer<typeof sliceRequestSchema>;
@@ -91,6 +113,8 @@ export type MutationRequest = z.infer<typeof mutationRequestSchema> & {
    * because one more field there makes every parsed request larger.
    */
   awaitsJobs?: boolean;
+  /** Set for a browser's call. Version 0.4.0 ignores it. */
+  turn?: Turn;
 };
 
 /**

@@ -12,25 +12,20 @@ import { isOwnError } from '../../../foundation/app-error.ts';
 import type { Clock } from '../../../foundation/clock.ts';
 import { ClusterError } from '../../../foundation/errors.ts';
 import { isWithheld } from '../../../functions/access-guards.ts';
-import { isFresh } from '../../../functions/core/attempt-times.ts';
+import { BROWSER_TIMEOUT_MS_MAX, isFresh } from '../../../functions/core/attempt-times.ts';
 import { readCallOptions } from '../../../functions/core/call-options.ts';
+import { turnSchema } from '../../../functions/core/messages.ts';
 import type { FunctionCall, FunctionRouter } from '../../../functions/function-router.ts';
 import { isOverloaded, maySucceedSoon } from '../../../net/core/execution-proof.ts';
 import { asClusterError } from '../../../net/internal-calls.ts';
 import type { BrowserApi } from '../../../roles/api/define-browser-api.ts';
 import type { Admit, Admitted } from './admission.ts';
 
-/**
- * A receipt is stored for longer than the timeout, so a browser may not choose a long one. It is rejected and not
- * shortened, because the browser would then retry after the receipt has expired.
- */
-const TIMEOUT_MS_MAX = 60_000;
-
 const callSchema = z.strictObject({
   input: z.unknown().optional(),
   options: z
     .strictObject({
-      timeoutMs: z.number().positive().max(TIMEOUT_MS_MAX).optional(),
+      timeoutMs: z.number().positive().max(BROWSER_TIMEOUT_MS_MAX).optional(),
       idempotencyKey: z.string().optional(),
       waitFor: z.literal('mutationJobs').optional(),
     })
@@ -42,18 +37,19 @@ const callSchema = z.strictObject({
       sentAt: z.number(),
       isQuery: z.boolean().optional(),
       needsQueries: z.boolean().optional(),
+      turn: turnSchema.optional(),
     })
     .optional(),
 }) satisfies z.ZodType<BrowserCall>;
 
 export interface CallServices {
   readonly api: BrowserApi;
-  readonly functions: Pick<FunctionRouter, 'call'>;
+  readonly functions: Pick<FunctionRouter, 'call' | 'locate'>;
   readonly clock: Clock;
 }
 
 export type CallOutcome =
-  | { readonly result: Uint8Array }
+  | { readonly result: Uint8Array; readonly lane?: number | undefined }
   | { readonly thrown: unknown; readonly verdict: Verdict; readonly clock?: number };
 
 export async function runCall(
@@ -88,13 +84,14 @@ export async function runCall(
     return { thrown, verdict: maySucceedSoon(asClusterError(thrown)) ? 'again' : 'refused' };
   }
   try {
-    return { result: await functions.call(call), queries };
+    const result = await functions.call(call);
+    return { result, lane: call.attempt?.bucketId, queries };
   } catch (thrown) {
     return { thrown, verdict: verdictOf(asClusterError(thrown), isMutation), queries };
   }
 }
 
-function queriesOf({ functions }: BrowserApi): readonly string[] {
+export function queriesOf({ functions }: BrowserApi): readonly string[] {
   return [...functions].flatMap(([name, { definition }]) =>
     definition.kind === 'mutation' ? [] : name,
   );
@@ -123,6 +120,7 @@ function scopedCall(
     attempt: attempt && {
       id: hashOf(api.name, user, name, attempt.id),
       isRepeat: attempt.isRepeat,
+      turn: attempt.turn,
     },
   };
 }
@@ -139,6 +137,7 @@ function verdictOf(error: ClusterError, isMutation: boolean): Verdict {
   if (isWithheld(error)) return 'final';
   if (isOwnError(error, 'OUTCOME_UNKNOWN') || maySucceedSoon(error))
     return isMutation ? 'unknown' : 'again';
+  if (isOwnError(error, 'OUT_OF_ORDER')) return 'again';
   // A call that was shed has not looked for a receipt, so it says nothing about earlier attempts.
   return isOverloaded(error) ? 'refused' : 'final';
 }

@@ -8,6 +8,7 @@ import { retirementOf } from '../app-retirement.ts';
 import { FOR_BROWSERS, publicErrorOf } from '../public-error.ts';
 import { admissionOf, authenticate } from './admission.ts';
 import { type CallServices, runCall } from './browser-calls.ts';
+import { runLookup, withoutAllow } from './browser-lanes.ts';
 import { BrowserWatches, type WatchServices } from './browser-watches.ts';
 import { addBuildRoute } from './build-route.ts';
 import { resultJson } from './watch-stream.ts';
@@ -36,14 +37,18 @@ export function addBrowserRoutes(app: FastifyInstance, options: BrowserRoutesOpt
     return { ...renderError(error), status: error.status };
   };
 
+  const forLookups = withoutAllow(api);
   app.post<{ Params: { name: string } }>('/call/:name', route, async (request, reply) => {
-    const admit = admissionOf(api, request, clock);
-    const outcome = await runCall(options, admit, request.params.name, request.body);
+    const { params, body } = request;
+    const outcome = await (params.name === '$lanes'
+      ? runLookup(options, admissionOf(forLookups, request, clock), body)
+      : runCall(options, admissionOf(api, request, clock), params.name, body));
     void reply.type('application/json; charset=utf-8');
     if ('result' in outcome) {
       const listed =
         outcome.queries === undefined ? '' : `,"queries":${JSON.stringify(outcome.queries)}`;
-      return `{"result":${resultJson(outcome.result)}${listed}}`;
+      const lane = outcome.lane === undefined ? '' : `,"lane":${outcome.lane}`;
+      return `{"result":${resultJson(outcome.result)}${lane}${listed}}`;
     }
     const { thrown, ...judgement } = outcome;
     const failed: FailedAttempt = { ...describe(request, thrown), ...judgement };

@@ -163,6 +163,11 @@ export class MemoryTransaction implements OpenTransaction {
     this.#engine.changedBuckets?.queried(this.touched);
   }
 
+  /** Makes the watches of a bucket run again, even if none of the rows that they read changes. */
+  markChanged(bucketId: number): void {
+    this.#engine.changedBuckets?.add(bucketId);
+  }
+
   /** Gives a bucket a new epoch and a fresh copy in every change stream. */
   restartStreamsOf(bucketId: number): void {
     assert(!this.#ended, 'a transaction must not be used after it ends');

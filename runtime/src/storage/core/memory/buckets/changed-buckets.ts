@@ -41,8 +41,8 @@ export class ChangedBuckets {
   written(space: MemorySpace, from: number, to: number): boolean {
     if (!this.#queried.has(space.id) && space.name !== BUCKET_SPACE) return true;
     return (
-      (from === 0 || this.#add(this.#bucketOf(space, from))) &&
-      (to === 0 || this.#add(this.#bucketOf(space, to)))
+      (from === 0 || this.add(this.#bucketOf(space, from))) &&
+      (to === 0 || this.add(this.#bucketOf(space, to)))
     );
   }
 
@@ -59,7 +59,7 @@ export class ChangedBuckets {
     return integerAt(bytes, locateField(bytes, this.#arena.startOf(handle), 0));
   }
 
-  #add(bucketId: number): boolean {
+  add(bucketId: number): boolean {
     if (bucketId === 0) return false;
     if (bucketId === this.#unread) return true;
     this.#unread = bucketId;

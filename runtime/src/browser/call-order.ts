@@ -1,0 +1,150 @@
+/**
+ * Decides when each mutation may be sent, and which earlier one it must follow. The storage enforces that order, so the
+ * calls of a lane travel together.
+ *
+ * Only a router can tell a call's lane. A call that is alone is sent without knowing it, and calls that overlap are first
+ * looked up together.
+ */
+import type { BrowserFailure, Turn } from '../contract/browser-protocol.ts';
+
+export interface OpenCall {
+  readonly number: number;
+  readonly name: string;
+  readonly input: unknown;
+  /** Undefined until the application has returned the token. */
+  login?: { readonly token: string | undefined };
+  /** It is null if a router has rejected the call's name, input or login. Another router may still accept them. */
+  lane?: number | null | undefined;
+  /** Set if a router of version 0.4.0 has answered the lookup. */
+  isUnordered?: boolean;
+  isLookedUp?: boolean;
+  lookupFailure?: BrowserFailure | undefined;
+  /** The attempt that is on its way. */
+  sent?: { readonly atMs: number; readonly abort: AbortController } | undefined;
+  wasInterrupted?: boolean;
+  /** Set while the call waits. It is called whenever the call could be sent. */
+  offer?: ((after: number) => void) | undefined;
+  hasEnded?: boolean;
+}
+
+export interface CallOrderOptions {
+  readonly client: string;
+  readonly isQuery: (name: string) => boolean;
+  readonly lookUp: (calls: readonly OpenCall[]) => void;
+}
+
+/** The most calls of one lane that are on their way at a time. */
+const WINDOW = 128;
+/** An attempt that keeps later calls waiting is taken for lost after this time, once for each call. */
+const LOST_MS = 3000;
+
+export class CallOrder {
+  readonly #options: CallOrderOptions;
+  readonly #calls = new Set<OpenCall>();
+  #count = 0;
+  #isReviewDue = false;
+
+  constructor(options: CallOrderOptions) {
+    this.#options = options;
+  }
+
+  open(name: string, input: unknown): OpenCall {
+    const call = { number: ++this.#count, name, input };
+    this.#calls.add(call);
+    return call;
+  }
+
+  close(call: OpenCall): void {
+    call.hasEnded = true;
+    this.#calls.delete(call);
+    this.changed();
+  }
+
+  /** Resolves when the call may be sent, or with undefined if `signal` aborts first. */
+  turn(call: OpenCall, attempt: AbortController, signal: AbortSignal): Promise<Turn | undefined> {
+    return this.#until(call, signal, (after) => {
+      call.sent = { atMs: performance.now(), abort: attempt };
+      return { client: this.#options.client, number: call.number, after };
+    });
+  }
+
+  /** Waits before a retry. A call that has followed others stops waiting when those have ended. */
+  async pause(call: OpenCall, failed: Turn, delayMs: number): Promise<void> {
+    call.sent = undefined;
+    if (failed.after > 0) this.#interruptLost(call);
+    const over = new AbortController();
+    const timer = setTimeout(() => over.abort(), delayMs);
+    await this.#until(call, over.signal, (after) => (failed.after > 0 && after === 0) || undefined);
+    clearTimeout(timer);
+  }
+
+  changed(): void {
+    if (this.#isReviewDue) return;
+    this.#isReviewDue = true;
+    queueMicrotask(() => {
+      this.#isReviewDue = false;
+      this.#review();
+    });
+  }
+
+  #until<T>(
+    call: OpenCall,
+    signal: AbortSignal,
+    accept: (after: number) => T | undefined,
+  ): Promise<T | undefined> {
+    return new Promise((resolve) => {
+      const end = (value?: T): void => {
+        call.offer = undefined;
+        signal.removeEventListener('abort', giveUp);
+        resolve(value);
+      };
+      const giveUp = (): void => end();
+      if (signal.aborted) return end();
+      signal.addEventListener('abort', giveUp);
+      call.offer = (after) => {
+        const value = accept(after);
+        if (value !== undefined) end(value);
+      };
+      this.changed();
+    });
+  }
+
+  #interruptLost(later: OpenCall): void {
+    for (const call of this.#calls) {
+      if (call === later) return;
+      const { lane, sent, wasInterrupted = false } = call;
+      if (lane !== later.lane || sent === undefined || wasInterrupted) continue;
+      call.wasInterrupted = performance.now() - sent.atMs > LOST_MS;
+      if (call.wasInterrupted) sent.abort.abort();
+    }
+  }
+
+  #review(): void {
+    const ordered: OpenCall[] = [];
+    for (const call of this.#calls) {
+      if (call.isUnordered === true || this.#options.isQuery(call.name)) call.offer?.(0);
+      else ordered.push(call);
+    }
+    offerTurns(ordered);
+    if (ordered.length > 1) this.#options.lookUp(ordered);
+  }
+}
+
+/** A call may be sent when the earlier ones of its lane are on their way, and no earlier one has an unknown lane. */
+function offerTurns(calls: readonly OpenCall[]): void {
+  const lanes = new Map<number, { last: number; room: number }>();
+  let [previous, areKnown] = [0, true];
+  for (const call of calls) {
+    const { lane, number } = call;
+    if (typeof lane !== 'number') {
+      // A rejected call is sent to get its error. It cannot overtake the previous call, whichever lane that is in.
+      if (previous === 0 || lane === null) call.offer?.(previous);
+      areKnown = false;
+    } else if (areKnown) {
+      const { last, room } = lanes.get(lane) ?? { last: 0, room: WINDOW };
+      if (room > 0) call.offer?.(last);
+      lanes.set(lane, { last: number, room: call.sent === undefined ? 0 : room - 1 });
+    }
+    previous = number;
+  }
+}

@@ -1,0 +1,224 @@
+/**
+ * Tracks which watches include which of the client's mutations, and applies optimistic updates to those that do not.
+ *
+ * A result's stamp is read in the query's own transaction, so it says exactly which mutations the result includes. Where no
+ * stamp tells, the watch is started again after the mutation's reply, because a first result is read after its watch starts.
+ */
+import type { Stamp } from '../contract/browser-protocol.ts';
+import type { ApiError } from './api-error.ts';
+import type { LocalResults, MutationOptions, WatchOptions } from './browser-client.ts';
+import type { OpenCall } from './call-order.ts';
+import { notify, throwUncaught } from './notify.ts';
+import { snapshot } from './transport.ts';
+import type { Watches } from './watches.ts';
+
+type Change = (result: unknown, input: unknown) => unknown;
+
+interface Update {
+  readonly name: string;
+  /** Undefined if the update is for every input. */
+  readonly key: string | undefined;
+  readonly change: Change;
+}
+
+interface View extends WatchOptions {
+  readonly name: string;
+  readonly input: unknown;
+  readonly onResult: (result: unknown) => void;
+  /** The writes that the last result may lack, in the order of their calls. */
+  readonly lacks: Set<Write>;
+  stop?: () => void;
+  /** The number of replies that had arrived when the watch was last started. */
+  started: number;
+  /** The server's last result, with the `started` of the watch that has read it. */
+  last?: { readonly json: string; readonly stamp: Stamp | undefined; readonly started: number };
+  shown?: string | undefined;
+  stale?: ApiError | undefined;
+}
+
+interface Write {
+  readonly call: OpenCall;
+  readonly options: MutationOptions;
+  readonly updates: readonly Update[];
+  /** The position of the mutation's reply among all replies, or Infinity until it has arrived. */
+  replied: number;
+  /** Runs for as long as a stamp is expected. */
+  timer?: ReturnType<typeof setTimeout> | undefined;
+}
+
+/** A stamp can fail to come, for example if the mutation ran on a storage of version 0.4.0. */
+const STAMP_MS = 3000;
+
+export class OwnWrites {
+  readonly #watches: Watches;
+  readonly #client: string;
+  readonly #nameOf: (method: unknown) => string | undefined;
+  readonly #views = new Set<View>();
+  readonly #writes = new Map<OpenCall, Write>();
+  #replies = 0;
+
+  constructor(watches: Watches, client: string, nameOf: (method: unknown) => string | undefined) {
+    this.#watches = watches;
+    this.#client = client;
+    this.#nameOf = nameOf;
+  }
+
+  watch(
+    name: string,
+    given: unknown,
+    onResult: View['onResult'],
+    options: WatchOptions = {},
+  ): () => void {
+    if (typeof onResult !== 'function')
+      throw new TypeError(`${name}.watch takes the input first, and then a function for results.`);
+    const lacks = new Set([...this.#writes.values()].filter(({ replied }) => replied === Infinity));
+    const view: View = { ...options, name, input: snapshot(given), onResult, lacks, started: 0 };
+    this.#start(view);
+    this.#views.add(view);
+    return () => this.#remove(view);
+  }
+
+  begin(call: OpenCall, options: MutationOptions): void {
+    if (options.optimistic === undefined && options.onIncluded === undefined) return;
+    const updates: Update[] = [];
+    const update = (query: unknown, ...rest: unknown[]): void => {
+      const [name, change] = [this.#nameOf(query), rest.pop()];
+      if (name === undefined || typeof change !== 'function')
+        throw new TypeError(
+          'update takes a query of this client, optionally its input, and a function.',
+        );
+      updates.push({
+        name,
+        key: rest.length > 0 ? keyOf(rest[0]) : undefined,
+        change: change as Change,
+      });
+    };
+    options.optimistic?.({ update } satisfies LocalResults);
+    const write = { call, options, updates, replied: Infinity };
+    this.#writes.set(call, write);
+    for (const view of this.#views) view.lacks.add(write);
+    for (const view of this.#views) if (changesOf(write, view).length > 0) show(view);
+  }
+
+  /** Takes note that a mutation has been applied. The reply has a lane only if the router has passed on the call's turn. */
+  applied(call: OpenCall, lane: number | undefined): void {
+    const write = this.#writes.get(call);
+    if (write === undefined) return;
+    write.replied = ++this.#replies;
+    if (lane !== undefined) {
+      call.lane = lane;
+      write.timer = setTimeout(() => {
+        write.timer = undefined;
+        this.#review(this.#views);
+      }, STAMP_MS);
+    }
+    this.#review(this.#views);
+  }
+
+  failed(call: OpenCall): void {
+    if (this.#writes.delete(call)) this.#review(this.#views);
+  }
+
+  #start(view: View): void {
+    const started = this.#replies;
+    view.started = started;
+    view.stop?.();
+    const onResult = (result: unknown, stamp: Stamp | undefined): void => {
+      view.last = { json: JSON.stringify(result), stamp, started };
+      if (view.stale !== undefined) view.shown = undefined;
+      view.stale = undefined;
+      this.#review([view], true);
+    };
+    view.stop = this.#watches.add(view.name, view.input, onResult, {
+      client: this.#client,
+      onStale: (error) => {
+        if (view.stale !== undefined) return;
+        view.stale = error;
+        view.onStale?.(error);
+      },
+      onError: (error) => {
+        this.#views.delete(view);
+        notify(() => (view.onError ?? throwUncaught)(error));
+        this.#review([]);
+      },
+    });
+  }
+
+  #remove(view: View): void {
+    view.stop?.();
+    this.#views.delete(view);
+    this.#review([]);
+  }
+
+  #review(views: Iterable<View>, hasNewResult = false): void {
+    for (const view of views) if (this.#catchUp(view) || hasNewResult) show(view);
+    for (const write of this.#writes.values()) {
+      if (write.replied === Infinity || [...this.#views].some(({ lacks }) => lacks.has(write)))
+        continue;
+      this.#writes.delete(write.call);
+      clearTimeout(write.timer);
+      notify(() => write.options.onIncluded?.());
+    }
+  }
+
+  /** Drops the writes that have failed or are included, and returns whether one of them had changed the view. */
+  #catchUp(view: View): boolean {
+    let hasChanged = false;
+    for (const write of view.lacks) {
+      if (!includes(view, write) && needsRestart(view, write)) this.#start(view);
+      if (this.#writes.has(write.call) && !includes(view, write)) continue;
+      view.lacks.delete(write);
+      hasChanged ||= changesOf(write, view).length > 0;
+    }
+    return hasChanged;
+  }
+}
+
+function includes(view: View, write: Write): boolean {
+  const { call, replied } = write;
+  if ((view.last ?? view).started >= replied) return true;
+  if (view.last?.stamp === undefined) return false;
+  const [lane, turn] = view.last.stamp;
+  // A result can arrive before the reply that names the call's lane.
+  if (turn === call.number) return true;
+  if (lane === call.lane) return turn > call.number && call.isUnordered !== true;
+  if (replied === Infinity || typeof call.lane !== 'number') return false;
+  // Only the mutation's jobs can change another lane.
+  return write.options.waitFor === undefined || changesOf(write, view).length === 0;
+}
+
+function needsRestart({ last, started }: View, { call, replied, timer }: Write): boolean {
+  if (replied === Infinity) return false;
+  if (last === undefined) return timer === undefined;
+  // A watch that was started again at each reply might never get a result.
+  return last.started === started && (timer === undefined || last.stamp?.[0] !== call.lane);
+}
+
+function changesOf({ updates }: Write, view: View): readonly Update[] {
+  return updates.filter(
+    ({ name, key }) => name === view.name && (key === undefined || key === keyOf(view.input)),
+  );
+}
+
+function show(view: View): void {
+  if (view.last === undefined) return;
+  // Each time starts from a copy, in case an update or the application changes the result in place.
+  let result: unknown = JSON.parse(view.last.json);
+  const updates = [...view.lacks].flatMap((write) => changesOf(write, view));
+  for (const { change } of updates) notify(() => (result = change(result, view.input)));
+  const json = updates.length === 0 ? view.last.json : JSON.stringify(snapshot(result));
+  if (json === view.shown) return;
+  view.shown = json;
+  notify(() => view.onResult(result));
+  // The application takes a result as the sign that the watch has recovered.
+  notify(() => view.stale && view.onStale?.(view.stale));
+}
+
+/** Inputs are equal whatever the order of their fields, and a missing input equals an empty one. */
+function keyOf(input: unknown): string {
+  return JSON.stringify(snapshot(input) ?? {}, (_key, value: unknown) =>
+    typeof value === 'object' && value !== null && !Array.isArray(value)
+      ? Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1)))
+      : value,
+  );
+}

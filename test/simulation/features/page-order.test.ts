@@ -1,0 +1,300 @@
+/** Tests that a page's mutations keep their order, and that its optimistic updates never flicker, on a bad network. */
+import assert from 'node:assert/strict';
+import { after, before, it, type TestContext } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { type BrowserClient, connect, type MutationOptions } from '@tonearm/runtime/browser';
+import type { RebalancerOverview } from '@tonearm/runtime/contract';
+import {
+  AppError,
+  defineBrowserApi,
+  defineRole,
+  defineSpace,
+  mutation,
+  mutationJob,
+  query,
+} from '@tonearm/runtime/role';
+import { z } from 'zod';
+import { bodyOf } from '../../../runtime/src/testing/admin-request.ts';
+import { waitUntil } from '../../support/wait-until.ts';
+import { interceptBucketCalls } from './support/bucket-calls.ts';
+import { type SimulatedCluster, startCluster } from './support/clusters.ts';
+import { describeSimulated, world } from './support/simulated-suite.ts';
+
+const lists = defineSpace({
+  name: 'list',
+  fields: { id: 'string', text: 'string' },
+  primaryKey: ['id'],
+  shardingKey: ['id'],
+});
+const byId = { input: z.string(), by: (id: string) => id };
+const stuck = mutationJob({ name: 'stuck', ...byId, run: () => assert.fail('not yet') });
+const store = defineRole({
+  name: 'store',
+  spaces: [lists],
+  jobs: [stuck],
+  functions: {
+    append: mutation({
+      input: z.object({ id: z.string(), text: z.string().max(500) }),
+      by: ({ id }) => id,
+      run(tx, { id, text }) {
+        if (text === '!') throw new AppError('REFUSED');
+        if (text === 'job') tx.enqueue(stuck, id);
+        if (text !== '') tx(lists).replace({ id, text: (tx(lists).get(id)?.text ?? '') + text });
+      },
+    }),
+    read: query({ ...byId, preferReplica: true, run: (tx, id) => tx(lists).get(id)?.text ?? '' }),
+  },
+});
+const exposed = defineBrowserApi({
+  name: 'lists',
+  role: store,
+  authenticate: () => ({ sub: 'ada' }),
+  functions: { append: { allow: () => true }, read: 'public' },
+  limits: { bodyBytes: 2000 },
+});
+const web = defineRole({ name: 'web', init: ({ http }) => http.register(http.expose(exposed)) });
+
+const LATENCY_MS = 400;
+const numbers = (count: number): string[] => Array.from({ length: count }, (_, at) => `${at},`);
+
+type Deliver = (request?: RequestInit) => Promise<Response>;
+type Network = (deliver: Deliver, path: string, request: RequestInit) => Promise<Response>;
+
+let cluster: SimulatedCluster;
+
+class Page {
+  readonly api: BrowserClient<typeof exposed>;
+  readonly paths: string[] = [];
+  readonly #test: TestContext;
+
+  /** The requests go to the two routers in turn, and overtake each other. */
+  constructor(test: TestContext, network: Network = (deliver) => deliver()) {
+    this.#test = test;
+    const random = world().time.random(test.name);
+    const send: typeof fetch = async (given, request = {}) => {
+      const path = given as string;
+      const { url } = cluster.replicaSet('router')[this.paths.push(path) % 2]!;
+      await sleep(LATENCY_MS / 2 + random.integer(50));
+      const response = await network(
+        (changes) => fetch(url + path, { ...request, ...changes }),
+        path,
+        request,
+      );
+      await sleep(random.integer(LATENCY_MS));
+      return response;
+    };
+    this.api = connect<typeof exposed>('', { fetch: send });
+  }
+
+  /** Returns the list of the different texts that a watch shows. */
+  async watch(id: string): Promise<string[]> {
+    const seen: string[] = [];
+    this.#test.after(this.api.read.watch(id, (text) => text === seen.at(-1) || seen.push(text)));
+    await waitUntil('the first result', () => seen.length > 0);
+    return seen;
+  }
+
+  /** Appends optimistically, and resolves when the watches include the mutation. */
+  async append(id: string, text: string, options: MutationOptions = {}): Promise<void> {
+    const { append, read } = this.api;
+    const included: PromiseWithResolvers<void> = Promise.withResolvers();
+    await append(
+      { id, text },
+      {
+        ...options,
+        onIncluded: included.resolve,
+        optimistic: (local) => local.update(read, id, (old) => old + text),
+      },
+    );
+    await included.promise;
+  }
+}
+
+/** What a watch must show while these texts are appended. */
+function growing(texts: readonly string[]): string[] {
+  return ['', ...texts.map((_, at) => texts.slice(0, at + 1).join(''))];
+}
+
+/** Keeps the first call from its router until the test delivers it. */
+function holdingFirstCall(held: Deliver[]): Network {
+  return (deliver, path, { signal }) => {
+    if (path !== '/call/append' || held.length > 0) return deliver();
+    held.push(deliver);
+    return new Promise((_, reject) =>
+      signal?.addEventListener('abort', () => reject(new Error('aborted'))),
+    );
+  };
+}
+
+describeSimulated('the mutations of a page', () => {
+  let areStoragesOld = false;
+  before(async () => {
+    interceptBucketCalls((call, deliver) => {
+      const [request] = (call as { args?: object[] }).args ?? [];
+      if (areStoragesOld) Object.assign(request ?? {}, { turn: undefined, clients: undefined });
+      return deliver();
+    });
+    cluster = await startCluster(
+      { appName: 'lists', roles: [store, web] },
+      {
+        replicaSets: [
+          { name: 'router', roles: ['failover-coordinator', 'web'], instances: 2 },
+          { name: 'a', roles: ['store'], instances: 2 },
+          { name: 'b', roles: ['store'] },
+        ],
+        timeoutMs: 180_000,
+      },
+    );
+  });
+  after(() => cluster.stop());
+
+  it('travel together, also behind calls that fail', async (test) => {
+    const page = new Page(test);
+    const seen = await page.watch('burst');
+    const texts = numbers(150);
+    const fail = (text: string, code: string) =>
+      assert.rejects(page.api.append({ id: 'burst', text }), { code });
+    // One at a time, only 25 calls would fit into the timeout.
+    await Promise.all(
+      texts.flatMap((text, at) => [
+        page.append('burst', text),
+        ...(at % 5 === 0 ? [fail('!', 'REFUSED')] : []),
+        ...(at === 70 ? [fail('x'.repeat(501), 'REQUEST_INVALID')] : []),
+      ]),
+    );
+    assert.deepEqual(seen, growing(texts));
+  });
+
+  it('never land after a successor once they have timed out or were aborted', async (test) => {
+    for (const id of ['timeout', 'abort']) {
+      const held: Deliver[] = [];
+      const page = new Page(test, holdingFirstCall(held));
+      const seen = await page.watch(id);
+      const options = id === 'abort' ? { signal: AbortSignal.timeout(1000) } : { timeoutMs: 300 };
+      await Promise.all([
+        assert.rejects(page.append(id, 'a', options), { code: 'OUTCOME_UNKNOWN' }),
+        page.append(id, 'b'),
+      ]);
+      const late = await held[0]!({ signal: null });
+      assert.partialDeepStrictEqual(await late.json(), { code: 'OUT_OF_ORDER' });
+      assert.deepEqual([seen, await page.api.read(id)], [['', 'a', 'ab', 'b'], 'b']);
+    }
+  });
+
+  it('go on after a request that is never answered', async (test) => {
+    const page = new Page(test, holdingFirstCall([]));
+    const seen = await page.watch('silent');
+    await Promise.all(numbers(3).map((text) => page.append('silent', text)));
+    assert.deepEqual(seen, growing(numbers(3)));
+  });
+
+  it('do not wait for the jobs of an earlier one', async (test) => {
+    const page = new Page(test);
+    const seen = await page.watch('jobs');
+    const waiting = page.append('jobs', 'job', { waitFor: 'mutationJobs', timeoutMs: 4000 });
+    await Promise.race([waiting, page.append('jobs', 'next')]);
+    await assert.rejects(waiting, { code: 'JOB_STILL_RUNNING' });
+    assert.deepEqual(seen, growing(['job', 'next']));
+  });
+
+  it('are confirmed by a result that has not changed, and that many pages share', async (test) => {
+    const pages = Array.from({ length: 70 }, () => new Page(test));
+    const [seen] = await Promise.all(pages.map((page) => page.watch('shared')));
+    const page = pages[0]!;
+    await page.append('shared', '');
+    await page.append('shared', 'a', { idempotencyKey: 'once' });
+    await page.append('shared', 'a', { idempotencyKey: 'once' });
+    assert.deepEqual(seen, ['', 'a', 'aa', 'a']);
+    assert.deepEqual(page.paths, ['/watch', ...Array<string>(3).fill('/call/append')]);
+  });
+
+  it('work with routers or storages that know no turns', async (test) => {
+    const oldRouter: Network = (deliver, path, { body }) => {
+      if (path.endsWith('lanes'))
+        return fetch(`${cluster.url}/call/unknown`, {
+          method: 'POST',
+          body: '{}',
+          headers: { 'content-type': 'application/json' },
+        });
+      const known = (key: string, value: unknown) =>
+        ['turn', 'client'].includes(key) ? undefined : value;
+      return deliver({ body: JSON.stringify(JSON.parse(body as string), known) });
+    };
+    test.after(() => (areStoragesOld = false));
+    for (const id of ['routers', 'storages']) {
+      areStoragesOld = id === 'storages';
+      const page = new Page(test, areStoragesOld ? undefined : oldRouter);
+      const seen = await page.watch(id);
+      await Promise.all(numbers(40).map(() => page.append(id, 'x')));
+      assert.equal(seen.at(-1), 'x'.repeat(40));
+      assert.ok(seen.slice(40).every(({ length }) => length >= 40));
+    }
+  });
+
+  it('are not held back by the keys of a replica set that is down', async (test) => {
+    const { api } = new Page(test);
+    const killed = await cluster.killLeader('b');
+    const calls = numbers(16).map((id) => api.append({ id, text: 'a' }, { timeoutMs: 60_000 }));
+    const answered = (all: Promise<unknown>[]) =>
+      Promise.all(
+        all.map((call) =>
+          Promise.race([
+            call.then(
+              () => true,
+              () => false,
+            ),
+            sleep(3000, false),
+          ]),
+        ),
+      );
+    const [written, read] = await Promise.all([
+      answered(calls),
+      answered(numbers(16).map((id) => api.read(id))),
+    ]);
+    killed.start();
+    assert.deepEqual(written, read);
+    assert.ok(read.includes(false) && read.indexOf(false) < read.lastIndexOf(true));
+    await Promise.all(calls);
+    await cluster.waitUntilHealthy();
+  });
+
+  it('keep their order through lost and repeated requests, bucket moves and a failover', async (test) => {
+    const random = world().time.random('losses');
+    const page = new Page(test, async (deliver, path) => {
+      if (!path.startsWith('/call') || !random.chance(0.1)) return deliver();
+      if (random.chance(0.6))
+        sleep(random.integer(3000))
+          .then(async () => (await deliver({ signal: null })).text())
+          .catch(() => undefined);
+      throw new TypeError('Failed to fetch');
+    });
+    const ids = ['ada', 'bob', 'cy', 'dee', 'eve'];
+    const seen = await Promise.all(ids.map((id) => page.watch(id)));
+    const setB = async () => {
+      const { groups } = bodyOf(
+        await cluster.request('GET', '/admin/rebalancer'),
+      ) as RebalancerOverview;
+      return groups[0]!.replicaSets.find(({ name }) => name === 'b')!;
+    };
+    const faults = async (): Promise<boolean> => {
+      await sleep(1000);
+      const replicaSets = [{ uuid: (await setB()).uuid, weight: 0 }];
+      bodyOf(await cluster.request('PATCH', '/admin/topology', { replicaSets }));
+      await waitUntil(
+        'the buckets have moved',
+        async () => (await setB()).buckets === 0,
+        180_000,
+        250,
+      );
+      await cluster.killLeader('a');
+      return sleep(5000, true);
+    };
+    const calls: Promise<unknown>[] = [];
+    for (const done = faults(); !(await Promise.race([done, sleep(250, false)])); ) {
+      const text = `${calls.length},`;
+      calls.push(Promise.all(ids.map((id) => page.append(id, text, { timeoutMs: 60_000 }))));
+    }
+    await Promise.all(calls);
+    for (const one of seen) assert.deepEqual(one, growing(numbers(calls.length)));
+  });
+});
