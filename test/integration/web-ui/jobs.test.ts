@@ -181,6 +181,7 @@ describe('the Jobs and Functions pages', { skip: !prepareBrowser() && 'needs chr
     await tab.field('Input').fill('7');
     await tab.press('Run mutation');
     await tab.sees(/string/, tab.page.getByRole('alert'));
+    tab.assertNoFaults(/status of 400/);
     await tab.field('Input').fill('"Acme, Inc."');
     await tab.press('Run mutation');
     await tab.sees('Result');
@@ -189,6 +190,12 @@ describe('the Jobs and Functions pages', { skip: !prepareBrowser() && 'needs chr
     await tab.sees('"Acme, Inc."', tab.field('Busiest keys'));
     await tab.press('Measure');
     await tab.field('Largest keys').getByRole('link').first().click();
+    await tab.sees(/^Bucket \d+ on set/);
+    await tab.audit('keys');
+    await tab.assertFitsPhone();
+    await tab.follow('note');
+    await tab.sees('Page 1 · 1 row');
+    await tab.sees(/^ ?id$/, tab.field('Rows'));
     await tab.follow('Functions');
   });
 

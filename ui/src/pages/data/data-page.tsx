@@ -7,6 +7,7 @@ import { Empty, Loaded, Notice } from '../../components/states.tsx';
 import { bytes, compact, count, NONE, plural, sum } from '../../format.ts';
 import { href, useRoute } from '../../shell/route.ts';
 import { declaredName } from './declared-name.ts';
+import { KeyLookup } from './key-lookup.tsx';
 import { Migrations } from './migrations.tsx';
 import { Rows } from './rows.tsx';
 import { Busiest, Largest } from './top-keys.tsx';
@@ -24,6 +25,7 @@ export function DataPage(): ReactNode {
       {tab === 'spaces' && <Spaces />}
       {tab === 'keys' && (
         <>
+          <KeyLookup />
           <Busiest />
           <Largest />
         </>

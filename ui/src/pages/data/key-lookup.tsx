@@ -1,0 +1,101 @@
+/** Shows where a sharding key is, and links to its rows in each space. */
+import { useQuery } from '@tanstack/react-query';
+import type { OperationOutput, SpacesOverview } from '@tonearm/runtime/contract';
+import type { ReactNode } from 'react';
+import { request } from '../../api/client.ts';
+import { useGet } from '../../api/queries.ts';
+import { Field, formValues } from '../../components/fields.tsx';
+import { Card, Table } from '../../components/layout.tsx';
+import { Empty, Loaded } from '../../components/states.tsx';
+import { bytes, count, plural, sum } from '../../format.ts';
+import { href, setParams, useRoute } from '../../shell/route.ts';
+
+type Shown = OperationOutput<'showKey'>;
+type Match = Shown['matches'][number];
+
+/** Matches each part of a key in JSON. `JSON.parse` would round a large integer. */
+const KEY_PART = /"(?:[^"\\]|\\.)*"|[^[\],\s]+/g;
+
+export function KeyLookup(): ReactNode {
+  const key = useRoute().params.get('key') ?? '';
+  const query = useQuery({
+    queryKey: ['key', key],
+    queryFn: () => request<Shown>('POST', 'keys/show', { key }),
+    enabled: key !== '',
+    refetchOnWindowFocus: false,
+    gcTime: 0,
+  });
+  return (
+    <>
+      <Card title="Look up a key">
+        <form
+          key={key}
+          className="card-body"
+          onSubmit={(event) => {
+            event.preventDefault();
+            const typed = formValues(event.currentTarget).text('key');
+            if (typed === key) void query.refetch();
+            else setParams({ key: typed });
+          }}
+        >
+          <Field
+            label="Sharding key"
+            name="key"
+            defaultValue={key}
+            required
+            hint='Such as 7, acme or ["eu", 7].'
+          />
+          <div className="actions">
+            <button type="submit" className="button primary">
+              Look up
+            </button>
+          </div>
+        </form>
+      </Card>
+      {key !== '' && (
+        <Loaded query={query}>
+          {({ matches }) =>
+            matches.length === 0 ? (
+              <Empty icon="search" title="No space has such a key" />
+            ) : (
+              matches.map((match, at) => <Found key={at} match={match} />)
+            )
+          }
+        </Loaded>
+      )}
+    </>
+  );
+}
+
+function Found({ match }: { match: Match }): ReactNode {
+  const { key, group, bucketId, replicaSet, pendingJobs, spaces } = match;
+  const all = useGet<SpacesOverview>('spaces').data?.spaces ?? [];
+  const title = `Key ${key} in ${spaces.map(({ name }) => name).join(', ')}`;
+  const jobs = plural(sum(pendingJobs.map((job) => job.count)), 'pending job');
+  const link = (name: string): ReactNode => {
+    const space = all.find((one) => one.name === name && one.group === group);
+    if (space === undefined) return name;
+    const where = key.match(KEY_PART)?.map((part, at) => {
+      const field = space.fields.find((one) => one.name === space.shardingKey?.[at]);
+      const isQuoted = part.startsWith('"') && field?.type !== 'scalar' && field?.type !== 'any';
+      return ['==', field?.name, isQuoted ? (JSON.parse(part) as string) : part];
+    });
+    const set = space.replicaSets.find((one) => one.name === replicaSet)?.uuid;
+    return (
+      <a href={href('data', { space: name, group, set, where: JSON.stringify(where) })}>{name}</a>
+    );
+  };
+  return (
+    <Card title={title} subtitle={`Bucket ${bucketId} on ${replicaSet}, with ${jobs}.`}>
+      <Table label={title} columns={['Space', '>Rows', '>Size']}>
+        {spaces.map((space) => (
+          <tr key={space.name}>
+            <th scope="row">{link(space.name)}</th>
+            <td className="number">{count(space.rows)}</td>
+            <td className="number">{bytes(space.bytes)}</td>
+          </tr>
+        ))}
+      </Table>
+    </Card>
+  );
+}
