@@ -18,3 +18,16 @@ it("the browser client's bundle has only its own folder, and nothing of Node", a
   assert.doesNotMatch(code, /\b(process|Buffer|require|global|setImmediate)\b|node:/);
   assert.ok(code.length < 17_000, `the bundle has ${code.length} bytes`);
 });
+
+/** Node has these, so other tests would not notice them. Safari 16.0 lacks them, according to `@mdn/browser-compat-data`. */
+const AFTER_SAFARI_16 =
+  /AbortSignal\.any|Promise\.(withResolvers|try)|\.(groupBy|fromAsync|canParse|toArray|union|intersection|difference|isSubsetOf)\(|\.(keys|values|entries)\(\)\.(?!next)|Symbol\.(asyncD|d)ispose|\(\?<[=!]/;
+
+it('the browser client needs no syntax and no common API that Safari 16 lacks', async () => {
+  const input = path.resolve(import.meta.dirname, '../../runtime/src/browser/index.ts');
+  const codeFor = async (target: string): Promise<string> =>
+    (await build({ input, tsconfig: false, write: false, transform: { target } })).output[0].code;
+  const code = await codeFor('esnext');
+  assert.equal(AFTER_SAFARI_16.exec(code)?.[0], undefined);
+  assert.equal(await codeFor('safari16'), code);
+});
