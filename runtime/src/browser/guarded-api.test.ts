@@ -38,6 +38,7 @@ const functions = {
       throw new ClusterError('REQUEST_INVALID', { message: 'secret_member has no such index.' });
     },
   }),
+  motto: query({ ...ofMember, run: () => 'hello' }),
   all: queryAll({ run: () => 1, merge: () => 1 }),
 };
 const store = defineRole({ name: 'store', spaces: [members], functions });
@@ -59,6 +60,7 @@ const teams = defineBrowserApi({
     leave: { guard, userField: 'id' },
     size: { guard, userField: 'id' },
     find: { guard: (tx, { sub }, { team }) => tx(members).get([team, sub]) !== undefined },
+    motto: { guard, userField: 'id' },
     misuse: 'public',
   },
 });
@@ -89,6 +91,35 @@ describe('a page for teams', () => {
     instance = await startRole(store, { with: [web], options });
   });
   after(() => instance.stop());
+
+  // This comes first, because a storage reports the writes to every space that any query has read.
+  it('ends a watch after a write to a space that only the guard reads', async (test) => {
+    await found('e');
+    const seen: string[] = [];
+    const onError = ({ code }: ApiError) => seen.push(code);
+    test.after(clientOf('ada').motto.watch({ team: 'e' }, (text) => seen.push(text), { onError }));
+    await eventually('the first result', async () => assert.deepEqual(seen, ['hello']));
+    await instance.context.call(store).leave({ team: 'e', id: 'ada' });
+    await eventually('the removal', async () => assert.deepEqual(seen, ['hello', 'FORBIDDEN']));
+  });
+
+  it("judges a page's overlapping mutations in their order", async () => {
+    await found('f');
+    const [ada, row] = [clientOf('ada'), { team: 'f', id: 'bob' }];
+    const calls = [
+      ada.leave({ team: 'f' }),
+      ada.join(row, { idempotencyKey: 'k' }),
+      ada.join(row),
+      ada.join(row),
+    ];
+    const ends = calls.map((call) =>
+      call.then(
+        () => 'done',
+        (error: unknown) => (error as ApiError).code,
+      ),
+    );
+    assert.deepEqual(await Promise.all(ends), ['done', 'FORBIDDEN', 'FORBIDDEN', 'FORBIDDEN']);
+  });
 
   it('needs both guard and allow to pass', async () => {
     await found('a');
