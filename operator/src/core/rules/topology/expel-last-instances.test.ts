@@ -161,7 +161,7 @@ describe('expelLastInstances', () => {
     ]);
   });
 
-  for (const mode of ['Disabled', 'Raft']) {
+  for (const mode of ['Disabled', 'Eventual', 'Raft']) {
     it(`first names another leader in the config, in modes where the config decides (${mode})`, () => {
       const world = settledWorld(buildCluster({ failover: { mode } }));
       prefer(world, LAST);

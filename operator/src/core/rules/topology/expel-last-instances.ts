@@ -21,6 +21,7 @@ import type { Topology } from '@tonearm/runtime/contract';
 import type { ReplicaSet } from '../../../api/v1alpha1/replica-set.ts';
 import { isStateless } from '../../buckets/buckets.ts';
 import { editTopology } from '../../config-draft.ts';
+import { switchOver } from '../../failover/switchover.ts';
 import { guardLostRows } from '../../failover/unmerged-writes.ts';
 import { findNamed } from '../../lookup.ts';
 import { isDown, isPresent, type PodSlot, podSlotsOf } from '../../pods/pod-slots.ts';
@@ -29,9 +30,9 @@ import { pvcName } from '../../resources/names.ts';
 import { planRollout } from '../../rollout/plan-rollout.ts';
 import { type ClusterSnapshot, statusOf } from '../../snapshot.ts';
 import { isLeaving, memberSets } from '../../spec/wanted-sets.ts';
-import { type KnownServer, membersOf, readTopology, writableLeader } from '../../topology.ts';
+import { type KnownServer, membersOf, writableLeader } from '../../topology.ts';
 import type { Verdict } from '../../verdict.ts';
-import { act, wait } from '../../verdict.ts';
+import { wait } from '../../verdict.ts';
 import { isRollingFirst } from '../pods/roll-pods.ts';
 
 export function expelLastInstances(snapshot: ClusterSnapshot): readonly Verdict[] {
@@ -139,27 +140,16 @@ function giveUpLeadership(
   staying: readonly PodSlot[],
   last: PodSlot,
 ): Verdict {
-  const replicaSetUuid = last.server?.replicaset_uuid ?? '';
   const inSync = last.status?.replicaSet?.inSync ?? [];
   const successor = staying.find(
     ({ server }) => server?.electable && !server.disabled && inSync.includes(server.uuid),
   );
-  if (successor?.server === undefined) {
+  if (successor === undefined) {
     return wait(
       'WaitingForSuccessor',
       `Instance ${last.name} is the leader, and no other instance of its replica set is in sync to take over.`,
     );
   }
-  const to = successor.server.uuid;
   const message = `Switching over from ${last.name} to ${successor.name} before the old leader is expelled.`;
-  // With failover disabled, the first instance in the failover priority leads, so the switchover is a config change.
-  // The old leader applies that change too, and so stops writing in time.
-  if (effectiveMode(readTopology(snapshot.config), replicaSetUuid) === 'disabled') {
-    const edit = editTopology((topology) =>
-      editReplicaSet(topology, replicaSetUuid, { failover_priority: [to] }),
-    );
-    return { kind: 'edit', edit, reason: 'HandingOver', message };
-  }
-  const address = last.instance?.address ?? '';
-  return act([{ kind: 'promote', address, replicaSetUuid, to }], 'HandingOver', message);
+  return switchOver(snapshot, { leader: last, successor }, { reason: 'HandingOver', message });
 }
