@@ -24,6 +24,12 @@ export const fixedScripts: readonly {
     counts: { 'exact restores': 1, 'refused restores': 0 },
   },
   {
+    shows:
+      'restores one key after its bucket has moved and a field was renamed, while its leader dies',
+    script: 'sets=1 routers=1; restore-key',
+    counts: { 'restored keys': 2 },
+  },
+  {
     shows: 'restores small files from their copies, and a lost config from a peer',
     script:
       'sets=1 routers=2; empty-leader-small-files-at-rest 1s +1s; remove-router-configs-at-rest 1s',

@@ -16,6 +16,7 @@ import { mutate } from '../../lifecycle/steps/mutate.ts';
 import { destinationDown, destinationUp, etcdDown, etcdUp } from '../../lifecycle/steps/outages.ts';
 import { writeReference } from '../../lifecycle/steps/reference.ts';
 import { restore } from '../../lifecycle/steps/restore.ts';
+import { restoreKey } from '../../lifecycle/steps/restore-key.ts';
 import { withSpec } from '../../lifecycle/steps/site.ts';
 import {
   declare,
@@ -75,7 +76,7 @@ export const steps: readonly Step[] = [
   ...edits,
   ...procedures,
   ...[kill, freeze, destinationDown, destinationUp, etcdDown, etcdUp],
-  ...[write, fill, deleteRows, squeeze],
+  ...[write, fill, deleteRows, squeeze, restoreKey],
   ...[edit, stalled],
 ];
 
