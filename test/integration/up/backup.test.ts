@@ -4,18 +4,42 @@ import { existsSync, globSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { describe, it } from 'node:test';
 import { Shop } from '../../local/fixtures/releases/shop.ts';
+import { spaces } from '../../local/fixtures/stored-formats/rows.ts';
 import { unpack } from '../../support/packed-folder.ts';
 import { assertRestored } from './steps/restored.ts';
 
 const fixtures = path.join(import.meta.dirname, '../../local/fixtures/backup');
 const BEFORE_TRUNCATE: Record<string, string> = { 'format-1.json.br': '2026-12-28T23:33:10.808Z' };
 
+/** Restores a deleted key from the archive of the former cluster, and undoes that with the printed command. */
+async function assertKeyRestored(shop: Shop, time: string): Promise<void> {
+  const space = (await shop.connect()).space(spaces.find(({ engine }) => engine === 'disk')!);
+  const row = await space.delete(3);
+  const key = ['3', '--space', 'in_disk'];
+  assert.match(
+    await shop.tonearm('key', 'export', ...key, '--time', time),
+    /^{"\$space":"in_disk","id":3,/,
+  );
+  const { undoCommand } = await shop.json<{ undoCommand: string }>(
+    'key',
+    'restore',
+    ...key,
+    '--time',
+    time,
+    '--yes',
+  );
+  assert.deepEqual(await space.get(3), row);
+  await shop.tonearm(...undoCommand.split(' ').slice(1), '--yes');
+  assert.match(await shop.tonearm('key', 'show', ...key), /in_disk +id +0 +0/);
+}
+
 describe('a backup of an earlier release', () => {
   for (const archive of globSync('format-*.json.br', { cwd: fixtures })) {
     it(`${archive}: is restored with its rows, config, users and migrations, but not over its own data`, async () => {
       await using shop = new Shop();
       unpack(path.join(fixtures, archive), path.join(shop.folder, 'backups'));
-      shop.writeManifest({ spec: { backup: undefined } });
+      const directory = path.join(shop.folder, 'backups');
+      shop.writeManifest({ spec: { backup: { destination: { directory } } } });
       shop.start(
         '--app',
         fixtures,
@@ -25,6 +49,7 @@ describe('a backup of an earlier release', () => {
         BEFORE_TRUNCATE[archive]!,
       );
       await assertRestored(shop);
+      await assertKeyRestored(shop, BEFORE_TRUNCATE[archive]!);
       await shop.stop();
       await assert.rejects(
         shop.tonearm('up', '--app', fixtures, '--restore', 'backups'),

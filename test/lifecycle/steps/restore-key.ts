@@ -21,7 +21,7 @@ const SPACES = [ACCOUNTS, ...ledgerSpaces.map(({ name }) => name)];
 /** With this many customers, the new replica set gets the bucket of at least one. */
 const CUSTOMERS = 24;
 const DATING_MS = 1500;
-const KILL_WITHIN_MS = 30;
+const KILL_WITHIN_MS = 12;
 
 /**
  * Deletes the rows of customers, adds a replica set, and renames a field. It then restores a customer whose bucket has

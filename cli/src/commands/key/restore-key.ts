@@ -1,21 +1,14 @@
 /** Implements `tonearm key restore`: it fetches the past rows, shows a dry run, saves the present rows, and applies. */
-import { readFileSync, writeFileSync } from 'node:fs';
 import { adminRequest } from '@tonearm/runtime/contract';
-import {
-  changesNothing,
-  type ExportedKey,
-  type KeyRestore,
-  type SavedKey,
-  savedKeySchema,
-} from '@tonearm/runtime/internal';
+import { changesNothing, type KeyRestore } from '@tonearm/runtime/internal';
 import { CommandError } from '../../command-error.ts';
 import { callAdmin } from '../../connection/admin-client.ts';
 import { findTarget } from '../../connection/admin-target.ts';
 import { type Console, notify } from '../../console.ts';
-import { STATE_DIRECTORY } from '../../target-options.ts';
 import { columns, printable } from '../../terminal/columns.ts';
 import { confirm } from '../../terminal/confirm.ts';
 import { fetchKey, type KeyOptions } from './key.ts';
+import { readUndoFile, undoCommandOf, writeUndoFile } from './undo-file.ts';
 
 export interface RestoreKeyOptions extends KeyOptions {
   readonly file?: string;
@@ -83,58 +76,4 @@ export async function restoreKey(
   notify(`The present rows are saved. To undo the restore, run:\n  ${undoCommand}`);
   await send(present.checksum);
   print('was restored to', { state: 'restored', undoFile, undoCommand });
-}
-
-function writeUndoFile(file: string, saved: SavedKey): void {
-  try {
-    writeFileSync(file, `${JSON.stringify(saved)}\n`, { flag: 'wx', mode: 0o600, flush: true });
-  } catch (error) {
-    throw new CommandError(
-      `nothing was restored, because the present rows cannot be saved (${(error as Error).message}): name a new file with --save`,
-    );
-  }
-}
-
-function readUndoFile(file: string, key: string): ExportedKey {
-  let saved: SavedKey;
-  try {
-    const bytes = readFileSync(file);
-    const encoding = { 255: 'utf-16le', 254: 'utf-16be' }[bytes[0] ?? 0];
-    saved = savedKeySchema.parse(JSON.parse(new TextDecoder(encoding).decode(bytes)));
-  } catch (error) {
-    const { syscall, message } = error as NodeJS.ErrnoException;
-    const why =
-      syscall === undefined ? 'it must be an undo file, exactly as a restore saved it' : message;
-    throw new CommandError(`--file ${file} cannot be read: ${why}`, USAGE);
-  }
-  if (saved.key === key) return { ...saved, warnings: [] };
-  throw new CommandError(
-    printable(`${file} has the rows of the key ${saved.key}, and not of ${key}`),
-    USAGE,
-  );
-}
-
-export function undoCommandOf(key: string, file: string, options: RestoreKeyOptions): string {
-  const { url, cookieFile, caFile, cluster, kubernetes, context, kubeconfig, state, isPlugin } =
-    options;
-  const [namespace, name] = kubernetes?.split('/') ?? [];
-  const target = isPlugin
-    ? { namespace, cluster: name, context, kubeconfig }
-    : {
-        url,
-        'cookie-file': cookieFile,
-        'ca-file': caFile,
-        cluster,
-        kubernetes,
-        context,
-        state: state === STATE_DIRECTORY ? undefined : state,
-      };
-  const flags = Object.entries({ file, ...target }).flatMap(([flag, value]) =>
-    value === undefined ? [] : [`--${flag}`, value],
-  );
-  const words = key.startsWith('-') ? [...flags, '--', key] : [key, ...flags];
-  const quoted = words.map((word) =>
-    /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`,
-  );
-  return `${isPlugin ? 'kubectl ' : ''}tonearm key restore ${quoted.join(' ')}`;
 }

@@ -77,6 +77,7 @@ async function open(...others: SpaceDefinition[]) {
       storage.write((tx) => tx.replace('notes', [id, 1, customer, title, ...body])),
     remove: (id: number) => storage.write((tx) => tx.delete('notes', [id])),
     titles: () => storage.read((reader) => reader.select('notes', []).map((row) => row[3])),
+    measure: () => callOwn(handlers, keyMethods.measure, place),
     read: () => callOwn(handlers, keyMethods.read, place),
     restore: async (copy: KeyCopy) => send(copy, (await send(copy)).present?.checksum),
     replay: async () => {
@@ -152,6 +153,25 @@ describe('a typed key', () => {
       chosen?.map(({ name }) => name),
       ['customers', 'notes'],
     );
+  });
+});
+
+describe('the size of a key', () => {
+  it('counts its rows over several steps, and its jobs that can still run', async () => {
+    const jobs = spaceOf('jobs', { bucket_id: 'unsigned', number: 'unsigned' });
+    const { storage, put, measure } = await open();
+    for (let id = 0; id < 4100; id++) await put(id, 7 + (id % 2), `${id}`);
+    await storage.write((tx) => {
+      const more = ['name', 'state', 'key'].map((name) => ({ name, type: 'any' }) as const);
+      createSpaceIn(tx, { ...jobs, name: '_job', format: [...jobs.format, ...more] });
+      tx.insert('_job', [1, 1, 'mail', 'ready', [7]]);
+      tx.insert('_job', [1, 2, 'mail', 'dead', [7]]);
+      tx.insert('_job', [1, 3, 'mail', 'ready', ['7']]);
+    });
+    assert.partialDeepStrictEqual(await measure(), {
+      sizes: [{ rows: 2050 }],
+      pendingJobs: [{ name: 'mail', count: 1 }],
+    });
   });
 });
 
