@@ -37,7 +37,8 @@ export function openPlugin(plain: Console): {
       const options = action.opts<Options>();
       const { namespace, name } = await findCluster(options);
       action.setOptionValue('kubernetes', `${namespace}/${name}`);
-      if (options.output === 'json') return;
+      // The result of `call` is data in every format.
+      if (options.output === 'json' || action.name() === 'call') return;
       const { withPluginCommands } = await import('@tonearm/runtime/internal');
       reword = (text) => withPluginCommands(text, namespace, name);
     });

@@ -113,21 +113,21 @@ describe('the support commands', () => {
     await assert.rejects(tonearm('call', 'app.main/ad'), /no mutation or query "ad"/);
     await assert.rejects(tonearm('call', 'add'), /ROLE\/FUNCTION/);
     await tonearm('call', 'app.main/add', row(2));
+    assert.match(await tonearm('events'), /admin +POST \/admin\/call\/app\.main\.add$/m);
   });
 
   it('lets a viewer run only queries, and audits both attempts', async () => {
     const viewer = context.admin.as({ name: 'vera', role: 'viewer', via: 'password' });
-    await assert.rejects(viewer.runFunction({ function: 'app.main/add', input: row(3) }), {
+    await assert.rejects(viewer.runFunction('app.main.add', { input: row(3) }), {
       code: 'FORBIDDEN',
     });
-    assert.deepEqual(
-      await viewer.runFunction({ function: 'app.main/crawl', input: '"acme-inc"' }),
-      { result: 2 },
-    );
+    assert.deepEqual(await viewer.runFunction('app.main.crawl', { input: '"acme-inc"' }), {
+      result: 2,
+    });
     const { events } = await context.admin.listEvents({ actor: 'vera' });
     assert.deepEqual(
       events.map(({ details }) => `${details['function']} ${details['outcome']}`).toSorted(),
-      ['app.main/add FORBIDDEN', 'app.main/crawl ok'],
+      ['app.main.add FORBIDDEN', 'app.main.crawl ok'],
     );
   });
 
@@ -171,7 +171,7 @@ describe('the support commands', () => {
     ]);
   });
 
-  it('keeps keys out of the log, events and metrics, and from a database user', async () => {
+  it('keeps keys out of the log, events and metrics, and from a caller who may not read rows', async () => {
     const [events, metrics] = await Promise.all(
       ['/admin/events', '/metrics'].map((url) => one.request('GET', url)),
     );

@@ -13,6 +13,8 @@ export interface CallOptions extends TargetOptions {
   readonly idempotencyKey?: string;
 }
 
+const USAGE = 2;
+
 export async function listFunctions(options: CallOptions, console: Console): Promise<void> {
   const target = await findTarget(options, process.env);
   const list = await callAdmin(target, adminRequest('listApplicationFunctions'));
@@ -27,10 +29,17 @@ export async function callFunction(
   options: CallOptions,
   console: Console,
 ): Promise<void> {
+  // The name goes into the audit log, so an input that was given in its place must not be sent.
+  const [, role, fn] = /^([^"{[]+)[/.]([^/.]+)$/.exec(name) ?? [];
+  if (fn === undefined)
+    throw new CommandError(
+      'name the function as ROLE/FUNCTION; without arguments, this command lists them',
+      USAGE,
+    );
   const { group, idempotencyKey } = options;
   const input = given === '-' ? await text(process.stdin) : given;
   const target = await findTarget(options, process.env);
-  const request = adminRequest('runFunction', { function: name, input, group, idempotencyKey });
+  const request = adminRequest('runFunction', `${role}.${fn}`, { input, group, idempotencyKey });
   try {
     const { result } = await callAdmin(target, request);
     console.line(JSON.stringify(result, undefined, 2));

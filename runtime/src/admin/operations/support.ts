@@ -3,7 +3,9 @@ import type { Implementations } from './implementation.ts';
 
 export const supportImplementations: Implementations<typeof supportOperations> = {
   listApplicationFunctions: (_, { calls }) => ({ functions: calls.list() }),
-  runFunction: async ({ caller, input }, { calls }) => ({ result: await calls.run(caller, input) }),
+  runFunction: async ({ caller, params, input }, { calls }) => ({
+    result: await calls.run(caller, params.function, input),
+  }),
   getBusiestKeys: ({ input }, { runs }) => runs.busiestKeys(input.limit),
   getLargestKeys: ({ input }, { largestKeys }) => largestKeys.find(input),
   profileInstance: async ({ input }, { profiles }) => ({

@@ -26,9 +26,12 @@ export class ManualCalls {
     );
   }
 
-  async run(caller: Identity, { function: full, input, ...options }: FunctionRun): Promise<Json> {
-    // The statistics name a function `<role>.<function>`, so that spelling is accepted too.
-    const at = Math.max(full.lastIndexOf('/'), full.lastIndexOf('.'));
+  async run(caller: Identity, full: string, { input, ...options }: FunctionRun): Promise<Json> {
+    const at = full.lastIndexOf('.');
+    if (at === -1) {
+      const message = 'function: must be ROLE.FUNCTION';
+      throw new ClusterError('REQUEST_INVALID', { field: 'function', message });
+    }
     const [role, name] = [full.slice(0, at), full.slice(at + 1)];
     const call = { role, name, input: parseInput(input), user: caller.name, options };
     if (this.#router.kindOf(call) === 'mutation') requireRight(caller, 'write', 'A mutation');

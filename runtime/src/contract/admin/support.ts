@@ -17,7 +17,6 @@ export const functionListSchema = z.object({
 export type FunctionList = z.infer<typeof functionListSchema>;
 
 export const functionRunSchema = z.strictObject({
-  function: z.string().regex(/^.+[/.][^/.]+$/, 'must be ROLE/FUNCTION'),
   input: z.string().optional().describe('JSON in a string, so that numbers keep all their digits.'),
   group: z.string().optional(),
   idempotencyKey: z.string().optional(),

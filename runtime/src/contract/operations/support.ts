@@ -20,12 +20,12 @@ export const supportOperations = {
     output: functionListSchema,
   },
   runFunction: {
-    summary: 'Run a query, or with the write right a mutation',
-    route: 'POST /admin/call',
+    summary: 'Run the query ROLE.FUNCTION, or with the write right a mutation',
+    route: 'POST /admin/call/:function',
     right: 'read',
-    input: functionRunSchema,
+    input: functionRunSchema.prefault({}),
     output: z.object({ result: z.unknown() }),
-    audit: ['function', 'group'],
+    audit: ['group'],
   },
   getBusiestKeys: {
     summary: 'Get the sharding keys with the most recent calls',

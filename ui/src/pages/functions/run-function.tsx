@@ -15,7 +15,8 @@ export function RunFunction(): ReactNode {
   const [name, setName] = useState('');
   const [asksForGroup, setAsksForGroup] = useState(false);
   const run = useMutation({
-    mutationFn: (body: object) => request<{ result: unknown }>('POST', 'call', body),
+    mutationFn: ({ path, body }: { path: string; body: object }) =>
+      request<{ result: unknown }>('POST', path, body),
     onError: (error) =>
       setAsksForGroup((asks) => asks || (error instanceof ApiError && error.field === 'group')),
     networkMode: 'always',
@@ -34,7 +35,8 @@ export function RunFunction(): ReactNode {
           event.preventDefault();
           const { text } = formValues(event.currentTarget);
           const [input, group] = [text('input').trim() || undefined, text('group') || undefined];
-          run.mutate({ function: chosen.name, input, group });
+          const path = `call/${encodeURIComponent(chosen.name.replace(/\/(?=[^/]*$)/, '.'))}`;
+          run.mutate({ path, body: { input, group } });
         }}
       >
         <Select
