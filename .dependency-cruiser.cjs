@@ -174,7 +174,16 @@ module.exports = {
       name: 'browser-client-imports-only-types',
       severity: 'error',
       from: { path: '^runtime/src/browser/', pathNot: tests },
-      to: { pathNot: '^runtime/src/browser/', dependencyTypesNot: ['type-only'] },
+      to: {
+        pathNot: ['^runtime/src/browser/', 'node_modules/react/'],
+        dependencyTypesNot: ['type-only'],
+      },
+    },
+    {
+      name: 'react-stays-optional',
+      severity: 'error',
+      from: { path: '^(runtime|operator|cli)/src/', pathNot: '^runtime/src/browser/react/' },
+      to: { path: ['^runtime/src/browser/react/', 'node_modules/react/'] },
     },
     {
       name: 'operator-knows-no-cli',

@@ -5,6 +5,7 @@ const PUBLIC_ENTRIES = [
   '@tonearm/runtime',
   '@tonearm/runtime/browser',
   '@tonearm/runtime/client',
+  '@tonearm/runtime/react',
   '@tonearm/runtime/role',
   '@tonearm/runtime/testing',
 ];

@@ -24,8 +24,8 @@ const PROGRAMS = [
   'stateboard/main',
 ];
 const THREADS = ['failover/lease/adapters/thread'];
-/** The browser client is bundled alone, because the shared chunks import Node's modules. */
-const BROWSER = 'browser/index';
+/** Each of these becomes one file, which a page can load as it is. The shared chunks import Node's modules. */
+const BROWSER = ['browser/index', 'browser/react/index'];
 
 /**
  * The libraries that are bundled, with all that they import. Startup loads them, and no object of theirs reaches an
@@ -42,11 +42,12 @@ export async function bundleRuntime() {
     isBundled: (id) => id === 'zod' || BUNDLED.test(id),
     treeshake: { manualPureFunctions: ['z'] },
   });
-  const browser = await bundle([BROWSER], 'chunks', {
-    isBundled: () => false,
-    platform: 'browser',
-  });
-  const output = [...threads, ...shared, ...browser];
+  const browser = await Promise.all(
+    BROWSER.map((name) =>
+      bundle([name], 'chunks', { isBundled: () => false, platform: 'browser' }),
+    ),
+  );
+  const output = [...threads, ...shared, ...browser.flat()];
   const files = output.map((file) => [
     file.fileName,
     file.type === 'chunk' ? minify(file) : file.source,
@@ -86,7 +87,7 @@ function entries() {
   const { exports, bin } = JSON.parse(readFileSync(path.join(runtime, 'package.json'), 'utf8'));
   const named = [...Object.values(exports).map((one) => one.default), ...Object.values(bin)];
   const names = named.map((file) => file.replace(/^\.\/dist\/|\.js$/g, ''));
-  return [...names.filter((name) => name !== BROWSER), ...PROGRAMS];
+  return [...names.filter((name) => !BROWSER.includes(name)), ...PROGRAMS];
 }
 
 /**

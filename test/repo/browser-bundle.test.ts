@@ -31,3 +31,18 @@ it('the browser client needs no syntax and no common API that Safari 16 lacks', 
   assert.equal(AFTER_SAFARI_16.exec(code)?.[0], undefined);
   assert.equal(await codeFor('safari16'), code);
 });
+
+it('the React hooks import only React, and have no copy of the client', async () => {
+  const { output } = await build({
+    input: path.resolve(import.meta.dirname, '../../runtime/src/browser/react/index.ts'),
+    external: /^[@\w]/,
+    tsconfig: false,
+    write: false,
+    output: { minify: true },
+  });
+  const [{ code, imports }] = output;
+  assert.deepEqual(imports, ['react']);
+  assert.doesNotMatch(code, /ApiError|fetch/);
+  assert.doesNotMatch(code, AFTER_SAFARI_16);
+  assert.ok(code.length < 4000, `the bundle has ${code.length} bytes`);
+});

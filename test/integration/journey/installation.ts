@@ -1,7 +1,7 @@
 /** Checks the packages of an installation outside the checkout. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
-import { readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { it } from 'node:test';
 import { promisify } from 'node:util';
@@ -44,6 +44,13 @@ export function itIsInstalled(folder: string): void {
 
   it('has the bundled runtime', async () => {
     assert.equal(await run(folder, process.execPath, ...PRINT_IF_BUNDLED), 'bundled\n');
+  });
+
+  it('has the React hooks, which import only React, and does not install that', () => {
+    const hooks = path.join(folder, 'node_modules/@tonearm/runtime/dist/browser/react/index');
+    assert.deepEqual(readFileSync(`${hooks}.js`, 'utf8').match(/from ".*"/g), ['from "react"']);
+    assert.ok(existsSync(`${hooks}.d.ts`));
+    assert.ok(!existsSync(path.join(folder, 'node_modules/react')));
   });
 
   it('has commands that name the Node version they need', async () => {

@@ -1,0 +1,187 @@
+/** Renders the hooks with React under StrictMode. `test/integration/board-page.test.ts` runs them against a cluster. */
+import assert from 'node:assert/strict';
+import { after, afterEach, before, beforeEach, describe, it } from 'node:test';
+import { act, createElement, StrictMode } from 'react';
+import { type Container, createRoot, type Root } from 'react-dom/client';
+import { renderToString } from 'react-dom/server';
+import { ApiError, type LocalResults, type MutationOptions, type WatchOptions } from '../index.ts';
+import { skip, useList, useMutation, useQuery } from './index.ts';
+
+const FAILURE = new ApiError({ code: 'FORBIDDEN', status: 403, message: 'No.' });
+/** This is all that React DOM needs of a browser, as long as components render no elements. */
+const GLOBALS = { window: { HTMLIFrameElement: Map }, IS_REACT_ACT_ENVIRONMENT: true };
+const container = (): Container =>
+  Object.assign(new EventTarget(), {
+    nodeType: 1,
+    tagName: 'DIV',
+    ownerDocument: new EventTarget(),
+  });
+
+class FakeQuery<Input, Result> {
+  readonly #open = new Map<string, WatchOptions & { onResult(result: Result): void }>();
+  starts = 0;
+
+  get inputs(): unknown[] {
+    return [...this.#open.keys()].map((json): unknown => JSON.parse(json));
+  }
+
+  watch(input: Input, onResult: (result: Result) => void, options?: WatchOptions): () => void {
+    this.starts++;
+    this.#open.set(JSON.stringify(input), { ...options, onResult });
+    return () => this.#open.delete(JSON.stringify(input));
+  }
+
+  async send(input: Input, result: Result): Promise<void> {
+    await act(async () => this.#open.get(JSON.stringify(input))!.onResult(result));
+  }
+
+  async report(input: Input, callback: 'onError' | 'onStale'): Promise<void> {
+    const watch = this.#open.get(JSON.stringify(input))!;
+    if (callback === 'onError') this.#open.delete(JSON.stringify(input));
+    await act(async () => watch[callback]!(FAILURE));
+  }
+}
+
+describe('the React hooks', () => {
+  let root: Root;
+  before(() => void Object.assign(globalThis, GLOBALS));
+  after(() => Object.keys(GLOBALS).forEach((name) => Reflect.deleteProperty(globalThis, name)));
+  beforeEach(() => void (root = createRoot(container())));
+  afterEach(async () => {
+    await act(async () => root.unmount());
+  });
+
+  async function render<State>(use: (text: string) => State, first = 'a') {
+    const states: State[] = [];
+    const Probe = ({ text }: { text: string }): null => {
+      states.push(use(text));
+      return null;
+    };
+    const show = async (text: string): Promise<void> => {
+      await act(async () =>
+        root.render(createElement(StrictMode, null, createElement(Probe, { text }))),
+      );
+    };
+    await show(first);
+    return { states, show, now: () => states.at(-1)! };
+  }
+
+  it('share one watch for equal inputs, and stop it with the last component', async () => {
+    const query = new FakeQuery<{ text: string }, number>();
+    const { now, show } = await render((text) => [
+      useQuery(query, { text }),
+      useQuery(query, { text }),
+    ]);
+    assert.equal(now()[0]?.isLoading, true);
+    await query.send({ text: 'a' }, 1);
+    await show('a');
+    assert.deepEqual([now().map(({ data }) => data), query.starts], [[1, 1], 1]);
+    await act(async () => root.render(null));
+    assert.deepEqual(query.inputs, []);
+  });
+
+  it('never show the result of another input, and watch nothing for skip', async () => {
+    const query = new FakeQuery<string, number>();
+    const { states, now, show } = await render((text) => useQuery(query, text || skip));
+    await query.send('a', 1);
+    states.length = 0;
+    await show('b');
+    assert.deepEqual(query.inputs, ['b']);
+    await show('');
+    assert.ok(states.every(({ data }) => data === undefined));
+    assert.deepEqual([now().isLoading, query.inputs], [false, []]);
+  });
+
+  it('keep a stale result, drop it at an error, and can try again', async () => {
+    const query = new FakeQuery<string, number>();
+    const { now, states } = await render((text) => useQuery(query, text));
+    const { retry } = states[1]!;
+    await query.send('a', 1);
+    await query.report('a', 'onStale');
+    assert.partialDeepStrictEqual(now(), { data: 1, isStale: true });
+    await query.report('a', 'onError');
+    assert.deepEqual([now().data, now().error, query.inputs], [undefined, FAILURE, []]);
+    retry();
+    await query.send('a', 2);
+    now().retry();
+    assert.deepEqual([now().data, now().error, query.starts], [2, undefined, 2]);
+  });
+
+  it('keep the previous result live while the user types', async () => {
+    const query = new FakeQuery<string, number>();
+    const { now, show } = await render((text) => useQuery(query, text, { keepPrevious: true }));
+    await query.send('a', 1);
+    await show('ab');
+    await show('abc');
+    await query.send('a', 2);
+    assert.partialDeepStrictEqual(now(), { data: 2, isLoading: true });
+    await query.send('abc', 3);
+    assert.deepEqual([now().data, query.inputs, query.starts], [3, ['abc'], 3]);
+  });
+
+  it('grow a list by whole results, which stay live while it loads or fails to', async () => {
+    const query = new FakeQuery<
+      { text: string; first: number },
+      { rows: number[]; next: string | null }
+    >();
+    const { states, now, show } = await render((text) => useList(query, { text }, { pageSize: 2 }));
+    const [two, four] = [
+      { text: 'a', first: 2 },
+      { text: 'a', first: 4 },
+    ];
+    await query.send(two, { rows: [2, 3], next: 'more' });
+    const { loadMore } = now();
+    states.length = 0;
+    await act(async () => loadMore());
+    await act(async () => [loadMore, now().loadMore].forEach((again) => again()));
+    assert.deepEqual(query.inputs, [two, four]);
+    await query.report(four, 'onError');
+    await query.send(two, { rows: [1, 2], next: 'more' });
+    assert.equal(now().error, FAILURE);
+    await act(async () => now().loadMore());
+    await query.send(four, { rows: [1, 2, 3], next: null });
+    assert.deepEqual([...new Set(states.map(({ rows }) => rows.join('')))], ['23', '12', '123']);
+    await act(async () => now().loadMore());
+    assert.deepEqual([now().hasMore, query.inputs], [false, [four]]);
+
+    await show('b');
+    await act(async () => loadMore());
+    assert.deepEqual([now().rows, query.inputs], [[], [{ text: 'b', first: 2 }]]);
+  });
+
+  it('track overlapping mutations, with the options of the latest render', async () => {
+    const calls: PromiseWithResolvers<number>[] = [];
+    const updates: string[] = [];
+    const mutation = (_input: number, options?: MutationOptions): Promise<number> => {
+      options?.optimistic?.({} as LocalResults);
+      calls.push(Promise.withResolvers());
+      return calls.at(-1)!.promise;
+    };
+    const { now, show } = await render((text) =>
+      useMutation(mutation, { optimistic: (_local, input) => updates.push(`${text}${input}`) }),
+    );
+    const { mutate } = now();
+    await act(async () => void mutate(1));
+    await show('b');
+    await act(async () => void mutate(2));
+    assert.deepEqual([updates, now().mutate], [['a1', 'b2'], mutate]);
+    await act(async () => calls[0]!.reject(FAILURE));
+    assert.equal(now().isPending, true);
+    await act(async () => calls[1]!.resolve(2));
+    assert.deepEqual([now().isPending, now().error], [false, FAILURE]);
+    await act(async () => void mutate(3));
+    assert.equal(now().error, undefined);
+  });
+
+  it('start no watch on a server, and reject wrong arguments', () => {
+    const query = new FakeQuery<{ text: string }, { rows: []; next: null }>();
+    const html = (use: () => { isLoading: boolean }): string =>
+      renderToString(createElement(() => String(use().isLoading)));
+    // @ts-expect-error The input has the wrong type.
+    const useWrongInput = () => useQuery(query, { text: 1 });
+    // @ts-expect-error The query takes no `first`.
+    const useWrongList = () => useList(query, { text: 'a' }, { pageSize: 0 });
+    assert.deepEqual([html(useWrongInput), query.starts], ['true', 0]);
+    assert.throws(() => html(useWrongList), /pageSize must be a positive integer, not 0/);
+  });
+});

@@ -1,0 +1,105 @@
+/**
+ * Presents a watch as a store for `useSyncExternalStore`. Components with the same query and input share one watch.
+ * Only a subscription starts it, because React may discard a render.
+ */
+import type { ApiError } from '../api-error.ts';
+import type { WatchOptions } from '../browser-client.ts';
+
+export interface LiveQuery<Input, Result> {
+  watch(input: Input, onResult: (result: Result) => void, options?: WatchOptions): () => void;
+}
+
+export interface QueryState<Result> {
+  /** The result with the pending optimistic updates. It is undefined before the first one, and after its watch has ended. */
+  readonly data: Result | undefined;
+  /** The error that ended the watch. */
+  readonly error: ApiError | undefined;
+  /** Whether the current input has neither a result nor an error yet. */
+  readonly isLoading: boolean;
+  /** Whether the result may be out of date. The watch recovers by itself. */
+  readonly isStale: boolean;
+  /** Starts the watch again if it has ended with an error, for example after the user has joined a team. */
+  readonly retry: () => void;
+}
+
+export type AnyQuery = LiveQuery<unknown, unknown>;
+type State = QueryState<unknown>;
+
+interface Store {
+  readonly subscribe: (listener: () => void) => () => void;
+  readonly read: () => State;
+  readonly readOnServer: () => State;
+}
+
+const ignore = (): void => {};
+const IDLE: State = {
+  data: undefined,
+  error: undefined,
+  isLoading: false,
+  isStale: false,
+  retry: ignore,
+};
+const LOADING: State = { ...IDLE, isLoading: true };
+
+/** The watches of each query that have subscribers, by the JSON of their input. */
+const shared = new WeakMap<AnyQuery, Map<string, SharedWatch>>();
+
+class SharedWatch {
+  readonly listeners = new Set<() => void>();
+  readonly #query: AnyQuery;
+  readonly #json: string;
+  state: State | undefined;
+  stop: (() => void) | undefined;
+
+  constructor(query: AnyQuery, json: string) {
+    this.#query = query;
+    this.#json = json;
+  }
+
+  /** An error stays until the new outcome. Otherwise an error page that uses the query would mount and unmount forever. */
+  readonly start = (): void => {
+    if (this.listeners.size === 0) return;
+    this.stop ??= this.#query.watch(JSON.parse(this.#json), (data) => this.#set({ data }), {
+      onStale: () => this.#set({ ...(this.state ?? LOADING), isStale: true }),
+      onError: (error) => {
+        this.stop = undefined;
+        this.#set({ error });
+      },
+    });
+  };
+
+  #set(state: Partial<State>): void {
+    this.state = { ...IDLE, ...state, retry: this.start };
+    for (const listener of this.listeners) listener();
+  }
+}
+
+function subscribe(query: AnyQuery, json: string, listener: () => void): () => void {
+  const watches = shared.get(query) ?? new Map<string, SharedWatch>();
+  const watch = watches.get(json) ?? new SharedWatch(query, json);
+  shared.set(query, watches.set(json, watch));
+  watch.listeners.add(listener);
+  watch.start();
+  return () => {
+    watch.listeners.delete(listener);
+    // StrictMode, and a component that replaces another, subscribe again right after they have unsubscribed.
+    queueMicrotask(() => {
+      if (watch.listeners.size > 0 || watches.get(json) !== watch) return;
+      watches.delete(json);
+      watch.stop?.();
+    });
+  };
+}
+
+/** Returns the store of one hook. Without `json`, it watches nothing. */
+export function watchStore(query: AnyQuery, json: string | undefined): Store {
+  if (json === undefined)
+    return { subscribe: () => ignore, read: () => IDLE, readOnServer: () => IDLE };
+  const find = (): SharedWatch | undefined => shared.get(query)?.get(json);
+  const loading = { ...LOADING, retry: () => find()?.start() };
+  return {
+    subscribe: (listener) => subscribe(query, json, listener),
+    read: () => find()?.state ?? loading,
+    readOnServer: () => loading,
+  };
+}
