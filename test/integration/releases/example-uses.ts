@@ -1,6 +1,8 @@
 /** Uses each example as its clients do, to show that it behaves the same before, during and after a rollout. */
 import assert from 'node:assert/strict';
+import { connect as connectPage } from '@tonearm/runtime/browser';
 import { connect } from '@tonearm/runtime/client';
+import type { boardApi } from '../../../examples/board/roles/web.ts';
 import type { shop } from '../../../examples/shop/roles/shop.ts';
 import type { LocalInstance } from '../../support/clusters/local-instance.ts';
 import { despite, waitUntil } from '../../support/wait-until.ts';
@@ -28,6 +30,19 @@ const open = ({ addresses, password }: LocalInstance) =>
   connect({ addresses, password, timeoutMs: 30_000 });
 
 export const USES: Readonly<Record<string, Use>> = {
+  board: {
+    config: {},
+    async visit({ instance, count }) {
+      const login = { user: 'ada', password: 'a long password' };
+      const { body } = await instance.request('POST', '/log-in', login);
+      const api = connectPage<typeof boardApi>(`${instance.url}/api`, body as { token: string });
+      const board = 'launch';
+      if (count === 0) await api.createBoard({ board });
+      await api.addCard({ board, id: `card-${count}`, title: 'Ship it' });
+      assert.equal((await api.cards({ board, first: 100 })).rows.length, count + 1);
+    },
+  },
+
   employees: {
     config: { 'app.roles.storage': { maxSalary: 77 } },
     async visit({ instance, count }) {
