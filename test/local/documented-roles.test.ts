@@ -84,16 +84,48 @@ it('first application: finds every greeting', async () => {
   await assertSpread('greeting');
 });
 
-it('template and tutorial: finds every note, and lists products by price', async () => {
+it('template and tutorial: finds every note, and sells every product', async () => {
   assert.equal(await send('GET', '/hello'), 'Welcome to the shop, world!');
-  const products = KEYS.map((sku, price) => ({ sku, price }));
+  const products = KEYS.map((sku) => ({ sku, stock: 3 }));
   for (const id of KEYS) await send('POST', '/notes', { id, text: id });
   for (const product of products) await send('POST', '/products', product);
   for (const id of KEYS) assert.deepEqual(await send('GET', `/notes/${id}`), { id, text: id });
-  assert.deepEqual(await send('GET', '/products?from=5'), products.slice(5));
+  for (const sku of KEYS)
+    assert.deepEqual(await send('POST', '/sales', { sku }), { sku, stock: 2 });
   assert.equal((await cluster.request('POST', '/notes', { id: '', text: '' })).status, 400);
   await assertSpread('note');
   await assertSpread('product');
+});
+
+it('browsers: only the members of a room use it', async () => {
+  const logIn = async (user: string) => {
+    const { token } = (await send('POST', '/log-in', { user, password: 'a password' })) as {
+      token: string;
+    };
+    const headers = { authorization: `Bearer ${token}` };
+    return async (name: string, input: object = {}) =>
+      (
+        await cluster.request(
+          'POST',
+          `/api/call/${name}`,
+          { input: { room: 'lobby', ...input } },
+          { headers },
+        )
+      ).body;
+  };
+  const [ada, max] = [await logIn('ada'), await logIn('max')];
+  await assert.rejects(
+    send('POST', '/log-in', { user: 'ada', password: 'another one' }),
+    /LOGIN_FAILED/,
+  );
+  await ada('create');
+  await ada('send', { id: '1', text: 'Hello' });
+  assert.partialDeepStrictEqual(await max('create'), { code: 'TAKEN' });
+  assert.partialDeepStrictEqual(await max('messages', { first: 1 }), { code: 'FORBIDDEN' });
+  await ada('invite', { user: 'max' });
+  assert.partialDeepStrictEqual(await max('messages', { first: 1 }), {
+    result: { rows: [{ user: 'ada', text: 'Hello' }] },
+  });
 });
 
 it('role API: a transfer credits its recipient, or changes nothing', async () => {

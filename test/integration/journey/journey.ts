@@ -10,6 +10,7 @@ import { freePorts } from '../../../runtime/src/testing/free-ports.ts';
 import { THIN_OUT } from '../../support/projects/new-project.ts';
 import { despite, UNREACHABLE, waitUntil } from '../../support/wait-until.ts';
 import { itIsInstalled, PACKAGES } from './installation.ts';
+import { openShopPage } from './shop-script.ts';
 import { Tutorial } from './tutorial.ts';
 import { UnpackedDeb } from './unpacked-deb.ts';
 
@@ -60,18 +61,35 @@ export function describeJourney(bin: string): void {
       await up.wait('the config', async () => (await hello()) === 'Welcome to the shop, Ada!');
     });
 
-    it('adds a space to the running cluster', async () => {
-      await tutorial.follow('Add a space and two routes');
-      await up.said(/Stopped\./);
+    it('adds a space, a job and a live page to the running cluster', async (test) => {
+      await tutorial.follow('Sell with a mutation');
+      await tutorial.follow('Restock with a job');
+      await tutorial.follow('Show it on a live page');
+      const page = await openShopPage(tutorial.url);
+      test.after(() => page.close());
+      await up.wait('the stock', () => page.shown.includes(2));
+      await Promise.all([page.buy(), page.buy()]);
+      await up.wait('the job', () => page.shown.includes(5));
     });
 
-    it('builds, lints and measures coverage', () => tutorial.follow('Test it'));
+    it('builds, lints and measures coverage', async () => {
+      await tutorial.follow('Test it');
+      await up.said(/Stopped\./);
+    });
 
     it('fails over and changes its config without the operator', async () => {
       await tutorial.follow('Watch a failover');
       assert.match(await tutorial.shell('tonearm failover status'), /^s-1 .*s1-replica/m);
       assert.equal(await tutorial.shell('tonearm reload'), 'Reloaded 5 instances.\n');
-      await tutorial.follow('Change the cluster config');
+      await tutorial.save(
+        'metrics.yml',
+        'export: [{ path: /metrics, format: prometheus }, { path: /health, format: health }]',
+      );
+      await tutorial.shell('tonearm config apply metrics.yml');
+      const served = await tutorial.shell(
+        `curl -fsS ${tutorial.url}/health ${tutorial.url}/metrics`,
+      );
+      assert.match(served, /router is OK/);
     });
 
     it('packs the application with its hooks, and without secrets or local data', async () => {
@@ -91,7 +109,7 @@ export function describeJourney(bin: string): void {
 
       const listed = await tutorial.shell(`tar -tf ${packed('.tar.gz')} --exclude='shop/*/*'`);
       const expected = `.dockerignore .gitignore .node/ .tonearm.yml .tonearmignore Dockerfile README.md VERSION hooked linked
-        main.ts metrics.yml node_modules/ package-lock.json package.json roles/ schema.ts tonearm tonearm.post-build
+        main.ts metrics.yml node_modules/ package-lock.json package.json roles/ schema.ts shop.html tonearm tonearm.post-build
         tonearm.pre-build tsconfig.json vendor/`;
       const names = listed.replaceAll('shop/', '').trim().split(/\s+/);
       assert.deepEqual(names.toSorted(), expected.split(/\s+/));
@@ -153,9 +171,9 @@ export function describeJourney(bin: string): void {
       );
       assert.equal(await hello(), 'Welcome to the shop, world!');
       const stored = await tutorial.shell(
-        `curl -sS --json '{"sku":"a","price":1}' ${tutorial.url}/products`,
+        `curl -sS --json '{"sku":"a","stock":1}' ${tutorial.url}/products`,
       );
-      assert.equal(stored, '{"sku":"a","price":1}');
+      assert.equal(stored, '{"sku":"a","stock":1}');
       const command = `cd / && env -i PATH=/usr/bin:/bin HOME=${up.folder} ${host.root}/usr/share/tonearm/shop/tonearm`;
       assert.match(await tutorial.shell(`${command} status`), /^shop.one +running .* yes /m);
       assert.deepEqual(await host.stop(), [0, 0]);

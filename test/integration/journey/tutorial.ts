@@ -49,12 +49,13 @@ export class Tutorial {
 
   /**
    * Saves a file of the project. Resolves with what `tonearm up --watch` prints about the change, or with an empty
-   * string if that command is not running.
+   * string if that command is not running, or ignores the file.
    */
   async save(file: string, text: string): Promise<string> {
     const { length } = this.up.output;
     writeFileSync(path.join(this.project, file), text);
     if (!this.up.output.includes('Watching') || this.up.output.includes('Stopping')) return '';
+    if (file.endsWith('.html')) return '';
     const said = (): string => this.up.output.slice(length);
     await this.up.wait('a reload', () => /Reloaded|Not reloaded.*\n.|Applied/.test(said()));
     return said();

@@ -1,4 +1,4 @@
-/** Follows the tutorial's section "Without the template", and then makes a beginner's typical mistakes. */
+/** Follows "Without the template" in docs/guides/developing.md, and then makes a beginner's typical mistakes. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';

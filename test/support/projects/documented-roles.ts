@@ -3,13 +3,13 @@
  *
  * Each code block that calls `defineRole` becomes a module. The imports that the page omits are added: from the
  * runtime, from zod, and from earlier blocks of the page. The tutorial's roles come from the `tonearm create` project
- * template, with the tutorial's edits applied.
+ * template, with the edits of the tutorial and of the guide on browsers applied.
  */
-import { cpSync, globSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { cpSync, globSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import * as roleApi from '@tonearm/runtime/role';
 import ts from 'typescript';
-import { blocksOf, edited, readTutorial } from './tutorial-blocks.ts';
+import { blocksOf, edited, readGuide, readTutorial } from './tutorial-blocks.ts';
 
 const ROOT = path.resolve(import.meta.dirname, '../../..');
 
@@ -23,10 +23,10 @@ export interface DocumentedApplication {
 export function writeDocumentedApplication(folder: string): DocumentedApplication {
   symlinkSync(path.join(ROOT, 'node_modules'), path.join(folder, 'node_modules'));
   writeFileSync(path.join(folder, 'package.json'), '{ "type": "module" }');
-  // The guide on browsers imports the role of the shop.
-  const shop = JSON.stringify(path.join(ROOT, 'examples/shop/roles/shop.ts'));
-  writeFileSync(path.join(folder, 'shop.ts'), `export { shop } from ${shop};\n`);
-  const pages = ['README.md', ...globSync('docs/**/*.md', { cwd: ROOT }).sort()];
+  const pages = [
+    'README.md',
+    ...globSync('docs/**/*.md', { cwd: ROOT, exclude: ['docs/guides/browsers.md'] }).sort(),
+  ];
   const modules = new Map([...tutorialModules(folder), ...pages.flatMap(pageModules)]);
   const names = new Names();
   const imports: string[] = [];
@@ -51,7 +51,12 @@ export function typeErrors(files: readonly string[]): readonly string[] {
   };
   const { options } = ts.convertCompilerOptionsFromJson(config.compilerOptions, ROOT);
   const typeRoots = [path.join(ROOT, 'node_modules/@types')];
-  const program = ts.createProgram(files, { ...options, typeRoots, customConditions: ['source'] });
+  const program = ts.createProgram(files, {
+    ...options,
+    jsx: ts.JsxEmit.ReactJSX,
+    typeRoots,
+    customConditions: ['source'],
+  });
   return files.flatMap((file) => {
     const source = program.getSourceFile(file);
     return [
@@ -67,17 +72,17 @@ export function typeErrors(files: readonly string[]): readonly string[] {
 function tutorialModules(folder: string): ReadonlyMap<string, string> {
   cpSync(path.join(ROOT, 'cli/template'), folder, { recursive: true });
   const read = (file: string): string => readFileSync(path.join(folder, file), 'utf8');
-  const page = readTutorial().created;
-  for (const block of blocksOf(page).filter(({ kind }) => kind === 'ts' || kind === 'diff'))
+  const page = readTutorial().created + readGuide('browsers.md');
+  mkdirSync(path.join(folder, 'page/dist'), { recursive: true });
+  for (const block of blocksOf(page).filter(({ kind }) => /^(tsx?|html|diff)$/.test(kind)))
     writeFileSync(
       path.join(folder, block.file),
       edited(block, () => read(block.file)),
     );
   return new Map(
-    globSync(['schema.ts', 'roles/*.ts', 'test/unit/*.ts'], { cwd: folder }).map((file) => [
-      file,
-      read(file),
-    ]),
+    globSync(['schema.ts', 'roles/*.ts', 'page/*.tsx', 'test/unit/*.ts'], { cwd: folder }).map(
+      (file) => [file, read(file)],
+    ),
   );
 }
 

@@ -3,13 +3,17 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
 
-const PAGE = path.resolve(import.meta.dirname, '../../../docs/guides/tutorial.md');
+export function readGuide(name: string): string {
+  return readFileSync(path.resolve(import.meta.dirname, '../../../docs/guides', name), 'utf8');
+}
 
-/** Returns the tutorial's two applications: the steps in a created project, and the section without a template. */
+/** Returns the tutorial's steps in a created project, and the section that builds an application without the template. */
 export function readTutorial(): { readonly created: string; readonly plain: string } {
-  const page = readFileSync(PAGE, 'utf8');
-  const [, created, plain] = page.split(/^(?=## (?:Create the project|Without the template)$)/m);
-  assert.ok(created !== undefined && plain !== undefined, 'The tutorial lacks a section.');
+  const [, created] = readGuide('tutorial.md').split(/^(?=## (?:Create the project|Caveats)$)/m);
+  const plain = readGuide('developing.md')
+    .split(/^## /m)
+    .find((section) => section.startsWith('Without the template'));
+  assert.ok(created !== undefined && plain !== undefined, 'A guide lacks a section.');
   return { created, plain };
 }
 
