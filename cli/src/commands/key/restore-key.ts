@@ -23,7 +23,7 @@ const USAGE = 2;
 /** An instance waits for a failover before it reports the outcome. */
 const RESTORE_MS = 180_000;
 const NOT_UNDONE =
-  'Jobs, and transfers that involved other keys, are not undone. Pending jobs will run on the restored rows.';
+  'Jobs, and transfers that involved other keys, are not undone. Pending jobs will run on the restored rows. Rows that grant access come back too.';
 
 export async function restoreKey(
   key: string,

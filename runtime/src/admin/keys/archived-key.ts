@@ -8,7 +8,7 @@ import type { RestoredSet, RestoreOrigin, RestorePlan } from '../../contract/rec
 import type { Clock } from '../../foundation/clock.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import type { KeyReplay } from './core/key-replay.ts';
-import type { Candidate } from './core/meanings.ts';
+import type { Candidate } from './meanings.ts';
 
 export interface Lineage {
   readonly clusterUuid: string;

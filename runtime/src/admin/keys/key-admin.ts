@@ -35,7 +35,7 @@ import {
   keyFieldsOf,
   keyInJson,
   type Some,
-} from './core/meanings.ts';
+} from './meanings.ts';
 import { type KeyPlace, keyMethods } from './peer-methods.ts';
 
 interface Options {

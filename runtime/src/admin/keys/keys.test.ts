@@ -27,8 +27,8 @@ import { EngineStorage } from '../../test-doubles/storages/engine-storage.ts';
 import { KeyReplay } from './core/key-replay.ts';
 import { toCopy } from './core/key-rows.ts';
 import { keyedSpaces } from './core/keyed-space.ts';
-import { chooseSpaces, keyInJson } from './core/meanings.ts';
 import { KeyStorage } from './key-storage.ts';
+import { chooseSpaces, keyInJson } from './meanings.ts';
 import { keyMethods } from './peer-methods.ts';
 
 const clock = { sleep: () => Promise.resolve(), monotonicMs: () => 0 } as unknown as Clock;

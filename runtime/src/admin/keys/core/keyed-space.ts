@@ -2,7 +2,6 @@
 import { bucketFieldOf, type CrudSpace } from '../../../crud/core/crud-space.ts';
 import { bucketOfKey, shardingFieldsOf } from '../../../crud/core/sharding-key.ts';
 import { valueOfText } from '../../../crud/core/text-values.ts';
-import { JsonNumber, parseKeepingNumbers } from '../../../crud/json/json-numbers.ts';
 import { ClusterError } from '../../../foundation/errors.ts';
 import { decode } from '../../../net/core/msgpack/decode.ts';
 import { compareValues, type Value } from '../../../net/core/values/values.ts';
@@ -90,7 +89,7 @@ export function matches(pattern: Pattern, bytes: Uint8Array, start: number): boo
 function partsOf(key: string): readonly (Part | null)[] {
   if (!/^["[]/.test(key)) return [{ text: key, isQuoted: false }];
   try {
-    return [parseKeepingNumbers(key)].flat().map(partOf);
+    return [JSON.parse(key, partOf) as Part | (Part | null)[]].flat();
   } catch {
     throw new ClusterError('REQUEST_INVALID', {
       field: 'key',
@@ -99,12 +98,12 @@ function partsOf(key: string): readonly (Part | null)[] {
   }
 }
 
-function partOf(json: unknown): Part | null {
-  if (json === null) return null;
+/** A reviver for `JSON.parse`. It keeps the source of a number, which may have more digits than a double. */
+function partOf(name: string, json: unknown, context?: { readonly source?: string }): unknown {
+  if (json === null || (name === '' && Array.isArray(json))) return json;
   if (typeof json === 'string') return { text: json, isQuoted: true };
-  if (json instanceof JsonNumber) return { text: json.text, isQuoted: false };
   if (typeof json === 'object') throw new TypeError('A part of a key cannot be nested.');
-  return { text: JSON.stringify(json), isQuoted: false };
+  return { text: context?.source, isQuoted: false };
 }
 
 /** Returns undefined if the field cannot hold the part. */

@@ -2,11 +2,11 @@
  * Decides which spaces a key is meant for. Customer 7 and order 7 share a bucket, and no schema says which spaces belong
  * together. So the names decide: `customers.id` and `orders.customer_id` both identify a customer, and `orders.id` does not.
  */
-import type { KeyRequest } from '../../../contract/admin/keys.ts';
-import { valueToJson } from '../../../crud/json/crud-json-values.ts';
-import { ClusterError } from '../../../foundation/errors.ts';
-import { BUCKET_ID } from '../../../storage/core/buckets/sharding-metadata.ts';
-import type { KeyedSpace } from './keyed-space.ts';
+import type { KeyRequest } from '../../contract/admin/keys.ts';
+import { valueToJson } from '../../crud/json/crud-json-values.ts';
+import { ClusterError } from '../../foundation/errors.ts';
+import { BUCKET_ID } from '../../storage/core/buckets/sharding-metadata.ts';
+import type { KeyedSpace } from './core/keyed-space.ts';
 
 export interface Candidate extends KeyedSpace {
   readonly group: string;
