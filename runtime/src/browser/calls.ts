@@ -25,7 +25,8 @@ const RETRY_DELAY_MS_MAX = 1000;
 const NOT_SENT: BrowserFailure = {
   code: 'OUT_OF_ORDER',
   status: 409,
-  message: 'The call was not sent, because it was still waiting for an earlier mutation.',
+  message:
+    'The call was aborted or timed out while it waited behind an earlier call, and was not sent.',
 };
 
 type Success = Extract<CallAnswer, { readonly result: unknown }>;
@@ -162,7 +163,11 @@ export class Calls {
 
   #errorOf({ call, isRepeat: mayHaveRun }: Sending, failure: BrowserFailure | undefined): ApiError {
     const { name, lookupFailure } = call;
-    const last = failure ?? lookupFailure ?? NOT_SENT;
+    // Until the queries are known, this call may be one, and a query fails with NETWORK_ERROR.
+    const unsent = this.#needsQueries
+      ? { ...NOT_SENT, code: 'NETWORK_ERROR', status: 0 }
+      : NOT_SENT;
+    const last = failure ?? lookupFailure ?? unsent;
     if (!mayHaveRun || this.#queries.includes(name)) return new ApiError(last);
     const message = `${name} may or may not have been applied. Repeat a mutation only if it had an idempotency key, with the same key.`;
     return new ApiError({ code: 'OUTCOME_UNKNOWN', status: 504, message }, new ApiError(last));

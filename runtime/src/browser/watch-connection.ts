@@ -125,6 +125,9 @@ export class WatchConnection {
     else if ('result' in event) {
       this.results++;
       watcher.deliver(event.result, event.stamp);
+    } else if ('stamp' in event) {
+      this.results++;
+      watcher.confirm(event.stamp);
     }
     if (this.#unanswered.delete(event.at) && this.isAnswered) this.#listener.onAnswered();
   }

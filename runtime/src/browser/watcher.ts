@@ -34,6 +34,10 @@ export class Watcher {
     notify(() => this.#onResult(result, stamp));
   }
 
+  confirm(stamp: Stamp): void {
+    if (this.#last !== undefined) this.deliver((JSON.parse(this.#last) as unknown[])[0], stamp);
+  }
+
   disconnected(): void {
     if (this.#last === undefined) return;
     const expire = (): void => this.markStale(asApiError('the watch is reconnecting.'));

@@ -113,5 +113,7 @@ export interface StreamHeartbeat {
 export type WatchEvent =
   | StreamHeartbeat
   | { readonly at: number; readonly result: unknown; readonly stamp?: Stamp }
+  /** The last result is current, with this stamp. Only a watch that names its client gets this. */
+  | { readonly at: number; readonly stamp: Stamp }
   | { readonly at: number; readonly stale: BrowserFailure }
   | { readonly at: number; readonly failed: BrowserFailure };

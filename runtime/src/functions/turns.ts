@@ -51,24 +51,24 @@ export class Turns {
     // The outcome was an earlier call's, with the same idempotency key. It is returned even if nothing can be written.
     if (!this.#hasReached(bucketId, turn.client, turn.number))
       await this.#storage()
-        .write((rows) => this.take(rows, bucketId, turn, () => undefined), { timeoutMs: WAIT_MS })
+        .write((rows) => this.take(rows, bucketId, turn, () => outcome), { timeoutMs: WAIT_MS })
         .catch(() => undefined);
     return outcome;
   }
 
   /** Runs `work` and records the call's number, or throws if a later call has run. */
-  take<T>(
+  take(
     rows: MemoryTransaction,
     bucketId: number,
     { client, number }: Turn,
-    work: (rows: MemoryTransaction) => T,
-  ): T {
+    work: (rows: MemoryTransaction) => Outcome,
+  ): Outcome {
     const last = lastTurnOf(rows, bucketId, client);
     if (last > number) {
       const message = 'A later mutation of this client for the same key has run already.';
       throw new ClusterError('OUT_OF_ORDER', { message });
     }
-    const result = work(rows);
+    const outcome = work(rows);
     // The row outlives every attempt of the earlier calls, whose timeouts may be longer than this one's.
     const expires = receiptExpiry(this.#clock.wallMs() + BROWSER_TIMEOUT_MS_MAX);
     if (last > 0) rows.delete(CALL_RECEIPTS, [bucketId, idOf(client, last)]);
@@ -77,11 +77,12 @@ export class Turns {
       [bucketId, idOf(client, number), expires, true, NOTHING, null],
       'replace',
     );
-    rows.markChanged(bucketId);
+    // A client learns of a failure from the reply, and a refused outsider must not make the members' queries run.
+    if (outcome[0]) rows.markChanged(bucketId);
     const lane = `${client} ${bucketId}`;
     this.#stalled.delete(lane);
     for (const [wake, after] of this.#waiting.get(lane) ?? []) if (after <= number) wake();
-    return result;
+    return outcome;
   }
 
   /** Unacknowledged rows count, because a failover that loses them also loses the writes that follow. */

@@ -46,6 +46,8 @@ export class WatchStream extends Readable {
   /** The watches that have something to send, oldest first, so that a busy one cannot starve the others. */
   readonly #due = new Set<number>();
   readonly #finished = new AbortController();
+  /** The last result that was sent for each watch. */
+  readonly #sent = new WeakMap<object, WeakRef<Uint8Array>>();
   #isHeartbeatDue = true;
   #mayPush = false;
   #endsAtMs = Infinity;
@@ -144,11 +146,16 @@ export class WatchStream extends Readable {
   }
 
   #take(at: number): string | undefined {
-    const update = this.#watches.get(at)?.take();
-    if (update === undefined) return undefined;
+    const watch = this.#watches.get(at);
+    const update = watch?.take();
+    if (watch === undefined || update === undefined) return undefined;
     if (update.kind === 'result') {
-      const stamp = update.stamp === undefined ? '' : `,"stamp":${JSON.stringify(update.stamp)}`;
-      return `{"at":${at},"result":${resultJson(update.result)}${stamp}}`;
+      const { result, stamp } = update;
+      const isRepeated = this.#sent.get(watch)?.deref() === result;
+      if (isRepeated && stamp !== undefined) return JSON.stringify({ at, stamp });
+      this.#sent.set(watch, new WeakRef(result));
+      const stamped = stamp === undefined ? '' : `,"stamp":${JSON.stringify(stamp)}`;
+      return `{"at":${at},"result":${resultJson(result)}${stamped}}`;
     }
     if (update.kind === 'failed') this.stop(at);
     return JSON.stringify({ at, [update.kind]: this.#options.describe(update.error) });
