@@ -9,6 +9,7 @@ import {
   defineBrowserApi,
   defineRole,
   defineSpace,
+  type Guard,
   mutation,
   mutationJob,
   query,
@@ -52,7 +53,25 @@ const exposed = defineBrowserApi({
   functions: { append: { allow: () => true }, read: 'public' },
   limits: { bodyBytes: 2000 },
 });
-const web = defineRole({ name: 'web', init: ({ http }) => http.register(http.expose(exposed)) });
+const isOpen: Guard<string> = (tx, _user, id) =>
+  tx(lists).get(id)?.text.includes('closed') !== true;
+const guarded = defineBrowserApi({
+  name: 'guarded',
+  role: store,
+  authenticate: () => ({ sub: 'ada' }),
+  functions: {
+    append: { guard: (tx, user, { id }) => isOpen(tx, user, id) },
+    read: { guard: isOpen },
+  },
+});
+const web = defineRole({
+  name: 'web',
+  init: ({ http }) =>
+    http.register(async (app) => {
+      await app.register(http.expose(exposed));
+      await app.register(http.expose(guarded), { prefix: '/guarded' });
+    }),
+});
 
 const LATENCY_MS = 400;
 const numbers = (count: number): string[] => Array.from({ length: count }, (_, at) => `${at},`);
@@ -113,6 +132,31 @@ class Page {
 /** What a watch must show while these texts are appended. */
 function growing(texts: readonly string[]): string[] {
   return ['', ...texts.map((_, at) => texts.slice(0, at + 1).join(''))];
+}
+
+/** Watches a list under a guard. The returned step closes the list, which must end the watch and all further calls. */
+async function guardedList(test: TestContext, id: string): Promise<() => Promise<void>> {
+  const api = connect<typeof guarded>(`${cluster.url}/guarded`);
+  const seen = new Set<string>();
+  const append = (text: string) =>
+    api.append({ id, text }, { idempotencyKey: id + text, timeoutMs: 60_000 });
+  await append('a');
+  test.after(
+    api.read.watch(id, (text) => seen.add(text), { onError: ({ code }) => seen.add(code) }),
+  );
+  await waitUntil('the first result', () => seen.has('a'));
+  return async () => {
+    await append('a');
+    await connect<typeof exposed>(cluster.url).append(
+      { id, text: 'closed' },
+      { timeoutMs: 60_000 },
+    );
+    await waitUntil('the end of the watch', () => seen.size > 1);
+    assert.deepEqual([...seen], ['a', 'FORBIDDEN']);
+    await assert.rejects(append('b'), { code: 'FORBIDDEN' });
+    // A replay that a failover has made the router repeat is withheld as OUTCOME_UNKNOWN.
+    await assert.rejects(append('a'), { code: /^(FORBIDDEN|OUTCOME_UNKNOWN)$/ });
+  };
 }
 
 /** Keeps the first call from its router until the test delivers it. */
@@ -258,7 +302,7 @@ describeSimulated('the mutations of a page', () => {
     await cluster.waitUntilHealthy();
   });
 
-  it('keep their order through lost and repeated requests, bucket moves and a failover', async (test) => {
+  it('keep their order and their guards through lost and repeated requests, bucket moves and a failover', async (test) => {
     const random = world().time.random('losses');
     const page = new Page(test, async (deliver, path) => {
       if (!path.startsWith('/call') || !random.chance(0.1)) return deliver();
@@ -276,17 +320,23 @@ describeSimulated('the mutations of a page', () => {
       ) as RebalancerOverview;
       return groups[0]!.replicaSets.find(({ name }) => name === 'b')!;
     };
+    const steps = await Promise.all(numbers(18).map((at) => guardedList(test, `team ${at}`)));
+    const closing: Promise<void>[] = [];
+    const closeSome = () => closing.push(...steps.splice(0, 6).map((close) => close()));
     const faults = async (): Promise<boolean> => {
       await sleep(1000);
       const replicaSets = [{ uuid: (await setB()).uuid, weight: 0 }];
       bodyOf(await cluster.request('PATCH', '/admin/topology', { replicaSets }));
+      closeSome();
       await waitUntil(
         'the buckets have moved',
         async () => (await setB()).buckets === 0,
         180_000,
         250,
       );
+      closeSome();
       await cluster.killLeader('a');
+      closeSome();
       return sleep(5000, true);
     };
     const calls: Promise<unknown>[] = [];
@@ -294,7 +344,7 @@ describeSimulated('the mutations of a page', () => {
       const text = `${calls.length},`;
       calls.push(Promise.all(ids.map((id) => page.append(id, text, { timeoutMs: 60_000 }))));
     }
-    await Promise.all(calls);
+    await Promise.all([...calls, ...closing]);
     for (const one of seen) assert.deepEqual(one, growing(numbers(calls.length)));
   });
 });
