@@ -76,7 +76,8 @@ const web = defineRole({
     http.register(async (app) => {
       await app.register(http.expose(teams), { prefix: '/teams' });
       await app.register(http.expose(staff), { prefix: '/staff' });
-      app.get('/*', async ({ ip }) => ({ ip }));
+      for (const url of ['/*', '/:team', '/:team/:view/:card'])
+        app.get(url, async ({ ip }) => ({ ip }));
     }),
 });
 
@@ -208,7 +209,7 @@ describe('a page for teams', () => {
     });
   });
 
-  it('keeps the Web UI beside a route for all paths', async () => {
+  it('keeps the Web UI beside routes with a wildcard or parameters', async () => {
     assert.match(await (await fetch(`${instance.url}/admin`)).text(), /Tonearm/);
   });
 });

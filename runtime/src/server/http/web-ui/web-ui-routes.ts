@@ -40,8 +40,11 @@ export function webUiRoutes(options: WebUiOptions): FastifyPluginAsync {
       const found = app.findRoute({ method: 'GET', url }) as {
         params: Record<string, unknown>;
       } | null;
-      // A route for all paths, with which a role serves a page and its files, does not claim this one.
-      return found === null || found.params['*'] === url || found.params['*'] === url.slice(1);
+      // A route such as `/*` or `/:team` does not claim the path, because it matches `admin` only as a parameter.
+      return (
+        found === null ||
+        Object.values(found.params).some((value) => /^\/?admin(\/|$)/.test(String(value)))
+      );
     };
     const paths = ['/admin', '/admin/ui/settings', '/admin/ui/x', '/admin/ui/pages/x'];
     if (!paths.every(isFree)) return;
