@@ -156,6 +156,7 @@ describe('a page for teams', () => {
     };
     await assert.rejects(clientOf('ada', 'teams', lossy).leave({ team: 'c' }), {
       code: 'OUTCOME_UNKNOWN',
+      details: { applied: true },
     });
     assert.equal(count, 2);
   });

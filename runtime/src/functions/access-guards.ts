@@ -125,6 +125,7 @@ function refusal(fn: string): ClusterError {
 export function withheldOutcome(fn: string): ClusterError {
   return new ClusterError('OUTCOME_UNKNOWN', {
     field: GUARD,
+    details: { applied: true },
     message: `An earlier attempt of ${fn} was applied, but its guard no longer admits the user. Do not repeat it as a new call.`,
   });
 }
