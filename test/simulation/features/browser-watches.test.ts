@@ -158,6 +158,15 @@ describeSimulated("a page's watches", () => {
     assert.deepEqual([...runs.keys()], ['board']);
   });
 
+  it('share the limit on their inputs, even if they start one by one', async (test) => {
+    const { watch } = openPage(test);
+    const first = watch('a'.repeat(1200));
+    await sees(first.seen, [0]);
+    await sees(watch('b'.repeat(1200)).seen, ['ended 400']);
+    first.stop();
+    await sees(watch('c'.repeat(1200)).seen, [0]);
+  });
+
   it('go on while routers cannot change a stream', async (test) => {
     const page = openPage(test, {
       intercept: async (path, forward) =>

@@ -17,6 +17,7 @@ export interface AdmittedWatchOptions {
   /** The longest pause before a watch that could not be opened is tried again. */
   readonly retryMs: number;
   readonly onUpdate: () => void;
+  readonly onClose: () => void;
 }
 
 const RECHECK_MS = 30_000;
@@ -48,6 +49,7 @@ export class AdmittedWatch implements StreamedWatch {
 
   close(): void {
     this.#closed.abort('the watch has ended');
+    this.#options.onClose();
     this.#suspend();
   }
 

@@ -12,7 +12,7 @@ import { ClusterError } from '../../../foundation/errors.ts';
 import type { Random } from '../../../foundation/random.ts';
 import type { Watch, Watches } from '../../../live/watch.ts';
 import { errorReceived, errorToSend } from '../../../net/core/internal-codec.ts';
-import type { BrowserApi, EndUser } from '../../../roles/api/define-browser-api.ts';
+import type { BrowserApi, BrowserLimits, EndUser } from '../../../roles/api/define-browser-api.ts';
 import { type Admitted, admissionFor } from './admission.ts';
 import { AdmittedWatch, isRefusal } from './admitted-watch.ts';
 import type { BrowserRouters, Endpoint, Login } from './browser-routers.ts';
@@ -39,6 +39,8 @@ interface Connection {
   user?: EndUser;
   /** A watch with a lower `at` comes from a repeated or overtaken request. */
   nextAt: number;
+  /** The size of the names and inputs of its watches, which `watch_memory` counts only while they are open. */
+  inputSize: number;
 }
 
 export class BrowserWatches implements Endpoint {
@@ -79,7 +81,7 @@ export class BrowserWatches implements Endpoint {
     const stream = new WatchStream({ clock, describe, heartbeat });
     // The lifetimes vary, so that browsers that have connected together do not all come back together.
     stream.endBy(clock.wallMs() + connectionMs * (1 - random.fraction() / 4));
-    this.#connections.set(id, { stream, nextAt: 0 });
+    this.#connections.set(id, { stream, nextAt: 0, inputSize: 0 });
     const start = watches.map((watch, at) => ({ ...watch, at }));
     this.apply({ stream: id, start, stop: [] }, login);
     return stream.once('close', () => this.#connections.delete(id));
@@ -156,8 +158,10 @@ export class BrowserWatches implements Endpoint {
     onUpdate: () => void,
   ): StreamedWatch {
     const { api, clock } = this.#services;
-    const { watchesPerConnection, heartbeatMs } = api.limits;
-    if (connection.stream.size >= watchesPerConnection) return tooMany(watchesPerConnection);
+    const size = name.length + JSON.stringify(input ?? null).length;
+    const error = limitError(api.limits, connection, size);
+    if (error !== undefined) return refused(error);
+    connection.inputSize += size;
     const rule = api.functions.get(name)?.rule;
     const admit = admissionFor(api, async () => {
       if (connection.user !== undefined) return connection.user;
@@ -167,7 +171,8 @@ export class BrowserWatches implements Endpoint {
       clock,
       onUpdate,
       hasAllow: typeof rule === 'object' && rule.allow !== undefined,
-      retryMs: heartbeatMs,
+      retryMs: api.limits.heartbeatMs,
+      onClose: () => (connection.inputSize -= size),
       admit: async () => {
         const admitted = await admit(name, input);
         return (notify) => this.#openCounted(admitted, client, notify);
@@ -209,13 +214,20 @@ export class BrowserWatches implements Endpoint {
   }
 }
 
-function tooMany(limit: number): StreamedWatch {
-  const message = `A connection may have ${limit} watches. Stop some, or raise limits.watchesPerConnection.`;
-  return {
-    take: () => ({
-      kind: 'failed',
-      error: new ClusterError('REQUEST_INVALID', { field: 'watches', message }),
-    }),
-    close: () => undefined,
-  };
+function limitError(
+  { watchesPerConnection, bodyBytes }: BrowserLimits,
+  { stream, inputSize }: Connection,
+  addedSize: number,
+): ClusterError | undefined {
+  if (stream.size >= watchesPerConnection) {
+    const message = `A connection may have ${watchesPerConnection} watches. Stop some, or raise limits.watchesPerConnection.`;
+    return new ClusterError('REQUEST_INVALID', { field: 'watches', message });
+  }
+  if (inputSize + addedSize <= bodyBytes) return undefined;
+  const message = `The inputs of a connection's watches may have ${bodyBytes} bytes in all. Stop some, or raise limits.bodyBytes.`;
+  return new ClusterError('REQUEST_INVALID', { field: 'input', message });
+}
+
+function refused(error: ClusterError): StreamedWatch {
+  return { take: () => ({ kind: 'failed', error }), close: () => undefined };
 }
