@@ -139,6 +139,9 @@ Kinds of events, written as CATEGORY.EVENT:
   instance   down, crashed, restarted, failed     the health of instances
   leader     changed                              new leaders of replica sets
   rebalance  started, finished                    moves of sharded data between replica sets
+  repair     started, finished, stalled           rebuilds of damaged copies
+  repair     copies-differ, copies-agree          comparisons of the members of a replica set
+  repair     file, file-restored                  damaged files that were replaced
   role       failed, recovered                    application modules that fail to start or to apply the config
   rollout    started, finished, rolled_back       rolling updates on Kubernetes
   vshard     bootstrapped                         the first setup of sharding
