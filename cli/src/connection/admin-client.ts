@@ -1,5 +1,5 @@
 /** Calls the admin API of an instance, and turns its errors into messages with advice. */
-import { type AdminRequest, errorBodySchema } from '@tonearm/runtime/contract';
+import { type AdminRequest, type ErrorBody, errorBodySchema } from '@tonearm/runtime/contract';
 import { CommandError } from '../command-error.ts';
 import type { AdminTarget } from './admin-credentials.ts';
 import { sendOverTls } from './send-over.ts';
@@ -31,6 +31,16 @@ const HELP: Readonly<Record<string, string>> = {
 
 /** The request got no response, so it may or may not have been carried out. */
 export class NoResponse extends CommandError {}
+
+/** The instance responded with an error. */
+export class Refusal extends CommandError {
+  readonly body: ErrorBody;
+
+  constructor(message: string, body: ErrorBody) {
+    super(message);
+    this.body = body;
+  }
+}
 
 export async function callAdmin<T>(
   target: AdminTarget,
@@ -111,5 +121,8 @@ export function refusal(address: string, status: number, said: unknown): Command
     );
   }
   const help = HELP[data.code];
-  return new CommandError(`${data.message} (${data.code})${help === undefined ? '' : `\n${help}`}`);
+  return new Refusal(
+    `${data.message} (${data.code})${help === undefined ? '' : `\n${help}`}`,
+    data,
+  );
 }

@@ -9,6 +9,7 @@ import { buildProgram } from '../../../cli/src/program.ts';
 import { connect } from '../../../runtime/src/client/index.ts';
 import type { BusiestKeys, ClusterFunctions, LargestKeys } from '../../../runtime/src/internal.ts';
 import {
+  AppError,
   defineRole,
   defineSpace,
   mutation,
@@ -41,6 +42,12 @@ const app = defineRole({
       run: (tx, row) => tx(issues).insert(row),
     }),
     echo: query({ input: z.bigint(), by: (id) => id, run: (_tx, id) => id }),
+    pay: query({
+      by: () => 0,
+      run() {
+        throw new AppError('NO_FUNDS', { details: { balance: 3 } });
+      },
+    }),
     crawl: query({
       input: z.string(),
       by: (team) => team,
@@ -101,7 +108,10 @@ describe('the support commands', () => {
     JSON.stringify({ team: 'acme-inc', id, state });
 
   it('call validates the input, keeps its digits, and applies an idempotency key once', async () => {
-    assert.match(await tonearm('call'), /^app\.main\/add +mutation$/m);
+    assert.match(
+      await tonearm('call'),
+      /^app\.main\/add +mutation +\{team: string, id: .*state: string\}$/m,
+    );
     for (const name of ['app.main/add', 'app.main.add'])
       assert.deepEqual(
         JSON.parse(await tonearm('call', name, row(1), '--idempotency-key=k')),
@@ -111,6 +121,8 @@ describe('the support commands', () => {
     await assert.rejects(tonearm('call', 'app.main/add', row(2, 'Done')), /state/);
     await assert.rejects(tonearm('call', 'app.main/add', 'acme-inc'), /input: must be JSON/);
     await assert.rejects(tonearm('call', 'app.main/ad'), /no mutation or query "ad"/);
+    await assert.rejects(tonearm('call', 'main/add'), /Did you mean app\.main\/add/);
+    await assert.rejects(tonearm('call', 'app.main/pay'), /NO_FUNDS[^]*"balance": 3/);
     await assert.rejects(tonearm('call', 'add'), /ROLE\/FUNCTION/);
     await tonearm('call', 'app.main/add', row(2));
     assert.match(await tonearm('events'), /admin +POST \/admin\/call\/app\.main\.add$/m);

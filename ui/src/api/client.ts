@@ -13,11 +13,13 @@ export class ApiError extends Error {
   /** The API's error code, or `OFFLINE` if the instance did not respond. */
   readonly code: string;
   readonly field: string | undefined;
+  readonly details: ErrorBody['details'];
 
-  constructor({ code, message, field }: ErrorBody) {
+  constructor({ code, message, field, details }: ErrorBody) {
     super(message);
     this.code = code;
     this.field = field;
+    this.details = details;
   }
 }
 

@@ -2,7 +2,7 @@
 import { text } from 'node:stream/consumers';
 import { adminRequest } from '@tonearm/runtime/contract';
 import { CommandError } from '../../command-error.ts';
-import { callAdmin, NoResponse } from '../../connection/admin-client.ts';
+import { callAdmin, NoResponse, Refusal } from '../../connection/admin-client.ts';
 import { findTarget, type TargetOptions } from '../../connection/admin-target.ts';
 import type { Console } from '../../console.ts';
 import { columns } from '../../terminal/columns.ts';
@@ -18,9 +18,16 @@ const USAGE = 2;
 export async function listFunctions(options: CallOptions, console: Console): Promise<void> {
   const target = await findTarget(options, process.env);
   const list = await callAdmin(target, adminRequest('listApplicationFunctions'));
-  const rows = list.functions.map(({ name, kind, description }) => [name, kind, description ?? '']);
+  const rows = list.functions.map(({ name, kind, input, description }) => [
+    name,
+    kind,
+    input,
+    description ?? '',
+  ]);
   if (options.output === 'json') console.line(JSON.stringify(list, undefined, 2));
-  else for (const line of columns(['FUNCTION', 'KIND', 'DESCRIPTION'], rows)) console.line(line);
+  else
+    for (const line of columns(['FUNCTION', 'KIND', 'INPUT', 'DESCRIPTION'], rows))
+      console.line(line);
 }
 
 export async function callFunction(
@@ -44,6 +51,10 @@ export async function callFunction(
     const { result } = await callAdmin(target, request);
     console.line(JSON.stringify(result, undefined, 2));
   } catch (error) {
+    if (error instanceof Refusal && error.body.details !== undefined)
+      throw new CommandError(
+        `${error.message}\n${JSON.stringify(error.body.details, undefined, 2)}`,
+      );
     if (!(error instanceof NoResponse)) throw error;
     throw new CommandError(
       `${error.message}\nIf a mutation reached the instance, it may have been applied. Check before you repeat it, unless it had an --idempotency-key.`,

@@ -1,4 +1,6 @@
 /** Runs the application's mutations and queries for `tonearm call` and the Web UI, as `POST /functions/…` would. */
+
+import { z } from 'zod';
 import { type Identity, requireRight } from '../../auth/core/identity.ts';
 import type { FunctionList, FunctionRun } from '../../contract/admin/support.ts';
 import type { Json } from '../../contract/json.ts';
@@ -20,8 +22,8 @@ export class ManualCalls {
 
   list(): FunctionList['functions'] {
     return [...this.#roles.definitions].flatMap(([role, { functions = {} }]) =>
-      Object.entries(functions).map(([name, { kind, description = null }]) => {
-        return { name: `${role}/${name}`, kind, description };
+      Object.entries(functions).map(([name, { kind, input, description = null }]) => {
+        return { name: `${role}/${name}`, kind, input: outline(input), description };
       }),
     );
   }
@@ -33,10 +35,36 @@ export class ManualCalls {
       throw new ClusterError('REQUEST_INVALID', { field: 'function', message });
     }
     const [role, name] = [full.slice(0, at), full.slice(at + 1)];
+    const alike = this.#roles.definitions.has(role)
+      ? undefined
+      : this.list().find((one) => one.name.endsWith(`/${name}`));
+    if (alike !== undefined) {
+      const message = `The application has no role "${role}". Did you mean ${alike.name}?`;
+      throw new ClusterError('ROLE_UNKNOWN', { message });
+    }
     const call = { role, name, input: parseInput(input), user: caller.name, options };
     if (this.#router.kindOf(call) === 'mutation') requireRight(caller, 'write', 'A mutation');
     return valueToJson(decode(await this.#router.call(call)));
   }
+}
+
+/** Describes the top level of an input. */
+function outline(schema: z.ZodType | undefined): string {
+  if (schema === undefined) return 'none';
+  let json: z.core.JSONSchema.BaseSchema = {};
+  try {
+    json = z.toJSONSchema(schema, { io: 'input', unrepresentable: 'any' });
+  } catch {
+    // A schema that JSON cannot express, such as one with a bigint default, must not break the list.
+  }
+  const typeOf = (part: z.core.JSONSchema._JSONSchema): string =>
+    String((typeof part === 'object' && part.type) || '…');
+  if (json.properties === undefined) return typeOf(json);
+  const fields = Object.entries(json.properties).map(
+    ([name, part]) =>
+      `${name}${json.required?.includes(name) === true ? '' : '?'}: ${typeOf(part)}`,
+  );
+  return `{${fields.join(', ')}}`;
 }
 
 function parseInput(text: string | undefined): unknown {
@@ -44,7 +72,7 @@ function parseInput(text: string | undefined): unknown {
     return text === undefined ? undefined : valueFromJson(undefined, parseKeepingNumbers(text));
   } catch (error) {
     if (error instanceof ClusterError) throw error;
-    const message = 'input: must be JSON, such as {"id": 7}, or a string in double quotes';
+    const message = `input: must be JSON, such as {"id": 7} or "ada". In a shell, put single quotes around it: '"ada"'`;
     throw new ClusterError('REQUEST_INVALID', { field: 'input', message });
   }
 }

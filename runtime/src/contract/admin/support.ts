@@ -10,6 +10,8 @@ export const functionListSchema = z.object({
       /** `<role>/<function>`. */
       name: z.string(),
       kind: z.string(),
+      /** An outline of the input, such as `{id: string, note?: string}`. */
+      input: z.string(),
       description: z.string().nullable(),
     }),
   ),

@@ -58,7 +58,7 @@ export function RunFunction(): ReactNode {
           name="input"
           className="mono"
           rows={3}
-          hint='JSON, such as {"id": 7}.'
+          hint={`As JSON: ${chosen.input}`}
         />
         {asksForGroup && <Field label="Vshard group" name="group" />}
         <div className="actions">
@@ -82,6 +82,9 @@ function Failure({ error, isMutation }: { error: Error; isMutation: boolean }): 
     <Notice tone="bad" title={error instanceof ApiError ? error.code : error.name}>
       {error.message}
       {isMutation && hasCode(error, 'OFFLINE') && ' The mutation may have been applied.'}
+      {error instanceof ApiError && error.details && (
+        <pre className="wraps-text">{JSON.stringify(error.details, undefined, 2)}</pre>
+      )}
     </Notice>
   );
 }
