@@ -149,8 +149,8 @@ export class FunctionStorage {
     this.#options = options;
     this.#scopes = new FunctionScopes(options.isTraced === true);
     this.#budgets = options.budgets ?? new FunctionBudgets({ clock: options.clock });
-    this.#turns = new Turns(options.storage, options.clock);
     this.receipts = new Receipts(options.limits, options.clock);
+    this.#turns = new Turns(options.storage, options.clock, this.receipts);
   }
 
   /** Returns the handler that the role host runs for `name`, which is a result of `storageName`. */

@@ -194,7 +194,7 @@ export class Receipts {
     return receiptAt(reader, slot)?.[RECEIPT_FIELDS] ?? undefined;
   }
 
-  requireRoom(reader: MemoryTransaction, { space }: ReceiptSlot): void {
+  requireRoom(reader: MemoryTransaction, { space }: Pick<ReceiptSlot, 'space'>): void {
     const { bytes, keysUseFreeMemory = false } = this.#limits;
     const keys = space === KEY_RECEIPTS ? keyUsage(reader, this.#limits) : undefined;
     if (keys !== undefined && keys.used >= keys.limit) {

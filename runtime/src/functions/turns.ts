@@ -34,12 +34,14 @@ type TurnStorage = Pick<BucketStorage, 'read'> & Pick<StorageService, 'write'>;
 
 export class Turns {
   readonly #storage: () => TurnStorage;
+  readonly #receipts: Receipts;
   readonly #clock: Clock;
   /** The waiting calls of each client and bucket, with the number that each waits for. */
   readonly #waiting = new Map<string, Map<() => void, number>>();
   readonly #stalled = new Set<string>();
 
-  constructor(storage: () => TurnStorage, clock: Clock) {
+  constructor(storage: () => TurnStorage, clock: Clock, receipts: Receipts) {
+    this.#receipts = receipts;
     this.#storage = storage;
     this.#clock = clock;
   }
@@ -48,11 +50,15 @@ export class Turns {
   async run(bucketId: number, turn: Turn, commit: () => Promise<Outcome>): Promise<Outcome> {
     if (!this.#hasReached(bucketId, turn.client, turn.after)) await this.#wait(bucketId, turn);
     const outcome = await commit();
+    if (this.#hasReached(bucketId, turn.client, turn.number)) return outcome;
     // The outcome was an earlier call's, with the same idempotency key. It is returned even if nothing can be written.
-    if (!this.#hasReached(bucketId, turn.client, turn.number))
-      await this.#storage()
-        .write((rows) => this.take(rows, bucketId, turn, () => outcome), { timeoutMs: WAIT_MS })
-        .catch(() => undefined);
+    const record = (rows: MemoryTransaction): void => {
+      this.#receipts.requireRoom(rows, { space: CALL_RECEIPTS });
+      this.take(rows, bucketId, turn, () => outcome);
+    };
+    await this.#storage()
+      .write(record, { timeoutMs: WAIT_MS })
+      .catch(() => undefined);
     return outcome;
   }
 
