@@ -279,3 +279,23 @@ describe('a lease that is renewed off the main loop', () => {
     assert.ok(keeper.deadlineMs() > clock.monotonicMs() + TTL_MS / 2);
   });
 });
+
+describe('an abandoned lease', () => {
+  it('is released, although a renewal was under way', async () => {
+    const { keeper, store } = await givenStarted();
+    const renewal = keeper.renew(signal);
+    keeper.abandon('term 4 was promised');
+    await renewal;
+    assert.equal(keeper.term, undefined);
+    await keeper.releaseAbandoned(signal);
+    assert.partialDeepStrictEqual(JSON.parse(store.get(KEY)!.value), { term: 3, released: true });
+  });
+
+  it('leaves the record of the next term alone', async () => {
+    const { keeper, put, nonce } = await givenDelegated();
+    keeper.abandon('term 4 was promised');
+    put({ ...appointed, term: 4 });
+    await keeper.releaseAbandoned(signal);
+    assert.equal(nonce(), 'appointed');
+  });
+});

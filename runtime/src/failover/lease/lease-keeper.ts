@@ -126,6 +126,7 @@ export class LeaseKeeper {
   #stopping: Promise<void> | undefined;
   #delegateAfterMs = 0;
   #permittedUntilMs = 0;
+  #abandonedTerm: number | undefined;
 
   constructor(options: LeaseKeeperOptions) {
     this.#options = options;
@@ -394,6 +395,25 @@ export class LeaseKeeper {
         return;
       }
     });
+  }
+
+  /** Ends the local lease at once and for good. `releaseAbandoned` marks its record later. */
+  abandon(reason: string): void {
+    if (this.#lease === undefined) return;
+    this.#abandonedTerm = this.#lease.term;
+    this.#options.mark?.current();
+    this.drop(reason);
+  }
+
+  /**
+   * A renewal that was under way can revive the record of an abandoned lease. The coordinator would then wait another
+   * TTL for a leader that no longer writes. One attempt is enough, because the record expires anyway.
+   */
+  async releaseAbandoned(signal: AbortSignal): Promise<void> {
+    const term = this.#abandonedTerm;
+    this.#abandonedTerm = undefined;
+    if (term === undefined || this.#lease !== undefined) return;
+    await this.exclusive(() => this.#released(term, signal));
   }
 
   async #released(term: number, signal: AbortSignal): Promise<boolean> {

@@ -228,7 +228,7 @@ export class StatefulLeadership implements LeadershipEngine {
     if (held !== undefined) this.#refuseOnPeerLeases(held);
     if (term <= this.#promised) return;
     this.#promised = term;
-    this.#lease.drop(`term ${term} was promised`);
+    this.#lease.abandon(`term ${term} was promised`);
     this.#options.onChange();
   }
 
@@ -318,6 +318,7 @@ export class StatefulLeadership implements LeadershipEngine {
         await this.#leaveWhenForbidden(signal);
         await this.#giveWay(signal);
         await this.#takeOrRenew(signal);
+        await this.#lease.releaseAbandoned(signal);
         this.#lease.forgetPrepared();
       } catch (error) {
         if (!isProviderTrouble(error)) throw error;
