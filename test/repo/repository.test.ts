@@ -4,6 +4,8 @@ import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { describe, it } from 'node:test';
+import { brokenLinks } from '../support/manual/links.ts';
+import { proseOf, readPage } from '../support/manual/pages.ts';
 
 const root = path.resolve(import.meta.dirname, '../..');
 
@@ -71,19 +73,29 @@ describe('the repository', () => {
     assert.deepEqual(linesWith(product, /^export default /), []);
   });
 
-  it('has no broken links between files', () => {
-    const broken = pages.flatMap((page) =>
-      [...read(page).matchAll(/\]\((?!https?:|mailto:|#)([^)#\s]+)(#[^)]*)?\)/g)]
-        .map((match) => match[1] ?? '')
-        .filter((target) => !existsSync(path.resolve(root, path.dirname(page), target)))
-        .map((target) => `${page} → ${target}`),
+  it('has no link to a missing file or heading, in pages, code or charts', () => {
+    const texts = files.filter((file) =>
+      /\.(md|tsx?|mjs|json|ya?ml|txt|tpl|template|html)$|Dockerfile$/.test(file),
     );
-    assert.deepEqual(broken, []);
+    assert.deepEqual(texts.map(readPage).flatMap(brokenLinks), []);
+  });
+
+  it('would report the file and line of a broken link', () => {
+    const missing = ['docs/README.md', 'gone'].join('#');
+    const planted = [
+      { name: 'docs/README.md', text: '[a](../LICENSE)\n![b](gone.png)\n[c](#gone)' },
+      { name: 'NOTES.txt', text: `See ${missing}.` },
+    ];
+    assert.deepEqual(planted.flatMap(brokenLinks), [
+      'docs/README.md:2: gone.png does not exist',
+      'docs/README.md:3: #gone does not exist',
+      `NOTES.txt:1: ${missing} does not exist`,
+    ]);
   });
 
   it('has exactly one top-level heading on each page', () => {
     const wrong = pages.filter((page) => {
-      const text = read(page).replace(/^```[\s\S]*?^```/gm, '');
+      const text = proseOf(read(page));
       return (text.match(/^# /gm) ?? []).length !== 1;
     });
     assert.deepEqual(wrong, []);
