@@ -1,13 +1,15 @@
-/** Every role in the README and the docs compiles, and works when its rows are on two replica sets. */
+/** The manual's examples compile, and every role in it works when its rows are on two replica sets. */
 import assert from 'node:assert/strict';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, before, it } from 'node:test';
 import { type Client, connect } from '@tonearm/runtime/client';
 import { startCluster, type TestCluster } from '@tonearm/runtime/testing';
 import { bodyOf } from '../../runtime/src/testing/admin-request.ts';
-import { typeErrors, writeDocumentedApplication } from '../support/projects/documented-roles.ts';
+import { pagesWithExamples } from '../support/manual/pages.ts';
+import { typeErrors } from '../support/manual/type-errors.ts';
+import { writeDocumentedApplication } from '../support/projects/documented-roles.ts';
 import { waitUntil } from '../support/wait-until.ts';
 
 const KEYS = Array.from({ length: 20 }, (_, index) => `key-${index}`);
@@ -243,6 +245,20 @@ it('runs every role on both replica sets, without a warning about its code', asy
   }
 });
 
-it('compiles under strict', () => {
-  assert.deepEqual(typeErrors(files), []);
+it('compiles every example under strict, and names the page and line of each planted mistake', () => {
+  const text = readFileSync(new URL('fixtures/mistaken-page.txt', import.meta.url), 'utf8');
+  const planted = text
+    .split('\n')
+    .flatMap((line, at) => (line.endsWith('wrong') ? `planted:${at + 1}` : []));
+  const errors = typeErrors(folder, [...pagesWithExamples(), { name: 'planted', text }], files);
+  assert.deepEqual(
+    errors.map((error) => /^planted:\d+/.exec(error)?.[0] ?? error),
+    planted,
+  );
+});
+
+it('rejects a diff that does not apply, and a block that hides an earlier one', () => {
+  const check = (text: string) => () => typeErrors(folder, [{ name: 'edits', text }], []);
+  assert.throws(check('Edit `main.ts`:\n```diff\n-gone\n```'), /edits:3: main.ts has no gone/);
+  assert.throws(check('Create `a.ts`:\n```ts\n1;\n```\n'.repeat(2)), /edits:7: .* unchecked/);
 });

@@ -9,13 +9,12 @@ import { cpSync, globSync, mkdirSync, readFileSync, symlinkSync, writeFileSync }
 import path from 'node:path';
 import * as roleApi from '@tonearm/runtime/role';
 import ts from 'typescript';
+import { pagesWithExamples, ROOT } from '../manual/pages.ts';
 import { blocksOf, edited, readGuide, readTutorial } from './tutorial-blocks.ts';
-
-const ROOT = path.resolve(import.meta.dirname, '../../..');
 
 export interface DocumentedApplication {
   readonly main: string;
-  /** The source files that come from the docs. */
+  /** The source files to type-check. The README, the concepts and the guides are checked as they stand instead. */
   readonly files: readonly string[];
   readonly roles: readonly string[];
 }
@@ -39,34 +38,10 @@ export function writeDocumentedApplication(folder: string): DocumentedApplicatio
   const main = path.join(folder, 'application.ts');
   const start = `await runCluster({ roles: [${imports.join(', ')}], options: { callro_writes: false } });`;
   writeFileSync(main, `import { runCluster } from '@tonearm/runtime';\n${start}\n`);
-  const files = [main, ...[...modules.keys()].map((file) => path.join(folder, file))];
+  const complete = new Set(pagesWithExamples().map(({ name }) => name));
+  const excerpts = pages.filter((page) => !complete.has(page)).flatMap(pageModules);
+  const files = [main, ...excerpts.map(([file]) => path.join(folder, file))];
   return { main, files, roles: names.roles };
-}
-
-/** Type-checks only these files, under `strict`, because checking the runtime that they import would take a minute. */
-export function typeErrors(files: readonly string[]): readonly string[] {
-  const template = path.join(ROOT, 'cli/template');
-  const config = JSON.parse(readFileSync(path.join(template, 'tsconfig.json'), 'utf8')) as {
-    readonly compilerOptions: unknown;
-  };
-  const { options } = ts.convertCompilerOptionsFromJson(config.compilerOptions, ROOT);
-  const typeRoots = [path.join(ROOT, 'node_modules/@types')];
-  const program = ts.createProgram(files, {
-    ...options,
-    jsx: ts.JsxEmit.ReactJSX,
-    typeRoots,
-    customConditions: ['source'],
-  });
-  return files.flatMap((file) => {
-    const source = program.getSourceFile(file);
-    return [
-      ...program.getSyntacticDiagnostics(source),
-      ...program.getSemanticDiagnostics(source),
-    ].map(
-      ({ messageText }) =>
-        `${path.basename(file)}: ${ts.flattenDiagnosticMessageText(messageText, '\n')}`,
-    );
-  });
 }
 
 function tutorialModules(folder: string): ReadonlyMap<string, string> {

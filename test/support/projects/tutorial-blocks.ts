@@ -1,10 +1,9 @@
 /** Parses the tutorial's code blocks, and applies the edits that they describe. */
 import assert from 'node:assert/strict';
-import { readFileSync } from 'node:fs';
-import path from 'node:path';
+import { codeBlocks, readPage } from '../manual/pages.ts';
 
 export function readGuide(name: string): string {
-  return readFileSync(path.resolve(import.meta.dirname, '../../../docs/guides', name), 'utf8');
+  return readPage(`docs/guides/${name}`).text;
 }
 
 /** Returns the tutorial's steps in a created project, and the section that builds an application without the template. */
@@ -21,28 +20,54 @@ export interface TutorialBlock {
   /** The language of the block. */
   readonly kind: string;
   readonly text: string;
+  readonly line: number;
   /** The file that the block applies to, which is the last one named in the text before the block. */
   readonly file: string;
   readonly verb: string | undefined;
 }
 
+export interface SourceLine {
+  readonly text: string;
+  /** The number of the line in the Markdown, if it comes from a block. */
+  readonly origin?: number;
+}
+
 export function blocksOf(markdown: string): readonly TutorialBlock[] {
   let file = '';
-  return [...markdown.matchAll(/([^]*?)^```(\w+)\n([^]*?)^```/gm)].map(
-    ([, prose = '', kind = '', text = '']) => {
-      const [, verb, named] = /(Edit|end of|Replace|Create) `([\w/.]+)`/.exec(prose) ?? [];
-      file = named ?? file;
-      return { kind, text, file, verb: kind === 'diff' ? 'Edit' : verb };
-    },
-  );
+  return codeBlocks(markdown).map(({ introduction, language: kind, text, line }) => {
+    const [, verb, named] = /(Edit|end of|Replace|Create) `([\w/.]+)`/.exec(introduction) ?? [];
+    file = named ?? file;
+    return { kind, text, line, file, verb: kind === 'diff' ? 'Edit' : verb };
+  });
+}
+
+export function linesOf(content: string): readonly SourceLine[] {
+  return content.split('\n').map((text) => ({ text }));
 }
 
 /** Returns the new content of the block's file. `read` returns its current content. */
-export function edited({ verb, text, file }: TutorialBlock, read: () => string): string {
-  if (verb === 'end of') return `${read()}\n${text}`;
-  if (verb !== 'Edit') return text;
-  const side = (dropped: RegExp): string => text.replace(dropped, '').replace(/^./gm, '');
-  const [before, after] = [side(/^\+.*\n/gm), side(/^-.*\n/gm)];
-  assert.ok(read().includes(before), `${file} has no ${before}`);
-  return read().replace(before, () => after);
+export function edited(block: TutorialBlock, read: () => string): string {
+  return editedLines(block, () => linesOf(read()))
+    .map(({ text }) => text)
+    .join('\n');
+}
+
+export function editedLines(
+  block: TutorialBlock,
+  read: () => readonly SourceLine[],
+): readonly SourceLine[] {
+  const lines = block.text.split('\n').map((text, at) => ({ text, origin: block.line + at }));
+  if (block.verb === 'end of') return [...read(), ...lines];
+  if (block.verb !== 'Edit') return lines;
+  const without = (sign: string): readonly SourceLine[] =>
+    lines
+      .slice(0, -1)
+      .filter(({ text }) => !text.startsWith(sign))
+      .map(({ text, origin }) => ({ text: text.slice(1), origin }));
+  const [current, before] = [read(), without('+')];
+  const start = current.findIndex((_, from) =>
+    before.every(({ text }, at) => current[from + at]?.text === text),
+  );
+  assert.ok(start !== -1, `${block.file} has no ${before.map(({ text }) => text).join('\n')}`);
+  return current.toSpliced(start, before.length, ...without('-'));
 }
