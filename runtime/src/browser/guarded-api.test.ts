@@ -195,6 +195,7 @@ describe('a page for teams', () => {
       );
       for (const error of [await promise.finally(stop), body] as ApiError[]) {
         assert.equal(error.code, code);
+        assert.equal(error.message.includes('under the reference'), code === 'REQUEST_INVALID');
         assert.doesNotMatch(error.message + JSON.stringify(error), /secret/);
       }
     }

@@ -14,7 +14,11 @@ export function publicErrorOf(failures: FailureLog, request: FastifyRequest): Pu
   const logged = loggedErrorOf(failures, request);
   if (failures.exposesErrors || !('isForBrowsers' in Object(request.routeOptions.config)))
     return logged;
-  return (error, thrown) => hideInternals(logged(error, thrown));
+  return (error, thrown) => {
+    // The code gives these entries their own limit, so that they cannot crowd out those of exceptions.
+    const route = `${request.method} ${request.routeOptions.url} (${error.code})`;
+    return hideInternals(logged(error, thrown), () => failures.record({ route }, thrown));
+  };
 }
 
 function loggedErrorOf(failures: FailureLog, request: FastifyRequest): PublicError {
