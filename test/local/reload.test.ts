@@ -142,6 +142,21 @@ const api = defineBrowserApi({
     assert.deepEqual([await statusOf('old'), await statusOf('new')], [403, 200]);
   });
 
+  it("runs an application's first mutation and first job", async () => {
+    write(
+      'roles/role.ts',
+      `import { defineRole, job, mutation } from '@tonearm/runtime/role';
+const greet = job({ name: 'greet', run: () => console.log('the job ran') });
+const start = mutation({ by: () => 'key', run: (tx) => tx.enqueue(greet) });
+export const role = defineRole({ name: 'words', jobs: [greet], functions: { start } });`,
+    );
+    await reload();
+    assert.partialDeepStrictEqual(await cluster.request('POST', '/functions/words/start'), {
+      status: 200,
+    });
+    await eventually('the job', async () => assert.match(cluster.main.log(), /^the job ran$/m));
+  });
+
   const mistakes: readonly (readonly [string, string, string, RegExp])[] = [
     ['a syntax error', 'roles/word.ts', '\nexport const word = ;', /^roles\/word.ts:2: Expression/],
     [

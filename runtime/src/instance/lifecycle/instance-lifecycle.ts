@@ -237,9 +237,10 @@ export class InstanceLifecycle {
       const wasServing = this.#serves;
       this.#transit('ConfiguringRoles');
       await roles.exchange(next);
-      const error = await this.#tryRoles(goal, true);
+      // Unchanged roles are applied too, because `vshard-storage` creates the spaces for new jobs, streams and receipts.
+      const error = await this.#tryRoles(goal, false);
       if (error === undefined || !(wasServing || isAtomic)) this.#conclude(error, false);
-      else await roles.exchange(next).then(() => this.#applyAsked(goal, true));
+      else await roles.exchange(next).then(() => this.#applyAsked(goal, false));
       if (error !== undefined) throw error;
     });
   }
