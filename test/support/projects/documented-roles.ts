@@ -48,7 +48,7 @@ function tutorialModules(folder: string): ReadonlyMap<string, string> {
   cpSync(path.join(ROOT, 'cli/template'), folder, { recursive: true });
   const read = (file: string): string => readFileSync(path.join(folder, file), 'utf8');
   const page = readTutorial().created + readGuide('browsers.md');
-  mkdirSync(path.join(folder, 'page/dist'), { recursive: true });
+  mkdirSync(path.join(folder, 'page/.dist'), { recursive: true });
   for (const block of blocksOf(page).filter(({ kind }) => /^(tsx?|html|diff)$/.test(kind)))
     writeFileSync(
       path.join(folder, block.file),
