@@ -2,10 +2,7 @@
  * Connects the routers that serve a browser API, so that a load balancer needs no sticky sessions. A stream's ID has a
  * hash of its router's UUID, by which any router forwards a request, and a random part that only its browser knows.
  */
-import { Buffer } from 'node:buffer';
 import { createHash } from 'node:crypto';
-import { isDeepStrictEqual } from 'node:util';
-import { deserialize, serialize } from 'node:v8';
 import { enabledServers } from '../../../config/core/read-sections.ts';
 import type { WatchChange } from '../../../contract/browser-protocol.ts';
 import type { Topology } from '../../../contract/cluster-config.ts';
@@ -14,6 +11,7 @@ import type { errorToSend } from '../../../net/core/internal-codec.ts';
 import { callPeer, serve } from '../../../net/peer-method.ts';
 import type { InternalHandlers, Peers } from '../../../net/peers.ts';
 import type { EndUser } from '../../../roles/api/define-browser-api.ts';
+import { packLogin, unpackLogin } from './packed-login.ts';
 import { browserMethods, changeSchema } from './peer-methods.ts';
 
 /** The outcome of `authenticate`. It is empty if the request has only public watches. */
@@ -55,7 +53,7 @@ export class BrowserRouters {
   handlers(): InternalHandlers {
     return new Map([
       serve(browserMethods.change, async ({ endpoint, change, login }) =>
-        this.#changeHere(endpoint, changeSchema.parse(JSON.parse(change)), unpack(login)),
+        this.#changeHere(endpoint, changeSchema.parse(JSON.parse(change)), unpackLogin(login)),
       ),
       serve(browserMethods.finish, async ({ endpoint, stream }) =>
         this.#finishHere(endpoint, stream),
@@ -72,7 +70,7 @@ export class BrowserRouters {
   async change(endpoint: string, change: WatchChange, given: Login): Promise<boolean> {
     const address = this.#otherOwnerOf(change.stream);
     if (address === undefined) return this.#changeHere(endpoint, change, given);
-    const login = pack(given);
+    const login = packLogin(given);
     if (login === undefined) return false;
     const { peers } = this.#options;
     const body = { endpoint, change: JSON.stringify(change), login };
@@ -132,18 +130,4 @@ export class BrowserRouters {
     this.#tags.set(uuid, tag);
     return tag;
   }
-}
-
-/** Returns undefined for a user whose copy would differ, such as an instance of a class. `allow` could misjudge that copy. */
-function pack(login: Login): string | undefined {
-  try {
-    const packed = serialize(login).toString('base64');
-    return isDeepStrictEqual(unpack(packed), login) ? packed : undefined;
-  } catch {
-    return undefined;
-  }
-}
-
-function unpack(packed: string): Login {
-  return deserialize(Buffer.from(packed, 'base64')) as Login;
 }

@@ -21,7 +21,7 @@ export const browserMethods = {
   /** Starts and stops watches of a stream. `change` is JSON, so that inputs arrive as the browser sent them. */
   change: {
     name: 'browser.change',
-    input: z.object({ endpoint: z.string(), change: z.string(), login: z.base64() }),
+    input: z.object({ endpoint: z.string(), change: z.string(), login: z.string() }),
     output: z.boolean(),
   },
   /** Ends a stream. The reply is true if the stream will send nothing more. */
