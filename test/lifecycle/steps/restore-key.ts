@@ -51,7 +51,15 @@ export const restoreKey: Step = {
     await awaitSettled(world);
     const id = ids[(await owners()).findIndex((owner, at) => owner !== before[at])];
     assert.ok(id !== undefined, "No customer's bucket has moved.");
+    const balances = (await cluster.client())
+      .role<Storage>('storage')
+      .balance.watch(id)
+      [Symbol.asyncIterator]();
+    assert.equal((await balances.next()).value ?? null, null);
     await recorded(world, id, id, () => restore(world, { key: `${id}`, spaces: SPACES, time }));
+    const watched = await Promise.race([balances.next(), sleep(CLIENT_TIMEOUT_MS)]);
+    assert.equal(watched?.value, id, 'A watch has missed the restore.');
+    await balances.return?.();
     // A job has changed the tally, which has the renamed field, under another key.
     assert.equal((await workload.tallies()).get(id), 0);
     await restore(world, { key: `tally-${id}`, time });
