@@ -67,13 +67,14 @@ function chooseFormat(file: string, options: ExportOptions): { format: Format; d
 export async function save(
   file: string,
   text: () => AsyncIterable<string> | Iterable<string>,
+  mode = 0o666,
 ): Promise<void> {
   const present = statSync(file, { throwIfNoEntry: false });
   if (present?.isFile() === false) return pipeline(text, createWriteStream(file));
   const final = present === undefined ? file : realpathSync(file);
   const partial = `${final}.${process.pid}.partial`;
   try {
-    await pipeline(text, createWriteStream(partial, { mode: present?.mode ?? 0o666, flush: true }));
+    await pipeline(text, createWriteStream(partial, { mode: present?.mode ?? mode, flush: true }));
     renameSync(partial, final);
   } catch (error) {
     rmSync(partial, { force: true });

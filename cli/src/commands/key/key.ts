@@ -8,6 +8,7 @@ import {
   withMissingValues,
 } from '@tonearm/runtime/internal';
 import { skip } from '@tonearm/runtime/wire';
+import { CommandError } from '../../command-error.ts';
 import { callAdmin } from '../../connection/admin-client.ts';
 import { type AdminTarget, findTarget, type TargetOptions } from '../../connection/admin-target.ts';
 import { callWithOutput } from '../../connection/live-output.ts';
@@ -54,9 +55,11 @@ export async function exportKey(
   options: KeyOptions,
   console: Console,
 ): Promise<void> {
+  if (file.endsWith('.undo.json'))
+    throw new CommandError(`${file} is named like an undo file: choose another name`, 2);
   const { copy, ...about } = await fetchKey(await findTarget(options, process.env), key, options);
   const text = (): Generator<string> => linesOf(copy);
-  await (file === '-' ? pipeline(text, process.stdout, { end: false }) : save(file, text));
+  await (file === '-' ? pipeline(text, process.stdout, { end: false }) : save(file, text, 0o600));
   for (const warning of about.warnings) notify(`Warning: ${printable(warning)}`);
   const spaces = copy.spaces.map(({ name, rows }) => ({ name, rows }));
   const rows = spaces.reduce((sum, space) => sum + space.rows, 0);

@@ -22,11 +22,12 @@ export interface RestoreKeyOptions extends KeyOptions {
 const USAGE = 2;
 /** An instance waits for a failover before it reports the outcome. */
 const RESTORE_MS = 180_000;
+const LATER_WRITES = "All of the key's later writes to these spaces are undone.";
 const NOT_UNDONE =
   'Jobs, and transfers that involved other keys, are not undone. Pending jobs will run on the restored rows. Rows that grant access come back too.';
 
 export async function restoreKey(
-  key: string,
+  typed: string,
   options: RestoreKeyOptions,
   console: Console,
 ): Promise<void> {
@@ -35,17 +36,17 @@ export async function restoreKey(
   const target = await findTarget(options, process.env);
   const saved =
     options.file === undefined
-      ? await fetchKey(target, key, options)
-      : readUndoFile(options.file, key);
+      ? await fetchKey(target, typed, options)
+      : readUndoFile(options.file, typed);
   const send = (expected?: number): Promise<KeyRestore> =>
     callAdmin(target, {
       ...adminRequest('restoreKey', { ...saved, expected }),
       signal: AbortSignal.timeout(RESTORE_MS),
     });
   const plan = await send();
-  const { group, time } = saved;
+  const { key, group, time } = saved;
   const { spaces, present } = plan;
-  const warnings = [...saved.warnings, ...plan.warnings, NOT_UNDONE];
+  const warnings = [...saved.warnings, ...plan.warnings, LATER_WRITES, NOT_UNDONE];
   const rows = spaces.map((one) => [one.name, one.inserted, one.changed, one.deleted].map(String));
   const describe = (outcome: string): string =>
     [
@@ -73,7 +74,9 @@ export async function restoreKey(
   writeUndoFile(undoFile, { key, group, time: now, copy: present });
   const undoCommand = undoCommandOf(key, undoFile, options);
   // This is printed first, because the command may be interrupted after the cluster has applied the restore.
-  notify(`The present rows are saved. To undo the restore, run:\n  ${undoCommand}`);
+  notify(
+    `The present rows are saved. To undo the restore and all later writes to these rows, run:\n  ${undoCommand}`,
+  );
   await send(present.checksum);
   print('was restored to', { state: 'restored', undoFile, undoCommand });
 }

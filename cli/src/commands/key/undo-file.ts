@@ -1,4 +1,5 @@
 /** Saves the rows that a restore replaces, and builds the command that puts them back. */
+import { hash } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { type ExportedKey, type SavedKey, savedKeySchema } from '@tonearm/runtime/internal';
 import { CommandError } from '../../command-error.ts';
@@ -10,7 +11,11 @@ const USAGE = 2;
 
 export function writeUndoFile(file: string, saved: SavedKey): void {
   try {
-    writeFileSync(file, `${JSON.stringify(saved)}\n`, { flag: 'wx', mode: 0o600, flush: true });
+    writeFileSync(file, `${JSON.stringify({ ...saved, sha256: digestOf(saved) })}\n`, {
+      flag: 'wx',
+      mode: 0o600,
+      flush: true,
+    });
   } catch (error) {
     throw new CommandError(
       `nothing was restored, because the present rows cannot be saved (${(error as Error).message}): name a new file with --save`,
@@ -23,18 +28,27 @@ export function readUndoFile(file: string, key: string): ExportedKey {
   try {
     const bytes = readFileSync(file);
     const encoding = { 255: 'utf-16le', 254: 'utf-16be' }[bytes[0] ?? 0];
-    saved = savedKeySchema.parse(JSON.parse(new TextDecoder(encoding).decode(bytes)));
+    const json = JSON.parse(new TextDecoder(encoding).decode(bytes)) as { sha256?: unknown };
+    saved = savedKeySchema.parse(json);
+    if (json.sha256 !== digestOf(saved)) throw new Error('The file was edited.');
   } catch (error) {
     const { syscall, message } = error as NodeJS.ErrnoException;
     const why =
       syscall === undefined ? 'it must be an undo file, exactly as a restore saved it' : message;
     throw new CommandError(`--file ${file} cannot be read: ${why}`, USAGE);
   }
-  if (saved.key === key) return { ...saved, warnings: [] };
+  const isSame =
+    [key, JSON.stringify(key)].includes(saved.key) || key === JSON.stringify(saved.key);
+  if (isSame) return { ...saved, warnings: [] };
   throw new CommandError(
     printable(`${file} has the rows of the key ${saved.key}, and not of ${key}`),
     USAGE,
   );
+}
+
+/** It covers the key too, because a file without rows would delete all rows of whichever key it names. */
+function digestOf(saved: SavedKey): string {
+  return hash('sha256', JSON.stringify(savedKeySchema.parse(saved)));
 }
 
 export function undoCommandOf(

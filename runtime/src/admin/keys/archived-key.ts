@@ -51,7 +51,17 @@ export async function planOwnPast(
     Date.parse(earlier.time) < Date.parse(restoredFrom.time)
   )
     return planOwnPast(archive, { clusterUuid: cluster, restoredFrom: earlier }, time);
-  return planRestore(archive, { cluster, time });
+  return planRestore(archive, { cluster, time }).catch((error: unknown) => {
+    if (
+      isInherited ||
+      restoredFrom === undefined ||
+      !(error instanceof ClusterError) ||
+      error.field !== 'time'
+    )
+      throw error;
+    const message = `${error.message} That applies since this cluster was restored. Times up to ${restoredFrom.time} are read from the former cluster's backups, if they are in the same destination.`;
+    throw new ClusterError(error.code, { field: 'time', message });
+  });
 }
 
 /** A plan gives a bucket that was in transit to a replica set that has all its rows. */

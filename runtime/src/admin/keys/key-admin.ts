@@ -81,11 +81,18 @@ export class KeyAdmin {
     const { key } = request;
     const { candidates } = await this.#find(request);
     const spaces = chooseSpaces(candidates, request, await this.#hasRows(request, candidates));
-    if (spaces === undefined) throw notFound(`The key ${key} has no rows.`);
+    const time = new Date(this.#options.clock.wallMs()).toISOString();
+    if (spaces === undefined)
+      return {
+        key,
+        group: candidates[0].group,
+        time,
+        copy: toCopy([], []),
+        warnings: [`The key ${key} has no rows.`],
+      };
     const copy = await this.#retry(() =>
       this.#askOwner(spaces, keyMethods.read, this.#placeOf(key, spaces)),
     );
-    const time = new Date(this.#options.clock.wallMs()).toISOString();
     return { key, group: spaces[0].group, time, copy, warnings: [] };
   }
 
