@@ -17,14 +17,12 @@ export interface OpenCall {
   lane?: number | null | undefined;
   /** Set if a router of version 0.4.0 has answered the lookup. */
   isUnordered?: boolean;
-  isLookedUp?: boolean;
   lookupFailure?: BrowserFailure | undefined;
   /** The attempt that is on its way. */
   sent?: { readonly atMs: number; readonly abort: AbortController } | undefined;
   wasInterrupted?: boolean;
   /** Set while the call waits. It is called whenever the call could be sent. */
   offer?: ((after: number) => void) | undefined;
-  hasEnded?: boolean;
 }
 
 export interface CallOrderOptions {
@@ -55,7 +53,6 @@ export class CallOrder {
   }
 
   close(call: OpenCall): void {
-    call.hasEnded = true;
     this.#calls.delete(call);
     this.changed();
   }

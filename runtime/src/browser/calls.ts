@@ -12,7 +12,7 @@ import type {
 import { ApiError, asApiError } from './api-error.ts';
 import type { MutationOptions } from './browser-client.ts';
 import { CallOrder, type OpenCall } from './call-order.ts';
-import { type LaneLookups, lookUpLanes } from './lane-lookups.ts';
+import { LaneLookups } from './lane-lookups.ts';
 import type { OwnWrites } from './own-writes.ts';
 import { backoffMs, failureOf, snapshot, type Transport } from './transport.ts';
 
@@ -65,14 +65,14 @@ export class Calls {
     this.#queries = queries;
     this.#transport = transport;
     this.#writes = writes;
-    const lookups: LaneLookups = {
-      ask: (input, token, signal) => this.#attempt('$lanes', { input }, token, signal),
-      onAnswer: () => this.#order.changed(),
-    };
+    const lookups = new LaneLookups(
+      (input, token, signal) => this.#attempt('$lanes', { input }, token, signal),
+      () => this.#order.changed(),
+    );
     this.#order = new CallOrder({
       client,
       isQuery: (name) => this.#queries.includes(name),
-      lookUp: (calls) => lookUpLanes(lookups, calls),
+      lookUp: (calls) => void lookups.run(calls),
     });
   }
 

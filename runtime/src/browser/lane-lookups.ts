@@ -1,65 +1,81 @@
-/** Asks a router for the lanes of calls. While that fails, the calls are sent one at a time. */
+/**
+ * Asks a router for the lanes of calls. While that fails, the calls are sent one at a time.
+ *
+ * Lookups go in rounds that do not overlap. A request for each call would halve what a browser's six HTTP/1.1 connections carry.
+ */
 import type { CallAnswer } from '../contract/browser-protocol.ts';
 import type { OpenCall } from './call-order.ts';
 import { backoffMs } from './transport.ts';
 
-export interface LaneLookups {
-  readonly ask: (
-    input: unknown,
-    token: string | undefined,
-    signal: AbortSignal,
-  ) => Promise<CallAnswer>;
-  readonly onAnswer: () => void;
-}
+type Ask = (input: unknown, token: string | undefined, signal: AbortSignal) => Promise<CallAnswer>;
 
 const CALLS_MAX = 100;
+/** Inputs of this total length fit the default limit on a body. */
+const LENGTH_MAX = 30_000;
 const FIRST_TIMEOUT_MS = 3000;
 const RETRY_DELAY_MS_MAX = 1000;
 
-/** Looks up the calls that still need it. Each request has calls with one token, because a lane can depend on the user. */
-export function lookUpLanes(lookups: LaneLookups, calls: readonly OpenCall[]): void {
-  const batches: OpenCall[][] = [];
-  for (const call of calls) {
-    if (call.login === undefined || call.isLookedUp === true) continue;
-    call.isLookedUp = true;
-    const batch = batches.at(-1);
-    const fits =
-      batch !== undefined &&
-      batch.length < CALLS_MAX &&
-      batch[0]?.login?.token === call.login.token;
-    if (fits) batch.push(call);
-    else batches.push([call]);
-  }
-  for (const batch of batches) void lookUp(lookups, batch, 0);
-}
+export class LaneLookups {
+  readonly #ask: Ask;
+  readonly #onChange: () => void;
+  #isBusy = false;
+  #failures = 0;
+  #size = CALLS_MAX;
 
-async function lookUp(
-  lookups: LaneLookups,
-  batch: readonly OpenCall[],
-  failures: number,
-): Promise<void> {
-  const calls = batch.filter(({ hasEnded }) => hasEnded !== true);
-  if (calls.length === 0) return;
-  const answer = await lookups.ask(
-    calls.map(({ name, input }) => ({ name, input })),
-    calls[0]?.login?.token,
-    AbortSignal.timeout(FIRST_TIMEOUT_MS * (1 + failures)),
-  );
-  if (!('verdict' in answer) || answer.code === 'ROLE_FUNCTION_UNKNOWN') {
+  constructor(ask: Ask, onChange: () => void) {
+    this.#ask = ask;
+    this.#onChange = onChange;
+  }
+
+  /** Looks up the calls that still need it, unless a round is in progress. `onChange` follows each round. */
+  async run(calls: readonly OpenCall[]): Promise<void> {
+    const batches = this.#isBusy ? [] : batchesOf(calls, this.#size);
+    if (batches.length === 0) return;
+    this.#isBusy = true;
+    const answered = await Promise.all(batches.map((batch) => this.#lookUp(batch)));
+    if (answered.every(Boolean)) [this.#failures, this.#size] = [0, CALLS_MAX];
+    else
+      await new Promise((resolve) =>
+        setTimeout(resolve, backoffMs(this.#failures++, RETRY_DELAY_MS_MAX)),
+      );
+    this.#isBusy = false;
+    this.#onChange();
+  }
+
+  async #lookUp(calls: readonly OpenCall[]): Promise<boolean> {
+    const timeout = AbortSignal.timeout(FIRST_TIMEOUT_MS * Math.min(1 + this.#failures, 3));
+    const input = calls.map(({ name, input }) => ({ name, input }));
+    const answer = await this.#ask(input, calls[0]?.login?.token, timeout);
+    if ('verdict' in answer && answer.code !== 'ROLE_FUNCTION_UNKNOWN') {
+      for (const call of calls) call.lookupFailure = answer;
+      if (answer.status === 413) this.#size = Math.ceil(calls.length / 4);
+      return false;
+    }
     const lanes = 'result' in answer ? answer.result : undefined;
     calls.forEach((call, at) => {
       call.lookupFailure = undefined;
-      if (Array.isArray(lanes)) call.lane = lanes[at] as number | null;
+      if (Array.isArray(lanes)) call.lane = (lanes[at] ?? null) as number | null;
       else call.isUnordered = true;
     });
-    lookups.onAnswer();
-    return;
+    this.#onChange();
+    return true;
   }
-  for (const call of calls) call.lookupFailure = answer;
-  // A server may also reject a large body by closing the connection.
-  const size = [0, 413].includes(answer.status) ? Math.ceil(calls.length / 2) : calls.length;
-  const isTooLarge = answer.status === 413 && calls.length > 1;
-  const delayMs = isTooLarge ? 0 : backoffMs(failures, RETRY_DELAY_MS_MAX);
-  for (const part of [calls.slice(0, size), calls.slice(size)])
-    setTimeout(() => void lookUp(lookups, part, failures + 1), delayMs);
+}
+
+/** Each batch has calls with one token, because a lane can depend on the user. */
+function batchesOf(calls: readonly OpenCall[], size: number): OpenCall[][] {
+  const batches: OpenCall[][] = [];
+  let length = 0;
+  for (const call of calls) {
+    if (call.login === undefined || call.lane !== undefined) continue;
+    const batch = batches.at(-1) ?? [];
+    const login = batch[0]?.login;
+    const own = JSON.stringify(call.input).length;
+    const hasRoom = batch.length < size && length + own <= LENGTH_MAX;
+    const fits = hasRoom && login !== undefined && login.token === call.login.token;
+    length = fits ? length + own : own;
+    if (fits) batch.push(call);
+    else batches.push([call]);
+  }
+  return batches;
 }

@@ -209,6 +209,15 @@ describeSimulated('the mutations of a page', () => {
     assert.deepEqual(seen, growing(texts));
   });
 
+  it('share their lookups when they come one by one', async (test) => {
+    const page = new Page(test);
+    await Promise.all(
+      numbers(30).map((text, at) => sleep(50 * at).then(() => page.append('steady', text))),
+    );
+    assert.equal(await page.api.read('steady'), numbers(30).join(''));
+    assert.ok(page.paths.filter((path) => path.endsWith('lanes')).length <= 10);
+  });
+
   it('never land after a successor once they have timed out or were aborted', async (test) => {
     for (const id of ['timeout', 'abort']) {
       const held: Deliver[] = [];
