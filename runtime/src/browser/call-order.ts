@@ -33,6 +33,7 @@ export interface CallOrderOptions {
 
 /** The most calls of one lane that are on their way at a time. */
 const WINDOW = 128;
+const NARROW_WINDOW = 16;
 /** An attempt that keeps later calls waiting is taken for lost after this time, once for each call. */
 const LOST_MS = 3000;
 
@@ -40,6 +41,7 @@ export class CallOrder {
   readonly #options: CallOrderOptions;
   readonly #calls = new Set<OpenCall>();
   #count = 0;
+  #window = WINDOW;
   #isReviewDue = false;
 
   constructor(options: CallOrderOptions) {
@@ -54,6 +56,7 @@ export class CallOrder {
 
   close(call: OpenCall): void {
     this.#calls.delete(call);
+    if (this.#calls.size === 0) this.#window = WINDOW;
     this.changed();
   }
 
@@ -73,6 +76,11 @@ export class CallOrder {
     const timer = setTimeout(() => over.abort(), delayMs);
     await this.#until(call, over.signal, (after) => (failed.after > 0 && after === 0) || undefined);
     clearTimeout(timer);
+  }
+
+  /** An attempt that is slow and too old has waited for a connection. With as many on their way, its retry would too. */
+  expired({ sent }: OpenCall): void {
+    if (sent !== undefined && performance.now() - sent.atMs > LOST_MS) this.#window = NARROW_WINDOW;
   }
 
   changed(): void {
@@ -122,13 +130,13 @@ export class CallOrder {
       if (call.isUnordered === true || this.#options.isQuery(call.name)) call.offer?.(0);
       else ordered.push(call);
     }
-    offerTurns(ordered);
+    offerTurns(ordered, this.#window);
     if (ordered.length > 1) this.#options.lookUp(ordered);
   }
 }
 
 /** A call may be sent when the earlier ones of its lane are on their way, and no earlier one has an unknown lane. */
-function offerTurns(calls: readonly OpenCall[]): void {
+function offerTurns(calls: readonly OpenCall[], width: number): void {
   const lanes = new Map<number, { last: number; room: number }>();
   let [previous, areKnown] = [0, true];
   for (const call of calls) {
@@ -138,7 +146,7 @@ function offerTurns(calls: readonly OpenCall[]): void {
       if (previous === 0 || lane === null) call.offer?.(previous);
       areKnown = false;
     } else if (areKnown) {
-      const { last, room } = lanes.get(lane) ?? { last: 0, room: WINDOW };
+      const { last, room } = lanes.get(lane) ?? { last: 0, room: width };
       if (room > 0) call.offer?.(last);
       lanes.set(lane, { last: number, room: call.sent === undefined ? 0 : room - 1 });
     }

@@ -145,7 +145,7 @@ export class Calls {
     throw this.#errorOf(sending, last);
   }
 
-  #sendOnce(sending: Sending, turn: Turn): Promise<CallAnswer> {
+  async #sendOnce(sending: Sending, turn: Turn): Promise<CallAnswer> {
     const { call, id, isRepeat, leftMs } = sending;
     const isQuery = this.#queries.includes(call.name);
     const attempt = {
@@ -158,7 +158,9 @@ export class Calls {
     };
     const options = { ...sending.options, timeoutMs: Math.max(1, leftMs()) };
     const body = { input: call.input, options, attempt };
-    return this.#attempt(call.name, body, call.login?.token, sending.attempt.signal);
+    const answer = await this.#attempt(call.name, body, call.login?.token, sending.attempt.signal);
+    if ('clock' in answer) this.#order.expired(call);
+    return answer;
   }
 
   #errorOf({ call, isRepeat: mayHaveRun }: Sending, failure: BrowserFailure | undefined): ApiError {

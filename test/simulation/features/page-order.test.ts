@@ -218,6 +218,17 @@ describeSimulated('the mutations of a page', () => {
     assert.ok(page.paths.filter((path) => path.endsWith('lanes')).length <= 10);
   });
 
+  it('get through although they queue for a connection until they are too old', async () => {
+    let queue: Promise<unknown> = Promise.resolve();
+    const send: typeof fetch = (url, request) =>
+      (queue = queue.then(() => sleep(200))).then(() => fetch(url, request));
+    const api = connect<typeof exposed>(cluster.url, { fetch: send });
+    await Promise.all(
+      numbers(60).map((text) => api.append({ id: 'queue', text }, { timeoutMs: 60_000 })),
+    );
+    assert.equal(await api.read('queue'), numbers(60).join(''));
+  });
+
   it('never land after a successor once they have timed out or were aborted', async (test) => {
     for (const id of ['timeout', 'abort']) {
       const held: Deliver[] = [];
