@@ -66,6 +66,7 @@ function integerIn(least: number, most: number): (text: string) => number {
 
 const CALL_HELP = `
 A query needs the role viewer, and a mutation the role editor. The audit log records who ran which function.
+$TONEARM_TOKEN is for --url. With \`tonearm up\` or --kubernetes, the command reads the cluster's cookie and runs as admin.
 
 Examples:
   # Run a mutation.

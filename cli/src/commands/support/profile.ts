@@ -2,6 +2,7 @@
 import { access, constants, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { adminRequest } from '@tonearm/runtime/contract';
+import { CommandError } from '../../command-error.ts';
 import { callAdmin } from '../../connection/admin-client.ts';
 import { findTarget, type TargetOptions } from '../../connection/admin-target.ts';
 import { type Console, notify } from '../../console.ts';
@@ -23,9 +24,13 @@ export async function saveProfile(
   const { seconds } = options;
   const time = new Date().toISOString().replace(/[-:]|\.\d+/g, '');
   const file = given ?? `${instance.replace(/[^\w.-]/g, '_')}-${time}.cpuprofile`;
-  await access(path.dirname(file), constants.W_OK);
+  await access(path.dirname(file), constants.W_OK).catch(() => {
+    throw new CommandError(
+      `${file} cannot be saved, because its directory is missing or not writable`,
+    );
+  });
   const target = await findTarget(options, process.env);
-  notify(`Recording ${instance} for ${seconds} s.`);
+  notify(`Asking ${instance} for a profile of ${seconds} s.`);
   const { profile } = await callAdmin(target, {
     ...adminRequest('profileInstance', { instance, seconds }),
     signal: AbortSignal.timeout(TIMEOUT_MS),
