@@ -128,12 +128,13 @@ describe("the board's page", { skip: !prepareBrowser() && 'needs chromium' }, ()
           }
         }),
       );
-    const leader = await cluster.leader('a');
     for (const { tab, card } of users) {
       await tab.fill('New card', card);
       await tab.field('New card').press('Enter');
     }
     await work(0, 3);
+    // A follower that has stalled under these writes cannot take over until it is in sync again.
+    const [leader] = await Promise.all([cluster.leader('a'), cluster.waitUntilHealthy()]);
     await Promise.all([leader.kill(), work(3, 6)]);
 
     for (const { tab } of [...users, ...users]) await showsStoredCards(tab, 10);

@@ -12,6 +12,7 @@ import { after, before, describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { THIN_OUT } from '../support/projects/new-project.ts';
 import { isSoak } from '../support/soak.ts';
+import { waitUntil } from '../support/wait-until.ts';
 import { registryAddress } from './box/layout.ts';
 import { withKubernetes } from './cluster.ts';
 import { type DeployTools, startDeployTools } from './fixtures/deploy-tools.ts';
@@ -142,17 +143,22 @@ describe('tonearm deploy in a created project', { skip }, () => {
   it('imports, calls, ranks, exports and profiles with --kubernetes', async () => {
     const tonearm = (line: string): string =>
       `node_modules/.bin/tonearm ${line} --kubernetes ${NAMESPACE}/shop`;
-    const [, found = '', top = '', exported = '', profile = ''] = await runPrinted(
+    const shell = { cwd: tools.project, env: tools.env };
+    const [, exported = '', profile = ''] = await runPrinted(
       [
         `echo '{"id": "b", "text": "Wholemeal bread"}' | ${tonearm('import note - --format jsonl')}`,
-        tonearm(`call app.roles.storage/findNote '"b"'`),
-        tonearm('top'),
         tonearm('export note'),
         `${tonearm('profile shop-storage-1-0 cpu.json --seconds 1')} >&2 && cat cpu.json && rm cpu.json`,
       ],
-      { cwd: tools.project, env: tools.env },
+      shell,
     );
-    assert.deepEqual(JSON.parse(found), { id: 'b', text: 'Wholemeal bread' });
+    // `top` leaves out an instance that stalls for two seconds, and says so. It forgets a call after a minute.
+    const top = await waitUntil('a ranking with every instance', async () => {
+      const lines = [`call app.roles.storage/findNote '"b"'`, 'top 2>&1'].map(tonearm);
+      const [found = '', ranking = ''] = await runPrinted(lines, shell);
+      assert.deepEqual(JSON.parse(found), { id: 'b', text: 'Wholemeal bread' });
+      return !ranking.includes('they did not respond') && ranking;
+    });
     assert.match(top, /^"b" .*findNote[^]*^Largest keys:[^]*^"b" .* note$/m);
     assert.match(exported, /Wholemeal bread/);
     assert.match(profile, /^\{"nodes":\[.*"samples":\[\d/);

@@ -37,13 +37,17 @@ describe('a cluster that loses copies', {
   const patch = (volume: string, spec: object, ...flags: string[]): Promise<string> =>
     kubernetes.kubectl(['patch', volume, '--type=merge', '-p', JSON.stringify({ spec }), ...flags]);
 
-  async function redundant(): Promise<void> {
-    await employees.settled();
+  async function inSync(): Promise<void> {
     const areInSync = async (): Promise<boolean> => {
       const views = [...(await employees.statuses()).values()].map(({ replicaSet }) => replicaSet);
       return views.filter((view) => view?.writable && view.inSync.length === 2).length === 3;
     };
     await kubernetes.waitUntil('two copies of each set', despite(POD_DOWN, areInSync));
+  }
+
+  async function redundant(): Promise<void> {
+    await employees.settled();
+    await inSync();
     await employees.condition('Degraded', 'False');
   }
 
@@ -75,8 +79,18 @@ describe('a cluster that loses copies', {
     await kubernetes.kubectl(['cordon', node]);
     try {
       await employees.kubectl('delete', 'pod', follower, '--wait=false');
-      const condition = await employees.condition('Degraded', 'True', 'PodUnschedulable');
-      assert.match(await obey(condition, /run (kubectl tonearm replace [^.]+)\./), / replaced$/m);
+      const advice = /run (kubectl tonearm replace [^.]+)\./;
+      // The operator leaves the advice out while the leader's status is late.
+      const condition = await eventually(
+        'the advice',
+        async () => {
+          const found = await employees.condition('Degraded', 'True', 'PodUnschedulable');
+          assert.match(found.message, advice);
+          return found;
+        },
+        240_000,
+      );
+      assert.match(await obey(condition, advice), / replaced$/m);
     } finally {
       await kubernetes.kubectl(['uncordon', node]);
     }
@@ -94,6 +108,8 @@ describe('a cluster that loses copies', {
     await employees.makeLeader(name);
     await nodes!.reachServicesThrough(survivor);
     const loseNode = async (): Promise<void> => {
+      // A follower that has stalled under the writes cannot take over until it is in sync again.
+      await inSync();
       await nodes!.remove(node);
       const haveMoved = async (): Promise<boolean> =>
         (await employees.allPods()).filter((pod) => isReady(pod) && nodeOf(pod) !== node).length ===

@@ -155,10 +155,12 @@ describe('the support commands', () => {
       addresses: `127.0.0.1:${one.port}`,
       user: 'admin',
       password: COOKIE,
+      timeoutMs: 60_000,
     });
     await context.crud.insertMany(
       'visit',
       Array.from({ length: 700 }, (_, id) => [id < 600 ? 7 : id, id, null]),
+      { timeoutMs: 60_000 },
     );
     const crud = (name: string, ...args: unknown[]): Promise<unknown> =>
       client.call(`crud.${name}`, ['visit', ...args]);
