@@ -26,6 +26,8 @@ import { readTopology } from '../topology.ts';
 export interface Obstacle {
   readonly kind: 'last-copy' | 'unsafe' | 'doubt' | 'busy';
   readonly why: string;
+  /** One missed poll may be the whole cause, so a request waits instead of being rejected. */
+  readonly isUnconfirmed?: boolean;
 }
 
 export interface Copy {
@@ -98,7 +100,10 @@ function findObstacle(
   const leader = leaderAmong(set.slots);
   if (others.every((other) => other.status === undefined && isNodeGone(snapshot, other.name)))
     return { kind: 'last-copy', why: `no other member of ${set.name} has a copy of its data` };
-  if (leader === undefined) return { kind: 'unsafe', why: `no other member of ${set.name} leads` };
+  if (leader === undefined) {
+    const isUnconfirmed = others.some((other) => isBrieflySilent(snapshot, other));
+    return { kind: 'unsafe', why: `no other member of ${set.name} leads`, isUnconfirmed };
+  }
   const isLeaving =
     leader.instance?.terminating === true ||
     isTerminating(findNamed(snapshot.claims, pvcName(leader.name)));
@@ -110,6 +115,13 @@ function findObstacle(
   if (doubt !== undefined) return { kind: 'doubt', why: doubt };
   const busy = others.find(({ status }) => status?.repair?.state === 'rebuilding');
   return busy && { kind: 'busy', why: `${busy.name} is being rebuilt` };
+}
+
+function isBrieflySilent(
+  { symptoms }: ClusterSnapshot,
+  { name, status, instance }: PodSlot,
+): boolean {
+  return status === undefined && instance?.ready === true && symptoms?.get(name)?.isRaised !== true;
 }
 
 function findDanger(set: Members, slot: PodSlot, leader: PodSlot): string | undefined {

@@ -173,6 +173,16 @@ describe('a requested replacement', () => {
     }
   });
 
+  it('waits out a missed poll of the leader, until the alarm is raised', () => {
+    const silent = request(silence(healthy, LEADER));
+    const seen = { ...silent, instances: silent.instances.map((one) => ({ ...one, ready: true })) };
+    assert.deepEqual(actions(seen), []);
+    assert.equal(planCluster(seen).status?.repairs?.[0]?.phase, 'Waiting');
+    const raised = { firstSeenMs: 0, lastSeenMs: 0, lastedMs: 0, isRaised: true };
+    const lasting = { ...seen, symptoms: new Map([[LEADER, raised]]) };
+    assert.equal(planCluster(lasting).status?.repairs?.[0]?.phase, 'Blocked');
+  });
+
   it('does not apply to a recreated PVC', () => {
     const copied = withVolume(request(healthy), POD, { reclaim: 'retained' }, { uid: 'new' });
     assert.deepEqual(actions(copied), []);

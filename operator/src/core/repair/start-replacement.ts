@@ -69,8 +69,9 @@ function onRequest(snapshot: ClusterSnapshot, candidate: Candidate): Step {
   };
   const suspension = whySuspended(snapshot);
   if (suspension !== undefined) return held('Blocked', suspension);
-  if (ahead !== undefined) {
-    const message = `The volume of ${copy.name} will be replaced once ${ahead} has caught up.`;
+  if (ahead !== undefined || copy.obstacle?.isUnconfirmed === true) {
+    const awaited = ahead === undefined ? 'its leader responds' : `${ahead} has caught up`;
+    const message = `The volume of ${copy.name} will be replaced once ${awaited}.`;
     return {
       status: { ...record, phase: 'Waiting', message },
       verdicts: [wait(REPLACING, message)],
