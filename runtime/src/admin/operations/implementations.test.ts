@@ -45,12 +45,15 @@ it('an operation that is not a GET needs `write` or more, unless it is listed he
     'crudRoutes',
     'crudSchema',
     'crudSelect',
+    'exportKey',
     'getSession',
     'logIn',
     'logOut',
     'planRebalance',
     'readRows',
+    'runFunction',
     'runGraphql',
+    'showKey',
   ]);
 });
 
