@@ -46,6 +46,7 @@ const NEWER_CODES: ReadonlySet<string> = new Set<ErrorCode>([
   'JOB_DEAD',
   'JOB_OUTCOME_UNKNOWN',
   'JOB_STILL_RUNNING',
+  'OUT_OF_ORDER',
   'OVERLOADED',
   'REFERENCE_FULL',
 ]);
