@@ -19,11 +19,9 @@ const ADVICE =
   'Keep what old pages use, or change the "build" of the browser API, so that they are told to reload.';
 
 export function browserFindings({ running, next }: RoleChange): Finding[] {
-  const fields = changedFields(
-    running.flatMap(({ spaces }) => spaces),
-    next.flatMap(({ spaces }) => spaces),
-  );
+  const nextSpaces = next.flatMap(({ spaces }) => spaces);
   return running.flatMap((role) => {
+    const fields = changedFields(spacesUsedBy(role, running), nextSpaces);
     const successor = withUnseenApis(
       next.find(({ name }) => name === role.name),
       role,
@@ -41,6 +39,19 @@ export function browserFindings({ running, next }: RoleChange): Finding[] {
       }));
     });
   });
+}
+
+/** The source does not show which spaces a function opens. A role that has spaces is taken to use those and its dependencies'. */
+function spacesUsedBy(
+  role: RoleDescription,
+  all: readonly RoleDescription[],
+): DeclarationDescription[] {
+  return all
+    .filter(
+      (other) =>
+        other === role || role.spaces.length === 0 || role.dependencies.includes(other.name),
+    )
+    .flatMap(({ spaces }) => spaces);
 }
 
 /** The check does not run `init`. An API that the new code seems to lack may be defined there, and counts as unchanged. */
