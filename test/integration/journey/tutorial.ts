@@ -1,7 +1,7 @@
 /** Follows docs/guides/tutorial.md as a reader does: runs its commands, makes its edits, and compares its outputs. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
-import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { promisify } from 'node:util';
 import { freePorts } from '../../../runtime/src/testing/free-ports.ts';
@@ -53,10 +53,7 @@ export class Tutorial {
    */
   async save(file: string, text: string): Promise<string> {
     const { length } = this.up.output;
-    // A stall between truncating and writing would cause two reloads, and the next save would take the second for its own.
-    const draft = path.join(this.up.folder, 'draft');
-    writeFileSync(draft, text);
-    renameSync(draft, path.join(this.project, file));
+    writeFileSync(path.join(this.project, file), text);
     if (!this.up.output.includes('Watching') || this.up.output.includes('Stopping')) return '';
     if (file.endsWith('.html')) return '';
     const said = (): string => this.up.output.slice(length);
