@@ -13,6 +13,7 @@
  * no harm, because each cluster UUID has its own keys.
  */
 
+import { hashJson } from '@tonearm/runtime/config';
 import type { Topology } from '@tonearm/runtime/contract';
 import type { PersistentVolumeClaim } from '../api/kube-object.ts';
 import { LABELS } from '../api/names.ts';
@@ -96,6 +97,23 @@ export function replicaSetUuidOf(snapshot: ClusterSnapshot, replicaSet: ReplicaS
   // its PVCs are left over from before the removal.
   const claimed = snapshot.config === undefined ? claimedUuid(snapshot, name) : undefined;
   return claimed ?? replicaSet.metadata.uid ?? '';
+}
+
+/**
+ * Returns the UUID of the replica set that new instances join. A set that was removed from the config returns under a new
+ * one, because its WAL starts again at the first row, and the archive keeps one WAL for each UUID.
+ *
+ * The config does not list removed sets. So a UUID counts as unused only if it is the object's own UID, and no leader has
+ * ever counted buckets for that object.
+ */
+export function uuidToJoin(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): string {
+  const { config } = snapshot;
+  const { metadata, status } = replicaSet;
+  const uuid = replicaSetUuidOf(snapshot, replicaSet);
+  if (config === undefined || uuid in readTopology(config).replicasets) return uuid;
+  if (uuid === metadata.uid && status?.bucketCount === undefined) return uuid;
+  const hex = hashJson([metadata.uid ?? uuid, config.meta.version]);
+  return hex.replace(/^(.{8})(.{4}).(.{3}).(.{3})(.{12}).*/, '$1-$2-5$3-8$4-$5');
 }
 
 function claimedUuid(snapshot: ClusterSnapshot, replicaSet: string): string | undefined {

@@ -241,6 +241,39 @@ describe('planCluster, fewer storages', () => {
     assert.deepEqual(world.buckets.all(), ALL);
   });
 
+  const returns = {
+    'is scaled to zero and up again': (world: ModelWorld) => {
+      world.scale('employees-storage-2', 0);
+      settle(world);
+      world.scale('employees-storage-2', 2);
+    },
+    'is wanted again just after it was expelled': (world: ModelWorld) => {
+      setStorages(world, { count: 1 });
+      for (let round = 0; round < 100 && '2' in storages(world); round++) world.reconcile();
+      assert.ok(world.replicaSets.has('employees-storage-2'));
+      setStorages(world, { count: 2 });
+    },
+    'is created on its old PVCs before the config is known': (world: ModelWorld) => {
+      setStorages(world, { count: 1 });
+      settle(world);
+      makeAgain(world, 2);
+    },
+  };
+  for (const [title, leaveAndReturn] of Object.entries(returns)) {
+    it(`never reuses the UUID of a set that ${title}`, () => {
+      const world = settledWorld();
+      const uuids = new Set([uuidOf(world, 'employees-storage-2')]);
+      for (const lives of [2, 3]) {
+        leaveAndReturn(world);
+        settle(world);
+        const uuid = uuidOf(world, 'employees-storage-2');
+        assert.equal(uuids.add(uuid).size, lives);
+        assert.equal(world.replicaSets.get('employees-storage-2')?.status?.uuid, uuid);
+        assert.deepEqual(storages(world)['2'], { weight: 1, buckets: 50 });
+      }
+    });
+  }
+
   it('replaces an instance that loses its disk during a drain', () => {
     const world = settledWorld();
     setStorages(world, { count: 1 });

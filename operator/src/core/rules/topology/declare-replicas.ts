@@ -9,7 +9,7 @@ import type { Topology } from '@tonearm/runtime/contract';
 import { COPIES_TO_RECEIVE, REPLICAS_LABEL } from '@tonearm/runtime/internal';
 import type { ReplicaSet } from '../../../api/v1alpha1/replica-set.ts';
 import { editTopology } from '../../config-draft.ts';
-import { replicaSetUuidOf } from '../../identity.ts';
+import { uuidToJoin } from '../../identity.ts';
 import { isPresent, podSlotsOf } from '../../pods/pod-slots.ts';
 import type { ClusterSnapshot } from '../../snapshot.ts';
 import { storesBuckets } from '../../spec/roles.ts';
@@ -51,7 +51,7 @@ function findChanges(
   topology: Topology,
 ): readonly { readonly uuid: string; readonly labels: Record<string, string> }[] {
   const { replicas, roles } = replicaSet.spec;
-  const setUuid = replicaSetUuidOf(snapshot, replicaSet);
+  const setUuid = uuidToJoin(snapshot, replicaSet);
   const members = serversIn(topology, setUuid);
   const enabled = members.filter(({ disabled }) => !disabled).length;
   const isShort =

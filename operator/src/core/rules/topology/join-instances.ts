@@ -27,7 +27,7 @@ import { isStateless, mayHaveBuckets } from '../../buckets/buckets.ts';
 import { acceptsLoss } from '../../buckets/drain.ts';
 import { editTopology } from '../../config-draft.ts';
 import { isBeingExpelled } from '../../heirs.ts';
-import { replicaSetUuidOf } from '../../identity.ts';
+import { replicaSetUuidOf, uuidToJoin } from '../../identity.ts';
 import { placeOf } from '../../pods/place.ts';
 import {
   isBlank,
@@ -291,7 +291,7 @@ function editsOf(
 ): readonly ((topology: Topology) => TopologyEdit)[] {
   const { name, server, status } = slot;
   if (status === undefined) return [];
-  const replicaSetUuid = replicaSetUuidOf(snapshot, replicaSet);
+  const replicaSetUuid = uuidToJoin(snapshot, replicaSet);
   const { weight, vshardGroup, locked } = replicaSet.spec;
   const roles = resolveRoles(replicaSet.spec.roles, snapshot.roles);
   const { zone, labels } = placeOf(snapshot, replicaSet, slot);

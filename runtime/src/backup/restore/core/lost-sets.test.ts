@@ -40,6 +40,11 @@ function surveyed(...statuses: readonly (InstanceStatus | undefined)[]): Surveye
   return { ...topology.replicasets[SET]!, uuid: SET, isStorage: true, members };
 }
 
+it('counts a blank pod that was started with an earlier UUID of its replica set', () => {
+  const earlier = blank(NEW_A, { replicaSetUuid: B, replicaSetName: 'set' });
+  assert.equal(requireLost(surveyed(earlier, blank(NEW_B)), CLUSTER).members.length, 2);
+});
+
 describe('a replica set is not lost', () => {
   const cases: readonly [string, InstanceStatus | undefined, RegExp][] = [
     ['has its data', running(A), /a still has its data/],

@@ -88,7 +88,9 @@ function findObstacle(member: Member, set: SurveyedSet, clusterUuid: string): st
   if (isPresent(member)) return `${alias} still has its data, which a restore never overwrites`;
   const stranger = `the instance at ${address}, the address of ${alias},`;
   if (!isBlank(member)) return `${stranger} is not blank: its state is "${status.state}"`;
-  const isForSet = (status.replicaSetUuid ?? set.uuid) === set.uuid;
+  // A replica set that was removed returns under a new UUID, which its pods learn only when they are replaced.
+  const isForSet =
+    (status.replicaSetUuid ?? set.uuid) === set.uuid || status.replicaSetName === set.alias;
   if (status.clusterUuid === clusterUuid && isForSet) return undefined;
   return `${stranger} was started for another cluster or replica set`;
 }
