@@ -1,6 +1,7 @@
 /** Faults of whole nodes: drains, reboots, power cuts, and nodes that never return. */
 import type { KubeNode } from '../../world/kubernetes/kube-node.ts';
-import { successorsOf } from '../checks/truth.ts';
+import { KILLED } from '../../world/machine/instance-process.ts';
+import { membersOf, successorsOf } from '../checks/truth.ts';
 import type { Fault, Run } from '../run.ts';
 import {
   type Aim,
@@ -19,6 +20,15 @@ import {
 async function reboot(nodes: readonly KubeNode[]): Promise<() => void> {
   await Promise.all(nodes.map((node) => node.shutDown()));
   return () => boot(nodes);
+}
+
+/** An instance that another fault keeps from stopping cleanly cannot tell the reboot from a power cut. */
+async function rebootAll(run: Run): Promise<() => void> {
+  const containers = membersOf(run).map(({ container }) => container);
+  const bootAll = await reboot(running(run));
+  if (containers.some(({ exitCode }) => exitCode === KILLED))
+    run.allowLoss('an instance was killed before it had synced its WAL');
+  return bootAll;
 }
 
 function cutPower(nodes: readonly KubeNode[]): () => void {
@@ -65,7 +75,7 @@ export const nodeFaults: readonly Fault[] = [
       isRaft ? 'reboot-all-raft-nodes' : 'reboot-all-nodes',
       ['leader'],
       { ...whole, suits: ({ mode, replicas }) => replicas > 1 && (mode === 'raft') === isRaft },
-      (_, run) => reboot(running(run)),
+      (_, run) => rebootAll(run),
     ),
   ),
   ...aimed('power-cut-all-nodes', ['leader'], whole, (_, run) => {

@@ -49,7 +49,7 @@ interface Surroundings {
   readonly wrapPlatform: PlatformWrapper;
 }
 
-const KILLED = 137;
+export const KILLED = 137;
 const TERMINATED = 143;
 /** Node takes up to this long to load the code. */
 const LOAD_MS_MAX = 300;
