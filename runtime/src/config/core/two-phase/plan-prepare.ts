@@ -81,9 +81,11 @@ function refuseStranger(context: PrepareContext, change: Change): PreparePlan | 
     );
   }
   if (change.participants.some((participant) => participant.uuid === self.uuid)) return undefined;
+  // The config is not at fault: every restart of a router without a volume leads here until it has joined again.
   return refused(
-    'CONFIG_INVALID',
-    `Instance ${nameIn(topologyOf(context.active))(self.uuid)} is not among the participants of the change, but is running at the address of one.`,
+    'CONFIG_ABORTED',
+    `Instance ${nameIn(topologyOf(context.active))(self.uuid)} is not among the participants of the change, but is running at the address of one. ` +
+      'If it was restarted without its data, try again once it has joined in place of the old instance.',
     'change.participants',
   );
 }
