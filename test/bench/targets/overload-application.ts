@@ -4,7 +4,10 @@ import { runCluster } from '@tonearm/runtime';
 import { defineRole, defineSpace, mutation } from '@tonearm/runtime/role';
 import { z } from 'zod';
 
-/** This many rounds take about 5 ms. The cost of a loop in JavaScript would change as V8 optimizes it. */
+/**
+ * This many rounds take about 5 ms, or 40 ms on a CPU without SHA instructions. The cost of a loop in JavaScript would
+ * change as V8 optimizes it.
+ */
 const ROUNDS = 33_000;
 
 const wallets = defineSpace({
