@@ -29,6 +29,24 @@ async function run(sources: readonly string[], isForcedToExit = false) {
   }
 }
 
+/** Ends the jobs of a queue with two slots in the given order, and returns which ones ran before each end. */
+async function playQueue(kinds: Record<string, Kind>, endings: readonly string[]) {
+  const jobs = Object.entries(kinds).map(([name, kind]) => ({ files: [name], kind }));
+  const running = new Map<string, () => void>();
+  const done = runJobs(schedule(jobs, { long: 9, short: 2 }), 2, ({ files: [name] }) => {
+    return new Promise((resolve) => running.set(name!, resolve));
+  });
+  const seen: string[] = [];
+  for (const name of endings) {
+    seen.push([...running.keys()].join(' '));
+    running.get(name)!();
+    running.delete(name);
+    await new Promise(setImmediate);
+  }
+  await done;
+  return seen;
+}
+
 describe('the test runner', () => {
   it('reports each file, and in CI fails a skip that is not expected', async () => {
     const { results } = await run([
@@ -136,26 +154,35 @@ describe('the test runner', () => {
 
   it('starts the longest job of a kind first, and fills a free core with another kind', async () => {
     const kinds: Record<string, Kind> = {
-      ...{ short: 'cluster', long: 'cluster', up: 'operator', lane: 'kubernetes' },
+      ...{ short: 'computing', long: 'computing', up: 'operator', lane: 'kubernetes' },
       ...{ lease: 'demanding', model: 'background' },
     };
-    const jobs = Object.entries(kinds).map(([name, kind]) => ({ files: [name], kind }));
-    const running = new Map<string, () => void>();
-    const done = runJobs(schedule(jobs, { long: 9, short: 2 }), 2, ({ files: [name] }) => {
-      return new Promise((resolve) => running.set(name!, resolve));
-    });
-    const seen: string[] = [];
-    for (const name of ['lease', 'long', 'lane', 'short', 'up', 'model']) {
-      seen.push([...running.keys()].join(' '));
-      running.get(name)!();
-      running.delete(name);
-      await new Promise(setImmediate);
-    }
-    await done;
+    const seen = await playQueue(kinds, ['lease', 'long', 'lane', 'short', 'up', 'model']);
     assert.deepEqual(seen, [
       ...['model lease', 'model lane long', 'model lane short'],
       ...['model short up', 'model up', 'model'],
     ]);
+  });
+
+  it('adds one job of fixed work to two clusters once the background work has ended', async () => {
+    const kinds: Record<string, Kind> = {
+      ...{ units: 'computing', pack: 'installation', short: 'cluster', long: 'operator' },
+      ...{ up: 'operator', model: 'background' },
+    };
+    const seen = await playQueue(kinds, ['model', 'pack', 'units', 'up', 'long', 'short']);
+    assert.deepEqual(seen, [
+      ...['model long up', 'long up pack', 'long up units'],
+      ...['long up', 'long short', 'short'],
+    ]);
+  });
+
+  it('runs no other cluster and no third job beside a lane or a demanding job', async () => {
+    const kinds: Record<string, Kind> = {
+      ...{ short: 'computing', long: 'computing', set: 'cluster' },
+      ...{ lane: 'kubernetes', lease: 'demanding' },
+    };
+    const seen = await playQueue(kinds, ['lease', 'long', 'short', 'lane', 'set']);
+    assert.deepEqual(seen, ['lease', 'lane long', 'lane short', 'lane', 'set']);
   });
 
   it('records the times of passed files, and forgets deleted and quick ones', () => {

@@ -7,31 +7,30 @@ import type { Times } from './times.ts';
  * - `background` is pure computation without timeouts. It takes no slot, and gets only the CPU time that others leave.
  * - `demanding` keeps two cores busy or depends on a short lease, and takes two slots. These start while there is still
  *   background work for the other core.
- * - `kubernetes` is a lane. Linux shares the CPU among sessions, so `tonearm up`, which has one for each pod, would starve it.
- * - `computing` is a batch of unit tests, or a build. Many of them wait at times, so three share two cores.
- * - `installation` mostly unpacks and packs files. It runs beside two jobs of the next kind, whose pods leave it what they
- *   do not use.
+ * - `kubernetes` is a lane. Linux shares the CPU among sessions, so `tonearm up`, which has one for each pod, would starve
+ *   it, and it would starve other clusters.
  * - `operator` runs `tonearm up`. A third one would fill the cores, but gain nothing: clients and polls cost CPU time for as
  *   long as a test lasts.
- * - `cluster` is any other suite. The quickest come last, so that all cores finish at about the same time.
+ * - `installation` mostly unpacks and packs files.
+ * - `cluster` is any other suite that starts instances.
+ * - `computing` is a batch of unit tests, or a build. The quickest come last, so that all cores finish at about the same time.
  */
 const KINDS = [
   'background',
   'demanding',
   'kubernetes',
-  'computing',
-  'installation',
   'operator',
+  'installation',
   'cluster',
+  'computing',
 ] as const;
 export type Kind = (typeof KINDS)[number];
 
-const SLOTS: Readonly<Partial<Record<Kind, number>>> = {
-  demanding: 2,
-  computing: 0.625,
-  installation: 0.25,
-  operator: 0.875,
-};
+/**
+ * These jobs cost about the same CPU time however long they last. Once the background work is used up, one of them for
+ * every two slots therefore runs without a slot, and uses the time in which the clusters wait.
+ */
+const FIXED_WORK: readonly Kind[] = ['installation', 'computing'];
 
 export interface Job {
   /** The job's test files, which run one after the other in one process. */
@@ -70,14 +69,17 @@ export function schedule<T extends Pick<Job, 'kind' | 'files'>>(
 
 /** A job that needs more slots than the run has runs alone. */
 function slotsOf({ kind }: Needs, slots: number): number {
-  return kind === 'background' && slots > 1 ? 0 : Math.min(SLOTS[kind] ?? 1, slots);
+  if (kind === 'background' && slots > 1) return 0;
+  return Math.min(kind === 'demanding' ? 2 : 1, slots);
 }
 
 function canStart(job: Needs, running: readonly Needs[], slots: number): boolean {
   const all = [job, ...running];
-  const has = (kind: Kind): boolean => all.some((one) => one.kind === kind);
-  if (has('kubernetes') && (has('installation') || has('operator'))) return false;
-  return all.reduce((sum, one) => sum + slotsOf(one, slots), 0) <= slots;
+  const has = (...kinds: readonly Kind[]): boolean => all.some(({ kind }) => kinds.includes(kind));
+  if (has('kubernetes') && has('operator', 'installation', 'cluster')) return false;
+  const spare = has('background', 'demanding', 'kubernetes') ? 0 : Math.floor(slots / 2);
+  const fixed = all.filter(({ kind }) => FIXED_WORK.includes(kind)).length;
+  return all.reduce((sum, one) => sum + slotsOf(one, slots), 0) <= slots + Math.min(spare, fixed);
 }
 
 /** Runs all jobs. Whenever a job ends, each waiting job starts, in order, if enough slots are free. */
