@@ -3,13 +3,13 @@
  * from tarballs. The tarballs of a checkout are installed by `test/kubernetes/app-deploy.test.ts`.
  */
 import assert from 'node:assert/strict';
-import { cpSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { TonearmUp } from '../support/clusters/tonearm-up.ts';
-import { assertPublishable, itIsInstalled, PACKAGES, root, run } from './journey/installation.ts';
+import { itIsInstalled, root, run } from './journey/installation.ts';
 import { describeJourney } from './journey/journey.ts';
 
 /** Commits the working tree to a separate repository, so that uncommitted changes are tested too. */
@@ -17,24 +17,13 @@ async function commitWorkingTree(folder: string): Promise<readonly string[]> {
   const git = [`--git-dir=${folder}/.git`, `--work-tree=${root}`];
   const author = ['-c', 'user.name=test', '-c', 'user.email=test@localhost'];
   await run(folder, 'git', 'init');
+  // The repository is cloned only on this machine, so compression and deltas would save nothing.
+  for (const setting of ['core.compression', 'pack.window'])
+    await run(folder, 'git', 'config', setting, '0');
   await run(root, 'git', ...git, 'add', '--all');
   await run(root, 'git', ...git, ...author, 'commit', '--quiet', '--no-gpg-sign', '-m', 'test');
   return ['--allow-git=root', `git+${pathToFileURL(folder).href}`];
 }
-
-it('packs tarballs with the licence and type declarations, and no tests', async (t) => {
-  const folder = mkdtempSync(path.join(tmpdir(), 'tonearm-packed-'));
-  t.after(() => rmSync(folder, { recursive: true }));
-  const workspaces = PACKAGES.map((name) => `--workspace=${name}`);
-  await run(root, 'npm', 'pack', '--silent', `--pack-destination=${folder}`, ...workspaces);
-  const tarballs = readdirSync(folder).map((name) => path.join(folder, name));
-  assert.equal(tarballs.length, PACKAGES.length);
-  for (const tarball of tarballs) {
-    const unpacked = mkdtempSync(path.join(folder, 'unpacked-'));
-    await run(unpacked, 'tar', '-xf', tarball);
-    assertPublishable(path.join(unpacked, 'package'));
-  }
-});
 
 describe('an installation from a git URL', () => {
   const published = mkdtempSync(path.join(tmpdir(), 'tonearm-published-'));

@@ -5,11 +5,12 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { text } from 'node:stream/consumers';
 import { after, before, describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { assertPublishable, PACKAGES } from '../integration/journey/installation.ts';
 import { THIN_OUT } from '../support/projects/new-project.ts';
 import { isSoak } from '../support/soak.ts';
 import { waitUntil } from '../support/wait-until.ts';
@@ -105,6 +106,12 @@ describe('tonearm deploy in a created project', { skip }, () => {
   }
 
   const greeting = async (): Promise<string> => (await fetch(`${ROUTER}/hello`)).text();
+
+  it("has the checkout's tarballs, with the licence and type declarations, and no tests", () => {
+    assert.equal(readdirSync(path.join(tools.project, 'vendor')).length, PACKAGES.length);
+    for (const name of PACKAGES)
+      assertPublishable(path.join(tools.project, 'node_modules/@tonearm', name));
+  });
 
   it('changes nothing with --dry-run, or without a confirmation', async () => {
     const [dry, unconfirmed] = await Promise.all([deploy('--dry-run'), deploy()]);
