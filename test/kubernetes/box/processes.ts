@@ -8,8 +8,11 @@ import { execFile, spawn } from 'node:child_process';
 import { closeSync, openSync, readFileSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 
-/** The daemons, kubectl and Helm are written in Go. They use less CPU time if they collect garbage less often. */
-const GOGC = '400';
+/**
+ * The daemons, kubectl and Helm are written in Go. They use less CPU time if they collect garbage less often, and if they
+ * do not wake a second thread for each request.
+ */
+export const FRUGAL_GO = { GOGC: '400', GOMAXPROCS: '1' };
 
 export interface RunOptions {
   readonly cwd?: string;
@@ -36,7 +39,7 @@ export async function run(
       args,
       {
         cwd: options.cwd,
-        env: { ...process.env, GOGC, ...options.env },
+        env: { ...process.env, ...FRUGAL_GO, ...options.env },
         maxBuffer: 64 * 1024 * 1024,
         timeout: options.deadlineMs ?? 180_000,
         killSignal: 'SIGKILL',
@@ -62,7 +65,7 @@ export async function run(
 export function startDaemon(command: readonly string[], log: string): ProcessIdentity {
   const [program = '', ...args] = command;
   const output = openSync(log, 'a');
-  const env = { ...process.env, GOGC };
+  const env = { ...process.env, ...FRUGAL_GO };
   const child = spawn(program, args, { env, detached: true, stdio: ['ignore', output, output] });
   closeSync(output);
   child.unref();

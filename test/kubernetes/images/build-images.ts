@@ -21,7 +21,7 @@ import { parse } from 'yaml';
 import { NO_METADATA } from '../../support/servers/s3.ts';
 import { cacheFolder } from '../box/layout.ts';
 import { pauseImage } from '../box/node-config.ts';
-import { run } from '../box/processes.ts';
+import { FRUGAL_GO, run } from '../box/processes.ts';
 import { codeLayer } from './compile.ts';
 import {
   type Blob,
@@ -102,7 +102,7 @@ export async function buildImages(binaries: string, withReleased: boolean): Prom
     store.image(names.node, [base, node], config({ Cmd: ['/bin/node'] })),
     // The second name lets tests install the operator's chart with its default values.
     ...[names.etcd, defaultEtcdImage()].map((name) =>
-      store.image(name, [base, etcd], config({ Entrypoint: ['/bin/etcd'] })),
+      store.image(name, [base, etcd], etcdConfig()),
     ),
     await build(names.operator, operator),
     await build(names.employees, employees),
@@ -135,7 +135,7 @@ export async function buildContainerImages(etcd: string): Promise<BuiltImages> {
   const layers = [base, node, ...(await applicationLayers(store, employees, repository))];
   const images = [
     store.image(names.node, [base, node], config({ Cmd: ['/bin/node'] })),
-    store.image(names.etcd, [base, program], config({ Entrypoint: ['/bin/etcd'] })),
+    store.image(names.etcd, [base, program], etcdConfig()),
     store.image(names.employees, layers, applicationConfig(employees)),
   ];
   store.prune(images);
@@ -187,6 +187,11 @@ const pause = 'trap "exit 0" TERM INT; while :; do sleep 3600 & wait $!; done';
 
 function config(specific: ImageConfig): ImageConfig {
   return { User: `${user}:${user}`, Env: ['PATH=/bin', 'HOME=/tmp'], ...specific };
+}
+
+function etcdConfig(): ImageConfig {
+  const Env = ['PATH=/bin', 'HOME=/tmp', `GOMAXPROCS=${FRUGAL_GO.GOMAXPROCS}`];
+  return config({ Entrypoint: ['/bin/etcd'], Env });
 }
 
 function applicationConfig(application: Application): ImageConfig {
