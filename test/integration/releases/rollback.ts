@@ -11,6 +11,7 @@ import { rowsAfter } from '../../local/fixtures/releases/history.ts';
 import { signallerOf } from '../../local/fixtures/releases/record-stock.ts';
 import { LONG_LEASE, type Shop } from '../../local/fixtures/releases/shop.ts';
 import { spaces } from '../../local/fixtures/stored-formats/rows.ts';
+import { addressOf } from '../../support/clusters/operated-cluster.ts';
 import { eventually } from '../../support/wait-until.ts';
 
 const SET = 'shop-storage-2';
@@ -62,6 +63,11 @@ export async function testRepairAndRollback(
   );
   const follower = await memberOf(shop, `${SET}-${leader.pod.endsWith('-0') ? 1 : 0}`);
   const { uuid } = identityOf(follower);
+  // The recorded leader has no snapshot to damage, and it is the follower if a slow start has caused a failover.
+  if (filesOf(follower, 'snapshot/*.snap').length === 0) {
+    const url = `http://${addressOf(await shop.get(`pods/${follower.pod}`))}`;
+    await shop.admin('snapshot', { method: 'POST', body: {}, url });
+  }
 
   await t.test('repairs a follower beside a leader of the release', async () => {
     const walEnd = (): string => readFileSync(path.join(follower.folder, 'wal-end.json'), 'utf8');
