@@ -1,11 +1,11 @@
 /** Implements `tonearm call`. */
-import { text } from 'node:stream/consumers';
 import { adminRequest } from '@tonearm/runtime/contract';
 import { CommandError } from '../../command-error.ts';
 import { callAdmin, NoResponse, Refusal } from '../../connection/admin-client.ts';
 import { findTarget, type TargetOptions } from '../../connection/admin-target.ts';
 import type { Console } from '../../console.ts';
 import { columns } from '../../terminal/columns.ts';
+import { readText } from '../../terminal/read-text.ts';
 
 export interface CallOptions extends TargetOptions {
   readonly output: 'table' | 'json';
@@ -44,7 +44,7 @@ export async function callFunction(
       USAGE,
     );
   const { group, idempotencyKey } = options;
-  const input = given === '-' ? await text(process.stdin) : given;
+  const input = given === '-' ? await readText(given) : given;
   const target = await findTarget(options, process.env);
   const request = adminRequest('runFunction', `${role}.${fn}`, { input, group, idempotencyKey });
   try {
