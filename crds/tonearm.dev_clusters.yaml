@@ -917,9 +917,9 @@ spec:
                           pattern: ^\d{8}T\d{6}Z-[0-9a-f]{8}$
                         time:
                           type: string
-                          description: "The point in time, such as 2026-01-31T14:05:00Z. Default: the latest."
+                          description: "The point in time, with a zone, such as 2026-01-31T14:05:00Z. Default: the latest."
                           maxLength: 40
-                          pattern: ^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)$
+                          pattern: ^\d{4}-\d\d-\d\d[Tt ]\d\d:\d\d(:\d\d([.,]\d+)?)? ?([Zz]|[Uu][Tt][Cc]|[+-]\d\d(?::?\d\d)?)$
                 backup:
                   type: object
                   required:
@@ -1075,7 +1075,7 @@ spec:
                           type: string
                           description: "After a disaster: the time from status.standby.time. Later writes of the source may be lost."
                           maxLength: 40
-                          pattern: ^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)$
+                          pattern: ^\d{4}-\d\d-\d\d[Tt ]\d\d:\d\d(:\d\d([.,]\d+)?)? ?([Zz]|[Uu][Tt][Cc]|[+-]\d\d(?::?\d\d)?)$
                         ignoreDestination:
                           type: boolean
                           description: "With acceptLossAfter: promotes the standby even if the destination is unavailable."

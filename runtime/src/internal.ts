@@ -48,5 +48,6 @@ export {
 } from './evolution/core/check-report.ts';
 export { isLostTailIssue } from './failover/core/lost-tail.ts';
 export { timerMs } from './foundation/timer-delay.ts';
+export { toRfc3339, ZONE_PATTERN, zonedTimeProblem } from './foundation/timestamps.ts';
 export { hasPaths, keysOf } from './storage/core/spaces/index-paths.ts';
 export { filledLength, withMissingValues } from './storage/core/spaces/missing-values.ts';

@@ -8,6 +8,7 @@ import {
   clusterEventSchema,
   type OperationArguments,
 } from '@tonearm/runtime/contract';
+import { toRfc3339 } from '@tonearm/runtime/internal';
 import { callAdmin, openAdminStream } from '../connection/admin-client.ts';
 import { type AdminTarget, findTarget, type TargetOptions } from '../connection/admin-target.ts';
 import type { Console } from '../console.ts';
@@ -111,5 +112,6 @@ function cellsOf({ time, kind, actor, message }: ClusterEvent): string[] {
 function timeOf(since: string | undefined): string | undefined {
   const [, count, unit = ''] = /^(\d{1,6})([smhd])$/.exec(since ?? '') ?? [];
   const unitMs = UNITS_MS[unit];
-  return unitMs === undefined ? since : new Date(Date.now() - Number(count) * unitMs).toISOString();
+  if (unitMs === undefined) return since && toRfc3339(since);
+  return new Date(Date.now() - Number(count) * unitMs).toISOString();
 }

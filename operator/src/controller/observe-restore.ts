@@ -4,6 +4,7 @@
  */
 import type { RestorePlanRequest, RestoreTarget } from '@tonearm/runtime/contract';
 import type { Clock } from '@tonearm/runtime/foundation';
+import { toRfc3339 } from '@tonearm/runtime/internal';
 import type { Cluster } from '../api/v1alpha1/cluster.ts';
 import { locationOf } from '../core/backup/places.ts';
 import { type ClusterSnapshot, type RestoreFacts, statusOf } from '../core/snapshot.ts';
@@ -118,7 +119,8 @@ function wantedCopy({ spec: { standby, backup, bootstrap } }: Cluster) {
     return { source: backup.destination, purpose: 'backup', target } as const;
   }
   if (bootstrap.restore === undefined) return undefined;
-  const { source, ...target } = bootstrap.restore;
+  const { source, time, ...rest } = bootstrap.restore;
+  const target: RestoreTarget = { ...rest, ...(time !== undefined && { time: toRfc3339(time) }) };
   return { source, purpose: 'restore', target } as const;
 }
 

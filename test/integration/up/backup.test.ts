@@ -17,7 +17,7 @@ async function assertKeyRestored(shop: Shop, time: string): Promise<void> {
   const row = await space.delete(3);
   const key = ['3', '--space', 'in_disk'];
   assert.match(
-    await shop.tonearm('key', 'export', ...key, '--time', time),
+    await shop.tonearm('key', 'export', ...key, '--time', time.replace('Z', ' UTC')),
     /^{"\$space":"in_disk","id":3,/,
   );
   const { undoCommand } = await shop.json<{ undoCommand: string }>(
@@ -25,7 +25,7 @@ async function assertKeyRestored(shop: Shop, time: string): Promise<void> {
     'restore',
     ...key,
     '--time',
-    time,
+    time.replace('Z', '+0000'),
     '--yes',
   );
   assert.deepEqual(await space.get(3), row);
@@ -46,7 +46,7 @@ describe('a backup of an earlier release', () => {
         '--restore',
         'backups',
         '--restore-time',
-        BEFORE_TRUNCATE[archive]!,
+        BEFORE_TRUNCATE[archive]!.replace('Z', '+00'),
       );
       await assertRestored(shop);
       await assertKeyRestored(shop, BEFORE_TRUNCATE[archive]!);

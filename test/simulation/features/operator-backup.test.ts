@@ -96,7 +96,10 @@ describeSimulated('a cluster with a backup directory', () => {
     const uuid = (await source.resource()).status?.uuid ?? assert.fail('no UUID');
     await using clone = new SimulatedOperatedCluster('clone');
     clone.runOn(source.kube);
-    const restore = { source: { directory }, time: beforeTruncate };
+    const restore = {
+      source: { directory },
+      time: beforeTruncate.replace('T', ' ').replace('Z', '+00'),
+    };
     await clone.launch(manifestOf('clone', { mode: 'Restore', restore }));
     await assertRestored(clone);
     await clone.tonearm('backup', 'create', '--keep', '1');

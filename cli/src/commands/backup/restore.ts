@@ -14,6 +14,7 @@ import { planRestore, verifyPlan } from '@tonearm/runtime/data';
 import { CommandError } from '../../command-error.ts';
 import { type JsonObject, listAt, textAt, valueAt } from '../../embedded/api/json.ts';
 import type { Manifest } from '../../embedded/manifests.ts';
+import { zonedTime } from '../zoned-time.ts';
 import { withLocalProxy } from './instance-location.ts';
 import { locationOf, openArchive } from './place.ts';
 import { showProgress } from './progress.ts';
@@ -77,13 +78,12 @@ export async function prepareRestore(
 }
 
 function targetOf(options: RestoreOptions, preferredName: string): RestoreTarget {
-  const { restoreBackup: backup, restoreTime: time, restoreCluster: cluster } = options;
+  const { restoreBackup: backup, restoreCluster: cluster } = options;
+  const time = zonedTime('--restore-time', options.restoreTime);
   const parsed = restoreTargetSchema.safeParse({ backup, time, cluster, preferredName });
   if (parsed.success) return parsed.data;
   throw new CommandError(
-    parsed.error.issues[0]?.path[0] === 'time'
-      ? `--restore-time needs a date, a time and a zone, such as 2026-01-31T14:05:00Z, not "${time ?? ''}"`
-      : `--restore-backup needs an ID from "tonearm backup list", not "${backup ?? ''}"`,
+    `--restore-backup needs an ID from "tonearm backup list", not "${backup ?? ''}"`,
     USAGE,
   );
 }

@@ -1,5 +1,5 @@
 /** Declares `tonearm key`. Its actions are imported when they run. */
-import { type Command, InvalidArgumentError, Option } from 'commander';
+import { type Command, Option } from 'commander';
 import type { Console } from '../../console.ts';
 import { explainTerms } from '../../help-text.ts';
 import { addKubernetesOption, addTargetOptions } from '../../target-options.ts';
@@ -42,7 +42,6 @@ export function addKeyCommands(
     .option(
       '--time <time>',
       'read the rows of this time from the WAL archive, which needs the admin role; default: the present rows',
-      timeOf,
     )
     .action(async (key: string, file: string, options: KeyOptions) => {
       const { exportKey } = await import('../key/key.ts');
@@ -53,7 +52,7 @@ export function addKeyCommands(
     "put a key's rows back as they were at a past time, in one transaction, while the cluster serves",
     RESTORE,
   )
-    .option('--time <time>', 'the time to go back to, such as 2026-03-01T09:30:00Z', timeOf)
+    .option('--time <time>', 'the time to go back to, with a zone, such as 2026-03-01T09:30:00Z')
     .addOption(
       new Option('--file <file>', 'undo an earlier restore, with the file that it saved').conflicts(
         ['time', 'space', 'group'],
@@ -73,15 +72,6 @@ export function addKeyCommands(
         console,
       );
     });
-}
-
-function timeOf(text: string): string {
-  const [, day, minute, seconds = ':00', zone] =
-    /^(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d)(:\d\d(?:\.\d+)?)?(Z|[+-]\d\d:\d\d)$/.exec(text) ?? [];
-  if (zone !== undefined) return `${day}T${minute}${seconds}${zone}`;
-  throw new InvalidArgumentError(
-    'It must be a time with a zone, such as 2026-03-01T09:30:00Z or 2026-03-01T10:30+01:00.',
-  );
 }
 
 const SHOW = `

@@ -18,12 +18,13 @@ import { save } from '../../transfer/export.ts';
 import type { Field } from '../../transfer/fields.ts';
 import { jsonLine } from '../../transfer/formats/json-text.ts';
 import { countRows } from '../../transfer/progress.ts';
+import { zonedTime } from '../zoned-time.ts';
 
 export interface KeyOptions extends TargetOptions {
   readonly output: 'table' | 'json';
   readonly space?: readonly string[];
   readonly group?: string;
-  readonly time?: string;
+  readonly time?: string | undefined;
 }
 
 export async function showKey(key: string, options: KeyOptions, console: Console): Promise<void> {
@@ -57,7 +58,9 @@ export async function exportKey(
 ): Promise<void> {
   if (file.endsWith('.undo.json'))
     throw new CommandError(`${file} is named like an undo file: choose another name`, 2);
-  const { copy, ...about } = await fetchKey(await findTarget(options, process.env), key, options);
+  const time = zonedTime('--time', options.time);
+  const target = await findTarget(options, process.env);
+  const { copy, ...about } = await fetchKey(target, key, { ...options, time });
   const text = (): Generator<string> => linesOf(copy);
   await (file === '-' ? pipeline(text, process.stdout, { end: false }) : save(file, text, 0o600));
   for (const warning of about.warnings) notify(`Warning: ${printable(warning)}`);

@@ -7,6 +7,7 @@ import { findTarget } from '../../connection/admin-target.ts';
 import { type Console, notify } from '../../console.ts';
 import { columns, printable } from '../../terminal/columns.ts';
 import { confirm } from '../../terminal/confirm.ts';
+import { zonedTime } from '../zoned-time.ts';
 import { fetchKey, type KeyOptions } from './key.ts';
 import { readUndoFile, undoCommandOf, writeUndoFile } from './undo-file.ts';
 
@@ -33,10 +34,11 @@ export async function restoreKey(
 ): Promise<void> {
   if ((options.time ?? options.file) === undefined)
     throw new CommandError('give --time, or --file to undo an earlier restore', USAGE);
+  const wanted = { ...options, time: zonedTime('--time', options.time) };
   const target = await findTarget(options, process.env);
   const saved =
     options.file === undefined
-      ? await fetchKey(target, typed, options)
+      ? await fetchKey(target, typed, wanted)
       : readUndoFile(options.file, typed);
   const send = (expected?: number): Promise<KeyRestore> =>
     callAdmin(target, {

@@ -62,11 +62,7 @@ const READERS: Partial<Record<FieldType, Reader>> = {
   },
   datetime: (text, notation) =>
     DateTime.parse(text) ??
-    DateTime.parse(
-      isoOrdered(text, notation)
-        .replace(/ ?UTC$/, 'Z')
-        .replace(/ (?=[+-]\d\d:?\d\d$)/, ''),
-    ) ??
+    DateTime.parse(isoOrdered(text, notation)) ??
     fail('is not an ISO 8601 date, such as 2026-01-31 or 2026-01-31T09:30:00+01:00'),
 };
 

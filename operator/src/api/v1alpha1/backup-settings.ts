@@ -1,5 +1,6 @@
 /** The schemas of a Cluster's `spec.backup` (where backups go) and `spec.bootstrap` (such as a backup to restore). */
 import { backupIdSchema, PROXY_URL } from '@tonearm/runtime/contract';
+import { ZONE_PATTERN } from '@tonearm/runtime/internal';
 import { z } from 'zod';
 import { withRules } from '../rules.ts';
 import { referenceSchema } from './metadata.ts';
@@ -132,7 +133,9 @@ export const backupSettingsSchema = z
 export const timeSchema = z
   .string()
   .max(40)
-  .regex(/^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)$/);
+  .regex(
+    new RegExp(`^\\d{4}-\\d\\d-\\d\\d[Tt ]\\d\\d:\\d\\d(:\\d\\d([.,]\\d+)?)? ?(${ZONE_PATTERN})$`),
+  );
 
 const restoreSchema = z
   .object({
@@ -149,7 +152,9 @@ const restoreSchema = z
       .describe('The ID of a backup. If time is not set, no later writes are replayed.'),
     time: timeSchema
       .optional()
-      .describe('The point in time, such as 2026-01-31T14:05:00Z. Default: the latest.'),
+      .describe(
+        'The point in time, with a zone, such as 2026-01-31T14:05:00Z. Default: the latest.',
+      ),
   })
   .describe('What to restore in mode Restore. Ignored once the cluster is bootstrapped.');
 

@@ -303,6 +303,15 @@ describe('spec.standby', () => {
     assert.deepEqual(standbyOf(site.config?.sections)?.promote, { seal: 'back' });
   });
 
+  it('passes on acceptLossAfter in the form that instances of every release read', () => {
+    const site = demoted().set({
+      standby: { promote: { acceptLossAfter: '2026-01-31 15:05+01' } },
+    });
+    assert.partialDeepStrictEqual(site.config?.sections, {
+      'tonearm.standby': { promote: { accept_loss_after: '2026-01-31T15:05:00+01:00' } },
+    });
+  });
+
   it('is not Ready once an instance has seen a takeover that the config lacks', () => {
     const site = started({ backup });
     site.issues = [{ level: 'critical', topic: SUPERSEDED_TOPIC, message: 'It has taken over.' }];

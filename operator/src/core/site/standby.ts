@@ -3,6 +3,7 @@
  *
  * The instances follow the source and carry out a promotion by themselves. The operator only passes on the request.
  */
+
 import { sameJson } from '@tonearm/runtime/config';
 import {
   READ_ONLY_SECTION,
@@ -15,6 +16,7 @@ import {
   standbyOf,
   standbyOfSuccessor,
 } from '@tonearm/runtime/contract';
+import { toRfc3339 } from '@tonearm/runtime/internal';
 import { toJson } from '../config-draft.ts';
 import { refuse } from '../progress.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
@@ -49,7 +51,7 @@ function keepSection(snapshot: ClusterSnapshot, section: StandbySection): readon
     without_volume: withoutVolume(snapshot),
     promote: promote && {
       seal: promote.seal,
-      accept_loss_after: promote.acceptLossAfter,
+      accept_loss_after: promote.acceptLossAfter && toRfc3339(promote.acceptLossAfter),
       ignore_destination: promote.ignoreDestination,
     },
   });

@@ -7,6 +7,7 @@ import {
   keyRestoreRequestSchema,
   keyRestoreSchema,
 } from '../admin/keys.ts';
+import { zonedTimeSchema } from '../parsing/zoned-time.ts';
 import { type Declarations, LARGE_BODY_BYTES } from './declaration.ts';
 
 export const keyOperations = {
@@ -30,7 +31,7 @@ export const keyOperations = {
     summary: 'Get the rows that a sharding key had at a past time, from the archive',
     route: 'POST /admin/keys/export-archived',
     right: 'admin',
-    input: keyRequestSchema.extend({ time: z.iso.datetime({ offset: true }) }),
+    input: keyRequestSchema.extend({ time: zonedTimeSchema }),
     output: z.object({ result: exportedKeySchema }),
     audit: ['key', 'group', 'spaces', 'time'],
   },

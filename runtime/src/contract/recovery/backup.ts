@@ -4,6 +4,7 @@ import { z } from 'zod';
 import { sectionsSchema, uuidSchema, vshardGroupsSchema } from '../cluster-config.ts';
 import { positionSchema } from '../instance-status.ts';
 import { jsonSchema } from '../json.ts';
+import { zonedTimeSchema } from '../parsing/zoned-time.ts';
 
 export const BACKUP_SECTION = 'tonearm.backup';
 /**
@@ -179,7 +180,7 @@ export const restoreTargetSchema = z.object({
   /** The cluster to prefer if the destination has backups of several and `cluster` is not set. */
   preferredName: z.string().optional(),
   backup: backupIdSchema.optional(),
-  time: z.iso.datetime({ offset: true }).optional(),
+  time: zonedTimeSchema.optional(),
   /** Plans the first copy of a standby, which then follows the archive. */
   isStandby: z.boolean().optional(),
 });

@@ -5,6 +5,7 @@
 import { z } from 'zod';
 import { type Sections, SITE_SECTION, STANDBY_SECTION, uuidSchema } from '../cluster-config.ts';
 import { positionSchema } from '../instance-status.ts';
+import { zonedTimeSchema } from '../parsing/zoned-time.ts';
 import { restoredSetName } from './backup.ts';
 import { isReadOnly, sealNameSchema, sealOf } from './read-only.ts';
 
@@ -35,7 +36,7 @@ export const archivedSealSchema = z.object({
 
 const promotionSchema = z.object({
   seal: sealNameSchema.optional(),
-  accept_loss_after: z.iso.datetime({ offset: true }).optional(),
+  accept_loss_after: zonedTimeSchema.optional(),
   ignore_destination: z.boolean().optional(),
 });
 

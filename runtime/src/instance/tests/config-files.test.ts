@@ -307,6 +307,11 @@ describe('events', () => {
       (await events('?kind=admin&limit=1000')).events,
     );
     assert.equal((await call('viewer', '/admin/events?since=yesterday')).status, 400);
+    for (const since of ['2020-01-31T12:00:00+01', '2020-01-31T12:00:00,5 UTC'])
+      assert.deepEqual(
+        await events(`?kind=admin&since=${encodeURIComponent(since)}`),
+        await events('?kind=admin'),
+      );
   });
 
   it("include the operator's events once, however often it reports them", async () => {

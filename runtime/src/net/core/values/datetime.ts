@@ -4,15 +4,13 @@
  * Comparison uses only the instant. The offset and the zone are for display.
  */
 import { assert } from '../../../foundation/assert.ts';
+import { parseTimestamp, shownOffset } from '../../../foundation/timestamps.ts';
 
-const ISO =
-  /^(\d{4}|[+-]\d{6})-(\d\d)-(\d\d)(?:[T ](\d\d):(\d\d)(?::(\d\d)(?:[.,](\d{1,9}))?)?(Z|[+-]\d\d(?::?\d\d)?)?)?$/i;
 /** The greatest distance from the Unix epoch, in seconds, that a JavaScript `Date` can represent. */
 const MAX_SECONDS = 8.64e12;
 const NANOSECONDS = 1_000_000_000;
 const DAY_MINUTES = 24 * 60;
 const INT16 = 0x7fff;
-const MONTH_DAYS = [31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31];
 /** A shared buffer. Creating a `DataView` of a new small array would move that array off the heap, which is slow. */
 const scratch = new Uint8Array(16);
 const scratchView = new DataView(scratch.buffer);
@@ -69,17 +67,14 @@ export class DateTime {
   }
 
   /**
-   * Parses an ISO 8601 date, or a date and time with an optional offset (default: UTC). Returns undefined if invalid.
+   * Parses an ISO 8601 date, or a date and time with an optional zone such as `Z`, `UTC`, `+01` or `+01:00` (default:
+   * UTC). Returns undefined if invalid.
    */
   static parse(text: string): DateTime | undefined {
-    const match = ISO.exec(text);
-    if (match === null) return undefined;
-    const [, year = '', month = '', day = '', hour = '00', minute = '00', second = '00'] = match;
-    const [fraction = '', offset = 'Z'] = [match[7], match[8]];
-    const milliseconds = millisecondsOf([year, month, day, hour, minute, second]);
-    const tzoffset = offsetOf(offset);
-    if (milliseconds === undefined || tzoffset === undefined) return undefined;
-    return DateTime.of(milliseconds / 1000 - tzoffset * 60, Number(fraction.padEnd(9, '0')), {
+    const read = parseTimestamp(text);
+    if (read === undefined || read.fraction.length > 9) return undefined;
+    const { localMs, fraction, tzoffset = 0 } = read;
+    return DateTime.of(localMs / 1000 - tzoffset * 60, Number(fraction.padEnd(9, '0')), {
       tzoffset,
     });
   }
@@ -149,26 +144,6 @@ export class DateTime {
   }
 }
 
-type DateParts = readonly [string, string, string, string, string, string];
-
-/** Returns undefined for a date or time that does not exist. */
-function millisecondsOf([year, month, day, hour, minute, second]: DateParts): number | undefined {
-  const [y, m, d] = [Number(year), Number(month), Number(day)];
-  const [hours, minutes, seconds] = [Number(hour), Number(minute), Number(second)];
-  // Common dates use `Date.UTC`, which is much faster than `Date.parse`. Years below 100 cannot, because `Date.UTC`
-  // reads them as 19xx.
-  const isUsualDay = year.length === 4 && y >= 100 && d >= 1 && d <= (MONTH_DAYS[m - 1] ?? 0);
-  if (isUsualDay && hours < 24 && minutes < 60 && seconds < 60)
-    return Date.UTC(y, m - 1, d, hours, minutes, seconds);
-  const local = `${year}-${month}-${day}T${hour}:${minute}:${second}`;
-  const milliseconds = Date.parse(`${local}Z`);
-  if (Number.isNaN(milliseconds)) return undefined;
-  // `Date.parse` accepts February 30 as a day in March, so the result is checked.
-  return new Date(milliseconds).toISOString().startsWith(local.slice(0, -6))
-    ? milliseconds
-    : undefined;
-}
-
 /** Equivalent to `toISOString` without the milliseconds and the zone, but faster. */
 function secondsText(date: Date): string {
   const year = date.getUTCFullYear();
@@ -184,23 +159,6 @@ function isWithin(value: number, least: number, greatest: number): boolean {
 
 function isOffset(minutes: number): boolean {
   return Math.abs(minutes) < DAY_MINUTES;
-}
-
-function offsetOf(text: string): number | undefined {
-  if (text === 'Z' || text === 'z') return 0;
-  const minutes = Number(text.slice(3).replace(':', ''));
-  if (minutes > 59) return undefined;
-  const size = Number(text.slice(1, 3)) * 60 + minutes;
-  return text.startsWith('-') ? -size : size;
-}
-
-function shownOffset(minutes: number): string {
-  if (minutes === 0) return 'Z';
-  const size = Math.abs(minutes);
-  const hours = Math.trunc(size / 60)
-    .toString()
-    .padStart(2, '0');
-  return `${minutes < 0 ? '-' : '+'}${hours}:${(size % 60).toString().padStart(2, '0')}`;
 }
 
 /** Encodes the content of extension 4. The last eight bytes are omitted if they are all zero. */
