@@ -13,6 +13,7 @@ import { runNamed } from '../../foundation/guards/running-code.ts';
 import { asClusterError } from '../../net/internal-calls.ts';
 import type { FailureLog } from '../../roles/failure-log.ts';
 import { type DeclaredRoute, enforceRights, requireDeclaredRights } from './enforce-rights.ts';
+import { dropForwardedPorts } from './forwarded-addresses.ts';
 import { readJsonBodies } from './json-bodies.ts';
 import { lazyCompilers } from './lazy-compilers.ts';
 import { borrowRoutes, isGlobalPlugin, overlapsLentRoutes } from './lent-routes.ts';
@@ -87,6 +88,7 @@ async function assemble(
   app.addHook('onRoute', ({ schema }) => {
     checksHeaders ||= schema?.headers !== undefined;
   });
+  if (trustedProxies.length > 0) app.addHook('onRequest', dropForwardedPorts);
   useZodSchemas(app);
   readJsonBodies(app);
   answerErrors(app, options, failures);
