@@ -1,5 +1,11 @@
 /** Calls the admin API of an instance, and turns its errors into messages with advice. */
-import { type AdminRequest, type ErrorBody, errorBodySchema } from '@tonearm/runtime/contract';
+import {
+  type AdminRequest,
+  adminRequest,
+  type ErrorBody,
+  errorBodySchema,
+} from '@tonearm/runtime/contract';
+import { z } from 'zod';
 import { CommandError } from '../command-error.ts';
 import type { AdminTarget } from './admin-credentials.ts';
 import { sendOverTls } from './send-over.ts';
@@ -29,6 +35,9 @@ const HELP: Readonly<Record<string, string>> = {
   PROMOTION_PENDING: 'See "tonearm failover status".',
 };
 
+const versionSchema = z.object({ runtimeVersion: z.string() });
+const versions = new WeakMap<AdminTarget, string>();
+
 /** The request got no response, so it may or may not have been carried out. */
 export class NoResponse extends CommandError {}
 
@@ -44,13 +53,15 @@ export class Refusal extends CommandError {
 
 export async function callAdmin<T>(
   target: AdminTarget,
-  { method, path, body, text = textOf(body), answer, signal }: AdminCall<T>,
+  { method, path, body, text = textOf(body), answer, signal, headers, since }: AdminCall<T>,
 ): Promise<T> {
   const { url } = target;
+  await requireRelease(target, since);
   const response = await send(target, path, {
     method,
     signal: signal ?? AbortSignal.timeout(TIMEOUT_MS),
     headers: {
+      ...headers,
       authorization: target.authorization,
       ...(text === undefined
         ? {}
@@ -66,6 +77,23 @@ export async function callAdmin<T>(
   throw new CommandError(
     `${url}${path} returned an unexpected response: check that it is the HTTP port of an instance of the same version`,
   );
+}
+
+/**
+ * Throws if the instance is older than the release `since`. On such an instance a role may serve the operation's path,
+ * and must get neither the request nor its credentials.
+ */
+export async function requireRelease(
+  target: AdminTarget,
+  since: string | undefined,
+): Promise<void> {
+  if (since === undefined) return;
+  const status = { ...adminRequest('getStatus', { membership: false }), answer: versionSchema };
+  const version = versions.get(target) ?? (await callAdmin(target, status)).runtimeVersion;
+  versions.set(target, version);
+  if (version.localeCompare(since, 'en', { numeric: true }) >= 0) return;
+  const message = `the instance at ${target.url} runs Tonearm ${version}, and this needs ${since} or later: upgrade it, or choose an upgraded instance with --url`;
+  throw new Refusal(`${message} (NOT_SUPPORTED)`, { code: 'NOT_SUPPORTED', message });
 }
 
 /** Opens a route that sends server-sent events, and returns its body. */

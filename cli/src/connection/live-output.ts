@@ -2,7 +2,7 @@ import { createInterface } from 'node:readline';
 import { Readable } from 'node:stream';
 import { type AdminRequest, adminCallLineSchema, type Json } from '@tonearm/runtime/contract';
 import { CommandError } from '../command-error.ts';
-import { refusal, send } from './admin-client.ts';
+import { refusal, requireRelease, send } from './admin-client.ts';
 import type { AdminTarget } from './admin-credentials.ts';
 
 const USAGE = 2;
@@ -10,13 +10,15 @@ const USAGE = 2;
 /** Calls an operation that prints lines while it runs, without a timeout. `name` stands for it in an error. */
 export async function callWithOutput(
   target: AdminTarget,
-  { method, path, body }: AdminRequest<unknown>,
+  { method, path, body, headers, since }: AdminRequest<unknown>,
   name: string,
   onPrint: (line: string) => void,
 ): Promise<Json> {
+  await requireRelease(target, since);
   const response = await send(target, path, {
     method,
     headers: {
+      ...headers,
       authorization: target.authorization,
       'content-type': 'application/json',
       accept: 'application/x-ndjson',

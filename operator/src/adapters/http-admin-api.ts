@@ -237,6 +237,7 @@ export class HttpAdminApi implements AdminApi, BackupApi, AccessRegistry {
         tls: access,
         method: call.method,
         headers: {
+          ...call.headers,
           authorization: `Bearer ${token}`,
           accept: 'application/json',
           ...(call.body === undefined ? {} : { 'content-type': 'application/json' }),

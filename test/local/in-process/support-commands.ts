@@ -34,7 +34,14 @@ const app = defineRole({
   name: 'app.main',
   dependencies: ['crud-storage'],
   spaces: [issues],
-  init: (given) => void (context = given),
+  init(given) {
+    context = given;
+    // The commands must reach the built-in operations at these paths nevertheless.
+    given.http.register(async (scope) => {
+      for (const path of ['call', 'call/:name', 'top/busiest', 'top/largest', 'profile'])
+        scope.all(`/admin/${path}`, async () => 'the role');
+    });
+  },
   functions: {
     add: mutation({
       input: issues.validator,

@@ -1,5 +1,6 @@
 /** Requests to the admin API of the instance that served the page. */
 import type { ErrorBody } from '@tonearm/runtime/contract';
+import type { BUILT_IN_HEADER } from '@tonearm/runtime/internal';
 import { documents, type Operations } from './operations.ts';
 
 /** The base URL of the admin API. It ends in `/admin/`, and includes any path prefix that a proxy adds. */
@@ -8,6 +9,14 @@ export const ADMIN_URL = `${location.origin}${location.pathname.replace(/\/*$/, 
 const READ_TIMEOUT_MS = 15_000;
 /** The timeout of a write request. It is longer than a leader promotion or a config change may take. */
 const WRITE_TIMEOUT_MS = 90_000;
+
+/** Asks for Tonearm's own operation, even if a role has a route at the same path. */
+const BUILT_IN: Record<typeof BUILT_IN_HEADER, string> = { 'tonearm-built-in': 'true' };
+
+interface SendOptions {
+  readonly timeoutMs?: number;
+  readonly headers?: Readonly<Record<string, string>>;
+}
 
 export class ApiError extends Error {
   /** The API's error code, or `OFFLINE` if the instance did not respond. */
@@ -36,7 +45,10 @@ export async function send(
   method: string,
   path: string,
   body?: unknown,
-  timeoutMs = method === 'GET' ? READ_TIMEOUT_MS : WRITE_TIMEOUT_MS,
+  {
+    timeoutMs = method === 'GET' ? READ_TIMEOUT_MS : WRITE_TIMEOUT_MS,
+    headers = BUILT_IN,
+  }: SendOptions = {},
 ): Promise<string> {
   const isText = typeof body === 'string';
   let response: Response;
@@ -46,8 +58,9 @@ export async function send(
       method,
       cache: 'no-store',
       signal: AbortSignal.timeout(timeoutMs),
+      headers,
       ...(body !== undefined && {
-        headers: { 'content-type': isText ? 'application/yaml' : 'application/json' },
+        headers: { ...headers, 'content-type': isText ? 'application/yaml' : 'application/json' },
         body: isText ? body : JSON.stringify(body),
       }),
     });
@@ -80,9 +93,14 @@ export async function request<Result = unknown>(
   return JSON.parse(await send(method, path, body)) as Result;
 }
 
+/** Sends a request of an application's page, for which the application's own routes come first. */
+export async function pageRequest(method: string, path: string, body?: unknown): Promise<unknown> {
+  return JSON.parse(await send(method, path, body, { headers: {} }));
+}
+
 export async function rawGraphql(query: string, variables?: object): Promise<unknown> {
   const timeoutMs = query.startsWith('query') ? READ_TIMEOUT_MS : WRITE_TIMEOUT_MS;
-  const text = await send('POST', 'api', { query, variables }, timeoutMs);
+  const text = await send('POST', 'api', { query, variables }, { timeoutMs });
   const { data, errors } = JSON.parse(text) as GraphqlBody;
   if (errors !== undefined) throw failureOf(text, 200);
   return data;

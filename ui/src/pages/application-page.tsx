@@ -1,7 +1,7 @@
 /** Shows a custom Web UI page that the application supplies as a JavaScript module with a `mount` function. */
 import { useQuery } from '@tanstack/react-query';
 import { type ReactNode, useEffect, useRef, useState } from 'react';
-import { ADMIN_URL, rawGraphql, request } from '../api/client.ts';
+import { ADMIN_URL, pageRequest, rawGraphql } from '../api/client.ts';
 import { useSession } from '../api/queries.ts';
 import { Page } from '../components/layout.tsx';
 import { Loaded, Notice } from '../components/states.tsx';
@@ -35,7 +35,13 @@ function Mounted({ mount }: { mount: Mount }): ReactNode {
     const element = document.createElement('div');
     host.current?.append(element);
     const left = new AbortController();
-    const api = { request, graphql: rawGraphql, notify, user: { name, role }, signal: left.signal };
+    const api = {
+      request: pageRequest,
+      graphql: rawGraphql,
+      notify,
+      user: { name, role },
+      signal: left.signal,
+    };
     Promise.resolve(mount(element, api)).catch((error: unknown) => setFailure(messageOf(error)));
     return () => {
       left.abort();

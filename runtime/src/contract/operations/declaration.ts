@@ -20,8 +20,16 @@ export const MSGPACK = 'application/vnd.msgpack';
 /** The size limit for bodies that hold a config or rows. Other bodies keep Fastify's limit of 1 MiB. */
 export const LARGE_BODY_BYTES = 64 * 1024 * 1024;
 
+/** The manual tells applications to keep out of this prefix, so every new route goes under it. */
+export const RESERVED_PREFIX = '/admin/_tonearm/';
+
 interface Common {
   readonly summary: string;
+  /**
+   * The first release with this route, if that is later than 0.4.0. An application may have had the path first, so a
+   * role's route at the same path wins, except for a request with `BUILT_IN_HEADER`.
+   */
+  readonly since?: `${number}.${number}.0`;
   readonly right: Right;
   /** The schema of the query for a GET, and of the body for other methods. */
   readonly input?: z.ZodType | typeof YAML | typeof MSGPACK;

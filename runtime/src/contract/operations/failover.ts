@@ -80,6 +80,7 @@ export const failoverOperations = {
   dismissLoss: {
     summary: "Clear a replica set's issues about writes that were or may have been lost",
     route: 'POST /admin/failover/dismiss-loss',
+    since: '0.5.0',
     right: 'write',
     input: z.strictObject({ replicaSetUuid: uuidSchema }),
     output: z.object({ term: z.int().nullable(), missed: z.array(z.string()) }),

@@ -14,6 +14,7 @@ export const keyOperations = {
   showKey: {
     summary: 'Get the replica set, bucket, sizes and pending jobs of a sharding key',
     route: 'POST /admin/keys/show',
+    since: '0.5.0',
     right: 'read',
     input: keyRequestSchema,
     output: keyOverviewSchema,
@@ -22,6 +23,7 @@ export const keyOperations = {
   exportKey: {
     summary: 'Get the rows of a sharding key',
     route: 'POST /admin/keys/export',
+    since: '0.5.0',
     right: 'read',
     input: keyRequestSchema,
     output: exportedKeySchema,
@@ -30,6 +32,7 @@ export const keyOperations = {
   exportArchivedKey: {
     summary: 'Get the rows that a sharding key had at a past time, from the archive',
     route: 'POST /admin/keys/export-archived',
+    since: '0.5.0',
     right: 'admin',
     input: keyRequestSchema.extend({ time: zonedTimeSchema }),
     output: z.object({ result: exportedKeySchema }),
@@ -38,6 +41,7 @@ export const keyOperations = {
   restoreKey: {
     summary: 'Replace the rows of a sharding key with exported ones, in one transaction',
     route: 'POST /admin/keys/restore',
+    since: '0.5.0',
     right: 'admin',
     input: keyRestoreRequestSchema,
     bodyBytesMax: LARGE_BODY_BYTES,

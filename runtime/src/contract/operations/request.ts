@@ -1,5 +1,6 @@
 /** Builds the HTTP request for a call of an admin operation. */
 import { z } from 'zod';
+import { BUILT_IN_HEADER } from './built-in-header.ts';
 import { type Declaration, type HttpMethod, routeOf } from './declaration.ts';
 import {
   declarationOf,
@@ -16,6 +17,10 @@ export interface AdminRequest<Output> {
   readonly body?: object;
   /** A body to send as YAML. */
   readonly text?: string;
+  /** Headers that the request needs to reach the operation, and not a role's route at the same path. */
+  readonly headers?: Readonly<Record<string, string>>;
+  /** The first release with the route, if that is later than 0.4.0. An older instance may serve a role's route there. */
+  readonly since?: string;
   /** The schema of the response's body. */
   readonly answer: z.ZodType<Output>;
 }
@@ -35,16 +40,21 @@ export function adminRequest<N extends OperationName>(
   const { method, path: pattern } = routeOf(declaration);
   const { parameter, input } = inputOf(declaration, args);
   const path = pattern.replace(/:\w+/, () => encodeURIComponent(String(parameter)));
-  const { output } = declaration;
+  const { output, since } = declaration;
   const answer = (typeof output === 'string' ? z.string() : output) as z.ZodType<
     OperationOutput<N>
   >;
+  const common = {
+    method,
+    answer,
+    ...(since !== undefined && { since, headers: { [BUILT_IN_HEADER]: 'true' } }),
+  };
   if (method === 'GET') {
     const query = new URLSearchParams(input as Record<string, string>).toString();
-    return { method, path: query === '' ? path : `${path}?${query}`, answer };
+    return { ...common, path: query === '' ? path : `${path}?${query}` };
   }
-  if (typeof input === 'string') return { method, path, text: input, answer };
-  return { method, path, ...(input !== undefined && { body: input as object }), answer };
+  if (typeof input === 'string') return { ...common, path, text: input };
+  return { ...common, path, ...(input !== undefined && { body: input as object }) };
 }
 
 /**

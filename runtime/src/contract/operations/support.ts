@@ -16,12 +16,14 @@ export const supportOperations = {
   listApplicationFunctions: {
     summary: "List the application's mutations and queries",
     route: 'GET /admin/call',
+    since: '0.5.0',
     right: 'read',
     output: functionListSchema,
   },
   runFunction: {
     summary: 'Run the query ROLE.FUNCTION, or with the write right a mutation',
     route: 'POST /admin/call/:function',
+    since: '0.5.0',
     right: 'read',
     input: functionRunSchema.prefault({}),
     output: z.object({ result: z.unknown() }),
@@ -30,6 +32,7 @@ export const supportOperations = {
   getBusiestKeys: {
     summary: 'Get the sharding keys with the most recent calls',
     route: 'GET /admin/top/busiest',
+    since: '0.5.0',
     right: 'read',
     input: z.object({ limit }),
     output: busiestKeysSchema,
@@ -37,6 +40,7 @@ export const supportOperations = {
   getLargestKeys: {
     summary: 'Find the sharding keys with the most data',
     route: 'GET /admin/top/largest',
+    since: '0.5.0',
     right: 'read',
     input: z.object({
       limit,
@@ -52,6 +56,7 @@ export const supportOperations = {
   profileInstance: {
     summary: 'Record a CPU profile of an instance',
     route: 'POST /admin/profile',
+    since: '0.5.0',
     right: 'admin',
     input: z.strictObject({
       instance: z.string().describe('A name or a UUID.'),

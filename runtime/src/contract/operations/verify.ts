@@ -11,6 +11,7 @@ export const verifyOperations = {
   startVerification: {
     summary: "Start comparing the rows of a replica set's members, and rereading their files",
     route: 'POST /admin/verify',
+    since: '0.5.0',
     right: 'write',
     input: verifyTargetSchema,
     output: verificationSchema,
@@ -19,6 +20,7 @@ export const verifyOperations = {
   getVerification: {
     summary: 'Get the progress of the last verification that was requested from the leader',
     route: 'GET /admin/verify',
+    since: '0.5.0',
     right: 'read',
     input: verifyTargetSchema,
     output: verificationSchema,
@@ -26,6 +28,7 @@ export const verifyOperations = {
   chooseCopy: {
     summary: "Keep an instance's rows, and rebuild the members that differ from it",
     route: 'POST /admin/repair/choose',
+    since: '0.5.0',
     right: 'admin',
     input: chooseCopySchema,
     output: chosenCopySchema,

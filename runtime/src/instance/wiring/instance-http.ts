@@ -1,6 +1,7 @@
 /** Wires the HTTP port: the probes, the admin API, calls of peers, the Web UI, and the routes of the roles. */
 import type { FastifyPluginAsync } from 'fastify';
 import type { Operations } from '../../admin/operations/operations.ts';
+import { RESERVED_PREFIX } from '../../contract/operations/declaration.ts';
 import { metricsRoutes } from '../../metrics/metrics-routes.ts';
 import type { MetricsService } from '../../metrics/metrics-service.ts';
 import type { Tracing } from '../../metrics/tracing.ts';
@@ -48,6 +49,7 @@ export class InstanceHttp {
   readonly #instance: Needs;
   /** Caches the routes of the roles' functions. The key is the map of role definitions, which a hot reload replaces. */
   readonly #routesByCode = new WeakMap<object, FastifyPluginAsync | undefined>();
+  readonly #rolesWarned = new Set<string>();
   /** Returns whether the routes that are served are still those of the roles. */
   #isCurrent = (): boolean => false;
 
@@ -89,12 +91,22 @@ export class InstanceHttp {
       fallbacks: [cartridgeSessionRoutes(auth), webUi.pageRoutes].concat(ofFunctions ?? []),
       adminPrefix: this.#context.settings.webUi.prefix,
       trustedProxies: this.#context.settings.trustedProxies,
+      onReservedPath: (role, url) => this.#warnOfReservedPath(role, url),
       isRunning: (role) => roles.isRunning(role),
       // A request stays with the application that it arrived at, even if roles start before it is handled.
       missing: () => health.ofRoles().reason || (isCurrent() ? '' : 'the roles are changing'),
     });
     this.port.swap(app, { lends: routes.length === 0 });
     this.#isCurrent = isCurrent;
+  }
+
+  #warnOfReservedPath(role: string, url: string): void {
+    if (this.#rolesWarned.has(role)) return;
+    this.#rolesWarned.add(role);
+    this.#context.logger.warn(
+      { role, url },
+      `a role has a route under ${RESERVED_PREFIX}, which is reserved for Tonearm: move it to another path`,
+    );
   }
 
   #guardedRoutes(): readonly FastifyPluginAsync[] {

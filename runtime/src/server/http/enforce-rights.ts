@@ -2,7 +2,7 @@
  * Checks that the caller of an HTTP route has the access right, such as `read` or `admin`, that the route declares with
  * `needs`. It also keeps a list of the routes and their rights.
  */
-import type { FastifyInstance } from 'fastify';
+import type { FastifyInstance, RouteOptions } from 'fastify';
 import type { Right } from '../../auth/core/identity.ts';
 import { checkRight, declaredRight, type Identify } from '../../auth/route-rights.ts';
 
@@ -10,12 +10,28 @@ export interface DeclaredRoute {
   readonly method: string;
   readonly url: string;
   readonly right: Right;
+  /** Set for a role's route at the path of a built-in one. */
+  readonly hasPrecedence?: true;
 }
 
 const ROUTES = Symbol('declared routes');
 
 export function declaredRoutes(app: FastifyInstance): readonly DeclaredRoute[] {
   return app.getDecorator<readonly DeclaredRoute[]>(ROUTES);
+}
+
+/** Lists a role's route, if it declares a right, in place of the built-in route that it hides. */
+export function listInstead(app: FastifyInstance, route: RouteOptions): void {
+  const routes = app.getDecorator<DeclaredRoute[]>(ROUTES);
+  const right = declaredRight(route.config);
+  const methods: readonly string[] = [route.method].flat();
+  const shapeOf = (url: string): string => url.replace(/:\w+/g, ':').replace(/\/$/, '');
+  const others = routes.filter(
+    ({ method, url }) => !methods.includes(method) || shapeOf(url) !== shapeOf(route.url),
+  );
+  routes.splice(0, routes.length, ...others);
+  if (right === undefined) return;
+  for (const method of methods) routes.push({ method, url: route.url, right, hasPrecedence: true });
 }
 
 /**

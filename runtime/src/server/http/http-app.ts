@@ -8,6 +8,7 @@ import fastify, {
   type FastifyServerOptions,
 } from 'fastify';
 import type { Identify } from '../../auth/route-rights.ts';
+import { RESERVED_PREFIX } from '../../contract/operations/declaration.ts';
 import { ClusterError, renderError } from '../../foundation/errors.ts';
 import { runNamed } from '../../foundation/guards/running-code.ts';
 import { asClusterError } from '../../net/internal-calls.ts';
@@ -19,6 +20,7 @@ import { lazyCompilers } from './lazy-compilers.ts';
 import { borrowRoutes, isGlobalPlugin, overlapsLentRoutes } from './lent-routes.ts';
 import { publicErrorOf } from './public-error.ts';
 import { writeValuesAsJson } from './response-json.ts';
+import { sharePaths } from './shared-paths.ts';
 import { useZodSchemas } from './zod-schemas.ts';
 
 export interface HttpAppOptions {
@@ -38,6 +40,8 @@ export interface HttpAppOptions {
   readonly adminPrefix?: string;
   /** The addresses and ranges whose `X-Forwarded-*` headers count. Default: none. */
   readonly trustedProxies?: readonly string[];
+  /** Is called for each route of a role under `RESERVED_PREFIX`. The route is served nevertheless. */
+  readonly onReservedPath?: (role: string, url: string) => void;
   /** Returns whether a role is running. The routes of a role that is stopping or has stopped get no more requests. */
   readonly isRunning?: (role: string) => boolean;
   /**
@@ -157,11 +161,14 @@ async function registerRoles(
   options: HttpAppOptions,
 ): Promise<readonly string[]> {
   const overlapping = new Set<string>();
+  const share = sharePaths(app);
   let registering: string | undefined;
   app.addHook('onRoute', (route) => {
     route.config = Object.assign({}, route.config, { role: registering });
     if (registering === undefined) return;
     if (overlapsLentRoutes(route.url)) overlapping.add(registering);
+    if (route.url.startsWith(RESERVED_PREFIX)) options.onReservedPath?.(registering, route.url);
+    share(route);
     route.preSerialization = [route.preSerialization ?? [], writeValuesAsJson].flat();
     const { handler } = route;
     const name = `route ${String(route.method)} ${route.url}`;

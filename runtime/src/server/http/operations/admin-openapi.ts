@@ -47,8 +47,8 @@ export function adminOpenApi(
   };
 }
 
-function operationOf({ method, url, right }: DeclaredRoute): object {
-  const name = NAMES.get(`${method} ${url}`);
+function operationOf({ method, url, right, hasPrecedence }: DeclaredRoute): object {
+  const name = hasPrecedence === true ? undefined : NAMES.get(`${method} ${url}`);
   const declared: Partial<Declaration> = name === undefined ? {} : declarationOf(name);
   const { summary, input, output = z.looseObject({}), status = 200 } = declared;
   const [query, body] = method === 'GET' ? [input] : [undefined, input];
