@@ -75,6 +75,7 @@ export async function collectDeployments(leaders: Leaders): Promise<ClusterDeplo
         const deployment = await askLeader(patient, uuid, evolutionMethods.describe, {});
         return { name, error: null, deployment };
       } catch (error) {
+        leaders.signal?.throwIfAborted();
         if (!(error instanceof PeerError) && !(error instanceof ClusterError)) throw error;
         const isOlder = error instanceof ClusterError && error.code === 'NOT_FOUND';
         const reason = isOlder ? 'Its leader runs Tonearm 0.3.0 or earlier.' : error.message;

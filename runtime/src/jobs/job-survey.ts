@@ -46,9 +46,10 @@ export class JobSurvey {
   }
 
   /** Counts the jobs of this replica set, without the tasks of tubes. Other requests run between its pages. */
-  async countStored(): Promise<StoredJobs[]> {
+  async countStored(signal?: AbortSignal): Promise<StoredJobs[]> {
     const counts = new Map<string, StoredJobs>();
     for await (const page of this.#pages(0, this.#host.signal())) {
+      signal?.throwIfAborted();
       for (const { name, target } of page.filter(isPending)) {
         const isMutation = target !== null;
         const key = `${name} ${isMutation}`;

@@ -8,7 +8,13 @@
 import { z } from 'zod';
 import { brokenRule } from '../contract/parsing/broken-rule.ts';
 import { ClusterError } from '../foundation/errors.ts';
-import type { InternalHandler, InternalHandlers, PeerCallOptions, Peers } from './peers.ts';
+import type {
+  CallerSignal,
+  InternalHandler,
+  InternalHandlers,
+  PeerCallOptions,
+  Peers,
+} from './peers.ts';
 
 export interface PeerMethod {
   readonly name: string;
@@ -92,14 +98,14 @@ function validated<M extends PeerMethod>(
 /** Returns the entry of `InternalHandlers` for a method. A malformed request is rejected with `REQUEST_INVALID`. */
 export function serve<M extends PeerMethod>(
   { name, input }: M,
-  handle: (request: PeerRequest<M>) => Promise<PeerResult<M>>,
+  handle: (request: PeerRequest<M>, callerSignal?: CallerSignal) => Promise<PeerResult<M>>,
 ): readonly [string, InternalHandler] {
   return [
     name,
-    (body) => {
+    (body, callerSignal) => {
       const parsed = input.safeParse(body);
       if (!parsed.success) return Promise.reject(malformedRequest(parsed.error));
-      return handle(parsed.data as PeerRequest<M>);
+      return handle(parsed.data as PeerRequest<M>, callerSignal);
     },
   ];
 }

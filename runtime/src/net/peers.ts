@@ -37,8 +37,14 @@ export class PeerError extends Error {
   }
 }
 
+/**
+ * Creates a signal that aborts when the caller gives up. Only calls over HTTP have one, because each of them occupies a
+ * connection. It is for long work whose only product is its reply: work with side effects must not depend on its caller.
+ */
+export type CallerSignal = () => AbortSignal;
+
 /** The untyped form of a handler, as the transports see it. `serve` creates one from a typed function. */
-export type InternalHandler = (body: unknown) => Promise<unknown>;
+export type InternalHandler = (body: unknown, callerSignal?: CallerSignal) => Promise<unknown>;
 export type InternalHandlers = ReadonlyMap<string, InternalHandler>;
 
 /** Merges tables of handlers. Throws if two have the same method, because one would silently replace the other. */

@@ -17,6 +17,7 @@ import {
   type RoleContext,
 } from '../../../runtime/src/roles/api/index.ts';
 import { COOKIE, OneInstance } from '../../../runtime/src/testing/one-instance.ts';
+import { eventually } from '../../support/wait-until.ts';
 
 const issues = defineSpace({
   name: 'issue',
@@ -201,6 +202,30 @@ describe('the support commands', () => {
     const outsider = context.admin.as({ name: 'service', role: null, via: 'password' });
     for (const name of ['getBusiestKeys', 'getLargestKeys', 'getFunctionStats'] as const)
       await assert.rejects(outsider[name](), { code: 'FORBIDDEN' });
+  });
+
+  it('a profile ends with its caller, which is not logged as a failure', async () => {
+    const record = (seconds: number, signal: AbortSignal | null = null): Promise<Response> =>
+      fetch(`${one.url}/admin/profile`, {
+        method: 'POST',
+        headers: {
+          ...{ authorization: `Basic ${btoa(`admin:${COOKIE}`)}`, 'tonearm-built-in': 'true' },
+          'content-type': 'application/json',
+        },
+        body: JSON.stringify({ instance: 'one', seconds }),
+        signal,
+      });
+    const from = logged.length;
+    const caller = new AbortController();
+    // One of the two is rejected, which shows that the other is recording.
+    const both = [record(120, caller.signal), record(120, caller.signal)];
+    assert.match(await (await Promise.race(both)).text(), /already recording/);
+    caller.abort();
+    await Promise.allSettled(both);
+    await eventually('the end of the recording', async () => {
+      assert.match(await (await record(0.01)).text(), /^\{"profile":/);
+    });
+    assert.doesNotMatch(JSON.stringify(logged.slice(from)), /failed/);
   });
 
   it('profile saves the samples of an instance', async () => {

@@ -7,6 +7,7 @@ import type { Implementations } from './implementation.ts';
 const idSchema = z.object({ id: backupIdSchema });
 
 export const backupImplementations: Implementations<typeof backupOperations> = {
+  // A listing outlives its caller, because it fills the cache that lets the next one finish in time.
   listBackups: (_, { backups }) => backups.overview(),
   startBackup: ({ input }, { backups }) => backups.start(input),
   getBackup: ({ params }, { backups }) => backups.job(parseBody(idSchema, params).id),
@@ -17,7 +18,7 @@ export const backupImplementations: Implementations<typeof backupOperations> = {
     if (!step.hasCommitted) skipAudit();
     return step.restore;
   },
-  planRestore: ({ input }, { restore }) => restore.plan(input),
+  planRestore: ({ input, signal }, { restore }) => restore.plan(input, signal),
   startRestore: ({ input }, { restore }) => restore.start(input),
   getRestore: (_, { restore }) => restore.progress,
 };

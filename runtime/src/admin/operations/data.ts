@@ -10,7 +10,7 @@ export const dataImplementations: Implementations<typeof dataOperations> = {
   },
   checkSchema: ({ input }, { schema }) => schema.check(input),
   getMigrations: (_, { migrations }) => migrations(),
-  describeApplication: (_, { application }) => application(),
+  describeApplication: ({ signal }, { application }) => application(signal),
   listSpaces: (_, { data }) => data.spaces(),
   readRows: ({ input }, { data }) => rowsAsText(data, input),
 };

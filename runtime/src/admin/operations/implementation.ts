@@ -36,7 +36,7 @@ export interface AdminServices {
   readonly issueLoginCode: () => LoginCode;
   readonly schema: ClusterSchema;
   readonly migrations: () => Promise<MigrationsOverview>;
-  readonly application: () => Promise<ClusterDeployments>;
+  readonly application: (signal: AbortSignal | undefined) => Promise<ClusterDeployments>;
   readonly data: DataAdmin;
   readonly jobs: JobAdmin;
   readonly keys: KeyAdmin;
@@ -70,7 +70,10 @@ export interface Origin {
   readonly action: string;
   /** Further details for the audit event. */
   readonly details?: Readonly<Record<string, string>>;
-  /** Aborts when the caller disconnects. */
+  /**
+   * Aborts when the caller disconnects, or when the calling role stops. Long work whose only product is its reply ends
+   * then. An operation with side effects must not use it.
+   */
   readonly signal?: AbortSignal;
   /** Issues a new session cookie, so that the caller stays logged in after changing their own password. */
   readonly refreshSession?: () => Promise<void>;

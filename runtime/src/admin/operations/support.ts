@@ -7,8 +7,8 @@ export const supportImplementations: Implementations<typeof supportOperations> =
     result: await calls.run(caller, params.function, input),
   }),
   getBusiestKeys: ({ input }, { runs }) => runs.busiestKeys(input.limit),
-  getLargestKeys: ({ input }, { largestKeys }) => largestKeys.find(input),
-  profileInstance: async ({ input }, { profiles }) => ({
-    profile: await profiles.of(input.instance, input.seconds),
+  getLargestKeys: ({ input, signal }, { largestKeys }) => largestKeys.find(input, signal),
+  profileInstance: async ({ input, signal }, { profiles }) => ({
+    profile: await profiles.of(input.instance, input.seconds, signal),
   }),
 };

@@ -28,10 +28,14 @@ export class CpuProfiles {
   }
 
   handlers(): InternalHandlers {
-    return new Map([serve(adminMethods.profile, ({ seconds }) => this.#record(seconds))]);
+    return new Map([
+      serve(adminMethods.profile, ({ seconds }, callerSignal) =>
+        this.#record(seconds, callerSignal?.()),
+      ),
+    ]);
   }
 
-  async of(instance: string, seconds: number): Promise<string> {
+  async of(instance: string, seconds: number, signal?: AbortSignal): Promise<string> {
     const { peers, topology } = this.#options;
     const servers = Object.entries(topology().servers).flatMap(([uuid, server]) =>
       server === 'expelled' ? [] : [{ ...server, uuid }],
@@ -42,17 +46,18 @@ export class CpuProfiles {
       const message = `There is no instance "${instance}"${didYouMean(instance, names)}`;
       throw new ClusterError('NOT_FOUND', { field: 'instance', message });
     }
-    const limit = { timeoutMs: 1000 * seconds + REPLY_MS };
+    const limit = { timeoutMs: 1000 * seconds + REPLY_MS, ...(signal && { signal }) };
     try {
       return await callPeer(peers, server.http_uri, adminMethods.profile, { seconds }, limit);
     } catch (error) {
+      signal?.throwIfAborted();
       if (!(error instanceof ClusterError) || error.code !== 'NOT_FOUND') throw error;
       const message = `${server.alias} runs a version that cannot record a profile.`;
       throw new ClusterError('NOT_SUPPORTED', { message, cause: error });
     }
   }
 
-  async #record(seconds: number): Promise<string> {
+  async #record(seconds: number, signal: AbortSignal | undefined): Promise<string> {
     const { clock, profileCpu } = this.#options;
     if (this.#isRecording) {
       const message = 'This instance is already recording a profile. Wait until that has ended.';
@@ -60,7 +65,7 @@ export class CpuProfiles {
     }
     this.#isRecording = true;
     try {
-      return await profileCpu(() => clock.sleep(1000 * seconds));
+      return await profileCpu(() => clock.sleep(1000 * seconds, signal));
     } finally {
       this.#isRecording = false;
     }

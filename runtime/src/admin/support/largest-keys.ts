@@ -31,11 +31,19 @@ export class LargestKeysFinder {
   }
 
   handlers(storage: StorageService): InternalHandlers {
-    return new Map([serve(adminMethods.largestKeys, (request) => this.#scan(storage, request))]);
+    return new Map([
+      serve(adminMethods.largestKeys, (request, callerSignal) =>
+        this.#scan(storage, request, callerSignal?.()),
+      ),
+    ]);
   }
 
-  async find(request: Request): Promise<LargestKeys> {
-    const leaders = { ...this.#options.leaders, timeoutMs: 1000 * request.seconds + REPLY_MS };
+  async find(request: Request, signal?: AbortSignal): Promise<LargestKeys> {
+    const leaders = {
+      ...this.#options.leaders,
+      signal,
+      timeoutMs: 1000 * request.seconds + REPLY_MS,
+    };
     const all: LargestKeys = { keys: [], partial: [], missing: [] };
     await Promise.all(
       Object.entries(leaders.topology().replicasets).map(async ([uuid, { alias, roles }]) => {
@@ -45,6 +53,7 @@ export class LargestKeysFinder {
           all.keys.push(...found.keys.map((key) => ({ ...key, replicaSet: alias })));
           if (!found.isComplete) all.partial.push(alias);
         } catch (error) {
+          signal?.throwIfAborted();
           if (!(error instanceof PeerError || error instanceof ClusterError)) throw error;
           all.missing.push({ name: alias, error: error.message });
         }
@@ -53,7 +62,11 @@ export class LargestKeysFinder {
     return { ...all, keys: all.keys.sort((a, b) => b.bytes - a.bytes).slice(0, request.limit) };
   }
 
-  async #scan(storage: StorageService, { limit, seconds }: Request): Promise<SetLargestKeys> {
+  async #scan(
+    storage: StorageService,
+    { limit, seconds }: Request,
+    signal: AbortSignal | undefined,
+  ): Promise<SetLargestKeys> {
     const { clock } = this.#options;
     const scan = new SizeScan(() => storage.copies.store.engine, limit);
     const slice = (): boolean => {
@@ -67,7 +80,7 @@ export class LargestKeysFinder {
       for (;;) {
         const isComplete = await storage.read(slice, { consistency: 'local' });
         if (isComplete || clock.monotonicMs() >= endMs) return { keys: scan.largest(), isComplete };
-        await clock.sleep(PAUSE_MS * this.#scans);
+        await clock.sleep(PAUSE_MS * this.#scans, signal);
       }
     } finally {
       this.#scans--;

@@ -92,10 +92,11 @@ export class RestoreService {
     return { code: 'STATE_FORBIDS', message: NOT_DOWNLOADED };
   }
 
-  async plan({ source, target }: RestorePlanRequest): Promise<RestorePlan> {
+  async plan({ source, target }: RestorePlanRequest, signal?: AbortSignal): Promise<RestorePlan> {
     await this.#requireBlank();
     const { stores, tasks } = this.#options;
-    const archive = await Archive.open(stores, source, tasks.signal);
+    const ended = signal === undefined ? tasks.signal : AbortSignal.any([signal, tasks.signal]);
+    const archive = await Archive.open(stores, source, ended);
     if (target.isStandby === true) return planStandby(archive, target, this.#options);
     return planRestore(archive, target);
   }

@@ -11,6 +11,7 @@ import type { ConfigService } from '../../config/config-service.ts';
 import type { InstanceStatus } from '../../contract/instance-status.ts';
 import type { EventService } from '../../events/event-service.ts';
 import { collectDeployments } from '../../evolution/deployments.ts';
+import { overHttp } from '../../failover/ask-leader.ts';
 import type { RoleHost } from '../../roles/role-host.ts';
 import { migrationsOverview } from '../../schema/migrations/migrations-overview.ts';
 import type { InstanceEnd } from '../lifecycle/instance-end.ts';
@@ -72,7 +73,8 @@ export function buildOperations(context: InstanceContext, instance: Needs): Oper
     databaseUsers: auth.databaseUsers,
     issueLoginCode: () => auth.http.issueCode(),
     migrations: () => migrationsOverview(leaders, membership.inState('OperationError')),
-    application: () => collectDeployments(leaders),
+    application: (signal) =>
+      collectDeployments({ ...overHttp(leaders, instance.peers.http), signal }),
     data: webUi.data,
     jobs: instance.work.admin,
     keys: new KeyAdmin({

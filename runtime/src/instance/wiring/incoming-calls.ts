@@ -86,7 +86,9 @@ export class IncomingCalls {
         withoutMembership(await reportInstance(this.#context, instance)),
       ),
       serve(rpcMethods.call, instance.routers.rpc.handle),
-      serve(evolutionMethods.describe, () => this.#describeDeployment()),
+      serve(evolutionMethods.describe, (_, callerSignal) =>
+        this.#describeDeployment(callerSignal?.()),
+      ),
       serve(spaceMethods.write, instance.routers.forwarder.handle),
       ...instance.webUi.handlers(instance.replicaSet?.storage),
       ...instance.functions.storage.handlers(),
@@ -105,7 +107,7 @@ export class IncomingCalls {
     ]);
   }
 
-  #describeDeployment(): Promise<Deployment> {
+  #describeDeployment(signal: AbortSignal | undefined): Promise<Deployment> {
     const { roles, work, replicaSet } = this.#instance;
     const { replicaSetUuid, storage } = joined(replicaSet);
     return describeDeployment({
@@ -114,7 +116,7 @@ export class IncomingCalls {
       asked: this.#context.topology().replicasets[replicaSetUuid]?.roles ?? [],
       capabilities: this.#context.capabilities,
       storage,
-      countJobs: async () => (work.hasJobs ? work.jobs.survey.countStored() : []),
+      countJobs: async () => (work.hasJobs ? work.jobs.survey.countStored(signal) : []),
     });
   }
 }

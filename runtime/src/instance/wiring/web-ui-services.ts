@@ -8,6 +8,7 @@ import { CpuProfiles } from '../../admin/support/cpu-profiles.ts';
 import { LargestKeysFinder } from '../../admin/support/largest-keys.ts';
 import { ManualCalls } from '../../admin/support/manual-calls.ts';
 import { CRUD_STORAGE } from '../../crud/router/storage-calls.ts';
+import { overHttp } from '../../failover/ask-leader.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import type { MetricsService } from '../../metrics/metrics-service.ts';
 import { type InternalHandlers, mergeHandlers } from '../../net/peers.ts';
@@ -65,7 +66,7 @@ export class WebUiServices {
       jobs: () => work.jobs.runs(),
     });
     this.calls = new ManualCalls(functions.router, host);
-    this.largestKeys = new LargestKeysFinder({ ...context, leaders });
+    this.largestKeys = new LargestKeysFinder({ ...context, leaders: overHttp(leaders, peers) });
     this.profiles = new CpuProfiles({ ...context, peers, profileCpu: platform.threads.profileCpu });
     const hasCrud = (roles: readonly string[]): boolean =>
       host.enabled(roles).includes(CRUD_STORAGE);

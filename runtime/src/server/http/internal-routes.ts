@@ -9,6 +9,7 @@ import { LARGE_BODY_BYTES } from '../../contract/operations/declaration.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import { INTERNAL_CONTENT_TYPE } from '../../net/core/internal-codec.ts';
 import type { InternalCalls } from '../../net/internal-calls.ts';
+import { callerSignal } from './caller-signal.ts';
 
 export function internalRoutes(
   calls: InternalCalls,
@@ -29,7 +30,9 @@ export function internalRoutes(
       '/internal/:method',
       { bodyLimit: LARGE_BODY_BYTES, ...needs('cluster') },
       async (request, reply) => {
-        const answer = await calls.answer(request.params.method, request.body as Uint8Array);
+        const { params, body } = request;
+        const signalOf = (): AbortSignal => callerSignal(reply);
+        const answer = await calls.answer(params.method, body as Uint8Array, Infinity, signalOf);
         return reply.type(INTERNAL_CONTENT_TYPE).send(answer);
       },
     );

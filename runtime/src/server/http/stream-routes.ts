@@ -14,6 +14,7 @@ import { debeziumEnvelope } from '../../streams/debezium.ts';
 import { connectRecord, flinkRecord } from '../../streams/debezium-records.ts';
 import { readHandle, readRowChanges, readStream } from '../../streams/stream-consumers.ts';
 import type { StreamRouter } from '../../streams/stream-router.ts';
+import { callerSignal } from './caller-signal.ts';
 
 export interface StreamRoutesOptions {
   readonly router: StreamRouter;
@@ -59,11 +60,7 @@ export function streamRoutes({ router, clock, version }: StreamRoutesOptions): F
     app.post('/streams/:name/read', consuming, async (request, reply) => {
       const name = grantedStream(request);
       const { format, integers, onClear, ...options } = parseBody(readSchema, request.body ?? {});
-      const gone = new AbortController();
-      reply.raw.once('close', () =>
-        gone.abort(new ClusterError('REQUEST_INVALID', { message: 'The consumer disconnected.' })),
-      );
-      const consumer = { signal: gone.signal, check: () => void grantedStream(request) };
+      const consumer = { signal: callerSignal(reply), check: () => void grantedStream(request) };
       if (format === 'tonearm' || format === 'debezium') {
         const { events, handle } = await readStream(router, name, options, consumer);
         return { events: toJson(name, events, { format, integers }), handle };

@@ -8,6 +8,7 @@ import type { Origin } from '../../../admin/operations/implementation.ts';
 import { bounded } from '../../../admin/run-admin-function.ts';
 import { asClusterError } from '../../../net/internal-calls.ts';
 import type { FailureLog } from '../../../roles/failure-log.ts';
+import { callerSignal } from '../caller-signal.ts';
 import { publicErrorOf } from '../public-error.ts';
 
 const LINES = 'application/x-ndjson';
@@ -22,9 +23,7 @@ export async function withLiveOutput(
   run: (live: Pick<Origin, 'signal' | 'openOutput'>) => Promise<unknown>,
 ): Promise<unknown> {
   const { request } = reply;
-  const gone = new AbortController();
-  reply.raw.once('close', () => gone.abort(new Error('the caller has disconnected')));
-  const { signal } = gone;
+  const signal = callerSignal(reply);
   if (request.headers.accept?.includes(LINES) !== true) return run({ signal });
 
   const stream = new PassThrough();
