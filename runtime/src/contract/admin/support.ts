@@ -30,7 +30,7 @@ const busyKeySchema = z.object({
   key: z.string(),
   /** An estimate from a sample. */
   calls: z.number(),
-  /** Some of the functions, jobs and crud spaces through which the key was called. */
+  /** The functions, jobs and crud spaces through which the sampled calls came. */
   sources: z.array(z.string()),
 });
 
@@ -51,7 +51,7 @@ const largeKeySchema = z.object({
   rows: z.number(),
   /** The size of the rows, without indexes. */
   bytes: z.number(),
-  /** Some of the spaces that have rows of the key. */
+  /** The spaces that have rows of the key, with the most bytes first. */
   spaces: z.array(z.string()),
 });
 export type LargeKey = z.infer<typeof largeKeySchema>;

@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { DateTime } from '../../net/core/values/datetime.ts';
+import { decimal } from '../../net/core/values/decimal.ts';
 import { BusyKeys } from './busy-keys.ts';
 import { KeyTally } from './core/key-tally.ts';
 import { keyText } from './key-text.ts';
@@ -52,9 +54,21 @@ describe('KeyTally', () => {
     assert.equal(all[0]?.key, 'late');
     assert.ok(all.length <= 512);
   });
+
+  it('lists every source of a key, the heaviest first', () => {
+    const tally = new KeyTally();
+    for (const [at, source] of [...'abcdeeff'].entries()) tally.add('key', at + 1, source);
+    assert.deepEqual(tally.heaviest(1)[0]?.sources, [...'fedcba']);
+  });
 });
 
 describe('keyText', () => {
+  it('is the same for equal values', () => {
+    assert.equal(keyText([decimal('1.50')]), keyText([decimal('1.5')]));
+    const [local, utc] = [DateTime.of(60, 0, { tzoffset: 120 }), DateTime.of(60)];
+    assert.equal(keyText([local!]), keyText([utc!]));
+  });
+
   it('keeps every digit, and cuts a very long key', () => {
     assert.equal(keyText(['eu', 2n ** 63n]), '["eu",9223372036854775808]');
     assert.match(keyText(['x'.repeat(10_000)]), /^"x{299}…$/);

@@ -77,7 +77,8 @@ function keyIn(
   { bytes, at, index, iterator }: Named,
 ): readonly Value[] | undefined {
   if (sharding === undefined || !isArrayAt(bytes, at)) return undefined;
-  let items = keyFieldsOf(engine, definition);
+  const fields = keyFieldsOf(engine, definition);
+  let items = fields;
   if (index !== undefined) {
     const parts =
       definition.indexes.find(({ id, name }) => id === index || name === index)?.parts ?? [];
@@ -86,5 +87,10 @@ function keyIn(
     items = items.map((field) => fixed.findIndex((part) => part.field === field));
   }
   const key = itemsAt(bytes, at, items);
-  return key.includes(null) ? undefined : key;
+  if (key.includes(null)) return undefined;
+  // A caller may spell a UUID in upper case, but it is stored in lower case.
+  return key.map((part, place) => {
+    const isUuid = definition.format[fields[place] ?? -1]?.type === 'uuid';
+    return isUuid && typeof part === 'string' ? part.toLowerCase() : part;
+  });
 }

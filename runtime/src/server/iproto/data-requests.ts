@@ -56,7 +56,13 @@ export class DataRequests {
       });
     }
     refuseOwnSpace(this.#nameOf(request.space));
+    const awaited = this.#write(request, reply);
+    // A rejected request is not counted, because the router sends it again on the general path, which counts it.
     if (request.bucketId !== 0) this.#crudKeys?.plainWrite(request);
+    return awaited;
+  }
+
+  #write(request: IprotoRequest, reply: ReplyWriter): AwaitedRow {
     switch (request.type) {
       case requestType.INSERT:
         return this.#storage.insert(request, reply);
@@ -114,8 +120,9 @@ export class DataRequests {
 
   #selectRows(request: IprotoRequest, reply: ReplyWriter, user: Grantee): AwaitedRow {
     this.#requireGrant(request, user);
+    const awaited = this.#storage.select(request, reply);
     if (request.bucketId !== 0) this.#crudKeys?.plainRead(request);
-    return this.#storage.select(request, reply);
+    return awaited;
   }
 
   #selectView(request: IprotoRequest, reply: ReplyWriter): AwaitedRow {

@@ -4,19 +4,27 @@
  */
 
 const KEPT = 256;
-const SOURCES_MAX = 4;
 
 export interface Tallied {
+  readonly key: string;
+  readonly weight: number;
+  readonly count: number;
+  /** The sources of the key's weight, the heaviest first. */
+  readonly sources: string[];
+}
+
+interface Entry {
   readonly key: string;
   /** The most weight that the key can have had before it entered the tally. */
   readonly doubt: number;
   weight: number;
   count: number;
-  readonly sources: string[];
+  /** The weight from each source. Sources are names of spaces or functions, so the application bounds their number. */
+  readonly sources: Map<string, number>;
 }
 
 export class KeyTally {
-  readonly #entries = new Map<string, Tallied>();
+  readonly #entries = new Map<string, Entry>();
   #doubt = 0;
 
   has(key: string): boolean {
@@ -27,15 +35,18 @@ export class KeyTally {
     const entry = this.#entries.get(key) ?? this.#enter(key);
     entry.weight += weight;
     entry.count += 1;
-    if (entry.sources.length < SOURCES_MAX && !entry.sources.includes(source))
-      entry.sources.push(source);
+    entry.sources.set(source, (entry.sources.get(source) ?? 0) + weight);
   }
 
-  heaviest(limit: number): readonly Readonly<Tallied>[] {
-    return [...this.#entries.values()].sort((a, b) => b.weight - a.weight).slice(0, limit);
+  heaviest(limit: number): readonly Tallied[] {
+    const entries = [...this.#entries.values()].sort((a, b) => b.weight - a.weight).slice(0, limit);
+    return entries.map(({ key, weight, count, sources }) => {
+      const names = [...sources].sort(([, a], [, b]) => b - a).map(([name]) => name);
+      return { key, weight, count, sources: names };
+    });
   }
 
-  #enter(key: string): Tallied {
+  #enter(key: string): Entry {
     if (this.#entries.size === 2 * KEPT) {
       const all = [...this.#entries.values()];
       all.sort((a, b) => a.weight + a.doubt - b.weight - b.doubt);
@@ -44,7 +55,13 @@ export class KeyTally {
         this.#doubt = light.weight + light.doubt;
       }
     }
-    const entry = { key, doubt: this.#doubt, weight: 0, count: 0, sources: [] };
+    const entry = {
+      key,
+      doubt: this.#doubt,
+      weight: 0,
+      count: 0,
+      sources: new Map<string, number>(),
+    };
     this.#entries.set(key, entry);
     return entry;
   }
