@@ -1,8 +1,11 @@
 /** Single-row operations, each of which runs on the storage that owns the row's bucket. */
 
-import { encode } from '../../net/core/msgpack/encode.ts';
+import { encode, encodeWith } from '../../net/core/msgpack/encode.ts';
+import { isUuidText } from '../../net/core/msgpack/extension.ts';
+import type { Tuple } from '../../net/core/values/values.ts';
+import type { FieldType } from '../../storage/core/spaces/field-types.ts';
 import type { CrudOptions } from '../core/call-options.ts';
-import { type CrudSpace, schemaHash } from '../core/crud-space.ts';
+import { type CrudSpace, primaryOf, schemaHash } from '../core/crud-space.ts';
 import { fieldNumbers, preservedFields, retiredFields } from '../core/fields.ts';
 import { isFoundByKey, keyHashIn } from '../core/sharding-key.ts';
 import type { GetRequest, RowsResult, WriteRequest } from '../core/storage-messages.ts';
@@ -131,7 +134,7 @@ export class RowOperations {
       preserved,
       retired,
       bucketId,
-      values: encode(values),
+      values: encodeTyped(values, isOfKey ? primaryOf(space).parts : space.definition.format),
       keyHash: () => keyHashIn(space, values, isOfKey),
       operations: operations === undefined ? null : encode(toValues(operations, 'operations')),
       fields: fieldNumbers(space.definition, options.fields),
@@ -179,6 +182,19 @@ function storageRequest(prepared: Prepared): GetRequest | WriteRequest {
     ...(preserved && { preserved }),
     ...(retired && { retired }),
   };
+}
+
+/** Encodes a row or a key with its UUIDs in their stored form, which saves the storage a conversion. */
+function encodeTyped(values: Tuple, fields: readonly { readonly type: FieldType }[]): Uint8Array {
+  if (!fields.some(({ type }) => type === 'uuid')) return encode(values);
+  return encodeWith((out) => {
+    out.arrayHeader(values.length);
+    for (const [at, value] of values.entries()) {
+      if (fields[at]?.type === 'uuid' && typeof value === 'string' && isUuidText(value))
+        out.uuid(value);
+      else out.value(value);
+    }
+  });
 }
 
 /** Encodes operations for a plain IPROTO request, which numbers fields from 1, as clients do. */

@@ -28,6 +28,7 @@ import type { MemoryIndex } from '../../storage/core/memory/indexes/memory-index
 import type { MemoryEngine } from '../../storage/core/memory/memory-engine.ts';
 import { MemorySchema } from '../../storage/core/memory/memory-schema.ts';
 import type { MemorySpace } from '../../storage/core/memory/memory-space.ts';
+import { MemoryTransaction } from '../../storage/core/memory/memory-transaction.ts';
 import { iterators, type Range, Selection } from '../../storage/core/memory/selection.ts';
 import { positionOfItem } from '../../storage/core/memory/tuples/raw-paths.ts';
 import {
@@ -48,6 +49,12 @@ import type {
 } from '../../storage/iproto-storage.ts';
 import { findVisible, give, giveOfMany } from '../../storage/stored-row.ts';
 import { areLocal } from '../acknowledgement/local-spaces.ts';
+import {
+  convertedKey,
+  mayNeedConversion,
+  type WriteKind,
+  writeConverted,
+} from './crud-conversions.ts';
 import { EmptyKeyWarnings } from './empty-key-warnings.ts';
 import { selectCovered } from './select-covered.ts';
 import { selectEach } from './select-each.ts';
@@ -148,7 +155,16 @@ export class RequestStorage implements IprotoStorage {
     engine.operations.select += 1;
     const space = engine.catalog.byId(request.space);
     const index = space.indexById(request.index);
-    const keyParts = index.keys.check(request.bytes, request.keyAt);
+    let keyParts: number;
+    try {
+      keyParts = index.keys.check(request.bytes, request.keyAt);
+    } catch (error) {
+      if (!mayNeedConversion(request, error) || request.afterAt >= 0) throw error;
+      const bytes = convertedKey(space, index, request.bytes, request.keyAt);
+      keyParts = index.keys.check(bytes, 0);
+      request.bytes = bytes;
+      request.keyAt = 0;
+    }
     const isOne =
       request.iterator === iterators.EQ && index.isExact && keyParts === index.order.ownParts;
     if (!isOne || request.afterAt >= 0)
@@ -161,9 +177,69 @@ export class RequestStorage implements IprotoStorage {
   }
 
   insert(request: DataRequest, sink: TupleSink): AwaitedRow {
+    try {
+      return this.#insert(request, sink);
+    } catch (error) {
+      return this.#convert(error, 'insert', request, sink);
+    }
+  }
+
+  replace(request: DataRequest, sink: TupleSink): AwaitedRow {
+    try {
+      return this.#replace(request, sink);
+    } catch (error) {
+      return this.#convert(error, 'replace', request, sink);
+    }
+  }
+
+  update(request: DataRequest, sink: TupleSink): AwaitedRow {
+    try {
+      return this.#update(request, sink);
+    } catch (error) {
+      return this.#convert(error, 'update', request, sink);
+    }
+  }
+
+  upsert(request: DataRequest): AwaitedRow {
+    try {
+      return this.#upsert(request);
+    } catch (error) {
+      return this.#convert(error, 'upsert', request);
+    }
+  }
+
+  delete(request: DataRequest, sink: TupleSink): AwaitedRow {
+    try {
+      return this.#delete(request, sink);
+    } catch (error) {
+      return this.#convert(error, 'delete', request, sink);
+    }
+  }
+
+  /** Runs a rejected write of crud again with converted values, and throws `error` for any other write. */
+  #convert(error: unknown, kind: WriteKind, request: DataRequest, sink?: TupleSink): AwaitedRow {
+    const isByPrimaryKey = request.index === 0;
+    if (!mayNeedConversion(request, error) || !isByPrimaryKey || this.#touched !== undefined)
+      throw error;
+    const engine = this.#access.engine();
+    const space = engine.catalog.byId(request.space);
+    // The transaction counts the statement again.
+    engine.operations[kind] -= 1;
+    return this.#atomically(() => {
+      this.#touched?.add(space.id);
+      const row = writeConverted(new MemoryTransaction(engine), space, kind, request);
+      if (row === undefined) return;
+      const out = this.#tuples;
+      out.length = 0;
+      encodeTuple(space.definition, row, out);
+      sink?.tuple(out.bytes, 0, out.length);
+    });
+  }
+
+  #insert(request: DataRequest, sink: TupleSink): AwaitedRow {
     const engine = this.#leading(request.bucketId, 'write');
     const space = engine.catalog.byId(request.space);
-    if (this.#needsTransaction(space)) return this.#atomically(() => this.insert(request, sink));
+    if (this.#needsTransaction(space)) return this.#atomically(() => this.#insert(request, sink));
     engine.operations.insert += 1;
     const before = engine.rows.count;
     const { bytes, start, end } = this.#checkedTuple(engine, space, request);
@@ -171,10 +247,10 @@ export class RequestStorage implements IprotoStorage {
     return this.#wrote(engine, space, before);
   }
 
-  replace(request: DataRequest, sink: TupleSink): AwaitedRow {
+  #replace(request: DataRequest, sink: TupleSink): AwaitedRow {
     const engine = this.#leading(request.bucketId, 'write');
     const space = engine.catalog.byId(request.space);
-    if (this.#needsTransaction(space)) return this.#atomically(() => this.replace(request, sink));
+    if (this.#needsTransaction(space)) return this.#atomically(() => this.#replace(request, sink));
     engine.operations.replace += 1;
     const before = engine.rows.count;
     const { bytes, start, end } = this.#checkedTuple(engine, space, request);
@@ -182,7 +258,7 @@ export class RequestStorage implements IprotoStorage {
     return this.#wrote(engine, space, before);
   }
 
-  update(request: DataRequest, sink: TupleSink): AwaitedRow {
+  #update(request: DataRequest, sink: TupleSink): AwaitedRow {
     const engine = this.#leading(request.bucketId, 'write');
     engine.operations.update += 1;
     const space = engine.catalog.byId(request.space);
@@ -195,10 +271,10 @@ export class RequestStorage implements IprotoStorage {
     return this.#wrote(engine, space, before);
   }
 
-  upsert(request: DataRequest): AwaitedRow {
+  #upsert(request: DataRequest): AwaitedRow {
     const engine = this.#leading(request.bucketId, 'write');
     const space = engine.catalog.byId(request.space);
-    if (this.#needsTransaction(space)) return this.#atomically(() => this.upsert(request));
+    if (this.#needsTransaction(space)) return this.#atomically(() => this.#upsert(request));
     engine.operations.upsert += 1;
     const before = engine.rows.count;
     const tuple = this.#checkedTuple(engine, space, request);
@@ -207,7 +283,7 @@ export class RequestStorage implements IprotoStorage {
     return engine.rows.count === before ? this.#read(space) : this.#wrote(engine, space, before);
   }
 
-  delete(request: DataRequest, sink: TupleSink): AwaitedRow {
+  #delete(request: DataRequest, sink: TupleSink): AwaitedRow {
     const engine = this.#leading(request.bucketId, 'write');
     engine.operations.delete += 1;
     const space = engine.catalog.byId(request.space);

@@ -10,7 +10,9 @@ import type { MemorySpace } from '../../storage/core/memory/memory-space.ts';
 import { fieldCount, firstField } from '../../storage/core/memory/tuples/raw-values.ts';
 import type { DataRequest, TupleSink } from '../../storage/iproto-storage.ts';
 import { findVisible, give } from '../../storage/stored-row.ts';
+import { convertedKey } from './crud-conversions.ts';
 
+const REFUSED = -1;
 const NO_ROW_BYTES = Uint8Array.of(NO_ROW);
 const REFUSED_ROW_BYTES = Uint8Array.of(REFUSED_ROW);
 
@@ -33,24 +35,35 @@ export function selectEach(
     const isHere = buckets.isThere && buckets.isReadable(readUint(bytes, at));
     const keyAt = skip(bytes, at);
     at = skip(bytes, keyAt);
-    if (!isHere || !namesOneRow(index, bytes, keyAt)) {
-      sink.tuple(REFUSED_ROW_BYTES, 0, 1);
-      continue;
-    }
-    const handle = findVisible(space, index, bytes, keyAt);
-    if (handle === 0) sink.tuple(NO_ROW_BYTES, 0, 1);
+    const handle = isHere ? find(space, index, bytes, keyAt) : REFUSED;
+    if (handle === REFUSED) sink.tuple(REFUSED_ROW_BYTES, 0, 1);
+    else if (handle === 0) sink.tuple(NO_ROW_BYTES, 0, 1);
     else give(engine, handle, sink);
   }
 }
 
 /**
- * Returns whether the key is a full key of `index` and can match at most one row. An invalid key gives false instead of
- * an error. A router combines the lookups of several callers in one request, and an error would fail all of them.
+ * Returns the handle of the key's row, 0 if there is none, or `REFUSED` unless the key is a valid, full key of `index`.
+ * A router combines the lookups of several callers in one request, so an error would fail all of them.
  */
-function namesOneRow(index: MemoryIndex, bytes: Uint8Array, keyAt: number): boolean {
-  if (!index.isExact || !isArrayAt(bytes, keyAt)) return false;
+function find(space: MemorySpace, index: MemoryIndex, bytes: Uint8Array, keyAt: number): number {
+  if (!index.isExact || !isArrayAt(bytes, keyAt)) return REFUSED;
+  if (fieldCount(bytes, keyAt) !== index.order.ownParts) return REFUSED;
+  if (fits(index, bytes, keyAt)) return findVisible(space, index, bytes, keyAt);
+  let key: Uint8Array;
   try {
-    return index.keys.check(bytes, keyAt) === index.order.ownParts;
+    key = convertedKey(space, index, bytes, keyAt);
+  } catch (error) {
+    if (error instanceof ClusterError) return REFUSED;
+    throw error;
+  }
+  return fits(index, key, 0) ? findVisible(space, index, key, 0) : REFUSED;
+}
+
+function fits(index: MemoryIndex, bytes: Uint8Array, keyAt: number): boolean {
+  try {
+    index.keys.check(bytes, keyAt);
+    return true;
   } catch (error) {
     if (error instanceof ClusterError) return false;
     throw error;
