@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { z } from 'zod';
 import { copyData } from '../foundation/copy-data.ts';
+import { protectedData } from '../foundation/protected-data.ts';
 import { readInput } from '../functions/core/function-values.ts';
 import { encode } from '../net/core/msgpack/encode.ts';
 import { decimal } from '../net/core/values/decimal.ts';
@@ -54,22 +55,54 @@ describe('a change to a value that the runtime has handed out', () => {
     });
   }
 
-  it('fails in a config section that is too large to copy for each call', () => {
-    const role = { name: 'r', config: z.object({ ids: z.array(z.int()) }) };
-    const sections = { r: { ids: Array.from({ length: 501 }, (_, id) => id) } };
-    const config = configOf(role, sections) as { ids: number[] };
-    assert.equal(configOf(role, sections), config);
-    assert.throws(() => config.ids.push(1), TypeError);
+  for (const length of [2, 2000])
+    it(`is allowed in a config section with ${length} entries, and does not reach the next call`, () => {
+      const tier = z.object({ from: z.int(), tags: z.array(z.string()) });
+      const plans = z.object({ tiers: z.array(tier), byName: z.record(z.string(), tier) });
+      const role = { name: 'r', config: z.object({ plans, spare: z.array(tier) }) };
+      const tiers = Array.from({ length }, (_, from) => ({ from, tags: ['a'] }));
+      const byName = Object.fromEntries(tiers.map((one) => [`t${one.from}`, one]));
+      const sections = { r: { plans: { tiers, byName }, spare: tiers } };
+      const read = () => configOf(role, sections) as z.infer<typeof role.config>;
+      const config = read();
+      config.plans.tiers.sort((a, b) => b.from - a.from)[0]?.tags.push('b');
+      assert.deepEqual(config.plans.tiers[0], { from: length - 1, tags: ['a', 'b'] });
+      delete config.plans.byName['t0'];
+      config.spare = [];
+      assert.deepEqual([config.spare, Object.keys(config.plans.byName).length], [[], length - 1]);
+      assert.deepEqual(read(), sections.r);
+      assert.deepEqual(structuredClone(read()), sections.r);
+      assert.equal(JSON.stringify(read()), JSON.stringify(sections.r));
+      const frozen = Object.freeze(read());
+      assert.equal(frozen.spare, frozen.spare);
+    });
+
+  it('is impossible in a read-only part of a config section, which calls share', () => {
+    const prices = z.record(z.string(), z.int()).readonly();
+    const shallow = z.array(z.object({ id: z.int() })).readonly();
+    const role = { name: 'r', config: z.object({ prices, shallow }) };
+    const sections = { r: { prices: { tea: 1 }, shallow: [{ id: 1 }] } };
+    const read = () => configOf(role, sections) as z.infer<typeof role.config>;
+    assert.equal(read().prices, read().prices);
+    assert.ok(Object.isFrozen(read().prices));
+    read().shallow[0]!.id = 2;
+    assert.deepEqual(read(), sections.r);
   });
 });
 
-describe('copyData', () => {
-  it('keeps cycles, and shares objects that have behaviour', () => {
-    const data = { all: [] as unknown[], pattern: /a/, counter: { next: () => 1 } };
+for (const [name, copied] of [
+  ['copyData', copyData],
+  ['protectedData', <Data>(data: Data): Data => protectedData(data)()],
+] as const)
+  it(`${name} keeps cycles and repeated objects, and shares objects that have behaviour`, () => {
+    const list = Array.from({ length: 200 }, (_, id) => ({ id }));
+    const byId = new Map(list.map((item) => [item.id, item]));
+    const data = { all: [] as unknown[], pattern: /a/, counter: { next: () => 1 }, list, byId };
     data.all.push(data);
-    const copy = copyData(data);
+    const copy = copied(data);
     assert.equal(copy.all[0], copy);
+    assert.equal(copy.byId.get(7), copy.list[7]);
+    assert.notEqual(copy.list[7], list[7]);
     assert.equal(copy.pattern, data.pattern);
     assert.equal(copy.counter, data.counter);
   });
-});

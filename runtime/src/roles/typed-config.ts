@@ -1,7 +1,7 @@
 /** The config sections of roles as their schemas parse them, for `context.config.own` and `context.config.of`. */
 import type { Sections } from '../contract/cluster-config.ts';
-import { protectedData } from '../foundation/copy-data.ts';
 import { ClusterError } from '../foundation/errors.ts';
+import { protectedData } from '../foundation/protected-data.ts';
 import type { RoleDefinition } from './api/define-role.ts';
 import { checkSchema, parseSection } from './validate-role.ts';
 
