@@ -68,6 +68,7 @@ const OPTIONS: Readonly<Record<keyof Settings, readonly [string, string, string?
     'FILE',
     'a PEM file with the private signing key, to use instead of --keys-secret-name',
   ],
+  httpHost: ['ADDRESS', 'the address on which --http-port listens; default: all interfaces'],
   httpPort: [
     'PORT',
     "the HTTP port of the operator's /health/live and /health/ready; 0 picks any free port",

@@ -150,6 +150,7 @@ class Operator {
   async run(signal: AbortSignal): Promise<void> {
     const { settings } = this.#options;
     const health = new HealthServer({
+      host: settings.httpHost,
       port: settings.httpPort,
       isReady: () => this.#watches.hasSynced(),
     });

@@ -20,6 +20,7 @@ const SETTINGS = {
   TONEARM_NAMESPACE: 'kube-system',
   // Leader election is unnecessary, because `tonearm up` runs only one operator.
   TONEARM_LEADER_ELECTION: 'false',
+  TONEARM_HTTP_HOST: '127.0.0.1',
   TONEARM_HTTP_PORT: '0',
   // TLS is unnecessary because all traffic stays on loopback.
   TONEARM_DEFAULT_TLS: 'false',

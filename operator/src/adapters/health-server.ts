@@ -3,16 +3,18 @@ import type { Server } from 'node:http';
 import { nodeHttp } from '@tonearm/runtime/foundation';
 
 export interface HealthServerOptions {
+  /** Undefined means all interfaces. */
+  readonly host?: string | undefined;
   readonly port: number;
   readonly isReady: () => boolean;
 }
 
 export class HealthServer {
   readonly #server: Server;
-  readonly #port: number;
+  readonly #address: Pick<HealthServerOptions, 'host' | 'port'>;
 
-  constructor({ port, isReady }: HealthServerOptions) {
-    this.#port = port;
+  constructor({ host, port, isReady }: HealthServerOptions) {
+    this.#address = { host, port };
     this.#server = nodeHttp.createServer((request, response) => {
       const status = statusOf(request.url ?? '', isReady);
       response.writeHead(status, { 'content-type': 'text/plain' });
@@ -23,7 +25,7 @@ export class HealthServer {
   async open(): Promise<void> {
     await new Promise<void>((resolve, reject) => {
       this.#server.once('error', reject);
-      this.#server.listen(this.#port, () => resolve());
+      this.#server.listen(this.#address, () => resolve());
     });
   }
 

@@ -113,7 +113,7 @@ function spawnOperator(session: Session, { environment }: ApiServer): ServerProc
   return ServerProcess.start({
     file: process.execPath,
     arguments: [
-      ...['--conditions=source', OPERATOR, '--http-port=0'],
+      ...['--conditions=source', OPERATOR, '--http-host=127.0.0.1', '--http-port=0'],
       // The URL is passed only to the simulated instances, which never connect to it.
       ...['--default-state-provider=stateboard', '--stateboard-url=http://127.0.0.1:1'],
     ],
