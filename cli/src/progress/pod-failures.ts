@@ -37,7 +37,7 @@ export class PodFailures {
     const message = printable(textAt(entry, 'error', 'message').slice(0, MESSAGE_LENGTH_MAX));
     const reference = textAt(entry, 'reference');
     const frames = framesOf(textAt(entry, 'error', 'stack'));
-    // A storage and a router both log the failure of a function, with the same frames.
+    // A function that keeps failing has the same frames each time, so they are shown once.
     const isRepeated = frames === this.#lastFrames;
     this.#lastFrames = frames;
     const head = `${printable(place)} failed on ${pod}: ${message}`;

@@ -12,7 +12,7 @@ import { ClusterError, type ErrorCode, mayPassOnRetry } from '../foundation/erro
 import { refuseThenable } from '../foundation/guards/refuse-thenable.ts';
 import { crc32 } from '../foundation/node/native-bytes.ts';
 import { protectedData } from '../foundation/protected-data.ts';
-import { errorToSend } from '../net/core/internal-codec.ts';
+import { errorForPeer, errorToSend } from '../net/core/internal-codec.ts';
 import { serve } from '../net/peer-method.ts';
 import type { InternalHandlers } from '../net/peers.ts';
 import type { StorageService } from '../replication/storage-service.ts';
@@ -355,7 +355,7 @@ export class FunctionStorage {
       // Another attempt of this call may still arrive, and could succeed after the caller was told that the call had
       // failed. To prevent that, the failure is recorded as the call's outcome.
       this.#options.failures?.recordOnce(target.fn, thrown);
-      const outcome = failure(errorToSend(asRoleError(thrown)));
+      const outcome = failure(errorForPeer(asRoleError(thrown)));
       return this.#once(target, request, () => outcome);
     }
   }
@@ -409,7 +409,7 @@ export class FunctionStorage {
       if (isOfTheStorage(thrown)) throw thrown;
       this.#options.failures?.recordOnce(target.fn, thrown);
       const isOfThisCall = isApplied && (request.isRepeat || !request.isIdempotencyKey);
-      return failure(errorToSend(isOfThisCall ? withheldOutcome(target.fn) : asRoleError(thrown)));
+      return failure(errorForPeer(isOfThisCall ? withheldOutcome(target.fn) : asRoleError(thrown)));
     }
   }
 
@@ -667,7 +667,7 @@ export function isOfTheStorage(error: unknown): boolean {
 function asRoleError(error: unknown): ClusterError {
   if (error instanceof ClusterError) return error;
   const message = error instanceof Error ? error.message : String(error);
-  return new ClusterError('ROLE_FAILED', { message });
+  return new ClusterError('ROLE_FAILED', { message, cause: error });
 }
 
 const configs = new WeakMap<

@@ -8,9 +8,10 @@
 import { scrubSecrets } from '../config/core/secret-sections.ts';
 import type { Sections } from '../contract/cluster-config.ts';
 import type { Clock } from '../foundation/clock.ts';
-import type { ClusterError } from '../foundation/errors.ts';
+import { ClusterError } from '../foundation/errors.ts';
 import type { LogFields, Logger } from '../foundation/logger.ts';
 import type { Random } from '../foundation/random.ts';
+import { logReferenceOf, markLogged } from '../net/core/log-references.ts';
 import { asClusterError } from '../net/internal-calls.ts';
 import {
   codeOf,
@@ -54,7 +55,6 @@ const TEXT_LENGTH_MAX = 2000;
 export class FailureLog {
   readonly #options: FailureLogOptions;
   readonly #windows = new Map<string, Window>();
-  readonly #recorded = new WeakSet<Error>();
   #ofState: { readonly text: string; readonly reference: string } | undefined;
 
   constructor(options: FailureLogOptions) {
@@ -65,9 +65,16 @@ export class FailureLog {
     return this.#options.exposesErrors !== false;
   }
 
-  /** Logs an error unless its place has reached the limit, and returns the reference. */
+  /** Logs an error unless its place has reached the limit or a called function has logged it, and returns the reference. */
   record(place: FailurePlace, error: unknown): string {
-    if (error instanceof Error) this.#recorded.add(error);
+    // A function's error reaches its callers as a `ClusterError`. Any other object may be thrown anew by each call.
+    const known = error instanceof ClusterError ? logReferenceOf(error) : undefined;
+    const reference = known ?? this.#write(place, error);
+    if ('fn' in place) markLogged(error, reference);
+    return reference;
+  }
+
+  #write(place: FailurePlace, error: unknown): string {
     const name = ('fn' in place ? place.fn : place.route).slice(0, 200);
     const window = this.#windowOf(name);
     const { written } = window;
@@ -93,7 +100,7 @@ export class FailureLog {
 
   /** Logs the error of a function if its caller gets status 500, and it has not been recorded already. */
   recordOnce(fn: string, error: unknown): void {
-    if (error instanceof Error && this.#recorded.has(error)) return;
+    if (logReferenceOf(error) !== undefined) return;
     if (isServerError(asClusterError(error))) this.record({ fn }, error);
   }
 

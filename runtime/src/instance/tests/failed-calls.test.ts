@@ -57,6 +57,11 @@ const app = defineRole({
   init(context) {
     context.http.register(async (http) => {
       http.post('/own/:id', async () => bug());
+      http.post('/wrapped', () =>
+        context.rpc.call('app', 'old', []).catch((cause: unknown) => {
+          throw new Error('another secret', { cause });
+        }),
+      );
       http.post('/nested', () => context.rpc.call('app', 'old', []));
     });
   },
@@ -83,17 +88,20 @@ describe('failing code with expose_errors: false', () => {
     return (await fetch(one.url + path, init)).text();
   }
 
-  function assertReferenced(answer: string, route: string): void {
+  function assertReferenced(answer: string, place: string): void {
     assert.doesNotMatch(answer, /secret/);
     const [, reference] = /under the reference (\w+)/.exec(answer) ?? assert.fail(answer);
     const entry = entries.find((each) => each['reference'] === reference);
-    assert.equal(entry?.['route'], route);
-    assert.match((entry['error'] as Error).stack ?? '', /secret[^]*\n {4}at /);
+    assert.equal(entry?.['fn'] ?? entry?.['route'], place);
+    assert.deepEqual(entries.splice(0), [entry]);
+    assert.match((entry!['error'] as Error).stack ?? '', /secret[^]*\n {4}at /);
   }
 
-  it('gives an anonymous HTTP caller the reference of a log entry', async () => {
-    for (const path of ['/functions/app/broken', '/functions/app/stray', '/nested'])
-      assertReferenced(await post(path, 'a'), `POST ${path}`);
+  it('gives an anonymous HTTP caller the reference of the only log entry', async () => {
+    for (const name of ['broken', 'stray'])
+      assertReferenced(await post(`/functions/app/${name}`, 'a'), `app.${name}`);
+    assertReferenced(await post('/nested', 'a'), 'app.old');
+    assertReferenced(await post('/wrapped', 'a').finally(() => entries.shift()), 'POST /wrapped');
     assertReferenced(await post('/own/1', 'a'), 'POST /own/:id');
     assertReferenced(await post('/admin/api', { query: '{ broken }' }), 'POST /admin/api');
     for (const accept of ['application/json', 'application/x-ndjson']) {
@@ -106,10 +114,7 @@ describe('failing code with expose_errors: false', () => {
     const addresses = `127.0.0.1:${one.port}`;
     await using guest = await connect({ addresses, timeoutMs: 60_000 });
     await using admin = await connect({ addresses, password: COOKIE, timeoutMs: 60_000 });
-    assertReferenced(
-      await guest.role<typeof app>('app').broken('a').catch(String),
-      'IPROTO CALL app.broken',
-    );
+    assertReferenced(await guest.role<typeof app>('app').broken('a').catch(String), 'app.broken');
     await assert.rejects(admin.role<typeof app>('app').broken('a'), /the secret detail/);
     const { body } = await one.request('POST', '/functions/app/broken', 'a');
     assert.match(JSON.stringify(body), /the secret detail/);
@@ -121,10 +126,11 @@ describe('failing code with expose_errors: false', () => {
   });
 
   it('logs a failure whose outcome is recorded under an idempotency key, once', async () => {
-    const ofStray = (): number => entries.filter(({ fn }) => fn === 'app.stray').length;
-    const earlier = ofStray();
-    await post('/functions/app/stray', 'a', { 'idempotency-key': 'k' });
-    assert.equal(ofStray(), earlier + 1);
+    entries.length = 0;
+    const stray = () => post('/functions/app/stray', 'a', { 'idempotency-key': 'k' });
+    const answer = await stray();
+    assert.equal(await stray(), answer);
+    assertReferenced(answer, 'app.stray');
   });
 
   it('reports the runs in the admin API and as metrics, without messages', async () => {
@@ -141,7 +147,7 @@ describe('failing code with expose_errors: false', () => {
       'app.add mutation 3 0 0 0',
       'app.all queryAll 1 0 0 3',
       'app.broken query 4 0 4 0',
-      'app.old rpc 1 0 1 0',
+      'app.old rpc 2 0 2 0',
       'app.soldOut query 1 1 0 0',
       'app.stray mutation 2 0 2 0',
       'touch job 3 0 0 0',

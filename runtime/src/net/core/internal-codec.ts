@@ -3,6 +3,7 @@
 import { addExtension, Packr } from 'msgpackr';
 import { AppError, receivedAppError } from '../../foundation/app-error.ts';
 import { ClusterError, isErrorCode, renderError } from '../../foundation/errors.ts';
+import { logReferenceOf, markLogged } from './log-references.ts';
 import { decodeRemembering } from './msgpack/decode-remembering.ts';
 import { extensionType } from './msgpack/extension.ts';
 import { attachRemoteStack, markDecoded } from './remote-stack.ts';
@@ -63,6 +64,8 @@ interface InternalError {
   readonly field?: string | null;
   /** The stack of an error in a role's function. Version 0.1.0 ignores it. */
   readonly stack?: string | null;
+  /** The reference of the error's log entry. Versions before 0.6.0 ignore it, and log the error again. */
+  readonly reference?: string | null;
   readonly details?: Readonly<Record<string, unknown>> | null;
 }
 
@@ -80,9 +83,16 @@ export function errorToSend(error: ClusterError): InternalError {
   return { ...rendered, code: 'ROLE_FAILED', details: { [APP_ERROR]: appError } };
 }
 
-export function errorReceived({ code, message, field, details }: InternalError): ClusterError {
+/** Like `errorToSend`, for another instance, which also learns whether the error has been logged. */
+export function errorForPeer(error: ClusterError): InternalError {
+  const reference = logReferenceOf(error);
+  return { ...errorToSend(error), ...(reference && { reference }) };
+}
+
+export function errorReceived(sent: InternalError): ClusterError {
+  const { code, message, field, details, reference } = sent;
   const appError = code === 'ROLE_FAILED' ? details?.[APP_ERROR] : undefined;
-  return markDecoded(
+  const error = markDecoded(
     (appError === undefined ? undefined : receivedAppError({ ...appError, field }, message)) ??
       new ClusterError(isErrorCode(code) ? code : 'INTERNAL', {
         message,
@@ -90,6 +100,8 @@ export function errorReceived({ code, message, field, details }: InternalError):
         ...(details === undefined || details === null ? {} : { details }),
       }),
   );
+  if (typeof reference === 'string') markLogged(error, reference);
+  return error;
 }
 
 export function isInternalAnswer(decoded: unknown): decoded is InternalAnswer {
