@@ -56,6 +56,28 @@ describe('TupleCheck', () => {
     });
   }
 
+  it('says that an update would make an unsigned field negative', async () => {
+    const storage = new EngineStorage();
+    await storage.write((transaction) => {
+      const format = ['id', 'coins'].map((name) => ({ name, type: 'unsigned' }) as const);
+      transaction.createSpace('wallet', { format });
+      transaction.createIndex('wallet', { name: 'pk', parts: ['id'] });
+      transaction.insert('wallet', [1, 5]);
+    });
+    const message = 'Field 2 ("coins") of "wallet" must be unsigned, but would be negative.';
+    for (const amount of [7, 500, 2 ** 40]) {
+      const spend = [['-', 'coins', amount]] as const;
+      await assert.rejects(
+        storage.write((tx) => tx.update('wallet', [1], spend)),
+        { message },
+      );
+      await assert.rejects(
+        storage.write((tx) => tx.upsert('wallet', [1, 0], spend)),
+        { message },
+      );
+    }
+  });
+
   it('also rejects an oversized tuple from a role', async () => {
     const storage = new EngineStorage();
     await storage.write((transaction) => {

@@ -92,11 +92,12 @@ export class TupleCheck {
   #refuseType(field: number, bytes: Uint8Array, at: number): never {
     const { type, isNullable } = fieldTypeOf(this.#space, field);
     const wanted = isNullable ? `${type} or nil` : type;
-    throw this.#refusal(
-      field,
-      errorNumber.FIELD_TYPE,
-      `be ${wanted}, not ${typeNameAt(bytes, at)}`,
-    );
+    // The value may be the result of an update, whose caller has sent no value of a wrong type.
+    const found =
+      type === 'unsigned' && isNegativeAt(bytes, at)
+        ? 'but would be negative'
+        : `not ${typeNameAt(bytes, at)}`;
+    throw this.#refusal(field, errorNumber.FIELD_TYPE, `be ${wanted}, ${found}`);
   }
 
   #refuseMissing(count: number): never {
@@ -161,9 +162,11 @@ export class KeyCheck {
   #refuse(part: number, bytes: Uint8Array, at: number): never {
     const { field, type, path = '' } = this.#index.parts[part] ?? { field: 0, type: 'any' };
     const name = `${this.#space.format[field]?.name ?? `[${field}]`}${path}`;
+    const found =
+      type === 'unsigned' && isNegativeAt(bytes, at) ? 'negative' : typeNameAt(bytes, at);
     throw new ClusterError('TUPLE_INVALID', {
       field: name,
-      message: `Part ${part + 1} of a key of "${this.#space.name}.${this.#index.name}" must be ${type}, not ${typeNameAt(bytes, at)}.`,
+      message: `Part ${part + 1} of a key of "${this.#space.name}.${this.#index.name}" must be ${type}, not ${found}.`,
       protocolNumber: errorNumber.KEY_PART_TYPE,
     });
   }
@@ -178,6 +181,11 @@ function fieldTypeOf(
   if (format !== undefined) return format;
   const part = space.indexes.flatMap(({ parts }) => parts).find((each) => each.field === field);
   return part ?? { type: 'any', isNullable: true };
+}
+
+function isNegativeAt(bytes: Uint8Array, at: number): boolean {
+  const head = bytes[at] as number;
+  return head >= 0xe0 || (head >= 0xd0 && head <= 0xd3 && (bytes[at + 1] as number) >= 0x80);
 }
 
 function extensionAt(bytes: Uint8Array, at: number): number {
