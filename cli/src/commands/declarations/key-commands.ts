@@ -31,7 +31,7 @@ export function addKeyCommands(
       .addHelpText('after', explainTerms('bucket', 'vshard group'));
   add(
     'show',
-    "show a key's replica set and bucket, its rows and bytes per space, and its pending jobs",
+    "show a key's replica set and bucket, its rows and bytes per space, and its pending and dead jobs",
     SHOW,
   ).action(async (key: string, options: KeyOptions) => {
     const { showKey } = await import('../key/key.ts');

@@ -19,6 +19,7 @@ import type { Field } from '../../transfer/fields.ts';
 import { jsonLine } from '../../transfer/formats/json-text.ts';
 import { countRows } from '../../transfer/progress.ts';
 import { zonedTime } from '../zoned-time.ts';
+import { jobLines } from './job-lines.ts';
 
 export interface KeyOptions extends TargetOptions {
   readonly output: 'table' | 'json';
@@ -38,13 +39,12 @@ export async function showKey(key: string, options: KeyOptions, console: Console
       `${one.rows}`,
       `${one.bytes}`,
     ]);
-    const jobs = match.pendingJobs.map(({ name, count }) => `${count} ${name}`);
     return [
       printable(
         `Key ${match.key} is in bucket ${match.bucketId} of group ${match.group}, on ${match.replicaSet}.`,
       ),
       ...columns(['SPACE', 'SHARDING KEY', 'ROWS', 'BYTES'], rows),
-      printable(`Pending jobs: ${jobs.join(', ') || 'none'}`),
+      ...jobLines(match).map((line) => printable(line)),
     ].join('\n');
   });
   console.line(options.output === 'json' ? JSON.stringify(overview, null, 2) : blocks.join('\n\n'));

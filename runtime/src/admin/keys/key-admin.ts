@@ -12,17 +12,20 @@ import {
   type KeyRequest,
   type KeyRestore,
   type KeyRestoreRequest,
+  type OtherJobs,
 } from '../../contract/admin/keys.ts';
 import type { Topology } from '../../contract/cluster-config.ts';
 import type { CrudSpace } from '../../crud/core/crud-space.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import { ClusterError } from '../../foundation/errors.ts';
+import { encode } from '../../net/core/msgpack/encode.ts';
 import type { PeerInput, PeerMethod, PeerReply } from '../../net/peer-method.ts';
 import { PeerError } from '../../net/peers.ts';
 import { requireBuckets } from '../../sharding/buckets/bucket-call.ts';
 import type { RouterService } from '../../sharding/router/router-service.ts';
 import { isOwnSpace } from '../../storage/core/spaces/own-spaces.ts';
 import { type Lineage, ownerIn, planOwnPast, replaySet } from './archived-key.ts';
+import { type JobCount, totalsOf } from './core/key-jobs.ts';
 import { KeyReplay, type PastRows } from './core/key-replay.ts';
 import { type SpaceRows, toCopy } from './core/key-rows.ts';
 import { keyedSpace } from './core/keyed-space.ts';
@@ -55,6 +58,7 @@ interface Live {
 type GroupSpace = CrudSpace & { readonly group: string };
 
 const CALL_MS = 30_000;
+const JOBS_MS = 10_000;
 const RETRY_MS = 250;
 /** These errors prove that nothing was written. */
 const PASSING: readonly string[] = [
@@ -74,7 +78,11 @@ export class KeyAdmin {
 
   async show(request: KeyRequest): Promise<KeyOverview> {
     const { candidates } = await this.#find(request);
-    return { matches: await this.#measure(request, candidates) };
+    const [matches, jobs] = await Promise.all([
+      this.#measure(request, candidates),
+      Promise.all(byMeaning(candidates).map(([space]) => this.#findJobs(space))),
+    ]);
+    return { matches: matches.map((match, at) => ({ ...match, ...jobs[at] })) };
   }
 
   async export(request: KeyRequest): Promise<ExportedKey> {
@@ -191,11 +199,7 @@ export class KeyAdmin {
 
   /** One replica set of each group must respond, so the outage of one that does not store the key is no obstacle. */
   async #listSpaces(only: string | undefined): Promise<GroupSpace[]> {
-    const { topology, storesBuckets } = this.#options;
-    const storages = Object.entries(topology().replicasets).flatMap(
-      ([uuid, { roles, vshard_group: group }]) =>
-        storesBuckets(roles) && group === (only ?? group) ? { uuid, group } : [],
-    );
+    const storages = this.#storages().filter(({ group }) => group === (only ?? group));
     const groups = groupedBy(storages, ({ group }) => [group]).map(async (sets) => {
       const asked = sets.map(({ uuid }) => this.#ask(uuid, keyMethods.spaces, {}));
       const spaces = (await Promise.allSettled(asked)).flatMap((one) =>
@@ -211,6 +215,39 @@ export class KeyAdmin {
       .flat()
       .filter(({ definition }) => !isOwnSpace(definition.name))
       .sort((a, b) => a.definition.name.localeCompare(b.definition.name, 'en'));
+  }
+
+  #storages(): readonly { readonly uuid: string; readonly group: string }[] {
+    const { topology, storesBuckets } = this.#options;
+    return Object.entries(topology().replicasets).flatMap(
+      ([uuid, { roles, vshard_group: group }]) => (storesBuckets(roles) ? { uuid, group } : []),
+    );
+  }
+
+  /** Asks every leader once, so that the outage of an unrelated replica set only leaves a gap, which the result names. */
+  async #findJobs({ group, bucketId, values }: Candidate): Promise<OtherJobs> {
+    const { router } = this.#options;
+    const wanted = { group, bucketId, values: encode(values) };
+    const counts: JobCount[] = [];
+    const unsearched: string[] = [];
+    await Promise.all(
+      this.#storages().map(async ({ uuid, group: askedGroup }) => {
+        try {
+          counts.push(
+            ...(await router.ask(uuid, keyMethods.jobs, { ...wanted, askedGroup }, JOBS_MS)),
+          );
+        } catch (error) {
+          if (!(error instanceof PeerError || error instanceof ClusterError)) throw error;
+          unsearched.push(router.nameOf(uuid));
+        }
+      }),
+    );
+    return {
+      deadJobs: totalsOf(counts, { isIncoming: false, isDead: true }),
+      incomingJobs: totalsOf(counts, { isIncoming: true, isDead: false }),
+      deadIncomingJobs: totalsOf(counts, { isIncoming: true, isDead: true }),
+      unsearched: unsearched.sort(),
+    };
   }
 
   #measure({ key }: KeyRequest, candidates: readonly Candidate[]): Promise<KeyOverview['matches']> {

@@ -3,24 +3,25 @@ import type { KeyCopy, KeyRestore } from '../../contract/admin/keys.ts';
 import { shardedSpaces } from '../../crud/storage/storage-spaces.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import { ClusterError } from '../../foundation/errors.ts';
-import { type CallKey, isSameKey } from '../../functions/core/call-key.ts';
 import { JOB_SPACE } from '../../jobs/core/job-row.ts';
 import { decode } from '../../net/core/msgpack/decode.ts';
+import { encode } from '../../net/core/msgpack/encode.ts';
+import type { Tuple } from '../../net/core/values/values.ts';
 import { type PeerRequest, serve } from '../../net/peer-method.ts';
 import type { InternalHandlers } from '../../net/peers.ts';
 import type { BucketStorage } from '../../sharding/buckets/bucket-storage.ts';
 import { readRecords } from '../../sharding/core/migration-record.ts';
 import { bucketRefusal } from '../../storage/core/buckets/bucket-refusal.ts';
+import { BUCKET_ID } from '../../storage/core/buckets/sharding-metadata.ts';
 import type { RawVisitor, Reader, Transaction } from '../../storage/core/engine.ts';
-import { locateField } from '../../storage/core/memory/tuples/raw-values.ts';
 import { checkSchema } from './core/check-schema.ts';
+import { type JobCount, KeyJobs, totalsOf } from './core/key-jobs.ts';
 import {
   checksumOf,
   doneMigrations,
   fromCopy,
   readRows,
   requireSize,
-  type Scanned,
   type Size,
   scanKey,
   toCopy,
@@ -47,8 +48,9 @@ export class KeyStorage {
       ),
       serve(keyMethods.measure, async (place) => ({
         sizes: await this.#measure(place),
-        pendingJobs: await this.#countJobs(place),
+        pendingJobs: await this.#countPendingJobs(place),
       })),
+      serve(keyMethods.jobs, (request) => this.#findJobs(request)),
       serve(keyMethods.read, (place) => this.#copy(place)),
       serve(keyMethods.restore, (request) => this.#restore(request)),
     ]);
@@ -93,58 +95,74 @@ export class KeyStorage {
     return expected === null ? this.#read(place, restore) : this.#storage.write(restore);
   }
 
+  /** Reads the rows of a key of any size, and lets other requests run meanwhile. */
   async #measure(place: KeyPlace): Promise<readonly (Size & { name: string })[]> {
     const sizes = place.spaces.map((name) => ({ name, rows: 0, bytes: 0 }));
     for (const size of sizes) {
-      await this.#scan(
-        place,
-        (reader) => spaceOf(reader, place, size.name),
-        (_bytes, start, end) => {
-          size.rows += 1;
-          size.bytes += end - start;
-        },
-      );
+      const add: RawVisitor = (_bytes, start, end) => {
+        size.rows += 1;
+        size.bytes += end - start;
+      };
+      let after: Uint8Array | undefined;
+      do {
+        if (after !== undefined) await this.#clock.sleep(0);
+        const step = { after, limit: STEP_ROWS };
+        after = await this.#read(place, (reader) =>
+          scanKey(reader, spaceOf(reader, place, size.name), step, add),
+        );
+      } while (after !== undefined);
     }
     return sizes;
   }
 
-  async #countJobs(place: KeyPlace): Promise<readonly { name: string; count: number }[]> {
-    const { definition, values } = await this.#read(place, (reader) => ({
-      definition: reader.space(JOB_SPACE),
-      values: spaceOf(reader, place, place.spaces[0] ?? '').values,
-    }));
-    if (definition === undefined) return [];
-    const fields = ['name', 'state', 'key'].map((name) =>
-      definition.format.findIndex((one) => one.name === name),
+  async #countPendingJobs(place: KeyPlace): Promise<readonly { name: string; count: number }[]> {
+    const { values } = await this.#read(place, (reader) =>
+      spaceOf(reader, place, place.spaces[0] ?? ''),
     );
-    const jobs = { definition, pattern: new Map([[0, place.bucketId]]) };
-    const counts = new Map<string, number>();
-    await this.#scan(
-      place,
-      () => jobs,
-      (bytes, start) => {
-        const job = fields.map((field) => decode(bytes, locateField(bytes, start, field)));
-        const [name, state, key] = job as [string, string, CallKey];
-        if (state !== 'done' && state !== 'dead' && isSameKey(values, key))
-          counts.set(name, (counts.get(name) ?? 0) + 1);
-      },
-    );
-    return [...counts].map(([name, count]) => ({ name, count }));
+    const { bucketId } = place;
+    const jobs = new KeyJobs({ group: '', bucketId, values }, '');
+    await this.#addJobs(jobs, [bucketId], (work) => this.#read(place, work));
+    return totalsOf(jobs.counts, { isIncoming: false, isDead: false });
   }
 
-  /** Visits the rows of a key of any size, and lets other requests run meanwhile. */
-  async #scan(
-    place: KeyPlace,
-    find: (reader: Reader) => Scanned,
-    visit: RawVisitor,
+  async #findJobs({
+    askedGroup,
+    values,
+    ...place
+  }: PeerRequest<typeof keyMethods.jobs>): Promise<JobCount[]> {
+    const jobs = new KeyJobs({ ...place, values: decode(values) as Tuple }, askedGroup);
+    await this.#addJobs(jobs, [], (work) =>
+      this.#storage.read(work, { consistency: 'acknowledged' }),
+    );
+    return jobs.counts;
+  }
+
+  /** Reads the jobs of one bucket or of all, and lets other requests run meanwhile. */
+  async #addJobs(
+    jobs: KeyJobs,
+    bucket: readonly number[],
+    read: (work: (reader: Reader) => void) => Promise<void>,
   ): Promise<void> {
-    let after: Uint8Array | undefined;
-    for (;;) {
-      const step = { after, limit: STEP_ROWS };
-      after = await this.#read(place, (reader) => scanKey(reader, find(reader), step, visit));
-      if (after === undefined) return;
+    const range = {
+      index: BUCKET_ID,
+      iterator: 'EQ',
+      key: encode(bucket),
+      limit: STEP_ROWS,
+    } as const;
+    let last: Uint8Array | undefined;
+    do {
+      const after = last;
+      let left = STEP_ROWS;
+      last = undefined;
+      await read((reader) => {
+        if (reader.space(JOB_SPACE) === undefined) return;
+        reader.visit(JOB_SPACE, { ...range, after }, (bytes, start, end) => {
+          jobs.add(bytes, start);
+          if (--left === 0) last = new Uint8Array(bytes.subarray(start, end));
+        });
+      });
       await this.#clock.sleep(0);
-    }
+    } while (last !== undefined);
   }
 
   #read<T>(place: KeyPlace, work: (reader: Transaction) => T): Promise<T> {

@@ -3,6 +3,8 @@ import { describe, it } from 'node:test';
 import { type KeyCopy, keyCopySchema } from '../../contract/admin/keys.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import { silentLogger } from '../../foundation/logger.ts';
+import { jobSpace } from '../../jobs/core/job-row.ts';
+import { encode } from '../../net/core/msgpack/encode.ts';
 import { DateTime } from '../../net/core/values/datetime.ts';
 import { Decimal } from '../../net/core/values/decimal.ts';
 import { EncodedValue } from '../../net/core/values/encoded-value.ts';
@@ -78,6 +80,13 @@ async function open(...others: SpaceDefinition[]) {
     remove: (id: number) => storage.write((tx) => tx.delete('notes', [id])),
     titles: () => storage.read((reader) => reader.select('notes', []).map((row) => row[3])),
     measure: () => callOwn(handlers, keyMethods.measure, place),
+    jobs: (askedGroup: string) =>
+      callOwn(handlers, keyMethods.jobs, {
+        group: 'default',
+        bucketId: 1,
+        values: encode([7]),
+        askedGroup,
+      }),
     read: () => callOwn(handlers, keyMethods.read, place),
     restore: async (copy: KeyCopy) => send(copy, (await send(copy)).present?.checksum),
     replay: async () => {
@@ -157,21 +166,46 @@ describe('a typed key', () => {
 });
 
 describe('the size of a key', () => {
-  it('counts its rows over several steps, and its jobs that can still run', async () => {
-    const jobs = spaceOf('jobs', { bucket_id: 'unsigned', number: 'unsigned' });
-    const { storage, put, measure } = await open();
+  it('counts its rows and jobs over several steps, also dead jobs and those from other keys', async () => {
+    const { storage, put, measure, jobs } = await open();
+    assert.deepEqual(await jobs('default'), []);
     for (let id = 0; id < 4100; id++) await put(id, 7 + (id % 2), `${id}`);
     await storage.write((tx) => {
-      const more = ['name', 'state', 'key'].map((name) => ({ name, type: 'any' }) as const);
-      createSpaceIn(tx, { ...jobs, name: '_job', format: [...jobs.format, ...more] });
-      tx.insert('_job', [1, 1, 'mail', 'ready', [7]]);
-      tx.insert('_job', [1, 2, 'mail', 'dead', [7]]);
-      tx.insert('_job', [1, 3, 'mail', 'ready', ['7']]);
+      const format = jobSpace.format.map((field, at) => ({ ...field, isNullable: at > 1 }));
+      createSpaceIn(tx, {
+        name: '_job',
+        format,
+        indexes: [{ name: 'bucket_id', parts: ['bucket_id', 'number'] }],
+      });
+      let number = 0;
+      const add = (name: string, state: string, key: unknown, target?: unknown[]) => {
+        const job = { bucket_id: 1, number: ++number, name, state, key: [key], target };
+        tx.insert(
+          '_job',
+          format.map(({ name }) => job[name as keyof typeof job] ?? null),
+        );
+      };
+      add('mail', 'ready', 7);
+      add('mail', 'ready', '7');
+      for (let at = 0; at < 4100; at++) add('pay', 'delayed', 8, ['default', 1, [7 + (at % 2)]]);
+      add('mail', 'dead', 7);
+      add('pay', 'dead', 8, ['default', 1, [7]]);
+      add('pay', 'done', 8, ['default', 1, [7]]);
+      add('pay', 'ready', 8, ['cold', 1, [7]]);
     });
-    assert.partialDeepStrictEqual(await measure(), {
-      sizes: [{ rows: 2050 }],
-      pendingJobs: [{ name: 'mail', count: 1 }],
-    });
+    assert.partialDeepStrictEqual(await measure(), { sizes: [{ rows: 2050 }] });
+    assert.deepEqual((await measure()).pendingJobs, [{ name: 'mail', count: 1 }]);
+    const incoming = [
+      { name: 'pay', isIncoming: true, isDead: false, count: 2050 },
+      { name: 'pay', isIncoming: true, isDead: true, count: 1 },
+    ];
+    assert.deepEqual(await jobs('cold'), incoming);
+    assert.deepEqual(await jobs('default'), [
+      { name: 'mail', isIncoming: false, isDead: false, count: 1 },
+      incoming[0],
+      { name: 'mail', isIncoming: false, isDead: true, count: 1 },
+      incoming[1],
+    ]);
   });
 });
 

@@ -22,6 +22,21 @@ export const keyMethods = {
       pendingJobs: z.array(z.object({ name: z.string(), count: z.int() })),
     }),
   },
+  /** Every leader is asked, because a mutation job is stored with the key that has enqueued it. Version 0.5.0 lacks this. */
+  jobs: {
+    name: 'keys.jobs',
+    input: z.object({
+      group: z.string(),
+      bucketId: z.int().min(1),
+      /** The key's parts, in MessagePack. */
+      values: z.instanceof(Uint8Array),
+      /** The group of the replica set that is asked. */
+      askedGroup: z.string(),
+    }),
+    output: z.array(
+      z.object({ name: z.string(), isIncoming: z.boolean(), isDead: z.boolean(), count: z.int() }),
+    ),
+  },
   read: { name: 'keys.read', input: placeSchema, output: keyCopySchema },
   restore: {
     name: 'keys.restore',

@@ -9,6 +9,20 @@ export const keyRequestSchema = z.strictObject({
 });
 export type KeyRequest = z.infer<typeof keyRequestSchema>;
 
+const jobCountsSchema = z.array(z.object({ name: z.string(), count: z.int() }));
+
+/** Version 0.5.0 does not report these. */
+const otherJobsSchema = z.object({
+  /** The dead jobs that the key has enqueued. */
+  deadJobs: jobCountsSchema,
+  /** The pending mutation jobs that other keys have enqueued for this one. */
+  incomingJobs: jobCountsSchema,
+  deadIncomingJobs: jobCountsSchema,
+  /** The replica sets whose jobs are missing from these three lists. */
+  unsearched: z.array(z.string()),
+});
+export type OtherJobs = z.infer<typeof otherJobsSchema>;
+
 export const keyOverviewSchema = z.object({
   /** One entry for each thing that the key can mean, such as customer 7 and order 7. */
   matches: z.array(
@@ -18,7 +32,9 @@ export const keyOverviewSchema = z.object({
       group: z.string(),
       bucketId: z.int(),
       replicaSet: z.string(),
-      pendingJobs: z.array(z.object({ name: z.string(), count: z.int() })),
+      /** The pending jobs that the key has enqueued. */
+      pendingJobs: jobCountsSchema,
+      ...otherJobsSchema.partial().shape,
       /** The sharding key of the first space. */
       shardingKey: z.array(z.string()),
       spaces: z.array(

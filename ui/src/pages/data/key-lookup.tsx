@@ -67,11 +67,33 @@ export function KeyLookup(): ReactNode {
   );
 }
 
+function jobsOf(match: Match): string {
+  const {
+    pendingJobs,
+    deadJobs = [],
+    incomingJobs = [],
+    deadIncomingJobs = [],
+    unsearched = [],
+  } = match;
+  const total = (jobs: Match['pendingJobs']): number => sum(jobs.map((job) => job.count));
+  const others = [
+    [deadJobs, 'dead job', ''],
+    [incomingJobs, 'pending job', ' from other keys'],
+    [deadIncomingJobs, 'dead job', ' from other keys'],
+  ] as const;
+  const parts = others.flatMap(([jobs, noun, from]) => {
+    const names = jobs.map(({ name }) => name).join(', ');
+    return jobs.length > 0 ? `${plural(total(jobs), noun)}${from} (${names})` : [];
+  });
+  const gap =
+    unsearched.length > 0 ? ` The jobs on ${unsearched.join(', ')} could not be searched.` : '';
+  return `${[plural(total(pendingJobs), 'pending job'), ...parts].join(', ')}.${gap}`;
+}
+
 function Found({ match }: { match: Match }): ReactNode {
-  const { key, group, bucketId, replicaSet, pendingJobs, spaces } = match;
+  const { key, group, bucketId, replicaSet, spaces } = match;
   const all = useGet<SpacesOverview>('spaces').data?.spaces ?? [];
   const title = `Key ${key} in ${spaces.map(({ name }) => name).join(', ')}`;
-  const jobs = plural(sum(pendingJobs.map((job) => job.count)), 'pending job');
   const link = (name: string): ReactNode => {
     const space = all.find((one) => one.name === name && one.group === group);
     if (space === undefined) return name;
@@ -86,7 +108,7 @@ function Found({ match }: { match: Match }): ReactNode {
     );
   };
   return (
-    <Card title={title} subtitle={`Bucket ${bucketId} on ${replicaSet}, with ${jobs}.`}>
+    <Card title={title} subtitle={`Bucket ${bucketId} on ${replicaSet}, with ${jobsOf(match)}`}>
       <Table label={title} columns={['Space', '>Rows', '>Size']}>
         {spaces.map((space) => (
           <tr key={space.name}>

@@ -22,7 +22,7 @@ export interface SpaceRows {
   readonly tuples: Uint8Array;
 }
 
-export type Scanned = Pick<KeyedSpace, 'definition' | 'pattern'>;
+type Scanned = Pick<KeyedSpace, 'definition' | 'pattern'>;
 
 const MIB = 2 ** 20;
 

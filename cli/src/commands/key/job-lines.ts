@@ -1,0 +1,36 @@
+/** Describes the jobs of a key for `tonearm key show`. */
+import type { OperationOutput } from '@tonearm/runtime/contract';
+
+type Match = OperationOutput<'showKey'>['matches'][number];
+type Jobs = Pick<
+  Match,
+  'pendingJobs' | 'deadJobs' | 'incomingJobs' | 'deadIncomingJobs' | 'unsearched'
+>;
+
+export function jobLines(jobs: Jobs): readonly string[] {
+  const { pendingJobs, deadJobs = [], incomingJobs = [], deadIncomingJobs = [], unsearched } = jobs;
+  const others = [
+    ['Dead jobs', deadJobs],
+    ['Pending jobs from other keys', incomingJobs],
+    ['Dead jobs from other keys', deadIncomingJobs],
+  ] as const;
+  const lines = [
+    `Pending jobs: ${listOf(pendingJobs) || 'none'}`,
+    ...others.flatMap(([title, counts]) =>
+      counts.length > 0 ? `${title}: ${listOf(counts)}` : [],
+    ),
+  ];
+  if (deadJobs.length + deadIncomingJobs.length > 0)
+    lines.push('Run `tonearm job list NAME` to see why they died.');
+  const gap = 'Dead jobs and jobs from other keys may be missing:';
+  if (unsearched === undefined) lines.push(`${gap} the instance runs an older version.`);
+  else if (unsearched.length > 0)
+    lines.push(
+      `${gap} ${unsearched.join(', ')} did not respond in time, or runs an older version.`,
+    );
+  return lines;
+}
+
+function listOf(counts: Match['pendingJobs']): string {
+  return counts.map(({ name, count }) => `${count} ${name}`).join(', ');
+}
