@@ -7,6 +7,7 @@ import type { InstanceStatus } from '@tonearm/runtime/contract';
 import { parse } from 'yaml';
 import { OperatedCluster, POD_UNAVAILABLE } from '../support/clusters/operated-cluster.ts';
 import { environmentOf, isAlive, processesIn } from '../support/processes.ts';
+import { listeningAddresses } from '../support/sockets.ts';
 import { despite, eventually, UNREACHABLE } from '../support/wait-until.ts';
 
 const manifest = path.resolve(import.meta.dirname, '../../examples/employees/cluster.yaml');
@@ -52,6 +53,15 @@ describe('employees on a laptop', () => {
     const port = 8081 + up.portOffset;
     const isTaken = up.output.includes(`port ${port} is in use`);
     assert.equal(router === `http://127.0.0.1:${port}`, !isTaken, up.output);
+  });
+
+  it('listens only on loopback', { skip: process.platform !== 'linux' }, () => {
+    const addresses = listeningAddresses(new Set(processesIn(up.folder)));
+    assert.ok(addresses.length > 10, addresses.join());
+    assert.deepEqual(
+      addresses.filter((address) => !/ [\dA-F]{6}7F:/.test(address)),
+      [],
+    );
   });
 
   it('shows the leaders without being given an instance or a cookie', async () => {

@@ -3,9 +3,10 @@
  * selected processes without closing their connections, like a network that drops packets. It finds the owner of a
  * connection in procfs, so it works only on Linux.
  */
-import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import { freePorts } from '../../../runtime/src/testing/free-ports.ts';
+import { inodesOf } from '../sockets.ts';
 
 interface Link {
   readonly inode: string;
@@ -109,30 +110,4 @@ function inodeOf(port: number, toPort: number): string {
     if (fields[1] === hex(port) && fields[2] === hex(toPort)) return fields[9] ?? '';
   }
   return '';
-}
-
-function inodesOf(pids: ReadonlySet<number>): ReadonlySet<string> {
-  const inodes = new Set<string>();
-  for (const pid of pids) {
-    for (const file of filesOf(pid)) {
-      const inode = /^socket:\[(\d+)\]$/.exec(file)?.[1];
-      if (inode !== undefined) inodes.add(inode);
-    }
-  }
-  return inodes;
-}
-
-function filesOf(pid: number): readonly string[] {
-  const folder = `/proc/${pid}/fd`;
-  try {
-    return readdirSync(folder).flatMap((name) => {
-      try {
-        return [readlinkSync(`${folder}/${name}`)];
-      } catch {
-        return []; // The file descriptor was closed in the meantime.
-      }
-    });
-  } catch {
-    return []; // The process has exited.
-  }
 }
