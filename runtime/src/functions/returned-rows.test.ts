@@ -226,8 +226,15 @@ describe('a result that is derived from a row', () => {
 
   it('waits if it has the name of a renamed field as a string', async () => {
     const entries = reads(old, (tx) => Object.entries(tx(old).getOrThrow('a')));
-    await assert.rejects(call(await start(), reads(next, by), entries), stale('credit'));
-    assert.match(predicted(entries, reads(next, by)), /^waits .*returns the row itself/);
+    const loop = reads(old, (tx) => {
+      const names = [];
+      for (const name in tx(old).getOrThrow('a')) names.push(name);
+      return names;
+    });
+    for (const listing of [entries, loop]) {
+      await assert.rejects(call(await start(), reads(next, by), listing), stale('credit'));
+      assert.match(predicted(listing, reads(next, by)), /^waits .*returns the row itself/);
+    }
   });
 
   it('is not replayed from a receipt with the former key', async () => {

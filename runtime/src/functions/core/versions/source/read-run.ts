@@ -1,8 +1,8 @@
 /** Reads from the source of `run` how it builds its result. The source of its helpers is not available. */
 import type { AnyNode } from 'acorn';
 import type { Literal } from '../row-terms.ts';
+import { listsFields } from './field-listings.ts';
 import {
-  dottedName,
   type FunctionNode,
   isFunction,
   keyOf,
@@ -19,14 +19,13 @@ export interface RunSource {
   readonly keys: readonly string[];
   /** For each pattern such as `{ name, ...rest }`, the keys that it takes out. */
   readonly besideRest: readonly (readonly string[])[];
-  /** Whether it turns the field names of a row into strings, as `Object.keys(row)` does. */
+  /** Whether it turns the field names of a row into strings, as `Object.keys(row)` or `for…in` does. */
   readonly listsFields: boolean;
   /** Whether it calls a function that would notice a symbol on a row. */
   readonly seesSymbols: boolean;
   readonly returnsRowAt: (path: Path) => boolean;
 }
 
-const LISTS_KEYS = ['Object.keys', 'Object.entries', 'JSON.stringify'];
 const SEES_SYMBOLS = [
   'isDeepStrictEqual',
   'isEqual',
@@ -63,11 +62,6 @@ function read(run: FunctionNode, tokens: readonly string[]): RunSource {
   for (const node of returned)
     for (const part of [...partsOf(node), ...flow.valuesOf(node)]) returned.add(part);
   const literals = nodes.flatMap((node) => literalOf(node, returned.has(node)) ?? []);
-  const listed = nodes.flatMap((node) =>
-    node.type === 'CallExpression' && LISTS_KEYS.includes(dottedName(node.callee))
-      ? node.arguments.slice(0, 1)
-      : [],
-  );
   return {
     literals,
     keys: [...new Set(literals.flatMap(({ keys }) => keys))].sort(),
@@ -76,7 +70,7 @@ function read(run: FunctionNode, tokens: readonly string[]): RunSource {
         ? [keysOf(node.properties)]
         : [],
     ),
-    listsFields: listed.some((node) => flow.isRow([node, []]) || flow.isRow([node, [0]])),
+    listsFields: listsFields(run, flow, nodes),
     seesSymbols: tokens.some((token) => SEES_SYMBOLS.includes(token)),
     returnsRowAt: (path) => flow.returnsRowAt(path),
   };

@@ -46,18 +46,24 @@ export class RowFlow {
 
   /** Whether an object at this place in the result can only be a row or a copy of one. */
   returnsRowAt(path: Path): boolean {
-    return resultsOf(this.#run).every((node) => this.isRow([node, path]));
+    return resultsOf(this.#run).every((node) => this.#isRow([node, path]));
   }
 
-  isRow([node, path]: Place, depth = 0): boolean {
+  #isRow([node, path]: Place, depth = 0): boolean {
     const sources = depth < DEPTH_MAX ? this.#sourcesOf(node, path) : undefined;
-    return sources?.every((place) => place !== undefined && this.isRow(place, depth + 1)) ?? false;
+    return sources?.every((place) => place !== undefined && this.#isRow(place, depth + 1)) ?? false;
   }
 
   /** Whether a node calls a method of `tx` or of `tx(space)`. */
   usesTransaction(node: AnyNode): boolean {
     if (node.type !== 'CallExpression' || node.callee.type !== 'MemberExpression') return false;
     return this.#isTransaction(node.callee.object) || this.#isSpace(node.callee.object);
+  }
+
+  /** Returns where the rows are in the result of a call, if it is one of a method of `tx(space)`. */
+  rowsIn({ callee }: Pick<CallExpression, 'callee'>): Path | undefined {
+    const isOfSpace = callee.type === 'MemberExpression' && this.#isSpace(callee.object);
+    return isOfSpace ? ROWS_AT.get(keyOf(callee) ?? '') : undefined;
   }
 
   /** Returns the expressions from which a variable gets its values, as far as they are known. */

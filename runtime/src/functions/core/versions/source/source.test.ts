@@ -96,4 +96,50 @@ describe('the source of "run"', () => {
     it(`${isRow ? 'proves' : 'does not prove'} a row in: ${body}`, () => {
       assert.equal(readRun(compile(`(tx, input) => { ${body} }`)).returnsRowAt(path), isRow);
     });
+
+  const listsFields = (body: string): boolean =>
+    readRun(compile(`(tx, input) => { const row = tx(s).get(1), rows = tx(s).select(); ${body} }`))
+      .listsFields;
+
+  for (const body of [
+    'for (const k in row) out.push(k)',
+    'for (const k in row ?? {}) out.push(k)',
+    'for (const each of tx(s).pairs()) for (const k in each) out.push(k)',
+    'return Object.getOwnPropertyNames(rows[0])',
+    'return Reflect.ownKeys(rows.at(-1))',
+    'return Object.keys(Object.getOwnPropertyDescriptors(row))',
+    'return String(new URLSearchParams(row))',
+    'return util.inspect(row)',
+    'return JSON.stringify({ data: { rows } })',
+    'return JSON.stringify(tx(s).page())',
+    'return rows.map(Object.keys)',
+    'return rows.flatMap((each) => Object.entries(each))',
+    'rows.forEach(function (each) { out.push(...Object.keys(each)) })',
+    'return rows.reduce((all, each) => [...all, ...Object.keys(each)], [])',
+    'return Array.from(rows, (each) => Object.keys(each))',
+    'const { rows: [first] } = tx(s).page(); return Object.keys(first)',
+    'const { secret, ...rest } = row; return Object.keys(rest)',
+    'let found; if (input) found = rows.find(Boolean); return Object.keys({ ...found, ...input })',
+    'const all = []; all.push(row); return Object.keys(all[0])',
+    'const byId = new Map(); byId.set(1, row); return Object.keys(byId.get(1))',
+    'const names = (of) => Object.keys(of); return names(row)',
+    'function load(n) { return n ? load(n - 1) : row } return Object.keys(load(3))',
+    'return Object.keys(Object.assign({}, row))',
+  ])
+    it(`lists the fields of a row in: ${body}`, () => assert.ok(listsFields(body)));
+
+  for (const body of [
+    'for (const k in input) out.push(k); return row',
+    'for (const k in row.settings) out.push(k)',
+    'for (const at in rows) out.push(rows[at].id)',
+    'for (const [at, each] of rows.entries()) out.push(each.id)',
+    'return Object.values(row)',
+    'return Object.keys({ row })',
+    'return JSON.stringify(rows.map(({ id }) => id))',
+    'return JSON.stringify(row && row[input.field])',
+    'return JSON.stringify(tx(s).page().next)',
+    'return tx(log).insert({ text: JSON.stringify(row) })',
+    'let nested = row; while (input) nested = { a: [nested] }; return Object.keys(input)',
+  ])
+    it(`lists no fields of a row in: ${body}`, () => assert.ok(!listsFields(body)));
 });
