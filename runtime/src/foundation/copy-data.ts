@@ -31,6 +31,12 @@ export function shallowCopy(data: object): object {
   }
 }
 
+/** Whether it is an array or a plain object. */
+export function isPlainData(data: object): boolean {
+  const prototype: unknown = Object.getPrototypeOf(data);
+  return Array.isArray(data) || prototype === Object.prototype || prototype === null;
+}
+
 function isObject(data: unknown): data is object {
   return typeof data === 'object' && data !== null;
 }
@@ -44,12 +50,10 @@ function copyOf(data: object, copies: Map<object, object>): object {
   if (known !== undefined) return known;
   const copy = shallowCopy(data);
   copies.set(data, copy);
-  if (copy === data || copy instanceof Uint8Array || copy instanceof Set || copy instanceof Date)
-    return copy;
-  if (copy instanceof Map) {
+  if (copy === data) return data;
+  if (copy instanceof Map)
     for (const [key, member] of copy) if (isObject(member)) copy.set(key, copyOf(member, copies));
-    return copy;
-  }
+  if (!isPlainData(copy)) return copy;
   const members = copy as Record<string | number, unknown>;
   for (const key of Array.isArray(copy) ? copy.keys() : Object.keys(copy)) {
     const member = members[key];

@@ -4,7 +4,7 @@
  * The copies behave alike at every size, and are real objects, because `structuredClone` rejects a proxy. To keep them
  * cheap, a large property is copied when it is first read, and a part that is frozen at every depth is shared.
  */
-import { copyData, shallowCopy } from './copy-data.ts';
+import { copyData, isPlainData, shallowCopy } from './copy-data.ts';
 
 /** Copying this many values costs about as much as putting their copy off. */
 const EAGER_VALUES_MAX = 100;
@@ -41,8 +41,7 @@ function planOf(source: unknown, plans: Map<object, Plan | undefined>): Plan | u
   }
   if (shallowCopy(source) === source) return undefined;
   const entries = entriesOf(source);
-  const prototype: unknown = Object.getPrototypeOf(source);
-  const isPlain = Array.isArray(source) || prototype === Object.prototype || prototype === null;
+  const isPlain = isPlainData(source);
   const plan: Plan = {
     shallow: shallowCopier(source, isPlain, entries),
     isFrozen: isPlain && Object.isFrozen(source),

@@ -141,7 +141,7 @@ export class KeyStorage {
   async #addJobs(
     jobs: KeyJobs,
     bucket: readonly number[],
-    read: (work: (reader: Reader) => void) => Promise<void>,
+    read: <T>(work: (reader: Reader) => T) => Promise<T>,
   ): Promise<void> {
     const range = {
       index: BUCKET_ID,
@@ -149,20 +149,19 @@ export class KeyStorage {
       key: encode(bucket),
       limit: STEP_ROWS,
     } as const;
-    let last: Uint8Array | undefined;
-    do {
-      const after = last;
+    let after: Uint8Array | undefined;
+    const step = (reader: Reader): Uint8Array | undefined => {
+      if (reader.space(JOB_SPACE) === undefined) return undefined;
       let left = STEP_ROWS;
-      last = undefined;
-      await read((reader) => {
-        if (reader.space(JOB_SPACE) === undefined) return;
-        reader.visit(JOB_SPACE, { ...range, after }, (bytes, start, end) => {
-          jobs.add(bytes, start);
-          if (--left === 0) last = new Uint8Array(bytes.subarray(start, end));
-        });
+      let last: Uint8Array | undefined;
+      reader.visit(JOB_SPACE, { ...range, after }, (bytes, start, end) => {
+        jobs.add(bytes, start);
+        if (--left === 0) last = new Uint8Array(bytes.subarray(start, end));
       });
+      return last;
+    };
+    for (after = await read(step); after !== undefined; after = await read(step))
       await this.#clock.sleep(0);
-    } while (last !== undefined);
   }
 
   #read<T>(place: KeyPlace, work: (reader: Transaction) => T): Promise<T> {

@@ -134,7 +134,7 @@ export class RowOperations {
       preserved,
       retired,
       bucketId,
-      values: encodeTyped(values, isOfKey ? primaryOf(space).parts : space.definition.format),
+      values: encodeTyped(space, values, isOfKey),
       keyHash: () => keyHashIn(space, values, isOfKey),
       operations: operations === undefined ? null : encode(toValues(operations, 'operations')),
       fields: fieldNumbers(space.definition, options.fields),
@@ -185,7 +185,10 @@ function storageRequest(prepared: Prepared): GetRequest | WriteRequest {
 }
 
 /** Encodes a row or a key with its UUIDs in their stored form, which saves the storage a conversion. */
-function encodeTyped(values: Tuple, fields: readonly { readonly type: FieldType }[]): Uint8Array {
+function encodeTyped(space: CrudSpace, values: Tuple, isKey: boolean): Uint8Array {
+  const fields: readonly { readonly type: FieldType }[] = isKey
+    ? primaryOf(space).parts
+    : space.definition.format;
   if (!fields.some(({ type }) => type === 'uuid')) return encode(values);
   return encodeWith((out) => {
     out.arrayHeader(values.length);

@@ -57,8 +57,8 @@ describe('KeyTally', () => {
 
   it('lists every source of a key, the heaviest first', () => {
     const tally = new KeyTally();
-    for (const [at, source] of [...'abcdeeff'].entries()) tally.add('key', at + 1, source);
-    assert.deepEqual(tally.heaviest(1)[0]?.sources, [...'fedcba']);
+    for (const [at, source] of 'abcdeeff'.split('').entries()) tally.add('key', at + 1, source);
+    assert.deepEqual(tally.heaviest(1)[0]?.sources, 'fedcba'.split(''));
   });
 });
 
