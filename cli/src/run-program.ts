@@ -1,5 +1,7 @@
 /** Runs a command line, and sets the exit code: 0 on success, 1 on failure and 2 for a usage error. */
+
 import { type Command, CommanderError } from 'commander';
+import { checkArgumentEncoding } from './argument-encoding.ts';
 import { CommandError } from './command-error.ts';
 import type { Console } from './console.ts';
 
@@ -15,6 +17,7 @@ export async function exitCodeOf(
   argv?: readonly string[],
 ): Promise<number> {
   try {
+    checkArgumentEncoding(argv ?? process.argv);
     await program.parseAsync(argv);
     return 0;
   } catch (error) {

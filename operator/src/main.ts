@@ -1,8 +1,10 @@
 /** The operator's entry point. It reads the settings, starts the operator and handles signals. */
+
 import { createPrivateKey, createPublicKey } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { setFlagsFromString } from 'node:v8';
-import { createLogger, systemClock } from '@tonearm/runtime/foundation';
+import { createLogger, type Logger, systemClock } from '@tonearm/runtime/foundation';
+import { decodeBytes } from '@tonearm/runtime/internal';
 import { defaultSource } from './adapters/kube-server.ts';
 import { helpText } from './help.ts';
 import { startOperator } from './manager.ts';
@@ -34,7 +36,7 @@ async function run(settings: Settings): Promise<void> {
       ? { kubeConfig: defaultSource(process.env, settings.serviceAccountDirectory) }
       : {}),
     ...(keys === undefined ? {} : { keys }),
-    defaultStateProvider: defaultProviderOf(settings, readStateboardPassword(settings)),
+    defaultStateProvider: defaultProviderOf(settings, readStateboardPassword(settings, logger)),
   });
   for (const name of ['SIGINT', 'SIGTERM'] as const) {
     process.once(name, () => {
@@ -52,15 +54,17 @@ async function run(settings: Settings): Promise<void> {
 
 function readKeys({ keyFile }: Settings): OperatorKeys | undefined {
   if (keyFile === undefined) return undefined;
-  const privateKey = readFileSync(keyFile, 'utf8');
+  const privateKey = decodeBytes(readFileSync(keyFile)).text;
   const publicKey = createPublicKey(createPrivateKey(privateKey));
   return { privateKey, publicKey: publicKey.export({ type: 'spki', format: 'pem' }).toString() };
 }
 
-function readStateboardPassword({
-  defaultStateProvider,
-  stateboardPasswordFile,
-}: Settings): string {
+function readStateboardPassword(
+  { defaultStateProvider, stateboardPasswordFile }: Settings,
+  logger: Logger,
+): string {
   if (defaultStateProvider !== 'stateboard' || stateboardPasswordFile === undefined) return '';
-  return readFileSync(stateboardPasswordFile, 'utf8').trim();
+  const { text, problem } = decodeBytes(readFileSync(stateboardPasswordFile));
+  if (problem !== undefined) logger.warn({}, `a part of ${stateboardPasswordFile} ${problem}`);
+  return text.trim();
 }

@@ -248,6 +248,7 @@ class Operator {
       caches,
       publisher: new StatusPublisher((target, status) => admin.publishStatus(target, status)),
       observer: new ClusterObserver({
+        logger,
         kube,
         caches,
         admin,

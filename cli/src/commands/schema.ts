@@ -1,19 +1,12 @@
 /** `tonearm schema`, which reads and applies a cluster's YAML schema through any of its instances. */
-import { readFileSync } from 'node:fs';
-import {
-  adminRequest,
-  decodeText,
-  type OperationOutput,
-  YamlError,
-} from '@tonearm/runtime/contract';
-import { CommandError } from '../command-error.ts';
+
+import { adminRequest, type OperationOutput } from '@tonearm/runtime/contract';
 import { callAdmin } from '../connection/admin-client.ts';
 import { type AdminTarget, findTarget, type TargetOptions } from '../connection/admin-target.ts';
 import type { Console } from '../console.ts';
+import { readText } from '../terminal/read-text.ts';
 
 type Preview = OperationOutput<'checkSchema'>;
-
-const STANDARD_INPUT = 0;
 
 export async function printSchema(options: TargetOptions, console: Console): Promise<void> {
   const text = await callAdmin(await findTarget(options, process.env), adminRequest('getSchema'));
@@ -25,7 +18,7 @@ export async function checkSchema(
   options: TargetOptions,
   console: Console,
 ): Promise<void> {
-  const text = readSchema(file);
+  const text = await readText(file);
   const preview = await previewOf(await findTarget(options, process.env), text);
   console.line(`The schema is valid. ${tell(preview, 'would be created')}`);
 }
@@ -35,7 +28,7 @@ export async function applySchema(
   options: TargetOptions,
   console: Console,
 ): Promise<void> {
-  const text = readSchema(file);
+  const text = await readText(file);
   const target = await findTarget(options, process.env);
   const preview = await previewOf(target, text);
   await callAdmin(target, adminRequest('setSchema', text));
@@ -44,16 +37,6 @@ export async function applySchema(
 
 function previewOf(target: AdminTarget, text: string): Promise<Preview> {
   return callAdmin(target, adminRequest('checkSchema', text));
-}
-
-/** Reads the text of a schema file, or of standard input if `file` is `-`. */
-function readSchema(file: string): string {
-  try {
-    return decodeText(readFileSync(file === '-' ? STANDARD_INPUT : file));
-  } catch (error) {
-    const reason = error instanceof YamlError ? '' : 'cannot be read: ';
-    throw new CommandError(`the schema ${reason}${(error as Error).message}`, 2);
-  }
 }
 
 function tell({ spaces, sequences }: Preview, what: string): string {

@@ -1,6 +1,7 @@
 /** The address of an instance, and the credentials with which a command calls it. */
-import { readFileSync } from 'node:fs';
+
 import { CommandError } from '../command-error.ts';
+import { readTextOrWarn } from '../terminal/read-text.ts';
 import type { RequiredTls, Send } from './send-over.ts';
 
 export interface AdminTarget {
@@ -61,7 +62,7 @@ function cookieOf({ cookieFile }: CredentialOptions, given: string): string {
     );
   }
   try {
-    return readFileSync(cookieFile, 'utf8').trim();
+    return readTextOrWarn(cookieFile).trim();
   } catch (error) {
     throw new CommandError(`--cookie-file cannot be read: ${(error as Error).message}`, USAGE);
   }

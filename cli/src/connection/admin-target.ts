@@ -3,10 +3,12 @@
  * one of a local `tonearm up` cluster, or one that is listed in `instances.yml`. Any instance will do, because each one
  * serves the whole admin API.
  */
+
 import { z } from 'zod';
 import { CommandError } from '../command-error.ts';
 import type { ProjectOptions } from '../hosts/project.ts';
 import { namesApplication } from '../target-options.ts';
+import { textOfSecret } from '../terminal/read-text.ts';
 import { type AdminTarget, authorizationOf } from './admin-credentials.ts';
 import { localServer, readLocal } from './local-api.ts';
 import { loopbackTarget, readRequiredTls, trustCaFile } from './trust.ts';
@@ -77,7 +79,7 @@ export async function findTarget(
   const { cluster, namespace } = pickCluster(instances, options.cluster);
   const secret = `${server}/api/v1/namespaces/${namespace}/secrets/${cluster}-cookie`;
   const { data } = secretSchema.parse(await readLocal(secret));
-  const cookie = Buffer.from(data.cookie, 'base64').toString();
+  const cookie = textOfSecret(data.cookie);
   const own = instances.filter((one) => one.cluster === cluster && one.namespace === namespace);
   const tls = await readRequiredTls(secret.replace(/cookie$/, 'internal-tls'));
   return loopbackTarget(await firstThatAnswers(own, cluster), cookie, tls);

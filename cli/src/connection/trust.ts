@@ -1,8 +1,10 @@
 /** Decides which certificate authority (CA) a CLI command trusts when it calls an instance over HTTPS. */
+
 import { readFileSync } from 'node:fs';
 import { decodeText, TLS_FILES, TLS_POLICY_FILE, tlsPolicySchema } from '@tonearm/runtime/contract';
 import { z } from 'zod';
 import { CommandError } from '../command-error.ts';
+import { textOfSecret } from '../terminal/read-text.ts';
 import { type AdminTarget, basicAuth } from './admin-credentials.ts';
 import { readLocal } from './local-api.ts';
 import type { RequiredTls } from './send-over.ts';
@@ -32,7 +34,7 @@ export function loopbackTarget(address: string, cookie: string, tls?: RequiredTl
 
 export async function readRequiredTls(secretUrl: string): Promise<RequiredTls | undefined> {
   const secret = secretSchema.safeParse(await readLocal(secretUrl).catch(() => undefined)).data;
-  return requiredTls((key) => Buffer.from(secret?.data[key] ?? '', 'base64').toString());
+  return requiredTls((key) => textOfSecret(secret?.data[key] ?? ''));
 }
 
 /**

@@ -1,7 +1,9 @@
 /** Reads the manifests that `tonearm up` applies, and finds the local application folder to run for each image. */
+
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import path from 'node:path';
-import { decodeText, loadYamlDocuments, YamlError } from '@tonearm/runtime/contract';
+import { loadYamlDocuments, YamlError } from '@tonearm/runtime/contract';
+import { decodeBytes } from '@tonearm/runtime/internal';
 import { keysOf, lineOf } from '../hosts/yaml-lines.ts';
 import { isObject, type JsonObject, textAt } from './api/json.ts';
 import { ENTRY_FILES, entryFileOf } from './node/pods/images.ts';
@@ -38,7 +40,7 @@ export function lineOfRejection(
   const field = /[ [.]((?:spec|metadata)(?:\.[\w-]+|\[\d+\])*): /.exec(reason)?.[1];
   if (field === undefined || !existsSync(file)) return undefined;
   return lineOf(
-    decodeText(readFileSync(file)),
+    decodeBytes(readFileSync(file)).text,
     keysOf(field),
     (one) => one.get('kind') === kind && one.getIn(['metadata', 'name']) === name,
   );

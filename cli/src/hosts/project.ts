@@ -2,10 +2,12 @@
  * Determines where an application keeps its instances file, data, logs and sockets on this host. A flag takes
  * precedence over an environment variable, which takes precedence over `.tonearm.yml` and then `.cartridge.yml`.
  */
+
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import path from 'node:path';
 import { expandHome, parseEnvironment, suggest } from '@tonearm/runtime/host';
+import { decodeBytes } from '@tonearm/runtime/internal';
 import { z } from 'zod';
 import { flagSchema, textSchema, YamlFile } from './yaml-file.ts';
 
@@ -128,7 +130,7 @@ function ignoredKeys(file: YamlFile): readonly string[] {
 
 export function applicationNameIn(root: string): string {
   try {
-    const text = readFileSync(path.join(root, 'package.json'), 'utf8').trim();
+    const { text } = decodeBytes(readFileSync(path.join(root, 'package.json')));
     const { name } = z.object({ name: z.string() }).parse(JSON.parse(text));
     return name.replace(/^@.*\//, '');
   } catch {

@@ -2,9 +2,11 @@
  * Reads and validates a hand-written YAML file, such as `instances.yml`. Every mistake in the file is reported as
  * `FILE:LINE: KEY: problem`.
  */
+
 import { readFileSync } from 'node:fs';
-import { decodeText, loadYaml, YamlError } from '@tonearm/runtime/contract';
+import { loadYaml, YamlError } from '@tonearm/runtime/contract';
 import { didYouMean, WrittenScalar } from '@tonearm/runtime/host';
+import { decodeBytes } from '@tonearm/runtime/internal';
 import { z } from 'zod';
 import { CommandError } from '../command-error.ts';
 import { relative } from '../console.ts';
@@ -75,13 +77,7 @@ export class YamlFile {
   }
 
   #text(): string {
-    try {
-      return decodeText(this.#bytes).replaceAll(/\r\n?/g, '\n');
-    } catch {
-      // The file is not validly encoded, so it is decoded leniently. Replacing the bad bytes does not change line
-      // numbers.
-      return new TextDecoder().decode(this.#bytes).replaceAll(/\r\n?/g, '\n');
-    }
+    return decodeBytes(this.#bytes).text.replaceAll(/\r\n?/g, '\n');
   }
 
   #syntaxError({ message }: YamlError): CommandError {

@@ -2,10 +2,12 @@
  * Runs kubectl as a child process. The plugin makes all Kubernetes requests this way, because kubectl already supports
  * every kubeconfig and authentication method.
  */
+
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { text } from 'node:stream/consumers';
 import { z } from 'zod';
 import { CommandError } from '../command-error.ts';
+import { textOfSecret } from '../terminal/read-text.ts';
 
 export interface KubectlOptions {
   readonly namespace?: string | undefined;
@@ -84,8 +86,6 @@ export class Kubectl {
     const { data } = z
       .object({ data: z.record(z.string(), z.string()).default({}) })
       .parse(JSON.parse(output));
-    return new Map(
-      Object.entries(data).map(([key, value]) => [key, Buffer.from(value, 'base64').toString()]),
-    );
+    return new Map(Object.entries(data).map(([key, value]) => [key, textOfSecret(value)]));
   }
 }

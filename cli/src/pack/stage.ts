@@ -1,4 +1,5 @@
 /** Copies a project into a temporary folder and builds it there for `tonearm pack`, so the project is not modified. */
+
 import {
   chmodSync,
   copyFileSync,
@@ -14,6 +15,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import path from 'node:path';
+import { decodeBytes } from '@tonearm/runtime/internal';
 import { CommandError } from '../command-error.ts';
 import { ENTRY_FILES, entryFileOf } from '../embedded/node/pods/images.ts';
 import type { Project } from '../hosts/project.ts';
@@ -112,7 +114,7 @@ function bringTarballs(root: string, built: string): void {
     copy(realpathSync(source), path.join(built, vendored));
     for (const file of ['package.json', 'package-lock.json'].map((one) => path.join(built, one))) {
       if (!existsSync(file)) continue;
-      const parts = readFileSync(file, 'utf8').split(JSON.stringify(spec));
+      const parts = decodeBytes(readFileSync(file)).text.split(JSON.stringify(spec));
       writeFileSync(file, parts.join(JSON.stringify(`file:${vendored}`)));
     }
   }

@@ -2,12 +2,14 @@
  * Implements `tonearm up --watch`. When a source file is saved, the instances reload the application's code, or are
  * restarted if a data migration has changed. When a manifest is saved, it is applied.
  */
+
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { loopbackTarget, requiredTls } from '../connection/trust.ts';
 import { type Console, relative } from '../console.ts';
 import { textAt } from '../embedded/api/json.ts';
 import type { LocalKubernetes } from '../embedded/local-kubernetes.ts';
+import { textOfSecret } from '../terminal/read-text.ts';
 import { describeReload } from './reload.ts';
 import { ClusterReload, type NamedTarget, type Prepared } from './reload-together.ts';
 import { type ClusterName, restartCluster } from './rolling-restart.ts';
@@ -120,14 +122,12 @@ function instancesOf({ store }: LocalKubernetes): readonly PodTarget[] {
     const address = annotations['tonearm.dev/http-address'];
     const secret = store.find(resource('secrets'), { namespace, name: `${cluster ?? ''}-cookie` });
     if (address === undefined || secret === undefined) return [];
-    const cookies = Buffer.from(textAt(secret, 'data', 'cookie'), 'base64').toString();
+    const cookies = textOfSecret(textAt(secret, 'data', 'cookie'));
     const tls = store.find(resource('secrets'), {
       namespace,
       name: `${cluster ?? ''}-internal-tls`,
     });
-    const required = requiredTls((key) =>
-      Buffer.from(textAt(tls, 'data', key), 'base64').toString(),
-    );
+    const required = requiredTls((key) => textOfSecret(textAt(tls, 'data', key)));
     return [
       {
         name,

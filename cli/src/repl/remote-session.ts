@@ -19,6 +19,11 @@ export class RemoteSession {
     this.#colors = colors;
   }
 
+  /** The lines of a statement that is not complete yet. */
+  get unfinished(): string {
+    return this.#unfinished;
+  }
+
   get isUnfinished(): boolean {
     return this.#unfinished !== '';
   }

@@ -5,13 +5,13 @@
 import { once } from 'node:events';
 import { homedir } from 'node:os';
 import path from 'node:path';
-import { createInterface } from 'node:readline';
 import { adminRequest, type ConsoleResult } from '@tonearm/runtime/contract';
 import { CommandError } from '../command-error.ts';
 import { callAdmin } from '../connection/admin-client.ts';
 import type { AdminTarget } from '../connection/admin-credentials.ts';
 import { type Console, notify } from '../console.ts';
 import { RemoteSession } from './remote-session.ts';
+import { scriptLines } from './script-lines.ts';
 
 export interface ConsoleOptions {
   readonly eval?: string;
@@ -37,7 +37,9 @@ export async function runConsole(
     else
       await runScript(
         session,
-        options.eval === undefined ? createInterface(process.stdin) : [options.eval],
+        options.eval === undefined
+          ? scriptLines(process.stdin, () => session.unfinished)
+          : [options.eval],
         console,
       );
   } finally {

@@ -1,24 +1,18 @@
 /**
  * Reads passwords from a file or a prompt, because a command-line argument would show in the shell history and in `ps`.
  */
-import { readFile } from 'node:fs/promises';
+
 import { createInterface } from 'node:readline/promises';
 import { Writable } from 'node:stream';
-import { buffer } from 'node:stream/consumers';
-import { decodeText } from '@tonearm/runtime/contract';
 import { CommandError } from '../command-error.ts';
+import { readText } from './read-text.ts';
 
 const USAGE = 2;
 
 /** Reads the password from a file, from standard input for `-`, or from a prompt. */
 export async function readPassword(file: string | undefined): Promise<string> {
   if (file === undefined) return promptTwice();
-  try {
-    const bytes = await (file === '-' ? buffer(process.stdin) : readFile(file));
-    return decodeText(bytes).replace(/[\r\n]+$/, '');
-  } catch (error) {
-    throw new CommandError(`--password-file cannot be read: ${(error as Error).message}`, USAGE);
-  }
+  return (await readText(file, '--password-file')).replace(/[\r\n]+$/, '');
 }
 
 async function promptTwice(): Promise<string> {
@@ -40,6 +34,8 @@ async function promptTwice(): Promise<string> {
   };
   try {
     const password = await ask('Password: ');
+    if (password.includes('\uFFFD'))
+      throw new CommandError('the terminal does not send UTF-8: use --password-file', USAGE);
     if (password === (await ask('Repeat the password: '))) return password;
     throw new CommandError('the passwords do not match; nothing was changed');
   } finally {

@@ -4,11 +4,13 @@
  * The library `@kubernetes/client-node` reads kubeconfig files, but loading it takes most of a second and 60 MiB. It is
  * therefore not loaded when the operator runs in a pod, or uses a loopback server that needs no credentials.
  */
+
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import type { RequestOptions } from 'node:https';
 import path from 'node:path';
 import type { KubeConfig } from '@kubernetes/client-node';
+import { decodeBytes } from '@tonearm/runtime/internal';
 
 export type KubeConfigSource =
   /** Uses KUBECONFIG, then ~/.kube/config, then the pod's service account. */
@@ -80,8 +82,10 @@ async function loadKubeConfig(
 ): Promise<KubeConfig> {
   const client = await import('@kubernetes/client-node');
   const config = new client.KubeConfig();
-  if (source.kind === 'file') config.loadFromFile(source.path);
-  else if (source.kind === 'text') config.loadFromString(source.text);
+  if (source.kind === 'file') {
+    config.loadFromString(decodeBytes(await readFile(source.path)).text);
+    config.makePathsAbsolute(path.dirname(source.path));
+  } else if (source.kind === 'text') config.loadFromString(source.text);
   else config.loadFromDefault();
   return allowPlainLoopback(config);
 }

@@ -5,6 +5,8 @@
 
 import { parseYamlSection, parseYamlValue } from '@tonearm/runtime/config';
 import type { Json } from '@tonearm/runtime/contract';
+import type { Logger } from '@tonearm/runtime/foundation';
+import { decodeBytes } from '@tonearm/runtime/internal';
 import { RESOURCES } from '../api/resources.ts';
 import type { BackupPlace } from '../api/v1alpha1/backup-settings.ts';
 import type { Cluster } from '../api/v1alpha1/cluster.ts';
@@ -16,11 +18,22 @@ import { bytesOfBase64, decodeBase64 } from './secret-data.ts';
 
 type NamedSource = NonNullable<Cluster['spec']['configFrom']>[number];
 
+const CREDENTIAL_KEYS = [
+  'AWS_ACCESS_KEY_ID',
+  'AWS_SECRET_ACCESS_KEY',
+  'AWS_SESSION_TOKEN',
+  'PROXY_USERNAME',
+  'PROXY_PASSWORD',
+];
+
 export class ConfigSourceReader {
   readonly #kube: Kube;
+  readonly #logger: Logger | undefined;
+  readonly #warned = new Set<string>();
 
-  constructor(kube: Kube) {
+  constructor(kube: Kube, logger?: Logger) {
     this.#kube = kube;
+    this.#logger = logger;
   }
 
   async readCookie(cluster: Cluster, namespace: string): Promise<CookieSecret | undefined> {
@@ -41,10 +54,12 @@ export class ConfigSourceReader {
   ): Promise<ProviderCredentials | 'incomplete' | undefined> {
     const name = cluster.spec.failover.stateProvider?.etcd?.credentialsSecretName;
     if (name === undefined) return undefined;
-    const secret = await this.#kube.get(RESOURCES.secrets, { name, namespace });
+    const secret = await this.#readStrings({ secretName: name }, namespace, [
+      'username',
+      'password',
+    ]);
     if (secret === undefined) return undefined;
-    const username = decodeBase64(secret.data?.['username']);
-    const password = decodeBase64(secret.data?.['password']);
+    const { username, password } = secret;
     if (username === undefined || password === undefined) return 'incomplete';
     return { username, password };
   }
@@ -65,18 +80,34 @@ export class ConfigSourceReader {
       credentials:
         secretName === undefined
           ? undefined
-          : credentialsOf(secretName, await this.#readStrings({ secretName }, namespace)),
-      ca: ca && caOf(nameOf(ca), await this.#readStrings(ca, namespace), ca.key),
+          : credentialsOf(
+              secretName,
+              await this.#readStrings({ secretName }, namespace, CREDENTIAL_KEYS),
+            ),
+      ca: ca && caOf(nameOf(ca), await this.#readStrings(ca, namespace, []), ca.key),
     };
   }
 
+  /** Decodes every value. Invalid bytes get one warning if they are under one of the keys `exact`. */
   async #readStrings(
     source: NamedSource,
     namespace: string,
+    exact: readonly string[],
   ): Promise<Record<string, string> | undefined> {
     const texts = await this.#readTexts(source, namespace);
-    const entries = Object.entries(texts?.values ?? {});
-    return texts && Object.fromEntries(entries.map(([key, value]) => [key, textOf(value)]));
+    const entries = Object.entries(texts?.values ?? {}).map(([key, value]) => {
+      if (typeof value === 'string') return [key, value] as const;
+      const { text, problem } = decodeBytes(value);
+      if (problem !== undefined && exact.includes(key))
+        this.#warnOnce(`a part of the key ${key} of ${nameOf(source)} in ${namespace} ${problem}`);
+      return [key, text] as const;
+    });
+    return texts && Object.fromEntries(entries);
+  }
+
+  #warnOnce(message: string): void {
+    if (!this.#warned.has(message)) this.#logger?.warn({}, message);
+    this.#warned.add(message);
   }
 
   async #readSource(source: NamedSource, namespace: string): Promise<ConfigSource> {
@@ -146,6 +177,7 @@ function parseValue(text: string | Uint8Array): ReturnType<typeof parseYamlSecti
   return { kind: 'invalid', reason };
 }
 
+/** Decodes a value as version 0.1.0 did. */
 function textOf(value: string | Uint8Array): string {
   return typeof value === 'string' ? value : new TextDecoder().decode(value);
 }

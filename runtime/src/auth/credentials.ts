@@ -11,6 +11,7 @@
 
 import { Buffer } from 'node:buffer';
 import { createHash, createPublicKey, type KeyObject, timingSafeEqual, verify } from 'node:crypto';
+import { decodeBytes } from '../contract/parsing/text.ts';
 import type { Clock } from '../foundation/clock.ts';
 import { type Keyring, keyringOf } from '../foundation/keyring.ts';
 import type { MountedFiles } from '../foundation/mounted-files.ts';
@@ -88,7 +89,7 @@ export class Credentials {
     const file = this.#options.operatorKeysFile;
     if (file === '') return [];
     try {
-      const text = new TextDecoder().decode(this.#options.files.read(file));
+      const { text } = decodeBytes(this.#options.files.read(file));
       if (text !== this.#keysText) {
         const pems = text.match(/-----BEGIN [^-]+-----[^-]+-----END [^-]+-----/g) ?? [];
         this.#keys = pems

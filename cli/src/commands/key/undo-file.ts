@@ -1,6 +1,8 @@
 /** Saves the rows that a restore replaces, and builds the command that puts them back. */
+
 import { hash } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
+import { decodeText } from '@tonearm/runtime/contract';
 import { type ExportedKey, type SavedKey, savedKeySchema } from '@tonearm/runtime/internal';
 import { CommandError } from '../../command-error.ts';
 import type { TargetOptions } from '../../connection/admin-target.ts';
@@ -26,9 +28,7 @@ export function writeUndoFile(file: string, saved: SavedKey): void {
 export function readUndoFile(file: string, key: string): ExportedKey {
   let saved: SavedKey;
   try {
-    const bytes = readFileSync(file);
-    const encoding = { 255: 'utf-16le', 254: 'utf-16be' }[bytes[0] ?? 0];
-    const json = JSON.parse(new TextDecoder(encoding).decode(bytes)) as { sha256?: unknown };
+    const json = JSON.parse(decodeText(readFileSync(file))) as { sha256?: unknown };
     saved = savedKeySchema.parse(json);
     if (json.sha256 !== digestOf(saved)) throw new Error('The file was edited.');
   } catch (error) {

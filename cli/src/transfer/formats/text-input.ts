@@ -2,8 +2,10 @@
  * Reads the input of an import, a file or stdin, as a stream of text. A byte that is invalid in the input's encoding
  * causes an error, instead of becoming the replacement character U+FFFD.
  */
+
 import { isAscii, isUtf8 } from 'node:buffer';
 import { createReadStream, statSync } from 'node:fs';
+import { ChunkDecoder, encodingOf, NOT_TEXT } from '@tonearm/runtime/internal';
 import { CommandError } from '../../command-error.ts';
 import type { Notes, Setting } from '../notes.ts';
 import { Spool } from './spool.ts';
@@ -12,14 +14,10 @@ const SAMPLE_LENGTH = 256 * 1024;
 const HEAD_BYTES = 16;
 /** Matches the start of a file to which an earlier import wrote its rejected rows. Such a file is always UTF-8. */
 const REJECTED_ROWS = /^(?:\{|\/\/ )?"?\$error/;
-const BYTE_ORDER_MARKS = [
-  ['\xef\xbb\xbf', 'utf-8'],
-  ['\xff\xfe', 'utf-16le'],
-  ['\xfe\xff', 'utf-16be'],
-] as const;
+const BYTE_ORDER_MARK = /^(?:\xef\xbb\xbf|\xff\xfe|\xfe\xff)/;
 
 /** The signatures of binary formats, as their first bytes read as Latin-1. */
-const NOT_TEXT = [
+const SIGNATURES = [
   ['PK\x03\x04', 'is a spreadsheet or a zip archive: save the sheet as CSV'],
   ['\xd0\xcf\x11\xe0', 'is an Excel file: save the sheet as CSV'],
   ['\x1f\x8b', 'is compressed: pipe it through zcat, and give "-" as the file'],
@@ -49,7 +47,7 @@ export class TextInput implements AsyncDisposable {
       const stream = file === '-' ? undefined : createReadStream(file);
       if (stream !== undefined && size !== undefined) input.#share = () => stream.bytesRead / size;
       return decoded(input.name, stream ?? process.stdin, (head) => {
-        input.encoding = encodingOf(head, encoding, notes);
+        input.encoding = chooseEncoding(head, encoding, notes);
         return String(input.encoding.value);
       });
     };
@@ -133,16 +131,16 @@ async function* decoded(
 
 class Decoder {
   readonly #name: string;
-  readonly #decoder: InstanceType<typeof TextDecoder>;
-  #line = 1;
+  readonly #decoder: ChunkDecoder;
 
   constructor(name: string, head: Buffer, encoding: string) {
     this.#name = name;
     const start = head.toString('latin1', 0, HEAD_BYTES);
-    const [, why] = NOT_TEXT.find(([magic]) => start.startsWith(magic)) ?? [];
+    const [, why] = SIGNATURES.find(([magic]) => start.startsWith(magic)) ?? [];
     if (why !== undefined) throw new CommandError(`${name} ${why}`);
+    if (encodingOf(head) === undefined) throw new CommandError(`${name} ${NOT_TEXT}`);
     try {
-      this.#decoder = new TextDecoder(encoding, { fatal: true });
+      this.#decoder = new ChunkDecoder(encoding);
     } catch {
       throw new CommandError(
         `--encoding ${encoding} is unknown; examples are windows-1252 and shift_jis`,
@@ -152,45 +150,23 @@ class Decoder {
   }
 
   decode(bytes: Buffer, stream: boolean): string {
-    try {
-      const text = this.#decoder.decode(bytes, { stream });
-      this.#line += countLineEnds(text);
-      return text;
-    } catch {
-      const { encoding } = this.#decoder;
-      // To find the line of the error, the chunk is decoded again, with invalid bytes becoming U+FFFD. Any U+FFFD at
-      // the very start is ignored, because it may be the rest of a valid character that began in the previous chunk.
-      const lenient = new TextDecoder(encoding).decode(bytes).replace(/^\ufffd{1,3}/, '');
-      const line =
-        this.#line + countLineEnds(lenient.slice(0, Math.max(0, lenient.indexOf('\ufffd'))));
-      throw new CommandError(
-        `${this.#name}, line ${line}: the encoding is not ${encoding.toUpperCase()}. Save the file as UTF-8, or name its encoding, as in --encoding windows-1252.`,
-      );
-    }
+    const text = this.#decoder.decode(bytes, !stream);
+    const { encoding, invalidLine } = this.#decoder;
+    if (invalidLine === undefined) return text;
+    throw new CommandError(
+      `${this.#name}, line ${invalidLine}: the encoding is not ${encoding.toUpperCase()}. Save the file as UTF-8, or name its encoding, as in --encoding windows-1252.`,
+    );
   }
 }
 
-function encodingOf(head: Buffer, given: string | undefined, notes: Notes): Setting {
+function chooseEncoding(head: Buffer, given: string | undefined, notes: Notes): Setting {
   const start = head.toString('latin1', 0, HEAD_BYTES);
-  const [, marked] = BYTE_ORDER_MARKS.find(([mark]) => start.startsWith(mark)) ?? [];
-  if (marked !== undefined) return { value: marked, source: 'detected', note: 'byte order mark' };
-  if (given === undefined) {
-    // There is no byte order mark. UTF-16 can still be detected if the first character is ASCII, because one of its two
-    // bytes is then zero.
-    if (head[1] === 0) return { value: 'utf-16le', source: 'detected' };
-    return head[0] === 0
-      ? { value: 'utf-16be', source: 'detected' }
-      : { value: 'utf-8', source: 'default' };
-  }
+  const value = encodingOf(head) ?? 'utf-8';
+  if (BYTE_ORDER_MARK.test(start)) return { value, source: 'detected', note: 'byte order mark' };
+  if (given === undefined) return { value, source: value === 'utf-8' ? 'default' : 'detected' };
   const lines = head.subarray(0, head.lastIndexOf('\n') + 1);
   if (REJECTED_ROWS.test(start) && isUtf8(lines)) return { value: 'utf-8', source: 'recorded' };
   if (!/^utf-?8$/i.test(given) && isUtf8(lines) && !isAscii(lines))
     notes.warn(`the input looks like UTF-8, but is read as ${given}: check --encoding`);
   return { value: given, source: 'option' };
-}
-
-function countLineEnds(text: string): number {
-  let count = 0;
-  for (let at = text.indexOf('\n'); at !== -1; at = text.indexOf('\n', at + 1)) count++;
-  return count;
 }

@@ -2,10 +2,11 @@
  * Finds the Tarantool instances from which `tonearm import --from` copies. They are the instances at the given
  * addresses or, if an address belongs to a Cartridge cluster, all the leaders of that cluster.
  */
-import { readFileSync } from 'node:fs';
+
 import { z } from 'zod';
 import { CommandError } from '../../command-error.ts';
 import { notify } from '../../console.ts';
+import { readTextOrWarn } from '../../terminal/read-text.ts';
 import { type Buckets, readBuckets, readCatalog, type SourceSpace } from './catalog.ts';
 import { type Login, TarantoolConnection, TarantoolError } from './connection.ts';
 
@@ -84,9 +85,7 @@ export class SourceCluster implements Disposable {
 function passwordOf({ fromPasswordFile: file }: SourceOptions): string | undefined {
   try {
     if (file === undefined) return process.env['TONEARM_FROM_PASSWORD'];
-    return readFileSync(file, 'utf8')
-      .replace(/^\ufeff/, '')
-      .replace(/[\r\n]+$/, '');
+    return readTextOrWarn(file).replace(/[\r\n]+$/, '');
   } catch (error) {
     throw new CommandError(`--from-password-file cannot be read: ${(error as Error).message}`, 2);
   }

@@ -3,10 +3,12 @@
  * the proxy environment variables, so they are read here. This file does not import the SDK, so that the CLI can use it
  * without loading the SDK.
  */
+
 import { X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { BlockList, isIP } from 'node:net';
 import { rootCertificates } from 'node:tls';
+import { decodeBytes } from '../../contract/parsing/text.ts';
 import { certificatesIn, type S3Destination } from '../../contract/recovery/backup.ts';
 import { backupFailed, messageOf } from '../core/failure.ts';
 
@@ -38,7 +40,8 @@ export function readCaBundle(environment: Environment): readonly string[] {
   if (file === undefined) return [];
   let text: string;
   try {
-    text = readFileSync(file, 'utf8');
+    // Bundles often have comments in other encodings. The certificates themselves are checked below.
+    text = decodeBytes(readFileSync(file)).text;
   } catch (error) {
     throw backupFailed(`AWS_CA_BUNDLE cannot be read: ${messageOf(error)}`, error);
   }

@@ -20,6 +20,7 @@ import {
   type Scalar,
   visit,
 } from 'yaml';
+import { decodeBytes, NOT_TEXT, NOT_UTF8 } from './text.ts';
 
 /** An error in YAML input. Its message is written to follow the input's name: `instances.yml ${error.message}`. */
 export class YamlError extends Error {
@@ -50,7 +51,6 @@ export class WrittenScalar {
 export type YamlKind = 'json' | 'manifest' | 'options' | 'schema';
 
 const QUOTE = 'put the value in quotes';
-const NOT_UTF8 = 'the encoding is not UTF-8 (Windows-1252, perhaps)';
 /**
  * The maximum number of characters that expanding YAML aliases may add to a document. Without a limit, a small document
  * with nested aliases could exhaust memory. The limit is high enough for a large `instances.yml` in which every
@@ -100,8 +100,10 @@ export function loadYaml(input: string | Uint8Array, kind: YamlKind = 'json'): u
 
 /** Reads every document; an empty one is null. Throws `YamlError`. */
 export function loadYamlDocuments(input: string | Uint8Array, kind: YamlKind): unknown[] {
-  const { text, isDamaged } =
-    typeof input === 'string' ? { text: input, isDamaged: false } : decode(input);
+  const { text, problem } =
+    typeof input === 'string' ? { text: input, problem: undefined } : decodeBytes(input);
+  if (problem === NOT_TEXT) throw new YamlError(problem);
+  const isDamaged = problem !== undefined;
   const source = text.replaceAll(/\r\n?/g, '\n');
   const lineCounter = new LineCounter();
   const fail = (offset: number, cause: string): never => {
@@ -136,29 +138,9 @@ export function loadYamlDocuments(input: string | Uint8Array, kind: YamlKind): u
 
 /** Decodes UTF-8 or UTF-16, with or without a byte order mark. Throws `YamlError` for any other encoding. */
 export function decodeText(bytes: Uint8Array): string {
-  const { text, isDamaged } = decode(bytes);
-  if (!isDamaged) return text;
-  const line = text.slice(0, text.indexOf('\uFFFD')).split('\n').length;
-  throw new YamlError(`cannot be read: ${NOT_UTF8} at line ${line}; save it as UTF-8`);
-}
-
-function decode(bytes: Uint8Array): { readonly text: string; readonly isDamaged: boolean } {
-  const encoding = encodingOf(bytes);
-  try {
-    return { text: new TextDecoder(encoding, { fatal: true }).decode(bytes), isDamaged: false };
-  } catch {
-    return { text: new TextDecoder(encoding).decode(bytes), isDamaged: true };
-  }
-}
-
-/**
- * Detects the encoding as in YAML 1.2, section 5.2. Without a byte order mark, the first character is assumed to be
- * ASCII. In UTF-16, one of its two bytes is then zero, and the position of that zero gives the byte order.
- */
-function encodingOf([first, second, third, fourth]: Uint8Array): string {
-  if (third === 0 && fourth === 0) throw new YamlError('is UTF-32 or binary: save it as UTF-8');
-  if (first === 0 || (first === 0xfe && second === 0xff)) return 'utf-16be';
-  return second === 0 || (first === 0xff && second === 0xfe) ? 'utf-16le' : 'utf-8';
+  const { text, problem } = decodeBytes(bytes);
+  if (problem === undefined) return text;
+  throw new YamlError(problem);
 }
 
 function causeOfThrown(error: unknown): string {

@@ -2,9 +2,11 @@
  * Reads the TLS certificates of a state provider client. The files are read for each new connection, so that renewed
  * certificates take effect without a restart.
  */
+
 import { X509Certificate } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
 import path from 'node:path';
+import { decodeBytes } from '../../contract/parsing/text.ts';
 import { TLS_FILES, type TlsBundle } from '../../contract/security/tls-files.ts';
 
 /** Without `ca`, the system's CAs are trusted. Without `cert` and `key`, no client certificate is presented. */
@@ -25,8 +27,8 @@ function readBundle(dir: string, names: TlsBundle): ProviderTls {
   const found: ProviderTls = {};
   for (const part of ['ca', 'cert', 'key'] as const) {
     const file = path.join(dir, names[part]);
-    const content = existsSync(file) ? readFileSync(file) : undefined;
-    if (content !== undefined && content.length > 0) found[part] = content;
+    const pem = existsSync(file) ? decodeBytes(readFileSync(file)).text : '';
+    if (pem !== '') found[part] = Buffer.from(pem);
   }
   return found;
 }

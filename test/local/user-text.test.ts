@@ -1,0 +1,73 @@
+/** Runs the CLI on text as Windows saves it, against a server that records the requests. */
+import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtempDisposableSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { text } from 'node:stream/consumers';
+import { after, before, describe, it } from 'node:test';
+import { basicAuth } from '../../cli/src/connection/admin-credentials.ts';
+import { lineOfRejection, readManifests } from '../../cli/src/embedded/manifests.ts';
+
+const MAIN = path.join(import.meta.dirname, '../../cli/src/main.ts');
+const INPUT = '"Crème brûlée"';
+const utf16 = (content: string): Buffer => Buffer.from(`\uFEFF${content}\r\n`, 'utf16le');
+
+describe('text from a user', () => {
+  const folder = mkdtempDisposableSync(path.join(tmpdir(), 'tonearm-text-'));
+  const sent: { authorization: string | undefined; input: string }[] = [];
+  const server = createServer((request, response) => {
+    void text(request).then((body) => {
+      const { input } = JSON.parse(body) as { input: string };
+      sent.push({ authorization: request.headers.authorization, input: input.trim() });
+      response.setHeader('content-type', 'application/json').end('{"result":1}');
+    });
+  });
+  before(() => once(server.listen(0, '127.0.0.1'), 'listening'));
+  after(() => {
+    server.close();
+    folder.remove();
+  });
+
+  function save(name: string, content: Buffer): string {
+    writeFileSync(path.join(folder.path, name), content);
+    return path.join(folder.path, name);
+  }
+
+  /** Returns the standard error of `tonearm call`. `rest` is shell code, which can use the file `input`. */
+  function call(rest: string, input: Buffer, cookie = utf16('secret')): Promise<string> {
+    save('input', input);
+    save('cookie', cookie);
+    const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+    const script = `"$@" call app/save --url ${url} --cookie-file cookie ${rest}`;
+    const args = ['-c', script, 'sh', process.execPath, '--conditions=source', MAIN];
+    return new Promise((resolve) => {
+      execFile('sh', args, { cwd: folder.path }, (_error, _output, errors) => resolve(errors));
+    });
+  }
+
+  it('is read from UTF-16, on standard input and in a cookie file', async () => {
+    await call('- <input', utf16(INPUT));
+    assert.deepEqual(sent.splice(0), [{ authorization: basicAuth('secret'), input: INPUT }]);
+  });
+
+  it('is not sent if it is Windows-1252, on standard input or in an argument', async () => {
+    const input = Buffer.from(INPUT, 'latin1');
+    assert.match(await call('- <input', input), /standard input cannot be read: .* not UTF-8/);
+    if (process.platform === 'linux')
+      assert.match(await call('"$(cat input)"', input), /argument 7 is not UTF-8/);
+    assert.deepEqual(sent, []);
+  });
+
+  it('still works with an invalid byte in a line that is not used', async () => {
+    const errors = await call('1', Buffer.of(), Buffer.from('secret\nclé\n', 'latin1'));
+    assert.match(errors, /Warning: a part of cookie .* line 2/);
+    assert.deepEqual(sent.splice(0), [{ authorization: basicAuth('secret'), input: '1' }]);
+    const yaml = '# Köln\napiVersion: v1\nkind: Pod\nmetadata: {name: a}\nspec:\n  wrong: 1\n';
+    const [manifest] = readManifests(save('pod.yaml', Buffer.from(yaml, 'latin1')));
+    assert.equal(lineOfRejection(manifest!, 'is invalid: spec.wrong: Invalid value'), 6);
+  });
+});
