@@ -33,11 +33,8 @@ export {
 export { CAPACITY_TOPIC } from './contract/capacity/capacity.ts';
 export { MEMORY_SHARE_MAX, type MemoryUse, usedShareOf } from './contract/capacity/memory-use.ts';
 export { CLOCK_TOPIC, describeSkew, NONCE_HEADER } from './contract/clock-skew.ts';
-
 export type { BUILT_IN_HEADER } from './contract/operations/built-in-header.ts';
-
 export { ChunkDecoder, decodeBytes, encodingOf, NOT_TEXT } from './contract/parsing/text.ts';
-
 export { providerTroubleIn } from './contract/provider-trouble.ts';
 export { describeWork, stepOf } from './contract/recovery/long-work.ts';
 export { hasNeverSynced } from './contract/recovery/never-synced.ts';

@@ -5,7 +5,7 @@ import { scriptLines } from './script-lines.ts';
 
 function linesOf(bytes: Buffer, unfinished = ''): Promise<string[]> {
   const chunks = Readable.from([...bytes].map((byte) => Buffer.of(byte)));
-  return Array.fromAsync(scriptLines(chunks, () => unfinished));
+  return Readable.from(scriptLines(chunks, () => unfinished)).toArray() as Promise<string[]>;
 }
 
 describe('a script for the console', () => {

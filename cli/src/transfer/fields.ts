@@ -7,6 +7,8 @@ export const BUCKET_ID = 'bucket_id';
  * with this extra field, and ignores the field when that file is imported again.
  */
 export const ERROR_KEY = '$error';
+/** The JSON key or CSV column that names a row's space. `tonearm key export` writes it. */
+export const SPACE_KEY = '$space';
 
 export interface Field {
   readonly name: string;
@@ -34,6 +36,7 @@ export class RowFault extends Error {}
 export function findField(fields: readonly Field[], name: string): number | undefined {
   const exact = fields.findIndex((field) => field.name === name);
   if (exact !== -1) return exact;
+  if (name === SPACE_KEY) return undefined;
   const wanted = loosely(name);
   const close = fields.flatMap((field, at) => (loosely(field.name) === wanted ? [at] : []));
   return close.length === 1 && wanted !== '' ? close[0] : undefined;

@@ -1,9 +1,11 @@
 /** Implements `tonearm import SPACE FILE`. */
+
 import path from 'node:path';
 import { CommandError } from '../command-error.ts';
 import { findTarget, type TargetOptions } from '../connection/admin-target.ts';
 import { type Console, notify } from '../console.ts';
 import { Crud } from './crud.ts';
+import { SPACE_KEY } from './fields.ts';
 import { type CsvOptions, detectLayout } from './formats/csv-layout.ts';
 import { readCsv } from './formats/csv-rows.ts';
 import { type Format, formatOfName, readDelimiter } from './formats/file-format.ts';
@@ -65,22 +67,32 @@ export async function importFile(
   if (unused.length > 0) notes.warn(`JSON Lines ignores the CSV settings: ${unused.join(', ')}`);
   const source =
     layout === undefined
-      ? readJsonLines(input, space, notes, options.strict)
+      ? await readJsonLines(input, space, options, notes)
       : readCsv(input, space, layout, notes);
   const rejectedPath = options.rejected ?? RejectedFile.nameFor(name, format.value);
   const load = new Load(space, { ...options, rejectedPath }, notes);
   const loaded = await load.run(source);
   load.finish();
-  const isAssumed = Object.values(notes.settings).some(({ source }) => source === 'assumed');
-  if (isAssumed && options.dryRun !== true)
+  const otherSpaces = source.filter.leftOut(input.name);
+  const binary = source.binaries.setting();
+  if (binary !== undefined) notes.settings['binary'] = binary;
+  if (options.dryRun !== true) explainAssumptions(notes);
+  const { settings, warnings } = notes;
+  reportImport([{ ...loaded, otherSpaces }], options, console, { settings, warnings });
+}
+
+function explainAssumptions({ settings }: Notes): void {
+  if (Object.values(settings).some(({ source }) => source === 'assumed'))
     notify(
       'If an assumed setting was wrong, import the file again with the right option and --on-conflict replace. Rows whose key was misread must be deleted.',
     );
-  reportImport([loaded], options, console, { settings: notes.settings, warnings: notes.warnings });
 }
 
 function chooseFormat({ name, sample }: TextInput, given: Format | undefined): Setting<Format> {
   if (given !== undefined) return { value: given, source: 'option' };
+  // `tonearm key export` writes JSON Lines into a file of any name.
+  if (sample.startsWith(`{"${SPACE_KEY}":`))
+    return { value: 'jsonl', source: 'detected', note: 'from the first line' };
   const named = formatOfName(name);
   if (named !== undefined)
     return { value: named, source: 'detected', note: "from the file's name" };

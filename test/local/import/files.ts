@@ -266,6 +266,31 @@ export function fileSteps(started: () => Transfers<TestCluster>): void {
     ]);
   });
 
+  it('import only the rows whose $space is the space, or the one that --source-space names', async () => {
+    const line = (name: string, id: number): string =>
+      `${JSON.stringify({ $space: name, id, full_name: name, active: true })}\n`;
+    const content = line('draft', 1) + line('item', 1) + line('draft', 2);
+    const summary =
+      'item: 1 row imported.\nNot imported, because "$space" names another space: 2 rows of draft.';
+    assert.equal(await jsonl(content), summary);
+    assert.equal(await csv('$space,id,full_name\ndraft,2,d\nitem,3,c\ndraft,3,d\n'), summary);
+    assert.partialDeepStrictEqual(
+      JSON.parse(await csv(content, { output: 'json', onConflict: 'skip' })),
+      { spaces: [{ imported: 0, skipped: 1, otherSpaces: { draft: 2 } }], warnings: [] },
+    );
+    assert.match(
+      await jsonl(line('draft', 2)),
+      /^CommandError: nothing .* --source-space draft\.$/,
+    );
+    assert.deepEqual(await items(), ['1|item|null|true', '3|c|null|null']);
+    assert.match(
+      await jsonl(content, { sourceSpace: 'draft' }),
+      /1 row of item\.\n.* 1 row rejected/,
+    );
+    assert.match(await jsonl(transfers.rejected()), /but 1 row of draft/);
+    assert.deepEqual(await items(), ['1|item|null|true', '2|draft|null|true', '3|c|null|null']);
+  });
+
   it('work in a pipe', async () => {
     const { url = '', cookieFile } = transfers.options;
     const [program, ...programArgs] = TONEARM;

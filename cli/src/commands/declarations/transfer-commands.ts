@@ -19,6 +19,8 @@ const FILE_OPTIONS = [
   'century',
   'headerLine',
   'strict',
+  'binary',
+  'sourceSpace',
 ];
 
 export function addTransferCommands(
@@ -75,9 +77,18 @@ export function addTransferCommands(
     )
     .option(
       '--strict',
-      'reject the rows with an ambiguous number, such as 1,200, and a file whose quoting, delimiter or header is ambiguous; default: use the usual reading and warn, unless the file contradicts it',
+      'reject the rows with an ambiguous number, such as 1,200, and a file whose quoting, delimiter, header or binary encoding is ambiguous; default: use the usual reading and warn, unless the file contradicts it',
     )
     .addOption(format("detected from the file's extension, or else from its first line"))
+    .option(
+      '--source-space <name>',
+      'for a file from "tonearm key export": import the rows whose $space has this name; default: the name of the space that receives them',
+    )
+    .option(
+      '--binary <encoding>',
+      'how binary fields are written: "base64", "hex" with or without 0x, or per field, as in photo=hex,hash=base64; default: hex for a field whose values all start with 0x, otherwise base64',
+      (one, earlier: string | undefined) => (earlier === undefined ? one : `${earlier},${one}`),
+    )
     .option('--delimiter <character>', 'CSV: the field separator, or "tab"; default: detected')
     .addOption(
       new Option(

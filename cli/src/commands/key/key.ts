@@ -15,7 +15,7 @@ import { callWithOutput } from '../../connection/live-output.ts';
 import { type Console, notify } from '../../console.ts';
 import { columns, printable } from '../../terminal/columns.ts';
 import { save } from '../../transfer/export.ts';
-import type { Field } from '../../transfer/fields.ts';
+import { type Field, SPACE_KEY } from '../../transfer/fields.ts';
 import { jsonLine } from '../../transfer/formats/json-text.ts';
 import { countRows } from '../../transfer/progress.ts';
 import { zonedTime } from '../zoned-time.ts';
@@ -32,6 +32,7 @@ export async function showKey(key: string, options: KeyOptions, console: Console
   const request = adminRequest('showKey', { key, spaces: options.space, group: options.group });
   const overview = await callAdmin(await findTarget(options, process.env), request);
   const used = overview.matches.filter(({ spaces }) => spaces.some(({ rows }) => rows > 0));
+  if (used.length === 0) explainHex(key);
   const blocks = (used.length > 0 ? used : overview.matches).map((match) => {
     const rows = match.spaces.map((one) => [
       one.name,
@@ -79,12 +80,27 @@ export async function fetchKey(
   key: string,
   { space: spaces, group, time }: KeyOptions,
 ): Promise<ExportedKey> {
-  if (time === undefined)
-    return callAdmin(target, adminRequest('exportKey', { key, spaces, group }));
-  const request = adminRequest('exportArchivedKey', { key, spaces, group, time });
-  return exportedKeySchema.parse(
-    await callWithOutput(target, request, 'the search of the archive', notify),
+  const body = { key, spaces, group };
+  const exported = exportedKeySchema.parse(
+    await (time === undefined
+      ? callAdmin(target, adminRequest('exportKey', body))
+      : callWithOutput(
+          target,
+          adminRequest('exportArchivedKey', { ...body, time }),
+          'the search of the archive',
+          notify,
+        )),
   );
+  if (exported.copy.spaces.every(({ rows }) => rows === 0)) explainHex(key);
+  return exported;
+}
+
+/** Explains why a key has no rows, if it looks like hex but is valid Base64 too. */
+function explainHex(key: string): void {
+  if (/(?:^|")0x[0-9a-f]{2}(?:[0-9a-f]{4})*(?:"|$)/i.test(key))
+    notify(
+      'Warning: in a binary field, this key is read as Base64. For hex, write \\x in place of 0x.',
+    );
 }
 
 function* linesOf({ spaces }: KeyCopy): Generator<string> {
@@ -93,7 +109,7 @@ function* linesOf({ spaces }: KeyCopy): Generator<string> {
     for (let start = 0, end = 0; start < bytes.length; start = end) {
       end = skip(bytes, start);
       const row = withMissingValues(fields ?? [], { bytes, start, end }).bytes;
-      yield `{"$space":${JSON.stringify(name)},${jsonLine(fields as readonly Field[], row, []).slice(1)}`;
+      yield `{"${SPACE_KEY}":${JSON.stringify(name)},${jsonLine(fields as readonly Field[], row, []).slice(1)}`;
     }
   }
 }

@@ -1,6 +1,8 @@
 /** Converts the text cells of a CSV record into a row, parsing each cell as the type of the field that it fills. */
+
 import type { Tuple, Value } from '@tonearm/runtime/wire';
 import { type Field, quoted, RowFault } from '../fields.ts';
+import type { BinaryColumns } from './binary-columns.ts';
 import type { Header } from './csv-header.ts';
 import { type Cell, type Dialect, isBlank, nullTextOf, unguard } from './csv-records.ts';
 import { parseJson, valueOfJson } from './json-values.ts';
@@ -9,15 +11,19 @@ import { inField, type Notation, readScalar } from './scalars.ts';
 /** Matches a number such as `1.23457E+11`. Spreadsheets save integers of 12 or more digits like this, losing digits. */
 const SHORTENED_INTEGER = /^\d[.,]\d{1,5}E\+1[1-9]$/;
 
+export interface CellNotation extends Notation {
+  readonly binaries: BinaryColumns;
+}
+
 export class CellReader {
   readonly #fields: readonly Field[];
   readonly #header: Header;
   readonly #dialect: Dialect;
-  readonly #notation: Notation;
+  readonly #notation: CellNotation;
   /** The number of columns in the header, not counting unnamed columns at its end. */
   readonly #width: number;
 
-  constructor(fields: readonly Field[], header: Header, dialect: Dialect, notation: Notation) {
+  constructor(fields: readonly Field[], header: Header, dialect: Dialect, notation: CellNotation) {
     this.#fields = fields;
     this.#header = header;
     this.#dialect = dialect;
@@ -47,16 +53,17 @@ export class CellReader {
     return tuple;
   }
 
-  #valueOf(cell: Cell, { type, isNullable }: Field): Value {
+  #valueOf(cell: Cell, { name, type, isNullable }: Field): Value {
     if (cell === null)
       return type === 'string' && !isNullable && nullTextOf(this.#dialect) === '' ? '' : null;
     const text = this.#dialect.quoting === 'csv' ? unguard(cell) : cell;
+    if (type === 'varbinary') return this.#notation.binaries.read(name, text);
     return type === 'string' ? text : this.#parsed(text, type);
   }
 
   #parsed(text: string, type: Field['type']): Value {
     const isFree = type === 'any' || type === 'scalar';
-    if (text === '' && !isFree && type !== 'varbinary') return null;
+    if (text === '' && !isFree) return null;
     if ((type === 'unsigned' || type === 'integer') && SHORTENED_INTEGER.test(text))
       throw new RowFault(
         `${quoted(text)} looks like an integer that a spreadsheet has rounded; write all of its digits`,

@@ -3,7 +3,15 @@
  */
 import { didYouMean } from '@tonearm/runtime/wire';
 import { CommandError } from '../../command-error.ts';
-import { ERROR_KEY, findField, isRequired, namesOf, quoted, type SpaceShape } from '../fields.ts';
+import {
+  ERROR_KEY,
+  findField,
+  isRequired,
+  namesOf,
+  quoted,
+  SPACE_KEY,
+  type SpaceShape,
+} from '../fields.ts';
 import {
   type Cell,
   type CsvRecord,
@@ -78,7 +86,8 @@ export function findHeader(sample: string, space: SpaceShape, options: SearchOpt
       one.line < line && !one.cells.every(isBlank) && !/^(sep=|```)/i.test(one.cells[0] ?? ''),
   );
   const unknown = names.filter(
-    (name, at) => columns[at] === undefined && name !== '' && !isErrorColumn(name),
+    (name, at) =>
+      columns[at] === undefined && !['', SPACE_KEY].includes(name) && !isErrorColumn(name),
   );
   const absent = namesOf(space.fields.filter((_, at) => !columns.includes(at)));
   const ignored = unknown.map(
@@ -136,6 +145,12 @@ function rankOf({ delimiter, records }: Candidate): number {
  */
 export function isErrorColumn(name: string | undefined): boolean {
   return name === ERROR_KEY || name?.startsWith(`${ERROR_KEY}?`) === true;
+}
+
+/** Returns a function that finds a record's `$space`. It returns undefined if the record names no space. */
+export function spaceCellOf({ names }: Header): (record: CsvRecord) => string | undefined {
+  const at = names.indexOf(SPACE_KEY);
+  return ({ cells }) => (at === -1 || isBlank(cells[at]) ? undefined : unguard(cells[at] ?? ''));
 }
 
 function unnamedColumns({ names, records, line }: Candidate): string[] {

@@ -4,11 +4,14 @@
  * settings in its header. Where the file has two readings, the usual one is taken, with a warning that names the option
  * to pass. If the file contradicts that reading, or with `--strict`, the file or the row is rejected.
  */
+
 import { z } from 'zod';
 import { CommandError } from '../../command-error.ts';
 import { ERROR_KEY, namesOf, quoted, RowFault, type SpaceShape } from '../fields.ts';
 import type { Notes, Setting } from '../notes.ts';
-import { CellReader } from './csv-cells.ts';
+import { BinaryColumns, type BinaryOptions } from './binary-columns.ts';
+import { surveyCells } from './csv-binaries.ts';
+import { type CellNotation, CellReader } from './csv-cells.ts';
 import { findHeader, type Header, type HeaderOptions, isErrorColumn } from './csv-header.ts';
 import {
   type CsvRecord,
@@ -21,11 +24,13 @@ import {
 import type { MarkEvidence } from './mark-evidence.ts';
 import { NumberSurvey } from './number-survey.ts';
 import { type DecimalMark, decimalMarks, NUMERIC_TYPES } from './numbers.ts';
-import { type DateOrder, dateOrders, type Notation } from './scalars.ts';
+import { type DateOrder, dateOrders } from './scalars.ts';
+import { SpaceFilter } from './space-filter.ts';
 import type { TextInput } from './text-input.ts';
 import { detectQuoting } from './tsv-quoting.ts';
 
-export interface CsvOptions extends HeaderOptions {
+export interface CsvOptions extends HeaderOptions, BinaryOptions {
+  readonly sourceSpace?: string | undefined;
   readonly decimal?: 'point' | 'comma' | undefined;
   readonly dateOrder?: DateOrder | undefined;
   readonly century?: string | undefined;
@@ -37,7 +42,8 @@ export interface CsvLayout {
   readonly dialect: Dialect;
   /** Yields the input's text, once. For a pipe, it settles `notation` before it yields a number that depends on it. */
   readonly chunks: () => AsyncIterable<string>;
-  readonly notation: Notation;
+  readonly notation: CellNotation;
+  readonly filter: SpaceFilter;
   /**
    * The header of the error column in the file to which rejected rows are written. It also encodes the CSV settings
    * that are needed to import those rows again.
@@ -53,6 +59,7 @@ const recordedSchema = z.object({
   null: z.string().optional(),
   decimal: z.enum(decimalMarks).optional(),
   dateOrder: z.enum(dateOrders).optional(),
+  binary: z.string().optional(),
   century: z
     .string()
     .regex(/^[12]\d{3}$/)
@@ -78,7 +85,10 @@ export async function detectLayout(
     return await new Detection(input, space, options, notes).layout();
   } catch (error) {
     if (error instanceof CsvSyntaxError) throw syntaxError(input, error);
-    const isOurs = error instanceof CommandError && !error.message.startsWith(input.name);
+    const isOurs =
+      error instanceof CommandError &&
+      !error.message.startsWith(input.name) &&
+      !error.message.startsWith('--');
     throw isOurs ? new CommandError(`${input.name} ${error.message}`) : error;
   }
 }
@@ -139,7 +149,23 @@ class Detection {
       nullText: nullText?.value,
     };
     const mark = await this.#decimalMark(dialect);
-    const notation = { mark: mark.value, dateOrder: dateOrder?.value, century: century?.value };
+    const [input, space] = [this.#input, this.#space];
+    const filter = new SpaceFilter(space, this.#options.sourceSpace);
+    const binaries = new BinaryColumns(space, this.#options, this.#notes, this.#recorded?.binary);
+    const survey = surveyCells(binaries, {
+      space,
+      filter,
+      header,
+      dialect,
+      isExport: this.#isExport,
+    });
+    await binaries.survey(input, survey);
+    const notation = {
+      mark: mark.value,
+      dateOrder: dateOrder?.value,
+      century: century?.value,
+      binaries,
+    };
     if (this.#options.headerLine === undefined) this.#requireNoRowsAbove(dialect, notation);
     const settings = {
       ...this.#headerSettings(),
@@ -150,8 +176,9 @@ class Detection {
     return {
       header,
       dialect,
-      chunks: () => this.#chunks(dialect, notation),
+      chunks: () => binaries.watch(input.name, this.#chunks(dialect, notation), survey),
       notation,
+      filter,
       errorColumn: this.#errorColumn(dialect, notation),
       settings,
     };
@@ -208,7 +235,7 @@ class Detection {
    * Returns the name of the error column for the file of rejected rows. It encodes the settings that are not the
    * defaults.
    */
-  #errorColumn(dialect: Dialect, { mark, dateOrder, century }: Notation): string {
+  #errorColumn(dialect: Dialect, { mark, dateOrder, century, binaries }: CellNotation): string {
     const isDefaultMark =
       mark === this.#defaultMark(dialect) && this.#options.columns === undefined;
     const recorded = Object.entries({
@@ -217,6 +244,7 @@ class Detection {
       decimal: isDefaultMark ? undefined : mark,
       dateOrder,
       century,
+      binary: binaries.setting()?.value,
     }).flatMap(([name, value]): [string, string][] => (value === undefined ? [] : [[name, value]]));
     const query = new URLSearchParams(recorded).toString();
     return query === '' ? ERROR_KEY : `${ERROR_KEY}?${query}`;
@@ -271,7 +299,7 @@ class Detection {
    * above the header, such as a title, are allowed. Any title fits fields that take text, so a line that fills only
    * those gets a warning, provided that the header names more than one field.
    */
-  #requireNoRowsAbove(dialect: Dialect, notation: Notation): void {
+  #requireNoRowsAbove(dialect: Dialect, notation: CellNotation): void {
     const { above, line, names, columns } = this.#header;
     const reader = new CellReader(this.#space.fields, this.#header, dialect, notation);
     const isRow = ({ cells }: CsvRecord): boolean => {

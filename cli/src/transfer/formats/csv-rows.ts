@@ -2,11 +2,12 @@
  * Reads the rows of a CSV file for an import. A rejected row can be written back with the input's delimiter and
  * quoting, so that the user can correct it and import it again.
  */
+
 import { quoted, type SpaceShape } from '../fields.ts';
-import type { RowSource, SourceRow } from '../load/batches.ts';
+import type { SourceRow } from '../load/batches.ts';
 import type { Notes } from '../notes.ts';
 import { CellReader } from './csv-cells.ts';
-import { isErrorColumn } from './csv-header.ts';
+import { isErrorColumn, spaceCellOf } from './csv-header.ts';
 import { type CsvLayout, syntaxError } from './csv-layout.ts';
 import {
   type Cell,
@@ -19,6 +20,7 @@ import {
   recordsOf,
   unguard,
 } from './csv-records.ts';
+import type { FileRows } from './file-rows.ts';
 import type { TextInput } from './text-input.ts';
 
 const SIGNED_NUMBER = /^[+-][\d., ]+(?:e[+-]?\d+)?$/i;
@@ -30,8 +32,9 @@ export function readCsv(
   space: SpaceShape,
   layout: CsvLayout,
   notes: Notes,
-): RowSource {
-  const { header, dialect, notation } = layout;
+): FileRows {
+  const { header, dialect, notation, filter } = layout;
+  const spaceOf = spaceCellOf(header);
   for (const warning of header.warnings) notes.warn(warning);
   const reader = new CellReader(space.fields, header, dialect, notation);
   // If the input is itself a file of rejected rows, its first column holds the earlier error messages. That column is
@@ -54,13 +57,21 @@ export function readCsv(
   async function* rows(): AsyncGenerator<readonly SourceRow[]> {
     try {
       for await (const records of recordsOf(layout.chunks(), dialect))
-        yield records.filter((record) => isRow(record, layout)).map(rowOf);
+        yield records
+          .filter((record) => isRow(record, layout) && filter.keeps(spaceOf(record)))
+          .map(rowOf);
     } catch (error) {
       throw error instanceof CsvSyntaxError ? syntaxError(input, error) : error;
     }
   }
   const rejectedHeader = rejected(header.names, layout.errorColumn);
-  return { rows: rows(), rejectedHeader, share: () => input.share() };
+  return {
+    rows: rows(),
+    rejectedHeader,
+    share: () => input.share(),
+    filter,
+    binaries: notation.binaries,
+  };
 }
 
 function isRow({ cells, line }: CsvRecord, { header, dialect }: CsvLayout): boolean {
@@ -86,14 +97,17 @@ function nullWatcher(
   const words = new Set(dialect.nullText === undefined ? NULL_WORDS : []);
   const columns = header.columns.flatMap((at, column) => {
     const { type = '', isNullable = false } = fields[at ?? -1] ?? {};
-    return type === 'any' || (isNullable && ['string', 'scalar'].includes(type)) ? [column] : [];
+    return type === 'any' || (isNullable && ['string', 'scalar', 'varbinary'].includes(type))
+      ? [column]
+      : [];
   });
   return ({ cells, quoted: inQuotes, line }) => {
     for (const column of columns) {
       const cell = cells[column] ?? '';
       if (cell.length > 4 || inQuotes.includes(column) || !words.delete(cell)) continue;
+      const isBinary = fields[header.columns[column] ?? -1]?.type === 'varbinary';
       notes.warn(
-        `${cell} in the column ${quoted(header.names[column] ?? '')} of line ${line} is read as a string. If it stands for null, give --null '${cell}'.`,
+        `${cell} in the column ${quoted(header.names[column] ?? '')} of line ${line} is read as ${isBinary ? 'binary data' : 'a string'}. If it stands for null, give --null '${cell}'.`,
       );
     }
   };

@@ -4,7 +4,7 @@ import type { Header } from './csv-header.ts';
 import { type CsvRecord, type Dialect, RecordSplitter } from './csv-records.ts';
 import { MarkEvidence, type NumericColumn } from './mark-evidence.ts';
 import { type DecimalMark, INTEGER_TYPES, NUMERIC_TYPES } from './numbers.ts';
-import { Spool } from './spool.ts';
+import { holdBack } from './spool.ts';
 import type { TextInput } from './text-input.ts';
 
 /** Each survey reads the input once, with one of its methods. They throw `CsvSyntaxError`. */
@@ -36,18 +36,19 @@ export class NumberSurvey {
    * Passes on the text of a pipe as it arrives, up to the first number that `known` leaves unclear. The rest is held
    * back until the pipe has ended and `onEnd` has run.
    */
-  async *watch(input: TextInput, known: DecimalMark, onEnd: () => void): AsyncGenerator<string> {
-    await using held = new Spool(input.name, '--decimal');
-    let isHolding = false;
-    for await (const chunk of input.chunks()) {
-      this.#push(chunk, false);
-      isHolding ||= this.evidence.needsRest(known);
-      if (isHolding) await held.append(chunk);
-      else yield chunk;
-    }
-    this.#push('', true);
-    onEnd();
-    yield* held.chunks();
+  watch(input: TextInput, known: DecimalMark, onEnd: () => void): AsyncIterable<string> {
+    return holdBack(input.chunks(), {
+      input: input.name,
+      option: '--decimal',
+      needsRest: (chunk) => {
+        this.#push(chunk, false);
+        return this.evidence.needsRest(known);
+      },
+      onEnd: () => {
+        this.#push('', true);
+        onEnd();
+      },
+    });
   }
 
   #push(chunk: string, isLast: boolean): void {

@@ -1,4 +1,5 @@
 /** Parses the text of a CSV cell or JSON string as a number, boolean, UUID, binary value or datetime. */
+
 import {
   DateTime,
   EncodedValue,
@@ -7,6 +8,7 @@ import {
   type Value,
 } from '@tonearm/runtime/wire';
 import { quoted, RowFault } from '../fields.ts';
+import { readBinary } from './binaries.ts';
 import {
   type DecimalMark,
   readAnyNumber,
@@ -16,9 +18,6 @@ import {
 } from './numbers.ts';
 
 const UUID = /^\{?([0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12})\}?$/i;
-const BASE64 = /^[A-Za-z0-9+/]*={0,2}$/;
-/** Matches binary data in the hex format in which PostgreSQL writes `bytea` values. */
-const HEX = /^\\x(?:[0-9a-f]{2})*$/i;
 const LOCAL_DATE =
   /^(\d{1,4})([./-])(\d{1,2})\2(\d{1,4})(?:(?:,? +|T)(\d{1,2})(:\d\d.*?)(?: ?([AP])M)?)?$/i;
 const BOOLEANS = new Map([
@@ -55,11 +54,7 @@ const READERS: Partial<Record<FieldType, Reader>> = {
     const digits = UUID.exec(text)?.[1] ?? fail('is not a UUID');
     return new EncodedValue(encodeWith((out) => out.uuid(digits)));
   },
-  varbinary(text) {
-    if (HEX.test(text)) return Buffer.from(text.slice(2), 'hex');
-    const isBase64 = BASE64.test(text) && text.length % 4 !== 1;
-    return isBase64 ? Buffer.from(text, 'base64') : fail('is not base64');
-  },
+  varbinary: (text) => readBinary(text),
   datetime: (text, notation) =>
     DateTime.parse(text) ??
     DateTime.parse(isoOrdered(text, notation)) ??
@@ -114,8 +109,14 @@ function hourOf(hour: number, half: string | undefined): string {
  * type has no text form to parse.
  */
 export function readScalar(type: FieldType, text: string, notation: Notation): Value | undefined {
+  const read = READERS[type];
+  return read && withText(text, (trimmed) => read(trimmed, notation));
+}
+
+/** Calls `read` with the trimmed text, and adds the text to the message of any `RowFault` that it throws. */
+export function withText<T>(text: string, read: (trimmed: string) => T): T {
   try {
-    return READERS[type]?.(text.trim(), notation);
+    return read(text.trim());
   } catch (error) {
     if (error instanceof RowFault) error.message = `${quoted(text)} ${error.message}`;
     throw error;

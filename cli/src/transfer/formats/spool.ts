@@ -44,6 +44,34 @@ export class Spool implements AsyncDisposable {
   }
 }
 
+export interface Watcher {
+  /** These two are as in the constructor of `Spool`. */
+  readonly input: string;
+  readonly option: string;
+  /** Sees every chunk, and returns whether the text so far cannot be read without knowing the rest. */
+  needsRest(chunk: string): boolean;
+  onEnd(): void;
+}
+
+/**
+ * Passes on the text of a pipe as it arrives, up to the first chunk that needs the rest. From there, the text is held
+ * back until the pipe has ended and `onEnd` has run.
+ */
+export async function* holdBack(
+  chunks: AsyncIterable<string>,
+  watcher: Watcher,
+): AsyncGenerator<string> {
+  await using held = new Spool(watcher.input, watcher.option);
+  let isHolding = false;
+  for await (const chunk of chunks) {
+    isHolding = watcher.needsRest(chunk) || isHolding;
+    if (isHolding) await held.append(chunk);
+    else yield chunk;
+  }
+  watcher.onEnd();
+  yield* held.chunks();
+}
+
 async function openNameless(): Promise<FileHandle> {
   const folder = await mkdtemp(path.join(tmpdir(), 'tonearm-import-'));
   try {

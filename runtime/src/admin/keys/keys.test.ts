@@ -147,6 +147,16 @@ describe('a typed key', () => {
     await assert.rejects(keyed('[eu, 7]'), { field: 'key' });
   });
 
+  it('is hex in a binary field, unless it is the Base64 that a response prints', async () => {
+    const { keyed } = await open(spaceOf('a', { id: 'varbinary' }));
+    const readings = { '0xCAFE': 'cafe', '\\x12': '12', '0x12': 'd31d76' };
+    for (const [key, wanted] of Object.entries(readings)) {
+      const [space] = await keyed(key);
+      assert.equal(Buffer.from(space?.values[0] as Uint8Array).toString('hex'), wanted);
+      assert.deepEqual((await keyed(keyInJson(space!)))[0]?.values, space?.values);
+    }
+  });
+
   it('needs its spaces named if both a customer and an order have it', async () => {
     const { keyed } = await open(
       spaceOf('customers', { id: 'unsigned' }),

@@ -37,6 +37,8 @@ interface Part {
 }
 
 const NUMBER = /^-?(0|[1-9]\d*)(\.\d+)?(e[+-]?\d+)?$/i;
+/** Matches `\x…`, and `0x…` of a length that padded Base64 never has. Responses print a binary key in Base64. */
+const HEX = /^(?:\\x(?:[0-9a-f]{2})*|0x(?:[0-9a-f]{4})*)$/i;
 const WRITTEN_AS_STRINGS: readonly FieldType[] = [
   'string',
   'uuid',
@@ -110,14 +112,17 @@ function partOf(name: string, json: unknown, context?: { readonly source?: strin
 function partValue(part: Part | null, field: FieldFormat): Value | undefined {
   const value =
     part &&
-    (WRITTEN_AS_STRINGS.includes(field.type)
-      ? valueOfText(field.type, part.text)
-      : literalOf(part));
+    (WRITTEN_AS_STRINGS.includes(field.type) ? textValue(field.type, part.text) : literalOf(part));
   try {
     return value === undefined ? undefined : fieldValue(value, field);
   } catch {
     return undefined;
   }
+}
+
+function textValue(type: FieldType, text: string): Value | undefined {
+  if (type !== 'varbinary' || !HEX.test(text)) return valueOfText(type, text);
+  return Uint8Array.from(text.slice(2).match(/../g) ?? [], (pair) => Number.parseInt(pair, 16));
 }
 
 function literalOf({ text, isQuoted }: Part): Value {
