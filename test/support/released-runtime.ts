@@ -1,4 +1,4 @@
-/** Extracts the runtime of a release from the repository's history, to run with this tree's libraries. */
+/** Extracts the runtime or the programs of a release from the repository's history, to run with this tree's libraries. */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
@@ -14,24 +14,32 @@ export function hasCommit(commit: string): boolean {
   return spawnSync('git', ['cat-file', '-e', `${commit}^{commit}`], { cwd: root }).status === 0;
 }
 
+/** Extracts `paths` of `commit` into `folder`, and returns the root of the extracted tree. They import this tree's runtime. */
+export function extractPrograms(commit: string, folder: string, paths: readonly string[]): string {
+  const tree = path.join(folder, 'release');
+  mkdirSync(tree, { recursive: true });
+  const input = execFileSync('git', ['archive', commit, 'package.json', ...paths], {
+    cwd: root,
+    maxBuffer: 2 ** 28,
+  });
+  execFileSync('tar', ['-x', '-C', tree], { input });
+  symlinkSync(path.join(root, 'node_modules'), path.join(folder, 'node_modules'));
+  return tree;
+}
+
 /**
  * Extracts the runtime and `paths` of `commit` into `folder`, and returns the root of the extracted tree. Applications
  * in `paths` then import that release's runtime.
  */
 export function extractRuntime(commit: string, folder: string, paths: readonly string[]): string {
-  const tree = path.join(folder, 'release');
+  const tree = extractPrograms(commit, folder, [
+    'tsconfig.base.json',
+    'runtime',
+    'scripts',
+    ...paths,
+  ]);
   mkdirSync(path.join(tree, 'node_modules/@tonearm'), { recursive: true });
-  const input = execFileSync(
-    'git',
-    ['archive', commit, 'package.json', 'tsconfig.base.json', 'runtime', 'scripts', ...paths],
-    {
-      cwd: root,
-      maxBuffer: 2 ** 28,
-    },
-  );
-  execFileSync('tar', ['-x', '-C', tree], { input });
   symlinkSync(path.join(tree, 'runtime'), path.join(tree, 'node_modules/@tonearm/runtime'));
-  symlinkSync(path.join(root, 'node_modules'), path.join(folder, 'node_modules'));
   build(tree);
   return tree;
 }

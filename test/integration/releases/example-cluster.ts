@@ -1,6 +1,6 @@
 /**
- * The smallest cluster in which two releases of an example meet: one replica set of two instances, which both run every
- * role of the example's manifest.
+ * The smallest cluster that runs an example: one replica set, whose members all run every role of the example's
+ * manifest. It has two members where two releases must meet.
  */
 import path from 'node:path';
 import { bodyOf } from '../../../runtime/src/testing/admin-request.ts';
@@ -17,8 +17,10 @@ import { despite } from '../../support/wait-until.ts';
 import { root } from './release.ts';
 
 interface ExampleOptions {
-  /** The root of the release, from `extractRuntime`. */
+  /** The root of the release, from `extractRuntime`, or that of `extractPrograms` if `runsRelease` is false. */
   readonly tree: string;
+  /** If false, a single instance runs the release's example on the runtime of this tree. */
+  readonly runsRelease: boolean;
   readonly example: string;
   readonly roles: readonly string[];
   readonly config: Readonly<Record<string, unknown>>;
@@ -71,18 +73,18 @@ export class ExampleCluster extends LaunchedCluster<LocalInstance> {
         statuses[0]?.replicaSet?.writable === true && ready.every(({ status }) => status === 200)
       );
     };
-    await this.wait('both instances are healthy', despite(NOT_SERVING, isHealthy), 200);
+    await this.wait('all instances are healthy', despite(NOT_SERVING, isHealthy), 200);
   }
 
-  async #bootstrap({ tree, example, roles, config }: ExampleOptions): Promise<void> {
+  async #bootstrap({ tree, runsRelease, example, roles, config }: ExampleOptions): Promise<void> {
     const main = `examples/${example}/main.ts`;
     const args = ['runtime/dist/launcher/main.js', main].map((file) => path.join(tree, file));
     const options = {
-      application: path.join(root, main),
+      application: path.join(runsRelease ? root : tree, main),
       commandOf: (name: string) =>
-        this.#upgraded.has(name) ? undefined : { args, environment: {} },
+        runsRelease && !this.#upgraded.has(name) ? { args, environment: {} } : undefined,
     };
-    this.instances.push(...(await this.build(example, 2, options)));
+    this.instances.push(...(await this.build(example, runsRelease ? 2 : 1, options)));
     this.#layout = await formCluster({
       instances: this.instances,
       timeoutMs: this.patienceMs,
