@@ -12,11 +12,10 @@ import { despite, waitUntil } from '../../support/wait-until.ts';
 /** Another suite can have chosen one of the ports at random, and may keep it until it ends. */
 const OTHER_SUITE_MS = 480_000;
 
-/** Starts a recorded state folder once its ports are free. */
-export async function startRecorded(up: TonearmUp, ...args: readonly string[]): Promise<void> {
-  const text = readFileSync(path.join(up.state, 'node/ports.json'), 'utf8');
+/** Waits until all these ports are free. */
+export async function awaitPorts(ports: readonly number[]): Promise<void> {
   const areFree = async (): Promise<boolean> => {
-    for (const port of Object.values(JSON.parse(text) as Record<string, number>)) {
+    for (const port of ports) {
       const server = createServer((socket) => socket.destroy()).listen(port, '127.0.0.1');
       await once(server, 'listening');
       await once(server.close(), 'close');
@@ -24,5 +23,11 @@ export async function startRecorded(up: TonearmUp, ...args: readonly string[]): 
     return true;
   };
   await waitUntil('the recorded ports', despite([/EADDRINUSE/], areFree), OTHER_SUITE_MS, 500);
+}
+
+/** Starts a recorded state folder once its ports are free. */
+export async function startRecorded(up: TonearmUp, ...args: readonly string[]): Promise<void> {
+  const text = readFileSync(path.join(up.state, 'node/ports.json'), 'utf8');
+  await awaitPorts(Object.values(JSON.parse(text) as Record<string, number>));
   up.start(...args);
 }

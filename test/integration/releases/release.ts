@@ -19,8 +19,6 @@ export interface Release {
   readonly application: string;
   /** What a manifest needs in order to run that application. */
   readonly layout?: Layout;
-  /** Whether it must open a data directory that the current code has written. */
-  readonly canRollBack?: boolean;
 }
 
 export interface Unpacked {

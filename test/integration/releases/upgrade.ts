@@ -12,7 +12,7 @@ import { LONG_LEASE, SHOP_APPLICATION, type Shop } from '../../local/fixtures/re
 import { extractRuntime, hasCommit } from '../../support/released-runtime.ts';
 import { startRecorded } from './recorded-ports.ts';
 import { assertArchiveContinues, type Release, root, unpackRelease } from './release.ts';
-import { testRepairAndRollback } from './rollback.ts';
+import { type MixedSetTest, testRollback } from './rollback.ts';
 import { testStock } from './stock-checks.ts';
 import { assertState } from './stored-data.ts';
 import { type Load, rowLoad, stockLoad, tradeLoad } from './upgrade-loads.ts';
@@ -53,8 +53,14 @@ async function rollOutUnder(shop: Shop, loads: readonly Load[], spec: object): P
   await Promise.all([rollout, ...loads.map(run)]);
 }
 
-/** `spec` has the fields of the Cluster that change together with its image. */
-export function testUpgrade(release: Release, spec: object = {}): void {
+interface UpgradeOptions {
+  /** The fields of the Cluster that change together with its image. */
+  readonly spec?: object;
+  /** If this is given, one follower is first upgraded, tested with this function, and rolled back. */
+  readonly beforeRollback?: MixedSetTest;
+}
+
+export function testUpgrade(release: Release, { spec = {}, beforeRollback }: UpgradeOptions): void {
   const { name, commit, reports } = release;
   const skip = !hasCommit(commit) && `this clone lacks ${commit}: run git fetch --unshallow`;
 
@@ -66,7 +72,7 @@ export function testUpgrade(release: Release, spec: object = {}): void {
     await startRelease(shop, release);
     const client = await shop.connect();
     assert.partialDeepStrictEqual(await shop.admin('status'), { runtimeVersion: reports });
-    if (release.canRollBack === true) await testRepairAndRollback(t, shop, client, NEW_IMAGE);
+    if (beforeRollback !== undefined) await testRollback(t, shop, NEW_IMAGE, beforeRollback);
     const loads = [rowLoad(client)];
     if (recorded.stock !== undefined) loads.push(await stockLoad(shop, client));
     if (recorded.trade !== undefined) loads.push(await tradeLoad(shop, client, recorded.trade));

@@ -25,4 +25,4 @@ describe('the data that release 0.2.0 wrote', () => {
 });
 
 // Updating both storages at once saves time. The upgrade from the latest release has the default pace.
-testUpgrade(release, { rollout: { maxConcurrentReplicaSets: 2 } });
+testUpgrade(release, { spec: { rollout: { maxConcurrentReplicaSets: 2 } } });

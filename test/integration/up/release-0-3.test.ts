@@ -20,4 +20,4 @@ describe('the data that release 0.3.0 wrote', () => {
   testSites(release);
 });
 
-testUpgrade(release, { rollout: { maxConcurrentReplicaSets: 2 } });
+testUpgrade(release, { spec: { rollout: { maxConcurrentReplicaSets: 2 } } });

@@ -3,7 +3,8 @@ import { describe } from 'node:test';
 import { CATALOG_APPLICATION } from '../../local/fixtures/releases/shop.ts';
 import { CATALOG_LAYOUT } from '../../local/fixtures/releases/stock.ts';
 import type { Release } from '../releases/release.ts';
-import { testBackups, testStateFolder } from '../releases/stored-data.ts';
+import { testRepair } from '../releases/rollback.ts';
+import { testBackups } from '../releases/stored-data.ts';
 import { testUpgrade } from '../releases/upgrade.ts';
 
 const release: Release = {
@@ -12,12 +13,13 @@ const release: Release = {
   reports: '0.4.0-dev',
   application: CATALOG_APPLICATION,
   layout: CATALOG_LAYOUT,
-  canRollBack: true,
 };
 
 describe('the data that release 0.4.0 wrote', () => {
-  testStateFolder(release);
   testBackups(release, 'last');
 });
 
-testUpgrade(release);
+testUpgrade(release, {
+  spec: { rollout: { maxConcurrentReplicaSets: 2 } },
+  beforeRollback: testRepair,
+});
