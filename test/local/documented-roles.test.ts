@@ -87,13 +87,20 @@ it('first application: finds every greeting', async () => {
 });
 
 it('template and tutorial: finds every note, and sells every product', async () => {
-  assert.equal(await send('GET', '/hello'), 'Welcome to the shop, world!');
+  assert.equal(await send('GET', '/hours'), 'Open from 9 to 5');
   const products = KEYS.map((sku) => ({ sku, stock: 3 }));
   for (const id of KEYS) await send('POST', '/notes', { id, text: id });
   for (const product of products) await send('POST', '/products', product);
   for (const id of KEYS) assert.deepEqual(await send('GET', `/notes/${id}`), { id, text: id });
   for (const sku of KEYS)
     assert.deepEqual(await send('POST', '/sales', { sku }), { sku, stock: 2 });
+  await send('POST', '/sales', { sku: KEYS[0] });
+  const lowStock = (below: number) => client.call('app.roles.storage.lowStock', [{ below }]);
+  assert.deepEqual(await lowStock(2), [{ sku: KEYS[0], stock: 1 }]);
+  assert.partialDeepStrictEqual(await lowStock(3), [
+    { stock: 1 },
+    ...KEYS.slice(1).map(() => ({ stock: 2 })),
+  ]);
   assert.equal((await cluster.request('POST', '/notes', { id: '', text: '' })).status, 400);
   await assertSpread('note');
   await assertSpread('product');

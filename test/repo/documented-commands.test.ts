@@ -105,14 +105,20 @@ const tested: readonly TestedCommand[] = [
     words: ["'GET', '/employees?salary=15000'"],
   },
   {
+    command: 'npm run tonearm -- create ../shop',
+    test: 'test/kubernetes/app-deploy.test.ts',
+    by: 'test/support/projects/new-project.ts',
+    words: ['= TONEARM', "'create', folder"],
+  },
+  {
     command: 'npx tonearm deploy…',
     test: 'test/kubernetes/app-deploy.test.ts',
     words: ["spawn('npx', args", "['tonearm', 'deploy', ", "'--registry'"],
   },
   {
-    command: 'npm run tonearm -- deploy',
+    command: 'npm run tonearm -- deploy --registry …',
     test: 'test/kubernetes/soak/example-deploy.test.ts',
-    words: ['npm run tonearm -- deploy '],
+    words: ['npm run tonearm -- deploy --registry '],
   },
   ...[
     'helm install tonearm charts/tonearm-operator …',
@@ -306,9 +312,12 @@ function importsOf(file: string, seen = new Set<string>()): ReadonlySet<string> 
 
 describe('the commands on the introductory pages', () => {
   // `npm test` is the command that runs this file.
-  const lines = [...pages.map(read), readTutorial().plain]
-    .flatMap(commandsOf)
-    .filter((line) => line !== 'npm test');
+  // The installation test follows the whole tutorial, but its first command needs a real checkout.
+  const { created, plain } = readTutorial();
+  const lines = [
+    ...[...pages.map(read), plain].flatMap(commandsOf),
+    ...commandsOf(created).slice(0, 1),
+  ].filter((line) => line !== 'npm test');
 
   it('are all run by a test', () => {
     const untested = lines.filter((line) => !tested.some((one) => isCommand(one, line)));

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { codeBlocks, lineAt, type Page, readPage, readPages } from '../support/manual/pages.ts';
+import { blocksOf, edited, readTutorial } from '../support/projects/tutorial-blocks.ts';
 
 const UPGRADES = 'docs/guides/upgrades.md';
 const CONCEPTS = 'docs/concepts/*.md';
@@ -51,6 +52,17 @@ describe('the manual', () => {
       const hasMermaid = codeBlocks(page.text).some(({ language }) => language === 'mermaid');
       assert.ok(hasMermaid || page.text.includes('.svg)'), `${page.name} has no diagram.`);
     }
+  });
+
+  it("shows each of the template's files, as it is, before the tutorial changes it", () => {
+    const known = new Set<string>();
+    for (const block of blocksOf(readTutorial().created)) {
+      const { file, verb } = block;
+      if (verb === 'This is') edited(block, () => readPage(`cli/template/${file}`).text);
+      if (verb === 'This is' || verb === 'Create') known.add(file);
+      else if (verb !== undefined) assert.ok(known.has(file), `${file} is changed unseen.`);
+    }
+    assert.ok(known.has('schema.ts'));
   });
 
   it('names releases only in Upgrades and the changelog', () => {

@@ -21,13 +21,15 @@ export function describeJourney(bin: string): void {
   describe('the tutorial', () => {
     const tutorial = new Tutorial(bin);
     const { project, up } = tutorial;
-    const hello = async (): Promise<string> => (await fetch(`${tutorial.url}/hello`)).text();
+    const get = async (route: string): Promise<string> =>
+      (await fetch(tutorial.url + route)).text();
     const packed = (type: string): string =>
       path.join(project, readdirSync(project).find((name) => name.endsWith(type)) ?? type);
     after(() => tutorial.close());
 
     it('creates a project whose tests pass', async () => {
       await tutorial.follow('Create the project');
+      await tutorial.follow('Read the code');
       assert.equal(await tutorial.shell('git describe --tags'), '0.1.0\n');
       assert.equal(readdirSync(path.join(project, 'vendor')).length, PACKAGES.length);
     });
@@ -37,8 +39,6 @@ export function describeJourney(bin: string): void {
 
     it('serves an edited role with the rows intact, and without a restart', async () => {
       await tutorial.follow('Run it');
-      // The link is printed a moment after the cluster is ready, and could come between the lines of the reload.
-      await up.said(/Web UI of /);
       await tutorial.follow('Change it while it runs');
       assert.match(up.output, /roles\/api.ts changed.\n +Reloaded 6 instances/);
     });
@@ -47,7 +47,7 @@ export function describeJourney(bin: string): void {
       const good = tutorial.read('roles/api.ts');
       const said = await tutorial.save('roles/api.ts', `\nconst = ;\n${good}`);
       assert.match(said, /Not reloaded:\n +roles\/api.ts:2: /);
-      assert.equal(await hello(), 'Welcome to the shop, world!');
+      assert.equal(await get('/hours'), 'Open from 9 to 5');
       assert.match(await tutorial.save('roles/api.ts', good), /Reloaded 6/);
       assert.equal(
         await tutorial.shell('tonearm reload shop-router-1-0'),
@@ -58,7 +58,7 @@ export function describeJourney(bin: string): void {
     it('applies a saved manifest', async () => {
       const config = '  config: { app.roles.api: { who: Ada } }\n';
       await tutorial.save('cluster.yaml', tutorial.read('cluster.yaml') + config);
-      await up.wait('the config', async () => (await hello()) === 'Welcome to the shop, Ada!');
+      await up.wait('the config', async () => (await get('/hello')) === 'Hello Ada!');
     });
 
     it('adds a space, a job and a live page to the running cluster', async (test) => {
@@ -72,6 +72,11 @@ export function describeJourney(bin: string): void {
       await up.wait('the job', () => page.shown.includes(5));
     });
 
+    it('searches by a new index, also from outside the cluster', async () => {
+      await tutorial.follow('Search by a secondary index');
+      await tutorial.follow('Call it from another service');
+    });
+
     it('builds, lints and measures coverage', async () => {
       await tutorial.follow('Test it');
       await up.said(/Stopped\./);
@@ -79,7 +84,6 @@ export function describeJourney(bin: string): void {
 
     it('fails over and changes its config without the operator', async () => {
       await tutorial.follow('Watch a failover');
-      assert.match(await tutorial.shell('tonearm failover status'), /^s-1 .*s1-replica/m);
       assert.equal(await tutorial.shell('tonearm reload'), 'Reloaded 5 instances.\n');
       await tutorial.save(
         'metrics.yml',
@@ -110,7 +114,7 @@ export function describeJourney(bin: string): void {
       const listed = await tutorial.shell(`tar -tf ${packed('.tar.gz')} --exclude='shop/*/*'`);
       const expected = `.dockerignore .gitignore .node/ .tonearm.yml .tonearmignore Dockerfile README.md VERSION hooked linked
         main.ts metrics.yml node_modules/ package-lock.json package.json roles/ schema.ts shop.html tonearm tonearm.post-build
-        tonearm.pre-build tsconfig.json vendor/`;
+        tonearm.pre-build tsconfig.json vendor/ warehouse.ts`;
       const names = listed.replaceAll('shop/', '').trim().split(/\s+/);
       assert.deepEqual(names.toSorted(), expected.split(/\s+/));
     });
@@ -169,7 +173,7 @@ export function describeJourney(bin: string): void {
       await tutorial.shell(
         `tonearm replicasets setup --bootstrap-vshard --file one.yml --cfg ${cfg}`,
       );
-      assert.equal(await hello(), 'Welcome to the shop, world!');
+      assert.equal(await get('/hours'), 'Open from 9 to 5');
       const stored = await tutorial.shell(
         `curl -sS --json '{"sku":"a","stock":1}' ${tutorial.url}/products`,
       );
@@ -181,7 +185,7 @@ export function describeJourney(bin: string): void {
 
     it('has test helpers that work under Vitest too', async () => {
       mkdirSync(path.join(project, 'test/vitest'));
-      for (const file of ['unit/api', 'integration/failover']) {
+      for (const file of ['unit/shop', 'integration/failover']) {
         const text = tutorial.read(`test/${file}.spec.ts`).replace("'node:test'", "'vitest'");
         await tutorial.save(`test/vitest/${path.basename(file)}.test.ts`, text);
       }

@@ -1,21 +1,25 @@
 /** Follows docs/guides/tutorial.md as a reader does: runs its commands, makes its edits, and compares its outputs. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { promisify } from 'node:util';
 import { freePorts } from '../../../runtime/src/testing/free-ports.ts';
 import { TonearmUp } from '../../support/clusters/tonearm-up.ts';
 import { blocksOf, edited, readTutorial } from '../../support/projects/tutorial-blocks.ts';
 
+const USUAL_URL = 'http://127.0.0.1:8081';
+
 export class Tutorial {
   readonly #sections = readTutorial().created.split(/^## /m).slice(1);
   readonly #bin: string;
-  /** The `tonearm up` process of the project. `up.folder` is the empty folder in which the tutorial begins. */
+  /** The `tonearm up` process of the project. `up.folder` has the project, and a stand-in for the clone. */
   readonly up: TonearmUp;
   readonly project: string;
   /** The URL to use instead of the tutorial's `http://127.0.0.1:8081`, whose port may be in use on this machine. */
   url = '';
+  /** The address to use instead of the tutorial's `127.0.0.1:3301`. */
+  #binaryAddress = '';
   #cwd: string;
   #output = '';
 
@@ -24,9 +28,15 @@ export class Tutorial {
     this.#bin = bin;
     // `TonearmUp` appends `up --state DIR` to its command, but the tutorial uses the project's default state folder.
     // The command is therefore wrapped in a shell script that ignores the appended arguments.
-    this.up = new TonearmUp(['sh', '-c', 'cd shop && exec "$0" up --watch', `${bin}/tonearm`]);
-    this.#cwd = this.up.folder;
-    this.project = path.join(this.#cwd, 'shop');
+    this.up = new TonearmUp(
+      ['sh', '-c', 'cd shop && exec node_modules/.bin/tonearm up --watch'],
+      'shop/.tonearm',
+    );
+    this.project = path.join(this.up.folder, 'shop');
+    // In a real clone, `npm run tonearm` would compile the packages again. This one runs the installed command.
+    this.#cwd = path.join(this.up.folder, 'clone');
+    mkdirSync(this.#cwd);
+    writeFileSync(path.join(this.#cwd, 'package.json'), '{ "scripts": { "tonearm": "tonearm" } }');
   }
 
   get titlesLeft(): readonly string[] {
@@ -39,11 +49,11 @@ export class Tutorial {
     for (const block of blocksOf(this.#sections.shift()!)) {
       if (block.kind === 'sh') await this.#runBlock(block.text);
       else if (block.kind === 'text') this.#expect(block.text);
-      else
-        await this.save(
-          block.file,
-          edited(block, () => this.read(block.file)),
-        );
+      else if (block.kind !== 'mermaid') {
+        const text = edited(block, () => this.read(block.file));
+        if (block.verb !== 'This is')
+          await this.save(block.file, text.replace('127.0.0.1:3301', this.#binaryAddress));
+      }
     }
   }
 
@@ -99,12 +109,12 @@ export class Tutorial {
   async #runBlock(text: string): Promise<void> {
     this.#output = '';
     for (const line of text.trim().split('\n')) {
-      if (line === 'tonearm start -d') await this.#useFreePorts();
+      if (line === 'npx tonearm start -d') await this.#useFreePorts();
       if (line.startsWith('cd ')) this.#cwd = path.join(this.#cwd, line.slice('cd '.length));
-      else if (line === 'tonearm up --watch') await this.#startUp();
+      else if (line === 'npx tonearm up --watch') await this.#startUp();
       else {
         const command = line.replace(/^curl /, 'curl --fail-with-body -sS ');
-        this.#output += await this.shell(command.replace('http://127.0.0.1:8081', this.url));
+        this.#output += await this.shell(command.replace(USUAL_URL, this.url));
       }
     }
   }
@@ -112,6 +122,11 @@ export class Tutorial {
   async #startUp(): Promise<void> {
     this.up.start();
     this.url = await this.up.address('shop-router');
+    // The link is printed a moment after the cluster is ready, and could come between the lines of a reload.
+    await this.up.said(/Web UI of /);
+    this.#output = this.up.output.replace(this.url, USUAL_URL);
+    const service = JSON.stringify(await this.up.get('service', 'shop-router'));
+    this.#binaryAddress = /iproto=([\d.:]+)/.exec(service)?.[1] ?? assert.fail(service);
   }
 
   async #useFreePorts(): Promise<void> {
@@ -124,8 +139,12 @@ export class Tutorial {
     this.url = `http://127.0.0.1:${moved('8081')}`;
   }
 
+  /** Checks that the last commands have printed the lines in this order. `…` stands for a part that varies. */
   #expect(text: string): void {
-    for (const line of text.trim().split('\n'))
-      assert.ok(this.#output.includes(line), `expected ${line} in:\n${this.#output}`);
+    const lines = text.trim().split('\n');
+    const patterns = lines.map((line) =>
+      line.replaceAll(/[.*+?^${}()|[\]\\]/g, '\\$&').replaceAll('…', '.*'),
+    );
+    assert.match(this.#output, new RegExp(patterns.join('[^]*?')));
   }
 }

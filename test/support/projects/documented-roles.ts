@@ -24,7 +24,10 @@ export function writeDocumentedApplication(folder: string): DocumentedApplicatio
   writeFileSync(path.join(folder, 'package.json'), '{ "type": "module" }');
   const pages = [
     'README.md',
-    ...globSync('docs/**/*.md', { cwd: ROOT, exclude: ['docs/guides/browsers.md'] }).sort(),
+    ...globSync('docs/**/*.md', {
+      cwd: ROOT,
+      exclude: ['docs/guides/{browsers,tutorial}.md'],
+    }).sort(),
   ];
   const modules = new Map([...tutorialModules(folder), ...pages.flatMap(pageModules)]);
   const names = new Names();

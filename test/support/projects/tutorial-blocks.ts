@@ -8,7 +8,9 @@ export function readGuide(name: string): string {
 
 /** Returns the tutorial's steps in a created project, and the section that builds an application without the template. */
 export function readTutorial(): { readonly created: string; readonly plain: string } {
-  const [, created] = readGuide('tutorial.md').split(/^(?=## (?:Create the project|Caveats)$)/m);
+  const [, created] = readGuide('tutorial.md').split(
+    /^(?=## (?:Create the project|Install Tonearm)$)/m,
+  );
   const plain = readGuide('developing.md')
     .split(/^## /m)
     .find((section) => section.startsWith('Without the template'));
@@ -35,7 +37,8 @@ export interface SourceLine {
 export function blocksOf(markdown: string): readonly TutorialBlock[] {
   let file = '';
   return codeBlocks(markdown).map(({ introduction, language: kind, text, line }) => {
-    const [, verb, named] = /(Edit|end of|Replace|Create) `([\w/.]+)`/.exec(introduction) ?? [];
+    const [, verb, named] =
+      /(This is|Edit|end of|Replace|Create) `([\w/.]+)`/.exec(introduction) ?? [];
     file = named ?? file;
     return { kind, text, line, file, verb: kind === 'diff' ? 'Edit' : verb };
   });
@@ -57,6 +60,11 @@ export function editedLines(
   read: () => readonly SourceLine[],
 ): readonly SourceLine[] {
   const lines = block.text.split('\n').map((text, at) => ({ text, origin: block.line + at }));
+  if (block.verb === 'This is') {
+    const actual = read().map(({ text }) => text);
+    assert.equal(block.text, actual.join('\n'), `${block.file} is not as the page shows it`);
+    return lines;
+  }
   if (block.verb === 'end of') return [...read(), ...lines];
   if (block.verb !== 'Edit') return lines;
   const without = (sign: string): readonly SourceLine[] =>
