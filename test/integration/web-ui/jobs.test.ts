@@ -183,7 +183,11 @@ describe('the Jobs and Functions pages', { skip: !prepareBrowser() && 'needs chr
     await tab.sees(/string/, tab.page.getByRole('alert'));
     tab.assertNoFaults(/status of 400/);
     await tab.field('Input').fill('"Acme, Inc."');
+    await tab.field('Wait for').selectOption('Its jobs');
+    const sent = tab.page.waitForRequest(/\/admin\/call\//);
     await tab.press('Run mutation');
+    assert.partialDeepStrictEqual((await sent).postDataJSON(), { waitFor: 'mutationJobs' });
+    assert.equal((await sent).headers()['tonearm-built-in'], 'true');
     await tab.sees('Result');
     await tab.follow('Data');
     await tab.follow('Keys');

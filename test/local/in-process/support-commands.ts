@@ -13,6 +13,7 @@ import {
   defineRole,
   defineSpace,
   mutation,
+  mutationJob,
   query,
   type RoleContext,
 } from '../../../runtime/src/roles/api/index.ts';
@@ -30,6 +31,12 @@ const issues = defineSpace({
   shardingKey: ['team'],
   indexes: { by_state: ['team', 'state'] },
 });
+const settle = mutationJob({
+  name: 'settle',
+  input: z.string(),
+  by: (team) => team,
+  run: (tx, team) => void tx(issues).insert({ team, id: 1, state: 'done' }),
+});
 let context: RoleContext;
 const app = defineRole({
   name: 'app.main',
@@ -43,7 +50,13 @@ const app = defineRole({
         scope.all(`/admin/${path}`, async () => 'the role');
     });
   },
+  jobs: [settle],
   functions: {
+    plan: mutation({
+      input: z.object({ team: z.string(), delayMs: z.number() }),
+      by: ({ team }) => team,
+      run: (tx, { team, delayMs }) => void tx.enqueue(settle, team, { delayMs }),
+    }),
     add: mutation({
       input: issues.validator,
       by: ({ team }) => team,
@@ -202,6 +215,27 @@ describe('the support commands', () => {
     const outsider = context.admin.as({ name: 'service', role: null, via: 'password' });
     for (const name of ['getBusiestKeys', 'getLargestKeys', 'getFunctionStats'] as const)
       await assert.rejects(outsider[name](), { code: 'FORBIDDEN' });
+  });
+
+  it("call waits for a mutation's jobs, and fails if they are not done in time", async () => {
+    const plan = (team: string, delayMs: number, ...more: string[]): Promise<string> =>
+      tonearm(
+        'call',
+        'app.main/plan',
+        JSON.stringify({ team, delayMs }),
+        '--wait-for=mutationJobs',
+        ...more,
+      );
+    await plan('soon', 300);
+    assert.equal(await tonearm('call', 'app.main/crawl', '"soon"'), '1');
+    await assert.rejects(
+      plan('late', 3_600_000, '--timeout=1'),
+      /JOB_STILL_RUNNING[^]*"applied": true/,
+    );
+    await assert.rejects(
+      tonearm('call', 'app.main/echo', '1', '--wait-for=copies'),
+      /only for mutations/,
+    );
   });
 
   it('a profile ends with its caller, which is not logged as a failure', async () => {

@@ -1,5 +1,5 @@
 /** Declares `tonearm call`, `tonearm top` and `tonearm profile`. Their actions are imported when they run. */
-import { type Command, InvalidArgumentError, type Option } from 'commander';
+import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { Console } from '../../console.ts';
 import { addKubernetesOption, addTargetOptions } from '../../target-options.ts';
 import type { CallOptions } from '../support/call.ts';
@@ -25,6 +25,17 @@ export function addSupportCommands(
     .option(
       '--idempotency-key <key>',
       'apply the mutation only once, however often you repeat the command with this key',
+    )
+    .addOption(
+      new Option(
+        '--wait-for <what>',
+        "also wait until the mutation's jobs are done, or until all copies of the reference spaces have its writes",
+      ).choices(['mutationJobs', 'copies']),
+    )
+    .option(
+      '--timeout <seconds>',
+      'the time limit of the call, which covers the wait; default: 10',
+      integerIn(1, 600),
     )
     .addHelpText('after', CALL_HELP)
     .action(async (name: string | undefined, input: string | undefined, options: CallOptions) => {

@@ -1,5 +1,6 @@
 /** Implements `tonearm call`. */
 import { adminRequest } from '@tonearm/runtime/contract';
+import { timerMs } from '@tonearm/runtime/internal';
 import { CommandError } from '../../command-error.ts';
 import { callAdmin, NoResponse, Refusal } from '../../connection/admin-client.ts';
 import { findTarget, type TargetOptions } from '../../connection/admin-target.ts';
@@ -11,9 +12,14 @@ export interface CallOptions extends TargetOptions {
   readonly output: 'table' | 'json';
   readonly group?: string;
   readonly idempotencyKey?: string;
+  readonly waitFor?: 'mutationJobs' | 'copies';
+  /** In seconds. */
+  readonly timeout?: number;
 }
 
 const USAGE = 2;
+/** The response may take this much longer than the call's own timeout. */
+const REPLY_MS = 60_000;
 
 export async function listFunctions(options: CallOptions, console: Console): Promise<void> {
   const target = await findTarget(options, process.env);
@@ -43,12 +49,24 @@ export async function callFunction(
       'name the function as ROLE/FUNCTION; without arguments, this command lists them',
       USAGE,
     );
-  const { group, idempotencyKey } = options;
+  const { group, idempotencyKey, waitFor, timeout } = options;
+  const timeoutMs = timeout === undefined ? undefined : 1000 * timeout;
   const input = given === '-' ? await readText(given) : given;
   const target = await findTarget(options, process.env);
-  const request = adminRequest('runFunction', `${role}.${fn}`, { input, group, idempotencyKey });
+  const request = adminRequest('runFunction', `${role}.${fn}`, {
+    input,
+    group,
+    idempotencyKey,
+    waitFor,
+    timeoutMs,
+  });
   try {
-    const { result } = await callAdmin(target, request);
+    const { result } = await callAdmin(target, {
+      ...request,
+      // An instance of 0.5.0 has the route, but not these options.
+      ...((waitFor ?? timeoutMs) !== undefined && { since: '0.6.0' }),
+      signal: AbortSignal.timeout(timerMs((timeoutMs ?? 0) + REPLY_MS)),
+    });
     console.line(JSON.stringify(result, undefined, 2));
   } catch (error) {
     if (error instanceof Refusal && error.body.details !== undefined)

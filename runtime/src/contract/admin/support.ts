@@ -22,6 +22,13 @@ export const functionRunSchema = z.strictObject({
   input: z.string().optional().describe('JSON in a string, so that numbers keep all their digits.'),
   group: z.string().optional(),
   idempotencyKey: z.string().optional(),
+  waitFor: z
+    .enum(['mutationJobs', 'copies'])
+    .optional()
+    .describe(
+      "Respond only when the mutation's jobs are done, or all copies of the reference spaces have its writes.",
+    ),
+  timeoutMs: z.number().positive().optional().describe('The time limit, which covers the wait.'),
 });
 export type FunctionRun = z.infer<typeof functionRunSchema>;
 

@@ -36,7 +36,7 @@ export function RunFunction(): ReactNode {
           const { text } = formValues(event.currentTarget);
           const [input, group] = [text('input').trim() || undefined, text('group') || undefined];
           const path = `call/${encodeURIComponent(chosen.name.replace(/\/(?=[^/]*$)/, '.'))}`;
-          run.mutate({ path, body: { input, group } });
+          run.mutate({ path, body: { input, group, waitFor: text('waitFor') || undefined } });
         }}
       >
         <Select
@@ -60,6 +60,13 @@ export function RunFunction(): ReactNode {
           rows={3}
           hint={`As JSON: ${chosen.input}`}
         />
+        {isMutation && (
+          <Select label="Wait for" name="waitFor">
+            <option value="">The mutation only</option>
+            <option value="mutationJobs">Its jobs</option>
+            <option value="copies">The copies of reference spaces</option>
+          </Select>
+        )}
         {asksForGroup && <Field label="Vshard group" name="group" />}
         <div className="actions">
           <button type="submit" className="button primary" disabled={run.isPending}>
