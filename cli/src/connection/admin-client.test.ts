@@ -19,7 +19,10 @@ it("sends nothing to an instance that lacks the route, where the path may be a r
   const request = adminRequest('listApplicationFunctions');
   const refusal = /runs Tonearm 0\.4\.0, and this needs 0\.5\.0 or later/;
   await assert.rejects(callAdmin(old, request), refusal);
-  await assert.rejects(callWithOutput(old, request, 'the list', assert.fail), refusal);
+  await assert.rejects(
+    callWithOutput(old, request, 'the list', () => undefined),
+    refusal,
+  );
   assert.deepEqual(old.paths, ['/admin/status']);
 
   for (const version of ['0.5.0-dev', '0.5.0', '0.10.1', '1.0.0']) {

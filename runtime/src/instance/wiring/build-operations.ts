@@ -73,7 +73,7 @@ export function buildOperations(context: InstanceContext, instance: Needs): Oper
     databaseUsers: auth.databaseUsers,
     issueLoginCode: () => auth.http.issueCode(),
     migrations: () => migrationsOverview(leaders, membership.inState('OperationError')),
-    application: (signal) =>
+    application: (signal: AbortSignal | undefined) =>
       collectDeployments({ ...overHttp(leaders, instance.peers.http), signal }),
     data: webUi.data,
     jobs: instance.work.admin,
