@@ -106,7 +106,7 @@ const LOCAL = [
   'test/simulation/{features,world/machine}/*.test.ts',
   'test/fuzz/*.test.ts',
   'runtime/src/server/iproto/fuzzed-frames.test.ts',
-  'runtime/src/instance/tests/{config-guard,job-services,outside-workers,route-paths,route-rights,standby,users}.test.ts',
+  'runtime/src/instance/tests/{config-guard,job-services,json-numbers,outside-workers,route-paths,route-rights,standby,users}.test.ts',
   'test/bench/client.test.ts',
   'examples/*/test/*.test.ts',
   // This one needs the TypeScript compiler, which `npm test` does not install.

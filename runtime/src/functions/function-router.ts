@@ -11,6 +11,7 @@
  */
 import type { Turn } from '../contract/browser-protocol.ts';
 import type { Topology } from '../contract/cluster-config.ts';
+import { rejectRounded } from '../contract/parsing/rounded-numbers.ts';
 import { isOwnError } from '../foundation/app-error.ts';
 import type { Clock } from '../foundation/clock.ts';
 import { ClusterError } from '../foundation/errors.ts';
@@ -205,6 +206,7 @@ export class FunctionRouter {
     let definition = defined;
     try {
       definition ??= this.find(call.role, call.name) ?? this.#unknown(call);
+      rejectRounded(definition.input, call.input);
       if (definition.kind === 'mutation') return this.#mutate(call, definition);
       if (definition.kind === 'queryAll') return this.#queryAll(call, definition);
       return this.#query(call, definition) as Promise<Uint8Array>;

@@ -2,6 +2,7 @@
 import type { z } from 'zod';
 import type { RowsPage, rowsRequestSchema } from '../../contract/admin/spaces.ts';
 import type { PlanExplanation } from '../../crud/core/select/explain-plan.ts';
+import { exactNumberOf } from '../../crud/core/text-values.ts';
 import { argumentsFromJson } from '../../crud/json/crud-json-arguments.ts';
 import { valueToJson } from '../../crud/json/crud-json-values.ts';
 import { ClusterError } from '../../foundation/errors.ts';
@@ -75,6 +76,7 @@ function literalOf(text: string): unknown {
   if (/^-?\d{16,20}$/.test(text)) return BigInt(text);
   try {
     const value: unknown = JSON.parse(text);
+    if (typeof value === 'number') return exactNumberOf(text.trim()) ?? value;
     return typeof value === 'object' ? text : value;
   } catch {
     return text;

@@ -7,6 +7,7 @@ import type { Json } from '../../contract/json.ts';
 import { valueFromJson, valueToJson } from '../../crud/json/crud-json-values.ts';
 import { parseKeepingNumbers } from '../../crud/json/json-numbers.ts';
 import { ClusterError } from '../../foundation/errors.ts';
+import { requireExactInput } from '../../functions/core/json-input.ts';
 import type { FunctionRouter } from '../../functions/function-router.ts';
 import { decode } from '../../net/core/msgpack/decode.ts';
 import type { RoleHost } from '../../roles/role-host.ts';
@@ -44,6 +45,7 @@ export class ManualCalls {
     }
     const call = { role, name, input: parseInput(input), user: caller.name, options };
     if (this.#router.kindOf(call) === 'mutation') requireRight(caller, 'write', 'A mutation');
+    if (input !== undefined) requireExactInput(this.#router.find(role, name)?.input, input);
     return valueToJson(decode(await this.#router.call(call)));
   }
 }

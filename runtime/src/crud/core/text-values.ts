@@ -1,4 +1,5 @@
 /** Parses the strings that JSON has in place of decimals, datetimes, binaries and large integers. */
+import { integerInText, isRounded } from '../../contract/parsing/number-texts.ts';
 import { fromBase64 } from '../../net/core/iproto/greeting.ts';
 import { DateTime } from '../../net/core/values/datetime.ts';
 import { Decimal } from '../../net/core/values/decimal.ts';
@@ -34,6 +35,13 @@ export function has64Bits(whole: bigint): boolean {
  */
 function numberOf(text: string): bigint | Decimal | undefined {
   const whole = integerOf(text);
+  return whole !== undefined && has64Bits(whole) ? whole : Decimal.parse(text);
+}
+
+/** Reads a JSON number as a double if that loses no digits, and otherwise as an integer or a decimal, if it fits one. */
+export function exactNumberOf(text: string): number | bigint | Decimal | undefined {
+  if (!isRounded(text) || String(Number(text)) === text) return Number(text);
+  const whole = integerInText(text);
   return whole !== undefined && has64Bits(whole) ? whole : Decimal.parse(text);
 }
 

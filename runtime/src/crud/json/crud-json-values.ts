@@ -7,6 +7,7 @@
  */
 
 import type { Json } from '../../contract/json.ts';
+import { integerInText } from '../../contract/parsing/number-texts.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import { base64 } from '../../net/core/iproto/greeting.ts';
 import { decode, MsgpackReader } from '../../net/core/msgpack/decode.ts';
@@ -27,6 +28,7 @@ export type NamedType = Pick<FieldFormat, 'name' | 'type'>;
 export function valueFromJson(field: NamedType | undefined, json: unknown): unknown {
   if (typeof json === 'string') return (field && valueOfText(field.type, json)) ?? json;
   if (field?.type === 'decimal' && typeof json === 'number') return decimalOf(String(json), field);
+  if (json instanceof Decimal) return json;
   return mapNumbers(json, (number) => exactNumber(field, number));
 }
 
@@ -38,7 +40,16 @@ function exactNumber(field: NamedType | undefined, { text, nearest }: JsonNumber
   if (field?.type === 'decimal') return decimalOf(text, field);
   if (/^-?[1-9]\d*$/.test(text)) return integerValue(field, { text, nearest });
   const isInteger = field?.type === 'unsigned' || field?.type === 'integer';
-  return isInteger ? nearest : new EncodedValue(encodeWith((writer) => writer.double(nearest)));
+  if (isInteger) return integerInOtherNotation(field, { text, nearest });
+  return new EncodedValue(encodeWith((writer) => writer.double(nearest)));
+}
+
+/** A fraction or a number out of range is passed on. A write rejects it, and a condition may compare with it. */
+function integerInOtherNotation(field: NamedType, { text, nearest }: JsonNumber): Value {
+  if (!Number.isInteger(nearest) || Math.abs(nearest) > 2 ** 64) return nearest;
+  const whole = integerInText(text);
+  if (whole === undefined) throw wouldRound(field, text, 'an integer has no fraction');
+  return Number.isSafeInteger(nearest) || !has64Bits(whole) ? nearest : whole;
 }
 
 function integerValue(field: NamedType | undefined, { text, nearest }: JsonNumber): Value {

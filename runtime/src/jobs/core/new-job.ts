@@ -1,6 +1,7 @@
 /** Validates what an application enqueues, and fills in the defaults of a job's definition. */
 import { z } from 'zod';
 import { parseBody } from '../../contract/parsing/parse-body.ts';
+import { rejectRounded } from '../../contract/parsing/rounded-numbers.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import { didYouMean } from '../../foundation/suggest.ts';
 import { type CallKey, callKeyOf } from '../../functions/core/call-key.ts';
@@ -50,6 +51,7 @@ export interface CheckedInput {
 
 export function checkInput(job: JobTerms, given: unknown): CheckedInput {
   const { kind, name, input: schema, by } = job;
+  rejectRounded(schema, given);
   const bytes = encodeValue(given, 'input', true);
   if (bytes.length > INPUT_BYTES_MAX) {
     const problem = `The input of job "${name}" takes ${bytes.length} bytes, and the limit is ${INPUT_BYTES_MAX}. Store the data in a space, and enqueue its key.`;

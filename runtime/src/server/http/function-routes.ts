@@ -6,6 +6,7 @@ import { CHECKS_GRANTS, callerOf, needs } from '../../auth/route-rights.ts';
 import { parseBody } from '../../contract/parsing/parse-body.ts';
 import { valueFromJson, valueToJson } from '../../crud/json/crud-json-values.ts';
 import { ClusterError } from '../../foundation/errors.ts';
+import { requireExactInput } from '../../functions/core/json-input.ts';
 import type { FunctionRouter } from '../../functions/function-router.ts';
 import { decode } from '../../net/core/msgpack/decode.ts';
 import type { RoleDefinition } from '../../roles/api/define-role.ts';
@@ -33,7 +34,8 @@ export function functionRoutes(
     app.get('/functions/openapi.json', needs('read'), async () => functionOpenApi(served));
     for (const each of served) {
       const right = needs(each.definition.kind === 'mutation' ? 'write' : 'read');
-      const config = { ...EXACT_NUMBERS, ...CHECKS_GRANTS, ...right.config };
+      const checkNumbers = (json: string): void => requireExactInput(each.definition.input, json);
+      const config = { ...EXACT_NUMBERS, checkNumbers, ...CHECKS_GRANTS, ...right.config };
       app.post(each.url, { config }, async (request, reply) => {
         const result = valueToJson(decode(await call(router, each, request)));
         // The result is serialized here, because Fastify would send a string result as plain text.

@@ -6,6 +6,12 @@
 
 import { isUtf8 } from 'node:buffer';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
+import type { z } from 'zod';
+import {
+  mayHaveRoundedNumbers,
+  parseNotingRounded,
+  rejectRoundedIn,
+} from '../../contract/parsing/rounded-numbers.ts';
 import { mayHaveInexactNumbers, parseKeepingNumbers } from '../../crud/json/json-numbers.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 
@@ -28,6 +34,12 @@ const PATH_LENGTH_MAX = 200;
  */
 export const EXACT_NUMBERS = { exactNumbers: true } as const;
 
+export interface NumberConfig {
+  readonly exactNumbers?: true;
+  /** Is called with a body that may have an inexact number, and may reject it by throwing. */
+  readonly checkNumbers?: (json: string) => void;
+}
+
 export function readJsonBodies(app: FastifyInstance): void {
   const parse = app.getDefaultJsonParser('error', 'error');
   app.removeContentTypeParser('application/json');
@@ -35,23 +47,41 @@ export function readJsonBodies(app: FastifyInstance): void {
     if (!isUtf8(bytes)) return done(refusalOfBytes());
     const text = bytes.toString();
     const harmless = parseHarmless(text);
-    if (harmless !== undefined) return done(null, withExactNumbers(request, text, harmless));
+    if (harmless !== undefined) return finish(request, text, harmless, done);
     void parse(request, text, (error: Error | null, body?: unknown) => {
-      if (error === null) done(null, withExactNumbers(request, text, body));
+      if (error === null) finish(request, text, body, done);
       else done(refusalOfKey(text) ?? error);
     });
   });
 }
 
-function withExactNumbers(request: FastifyRequest, text: string, body: unknown): unknown {
-  if (!mayHaveInexactNumbers(text) || !('exactNumbers' in request.routeOptions.config)) return body;
+function finish(
+  request: FastifyRequest,
+  text: string,
+  plain: unknown,
+  done: (error: Error | null, body?: unknown) => void,
+): void {
+  let body = plain;
   try {
-    return parseKeepingNumbers(text.replace(/^\ufeff/, ''));
-  } catch {
-    // The body is nested too deeply for this parser, so the result of the ordinary parser is used. No rounded number is
-    // stored, because the route rejects such deep nesting too, with a better error that names the argument.
-    return body;
+    if (mayHaveInexactNumbers(typeof plain === 'number' ? `[${text}]` : text))
+      body = withNumbers(request, text.replace(/^\ufeff/, ''), plain);
+  } catch (error) {
+    // After a `RangeError`, the body is nested too deeply for these parsers, so the result of the ordinary one is used.
+    // Rows and inputs cannot be nested so deeply either, and their routes have a better error that names the argument.
+    if (!(error instanceof RangeError)) return done(error as Error);
   }
+  done(null, body);
+}
+
+function withNumbers(request: FastifyRequest, text: string, plain: unknown): unknown {
+  const { config, schema } = request.routeOptions;
+  const { exactNumbers, checkNumbers } = config as NumberConfig;
+  checkNumbers?.(text);
+  if (exactNumbers === true) return parseKeepingNumbers(text);
+  if (!mayHaveRoundedNumbers(text)) return plain;
+  const holder = parseNotingRounded(`{"body":${text}}`) as { readonly body: unknown };
+  if ('_zod' in Object(schema?.body)) rejectRoundedIn(schema?.body as z.ZodType, holder, 'body');
+  return holder.body;
 }
 
 /**

@@ -1,7 +1,7 @@
 /** Reads a key that a person has typed as the sharding key of a space, and recognizes the rows that have it. */
 import { bucketFieldOf, type CrudSpace } from '../../../crud/core/crud-space.ts';
 import { bucketOfKey, shardingFieldsOf } from '../../../crud/core/sharding-key.ts';
-import { valueOfText } from '../../../crud/core/text-values.ts';
+import { exactNumberOf, valueOfText } from '../../../crud/core/text-values.ts';
 import { ClusterError } from '../../../foundation/errors.ts';
 import { decode } from '../../../net/core/msgpack/decode.ts';
 import { compareValues, type Value } from '../../../net/core/values/values.ts';
@@ -112,7 +112,9 @@ function partOf(name: string, json: unknown, context?: { readonly source?: strin
 function partValue(part: Part | null, field: FieldFormat): Value | undefined {
   const value =
     part &&
-    (WRITTEN_AS_STRINGS.includes(field.type) ? textValue(field.type, part.text) : literalOf(part));
+    (WRITTEN_AS_STRINGS.includes(field.type)
+      ? textValue(field.type, part.text)
+      : literalOf(part, field.type));
   try {
     return value === undefined ? undefined : fieldValue(value, field);
   } catch {
@@ -125,9 +127,10 @@ function textValue(type: FieldType, text: string): Value | undefined {
   return Uint8Array.from(text.slice(2).match(/../g) ?? [], (pair) => Number.parseInt(pair, 16));
 }
 
-function literalOf({ text, isQuoted }: Part): Value {
+function literalOf({ text, isQuoted }: Part, type: FieldType): Value | undefined {
   if (isQuoted) return text;
   if (text === 'true' || text === 'false') return text === 'true';
   if (!NUMBER.test(text)) return text;
-  return /^-?\d+$/.test(text) ? BigInt(text) : Number(text);
+  if (/^-?\d+$/.test(text)) return BigInt(text);
+  return type === 'double' ? Number(text) : exactNumberOf(text);
 }

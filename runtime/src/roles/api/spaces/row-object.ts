@@ -4,6 +4,7 @@
  */
 import { z } from 'zod';
 import { isolateDefaults } from '../../../contract/parsing/isolate-defaults.ts';
+import { findRounded } from '../../../contract/parsing/rounded-numbers.ts';
 
 type Mask = Readonly<Record<string, true | undefined>> | undefined;
 
@@ -13,6 +14,11 @@ const RowObject = z.core.$constructor<z.ZodObject>('RowObject', (row, def) => {
   const parse = row._zod.parse.bind(row._zod);
   row._zod.parse = (payload, context) => {
     isolateDefaults(row);
+    const rounded = findRounded(row, payload.value);
+    if (rounded !== undefined) {
+      const { message, path } = rounded;
+      payload.issues.push({ code: 'custom', input: payload.value, message, path: [...path] });
+    }
     return parse(payload, context);
   };
   for (const [method, Optional] of [

@@ -20,6 +20,7 @@ import { isOverloaded, maySucceedSoon } from '../../../net/core/execution-proof.
 import { asClusterError } from '../../../net/internal-calls.ts';
 import type { BrowserApi } from '../../../roles/api/define-browser-api.ts';
 import type { Admit, Admitted } from './admission.ts';
+import { requireExactCall } from './exact-inputs.ts';
 
 const callSchema = z.strictObject({
   input: z.unknown().optional(),
@@ -63,6 +64,7 @@ export async function runCall(
   let queries: readonly string[] | undefined;
   try {
     const given = parseBody(callSchema, body);
+    requireExactCall(api, name, body);
     const admitted = await admit(name, given.input);
     call = scopedCall(api, admitted, given);
     isMutation = admitted.definition.kind === 'mutation';

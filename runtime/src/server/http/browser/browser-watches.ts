@@ -16,6 +16,7 @@ import type { BrowserApi, BrowserLimits, EndUser } from '../../../roles/api/defi
 import { type Admitted, admissionFor } from './admission.ts';
 import { AdmittedWatch, isRefusal } from './admitted-watch.ts';
 import type { BrowserRouters, Endpoint, Login } from './browser-routers.ts';
+import { requireExactWatches } from './exact-inputs.ts';
 import { changeSchema, streamIdSchema, watchSchema } from './peer-methods.ts';
 import { type StreamedWatch, WatchStream } from './watch-stream.ts';
 
@@ -66,6 +67,7 @@ export class BrowserWatches implements Endpoint {
     const { api, clock, random, routers } = this.#services;
     const { heartbeatMs, connectionMs } = api.limits;
     const { watches, isChangeable, replaces } = parseBody(requestSchema, body);
+    requireExactWatches(api, body);
     const login = await this.#logIn(watches, authenticate);
     const hasReplaced =
       replaces === undefined ? undefined : await routers.finish(this.name, replaces);
@@ -90,6 +92,7 @@ export class BrowserWatches implements Endpoint {
   /** Changes a stream of any router. After false, the browser replaces its stream. */
   async change(authenticate: () => Promise<EndUser>, body: unknown): Promise<boolean> {
     const change = parseBody(changeSchema, body);
+    requireExactWatches(this.#services.api, body);
     const login = await this.#logIn(change.start, authenticate);
     return this.#services.routers.change(this.name, change, login);
   }

@@ -1,19 +1,23 @@
 /** Runs GraphQL requests. This module and its imports are not loaded until the first GraphQL request arrives. */
 import fastify, { type FastifyInstance } from 'fastify';
-import { type ExecutionResult, GraphQLError } from 'graphql';
+import { type ExecutionResult, GraphQLError, parse } from 'graphql';
 import mercurius from 'mercurius';
 import type { GraphqlRequest } from '../../../contract/operations/api.ts';
+import { parseNotingRounded } from '../../../contract/parsing/rounded-numbers.ts';
 import { ClusterError } from '../../../foundation/errors.ts';
 import type { Logger } from '../../../foundation/logger.ts';
 import { asClusterError } from '../../../net/internal-calls.ts';
 import { lazyCompilers } from '../lazy-compilers.ts';
 import { buildAdminSchema } from './admin-schema.ts';
+import { requireExactNumbers } from './exact-numbers.ts';
 import { Execution, type ExecutionOptions } from './execution.ts';
 import { type GraphqlResponse, renderGraphqlError } from './messages.ts';
 import { checkLimits, DEPTH_MAX } from './query-limits.ts';
 
 const TOKENS_MAX = 5000;
 const CACHED_QUERIES = 64;
+/** Matches every number that may be rounded, in the query or in the variables. */
+const LONG_NUMBER = /[\d.]{16}|\b\d+[eE][+-]?\d+(?![\w-])/;
 
 export class Engine {
   readonly #logger: Logger;
@@ -23,12 +27,27 @@ export class Engine {
     this.#logger = logger;
   }
 
-  async run(request: GraphqlRequest, options: ExecutionOptions): Promise<GraphqlResponse> {
+  /** `sent` is the body of the request, as JSON. */
+  async run(
+    request: GraphqlRequest,
+    sent: string,
+    options: ExecutionOptions,
+  ): Promise<GraphqlResponse> {
     const app = await this.#appFor(options);
-    const { query, variables, operationName } = request;
+    const { query, operationName } = request;
+    let { variables } = request;
     const context = { execution: new Execution(options) };
     let result: ExecutionResult;
     try {
+      if (LONG_NUMBER.test(sent)) {
+        const noted = parseNotingRounded(sent) as GraphqlRequest;
+        requireExactNumbers(
+          app.graphql.schema,
+          parse(query, { maxLexicalTokens: TOKENS_MAX }),
+          noted.variables,
+        );
+        variables = noted.variables;
+      }
       result = await app.graphql(query, context, variables ?? {}, operationName || undefined);
     } catch (error) {
       return { errors: causesOf(error).map((cause) => render(cause, true, options)) };

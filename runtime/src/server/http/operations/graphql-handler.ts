@@ -38,7 +38,7 @@ export function graphqlHandler(options: GraphqlOptions): HttpHandler<'runGraphql
       const body = parseBody(graphqlRequestSchema, parseJson(input));
       engine ??= import('../graphql/engine.ts').then((loaded) => new loaded.Engine(logger));
       void reply.header('cache-control', 'no-store');
-      return (await engine).run(body, {
+      return (await engine).run(body, String(input), {
         origin: { caller, via: 'graphql', ...(refreshSession && { refreshSession }) },
         operations,
         admin,

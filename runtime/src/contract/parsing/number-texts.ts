@@ -1,0 +1,28 @@
+/** Compares the text of a JSON number with the double that `JSON.parse` makes of it. */
+
+const NUMBER = /^-?(\d+)(?:\.(\d+))?(?:e([+-]?\d+))?$/i;
+
+/** Returns the significant digits and the power of ten by which to multiply them. Equal magnitudes get equal results. */
+function normalized(text: string): readonly [digits: string, exponent: number] {
+  const [, whole = '', fraction = '', exponent = '0'] = NUMBER.exec(text) ?? [];
+  const all = whole + fraction;
+  const start = all.search(/[1-9]/);
+  if (start === -1) return ['0', 0];
+  let end = all.length;
+  while (all[end - 1] === '0') end--;
+  return [all.slice(start, end), Number(exponent) + whole.length - end];
+}
+
+/** Returns whether a decimal or an integer that is made from the double would differ from the number as it was written. */
+export function isRounded(text: string): boolean {
+  const nearest = Number(text);
+  const read = Number.isInteger(nearest) ? BigInt(nearest) : nearest;
+  return normalized(text).join() !== normalized(String(read)).join();
+}
+
+/** Returns the integer that a number denotes in any notation, or undefined if it has a fraction or over 20 digits. */
+export function integerInText(text: string): bigint | undefined {
+  const [digits, exponent] = normalized(text);
+  if (exponent < 0 || digits.length + exponent > 20) return undefined;
+  return BigInt(`${text.startsWith('-') ? '-' : ''}${digits}${'0'.repeat(exponent)}`);
+}
