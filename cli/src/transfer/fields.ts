@@ -36,10 +36,15 @@ export class RowFault extends Error {}
 export function findField(fields: readonly Field[], name: string): number | undefined {
   const exact = fields.findIndex((field) => field.name === name);
   if (exact !== -1) return exact;
-  if (name === SPACE_KEY) return undefined;
+  if (isSpaceKey(name)) return undefined;
   const wanted = loosely(name);
   const close = fields.flatMap((field, at) => (loosely(field.name) === wanted ? [at] : []));
   return close.length === 1 && wanted !== '' ? close[0] : undefined;
+}
+
+/** Letter case is ignored, as in the names of other columns. */
+export function isSpaceKey(name: string): boolean {
+  return name.toLowerCase() === SPACE_KEY;
 }
 
 function loosely(name: string): string {

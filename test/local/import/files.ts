@@ -273,7 +273,7 @@ export function fileSteps(started: () => Transfers<TestCluster>): void {
     const summary =
       'item: 1 row imported.\nNot imported, because "$space" names another space: 2 rows of draft.';
     assert.equal(await jsonl(content), summary);
-    assert.equal(await csv('$space,id,full_name\ndraft,2,d\nitem,3,c\ndraft,3,d\n'), summary);
+    assert.equal(await csv('$Space,id,full_name\ndraft,2,d\nitem,3,c\ndraft,3,d\n'), summary);
     assert.partialDeepStrictEqual(
       JSON.parse(await csv(content, { output: 'json', onConflict: 'skip' })),
       { spaces: [{ imported: 0, skipped: 1, otherSpaces: { draft: 2 } }], warnings: [] },

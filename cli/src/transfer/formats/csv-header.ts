@@ -7,9 +7,9 @@ import {
   ERROR_KEY,
   findField,
   isRequired,
+  isSpaceKey,
   namesOf,
   quoted,
-  SPACE_KEY,
   type SpaceShape,
 } from '../fields.ts';
 import {
@@ -87,7 +87,7 @@ export function findHeader(sample: string, space: SpaceShape, options: SearchOpt
   );
   const unknown = names.filter(
     (name, at) =>
-      columns[at] === undefined && !['', SPACE_KEY].includes(name) && !isErrorColumn(name),
+      columns[at] === undefined && name !== '' && !isSpaceKey(name) && !isErrorColumn(name),
   );
   const absent = namesOf(space.fields.filter((_, at) => !columns.includes(at)));
   const ignored = unknown.map(
@@ -149,7 +149,7 @@ export function isErrorColumn(name: string | undefined): boolean {
 
 /** Returns a function that finds a record's `$space`. It returns undefined if the record names no space. */
 export function spaceCellOf({ names }: Header): (record: CsvRecord) => string | undefined {
-  const at = names.indexOf(SPACE_KEY);
+  const at = names.findIndex(isSpaceKey);
   return ({ cells }) => (at === -1 || isBlank(cells[at]) ? undefined : unguard(cells[at] ?? ''));
 }
 
