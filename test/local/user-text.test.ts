@@ -21,9 +21,12 @@ describe('text from a user', () => {
   const sent: { authorization: string | undefined; input: string }[] = [];
   const server = createServer((request, response) => {
     void text(request).then((body) => {
+      response.setHeader('content-type', 'application/json');
+      // The command asks for the instance's version before it calls the function.
+      response.end(request.method === 'GET' ? '{"runtimeVersion":"99.0.0"}' : '{"result":1}');
+      if (request.method === 'GET') return;
       const { input } = JSON.parse(body) as { input: string };
       sent.push({ authorization: request.headers.authorization, input: input.trim() });
-      response.setHeader('content-type', 'application/json').end('{"result":1}');
     });
   });
   before(() => once(server.listen(0, '127.0.0.1'), 'listening'));
