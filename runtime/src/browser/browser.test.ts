@@ -41,7 +41,8 @@ const addLater = mutationJob({
   attempts: 1,
   ...byId,
   run(tx, { id }) {
-    if (id === 'doomed') throw new Error('a secret');
+    if (id === 'doomed') throw new Error('secret: a password');
+    if (id === 'taken') throw new AppError('TAKEN', { message: 'a secret' });
     tx(counters).upsert({ id, value: 1 }, [['+', 'value', 1]]);
   },
 });
@@ -273,6 +274,16 @@ describe('functions for browsers', () => {
           return true;
         },
       );
+    });
+
+    it("gets the code of a job's AppError, also in a repeat with its idempotency key", async () => {
+      const options = { waitFor: 'mutationJobs', idempotencyKey: 'taken' } as const;
+      for (const page of [clientOf('ada'), clientOf('ada')])
+        await assert.rejects(page.give({ to: 'taken' }, options), (error: ApiError) => {
+          assert.deepEqual([error.code, error.details?.['jobErrorCode']], ['JOB_DEAD', 'TAKEN']);
+          assert.doesNotMatch(JSON.stringify([error.message, error.details]), /secret/);
+          return true;
+        });
     });
 
     it('works with a wrong clock', async () => {

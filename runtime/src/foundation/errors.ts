@@ -239,7 +239,7 @@ const catalog = {
   JOB_DEAD: {
     status: 500,
     message: 'The mutation was applied, but one of the jobs that it caused is dead.',
-    hint: 'Do not send it again as a new call. `details` has its result, and the name, ID and error of the job. Unless the job has a compensation, correct the cause and run `tonearm job retry`.',
+    hint: 'Do not send it again as a new call. `details` has its result, and the name, ID and error of the job, with the code of an `AppError` as `jobErrorCode`. Unless the job has a compensation, correct the cause and run `tonearm job retry`.',
   },
   JOB_STILL_RUNNING: {
     status: 504,

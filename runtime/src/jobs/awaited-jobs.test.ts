@@ -58,15 +58,32 @@ const charge = job({
   onDead: refund,
   run: () => Promise.reject(new AppError('DECLINED')),
 });
+/** It throws an `AppError` whose status is the note, or else an error that looks like one. */
+const fail = mutationJob({
+  name: 'fail',
+  input: coin,
+  by: () => FAR,
+  attempts: 2,
+  run(_tx, { note }): void {
+    const status = Number(note);
+    throw status > 0 ? new AppError('no:room', { status, message: 'a: b' }) : new Error('KEY: 1');
+  },
+});
 const pay = mutation({
   input: coin.extend({ viaHandler: z.boolean().default(false) }),
   by: ({ from }) => from,
   run(tx, { viaHandler, ...input }) {
     add(tx, input.from, -1);
+    if (input.path[0] === 'fail') return tx.enqueue(fail, input);
     return tx.enqueue(viaHandler ? charge : pass, input);
   },
 });
-const bank = { name: 'bank', spaces: [wallets], jobs: [pass, charge, refund], functions: { pay } };
+const bank = {
+  name: 'bank',
+  spaces: [wallets],
+  jobs: [pass, charge, refund, fail],
+  functions: { pay },
+};
 
 const KEYS = Array.from({ length: 20 }, (_, number) => `key${number}`);
 const bucketOf = (key: string): number => bucketIdStrCrc32([key], BUCKETS);
@@ -280,6 +297,42 @@ describe('a wait for mutation jobs', () => {
   });
 });
 
+describe("the code of a dead job's AppError", () => {
+  async function codeOf(world: JobWorld, note: string): Promise<unknown> {
+    const wait = new Caller(world).pay({ from: FROM, path: ['fail'], note }, 10_000, note);
+    return (await assertFails(world, wait, 'JOB_DEAD', /is dead/)).details?.['jobErrorCode'];
+  }
+
+  it('is reported after a rejection or the last attempt, also by a new leader, and never for another error', async () => {
+    using world = await start();
+    const codes = [];
+    for (const note of ['409', '503', 'bug']) {
+      codes.push(await codeOf(world, note));
+      await world.sets[0].failOver();
+      codes.push(await codeOf(world, note));
+    }
+    assert.deepEqual(codes, [...Array<string>(4).fill('no:room'), undefined, undefined]);
+  });
+
+  it("comes from the target's receipt if the reply to the last attempt is lost", async () => {
+    using world = await start();
+    let deliveries = 0;
+    world.network = async (call, deliver) => {
+      const reply = await deliver();
+      if (call.fn === DELIVER && ++deliveries === 2) throw new ClusterError('OUTCOME_UNKNOWN');
+      return reply;
+    };
+    assert.deepEqual([await codeOf(world, '503'), deliveries], ['no:room', 3]);
+  });
+
+  it('is forgotten when the job is retried', async () => {
+    using world = await start();
+    await codeOf(world, '503');
+    const { job: retried } = await act(world, await onlyJob(world), { kind: 'retry' });
+    assert.deepEqual([retried?.state, retried?.errorCode], ['ready', null]);
+  });
+});
+
 describe('the rows of an awaited job with a compensation', () => {
   const file = new URL('testdata/awaited-jobs.msgpack', import.meta.url);
 
@@ -307,7 +360,8 @@ describe('the rows of an awaited job with a compensation', () => {
     });
     for (const id of ['first', 'second']) {
       const wait = new Caller(world).pay({ from: FROM, path: [] }, 10_000, id);
-      await assertFails(world, wait, 'JOB_DEAD', /compensation is done/);
+      const { details } = await assertFails(world, wait, 'JOB_DEAD', /compensation is done/);
+      assert.equal(details?.['jobErrorCode'], 'CLOSED');
     }
     assert.deepEqual(await balances(world), { [FROM]: 2 });
   });

@@ -147,6 +147,7 @@ export class JobTable {
       awaitedUntil,
       onDead: given.onDead ?? null,
       compensationId: null,
+      errorCode: null,
     };
     this.#rows.insert(JOB_SPACE, jobTuple(job));
     return job;

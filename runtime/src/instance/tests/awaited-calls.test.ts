@@ -37,7 +37,7 @@ const credit = mutationJob({
   by: ({ to }) => to,
   onDead: refund,
   run(tx, { to }) {
-    if (to === 'closed') throw new AppError('CLOSED');
+    if (to === 'closed') throw new AppError('CLOSED', { message: 'a secret' });
     add(tx, to, 1);
   },
 });
@@ -121,6 +121,7 @@ describe('waitFor', () => {
         code: 'JOB_DEAD',
         details: { applied: true, result: { left: -2 }, jobName: 'credit', isCompensated: true },
       });
+      assert.equal(error.details?.['jobErrorCode'], 'CLOSED');
       assert.match(error.message, /^bank\.pay was applied, .* CLOSED/);
       assert.equal(await role.functions.balance(from), -1);
     });
@@ -169,13 +170,14 @@ describe('waitFor', () => {
     assert.equal(await balance('wrong'), 0);
   });
 
-  it('hides the error of a job from an anonymous caller, but not that the mutation was applied', async () => {
+  it('hides the error of a job from an anonymous caller, but neither its code nor that the mutation was applied', async () => {
     const error = await failureOf(role.functions.pay({ from: 'anonymous', to: 'closed' }, WAIT));
     const { message, details } = withReference(
       new ClusterError(error.code, { message: error.message, details: error.details ?? {} }),
       'ref',
     );
-    assert.doesNotMatch(JSON.stringify([message, details]), /CLOSED/);
+    assert.doesNotMatch(JSON.stringify([message, details]), /secret/);
+    assert.equal(details?.['jobErrorCode'], 'CLOSED');
     assert.match(message, /was applied/);
   });
 });

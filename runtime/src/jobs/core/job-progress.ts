@@ -1,5 +1,6 @@
 /** What a storage reports about an awaited job, and the errors with which a wait for a mutation's jobs fails. */
 import { ClusterError } from '../../foundation/errors.ts';
+import { errorCodeOf } from './error-code.ts';
 import type { Job } from './job-row.ts';
 
 /** The most jobs that one call waits for. */
@@ -10,6 +11,8 @@ export interface DeadJob {
   readonly id: string;
   readonly name: string;
   readonly error: string;
+  /** The code of its `AppError`. Version 0.5.0 neither sends nor reads it. */
+  readonly errorCode?: string | null;
   readonly compensationId: string | null;
 }
 
@@ -38,7 +41,10 @@ export type Unfinished =
 export function jobProgressOf(id: string, job: Job, isPaused: boolean): JobProgress {
   const { name, state, error, compensationId } = job;
   if (state === 'done') return { kind: 'missing', id };
-  if (state === 'dead') return { kind: 'dead', id, name, error: error ?? '', compensationId };
+  if (state === 'dead') {
+    const errorCode = errorCodeOf(job) ?? null;
+    return { kind: 'dead', id, name, error: error ?? '', errorCode, compensationId };
+  }
   return { kind: 'pending', id, name, state: isPaused && state === 'ready' ? 'paused' : state };
 }
 
@@ -70,7 +76,8 @@ export function unfinishedError(fn: string, result: unknown, why: Unfinished): C
       const { id: jobId, name: jobName, error: jobError, isCompensated } = why;
       const compensation = isCompensated ? 'is done' : 'has not succeeded so far';
       const end = why.compensationId === null ? '' : `, and its compensation ${compensation}`;
-      const more = { jobId, jobName, jobError, isCompensated };
+      const code = why.errorCode != null && { jobErrorCode: why.errorCode };
+      const more = { jobId, jobName, jobError, ...code, isCompensated };
       return error('JOB_DEAD', `its job "${jobName}" (${jobId}) is dead${end}: ${jobError}`, more);
     }
     case 'pending': {

@@ -11,13 +11,14 @@ export interface JobReceipt {
   readonly isRunning: boolean;
 }
 
-/** Version 0.3.0 reads and writes only the first three. */
+/** Version 0.3.0 reads and writes only the first three, and 0.5.0 the first five. */
 type Stored = readonly [
   failed: number,
   error: string,
   isFinal: boolean,
   harm?: NonNullable<DeliveryFailure['harm']> | null,
   isRunning?: boolean,
+  errorCode?: string,
 ];
 
 export const NO_RECEIPT: JobReceipt = {
@@ -28,12 +29,17 @@ export const NO_RECEIPT: JobReceipt = {
 
 /** The stack is left out, because the receipts of many failing jobs would fill `receipt_memory`. */
 export function encodeReceipt({ failed, failure, isRunning }: JobReceipt): Uint8Array {
-  return encode([failed, failure.error, failure.isFinal, failure.harm ?? null, isRunning]);
+  const { error, isFinal, harm = null, errorCode } = failure;
+  const stored = [failed, error, isFinal, harm, isRunning];
+  return encode(errorCode === undefined ? stored : [...stored, errorCode]);
 }
 
 export function decodeReceipt(bytes: Uint8Array): JobReceipt {
-  const [failed, error, isFinal, harm, isRunning = false] = decode(bytes) as unknown as Stored;
-  return { failed, failure: { error, isFinal, ...(harm != null && { harm }) }, isRunning };
+  const [failed, error, isFinal, harm, isRunning = false, errorCode] = decode(
+    bytes,
+  ) as unknown as Stored;
+  const known = { ...(harm != null && { harm }), ...(errorCode !== undefined && { errorCode }) };
+  return { failed, failure: { error, isFinal, ...known }, isRunning };
 }
 
 /** Returns the failure of an earlier attempt that the job's own storage has not counted. A suspect runs only if there is none. */

@@ -90,6 +90,8 @@ export interface Job {
   readonly onDead: Compensation | null;
   /** The ID of the compensation that this job's death has enqueued. */
   readonly compensationId: string | null;
+  /** Of a dead job that was awaited: the code of its `AppError`. Read it with `errorCodeOf`. */
+  readonly errorCode: string | null;
 }
 
 const format: readonly FieldOptions[] = [
@@ -141,11 +143,11 @@ export function wakeAtOf({ state, dueAt, expiresAt, leaseUntil }: Job): number |
 
 /**
  * Buckets move only between spaces of the same format, so these fields follow the declared ones. Version 0.3.0 ignores
- * them, and drops them when it changes the job. Version 0.4.0 does the same with `excused`.
+ * them, and drops them when it changes the job. Version 0.4.0 does the same with `excused`, and 0.5.0 with `errorCode`.
  */
 function laterFields(job: Job): Tuple {
   const { lost, failedAttempt, stack, claimId, mark, awaitedUntil, onDead, compensationId } = job;
-  if (job.excused > 0)
+  if (job.excused > 0 || job.errorCode !== null)
     return [
       lost,
       failedAttempt,
@@ -156,6 +158,7 @@ function laterFields(job: Job): Tuple {
       onDead,
       compensationId,
       job.excused,
+      ...(job.errorCode === null ? [] : [job.errorCode]),
     ];
   if (awaitedUntil !== null || onDead !== null || compensationId !== null)
     return [lost, failedAttempt, stack, claimId, mark, awaitedUntil, onDead, compensationId];
@@ -228,6 +231,7 @@ export function jobOf(tuple: Tuple): Job {
     onDead: tuple[30] ?? null,
     compensationId: tuple[31] ?? null,
     excused: tuple[32] ?? 0,
+    errorCode: tuple[33] ?? null,
   } as unknown as Job;
 }
 

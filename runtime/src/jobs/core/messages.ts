@@ -83,6 +83,8 @@ const actionSchema = z.discriminatedUnion('kind', [
     ...fenced,
     error,
     stack: z.string().nullish(),
+    /** The code of a mutation job's `AppError`. Version 0.5.0 neither sends nor reads it. */
+    errorCode: z.string().max(128).nullish(),
     harm,
     isFinal: z.boolean().nullish(),
     delayMs: duration.nullish(),
@@ -149,6 +151,7 @@ export interface DeliveryFailure {
   readonly error: string;
   readonly isFinal: boolean;
   readonly stack?: string | null;
+  readonly errorCode?: string;
   readonly harm?: z.infer<typeof harm>;
 }
 

@@ -14,6 +14,7 @@
  */
 
 import { notRepeatedError } from './at-most-once.ts';
+import { withErrorCode } from './error-code.ts';
 import { ERROR_LENGTH_MAX, STACK_LENGTH_MAX } from './failure.ts';
 import type { Job, MovedTerms } from './job-row.ts';
 import { DURATION_MS_MAX, type JobAction } from './messages.ts';
@@ -131,7 +132,7 @@ function reported(
 
 function withFailure(
   before: Job,
-  { delayMs, harm, isFinal, stack }: Extract<Report, { readonly kind: 'fail' }>,
+  { delayMs, errorCode, harm, isFinal, stack }: Extract<Report, { readonly kind: 'fail' }>,
   now: number,
   backoffMs: (failures: number) => number,
 ): Next {
@@ -141,8 +142,10 @@ function withFailure(
     harm == null
       ? failed({ ...job, lost: 0 }, isFinal === true, dueAt, now)
       : harmed(job, harm, dueAt, now);
-  if (next?.state !== 'dead' || stack == null) return next;
-  return { ...next, stack: stack.slice(0, STACK_LENGTH_MAX).toWellFormed() };
+  if (next?.state !== 'dead') return next;
+  const dead = withErrorCode(next, errorCode);
+  if (stack == null) return dead;
+  return { ...dead, stack: stack.slice(0, STACK_LENGTH_MAX).toWellFormed() };
 }
 
 /** The target may only be unreachable, so this makes the job a suspect but never brings it closer to its death. */
@@ -194,8 +197,8 @@ function retried(job: Job, now: number): Job | undefined {
   if (job.compensationId !== null) return undefined;
   // A job whose code is still broken then costs only one more process.
   const lost = Math.min(job.lost, LOST_MAX - 1);
-  if (job.state === 'dead')
-    return scheduled({ ...job, failures: 0, excused: job.attempt, lost, stack: null }, now, now);
+  const fresh = { failures: 0, excused: job.attempt, lost, stack: null, errorCode: null };
+  if (job.state === 'dead') return scheduled({ ...job, ...fresh }, now, now);
   return job.state === 'delayed' ? scheduled(job, now, now) : undefined;
 }
 

@@ -27,6 +27,7 @@ const PUBLIC_DETAILS = [
   'result',
   'jobId',
   'jobName',
+  'jobErrorCode',
   'isCompensated',
   'retryAfter',
   'reference',
