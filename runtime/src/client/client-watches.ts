@@ -68,10 +68,11 @@ export class ClientWatches {
   }
 
   watch(fn: string, input: unknown, options?: WatchOptions): AsyncIterable<unknown> {
-    const open = (onUpdate: () => void): Watch => this.#open(fn, input, options?.group, onUpdate);
+    const open = (copy: unknown, onUpdate: () => void): Watch =>
+      this.#open(fn, copy, options?.group, onUpdate);
     const warn = ({ message }: ClusterError): void =>
       process.emitWarning(`A watch of ${fn} may be out of date: ${message}`);
-    return iterateWatch({ open, warn, signal: this.#closed.signal }, options);
+    return iterateWatch({ open, warn, signal: this.#closed.signal }, input, options);
   }
 
   close(): void {

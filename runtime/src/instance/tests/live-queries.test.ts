@@ -60,6 +60,7 @@ const functions = {
       config(z.number().default(0)),
     ],
   }),
+  echo: query({ input: z.array(z.string()), by: () => 'echo', run: (_tx, input) => input }),
   user: query({ ...byId, run: (_tx, _id, { user }) => user }),
   text: query({ ...byId, run: (tx, id) => 'x'.repeat(tx(counters).get(id)?.value ?? 0) }),
   total: queryAll({ run: (tx) => tx(counters).count(), merge: (parts) => parts.length }),
@@ -105,6 +106,15 @@ describe('live queries', { timeout: 120_000 }, () => {
     });
   });
   after(() => role.stop());
+
+  it('watches the input as it was given, although the loop starts later', async () => {
+    await using client = await clientOf();
+    const input = ['given'];
+    await using inRole = open(role.functions.echo.watch(input));
+    await using outside = open(client.role<typeof app>('app').echo.watch(input));
+    input[0] = 'changed';
+    assert.deepEqual([await inRole.next(), await outside.next()], [['given'], ['given']]);
+  });
 
   it('follows a row however it is written, and shows no write that was rolled back', async () => {
     await using client = await clientOf();

@@ -87,14 +87,14 @@ export function makeRoleContext(options: RoleContextOptions, scope: RoleScope): 
   const callFunction: CallFunctionOf = async (role, name, input, given) =>
     decode(await traced(options.functions.call({ role, name, input, options: given, user })));
   const watchFunction: WatchFunctionOf = (role, name, input, given) => {
-    const call = { role, name, input, user, group: given?.group };
+    const call = { role, name, user, group: given?.group };
     const owner: WatchOwner = {
-      open: (onUpdate) => options.watches.open(call, onUpdate),
+      open: (copy, onUpdate) => options.watches.open({ ...call, input: copy }, onUpdate),
       signal: scope.signal,
       warn: (error) =>
         scope.logger.warn({ error, fn: `${role}.${name}` }, 'a watch may be out of date'),
     };
-    return iterateWatch(owner, given);
+    return iterateWatch(owner, input, given);
   };
   return {
     instance: options.instance,
