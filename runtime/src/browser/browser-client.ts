@@ -39,6 +39,15 @@ export interface MutationOptions extends CallOptions {
   readonly onIncluded?: (() => void) | undefined;
 }
 
+/** The options of a mutation that takes this input. */
+export interface MutationOptionsFor<Input> extends Omit<MutationOptions, 'optimistic'> {
+  /**
+   * Changes the results of this client's watches at once. Each change lasts until a result includes the mutation, or the
+   * call fails. `input` is a copy, which stays as it was sent when the page changes its own object.
+   */
+  readonly optimistic?: ((local: LocalResults, input: Input) => void) | undefined;
+}
+
 /** The results of a client's watches. `change` is called again for each new result, so it must have no side effects. */
 export interface LocalResults {
   /** Changes every watch of a query. */
@@ -93,7 +102,7 @@ interface Watchable<Input, Result> {
 }
 
 type Method<Kind, Input, Result> = Kind extends 'mutation'
-  ? Call<Input, Result, MutationOptions>
+  ? Call<Input, Result, MutationOptionsFor<Input>>
   : Call<Input, Result, CallOptions> & (Kind extends 'query' ? Watchable<Input, Result> : unknown);
 
 /** What `defineBrowserApi` returns, as far as the client's types need it. */

@@ -172,7 +172,36 @@ describe('functions for browsers', () => {
   });
   after(() => instance.stop());
 
+  it('connects without random values, timers or requests, as a Cloudflare Worker must', (test) => {
+    const forbidden = [
+      test.mock.method(crypto, 'getRandomValues'),
+      test.mock.method(Math, 'random'),
+      test.mock.method(globalThis, 'setTimeout'),
+      test.mock.method(globalThis, 'fetch'),
+    ];
+    const { add, read } = connect<typeof api>('/api', { build: 'a', onOutdated: () => {} });
+    assert.deepEqual([typeof add, typeof read.watch], ['function', 'function']);
+    assert.deepEqual(
+      forbidden.map(({ mock }) => mock.callCount()),
+      [0, 0, 0, 0],
+    );
+  });
+
   describe('a call', () => {
+    it('keeps its input and options as they were given, also for its optimistic update', async () => {
+      const form = { id: 'shared-form' };
+      const seen: unknown[] = [];
+      const options = {
+        optimistic: (_local: unknown, sent: typeof form) => seen.push(sent),
+        onIncluded: () => seen.push('included'),
+      };
+      const call = clientOf('ada').addShared(form, options);
+      form.id = 'changed';
+      options.onIncluded = () => seen.push('changed');
+      await call;
+      assert.deepEqual(seen, [{ id: 'shared-form' }, 'included']);
+    });
+
     it('runs for the end user, and a public one for nobody', async () => {
       assert.deepEqual(await clientOf('ada').add(), { value: 1, endUser: 'ada' });
       assert.deepEqual(await clientOf('ada').addPublic({ id: 'p' }), { value: 1, endUser: null });

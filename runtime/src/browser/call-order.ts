@@ -6,6 +6,7 @@
  * looked up together.
  */
 import type { BrowserFailure, Turn } from '../contract/browser-protocol.ts';
+import type { ClientIdentity } from './client-identity.ts';
 
 export interface OpenCall {
   readonly number: number;
@@ -26,7 +27,7 @@ export interface OpenCall {
 }
 
 export interface CallOrderOptions {
-  readonly client: string;
+  readonly client: ClientIdentity;
   readonly isQuery: (name: string) => boolean;
   readonly lookUp: (calls: readonly OpenCall[]) => void;
 }
@@ -40,7 +41,6 @@ const LOST_MS = 3000;
 export class CallOrder {
   readonly #options: CallOrderOptions;
   readonly #calls = new Set<OpenCall>();
-  #count = 0;
   #window = WINDOW;
   #isReviewDue = false;
 
@@ -49,7 +49,7 @@ export class CallOrder {
   }
 
   open(name: string, input: unknown): OpenCall {
-    const call = { number: ++this.#count, name, input };
+    const call = { number: ++this.#options.client.calls, name, input };
     this.#calls.add(call);
     return call;
   }
@@ -64,7 +64,7 @@ export class CallOrder {
   turn(call: OpenCall, attempt: AbortController, signal: AbortSignal): Promise<Turn | undefined> {
     return this.#until(call, signal, (after) => {
       call.sent = { atMs: performance.now(), abort: attempt };
-      return { client: this.#options.client, number: call.number, after };
+      return { client: this.#options.client.id, number: call.number, after };
     });
   }
 

@@ -10,11 +10,13 @@ import type {
   Turn,
 } from '../contract/browser-protocol.ts';
 import { ApiError, asApiError } from './api-error.ts';
-import type { MutationOptions } from './browser-client.ts';
+import type { MutationOptionsFor } from './browser-client.ts';
 import { CallOrder, type OpenCall } from './call-order.ts';
+import { type ClientIdentity, randomId } from './client-identity.ts';
+import { snapshot } from './inputs.ts';
 import { LaneLookups } from './lane-lookups.ts';
 import type { OwnWrites } from './own-writes.ts';
-import { backoffMs, failureOf, snapshot, type Transport } from './transport.ts';
+import { backoffMs, failureOf, type Transport } from './transport.ts';
 
 const TIMEOUT_MS_DEFAULT = 10_000;
 const TIMEOUT_MS_MAX = 60_000;
@@ -55,14 +57,14 @@ export class Calls {
   constructor(
     transport: Transport,
     writes: OwnWrites,
-    client: string,
+    client: ClientIdentity,
     queries: readonly string[] = [],
   ) {
     if (!Array.isArray(queries)) {
       const message = 'queries must be an array of function names.';
       throw new ApiError({ code: 'REQUEST_INVALID', status: 400, field: 'queries', message });
     }
-    this.#queries = queries;
+    this.#queries = Array.from<string>(queries);
     this.#transport = transport;
     this.#writes = writes;
     const lookups = new LaneLookups(
@@ -76,7 +78,11 @@ export class Calls {
     });
   }
 
-  async call(name: string, input: unknown, options: MutationOptions = {}): Promise<unknown> {
+  async call(
+    name: string,
+    input: unknown,
+    options: MutationOptionsFor<unknown> = {},
+  ): Promise<unknown> {
     const {
       timeoutMs = TIMEOUT_MS_DEFAULT,
       signal,
@@ -108,7 +114,7 @@ export class Calls {
     ];
     signal?.addEventListener('abort', stop);
     try {
-      this.#writes.begin(call, options);
+      this.#writes.begin(call, input, options);
       // All attempts use one token. A retry in the name of another user would not find the receipt.
       call.login = { token: await this.#transport.token(waiting.signal) };
       const { result, lane } = await this.#send(sending);
@@ -232,10 +238,4 @@ function countdown(timeoutMs: number): () => number {
   const [wallMs, monotonicMs] = [Date.now(), performance.now()];
   return () =>
     Math.floor(timeoutMs - Math.max(Date.now() - wallMs, performance.now() - monotonicMs));
-}
-
-/** Browsers offer `crypto.randomUUID` only to pages that use HTTPS. */
-export function randomId(): string {
-  const bytes = crypto.getRandomValues(new Uint8Array(16));
-  return Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join('');
 }

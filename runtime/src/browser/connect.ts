@@ -1,12 +1,13 @@
 /** The client for browsers. This folder uses only web APIs, and imports only types from the rest of the runtime. */
 
 import type { ApiTypes, BrowserClient, ConnectOptions } from './browser-client.ts';
-import { Calls, randomId } from './calls.ts';
+import { Calls } from './calls.ts';
+import { ClientIdentity } from './client-identity.ts';
 import { OwnWrites } from './own-writes.ts';
 import { Transport } from './transport.ts';
 import { Watches } from './watches.ts';
 
-/** Returns a client for the API that a role serves at `url`. It sends nothing until it is used. */
+/** Returns a client for the API that a role serves at `url`. Until it is used, it sends nothing, starts no timer and draws no random value. */
 export function connect<Api extends ApiTypes>(
   url: string,
   options: ConnectOptions = {},
@@ -16,7 +17,7 @@ export function connect<Api extends ApiTypes>(
   const methods = new Map<string, object>();
   const nameOf = (method: unknown): string | undefined =>
     [...methods].find(([, own]) => own === method)?.[0];
-  const client = randomId();
+  const client = new ClientIdentity();
   const writes = new OwnWrites(new Watches(transport), client, nameOf);
   const calls = new Calls(transport, writes, client, options.queries);
   const get = (_target: object, name: string | symbol): object | undefined => {

@@ -6,6 +6,7 @@ export type {
   ConnectOptions,
   LocalResults,
   MutationOptions,
+  MutationOptionsFor,
   WatchOptions,
 } from './browser-client.ts';
 export { connect } from './connect.ts';

@@ -6,10 +6,11 @@
  */
 import type { Stamp } from '../contract/browser-protocol.ts';
 import type { ApiError } from './api-error.ts';
-import type { LocalResults, MutationOptions, WatchOptions } from './browser-client.ts';
+import type { LocalResults, MutationOptionsFor, WatchOptions } from './browser-client.ts';
 import type { OpenCall } from './call-order.ts';
+import type { ClientIdentity } from './client-identity.ts';
+import { copyOf, keyOf, snapshot } from './inputs.ts';
 import { notify, throwUncaught } from './notify.ts';
-import { snapshot } from './transport.ts';
 import type { Watches } from './watches.ts';
 
 type Change = (result: unknown, input: unknown) => unknown;
@@ -24,6 +25,7 @@ interface Update {
 interface View extends WatchOptions {
   readonly name: string;
   readonly input: unknown;
+  readonly key: string;
   readonly onResult: (result: unknown) => void;
   /** The writes that the last result may lack, in the order of their calls. */
   readonly lacks: Set<Write>;
@@ -38,7 +40,7 @@ interface View extends WatchOptions {
 
 interface Write {
   readonly call: OpenCall;
-  readonly options: MutationOptions;
+  readonly options: MutationOptionsFor<unknown>;
   readonly updates: readonly Update[];
   /** The position of the mutation's reply among all replies, or Infinity until it has arrived. */
   replied: number;
@@ -51,13 +53,17 @@ const STAMP_MS = 3000;
 
 export class OwnWrites {
   readonly #watches: Watches;
-  readonly #client: string;
+  readonly #client: ClientIdentity;
   readonly #nameOf: (method: unknown) => string | undefined;
   readonly #views = new Set<View>();
   readonly #writes = new Map<OpenCall, Write>();
   #replies = 0;
 
-  constructor(watches: Watches, client: string, nameOf: (method: unknown) => string | undefined) {
+  constructor(
+    watches: Watches,
+    client: ClientIdentity,
+    nameOf: (method: unknown) => string | undefined,
+  ) {
     this.#watches = watches;
     this.#client = client;
     this.#nameOf = nameOf;
@@ -72,13 +78,14 @@ export class OwnWrites {
     if (typeof onResult !== 'function')
       throw new TypeError(`${name}.watch takes the input first, and then a function for results.`);
     const lacks = new Set([...this.#writes.values()].filter(({ replied }) => replied === Infinity));
-    const view: View = { ...options, name, input: snapshot(given), onResult, lacks, started: 0 };
+    const [input, key] = [snapshot(given), updateKeyOf(given)];
+    const view: View = { ...options, name, input, key, onResult, lacks, started: 0 };
     this.#start(view);
     this.#views.add(view);
     return () => this.#remove(view);
   }
 
-  begin(call: OpenCall, options: MutationOptions): void {
+  begin(call: OpenCall, input: unknown, options: MutationOptionsFor<unknown>): void {
     if (options.optimistic === undefined && options.onIncluded === undefined) return;
     const updates: Update[] = [];
     const update = (query: unknown, ...rest: unknown[]): void => {
@@ -89,12 +96,12 @@ export class OwnWrites {
         );
       updates.push({
         name,
-        key: rest.length > 0 ? keyOf(rest[0]) : undefined,
+        key: rest.length > 0 ? updateKeyOf(rest[0]) : undefined,
         change: change as Change,
       });
     };
-    options.optimistic?.({ update } satisfies LocalResults);
-    const write = { call, options, updates, replied: Infinity };
+    options.optimistic?.({ update } satisfies LocalResults, copyOf(input));
+    const write = { call, options: { ...options }, updates, replied: Infinity };
     this.#writes.set(call, write);
     for (const view of this.#views) view.lacks.add(write);
     for (const view of this.#views) if (changesOf(write, view).length > 0) show(view);
@@ -130,7 +137,7 @@ export class OwnWrites {
       this.#review([view], true);
     };
     view.stop = this.#watches.add(view.name, view.input, onResult, {
-      client: this.#client,
+      client: this.#client.id,
       onStale: (error) => {
         if (view.stale !== undefined) return;
         view.stale = error;
@@ -194,9 +201,14 @@ function needsRestart({ last, started }: View, { call, replied, timer }: Write):
   return last.started === started && (timer === undefined || last.stamp?.[0] !== call.lane);
 }
 
+/** For an update, a missing input equals an empty one. */
+function updateKeyOf(input: unknown): string {
+  return keyOf(input ?? {});
+}
+
 function changesOf({ updates }: Write, view: View): readonly Update[] {
   return updates.filter(
-    ({ name, key }) => name === view.name && (key === undefined || key === keyOf(view.input)),
+    ({ name, key }) => name === view.name && (key === undefined || key === view.key),
   );
 }
 
@@ -205,20 +217,11 @@ function show(view: View): void {
   // Each time starts from a copy, in case an update or the application changes the result in place.
   let result: unknown = JSON.parse(view.last.json);
   const updates = [...view.lacks].flatMap((write) => changesOf(write, view));
-  for (const { change } of updates) notify(() => (result = change(result, view.input)));
+  for (const { change } of updates) notify(() => (result = change(result, snapshot(view.input))));
   const json = updates.length === 0 ? view.last.json : JSON.stringify(snapshot(result));
   if (json === view.shown) return;
   view.shown = json;
   notify(() => view.onResult(result));
   // The application takes a result as the sign that the watch has recovered.
   notify(() => view.stale && view.onStale?.(view.stale));
-}
-
-/** Inputs are equal whatever the order of their fields, and a missing input equals an empty one. */
-function keyOf(input: unknown): string {
-  return JSON.stringify(snapshot(input) ?? {}, (_key, value: unknown) =>
-    typeof value === 'object' && value !== null && !Array.isArray(value)
-      ? Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1)))
-      : value,
-  );
 }

@@ -54,14 +54,6 @@ export class Transport {
   }
 }
 
-/** Copies an input as JSON, so that every attempt sends the same, even if the application changes its object. */
-export function snapshot(input: unknown): unknown {
-  const json = JSON.stringify(input ?? null, (_key, value: unknown) =>
-    typeof value === 'bigint' ? String(value) : value,
-  );
-  return JSON.parse(json);
-}
-
 /** Reads a response that is not a success. It may come from a proxy or a Fastify plugin, which give no verdict. */
 export async function failureOf(response: Response): Promise<FailedAttempt> {
   const { status } = response;

@@ -8,8 +8,9 @@
  */
 import { type ApiError, asApiError } from './api-error.ts';
 import type { WatchOptions } from './browser-client.ts';
+import { snapshot } from './inputs.ts';
 import { ResponseTimeout } from './response-timeout.ts';
-import { backoffMs, snapshot, type Transport } from './transport.ts';
+import { backoffMs, type Transport } from './transport.ts';
 import { WatchConnection } from './watch-connection.ts';
 import { type OnResult, Watcher } from './watcher.ts';
 

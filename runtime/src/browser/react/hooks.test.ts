@@ -35,10 +35,10 @@ class FakeQuery<Input, Result> {
     await act(async () => this.#open.get(JSON.stringify(input))!.onResult(result));
   }
 
-  async report(input: Input, callback: 'onError' | 'onStale'): Promise<void> {
+  async report(input: Input, callback: 'onError' | 'onStale', error = FAILURE): Promise<void> {
     const watch = this.#open.get(JSON.stringify(input))!;
     if (callback === 'onError') this.#open.delete(JSON.stringify(input));
-    await act(async () => watch[callback]!(FAILURE));
+    await act(async () => watch[callback]!(error));
   }
 }
 
@@ -147,6 +147,58 @@ describe('the React hooks', () => {
     await show('b');
     await act(async () => loadMore());
     assert.deepEqual([now().rows, query.inputs], [[], [{ text: 'b', first: 2 }]]);
+  });
+
+  it('share a watch, and keep the pages of a list, whatever the order of the fields', async () => {
+    type Filter = { range: { from: number; to: number }; tag: string };
+    const query = new FakeQuery<Filter & { first: number }, { rows: number[]; next: string }>();
+    const filter = { range: { from: 0, to: 9 }, tag: 't' };
+    const reordered = { tag: 't', range: { to: 9, from: 0 } };
+    const { now, show } = await render((text) => ({
+      list: useList(query, text === 'a' ? filter : reordered, { pageSize: 1 }),
+      same: useQuery(query, { first: 1, ...reordered }),
+    }));
+    await query.send({ ...filter, first: 1 }, { rows: [1], next: 'more' });
+    await act(async () => now().list.loadMore());
+    await query.send({ ...filter, first: 2 }, { rows: [1, 2], next: 'more' });
+    await show('b');
+    assert.deepEqual([now().list.rows, now().same.data?.rows, query.starts], [[1, 2], [1], 2]);
+  });
+
+  it('report why a list that could not grow has lost its rows, and bring them back', async () => {
+    const query = new FakeQuery<{ first: number }, { rows: number[]; next: string }>();
+    const tooLarge = new ApiError({ code: 'REQUEST_INVALID', status: 400, message: 'Too many.' });
+    const { now } = await render(() => useList(query, {}, { pageSize: 1 }));
+    await query.send({ first: 1 }, { rows: [1], next: 'more' });
+    await act(async () => now().loadMore());
+    await query.report({ first: 2 }, 'onError', tooLarge);
+    for (const again of ['retry', 'loadMore'] as const) {
+      await query.report({ first: 1 }, 'onError');
+      assert.deepEqual([now().rows, now().error], [[], FAILURE]);
+      await act(async () => now()[again]());
+      await query.report({ first: 2 }, 'onError', tooLarge);
+      await query.send({ first: 1 }, { rows: [1], next: 'more' });
+      assert.deepEqual([now().rows, now().error], [[1], tooLarge]);
+    }
+  });
+
+  it('give an optimistic update the input as it was sent, with its types', async () => {
+    class Line {
+      count = 1n;
+    }
+    const link = new URL('https://shop.example/cart');
+    const formOf = () => ({ at: new Date(0), lines: [new Line()], note: undefined, link });
+    const seen: unknown[] = [];
+    const mutation = async (_input: object, options?: MutationOptions): Promise<void> =>
+      options?.optimistic?.({} as LocalResults);
+    const { now } = await render(() =>
+      useMutation(mutation, { optimistic: (_local, input) => seen.push(input) }),
+    );
+    const form = formOf();
+    await act(() => now().mutate(new Proxy(form, {})));
+    form.at.setTime(1);
+    form.lines[0]!.count++;
+    assert.deepEqual(seen, [formOf()]);
   });
 
   it('track overlapping mutations, with the options of the latest render', async () => {

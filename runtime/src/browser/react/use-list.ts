@@ -3,7 +3,8 @@
  * a row that moves between pages would be in both or in neither, until both watches had reported.
  */
 import { useCallback, useState } from 'react';
-import { jsonOf, type QueryOptions, seriesOf, skip, useSeries } from './use-query.ts';
+import { keyOf } from '../inputs.ts';
+import { type QueryOptions, skip, stepOf, useSeries } from './use-query.ts';
 import type { LiveQuery, QueryState } from './watch-store.ts';
 
 export interface ListOptions extends QueryOptions {
@@ -36,13 +37,14 @@ export function useList<Input, Row>(
   options: ListOptions = {},
 ): ListState<Row> {
   const pageSize = pageSizeOf(options);
-  const list = jsonOf(input);
+  const withFirst = (first?: number): object => ({ ...(input as object), first });
+  const list = input === skip ? undefined : keyOf(withFirst());
   const [size, setSize] = useState({ query, list, pages: 1 });
   const isSameList = size.query === query && size.list === list;
   if (!isSameList) setSize({ query, list, pages: 1 });
   const pages = isSameList ? size.pages : 1;
-  const json = jsonOf(input === skip ? skip : { ...(input as object), first: pages * pageSize });
-  const { data = NO_ROWS, ...state } = useSeries(query, json, seriesOf(list, options));
+  const step = stepOf(input === skip ? skip : withFirst(pages * pageSize), list);
+  const { data = NO_ROWS, ...state } = useSeries(query, step, options);
   const { rows, next } = pageOf<Row>(data);
   const hasMore = next !== null;
   const mayGrow = hasMore && !state.isLoading;

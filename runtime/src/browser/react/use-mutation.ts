@@ -1,8 +1,9 @@
 import { useCallback, useInsertionEffect, useRef, useState } from 'react';
 import type { ApiError, LocalResults, MutationOptions } from '../index.ts';
+import { copyOf } from '../inputs.ts';
 
 export interface UseMutationOptions<Input> extends Pick<MutationOptions, 'timeoutMs' | 'waitFor'> {
-  /** Changes the results on the page at once, until they include the mutation or it has failed. */
+  /** Changes the results on the page at once, until they include the mutation or it has failed. `input` is a copy. */
   readonly optimistic?: ((local: LocalResults, input: Input) => void) | undefined;
 }
 
@@ -36,7 +37,7 @@ export function useMutation<Mutation extends AnyMutation>(
     (input: never, ofCall?: MutationOptions) => {
       const { optimistic, ...others } = latest.current;
       const update = optimistic && {
-        optimistic: (local: LocalResults) => optimistic(local, input),
+        optimistic: (local: LocalResults) => optimistic(local, copyOf(input)),
       };
       const outcome = mutation(input, { ...others, ...update, ...ofCall });
       setError(undefined);

@@ -1,6 +1,12 @@
-import { useMemo, useState, useSyncExternalStore } from 'react';
-import { snapshot } from '../transport.ts';
-import { type AnyQuery, type LiveQuery, type QueryState, watchStore } from './watch-store.ts';
+import { useCallback, useMemo, useState, useSyncExternalStore } from 'react';
+import { keyOf, snapshot } from '../inputs.ts';
+import {
+  type AnyQuery,
+  type LiveQuery,
+  type QueryState,
+  type WatchedInput,
+  watchStore,
+} from './watch-store.ts';
 
 /** Pass this in place of an input to watch nothing. */
 export const skip: unique symbol = Symbol('skip');
@@ -14,45 +20,61 @@ type QueryArguments<Input> = undefined extends Input
   ? [input?: Input | typeof skip, options?: QueryOptions]
   : [input: Input | typeof skip, options?: QueryOptions];
 
-/** Watches a query while the component is mounted. Inputs are compared by value. */
+/** Watches a query while the component is mounted. Inputs are compared by value, whatever the order of their fields. */
 export function useQuery<Input, Result>(
   query: LiveQuery<Input, Result>,
   ...[input, options]: QueryArguments<NoInfer<Input>>
 ): QueryState<Result> {
-  const json = jsonOf(input);
-  return useSeries(query, json, seriesOf(json, options)) as QueryState<Result>;
+  return useSeries(query, stepOf(input), options) as QueryState<Result>;
 }
 
-export function jsonOf(input: unknown): string | undefined {
-  return input === skip ? undefined : JSON.stringify(snapshot(input));
+/** One of the inputs that a hook watches in turn. */
+interface Step extends WatchedInput {
+  /** The sizes of one list have the same subject. Any other input is its own. */
+  readonly subject: string;
 }
 
-export function seriesOf(json: string | undefined, options?: QueryOptions): string | undefined {
-  return options?.keepPrevious === true && json !== undefined ? 'any input' : json;
+export function stepOf(input: unknown, subject?: string): Step | undefined {
+  if (input === skip) return undefined;
+  const key = keyOf(input);
+  return { json: JSON.stringify(snapshot(input)), key, subject: subject ?? key };
 }
 
 /**
- * Watches an input. Until that has a result, it shows the last input of the same `series` that had one. It goes on
- * watching that input, because a copy of its result would miss optimistic updates, and outlive the user's access.
+ * Watches an input. Until that has a result, it shows the last input that had one, if that has the same subject or
+ * `keepPrevious` is set. It goes on watching that input, because a copy of its result would miss optimistic updates, and
+ * outlive the user's access.
  */
 export function useSeries(
   query: AnyQuery,
-  json: string | undefined,
-  series: string | undefined,
+  step: Step | undefined,
+  options: QueryOptions | undefined,
 ): QueryState<unknown> {
-  const wanted = useWatch(query, json);
-  const [shown, setShown] = useState({ query, json, series });
+  const series = options?.keepPrevious === true && step !== undefined ? 'any input' : step?.subject;
+  const wanted = useWatch(query, step);
+  const [shown, setShown] = useState({ query, step, series });
   const isSameSeries = shown.query === query && shown.series === series;
-  const isBehind = isSameSeries && shown.json !== json;
+  const isBehind = isSameSeries && shown.step?.key !== step?.key;
   const showsPrevious = isBehind && wanted.data === undefined;
-  const previous = useWatch(query, showsPrevious ? shown.json : undefined);
-  if (showsPrevious)
-    return { ...wanted, data: previous.data, isStale: wanted.isStale || previous.isStale };
-  if (isBehind || !isSameSeries) setShown({ query, json, series });
+  const previous = useWatch(query, showsPrevious ? shown.step : undefined);
+  const [retryWanted, retryPrevious] = [wanted.retry, previous.retry];
+  const retry = useCallback(() => {
+    retryPrevious();
+    retryWanted();
+  }, [retryWanted, retryPrevious]);
+  if (showsPrevious) {
+    // If a list has lost its rows, that matters more than why it could not grow.
+    const ofRows = shown.step?.subject === step?.subject ? previous.error : undefined;
+    const error = wanted.error && (ofRows ?? wanted.error);
+    const isStale = wanted.isStale || previous.isStale;
+    return { ...wanted, data: previous.data, error, isStale, retry };
+  }
+  if (isBehind || !isSameSeries) setShown({ query, step, series });
   return wanted;
 }
 
-function useWatch(query: AnyQuery, json: string | undefined): QueryState<unknown> {
-  const store = useMemo(() => watchStore(query, json), [query, json]);
+function useWatch(query: AnyQuery, input: WatchedInput | undefined): QueryState<unknown> {
+  // biome-ignore lint/correctness/useExhaustiveDependencies: Inputs with the same key are equal.
+  const store = useMemo(() => watchStore(query, input), [query, input?.key]);
   return useSyncExternalStore(store.subscribe, store.read, store.readOnServer);
 }

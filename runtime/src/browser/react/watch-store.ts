@@ -22,6 +22,13 @@ export interface QueryState<Result> {
   readonly retry: () => void;
 }
 
+/** An input, as it was during a render. */
+export interface WatchedInput {
+  readonly json: string;
+  /** Equal inputs have the same key. */
+  readonly key: string;
+}
+
 export type AnyQuery = LiveQuery<unknown, unknown>;
 type State = QueryState<unknown>;
 
@@ -41,7 +48,7 @@ const IDLE: State = {
 };
 const LOADING: State = { ...IDLE, isLoading: true };
 
-/** The watches of each query that have subscribers, by the JSON of their input. */
+/** The watches of each query that have subscribers, by the key of their input. */
 const shared = new WeakMap<AnyQuery, Map<string, SharedWatch>>();
 
 class SharedWatch {
@@ -74,31 +81,31 @@ class SharedWatch {
   }
 }
 
-function subscribe(query: AnyQuery, json: string, listener: () => void): () => void {
+function subscribe(query: AnyQuery, { json, key }: WatchedInput, listener: () => void): () => void {
   const watches = shared.get(query) ?? new Map<string, SharedWatch>();
-  const watch = watches.get(json) ?? new SharedWatch(query, json);
-  shared.set(query, watches.set(json, watch));
+  const watch = watches.get(key) ?? new SharedWatch(query, json);
+  shared.set(query, watches.set(key, watch));
   watch.listeners.add(listener);
   watch.start();
   return () => {
     watch.listeners.delete(listener);
     // StrictMode, and a component that replaces another, subscribe again right after they have unsubscribed.
     queueMicrotask(() => {
-      if (watch.listeners.size > 0 || watches.get(json) !== watch) return;
-      watches.delete(json);
+      if (watch.listeners.size > 0 || watches.get(key) !== watch) return;
+      watches.delete(key);
       watch.stop?.();
     });
   };
 }
 
-/** Returns the store of one hook. Without `json`, it watches nothing. */
-export function watchStore(query: AnyQuery, json: string | undefined): Store {
-  if (json === undefined)
+/** Returns the store of one hook. Without `input`, it watches nothing. */
+export function watchStore(query: AnyQuery, input: WatchedInput | undefined): Store {
+  if (input === undefined)
     return { subscribe: () => ignore, read: () => IDLE, readOnServer: () => IDLE };
-  const find = (): SharedWatch | undefined => shared.get(query)?.get(json);
+  const find = (): SharedWatch | undefined => shared.get(query)?.get(input.key);
   const loading = { ...LOADING, retry: () => find()?.start() };
   return {
-    subscribe: (listener) => subscribe(query, json, listener),
+    subscribe: (listener) => subscribe(query, input, listener),
     read: () => find()?.state ?? loading,
     readOnServer: () => loading,
   };
