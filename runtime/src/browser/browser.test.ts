@@ -291,6 +291,44 @@ describe('functions for browsers', () => {
       });
     });
 
+    it('fails with the wrong option if it cannot be sent, and so does a watch', async (test) => {
+      const url = `${instance.url}/api`;
+      const wrapping: typeof fetch = (to, request) => fetch(to, request);
+      const mistakes: [field: string, url: string, options?: ConnectOptions][] = [
+        ['url', '/api'],
+        ['url', '/api', { fetch: wrapping }],
+        ['url', 'http://['],
+        ['url', url.replace('http://', 'http://ada:secret@')],
+        ['url', url.replace('http:', 'ws:'), { fetch: wrapping }],
+        ['url', url.replace('http://127.0.0.1', 'localhost')],
+        ['token', url, { token: 'a\nsecret' }],
+        ['token', url, { token: 'a\u0001secret' }],
+        ['token', url, { token: () => 'secret€', fetch: wrapping }],
+        ['credentials', url, { credentials: 'all' as never }],
+        ['fetch', url, { fetch: null as never }],
+      ];
+      for (const [field, to, options] of mistakes) {
+        const { add, read } = connect<typeof api>(to, options);
+        const expected = { code: 'REQUEST_INVALID', field, message: /^(?!.*secret).*Nothing was/s };
+        await Promise.all([add(), add(), read()].map((call) => assert.rejects(call, expected)));
+        await sees(record(test, read, {}), ['REQUEST_INVALID']);
+      }
+    });
+
+    it('is repeated through a fetch that accepts a relative URL, and may then have been applied', async () => {
+      let losses = 1;
+      const send: typeof fetch = async (path, request) => {
+        const response = await fetch(instance.url + (path as string), request);
+        if (losses-- <= 0) return response;
+        await response.text();
+        throw new TypeError(`Lost the reply of ${path as string}`);
+      };
+      const { add } = connect<typeof api>('/api', { token: 'rel', fetch: send });
+      assert.equal((await add()).value, 1);
+      losses = Infinity;
+      await assert.rejects(add({}, { timeoutMs: 100 }), { code: 'OUTCOME_UNKNOWN' });
+    });
+
     it('waits for the jobs of a mutation, also in a retry', async () => {
       const options = { waitFor: 'mutationJobs' } as const;
       await clientOf('ada', losingFirstReply()).give({ to: 'lea' }, options);

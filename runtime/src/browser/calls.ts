@@ -17,6 +17,7 @@ import { snapshot } from './inputs.ts';
 import { LaneLookups } from './lane-lookups.ts';
 import type { OwnWrites } from './own-writes.ts';
 import { backoffMs, failureOf, type Transport } from './transport.ts';
+import { UnsentError } from './unsent.ts';
 
 const TIMEOUT_MS_DEFAULT = 10_000;
 const TIMEOUT_MS_MAX = 60_000;
@@ -92,12 +93,13 @@ export class Calls {
     } = options;
     requireTimeout(timeoutMs);
     signal?.throwIfAborted();
+    const forRouter = snapshot(others) as object;
     const call = this.#order.open(name, snapshot(input));
     const waiting = new AbortController();
     const sending: Sending = {
       call,
       id: randomId(),
-      options: others,
+      options: forRouter,
       leftMs: countdown(timeoutMs),
       waiting: waiting.signal,
       attempt: new AbortController(),
@@ -209,8 +211,9 @@ export class Calls {
       if ('result' in answer) return { result: answer.result, lane: answer.lane };
       throw new Error('the response has no result.');
     } catch (thrown) {
-      const { code, message, status } = asApiError(thrown);
-      return { code, message, status, verdict: 'unknown' };
+      const { code, message, status, field } = asApiError(thrown);
+      const verdict = thrown instanceof UnsentError ? 'refused' : 'unknown';
+      return { code, message, status, field, verdict };
     }
   }
 }

@@ -3,6 +3,7 @@ import type { FailedAttempt } from '../contract/browser-protocol.ts';
 import { ApiError } from './api-error.ts';
 import type { ConnectOptions } from './browser-client.ts';
 import { Builds } from './builds.ts';
+import { explainFailure, UnsentError } from './unsent.ts';
 
 const BUILD_MS = 10_000;
 
@@ -36,13 +37,19 @@ export class Transport {
     token: string | undefined,
     signal: AbortSignal,
   ): Promise<Response> {
-    const { credentials = 'same-origin', fetch: send = fetch } = this.#options;
+    const { credentials = 'same-origin', fetch: send = globalThis.fetch } = this.#options;
+    if (typeof send !== 'function') throw new UnsentError('fetch');
     const headers: Record<string, string> = { 'content-type': 'application/json' };
     if (token !== undefined) headers['authorization'] = `Bearer ${token}`;
     const request = { method: 'POST', headers, body: JSON.stringify(body), credentials, signal };
-    const response = await send(this.#url + path, request);
-    this.builds.saw(response.headers.get('tonearm-build'));
-    return response;
+    const url = this.#url + path;
+    try {
+      const response = await send(url, request);
+      this.builds.saw(response.headers.get('tonearm-build'));
+      return response;
+    } catch (thrown) {
+      throw explainFailure(thrown, url, request, send !== globalThis.fetch);
+    }
   }
 
   /** Sends one request with the current token, and returns the JSON of a success. */
