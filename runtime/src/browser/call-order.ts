@@ -20,8 +20,8 @@ export interface OpenCall {
   isUnordered?: boolean;
   lookupFailure?: BrowserFailure | undefined;
   /** The attempt that is on its way. */
-  sent?: { readonly atMs: number; readonly abort: AbortController } | undefined;
-  wasInterrupted?: boolean;
+  sent?: { readonly atMs: number; readonly onOverdue: () => void } | undefined;
+  wasOverdue?: boolean;
   /** Set while the call waits. It is called whenever the call could be sent. */
   offer?: ((after: number) => void) | undefined;
 }
@@ -35,7 +35,7 @@ export interface CallOrderOptions {
 /** The most calls of one lane that are on their way at a time. */
 const WINDOW = 128;
 const NARROW_WINDOW = 16;
-/** An attempt that keeps later calls waiting is taken for lost after this time, once for each call. */
+/** An attempt that keeps later calls waiting may be lost after this time. That is reported once for each call. */
 const LOST_MS = 3000;
 
 export class CallOrder {
@@ -61,9 +61,9 @@ export class CallOrder {
   }
 
   /** Resolves when the call may be sent, or with undefined if `signal` aborts first. */
-  turn(call: OpenCall, attempt: AbortController, signal: AbortSignal): Promise<Turn | undefined> {
+  turn(call: OpenCall, onOverdue: () => void, signal: AbortSignal): Promise<Turn | undefined> {
     return this.#until(call, signal, (after) => {
-      call.sent = { atMs: performance.now(), abort: attempt };
+      call.sent = { atMs: performance.now(), onOverdue };
       return { client: this.#options.client.id, number: call.number, after };
     });
   }
@@ -71,7 +71,7 @@ export class CallOrder {
   /** Waits before a retry. A call that has followed others stops waiting when those have ended. */
   async pause(call: OpenCall, failed: Turn, delayMs: number): Promise<void> {
     call.sent = undefined;
-    if (failed.after > 0) this.#interruptLost(call);
+    if (failed.after > 0) this.#reportOverdue(call);
     const over = new AbortController();
     const timer = setTimeout(() => over.abort(), delayMs);
     await this.#until(call, over.signal, (after) => (failed.after > 0 && after === 0) || undefined);
@@ -79,7 +79,7 @@ export class CallOrder {
   }
 
   /** An attempt that is slow and too old has waited for a connection. With as many on their way, its retry would too. */
-  expired({ sent }: OpenCall): void {
+  expired(sent: OpenCall['sent']): void {
     if (sent !== undefined && performance.now() - sent.atMs > LOST_MS) this.#window = NARROW_WINDOW;
   }
 
@@ -114,13 +114,13 @@ export class CallOrder {
     });
   }
 
-  #interruptLost(later: OpenCall): void {
+  #reportOverdue(later: OpenCall): void {
     for (const call of this.#calls) {
       if (call === later) return;
-      const { lane, sent, wasInterrupted = false } = call;
-      if (lane !== later.lane || sent === undefined || wasInterrupted) continue;
-      call.wasInterrupted = performance.now() - sent.atMs > LOST_MS;
-      if (call.wasInterrupted) sent.abort.abort();
+      const { lane, sent, wasOverdue = false } = call;
+      if (lane !== later.lane || sent === undefined || wasOverdue) continue;
+      call.wasOverdue = performance.now() - sent.atMs > LOST_MS;
+      if (call.wasOverdue) sent.onOverdue();
     }
   }
 

@@ -6,6 +6,7 @@ import type {
   BrowserCall,
   BrowserFailure,
   CallAnswer,
+  FailedAttempt,
   ListedQueries,
   Turn,
 } from '../contract/browser-protocol.ts';
@@ -32,8 +33,6 @@ const NOT_SENT: BrowserFailure = {
     'The call was aborted or timed out while it waited behind an earlier call, and was not sent.',
 };
 
-type Success = Extract<CallAnswer, { readonly result: unknown }>;
-
 interface Sending {
   readonly call: OpenCall;
   readonly id: string;
@@ -41,9 +40,11 @@ interface Sending {
   readonly leftMs: () => number;
   /** Aborts when no further attempt may begin. */
   readonly waiting: AbortSignal;
-  /** The controller of the current attempt. */
-  attempt: AbortController;
-  isRepeat: boolean;
+  /** Aborts the attempts that are on their way. */
+  readonly requests: AbortSignal;
+  /** Whether an attempt has ended without saying if it has run. */
+  mayHaveRun: boolean;
+  hasParallelAttempts: boolean;
 }
 
 export class Calls {
@@ -95,20 +96,21 @@ export class Calls {
     signal?.throwIfAborted();
     const forRouter = snapshot(others) as object;
     const call = this.#order.open(name, snapshot(input));
-    const waiting = new AbortController();
+    const [waiting, requests] = [new AbortController(), new AbortController()];
     const sending: Sending = {
       call,
       id: randomId(),
       options: forRouter,
       leftMs: countdown(timeoutMs),
       waiting: waiting.signal,
-      attempt: new AbortController(),
-      isRepeat: false,
+      requests: requests.signal,
+      mayHaveRun: false,
+      hasParallelAttempts: false,
     };
     const stop = (): void => {
       const reason: unknown = signal?.reason ?? timeoutError();
       waiting.abort(reason);
-      sending.attempt.abort(reason);
+      requests.abort(reason);
     };
     const timers = [
       setTimeout(() => waiting.abort(timeoutError()), timeoutMs),
@@ -119,46 +121,67 @@ export class Calls {
       this.#writes.begin(call, input, options);
       // All attempts use one token. A retry in the name of another user would not find the receipt.
       call.login = { token: await this.#transport.token(waiting.signal) };
-      const { result, lane } = await this.#send(sending);
-      this.#writes.applied(call, lane);
-      return result;
+      const answer = await this.#send(sending);
+      if (answer === undefined || 'verdict' in answer) throw this.#errorOf(sending, answer);
+      this.#writes.applied(call, answer.lane);
+      return answer.result;
     } catch (error) {
       if (isApplied(error)) this.#writes.applied(call, undefined);
       else this.#writes.failed(call);
       throw error;
     } finally {
+      if (sending.hasParallelAttempts) stop();
       for (const timer of timers) clearTimeout(timer);
       signal?.removeEventListener('abort', stop);
       this.#order.close(call);
     }
   }
 
-  async #send(sending: Sending): Promise<Success> {
+  /** Returns the last answer, or undefined if no attempt was made. */
+  async #send(sending: Sending, firstFailures = 0): Promise<CallAnswer | undefined> {
     const { call, leftMs, waiting } = sending;
-    let last: BrowserFailure | undefined;
-    for (let failures = 0; ; failures++) {
-      const turn = await this.#order.turn(call, sending.attempt, waiting);
+    let last: FailedAttempt | undefined;
+    for (let failures = firstFailures; ; failures++) {
+      let onOverdue!: () => void;
+      const overdue = new Promise<undefined>((resolve) => (onOverdue = () => resolve(undefined)));
+      const turn = await this.#order.turn(call, onOverdue, waiting);
       // A first attempt is made even with the shortest timeout, but not after a laptop has slept through it.
-      if (turn === undefined || leftMs() <= (failures === 0 ? -REPLY_MS : 0)) break;
-      const answer = await this.#sendOnce(sending, turn);
-      if (!('verdict' in answer)) return answer;
-      if (answer.verdict === 'final') throw new ApiError(answer);
-      if (answer.verdict === 'unknown') sending.isRepeat = true;
+      if (turn === undefined || leftMs() <= (failures === 0 ? -REPLY_MS : 0)) return last;
+      const attempt = this.#sendOnce(sending, turn);
+      const answer = await Promise.race([attempt, overdue]);
+      if (answer === undefined) return this.#sendBeside(sending, attempt);
+      if (!('verdict' in answer) || answer.verdict === 'final') return answer;
       last = answer;
       const delayMs = backoffMs(failures, RETRY_DELAY_MS_MAX);
-      if (answer.verdict === 'refused' || waiting.aborted || leftMs() <= delayMs) break;
-      sending.attempt = new AbortController();
+      if (answer.verdict === 'refused' || waiting.aborted || leftMs() <= delayMs) return last;
       await this.#order.pause(call, turn, delayMs);
     }
-    throw this.#errorOf(sending, last);
+  }
+
+  /**
+   * Repeats a call while its attempt, which is lost or only slow, goes on. A failure of that attempt ends the call at once
+   * only if a storage has recorded it, because a repeat could otherwise still succeed.
+   */
+  #sendBeside(sending: Sending, slow: Promise<CallAnswer>): Promise<CallAnswer> {
+    sending.hasParallelAttempts = true;
+    const repeats = this.#send(sending, 1);
+    const ofSlow = slow.then(async (answer) => {
+      if (!('verdict' in answer) || (answer.verdict === 'final' && answer.lane !== undefined))
+        return answer;
+      const other = await repeats;
+      return other !== undefined && (isFinal(other) || sending.mayHaveRun) ? other : answer;
+    });
+    const ofRepeats = repeats.then((answer) => (answer && isFinal(answer) ? answer : ofSlow));
+    return Promise.race([ofSlow, ofRepeats]);
   }
 
   async #sendOnce(sending: Sending, turn: Turn): Promise<CallAnswer> {
-    const { call, id, isRepeat, leftMs } = sending;
+    const { call, id, leftMs } = sending;
+    const { sent } = call;
     const isQuery = this.#queries.includes(call.name);
     const attempt = {
       id,
-      isRepeat,
+      isRepeat: sending.mayHaveRun || sending.hasParallelAttempts,
       isQuery,
       needsQueries: this.#needsQueries,
       sentAt: Date.now() + this.#clockOffsetMs,
@@ -166,12 +189,14 @@ export class Calls {
     };
     const options = { ...sending.options, timeoutMs: Math.max(1, leftMs()) };
     const body = { input: call.input, options, attempt };
-    const answer = await this.#attempt(call.name, body, call.login?.token, sending.attempt.signal);
-    if ('clock' in answer) this.#order.expired(call);
+    const answer = await this.#attempt(call.name, body, call.login?.token, sending.requests);
+    if ('clock' in answer) this.#order.expired(sent);
+    if ('verdict' in answer && answer.verdict === 'unknown') sending.mayHaveRun = true;
     return answer;
   }
 
-  #errorOf({ call, isRepeat: mayHaveRun }: Sending, failure: BrowserFailure | undefined): ApiError {
+  #errorOf({ call, mayHaveRun }: Sending, failure: FailedAttempt | undefined): ApiError {
+    if (failure?.verdict === 'final') return new ApiError(failure);
     const { name, lookupFailure } = call;
     // Until the queries are known, this call may be one, and a query fails with NETWORK_ERROR.
     const unsent = this.#needsQueries
@@ -216,6 +241,10 @@ export class Calls {
       return { code, message, status, field, verdict };
     }
   }
+}
+
+function isFinal(answer: CallAnswer): boolean {
+  return !('verdict' in answer) || answer.verdict === 'final';
 }
 
 function timeoutError(): Error {

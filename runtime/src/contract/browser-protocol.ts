@@ -73,6 +73,8 @@ export interface FailedAttempt extends BrowserFailure, ListedQueries {
   readonly verdict: Verdict;
   /** The router's wall clock, if it has rejected the attempt because of its `sentAt`. */
   readonly clock?: number;
+  /** Set if the storage has an outcome for a mutation with a turn. Routers up to version 0.5.0 do not send it. */
+  readonly lane?: number | undefined;
 }
 
 export interface BrowserWatch {

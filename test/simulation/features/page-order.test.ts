@@ -2,7 +2,12 @@
 import assert from 'node:assert/strict';
 import { after, before, it, type TestContext } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type BrowserClient, connect, type MutationOptions } from '@tonearm/runtime/browser';
+import {
+  type ApiError,
+  type BrowserClient,
+  connect,
+  type MutationOptions,
+} from '@tonearm/runtime/browser';
 import type { RebalancerOverview } from '@tonearm/runtime/contract';
 import {
   AppError,
@@ -64,12 +69,21 @@ const guarded = defineBrowserApi({
     read: { guard: isOpen },
   },
 });
+/** The application's check in the API `slow`. */
+let allowSlowly: (text: string) => Promise<boolean>;
+const slow = defineBrowserApi({
+  name: 'slow',
+  role: store,
+  authenticate: () => ({ sub: 'ada' }),
+  functions: { append: { allow: (_user, { text }) => text === 'b' || allowSlowly(text) } },
+});
 const web = defineRole({
   name: 'web',
   init: ({ http }) =>
     http.register(async (app) => {
       await app.register(http.expose(exposed));
       await app.register(http.expose(guarded), { prefix: '/guarded' });
+      await app.register(http.expose(slow), { prefix: '/slow' });
     }),
 });
 
@@ -157,6 +171,20 @@ async function guardedList(test: TestContext, id: string): Promise<() => Promise
     // A replay that a failover has made the router repeat is withheld as OUTCOME_UNKNOWN.
     await assert.rejects(append('a'), { code: /^(FORBIDDEN|OUTCOME_UNKNOWN)$/ });
   };
+}
+
+/** Appends `text` and then "b" through the API `slow`. Returns how each call has ended, and the list. */
+async function behindSlowCheck(id: string, text: string, send = fetch): Promise<string[]> {
+  const { append } = connect<typeof slow>(`${cluster.url}/slow`, { fetch: send });
+  const outcomes = await Promise.all(
+    [append({ id, text }, { timeoutMs: 6000 }), append({ id, text: 'b' })].map((call) =>
+      call.then(
+        () => 'ok',
+        ({ code }: ApiError) => code,
+      ),
+    ),
+  );
+  return [...outcomes, await connect<typeof exposed>(cluster.url).read(id)];
 }
 
 /** Keeps the first call from its router until the test delivers it. */
@@ -250,6 +278,56 @@ describeSimulated('the mutations of a page', () => {
     const seen = await page.watch('silent');
     await Promise.all(numbers(3).map((text) => page.append('silent', text)));
     assert.deepEqual(seen, growing(numbers(3)));
+  });
+
+  it('leave a slow one running, whose repeat shares its check', async () => {
+    let checks = 0;
+    allowSlowly = (text) => sleep(4500, ++checks > 0 && text !== 'denied');
+    assert.deepEqual(await behindSlowCheck('slow', 'a'), ['ok', 'ok', 'ab']);
+    assert.deepEqual(await behindSlowCheck('denied', 'denied'), ['FORBIDDEN', 'ok', 'b']);
+    assert.equal(checks, 2);
+  });
+
+  it('get the outcome of a slow one, whatever becomes of its repeat', async () => {
+    allowSlowly = () => sleep(4500, true);
+    const [first, second] = cluster.replicaSet('router').map(({ url }) => url);
+    const repeats: Record<string, typeof fetch> = {
+      elsewhere: (url, request) =>
+        fetch(
+          (url as string).replace(cluster.url, cluster.url === first ? second! : first!),
+          request,
+        ),
+      throttled: async () => Response.json({ code: 'TOO_MANY' }, { status: 429 }),
+      lost: () => Promise.reject(new TypeError('Failed to fetch')),
+    };
+    for (const [id, repeat] of Object.entries(repeats)) {
+      const send: typeof fetch = (url, request) =>
+        ((request!.body as string).includes('"isRepeat":true') ? repeat : fetch)(url, request);
+      assert.deepEqual(await behindSlowCheck(id, 'a', send), ['ok', 'ok', 'ab']);
+      assert.deepEqual(await behindSlowCheck(id, '!', send), ['REFUSED', 'ok', 'abb']);
+    }
+  });
+
+  it('go on after a check that never ends, and share no check with another input', async () => {
+    let checks = 0;
+    allowSlowly = async () => ++checks > 1 || new Promise<boolean>(() => undefined);
+    assert.deepEqual(await behindSlowCheck('hung', 'a'), ['ok', 'ok', 'ab']);
+
+    allowSlowly = (text) => sleep(4500, text === 'a');
+    const swapping: typeof fetch = async (url, request) => {
+      const body = request!.body as string;
+      if (!body.includes('"isRepeat":true')) return fetch(url, request);
+      const swapped = await fetch(url, {
+        ...request,
+        signal: null,
+        body: body.replace('"text":"a"', '"text":"x"'),
+      });
+      status.resolve(swapped.status);
+      return swapped;
+    };
+    const status: PromiseWithResolvers<number> = Promise.withResolvers();
+    await behindSlowCheck('swapped', 'a', swapping);
+    assert.equal(await status.promise, 403);
   });
 
   it('do not wait for the jobs of an earlier one', async (test) => {

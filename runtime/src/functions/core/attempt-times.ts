@@ -19,7 +19,7 @@ export const TIMEOUT_MS_MAX = 600_000;
 /** A browser's longer timeout is rejected and not shortened, because it would then retry after the receipt has expired. */
 export const BROWSER_TIMEOUT_MS_MAX = 60_000;
 
-const CLIENT_SLACK_MS = 5000;
+export const CLIENT_SLACK_MS = 5000;
 const STORAGE_SLACK_MS = 10_000;
 const CLOCK_SKEW_MS = 10_000;
 

@@ -8,6 +8,7 @@ import { encodeValue, isPlainObject, readInput } from '../../../functions/core/f
 import type { CallRule } from '../../../functions/core/messages.ts';
 import type { BrowserApi, EndUser } from '../../../roles/api/define-browser-api.ts';
 import { type AnyFunction, reference } from '../../../roles/api/define-function.ts';
+import type { RunningChecks } from './running-checks.ts';
 
 export interface Admitted {
   readonly role: string;
@@ -21,16 +22,26 @@ export interface Admitted {
   readonly endUser: EndUser | undefined;
 }
 
-export type Admit = (name: string, input: unknown) => Promise<Admitted>;
+/** All attempts of one call have the same `callId`. */
+export type Admit = (name: string, input: unknown, callId?: string) => Promise<Admitted>;
 
 /** Returns the check for the calls of one request. It authenticates at most once, and only if a function needs it. */
-export function admissionOf(api: BrowserApi, request: FastifyRequest, clock: Clock): Admit {
+export function admissionOf(
+  api: BrowserApi,
+  request: FastifyRequest,
+  clock: Clock,
+  checks?: RunningChecks,
+): Admit {
   let authenticated: Promise<EndUser> | undefined;
-  return admissionFor(api, () => (authenticated ??= authenticate(api, request, clock)));
+  return admissionFor(api, () => (authenticated ??= authenticate(api, request, clock)), checks);
 }
 
-export function admissionFor(api: BrowserApi, userOf: () => Promise<EndUser>): Admit {
-  return async (name, given) => {
+export function admissionFor(
+  api: BrowserApi,
+  userOf: () => Promise<EndUser>,
+  checks?: RunningChecks,
+): Admit {
+  return async (name, given, callId) => {
     const { definition, rule, exposure } = api.functions.get(name) ?? notExposed(name);
     const call = { role: api.role, name, definition, rule: callRuleOf(definition, exposure) };
     if (rule === 'public') return { ...call, input: given, user: ANONYMOUS, endUser: undefined };
@@ -40,8 +51,11 @@ export function admissionFor(api: BrowserApi, userOf: () => Promise<EndUser>): A
     const parsed = readInput(definition.input, encodeValue(input, 'input'));
     if ((allow ?? guard) === undefined) requireOwnKey(name, definition.by?.(parsed), endUser.sub);
     if (allow !== undefined) {
+      const check = (): unknown => allow(endUser, parsed as never);
       // Only `true` admits the call, in case untyped code returns a row or a message.
-      const answer: unknown = await allow(endUser, parsed as never);
+      const answer: unknown = await (checks === undefined || callId === undefined
+        ? check()
+        : checks.ask(callId, [name, endUser, input], check));
       if (answer !== true)
         throw new ClusterError('FORBIDDEN', { message: `This call of ${name} is not allowed.` });
     }

@@ -51,7 +51,12 @@ export interface CallServices {
 
 export type CallOutcome =
   | { readonly result: Uint8Array; readonly lane?: number | undefined }
-  | { readonly thrown: unknown; readonly verdict: Verdict; readonly clock?: number };
+  | {
+      readonly thrown: unknown;
+      readonly verdict: Verdict;
+      readonly clock?: number;
+      readonly lane?: number | undefined;
+    };
 
 export async function runCall(
   { api, functions, clock }: CallServices,
@@ -65,7 +70,7 @@ export async function runCall(
   try {
     const given = parseBody(callSchema, body);
     requireExactCall(api, name, body);
-    const admitted = await admit(name, given.input);
+    const admitted = await admit(name, given.input, given.attempt?.turn && given.attempt.id);
     call = scopedCall(api, admitted, given);
     isMutation = admitted.definition.kind === 'mutation';
     const { isQuery, needsQueries } = given.attempt ?? {};
@@ -89,7 +94,8 @@ export async function runCall(
     const result = await functions.call(call);
     return { result, lane: call.attempt?.bucketId, queries };
   } catch (thrown) {
-    return { thrown, verdict: verdictOf(asClusterError(thrown), isMutation), queries };
+    const verdict = verdictOf(asClusterError(thrown), isMutation);
+    return { thrown, verdict, lane: call.attempt?.bucketId, queries };
   }
 }
 

@@ -11,6 +11,7 @@ import { type CallServices, runCall } from './browser-calls.ts';
 import { runLookup, withoutAllow } from './browser-lanes.ts';
 import { BrowserWatches, type WatchServices } from './browser-watches.ts';
 import { addBuildRoute } from './build-route.ts';
+import { RunningChecks } from './running-checks.ts';
 import { resultJson } from './watch-stream.ts';
 
 export interface BrowserRoutesOptions extends CallServices, WatchServices {
@@ -38,11 +39,12 @@ export function addBrowserRoutes(app: FastifyInstance, options: BrowserRoutesOpt
   };
 
   const forLookups = withoutAllow(api);
+  const checks = new RunningChecks(clock);
   app.post<{ Params: { name: string } }>('/call/:name', route, async (request, reply) => {
     const { params, body } = request;
     const outcome = await (params.name === '$lanes'
       ? runLookup(options, admissionOf(forLookups, request, clock), body)
-      : runCall(options, admissionOf(api, request, clock), params.name, body));
+      : runCall(options, admissionOf(api, request, clock, checks), params.name, body));
     void reply.type('application/json; charset=utf-8');
     if ('result' in outcome) {
       const listed =
