@@ -20,10 +20,17 @@ export interface OpenCall {
   isUnordered?: boolean;
   lookupFailure?: BrowserFailure | undefined;
   /** The attempt that is on its way. */
-  sent?: { readonly atMs: number; readonly onOverdue: () => void } | undefined;
+  sent?: Sent | undefined;
   wasOverdue?: boolean;
-  /** Set while the call waits. It is called whenever the call could be sent. */
-  offer?: ((after: number) => void) | undefined;
+  /** Set while the call waits. It is called whenever the call could be sent, with the call that it must follow. */
+  offer?: ((after?: OpenCall) => void) | undefined;
+}
+
+export interface Sent {
+  readonly atMs: number;
+  readonly onOverdue: () => void;
+  /** The function of the call that it follows, if that has the same token. */
+  readonly follows: string | undefined;
 }
 
 export interface CallOrderOptions {
@@ -63,8 +70,9 @@ export class CallOrder {
   /** Resolves when the call may be sent, or with undefined if `signal` aborts first. */
   turn(call: OpenCall, onOverdue: () => void, signal: AbortSignal): Promise<Turn | undefined> {
     return this.#until(call, signal, (after) => {
-      call.sent = { atMs: performance.now(), onOverdue };
-      return { client: this.#options.client.id, number: call.number, after };
+      const follows = after?.login?.token === call.login?.token ? after?.name : undefined;
+      call.sent = { atMs: performance.now(), onOverdue, follows };
+      return { client: this.#options.client.id, number: call.number, after: after?.number ?? 0 };
     });
   }
 
@@ -74,12 +82,16 @@ export class CallOrder {
     if (failed.after > 0) this.#reportOverdue(call);
     const over = new AbortController();
     const timer = setTimeout(() => over.abort(), delayMs);
-    await this.#until(call, over.signal, (after) => (failed.after > 0 && after === 0) || undefined);
+    await this.#until(
+      call,
+      over.signal,
+      (after) => (failed.after > 0 && after === undefined) || undefined,
+    );
     clearTimeout(timer);
   }
 
   /** An attempt that is slow and too old has waited for a connection. With as many on their way, its retry would too. */
-  expired(sent: OpenCall['sent']): void {
+  expired(sent: Sent | undefined): void {
     if (sent !== undefined && performance.now() - sent.atMs > LOST_MS) this.#window = NARROW_WINDOW;
   }
 
@@ -95,7 +107,7 @@ export class CallOrder {
   #until<T>(
     call: OpenCall,
     signal: AbortSignal,
-    accept: (after: number) => T | undefined,
+    accept: (after?: OpenCall) => T | undefined,
   ): Promise<T | undefined> {
     return new Promise((resolve) => {
       const end = (value?: T): void => {
@@ -127,7 +139,7 @@ export class CallOrder {
   #review(): void {
     const ordered: OpenCall[] = [];
     for (const call of this.#calls) {
-      if (call.isUnordered === true || this.#options.isQuery(call.name)) call.offer?.(0);
+      if (call.isUnordered === true || this.#options.isQuery(call.name)) call.offer?.();
       else ordered.push(call);
     }
     offerTurns(ordered, this.#window);
@@ -137,19 +149,20 @@ export class CallOrder {
 
 /** A call may be sent when the earlier ones of its lane are on their way, and no earlier one has an unknown lane. */
 function offerTurns(calls: readonly OpenCall[], width: number): void {
-  const lanes = new Map<number, { last: number; room: number }>();
-  let [previous, areKnown] = [0, true];
+  const lanes = new Map<number, { last?: OpenCall; room: number }>();
+  let previous: OpenCall | undefined;
+  let areKnown = true;
   for (const call of calls) {
-    const { lane, number } = call;
+    const { lane } = call;
     if (typeof lane !== 'number') {
       // A rejected call is sent to get its error. It cannot overtake the previous call, whichever lane that is in.
-      if (previous === 0 || lane === null) call.offer?.(previous);
+      if (previous === undefined || lane === null) call.offer?.(previous);
       areKnown = false;
     } else if (areKnown) {
-      const { last, room } = lanes.get(lane) ?? { last: 0, room: width };
+      const { last, room } = lanes.get(lane) ?? { room: width };
       if (room > 0) call.offer?.(last);
-      lanes.set(lane, { last: number, room: call.sent === undefined ? 0 : room - 1 });
+      lanes.set(lane, { last: call, room: call.sent === undefined ? 0 : room - 1 });
     }
-    previous = number;
+    previous = call;
   }
 }

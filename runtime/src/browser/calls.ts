@@ -186,6 +186,7 @@ export class Calls {
       needsQueries: this.#needsQueries,
       sentAt: Date.now() + this.#clockOffsetMs,
       turn: isQuery || call.isUnordered === true ? undefined : turn,
+      follows: sent?.follows,
     };
     const options = { ...sending.options, timeoutMs: Math.max(1, leftMs()) };
     const body = { input: call.input, options, attempt };

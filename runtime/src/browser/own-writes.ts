@@ -130,7 +130,9 @@ export class OwnWrites {
     const started = this.#replies;
     view.started = started;
     view.stop?.();
-    const onResult = (result: unknown, stamp: Stamp | undefined): void => {
+    const onResult = (result: unknown, given: Stamp | undefined): void => {
+      // A number that this client has not reached comes from somebody else who has sent its ID.
+      const stamp = given !== undefined && given[1] <= this.#client.calls ? given : undefined;
       view.last = { json: JSON.stringify(result), stamp, started };
       if (view.stale !== undefined) view.shown = undefined;
       view.stale = undefined;

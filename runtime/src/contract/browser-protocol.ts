@@ -23,6 +23,8 @@ export interface BrowserAttempt {
   /** Asks the router to list the queries. */
   readonly needsQueries?: boolean | undefined;
   readonly turn?: Turn | undefined;
+  /** The function of the call that must run first, if that call has the same token. */
+  readonly follows?: string | undefined;
 }
 
 /**

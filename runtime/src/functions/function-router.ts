@@ -9,7 +9,6 @@
  * A call that the storage's version of the application would misread is also sent again until its deadline (see
  * `core/versions/other-version.ts`).
  */
-import type { Turn } from '../contract/browser-protocol.ts';
 import type { Topology } from '../contract/cluster-config.ts';
 import { rejectRounded } from '../contract/parsing/rounded-numbers.ts';
 import { isOwnError } from '../foundation/app-error.ts';
@@ -42,6 +41,7 @@ import {
   type QueryRequest,
   readPart,
   type StampedResult,
+  type StorageTurn,
   storageName,
   type WatchingClients,
 } from './core/messages.ts';
@@ -102,7 +102,7 @@ export interface JobWaits {
 export interface ClientAttempt {
   readonly id: string;
   readonly isRepeat: boolean;
-  readonly turn?: Turn | undefined;
+  readonly turn?: StorageTurn | undefined;
   /** The router sets this once a mutation with a turn has an outcome. */
   bucketId?: number;
   /** The router sets this if the call's receipt is no longer needed once the client has the outcome. */

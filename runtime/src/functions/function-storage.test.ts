@@ -134,6 +134,42 @@ class World {
 
 const keyed = { isIdempotencyKey: true };
 
+describe("the turns of a browser's client", () => {
+  const client = 'c'.repeat(32);
+  const idOf = (number: number): string => `turn:${client}${String(number).padStart(16, '0')}`;
+  const as = (user: string, number: number, after = 0) => ({
+    user,
+    turn: { client, number, after },
+  });
+  const late = { code: 'OUT_OF_ORDER' };
+
+  it('make only the calls of the same user late, and take one row for each user', async () => {
+    const world = await World.start();
+    await assert.rejects(world.add('e', -1, as('eve', 1000)), { code: 'OVERDRAWN' });
+    assert.equal(await world.add('a1', 1, as('ada', 1)), 1);
+    await assert.rejects(world.add('a3', 1, as('ada', 3, 2)), late);
+    assert.equal(await world.add('a3', 1, as('ada', 3, 1)), 2);
+    await assert.rejects(world.add('a2', 1, as('ada', 2, 1)), late);
+    const rows = await world.storage.read((reader) => [...reader.select('_receipt', [])]);
+    // Version 0.5.0 reads the client and the number from the ID, and a merge takes a row with a hash for a job's cause.
+    assert.deepEqual(
+      rows.slice(-2).map(([, id, , , , hash]) => [id, hash]),
+      [idOf(3), idOf(1000)].map((id) => [id, null]),
+    );
+    assert.equal(rows.length, 5);
+  });
+
+  it('count for every user if version 0.5.0 has stored them', async () => {
+    const world = await World.start();
+    await world.storage.write((rows) =>
+      rows.insert('_receipt', [1, idOf(5), world.now + 90_000, true, new Uint8Array(), null]),
+    );
+    await world.add('e', 0, as('eve', 1000));
+    await assert.rejects(world.add('a4', 1, as('ada', 4)), late);
+    assert.equal(await world.add('a6', 1, as('ada', 6, 5)), 1);
+  });
+});
+
 describe('a mutation on a storage', () => {
   it('runs once whichever attempt arrives first', async () => {
     const world = await World.start();

@@ -46,7 +46,7 @@ import {
   queryRequestSchema,
   type StampedResult,
   storageName,
-  turnSchema,
+  storageTurnSchema,
   watchingClientsSchema,
 } from './core/messages.ts';
 import { takeInput } from './core/routed-input.ts';
@@ -296,8 +296,8 @@ export class FunctionStorage {
       target.rows?.serve(() => this.#commit(target, mutation, work)) ??
       this.#commit(target, mutation, work);
     if (turn === undefined) return commit();
-    mutation.turn = turnSchema.parse(turn);
-    return this.#turns.run(mutation.bucketId, mutation.turn, commit);
+    mutation.turn = storageTurnSchema.parse(turn);
+    return this.#turns.run(mutation, mutation.turn, commit);
   }
 
   #serveQuery(called: Target, callers: CallerVersions, given: unknown): Promise<unknown> {
@@ -416,14 +416,15 @@ export class FunctionStorage {
   /** Runs a call that has no receipt. */
   #runFirst(
     transaction: MemoryTransaction,
-    { awaitsJobs, bucketId, turn }: MutationRequest,
+    request: MutationRequest,
     slot: ReceiptSlot,
     work: Work,
   ): Outcome {
+    const { awaitsJobs, turn } = request;
     const run: Work = awaitsJobs === true ? (rows) => this.#listingJobs(rows, slot, work) : work;
     return turn === undefined
       ? run(transaction)
-      : this.#turns.take(transaction, bucketId, turn, run);
+      : this.#turns.take(transaction, request, turn, run);
   }
 
   /** Runs `work`, and adds the jobs that it has enqueued to its outcome. They can be awaited while its receipt lasts. */

@@ -310,6 +310,6 @@ function writeKey(writer: MsgpackWriter, bucketId: number, id: ReceiptSlot['id']
   writer.value(id);
 }
 
-function digest(value: unknown): Uint8Array {
+export function digest(value: unknown): Uint8Array {
   return sha256(encodeValue(value, 'input', true)).slice(0, DIGEST_BYTES);
 }

@@ -20,6 +20,7 @@ import {
   query,
 } from '@tonearm/runtime/role';
 import { z } from 'zod';
+import type { BrowserCall } from '../../../runtime/src/contract/browser-protocol.ts';
 import { bodyOf } from '../../../runtime/src/testing/admin-request.ts';
 import { waitUntil } from '../../support/wait-until.ts';
 import { interceptBucketCalls } from './support/bucket-calls.ts';
@@ -34,20 +35,23 @@ const lists = defineSpace({
 });
 const byId = { input: z.string(), by: (id: string) => id };
 const stuck = mutationJob({ name: 'stuck', ...byId, run: () => assert.fail('not yet') });
+const appending = () =>
+  mutation({
+    input: z.object({ id: z.string(), text: z.string().max(500) }),
+    by: ({ id }) => id,
+    run(tx, { id, text }) {
+      if (text === '!') throw new AppError('REFUSED');
+      if (text === 'job') tx.enqueue(stuck, id);
+      if (text !== '') tx(lists).replace({ id, text: (tx(lists).get(id)?.text ?? '') + text });
+    },
+  });
 const store = defineRole({
   name: 'store',
   spaces: [lists],
   jobs: [stuck],
   functions: {
-    append: mutation({
-      input: z.object({ id: z.string(), text: z.string().max(500) }),
-      by: ({ id }) => id,
-      run(tx, { id, text }) {
-        if (text === '!') throw new AppError('REFUSED');
-        if (text === 'job') tx.enqueue(stuck, id);
-        if (text !== '') tx(lists).replace({ id, text: (tx(lists).get(id)?.text ?? '') + text });
-      },
-    }),
+    append: appending(),
+    sign: appending(),
     read: query({ ...byId, preferReplica: true, run: (tx, id) => tx(lists).get(id)?.text ?? '' }),
   },
 });
@@ -77,6 +81,13 @@ const slow = defineBrowserApi({
   authenticate: () => ({ sub: 'ada' }),
   functions: { append: { allow: (_user, { text }) => text === 'b' || allowSlowly(text) } },
 });
+/** A token is a user's ID, followed by anything. */
+const shared = defineBrowserApi({
+  name: 'shared',
+  role: store,
+  authenticate: ({ headers }) => ({ sub: headers.authorization!.split(' ')[1]! }),
+  functions: { append: { allow: () => true }, sign: 'public', read: 'public' },
+});
 const web = defineRole({
   name: 'web',
   init: ({ http }) =>
@@ -84,6 +95,7 @@ const web = defineRole({
       await app.register(http.expose(exposed));
       await app.register(http.expose(guarded), { prefix: '/guarded' });
       await app.register(http.expose(slow), { prefix: '/slow' });
+      await app.register(http.expose(shared), { prefix: '/shared' });
     }),
 });
 
@@ -348,6 +360,62 @@ describeSimulated('the mutations of a page', () => {
     await page.append('shared', 'a', { idempotencyKey: 'once' });
     assert.deepEqual(seen, ['', 'a', 'aa', 'a']);
     assert.deepEqual(page.paths, ['/watch', ...Array<string>(3).fill('/call/append')]);
+  });
+
+  it("are not disturbed by another user who sends the page's ID", async (test) => {
+    for (const number of [1, 1000]) {
+      const id = `forged ${number}`;
+      const statuses: number[] = [];
+      // The other user's call fails, and arrives while the page's second call waits for its first.
+      const send: typeof fetch = async (url, request) => {
+        const { input, attempt } = JSON.parse(request!.body as string) as BrowserCall;
+        if (attempt?.turn?.number === 1) {
+          await sleep(100);
+          const turn = { ...attempt.turn, number };
+          const body = {
+            input: { ...(input as object), text: '!' },
+            attempt: { ...attempt, turn },
+          };
+          const headers = { ...(request!.headers as object), authorization: 'Bearer eve' };
+          statuses.push(
+            (await fetch(url, { ...request, headers, body: JSON.stringify(body) })).status,
+          );
+          await sleep(100);
+        }
+        return fetch(url, request);
+      };
+      const api = connect<typeof shared>(`${cluster.url}/shared`, { token: 'ada', fetch: send });
+      let shown: string | undefined;
+      test.after(api.read.watch(id, (text) => (shown = text)));
+      await waitUntil('the first result', () => shown !== undefined);
+      await Promise.all(['a', 'b'].map((text) => api.append({ id, text })));
+      await waitUntil('both calls are shown', () => shown?.length === 2);
+      const included = await new Promise((resolve, reject) => {
+        api.append({ id, text: 'c' }, { onIncluded: () => resolve(shown) }).catch(reject);
+      });
+      assert.deepEqual([statuses, included], [[400], 'abc']);
+    }
+  });
+
+  it('travel together and in order while their token and their user change, also through older routers', async (test) => {
+    const random = world().time.random(test.name);
+    for (const id of ['new routers', 'mixed routers']) {
+      const send: typeof fetch = async (url, request) => {
+        const isOld = id === 'mixed routers' && random.chance(0.5);
+        const body = (request!.body as string).replace(isOld ? /,"follows":"\w+"/ : /^$/, '');
+        await sleep(LATENCY_MS + random.integer(50));
+        return fetch(url, { ...request, body });
+      };
+      let count = 0;
+      const token = (): string => `${++count % 8 < 4 ? 'ada' : 'bob'} ${count >> 1}`;
+      const api = connect<typeof shared>(`${cluster.url}/shared`, { token, fetch: send });
+      const texts = numbers(90);
+      // With a round trip for each change of the user, they would not fit into the timeout.
+      await Promise.all(
+        texts.map((text, at) => (at % 3 === 0 ? api.sign : api.append)({ id, text })),
+      );
+      assert.equal(await api.read(id), texts.join(''));
+    }
   });
 
   it('work with routers or storages that know no turns', async (test) => {

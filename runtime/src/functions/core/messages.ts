@@ -87,6 +87,13 @@ export const turnSchema = z.object({
   after: z.int().min(0),
 }) satisfies z.ZodType<Turn>;
 
+export const storageTurnSchema = turnSchema.extend({
+  /** True if the call that must run first has this call's user. Version 0.5.0 neither sends nor reads it. */
+  followsOwnUser: z.boolean().optional(),
+});
+
+export type StorageTurn = z.infer<typeof storageTurnSchema>;
+
 /** A query with the field `clients` is answered with a `StampedResult`. Version 0.4.0 replies with only the bytes. */
 export const watchingClientsSchema = z.union([z.literal('all'), z.array(z.string()).readonly()]);
 
@@ -114,7 +121,7 @@ export type MutationRequest = z.infer<typeof mutationRequestSchema> & {
    */
   awaitsJobs?: boolean;
   /** Set for a browser's call. Version 0.4.0 ignores it. */
-  turn?: Turn;
+  turn?: StorageTurn;
 };
 
 /**

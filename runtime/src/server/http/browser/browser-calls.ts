@@ -39,6 +39,7 @@ const callSchema = z.strictObject({
       isQuery: z.boolean().optional(),
       needsQueries: z.boolean().optional(),
       turn: turnSchema.optional(),
+      follows: z.string().optional(),
     })
     .optional(),
 }) satisfies z.ZodType<BrowserCall>;
@@ -128,9 +129,18 @@ function scopedCall(
     attempt: attempt && {
       id: hashOf(api.name, user, name, attempt.id),
       isRepeat: attempt.isRepeat,
-      turn: attempt.turn,
+      turn: attempt.turn && {
+        ...attempt.turn,
+        followsOwnUser: hasSameUser(api, name, attempt.follows),
+      },
     },
   };
+}
+
+/** Returns whether two functions run as the same user when they are called with the same token. */
+function hasSameUser({ functions }: BrowserApi, name: string, other: string | undefined): boolean {
+  const isPublic = (one: string): boolean => functions.get(one)?.rule === 'public';
+  return other !== undefined && isPublic(name) === isPublic(other);
 }
 
 function hashOf(...parts: readonly string[]): string {
