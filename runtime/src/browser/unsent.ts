@@ -35,7 +35,7 @@ export function explainFailure(
   request: RequestInit,
   isOwnFetch: boolean,
 ): unknown {
-  const { message, cause } = Object(thrown) as Error;
+  const { message, cause } = Object(thrown) as Partial<Error>;
   const reason = Object(cause) as Partial<Error>;
   if (URL_CAUSES.test(String(reason.message)) || (!isOwnFetch && NOT_HTTP.test(url)))
     return new UnsentError('url');

@@ -192,7 +192,7 @@ async function behindSlowCheck(id: string, text: string, send = fetch): Promise<
     [append({ id, text }, { timeoutMs: 6000 }), append({ id, text: 'b' })].map((call) =>
       call.then(
         () => 'ok',
-        ({ code }: ApiError) => code,
+        (error: unknown) => (error as ApiError).code,
       ),
     ),
   );

@@ -50,27 +50,40 @@ export function useSeries(
   step: Step | undefined,
   options: QueryOptions | undefined,
 ): QueryState<unknown> {
-  const series = options?.keepPrevious === true && step !== undefined ? 'any input' : step?.subject;
+  const { key, subject } = step ?? {};
+  const series = seriesOf(subject, options);
   const wanted = useWatch(query, step);
-  const [shown, setShown] = useState({ query, step, series });
+  const [shown, setShown] = useState({ query, step, key, subject, series });
   const isSameSeries = shown.query === query && shown.series === series;
-  const isBehind = isSameSeries && shown.step?.key !== step?.key;
+  const isBehind = isSameSeries && shown.key !== key;
   const showsPrevious = isBehind && wanted.data === undefined;
   const previous = useWatch(query, showsPrevious ? shown.step : undefined);
+  const both = useBoth(wanted, previous, shown.subject === subject);
+  if (showsPrevious) return both;
+  if (isBehind || !isSameSeries) setShown({ query, step, key, subject, series });
+  return wanted;
+}
+
+function seriesOf(subject: string | undefined, options?: QueryOptions): string | undefined {
+  return options?.keepPrevious === true && subject !== undefined ? 'any input' : subject;
+}
+
+/** Returns the state of a wanted watch that has no result, with the result of the previous one. */
+function useBoth(
+  wanted: QueryState<unknown>,
+  previous: QueryState<unknown>,
+  isSameSubject: boolean,
+): QueryState<unknown> {
   const [retryWanted, retryPrevious] = [wanted.retry, previous.retry];
   const retry = useCallback(() => {
     retryPrevious();
     retryWanted();
   }, [retryWanted, retryPrevious]);
-  if (showsPrevious) {
-    // If a list has lost its rows, that matters more than why it could not grow.
-    const ofRows = shown.step?.subject === step?.subject ? previous.error : undefined;
-    const error = wanted.error && (ofRows ?? wanted.error);
-    const isStale = wanted.isStale || previous.isStale;
-    return { ...wanted, data: previous.data, error, isStale, retry };
-  }
-  if (isBehind || !isSameSeries) setShown({ query, step, series });
-  return wanted;
+  // If a list has lost its rows, that matters more than why it could not grow.
+  const ofRows = isSameSubject ? previous.error : undefined;
+  const error = wanted.error && (ofRows ?? wanted.error);
+  const isStale = wanted.isStale || previous.isStale;
+  return { ...wanted, data: previous.data, error, isStale, retry };
 }
 
 function useWatch(query: AnyQuery, input: WatchedInput | undefined): QueryState<unknown> {

@@ -53,7 +53,9 @@ export function admissionFor(
     if (allow !== undefined) {
       const check = (): unknown => allow(endUser, parsed as never);
       // Only `true` admits the call, in case untyped code returns a row or a message.
-      const answer: unknown = await (checks === undefined || callId === undefined
+      const answer: unknown = await (checks === undefined ||
+      callId === undefined ||
+      definition.kind !== 'mutation'
         ? check()
         : checks.ask(callId, [name, endUser, input], check));
       if (answer !== true)

@@ -71,10 +71,10 @@ export async function runCall(
   try {
     const given = parseBody(callSchema, body);
     requireExactCall(api, name, body);
-    const admitted = await admit(name, given.input, given.attempt?.turn && given.attempt.id);
+    const { id, isQuery, needsQueries } = given.attempt ?? {};
+    const admitted = await admit(name, given.input, id);
     call = scopedCall(api, admitted, given);
     isMutation = admitted.definition.kind === 'mutation';
-    const { isQuery, needsQueries } = given.attempt ?? {};
     if (needsQueries === true) queries = queriesOf(api);
     if (isMutation && isQuery === true) {
       const message = `${name} is a mutation, but was called as a query. Nothing was applied. Try again.`;
@@ -91,12 +91,20 @@ export async function runCall(
   } catch (thrown) {
     return { thrown, verdict: maySucceedSoon(asClusterError(thrown)) ? 'again' : 'refused' };
   }
+  return { ...(await send(functions, call, isMutation)), queries };
+}
+
+async function send(
+  functions: CallServices['functions'],
+  call: FunctionCall,
+  isMutation: boolean,
+): Promise<CallOutcome> {
   try {
     const result = await functions.call(call);
-    return { result, lane: call.attempt?.bucketId, queries };
+    return { result, lane: call.attempt?.bucketId };
   } catch (thrown) {
     const verdict = verdictOf(asClusterError(thrown), isMutation);
-    return { thrown, verdict, lane: call.attempt?.bucketId, queries };
+    return { thrown, verdict, lane: call.attempt?.bucketId };
   }
 }
 
