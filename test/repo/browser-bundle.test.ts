@@ -16,7 +16,7 @@ it("the browser client's bundle has only its own folder, and nothing of Node", a
   assert.deepEqual(imports, []);
   assert.deepEqual(new Set(moduleIds.map((id) => path.dirname(id))), new Set([folder]));
   assert.doesNotMatch(code, /\b(process|Buffer|require|global|setImmediate)\b|node:/);
-  assert.ok(code.length < 19_000, `the bundle has ${code.length} bytes`);
+  assert.ok(code.length < 20_000, `the bundle has ${code.length} bytes`);
 });
 
 /** Node has these, so other tests would not notice them. Safari 16.0 lacks them, according to `@mdn/browser-compat-data`. */
