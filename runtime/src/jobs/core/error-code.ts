@@ -22,8 +22,8 @@ function codeOfRejection(dead: Job): string | undefined {
   return wasRejected ? LEADING_CODE.exec(error ?? '')?.[0] : undefined;
 }
 
-/** Returns a job that has just died, with its error's code if a caller may ask for it and the row does not show it yet. */
+/** Returns a job that has just died, with its error's code unless the row shows that already. */
 export function withErrorCode(dead: Job, errorCode: string | null | undefined): Job {
-  if (errorCode == null || dead.awaitedUntil === null) return dead;
+  if (errorCode == null) return dead;
   return codeOfRejection(dead) === errorCode ? dead : { ...dead, errorCode };
 }

@@ -83,7 +83,7 @@ const actionSchema = z.discriminatedUnion('kind', [
     ...fenced,
     error,
     stack: z.string().nullish(),
-    /** The code of a mutation job's `AppError`. Version 0.5.0 neither sends nor reads it. */
+    /** The code of an awaited job's `AppError`. Version 0.5.0 neither sends nor reads it. */
     errorCode: z.string().max(128).nullish(),
     harm,
     isFinal: z.boolean().nullish(),
