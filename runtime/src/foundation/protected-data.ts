@@ -1,22 +1,25 @@
 /**
  * Gives each caller its own copy of some data, such as a parsed config section, so that none can change it for another.
  *
- * The copies behave alike at every size, and are real objects, because `structuredClone` rejects a proxy. To keep them
- * cheap, a large property is copied when it is first read, and a part that is frozen at every depth is shared.
+ * The copies behave alike at every size. To keep them cheap, a large property is copied when it is first read, a lookup
+ * in a large table copies only its entry, and a part that is frozen at every depth is shared.
  */
 import { copyData, isPlainData, shallowCopy } from './copy-data.ts';
+import { lazyTable, type Table } from './lazy-table.ts';
 
 /** Copying this many values costs about as much as putting their copy off. */
 const EAGER_VALUES_MAX = 100;
-/** V8 keeps an object with more keys than this as a hash table, which it is slow to spread. */
-const SPREAD_KEYS_MAX = 1000;
+/** A map, a set or an object with more entries than this is a lookup table. */
+const ENTRIES_MAX = 500;
 
 /** How one object of the data is copied. */
 interface Plan {
   readonly shallow: () => object;
+  /** The data itself, if it is a lookup table. */
+  readonly table: Table | undefined;
   readonly isFrozen: boolean;
   /** The members that need a copy of their own. */
-  readonly members: { readonly key: unknown; readonly plan: Plan }[];
+  readonly members: Map<unknown, Plan>;
   /** The number of values that a whole copy takes. */
   size: number;
   /** Whether the data has the object in several places, which must then have the same copy. */
@@ -39,13 +42,16 @@ function planOf(source: unknown, plans: Map<object, Plan | undefined>): Plan | u
     if (known !== undefined) known.isRepeated = true;
     return known;
   }
-  if (shallowCopy(source) === source) return undefined;
+  return shallowCopy(source) === source ? undefined : newPlan(source, plans);
+}
+
+function newPlan(source: object, plans: Map<object, Plan | undefined>): Plan | undefined {
   const entries = entriesOf(source);
-  const isPlain = isPlainData(source);
   const plan: Plan = {
-    shallow: shallowCopier(source, isPlain, entries),
-    isFrozen: isPlain && Object.isFrozen(source),
-    members: [],
+    shallow: isPlainObject(source) ? () => ({ ...source }) : () => shallowCopy(source),
+    table: isTable(source, entries) ? (source as Table) : undefined,
+    isFrozen: isPlainData(source) && Object.isFrozen(source),
+    members: new Map(),
     size: 1 + entries.length + otherSizeOf(source),
     isRepeated: false,
   };
@@ -53,10 +59,10 @@ function planOf(source: unknown, plans: Map<object, Plan | undefined>): Plan | u
   for (const [key, value] of entries) {
     const member = planOf(value, plans);
     if (member === undefined) continue;
-    plan.members.push({ key, plan: member });
+    plan.members.set(key, member);
     plan.size += member.size;
   }
-  if (plan.isFrozen && plan.members.length === 0) plans.set(source, undefined);
+  if (plan.isFrozen && plan.members.size === 0) plans.set(source, undefined);
   return plans.get(source);
 }
 
@@ -72,23 +78,23 @@ function otherSizeOf(source: object): number {
   return source instanceof Set ? source.size : 0;
 }
 
-function shallowCopier(source: object, isPlain: boolean, entries: Entries): () => object {
-  const prototype = Object.getPrototypeOf(source) as object | null;
-  if (!isPlain || Array.isArray(source)) return () => shallowCopy(source);
-  if (prototype !== null && entries.length <= SPREAD_KEYS_MAX) return () => ({ ...source });
-  return () => {
-    const copy = Object.create(null) as Record<string, unknown>;
-    for (const entry of entries) copy[entry[0] as string] = entry[1];
-    return Object.setPrototypeOf(copy, prototype) as object;
-  };
+function isPlainObject(source: object): boolean {
+  return Object.getPrototypeOf(source) === Object.prototype;
+}
+
+function isTable(source: object, entries: Entries): boolean {
+  return (
+    !Array.isArray(source) && (source instanceof Set ? source.size : entries.length) > ENTRIES_MAX
+  );
 }
 
 function copyOf(plan: Plan, copies: Copies): object {
   const known = plan.isRepeated ? copies.get(plan) : undefined;
   if (known !== undefined) return known;
-  const copy = plan.shallow();
+  const copy = plan.table === undefined ? plan.shallow() : tableOf(plan.table, plan, copies);
   if (plan.isRepeated) copies.set(plan, copy);
-  for (const { key, plan: member } of plan.members) {
+  if (plan.table !== undefined) return copy;
+  for (const [key, member] of plan.members) {
     if (copy instanceof Map) copy.set(key, copyOf(member, copies));
     // The items of an array get no getters, which would slow down every later use of it.
     else if (typeof key === 'string' && member.size > EAGER_VALUES_MAX)
@@ -96,6 +102,13 @@ function copyOf(plan: Plan, copies: Copies): object {
     else (copy as Record<string, unknown>)[key as string] = copyOf(member, copies);
   }
   return plan.isFrozen ? Object.freeze(copy) : copy;
+}
+
+function tableOf(table: Table, { members, isFrozen }: Plan, copies: Copies): object {
+  return lazyTable(table, isFrozen, (key, value) => {
+    const member = members.get(key);
+    return member === undefined ? value : copyOf(member, copies);
+  });
 }
 
 function copyOnRead(parent: object, key: string, copy: () => object): void {

@@ -1,9 +1,11 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { inspect } from 'node:util';
 import { z } from 'zod';
 import { copyData } from '../foundation/copy-data.ts';
 import { protectedData } from '../foundation/protected-data.ts';
-import { readInput } from '../functions/core/function-values.ts';
+import { encodeValue, readInput } from '../functions/core/function-values.ts';
+import { decode } from '../net/core/msgpack/decode.ts';
 import { encode } from '../net/core/msgpack/encode.ts';
 import { decimal } from '../net/core/values/decimal.ts';
 import { rowToWrite, rowValidator } from './api/spaces/space-validator.ts';
@@ -75,6 +77,33 @@ describe('a change to a value that the runtime has handed out', () => {
       assert.equal(JSON.stringify(read()), JSON.stringify(sections.r));
       const frozen = Object.freeze(read());
       assert.equal(frozen.spare, frozen.spare);
+    });
+
+  for (const length of [2, 2000])
+    it(`is allowed in lookup tables with ${length} entries, which behave like plain ones`, () => {
+      const entries = (): [string, { tags: number[] }][] =>
+        Array.from({ length }, (_, at) => [`k${at}`, { tags: [at] }]);
+      const tables = () => ({
+        record: Object.fromEntries(entries()),
+        map: new Map(entries()),
+        set: new Set(entries().map(([key]) => key)),
+      });
+      const read = protectedData(tables());
+      const uses: ((all: ReturnType<typeof tables>) => unknown)[] = [
+        ({ record }) => [record['k1'], record['x'], 'k1' in record, Object.hasOwn(record, 'x')],
+        ({ record }) => [record['k1']?.tags.push(7), record['k1'], Object.values(record)[1]],
+        ({ record }) => [delete record['k1'], (record['x'] = { tags: [] }), { ...record }],
+        ({ record }) => [Object.isFrozen(Object.freeze(record)), record['k1']],
+        ({ map }) => [map.size, map.has('k1'), map.get('k1')?.tags.push(7), map.get('x'), [...map]],
+        ({ map }) => [map.delete('k1'), map.get('k1'), map.size, map instanceof Map],
+        ({ set }) => [set.has('k1'), set.delete('k1'), set.has('k1'), set.size, new Set(set)],
+        (all) => [inspect(all.record), inspect(all.map), JSON.stringify(all.record)],
+        (all) => structuredClone(all),
+        (all) => decode(encodeValue(all.record, 'result')),
+      ];
+      for (const use of [...uses, ...uses])
+        assert.deepEqual(use(read()), use(tables()), String(use));
+      assert.throws(() => structuredClone([read(), inspect]), { name: 'DataCloneError' });
     });
 
   it('is impossible in a read-only part of a config section, which calls share', () => {
