@@ -5,7 +5,14 @@
  * patterns, callbacks and local functions too. It ignores scopes and the order of statements.
  */
 import type { AnyNode, CallExpression, NewExpression } from 'acorn';
-import { type FunctionNode, isFunction, keyOf, nodesIn, resultsOf } from './parse-callback.ts';
+import {
+  dottedName,
+  type FunctionNode,
+  isFunction,
+  keyOf,
+  nodesIn,
+  resultsOf,
+} from './parse-callback.ts';
 import type { RowFlow } from './row-flow.ts';
 
 /** The places in a value that may hold rows. Each is a list of steps, and an empty one is the value itself. */
@@ -27,23 +34,29 @@ const LISTS_KEYS = [
   'URLSearchParams',
 ];
 /** The functions that write the keys at every depth of their arguments into a string. */
-const PRINTS_KEYS = ['stringify', 'inspect', 'format'];
+const PRINTS_KEYS = ['stringify', 'inspect'];
 const COPIES = ['structuredClone', 'assign', 'freeze', 'from', 'Set'];
-const KEEPS_ITEMS = [
-  'filter',
-  'slice',
-  'splice',
-  'sort',
-  'toSorted',
-  'reverse',
-  'toReversed',
-  'concat',
-  'take',
-  'drop',
-  'toArray',
-  'values',
-];
-const PICKS_ITEM = ['find', 'findLast', 'at', 'pop', 'shift', 'get'];
+
+type Build = (items: Places, mapped: Places) => Places;
+const named = (names: string, build: Build): [string, Build][] =>
+  names.split(' ').map((name) => [name, build]);
+const flattened = (items: Places): Places => under([...items, ...inside(items, ANY)], ANY);
+
+/** Where the functions of collections put the items that they are given, and the results of their callbacks. */
+const COLLECTIONS: ReadonlyMap<string, Build> = new Map([
+  ...named(
+    'filter slice splice sort toSorted reverse toReversed concat take drop toArray values',
+    (items) => under(items, ANY),
+  ),
+  ...named('find findLast at pop shift get', (items) => items),
+  ...named('entries groupBy', (items) => under(under(items, ANY), ANY)),
+  ...named('fromEntries', (pairs) => under(inside(pairs, ANY), ANY)),
+  // A map is read by key, but iterated in pairs.
+  ...named('Map flat', flattened),
+  ...named('next', (items) => under(items, 'value')),
+  ...named('map', (_items, mapped) => under(mapped, ANY)),
+  ...named('flatMap', (_items, mapped) => flattened(mapped)),
+]);
 const ADDS_ITEMS = ['push', 'unshift', 'add', 'set'];
 
 /** `examined` are the nodes of `run` in which a listing counts. */
@@ -55,7 +68,8 @@ export function listsFields(
   const rows = new PossibleRows(run, flow);
   const isListed = (lister: AnyNode, places: Places): boolean =>
     (LISTS_KEYS.includes(nameOf(lister)) && places.some((steps) => steps.length === 0)) ||
-    (PRINTS_KEYS.includes(nameOf(lister)) && places.length > 0);
+    ((PRINTS_KEYS.includes(nameOf(lister)) || dottedName(lister) === 'util.format') &&
+      places.length > 0);
   return examined.some((node) => {
     if (node.type === 'ForInStatement')
       return rows.in(node.right).some((steps) => steps.length === 0);
@@ -130,15 +144,11 @@ class PossibleRows {
     const name = nameOf(call.callee);
     const given = (): Places => call.arguments.flatMap((each) => this.in(each));
     const mapped = (): Places => call.arguments.flatMap((each) => this.#returnedBy(each));
-    if (name === 'map') return under(mapped(), ANY);
-    if (name === 'flatMap') return under([...mapped(), ...inside(mapped(), ANY)], ANY);
     if (name === 'reduce') return mapped();
     if (COPIES.includes(name)) return [...given(), ...under(mapped(), ANY)];
-    if (KEEPS_ITEMS.includes(name))
-      return under(inside([...this.inReceiver(call), ...given()], ANY), ANY);
-    return PICKS_ITEM.includes(name)
-      ? inside(this.inReceiver(call), ANY)
-      : this.#returnedBy(call.callee);
+    const items = (): Places => inside([...this.inReceiver(call), ...given()], ANY);
+    const build = COLLECTIONS.get(name);
+    return build === undefined ? this.#returnedBy(call.callee) : build(items(), mapped());
   }
 
   /** Records what a node puts into variables, parameters and results. */

@@ -125,6 +125,13 @@ describe('the source of "run"', () => {
     'const names = (of) => Object.keys(of); return names(row)',
     'function load(n) { return n ? load(n - 1) : row } return Object.keys(load(3))',
     'return Object.keys(Object.assign({}, row))',
+    'for (const [at, each] of rows.entries()) for (const k in each) out.push(k)',
+    'for (const [id, each] of new Map(rows.map((r) => [r.id, r]))) for (const k in each) out.push(k)',
+    'return Object.keys(Object.fromEntries(rows.map((r) => [r.id, r]))[input])',
+    'return JSON.stringify(Object.groupBy(rows, (r) => r.id))',
+    'return Object.keys([rows].flat()[0])',
+    'return Object.keys(tx(s).pairs().next().value)',
+    'return util.format("%j", row)',
   ])
     it(`lists the fields of a row in: ${body}`, () => assert.ok(listsFields(body)));
 
@@ -134,6 +141,7 @@ describe('the source of "run"', () => {
     'for (const at in rows) out.push(rows[at].id)',
     'for (const [at, each] of rows.entries()) out.push(each.id)',
     'return Object.values(row)',
+    'return [format(row), money.format(row), rows.map(format)]',
     'return Object.keys({ row })',
     'return JSON.stringify(rows.map(({ id }) => id))',
     'return JSON.stringify(row && row[input.field])',
