@@ -227,7 +227,7 @@ export class KeyAdmin {
   /** Asks every leader once, so that the outage of an unrelated replica set only leaves a gap, which the result names. */
   async #findJobs({ group, bucketId, values }: Candidate): Promise<OtherJobs> {
     const { router } = this.#options;
-    const wanted = { group, bucketId, values: encode(values) };
+    const wanted = { group, bucketId, values: encode(values), timeoutMs: JOBS_MS };
     const counts: JobCount[] = [];
     const unsearched: string[] = [];
     await Promise.all(

@@ -128,12 +128,18 @@ export class KeyStorage {
   async #findJobs({
     askedGroup,
     values,
+    timeoutMs,
     ...place
   }: PeerRequest<typeof keyMethods.jobs>): Promise<JobCount[]> {
     const jobs = new KeyJobs({ ...place, values: decode(values) as Tuple }, askedGroup);
-    await this.#addJobs(jobs, [], (work) =>
-      this.#storage.read(work, { consistency: 'acknowledged' }),
-    );
+    const endMs = this.#clock.monotonicMs() + timeoutMs;
+    await this.#addJobs(jobs, [], (work) => {
+      if (this.#clock.monotonicMs() < endMs)
+        return this.#storage.read(work, { consistency: 'acknowledged' });
+      throw new ClusterError('OVERLOADED', {
+        message: 'There are too many jobs to search in time.',
+      });
+    });
     return jobs.counts;
   }
 

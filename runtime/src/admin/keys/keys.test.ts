@@ -80,12 +80,13 @@ async function open(...others: SpaceDefinition[]) {
     remove: (id: number) => storage.write((tx) => tx.delete('notes', [id])),
     titles: () => storage.read((reader) => reader.select('notes', []).map((row) => row[3])),
     measure: () => callOwn(handlers, keyMethods.measure, place),
-    jobs: (askedGroup: string) =>
+    jobs: (askedGroup: string, timeoutMs = 1000) =>
       callOwn(handlers, keyMethods.jobs, {
         group: 'default',
         bucketId: 1,
         values: encode([7]),
         askedGroup,
+        timeoutMs,
       }),
     read: () => callOwn(handlers, keyMethods.read, place),
     restore: async (copy: KeyCopy) => send(copy, (await send(copy)).present?.checksum),
@@ -210,6 +211,7 @@ describe('the size of a key', () => {
       { name: 'pay', isIncoming: true, isDead: true, count: 1 },
     ];
     assert.deepEqual(await jobs('cold'), incoming);
+    await assert.rejects(jobs('cold', 0), /too many jobs/);
     assert.deepEqual(await jobs('default'), [
       { name: 'mail', isIncoming: false, isDead: false, count: 1 },
       incoming[0],

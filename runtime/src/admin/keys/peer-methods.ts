@@ -32,6 +32,8 @@ export const keyMethods = {
       values: z.instanceof(Uint8Array),
       /** The group of the replica set that is asked. */
       askedGroup: z.string(),
+      /** The search ends after this time, when its caller has stopped waiting. */
+      timeoutMs: z.number(),
     }),
     output: z.array(
       z.object({ name: z.string(), isIncoming: z.boolean(), isDead: z.boolean(), count: z.int() }),
