@@ -1,9 +1,10 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import fc from 'fast-check';
 import { z } from 'zod';
 import { bigIntegerSchema, decimalSchema } from '../../roles/api/index.ts';
-import { integerInText, isRounded } from './number-texts.ts';
-import { findRounded, mayHaveRoundedNumbers, parseNotingRounded } from './rounded-numbers.ts';
+import { integerInText, isPrintedDouble, isRounded } from './number-texts.ts';
+import { findRounded, parseNotingRounded, roundedText } from './rounded-numbers.ts';
 
 const LONG = '250.000000000000000001';
 const BIG = '9007199254740993';
@@ -15,9 +16,17 @@ function placeIn(schema: z.ZodType, json: string): string | undefined {
 describe('rounded numbers', () => {
   it('are told from those that are only written differently', () => {
     for (const text of [LONG, BIG, `-${BIG}.0`, '1e-400', '1E400', '0.10000000000000001', '1e23'])
-      assert.deepEqual([isRounded(text), mayHaveRoundedNumbers(`[ ${text}]`)], [true, true], text);
+      assert.deepEqual(
+        [isRounded(text), roundedText(parseNotingRounded(`[ ${text}]`), '0')],
+        [true, text],
+        text,
+      );
     for (const text of ['250.000000000000000000', '25e1', '-0.0', '0.30000000000000004', '1e20'])
-      assert.deepEqual([isRounded(text), mayHaveRoundedNumbers(text)], [false, false], text);
+      assert.deepEqual(
+        [isRounded(text), roundedText(parseNotingRounded(`[${text}]`), '0')],
+        [false, undefined],
+        text,
+      );
     assert.deepEqual(['-9.007199254740993e15', '1.50', '1e21'].map(integerInText), [
       -BigInt(BIG),
       undefined,
@@ -40,6 +49,7 @@ describe('rounded numbers', () => {
       [tree, `[1,[${LONG}]]`, 'a.1.0'],
       [z.union([z.int(), decimalSchema]), '0.10000000000000001', 'a'],
       [bigIntegerSchema, LONG, 'a'],
+      [z.coerce.string().pipe(decimalSchema as never), LONG, 'a'],
       [z.coerce.bigint(), '1152921504606847000', 'a'],
       [z.union([z.number(), bigIntegerSchema]), BIG, 'a'],
     ] as const)
@@ -62,6 +72,52 @@ describe('rounded numbers', () => {
       [z.union([z.number(), bigIntegerSchema]), '1152921504606847000'],
     ] as const)
       assert.equal(placeIn(schema, json), undefined, json);
+  });
+
+  it('are located in any JSON', () => {
+    const json = fc.letrec((tie) => ({
+      value: fc.oneof(
+        fc.constantFrom(
+          '"#"',
+          '"a\\\\"',
+          '"\\",{[1e400"',
+          'true',
+          'null',
+          '1',
+          '-1.5e3',
+          LONG,
+          `"${LONG}"`,
+        ),
+        fc.array(tie('value'), { maxLength: 3 }).map((items) => `[ ${items.join(' , ')}]`),
+        fc
+          .dictionary(fc.constantFrom('a', '0', '\\u0062', '\\":', LONG), tie('value'), {
+            maxKeys: 3,
+          })
+          .map(
+            (all) =>
+              `{${Object.entries(all)
+                .map(([key, value]) => `"${key}" : ${value as string}`)
+                .join()} }`,
+          ),
+      ),
+    })).value;
+    const check = (holder: unknown): void => {
+      for (const [key, value] of Object.entries(holder as object)) {
+        assert.equal(roundedText(holder, key), value === 250 ? LONG : undefined);
+        if (typeof value === 'object' && value !== null) check(value);
+      }
+    };
+    fc.assert(
+      fc.property(json, (text) => check(parseNotingRounded(`[${text}]`))),
+      { numRuns: 500 },
+    );
+    assert.equal(placeIn(decimalSchema, `{"b":[${LONG}]},"a":1`), undefined);
+  });
+
+  it('may be meant as doubles if a program prints those so', () => {
+    for (const text of ['52.520006600000002', '1e23', '0.10000000000000001'])
+      assert.ok(isPrintedDouble(text), text);
+    for (const text of [LONG, BIG, '1e400']) assert.ok(!isPrintedDouble(text), text);
   });
 
   it('are forgotten once the application has replaced them', () => {

@@ -7,7 +7,8 @@
  */
 import { z } from 'zod';
 import { ClusterError } from '../../foundation/errors.ts';
-import { isRounded } from './number-texts.ts';
+import { isRounded, mayBeRounded } from './number-texts.ts';
+import { visitLongNumbers } from './visit-numbers.ts';
 
 type Schema = z.core.$ZodType;
 type Definition = z.core.$ZodTypes['_zod']['def'];
@@ -23,39 +24,32 @@ export interface RoundingOptions {
   readonly checksUntyped?: boolean;
 }
 
-/** Matches every number that may be rounded: one with 16 or more digits, or with an exponent. */
-const LONG_NUMBERS = /(?:^|[:,[])\s*(-?\d(?:[\d.]{15,}(?:e[+-]?\d+)?|[\d.]*e[+-]?\d+))/gi;
-
-/** Has every object or array that contains a rounded number at any depth, with the texts of its own such numbers. */
+/** Has every object or array that may contain a rounded number at any depth, with the texts of its own such numbers. */
 const notes = new WeakMap<object, Map<string, string>>();
 
-/** Returns whether JSON may contain a rounded number. A false match in a string only costs time. */
-export function mayHaveRoundedNumbers(json: string): boolean {
-  for (const [, text = ''] of json.matchAll(LONG_NUMBERS)) if (isRounded(text)) return true;
-  return false;
-}
-
 /**
- * Like `JSON.parse`, but notes the rounded numbers, except those that the caller keeps by other means. Throws
- * `RangeError` if the nesting is too deep for the stack.
+ * Notes the numbers of a parsed value that may be rounded, except those that the caller keeps by other means. Most never
+ * reach a decimal or a large integer, so the exact test is left to `roundedText`.
  */
-export function parseNotingRounded(
+export function noteRounded(
   json: string,
-  isKept = (_text: string): boolean => false,
-): unknown {
-  return JSON.parse(
-    json,
-    function note(this: object, key, value: unknown, context?: { readonly source?: string }) {
-      const text = typeof value === 'number' ? context?.source : undefined;
-      const isNoted = text !== undefined && isRounded(text) && !isKept(text);
-      if (!isNoted && !hasRounded(value)) return value;
-      const own = notes.get(this) ?? new Map<string, string>();
-      notes.set(this, isNoted ? own.set(key, text) : own);
-      return value;
-    },
-  );
+  parsed: unknown,
+  isKept?: (text: string) => boolean,
+): void {
+  visitLongNumbers(json, parsed, {
+    isWanted: (text) => mayBeRounded(text) && isKept?.(text) !== true,
+    enter: (holder) => notes.set(holder, notes.get(holder) ?? new Map<string, string>()),
+    visit: (holder, key, text) => notes.get(holder)?.set(key, text),
+  });
 }
 
+export function parseNotingRounded(json: string, isKept?: (text: string) => boolean): unknown {
+  const parsed: unknown = JSON.parse(json);
+  noteRounded(json, parsed, isKept);
+  return parsed;
+}
+
+/** Returns whether a value may contain a rounded number. */
 export function hasRounded(value: unknown): value is Holder {
   return notes.has(value as object);
 }
@@ -63,7 +57,8 @@ export function hasRounded(value: unknown): value is Holder {
 /** Returns the text of a property's number, if it was rounded and the application has not replaced it since. */
 export function roundedText(holder: unknown, key: string): string | undefined {
   const text = notes.get(holder as object)?.get(key);
-  return text !== undefined && (holder as Holder)[key] === Number(text) ? text : undefined;
+  const isThere = text !== undefined && (holder as Holder)[key] === Number(text);
+  return isThere && isRounded(text) ? text : undefined;
 }
 
 /** Throws REQUEST_INVALID if `findRounded` finds a number in the property `key`, which may be a number itself. */
@@ -74,7 +69,7 @@ export function rejectRoundedIn(
   options?: RoundingOptions,
 ): void {
   if (schema === undefined || !hasRounded(holder)) return;
-  reject(search({ schemas: [schema], holder, key, path: [] }, options), key);
+  reject(search({ schemas: [schema], holder, key }, options), key);
 }
 
 /** Throws REQUEST_INVALID if `findRounded` finds a number. */
@@ -85,7 +80,7 @@ export function rejectRounded(schema: Schema | undefined, value: unknown): void 
 /** Returns the first rounded number inside `value` that the schema would turn into a decimal or a large integer. */
 export function findRounded(schema: Schema, value: unknown): RoundedNumber | undefined {
   if (!hasRounded(value)) return undefined;
-  return search({ schemas: [schema], holder: { value }, key: 'value', path: [] });
+  return search({ schemas: [schema], holder: { value }, key: 'value' });
 }
 
 function reject(found: RoundedNumber | undefined, whole: string): void {
@@ -104,26 +99,54 @@ interface Place {
   readonly schemas: readonly Schema[];
   readonly holder: Holder;
   readonly key: string;
-  readonly path: readonly string[];
+  readonly outer?: Place;
 }
 
 function search(root: Place, options: RoundingOptions = {}): RoundedNumber | undefined {
-  const places = [root];
-  for (const { schemas: given, holder, key, path } of places) {
-    const schemas = alternativesOf(given);
+  const places = [{ ...root, schemas: alternativesOf(root.schemas) }];
+  for (const place of places) {
+    const { schemas, holder, key } = place;
+    const value = holder[key];
+    if (hasRounded(value)) {
+      for (const inner of placesIn(place, value, options)) places.push(inner);
+      continue;
+    }
     const text = roundedText(holder, key);
     if (text !== undefined && needsDigits(schemas, text, options))
-      return { path, message: describeRounded(text) };
-    const value = holder[key];
-    if (!hasRounded(value)) continue;
-    const fitting = narrowed(schemas, value, options);
-    for (const step of fitting.length === 0 ? [] : Object.keys(value)) {
-      if (!hasRounded(value[step]) && roundedText(value, step) === undefined) continue;
-      const inner = fitting.flatMap((schema) => memberOf(schema, step) ?? []);
-      places.push({ schemas: inner, holder: value, key: step, path: [...path, step] });
-    }
+      return { path: pathOf(place), message: describeRounded(text) };
   }
   return undefined;
+}
+
+/** Returns the members that need a closer look. It skips the others quickly, because a body can have very many. */
+function* placesIn(outer: Place, holder: Holder, options: RoundingOptions): Generator<Place> {
+  const fitting = narrowed(outer.schemas, holder, options);
+  const own = notes.get(holder);
+  let given: readonly Schema[] = [];
+  let schemas: readonly Schema[] = [];
+  for (const key of fitting.length === 0 ? [] : Object.keys(holder)) {
+    const isNumber = own?.has(key) === true;
+    if (!isNumber && !hasRounded(holder[key])) continue;
+    const members = fitting
+      .map((schema) => memberOf(schema, key))
+      .filter((member) => member != null);
+    if (members.length !== given.length || members.some((member, at) => member !== given[at]))
+      schemas = alternativesOf((given = members));
+    if (!isNumber || schemas.some((schema) => takesIntegers(schema, options)))
+      yield { schemas, holder, key, outer };
+  }
+}
+
+function pathOf(place: Place): readonly string[] {
+  const path = [];
+  for (let at = place; at.outer !== undefined; at = at.outer) path.push(at.key);
+  return path.reverse();
+}
+
+function takesIntegers(schema: Schema, { checksUntyped }: RoundingOptions): boolean {
+  return (
+    isExact(schema) || isCoercedString(schema) || (checksUntyped === true && isUntyped(schema))
+  );
 }
 
 function needsDigits(schemas: readonly Schema[], text: string, options: RoundingOptions): boolean {
@@ -136,11 +159,7 @@ function needsDigits(schemas: readonly Schema[], text: string, options: Rounding
   if (taker !== undefined && isExact(taker)) return true;
   // JavaScript prints a large double without a fraction too, but in the form that `String` returns.
   const isLargeInteger = /^-?\d{16,20}$/.test(text) && text !== String(nearest);
-  const takesIntegers = (schema: Schema): boolean =>
-    isExact(schema) ||
-    isCoercedString(schema) ||
-    (options.checksUntyped === true && isUntyped(schema));
-  return isLargeInteger && schemas.some(takesIntegers);
+  return isLargeInteger && schemas.some((schema) => takesIntegers(schema, options));
 }
 
 function definitionOf(schema: Schema): Definition {
@@ -185,8 +204,11 @@ function innerOf(definition: Definition): readonly Schema[] | undefined {
   if (definition.type === 'union') return definition.options;
   if (definition.type === 'intersection') return [definition.left, definition.right];
   if (definition.type !== 'pipe' || valueTypeOf(definition) !== undefined) return undefined;
-  // The first stage of a `z.preprocess` says nothing about the value.
-  const isOpen = definitionOf(definition.in).type === 'transform' || isUntyped(definition.in);
+  // The first stage of a `z.preprocess` says nothing about the value, and neither does a coercion for an exact type.
+  const isOpen =
+    definitionOf(definition.in).type === 'transform' ||
+    isUntyped(definition.in) ||
+    (isCoercedString(definition.in) && isExact(definition.out));
   return [isOpen ? definition.out : definition.in];
 }
 

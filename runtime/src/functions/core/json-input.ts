@@ -1,15 +1,11 @@
 /** Checks the JSON of a function's input, for `POST /functions/…` and `tonearm call`. */
 import type { z } from 'zod';
-import {
-  mayHaveRoundedNumbers,
-  parseNotingRounded,
-  rejectRoundedIn,
-} from '../../contract/parsing/rounded-numbers.ts';
+import { parseNotingRounded, rejectRoundedIn } from '../../contract/parsing/rounded-numbers.ts';
 import { has64Bits, integerOf } from '../../crud/core/text-values.ts';
 
 /** Throws if a number of the JSON would be rounded on its way to a decimal or a large integer of the schema. */
 export function requireExactInput(schema: z.ZodType | undefined, json: string): void {
-  if (mayHaveRoundedNumbers(json))
+  if (schema !== undefined)
     rejectRoundedIn(schema, parseNotingRounded(`{"input":${json}}`, arrivesAsBigint), 'input');
 }
 

@@ -7,11 +7,7 @@
 import { isUtf8 } from 'node:buffer';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import type { z } from 'zod';
-import {
-  mayHaveRoundedNumbers,
-  parseNotingRounded,
-  rejectRoundedIn,
-} from '../../contract/parsing/rounded-numbers.ts';
+import { noteRounded, rejectRoundedIn } from '../../contract/parsing/rounded-numbers.ts';
 import { mayHaveInexactNumbers, parseKeepingNumbers } from '../../crud/json/json-numbers.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 
@@ -63,7 +59,7 @@ function finish(
 ): void {
   let body = plain;
   try {
-    if (mayHaveInexactNumbers(typeof plain === 'number' ? `[${text}]` : text))
+    if (!request.is404 && mayHaveInexactNumbers(typeof plain === 'number' ? `[${text}]` : text))
       body = withNumbers(request, text.replace(/^\ufeff/, ''), plain);
   } catch (error) {
     // After a `RangeError`, the body is nested too deeply for these parsers, so the result of the ordinary one is used.
@@ -78,10 +74,10 @@ function withNumbers(request: FastifyRequest, text: string, plain: unknown): unk
   const { exactNumbers, checkNumbers } = config as NumberConfig;
   checkNumbers?.(text);
   if (exactNumbers === true) return parseKeepingNumbers(text);
-  if (!mayHaveRoundedNumbers(text)) return plain;
-  const holder = parseNotingRounded(`{"body":${text}}`) as { readonly body: unknown };
+  const holder = { body: plain };
+  noteRounded(`{"body":${text}}`, holder);
   if ('_zod' in Object(schema?.body)) rejectRoundedIn(schema?.body as z.ZodType, holder, 'body');
-  return holder.body;
+  return plain;
 }
 
 /**

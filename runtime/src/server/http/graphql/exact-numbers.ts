@@ -15,7 +15,7 @@ import {
   visit,
   visitWithTypeInfo,
 } from 'graphql';
-import { isRounded } from '../../../contract/parsing/number-texts.ts';
+import { isPrintedDouble, isRounded } from '../../../contract/parsing/number-texts.ts';
 import {
   describeRounded,
   hasRounded,
@@ -65,10 +65,10 @@ function checkVariable(
     checkVariable(Array.isArray(value) ? type : fields[step]?.type, value, step, field);
 }
 
-/** A number in the form in which JavaScript prints its double passes, because the sender may have meant that double. */
+/** A number in a form in which programs print its double passes, because the sender may have meant that double. */
 function check(type: GraphQLType | undefined, text: string, field: string): void {
   const name = getNamedType(type)?.name;
-  if (name === 'Float' || name === 'Int' || String(Number(text)) === text) return;
+  if (name === 'Float' || name === 'Int' || isPrintedDouble(text)) return;
   const problem = name === 'Long' ? 'Long must be an integer below 2^53.' : describeRounded(text);
   throw new ClusterError('REQUEST_INVALID', { field, message: `${field}: ${problem}` });
 }
