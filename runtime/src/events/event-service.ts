@@ -6,7 +6,7 @@ import type { TaskRegistry } from '../foundation/async/task-registry.ts';
 import { within } from '../foundation/async/within.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import type { Logger } from '../foundation/logger.ts';
-import { toRfc3339 } from '../foundation/timestamps.ts';
+import { lenientTimeMs } from '../foundation/timestamps.ts';
 import type { InternalHandlers } from '../net/peers.ts';
 import type { Disk } from '../storage/disk.ts';
 import { configEvents } from './core/config-events.ts';
@@ -150,7 +150,7 @@ function matcher({
   since,
   withLogins = false,
 }: EventFilter): (event: ClusterEvent) => boolean {
-  const sinceMs = since === undefined ? undefined : Date.parse(toRfc3339(since));
+  const sinceMs = since === undefined ? undefined : lenientTimeMs(since);
   if (Number.isNaN(sinceMs)) {
     const message = 'since: must be a time such as 2026-01-31T12:00:00Z';
     throw new ClusterError('REQUEST_INVALID', { field: 'since', message });

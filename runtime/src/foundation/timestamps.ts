@@ -59,6 +59,17 @@ export function zonedTimeProblem(text: string): string | undefined {
     : 'must be an ISO 8601 date and time that ends in Z, UTC or an offset, such as 2026-01-31T14:05:00Z or 2026-01-31T15:05+01:00';
 }
 
+/**
+ * Returns the milliseconds of anything that `Date.parse` reads, or NaN. Unlike that function, it takes no date or offset
+ * that does not exist, and no small number for a month of 2001.
+ */
+export function lenientTimeMs(text: string): number {
+  const trimmed = text.trim();
+  const isImpossible =
+    TIMESTAMP.test(trimmed) && parseTimestamp(trimmed) === undefined && !/[T ]24:00/.test(trimmed);
+  return isImpossible || /^\d{1,3}$/.test(trimmed) ? Number.NaN : Date.parse(toRfc3339(text));
+}
+
 function secondsOf({ localMs }: Timestamp): string {
   return new Date(localMs).toISOString().slice(0, -5);
 }
