@@ -33,7 +33,11 @@ export async function showKey(key: string, options: KeyOptions, console: Console
   const overview = await callAdmin(await findTarget(options, process.env), request);
   const used = overview.matches.filter(({ spaces }) => spaces.some(({ rows }) => rows > 0));
   if (used.length === 0) explainHex(key);
-  const blocks = (used.length > 0 ? used : overview.matches).map((match) => {
+  // Jobs belong to a key's value, so the meanings that share it show them once.
+  const shown = used.length > 0 ? used : overview.matches;
+  const byValue = Map.groupBy(shown, (one) => JSON.stringify([one.key, one.group, one.bucketId]));
+  const lasts = new Set([...byValue.values()].map((meanings) => meanings.at(-1)));
+  const blocks = shown.map((match) => {
     const rows = match.spaces.map((one) => [
       one.name,
       one.shardingKey.join(', '),
@@ -45,7 +49,7 @@ export async function showKey(key: string, options: KeyOptions, console: Console
         `Key ${match.key} is in bucket ${match.bucketId} of group ${match.group}, on ${match.replicaSet}.`,
       ),
       ...columns(['SPACE', 'SHARDING KEY', 'ROWS', 'BYTES'], rows),
-      ...jobLines(match).map((line) => printable(line)),
+      ...(lasts.has(match) ? jobLines(match).map((line) => printable(line)) : []),
     ].join('\n');
   });
   console.line(options.output === 'json' ? JSON.stringify(overview, null, 2) : blocks.join('\n\n'));

@@ -78,9 +78,17 @@ export class KeyAdmin {
 
   async show(request: KeyRequest): Promise<KeyOverview> {
     const { candidates } = await this.#find(request);
+    // The meanings of a key often have the same value, and one search serves them all.
+    const searches = new Map<string, Promise<OtherJobs>>();
+    const jobsOf = ([space]: Some<Candidate>): Promise<OtherJobs> => {
+      const value = [space.group, space.bucketId, ...encode(space.values)].join();
+      const search = searches.get(value) ?? this.#findJobs(space);
+      searches.set(value, search);
+      return search;
+    };
     const [matches, jobs] = await Promise.all([
       this.#measure(request, candidates),
-      Promise.all(byMeaning(candidates).map(([space]) => this.#findJobs(space))),
+      Promise.all(byMeaning(candidates).map(jobsOf)),
     ]);
     return { matches: matches.map((match, at) => ({ ...match, ...jobs[at] })) };
   }
