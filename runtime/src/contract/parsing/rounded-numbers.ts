@@ -72,15 +72,22 @@ export function rejectRoundedIn(
   reject(search({ schemas: [schema], holder, key }, options), key);
 }
 
-/** Throws REQUEST_INVALID if `findRounded` finds a number. */
+/** For a row or an input, which may be stored with all that it has in untyped places. */
+export const STORED: RoundingOptions = { checksUntyped: true };
+
+/** Throws REQUEST_INVALID if `findRounded` finds a number in the input of a function or a job. */
 export function rejectRounded(schema: Schema | undefined, value: unknown): void {
-  if (schema !== undefined) reject(findRounded(schema, value), 'input');
+  if (schema !== undefined) reject(findRounded(schema, value, STORED), 'input');
 }
 
 /** Returns the first rounded number inside `value` that the schema would turn into a decimal or a large integer. */
-export function findRounded(schema: Schema, value: unknown): RoundedNumber | undefined {
+export function findRounded(
+  schema: Schema,
+  value: unknown,
+  options?: RoundingOptions,
+): RoundedNumber | undefined {
   if (!hasRounded(value)) return undefined;
-  return search({ schemas: [schema], holder: { value }, key: 'value' });
+  return search({ schemas: [schema], holder: { value }, key: 'value' }, options);
 }
 
 function reject(found: RoundedNumber | undefined, whole: string): void {

@@ -20,7 +20,12 @@ const BIG = '9007199254740993';
 
 const wallets = defineSpace({
   name: 'wallet',
-  fields: { id: 'string', amount: 'decimal', ratio: { type: 'double', isNullable: true } },
+  fields: {
+    id: 'string',
+    amount: 'decimal',
+    ratio: { type: 'double', isNullable: true },
+    notes: { type: 'map', isNullable: true },
+  },
   primaryKey: ['id'],
   shardingKey: ['id'],
 });
@@ -75,6 +80,7 @@ const web = defineRole({
         body: z.object({ id: z.string(), amount: decimalSchema, ratio: z.number() }),
       };
       app.post('/checked', { schema }, ({ body }) => save(body));
+      app.post('/row', { schema: { body: wallets.validator } }, ({ body }) => save(body));
       app.post('/passed', ({ body }) => save(body as never));
       app.post(
         '/parsed',
@@ -91,7 +97,7 @@ describe('a JSON number that a double cannot hold', () => {
   });
   after(() => instance.stop());
   const post = async (path: string, text: string): Promise<string> =>
-    JSON.stringify((await sendAsAdmin('POST', instance.url + path, { text })).body);
+    JSON.stringify((await sendAsAdmin('POST', instance.url + path, { text })).body ?? null);
   const manual = (input: string): string => JSON.stringify({ input });
 
   it('is rejected for a decimal, and stays a double for a double', async () => {
@@ -115,6 +121,14 @@ describe('a JSON number that a double cannot hold', () => {
     }
     for (const path of ['/parsed', '/enqueued'])
       assert.match(await post(path, `{"id":"a","amount":${LONG}}`), /would be rounded/, path);
+  });
+
+  it('is rejected in a map that a route of a role would store', async () => {
+    for (const path of ['/row', '/passed', '/parsed']) {
+      const send = (id: string) => post(path, `{"id":"m","amount":1,"notes":{"ids":[${id}]}}`);
+      assert.match(await send(BIG), /would be rounded/, path);
+      assert.doesNotMatch(await send('0.10000000000000001'), /rounded/, path);
+    }
   });
 
   it('is exact or rejected as a whole input, also of a watch', async () => {

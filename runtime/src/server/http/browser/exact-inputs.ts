@@ -1,12 +1,12 @@
 /** Rejects the inputs of a browser API in which a number would be rounded. */
-import { hasRounded, rejectRoundedIn } from '../../../contract/parsing/rounded-numbers.ts';
+import { hasRounded, rejectRoundedIn, STORED } from '../../../contract/parsing/rounded-numbers.ts';
 import type { BrowserApi } from '../../../roles/api/define-browser-api.ts';
 
 /** `call` is the body of a call, or one of the watches of a request. */
 export function requireExactCall(api: BrowserApi, name: string, call: unknown): void {
   if (!hasRounded(call)) return;
   const schema = api.functions.get(name)?.definition.input;
-  rejectRoundedIn(schema, call, 'input', { checksUntyped: true });
+  rejectRoundedIn(schema, call, 'input', STORED);
 }
 
 /** `body` opens or changes a stream. */
