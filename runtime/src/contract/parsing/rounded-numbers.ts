@@ -69,7 +69,7 @@ export function rejectRoundedIn(
   options?: RoundingOptions,
 ): void {
   if (schema === undefined || !hasRounded(holder)) return;
-  reject(search({ schemas: [schema], holder, key }, options), key);
+  reject(search({ schemas: [schema], holder, key, options }), key);
 }
 
 /** For a row or an input, which may be stored with all that it has in untyped places. */
@@ -87,7 +87,7 @@ export function findRounded(
   options?: RoundingOptions,
 ): RoundedNumber | undefined {
   if (!hasRounded(value)) return undefined;
-  return search({ schemas: [schema], holder: { value }, key: 'value' }, options);
+  return search({ schemas: [schema], holder: { value }, key: 'value', options });
 }
 
 function reject(found: RoundedNumber | undefined, whole: string): void {
@@ -107,15 +107,17 @@ interface Place {
   readonly holder: Holder;
   readonly key: string;
   readonly outer?: Place;
+  readonly options?: RoundingOptions | undefined;
 }
 
-function search(root: Place, options: RoundingOptions = {}): RoundedNumber | undefined {
+function search(root: Place): RoundedNumber | undefined {
   const places = [{ ...root, schemas: alternativesOf(root.schemas) }];
   for (const place of places) {
-    const { schemas, holder, key } = place;
+    const { schemas, holder, key, options = {} } = place;
     const value = holder[key];
     if (hasRounded(value)) {
-      for (const inner of placesIn(place, value, options)) places.push(inner);
+      for (const inner of placesIn(place, value, schemas.some(isRow) ? STORED : options))
+        places.push(inner);
       continue;
     }
     const text = roundedText(holder, key);
@@ -140,7 +142,7 @@ function* placesIn(outer: Place, holder: Holder, options: RoundingOptions): Gene
     if (members.length !== given.length || members.some((member, at) => member !== given[at]))
       schemas = alternativesOf((given = members));
     if (!isNumber || schemas.some((schema) => takesIntegers(schema, options)))
-      yield { schemas, holder, key, outer };
+      yield { schemas, holder, key, outer, options };
   }
 }
 
@@ -184,6 +186,11 @@ function isExact(schema: Schema): boolean {
   const definition = definitionOf(schema);
   const type = valueTypeOf(definition) ?? definition.type;
   return type === 'decimal' || type === 'integer' || type === 'unsigned' || type === 'bigint';
+}
+
+/** Whether it is a space's validator, which `roles/api/spaces/row-object.ts` builds. */
+function isRow(schema: Schema): boolean {
+  return schema._zod.traits.has('RowObject');
 }
 
 function isCoercedString(schema: Schema): boolean {

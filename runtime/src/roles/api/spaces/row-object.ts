@@ -4,7 +4,7 @@
  */
 import { z } from 'zod';
 import { isolateDefaults } from '../../../contract/parsing/isolate-defaults.ts';
-import { findRounded, STORED } from '../../../contract/parsing/rounded-numbers.ts';
+import { findRounded } from '../../../contract/parsing/rounded-numbers.ts';
 
 type Mask = Readonly<Record<string, true | undefined>> | undefined;
 
@@ -14,7 +14,7 @@ const RowObject = z.core.$constructor<z.ZodObject>('RowObject', (row, def) => {
   const parse = row._zod.parse.bind(row._zod);
   row._zod.parse = (payload, context) => {
     isolateDefaults(row);
-    const rounded = findRounded(row, payload.value, STORED);
+    const rounded = findRounded(row, payload.value);
     if (rounded !== undefined) {
       const { message, path } = rounded;
       payload.issues.push({ code: 'custom', input: payload.value, message, path: [...path] });
