@@ -44,7 +44,7 @@ const subsystems = [
 const outside = [
   '^runtime/src/.*/adapters/',
   // These three helpers only compute or allocate.
-  '^runtime/src/foundation/node/(?!(collect-soon|javascript-parser|native-bytes)\\.ts$)',
+  '^runtime/src/foundation/node/(?!(clone-proxies|collect-soon|javascript-parser|native-bytes)\\.ts$)',
   '^runtime/src/launcher/(?!(held|held-leadership)\\.ts$)',
   '^runtime/src/(stateboard|client|browser|testing|test-doubles)/',
   '^runtime/src/instance/run-cluster\\.ts$',
