@@ -43,7 +43,7 @@ const subsystems = [
 /** The Node platform, and the programs and libraries that are no part of an instance. Only they reach the real world. */
 const outside = [
   '^runtime/src/.*/adapters/',
-  // These three helpers only compute or allocate.
+  // These helpers only compute or allocate.
   '^runtime/src/foundation/node/(?!(clone-proxies|collect-soon|javascript-parser|native-bytes)\\.ts$)',
   '^runtime/src/launcher/(?!(held|held-leadership)\\.ts$)',
   '^runtime/src/(stateboard|client|browser|testing|test-doubles)/',
