@@ -9,6 +9,8 @@ export interface FileResult {
   /** The path from the repository's root. */
   readonly file: string;
   readonly passed: number;
+  /** The titles of the tests that passed. A job that is a program reports none. */
+  readonly titles?: readonly string[];
   readonly skips: readonly Skip[];
   /** The names of the tests that failed. */
   readonly failures: readonly string[];

@@ -1,4 +1,5 @@
 /** Runs jobs from one queue, and prints each result as it arrives. */
+import { failMissingTests } from './missing-tests.ts';
 import { type FileResult, fileLine } from './results.ts';
 import { type JobOutcome, runJob } from './run-job.ts';
 import { runProgram } from './run-program.ts';
@@ -33,13 +34,18 @@ export async function runQueue(
       job.program === undefined
         ? await runJob(job, options)
         : await runProgram(job.files.join(), job.program, options);
-    const judged =
-      process.env['CI'] === 'true' ? outcome.results.map(failUnexpectedSkips) : outcome.results;
+    const judged = process.env['CI'] === 'true' ? judgeForCi(job, outcome) : outcome.results;
     results.push(...judged);
     process.stdout.write(isVerbose ? outcome.output : excerptOf(outcome, job));
     for (const result of judged) print(fileLine(result));
   });
   return results;
+}
+
+/** A program that runs test files does so with this runner, which judges them there. */
+function judgeForCi(job: Job, { results }: JobOutcome): readonly FileResult[] {
+  if (job.program !== undefined) return results;
+  return failMissingTests(job.files, results.map(failUnexpectedSkips));
 }
 
 function hasFailure(results: readonly FileResult[]): boolean {

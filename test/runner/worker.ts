@@ -63,10 +63,11 @@ const [stream, stopTracking] = withTrackingSwitch(() =>
 );
 stream.once('test:dequeue', stopTracking);
 stream.on('test:dequeue', enter);
-stream.on('test:pass', ({ name, skip = false, details }) => {
+stream.on('test:pass', ({ name, skip = false, todo = false, details }) => {
   const reason = typeof skip === 'string' ? skip : 'no reason was given';
   if (skip !== false) update(({ skips }) => ({ skips: [...skips, { name, reason }] }));
-  else if (details.type !== 'suite') update(({ passed }) => ({ passed: passed + 1 }));
+  else if (details.type !== 'suite' && todo === false)
+    update(({ passed, titles = [] }) => ({ passed: passed + 1, titles: [...titles, name] }));
 });
 stream.on('test:fail', ({ name, details }) => {
   const { failureType } = details.error as { failureType?: string };

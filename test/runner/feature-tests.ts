@@ -1,0 +1,206 @@
+/**
+ * Names the test that shows each feature on real processes. CI fails unless every one of them runs and passes
+ * (`missing-tests.ts`), so a feature cannot lose its last such test unnoticed. Whoever renames, moves or deletes one of
+ * these tests names its replacement here.
+ */
+
+/** The title is that of a test in the file, or in a module that the file takes steps from. */
+export type FeatureTests = Readonly<Record<string, readonly [file: string, title: string]>>;
+
+export const FEATURE_TESTS: FeatureTests = {
+  // Writing an application
+  'The tutorial': [
+    'test/integration/install.test.ts',
+    'adds a space, a job and a live page to the running cluster',
+  ],
+  'Hot reload': [
+    'test/local/reload.test.ts',
+    'serves the new code of imported files, in the same process and term, with the same rows',
+  ],
+  'Idempotency keys': [
+    'examples/shop/test/shop.test.ts',
+    'charges once for a repeated idempotency key',
+  ],
+  'Reference spaces': [
+    'examples/shop/test/shop.test.ts',
+    'charges the current price, and keeps it in the order',
+  ],
+  'Faulty functions, overload, merges, a second site, hibernation, restoring a replica set, and full storages':
+    [
+      'test/integration/lifecycle.test.ts',
+      'merges, changes its site, hibernates, and keeps working when it is full',
+    ],
+  'Live queries and access rules in browsers': [
+    'test/integration/shop-page.test.ts',
+    "does not let a customer watch another's data, or spend another's money",
+  ],
+  "The order of a page's mutations": [
+    'test/integration/board-page.test.ts',
+    'keeps the order of moves through a leader kill, and none jumps back',
+  ],
+  Jobs: [
+    'test/integration/up/jobs-and-streams.test.ts',
+    'bring every committed job and no other to the ledger, in order for each key',
+  ],
+  'Change streams': [
+    'test/integration/up/jobs-and-streams.test.ts',
+    'make the mirror equal to `tonearm export`, without a gap in the event numbers',
+  ],
+  'Outside workers and sharded-queue': [
+    'test/integration/up/jobs-and-streams.test.ts',
+    'outside workers lose no job and no task when leaders die',
+  ],
+  'Background tasks': [
+    'test/local/documented-roles.test.ts',
+    'background tasks and monitoring: both leaders send their webhooks, which a metric counts',
+  ],
+  'Globally unique values': [
+    'test/local/documented-roles.test.ts',
+    'unique values: an address has one owner, also while users race for it',
+  ],
+  'Schema changes in a rollout': [
+    'test/integration/up/evolution.test.ts',
+    'returns the stored row under its new names after the rollout',
+  ],
+  'Indexes of disk spaces': [
+    'test/integration/three-instances.test.ts',
+    'has every row on every member',
+  ],
+
+  // Clients and tools
+  'The TypeScript client': [
+    'test/local/client.test.ts',
+    'loses and repeats no write when a leader is killed, and then a router',
+  ],
+  crud: ['test/integration/crud-connectors.test.ts', 'are also served over HTTP'],
+  'Tarantool connectors': [
+    'test/integration/connectors.test.ts',
+    'gets the same responses from an instance as from Tarantool',
+  ],
+  'Import and export': [
+    'test/local/import-export.test.ts',
+    'keep every value and type through JSON Lines',
+  ],
+  'Migration from Cartridge': [
+    'test/integration/import-connectors.test.ts',
+    'takes each bucket of a Cartridge cluster from its owner',
+  ],
+  'The GraphQL API': [
+    'test/local/graphql-cluster.test.ts',
+    'bootstraps vshard, applies a schema and turns on stateful failover',
+  ],
+  'The Web UI': [
+    'test/integration/web-ui/tutorial.test.ts',
+    'probes, configures and joins the instances, and bootstraps vshard',
+  ],
+  'The kubectl plugin and the console': [
+    'test/integration/up/kubectl.test.ts',
+    'promotes a follower, whose console then finds a leader',
+  ],
+  'Metrics and alerts': [
+    'test/integration/monitoring.test.ts',
+    'fires alerts and counts the failover when a leader is killed',
+  ],
+  Tracing: [
+    'test/local/tracing.test.ts',
+    'follows concurrent HTTP requests from the router to the storage',
+  ],
+
+  // Deploying and operating
+  'tonearm up': ['test/local/up-employees.test.ts', 'finds its rows when it is started again'],
+  'tonearm deploy': [
+    'test/kubernetes/app-deploy.test.ts',
+    'installs the operator, and ends with a serving cluster and commands that work',
+  ],
+  'The Helm charts': [
+    'test/kubernetes/charts-wait.test.ts',
+    'fails an upgrade to a missing image and rolls back, with no failed write',
+  ],
+  'Running without Kubernetes': [
+    'test/local/host-cluster.test.ts',
+    'sets up the replica sets and their buckets',
+  ],
+  'Packing for hosts': [
+    'test/integration/install.test.ts',
+    'makes a deb whose units are valid, and whose ExecStart serves requests',
+  ],
+  'Managed etcd': [
+    'test/integration/managed-etcd.test.ts',
+    'reports and replaces a member that lost its volume',
+  ],
+  'Config changes': [
+    'test/kubernetes/employees-config.test.ts',
+    'changes once for one edit, and every instance reports it',
+  ],
+  'Rolling updates and drains': [
+    'test/kubernetes/production.test.ts',
+    'updates both storages at once, leaders last and before routers, and fails no write in a drain',
+  ],
+  Upgrades: [
+    'test/integration/releases/mixed-mutations.test.ts',
+    'runs each mutation once through leader kills, beside instances of 0.3.0',
+  ],
+  'Scaling and rebalancing': [
+    'test/kubernetes/employees-scale.test.ts',
+    'removes a replica set once its buckets have moved, and keeps its volumes',
+  ],
+  Autoscaling: [
+    'test/integration/up/sharding.test.ts',
+    'adds one replica set above the threshold, which then relieves the first',
+  ],
+  'Users and Secrets': [
+    'test/integration/up/secrets.test.ts',
+    "logs a manifest's user in, and rotates the password when its Secret is edited",
+  ],
+  'TLS and its rotation': [
+    'test/integration/up/rollout.test.ts',
+    'rotates the CA, and rejects certificates of the old one',
+  ],
+  'Scheduled backups and point-in-time restores': [
+    'test/kubernetes/restore.test.ts',
+    'has the same rows when it is restored to just before the truncate',
+  ],
+
+  // Surviving faults
+  'Failover in mode stateful': [
+    'test/kubernetes/employees-failover.test.ts',
+    'is replaced when its data process is killed',
+  ],
+  'Changing the state provider': [
+    'test/integration/provider-change.test.ts',
+    'moves to another provider, and away from one that is gone',
+  ],
+  'An outage of etcd': [
+    'test/integration/provider-away.test.ts',
+    'keeps writing while etcd is down, and is replaced only once etcd is back',
+  ],
+  'A leader that is cut off': [
+    'test/containers/failover.test.ts',
+    'replaces a leader that loses its network, which does not lead after it returns',
+  ],
+  'A leader that stalls': [
+    'test/integration/busy-leader.test.ts',
+    'is replaced if the stall exceeds the limit, and applies nothing afterwards',
+  ],
+  'A hung disk': ['test/integration/three-instances.test.ts', 'says so and gives way'],
+  'A full disk': [
+    'test/integration/disk-full.test.ts',
+    'rejects writes, serves reads, and loses nothing that was acknowledged',
+  ],
+  'The WAL after a kill': [
+    'test/local/log-survives-kill.test.ts',
+    'has every acknowledged row, without gaps, in mode fsync',
+  ],
+  'Rebuilding a damaged copy': [
+    'test/kubernetes/repair.test.ts',
+    'rebuilds a follower whose WAL is damaged, and keeps the damaged file',
+  ],
+  'A node that loses power': [
+    'test/kubernetes/production.test.ts',
+    "resumes writes automatically after losing the operator's node, or any node in a soak",
+  ],
+  'A deleted Node': [
+    'test/kubernetes/repair.test.ts',
+    "replaces the volumes of the leader's deleted Node, and retains them",
+  ],
+};
