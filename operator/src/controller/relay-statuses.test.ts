@@ -24,6 +24,17 @@ describe('Ready with a leader that is cut off', () => {
     assert.equal(await relayed(async () => undefined), 'NoLeader');
   });
 
+  it('stays true if another instance reaches the only ready router', async () => {
+    const routers = snapshot.instances.filter((one) => one.replicaSet === 'employees-router-1');
+    const follower = routers.find((one) => statusOf(one)?.replicaSet?.writable === false)!;
+    const answer = { kind: 'silent', reason: 'no response' } as const;
+    const seen = snapshot.instances.map((one) =>
+      one === follower ? { ...one, answer } : { ...one, ready: !routers.includes(one) },
+    );
+    const instances = await relayStatuses(seen, snapshot.config, async () => statusOf(follower));
+    assert.equal(reasonIn({ ...snapshot, instances }), 'Serving');
+  });
+
   it('is not misled by an older instance, which returns its own status', async () => {
     assert.equal(await relayed(async () => statusOf(snapshot.instances[0]!)), 'NoLeader');
   });

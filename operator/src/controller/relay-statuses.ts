@@ -1,4 +1,4 @@
-/** Fetches the status of a leader that does not respond to the operator through an instance that does. */
+/** Fetches the status of a ready pod that does not respond to the operator through an instance that does, unless its set has a ready leader. */
 import type { ClusterConfig, InstanceStatus } from '@tonearm/runtime/contract';
 import { type InstanceFacts, statusOf } from '../core/snapshot.ts';
 import { readTopology } from '../core/topology.ts';
@@ -16,7 +16,7 @@ export function relayStatuses(
     const { answer, ready, podName, replicaSet } = instance;
     if (answer.kind !== 'silent' || !ready) return instance;
     const members = witnesses.filter((one) => one.replicaSet === replicaSet);
-    if (members.some((one) => statusOf(one)?.replicaSet?.writable)) return instance;
+    if (members.some((one) => one.ready && statusOf(one)?.replicaSet?.writable)) return instance;
     const witness = members[0] ?? witnesses[0];
     const [uuid] = servers.find(([, one]) => one !== 'expelled' && one.alias === podName) ?? [];
     if (witness === undefined || uuid === undefined) return instance;

@@ -64,4 +64,10 @@ export const fixedScripts: readonly {
       'mode=stateful sets=2 replicas=2 routers=1 nodes=4; lose-last-in-sync-node 0.8s #906 +0.4s; config +0.3s; backup:keep-1 +0.7s; switchover 1.9s #372',
     seed: 200,
   },
+  {
+    shows: 'is not Ready while one router is on a stopped node and the other cannot join',
+    script:
+      'mode=stateful sets=2 replicas=2 routers=2 nodes=4; reboot-follower-node 33.1s #410 +0.1s; delete-router 1.3s #586',
+    seed: 5396009,
+  },
 ];

@@ -8,7 +8,8 @@ import { buildCluster, EMPLOYEES } from '../../testing/cluster-objects.ts';
 import { ETCD } from '../../testing/etcd-world.ts';
 import { ModelEtcdWorld } from '../../testing/model-etcd.ts';
 import { HANGING_IMAGE, RolloutWorld } from '../../testing/rollout-world.ts';
-import { editStatus, planLasting, silence } from '../../testing/snapshots.ts';
+import { editInstance, editStatus, planLasting, silence } from '../../testing/snapshots.ts';
+import { planCluster } from '../plan-cluster.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 
 const SET = 'employees-storage-2';
@@ -53,6 +54,36 @@ describe('routers whose pods are ready but unreachable', () => {
       issues: [{ level: 'critical', topic: 'unhealthy_replicasets', message }],
     }));
     assert.equal(conditionIn(confirmed, 'Ready')?.reason, 'ReplicaSetNotReady');
+  });
+
+  const [LOST, OTHER] = ['employees-router-1-1', 'employees-router-1-0'];
+  const oneLost = editInstance(running().snapshot(), LOST, (one) => ({
+    ...one,
+    answer: { kind: 'silent', reason: 'no response' },
+  }));
+  const noneServes = editInstance(oneLost, OTHER, (one) => ({ ...one, ready: false }));
+
+  it('leave Ready true while another router serves, and do not count as its spare', () => {
+    assert.equal(conditionIn(oneLost, 'Ready')?.status, 'True');
+    assert.match(conditionIn(oneLost, 'SinglePointOfFailure')?.message ?? '', /1 of its 2 routers/);
+  });
+
+  it('make Ready false if the router that responds is not ready, whether or not it has joined', () => {
+    const blank = editStatus(noneServes, OTHER, (status) => ({
+      ...status,
+      state: 'Unconfigured',
+      replicaSet: null,
+    }));
+    for (const snapshot of [noneServes, blank]) {
+      const { status, message = '' } = conditionIn(snapshot, 'Ready') ?? {};
+      assert.equal(status, 'False');
+      assert.match(message, /reach a ready pod of ReplicaSet employees-router-1;/);
+    }
+  });
+
+  it('do not end readiness after one missed poll', () => {
+    const { status = noneServes.cluster.status } = planCluster(noneServes);
+    assert.equal(status?.conditions?.find(({ type }) => type === 'Ready')?.status, 'True');
   });
 });
 

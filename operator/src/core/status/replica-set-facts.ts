@@ -8,7 +8,7 @@ import { replicaSetUuidOf } from '../identity.ts';
 import { instancesOf, ofReplicaSet } from '../lookup.ts';
 import { lastProgressMs } from '../pods/long-work.ts';
 import { BROKEN_STATES } from '../pods/pod-slots.ts';
-import type { ClusterSnapshot } from '../snapshot.ts';
+import type { ClusterSnapshot, InstanceFacts } from '../snapshot.ts';
 import { statusOf } from '../snapshot.ts';
 import { readTopology, writableLeader } from '../topology.ts';
 import type { Reason } from '../verdict.ts';
@@ -120,7 +120,7 @@ function findProblem(
   if (replicaSet.spec.replicas > 0 && isCutOff(snapshot, name)) {
     return {
       reason: 'ReplicaSetNotReady',
-      message: `Neither the operator nor the other instances reach ReplicaSet ${name}; see kubectl describe ${teller}.`,
+      message: `Neither the operator nor the other instances reach a ready pod of ReplicaSet ${name}; see kubectl describe ${teller}.`,
     };
   }
   return findUnfitLeader(snapshot, replicaSet) ?? findLeaderProblem(snapshot, replicaSet, teller);
@@ -144,11 +144,18 @@ function findUnfitLeader(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): Rea
 }
 
 /**
- * A pod stays ready when only its kubelet reaches it, and for a while after its node is lost. Gossip must confirm the
- * silence, because the operator itself may be the one that is cut off.
+ * Whether clients can use an instance. A Service sends them only to ready pods, and a pod stays ready when only its
+ * kubelet reaches it, and for a while after its node is lost. The same pod must therefore be ready and respond.
  */
+export function isServing(instance: InstanceFacts): boolean {
+  return instance.ready && statusOf(instance) !== undefined;
+}
+
+/** The operator itself may be the one that is cut off, so it must reach another member, or gossip must confirm the silence. */
 function isCutOff({ instances }: ClusterSnapshot, name: string): boolean {
-  if (instancesOf(instances, name).some((one) => statusOf(one) !== undefined)) return false;
+  const members = instancesOf(instances, name);
+  if (members.some(isServing)) return false;
+  if (members.some((one) => statusOf(one) !== undefined)) return true;
   return instances
     .flatMap((one) => statusOf(one)?.issues ?? [])
     .some(

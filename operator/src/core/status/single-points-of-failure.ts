@@ -16,7 +16,8 @@ import { appointsLeaders, routesRequests, storesBuckets } from '../spec/roles.ts
 import { isLeaving, memberSets } from '../spec/wanted-sets.ts';
 import type { Reason } from '../verdict.ts';
 import type { Fact } from './conditions.ts';
-import { isPodReady } from './replica-set-facts.ts';
+import { withRelayedStatuses } from './relayed-statuses.ts';
+import { isPodReady, isServing } from './replica-set-facts.ts';
 
 const TYPE = 'SinglePointOfFailure';
 const SHOWN = 5;
@@ -148,7 +149,12 @@ function* ofGroup(
   const [first] = sets;
   if (first === undefined) return;
   const count = sets.reduce((sum, { spec }) => sum + spec.replicas, 0);
-  const ready = podsOf(snapshot, sets).filter(isPodReady);
+  const serving = new Set(
+    withRelayedStatuses(snapshot)
+      .instances.filter(isServing)
+      .map(({ podName }) => podName),
+  );
+  const ready = podsOf(snapshot, sets).filter(({ metadata }) => serving.has(metadata.name));
   if (count > 1 && ready.length > 1) yield* onOneNode(ready, ready.length, `every ${noun}`);
   else if (count > 1)
     yield { reason, message: `The cluster has ${ready.length} of its ${count} ${noun}s ready.` };
