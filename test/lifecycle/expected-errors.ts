@@ -1,4 +1,5 @@
 /** Names the errors that the tests' own faults and changes can cause. Any other error fails a test. */
+import { UNANSWERED, UNREACHABLE } from '../support/wait-until.ts';
 
 /** An instance is down, frozen or starting, or its replica set is changing its leader. */
 export const FAILING_OVER =
@@ -21,6 +22,14 @@ export const DISK_FULL = /\bDISK_FULL\b/;
 export const CONFIG_BUSY = /\bCONFIG_(LOCKED|STALE_BASE|ABORTED|UNDECIDED)\b/;
 /** The pod has no process at the moment, or has never been given a port. */
 export const POD_DOWN = /has no (process|port)\.|\bESRCH\b/;
+/** What an admin request can get while its router is down, frozen, cut off or starting. */
+export const ROUTER_DOWN = [
+  POD_DOWN,
+  UNREACHABLE,
+  UNANSWERED,
+  // A router without a volume has no config from its restart until it has joined again.
+  /the cluster is not bootstrapped; join instances first/,
+] as const;
 export const READ_ONLY = /\bREAD_ONLY\b/;
 /** The replica set that owned the bucket has lost its data, or has not yet been asked by a new router. */
 const NO_ROUTE = /\bNO_ROUTE_TO_BUCKET\b/;

@@ -11,7 +11,8 @@ export type Probe<T> = () => Promise<T | undefined | false> | T | undefined | fa
 /** Nothing listens on the port, or the process ended while it had the request. */
 export const UNREACHABLE = /\b(ECONNREFUSED|ECONNRESET|EPIPE|UND_ERR_SOCKET)\b/;
 /** The test's own request timed out, as it does when the process is frozen or cut off. */
-export const UNANSWERED = /\b(TimeoutError|ETIMEDOUT|UND_ERR_(CONNECT|HEADERS)_TIMEOUT)\b/;
+export const UNANSWERED =
+  /\b(TimeoutError|ETIMEDOUT|ERR_CONNECT_TIMEOUT|UND_ERR_(CONNECT|HEADERS)_TIMEOUT)\b/;
 /** The instance is starting or changing its role, so it did not run the request. */
 export const NOT_RUN =
   /\b(NOT_READY|NO_LEADER|NOT_LEADER|PEER_UNREACHABLE|WRONG_BUCKET|BUCKET_MOVING)\b/;

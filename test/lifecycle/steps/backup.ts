@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import type { Backup } from '@tonearm/operator/api';
 import { backupJobSchema } from '@tonearm/runtime/contract';
-import { isOneOf, UNREACHABLE } from '../../support/wait-until.ts';
-import { DISRUPTIONS, POD_DOWN } from '../expected-errors.ts';
+import { isOneOf } from '../../support/wait-until.ts';
+import { DISRUPTIONS, ROUTER_DOWN } from '../expected-errors.ts';
 import { API_VERSION, CLUSTER } from '../manifest.ts';
 import { messageOf, untilPasses } from '../patience.ts';
 import { isCalm } from '../shape.ts';
@@ -79,7 +79,7 @@ async function throughAdmin({ cluster }: World, count: number): Promise<Outcome>
       return job.state === 'complete' ? { id } : { error: job.error ?? '' };
     });
   } catch (error) {
-    if (!isOneOf([BACKUP_LOST, UNREACHABLE, POD_DOWN, ...DISRUPTIONS], error)) throw error;
+    if (!isOneOf([BACKUP_LOST, ...ROUTER_DOWN, ...DISRUPTIONS], error)) throw error;
     return { error: messageOf(error) };
   }
 }

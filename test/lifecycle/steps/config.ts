@@ -3,8 +3,8 @@
  * must contain the changes made before its target time.
  */
 import assert from 'node:assert/strict';
-import { isOneOf, UNANSWERED, UNREACHABLE } from '../../support/wait-until.ts';
-import { CONFIG_BUSY, FAILING_OVER, POD_DOWN } from '../expected-errors.ts';
+import { isOneOf } from '../../support/wait-until.ts';
+import { CONFIG_BUSY, FAILING_OVER, ROUTER_DOWN } from '../expected-errors.ts';
 import { CLIENT_TIMEOUT_MS, messageOf } from '../patience.ts';
 import { onlyIf, type Step } from '../step.ts';
 import { CONFIG_KEY, NOTE_SECTION } from '../workload.ts';
@@ -15,11 +15,7 @@ const INTERRUPTED = [
   /\b(PROVIDER_UNAVAILABLE|STATE_FORBIDS)\b/,
   CONFIG_BUSY,
   FAILING_OVER,
-  POD_DOWN,
-  UNREACHABLE,
-  UNANSWERED,
-  // A router without a volume has no config from its restart until it has joined again.
-  /the cluster is not bootstrapped; join instances first/,
+  ...ROUTER_DOWN,
 ];
 
 /** Adds a section to the cluster config. */
