@@ -1,5 +1,5 @@
 /** Names the errors that the tests' own faults and changes can cause. Any other error fails a test. */
-import { UNANSWERED, UNREACHABLE } from '../support/wait-until.ts';
+import { isOneOf, UNANSWERED, UNREACHABLE } from '../support/wait-until.ts';
 
 /** An instance is down, frozen or starting, or its replica set is changing its leader. */
 export const FAILING_OVER =
@@ -34,7 +34,7 @@ export const READ_ONLY = /\bREAD_ONLY\b/;
 /** The replica set that owned the bucket has lost its data, or has not yet been asked by a new router. */
 const NO_ROUTE = /\bNO_ROUTE_TO_BUCKET\b/;
 
-/** A busy machine can hold any call of the load past its short deadline, so every step allows what a late write or read gets. */
+/** What a late write or read gets. Most of these codes have other causes too, so `isExpected` asks for evidence. */
 export const TIMED_OUT = [
   /\b(OUTCOME_UNKNOWN|REQUEST_EXPIRED|PEER_UNREACHABLE)\b/,
   // A call gets this code when its leader is too late with the greeting, the login or the response, or a follower with its confirmation.
@@ -53,3 +53,25 @@ export const RESTARTING = [
 ] as const;
 /** What it can get while instances restart with other declarations or migrations. */
 export const EVOLVING = [...RESTARTING, SCHEMA_STALE] as const;
+
+/** The words with which an error says that its call ran out of time. */
+const SAYS_LATE =
+  / in time\b|could not end before its deadline|may be what blocks the instance|\bREQUEST_EXPIRED\b/;
+/** No call of the load is given up sooner. A storage sheds a call that has waited this long in its queue. */
+const GIVEN_UP_MS = 800;
+
+interface FailedCall {
+  /** The errors that the current steps and faults can cause. */
+  readonly allowed: readonly RegExp[];
+  readonly tookMs: number;
+  /** Whether a busy machine can stall the cluster, which it cannot on virtual time. */
+  readonly mayStall: boolean;
+}
+
+/** Any call may time out while instances fail over. Otherwise that takes a real machine, and evidence that the call was late. */
+export function isExpected(error: unknown, { allowed, tookMs, mayStall }: FailedCall): boolean {
+  if (isOneOf(allowed, error)) return true;
+  if (!isOneOf(TIMED_OUT, error)) return false;
+  if (allowed.includes(FAILING_OVER)) return true;
+  return mayStall && (tookMs >= GIVEN_UP_MS || isOneOf([SAYS_LATE], error));
+}

@@ -35,6 +35,8 @@ const REQUEST_MS = 60_000;
 
 export abstract class OperatedCluster {
   abstract readonly api: KubernetesApi;
+  /** Whether a busy machine can stall the instances, and so make any call late. */
+  readonly mayStall: boolean = false;
   readonly #timeoutMs: number | undefined;
   #cookie = '';
   #uuid = '';

@@ -28,6 +28,7 @@ class PatientUp extends TonearmUp {
 }
 
 export class RunningCluster extends OperatedCluster implements AsyncDisposable {
+  override readonly mayStall = true;
   readonly #up = new PatientUp();
   readonly api = this.#up.api;
   readonly folder = this.#up.folder;

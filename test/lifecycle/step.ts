@@ -19,7 +19,7 @@ export interface Step {
   readonly startsWork?: boolean;
   /** Whether the write load is paused while the step runs. */
   readonly isQuiet?: boolean;
-  /** Returns the errors that the step can cause for the load, until the cluster has settled. Default: only timeouts. */
+  /** Returns the errors that the step can cause for the load, until the cluster has settled. Default: none. */
   causes?(argument: string): readonly RegExp[];
   /** Performs the step. `world.shape` already includes the changes that `next` returned. The checks run afterwards. */
   run(world: World, argument: string): Promise<void> | void;

@@ -7,9 +7,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { type Client, ClusterError } from '@tonearm/runtime/client';
 import type { SeededRandom } from '@tonearm/runtime/testing';
 import { parse } from 'yaml';
-import { isOneOf } from '../support/wait-until.ts';
 import { Ballast } from './ballast.ts';
-import { TIMED_OUT } from './expected-errors.ts';
+import { isExpected } from './expected-errors.ts';
 import type { Storage } from './fixtures/accounts.ts';
 import { ledgerSpaces, rowSpace } from './fixtures/spaces.ts';
 import { type Contents, type Cut, Ledger, PRESENT } from './ledger.ts';
@@ -154,7 +153,8 @@ export class Workload {
     const { ledger } = this;
     const id = this.nextValue();
     const key = `${ACCOUNTS}/${id}`;
-    const write = ledger.send(key, id, Date.now());
+    const sentMs = Date.now();
+    const write = ledger.send(key, id, sentMs);
     const options = { waitFor: 'mutationJobs', timeoutMs: CLIENT_TIMEOUT_MS } as const;
     try {
       const functions = await this.#functions();
@@ -163,7 +163,7 @@ export class Workload {
     } catch (error) {
       const { code, details = {} } = error as ClusterError;
       if (code !== 'JOB_STILL_RUNNING' && !(isDoomed && code === 'JOB_DEAD'))
-        this.#requireExpected(error);
+        this.#requireExpected(error, sentMs);
       if (details['isCompensated'] !== true) {
         if (details['applied'] === true) ledger.acknowledge(write, Date.now());
         else if (code !== 'OUTCOME_UNKNOWN') ledger.reject(key);
@@ -177,7 +177,7 @@ export class Workload {
           tallies.get(id) === id || this.mayLoseWrites,
           `The jobs of account ${id} were reported too early.`,
         ),
-      (error: unknown) => this.#requireExpected(error),
+      (error: unknown) => this.#requireExpected(error, sentMs),
     );
     return undefined;
   }
@@ -210,7 +210,8 @@ export class Workload {
     const stop = new AbortController();
     const repeat = async (pauseMs: number, call: () => Promise<unknown>): Promise<void> => {
       while (!stop.signal.aborted) {
-        await call().catch((error: unknown) => this.#requireExpected(error));
+        const sentMs = Date.now();
+        await call().catch((error: unknown) => this.#requireExpected(error, sentMs));
         await sleep(pauseMs * this.slowdown);
       }
     };
@@ -336,8 +337,10 @@ export class Workload {
     assert.ok(difference === undefined, `A read at ${isoTime(sentMs)} found that ${difference}.`);
   }
 
-  #requireExpected(error: unknown): void {
-    if (!isOneOf([...TIMED_OUT, ...this.caused, ...this.tolerated], error)) throw error;
+  #requireExpected(error: unknown, sentMs: number): void {
+    const allowed = [...this.caused, ...this.tolerated];
+    const { mayStall } = this.#cluster;
+    if (!isExpected(error, { allowed, tookMs: Date.now() - sentMs, mayStall })) throw error;
   }
 
   async #mutate(
@@ -387,11 +390,12 @@ export class Workload {
     isSlow = false,
     firstId = this.#random.integer(IDS),
   ): Promise<Error | undefined> {
+    const sentMs = Date.now();
     let client: Client;
     try {
       client = await this.#cluster.client();
     } catch (error) {
-      this.#requireExpected(error);
+      this.#requireExpected(error, sentMs);
       return error as Error;
     }
     const { ledger, counts } = this;
@@ -406,7 +410,7 @@ export class Workload {
       else await writeRow(client, spaceName, { id, value }, timeoutMs);
     } catch (error) {
       if (!(error instanceof ClusterError)) throw error;
-      this.#requireExpected(error);
+      this.#requireExpected(error, sentMs);
       const isUnknown = error.code === 'OUTCOME_UNKNOWN';
       if (!isUnknown) ledger.reject(key);
       counts[isUnknown ? 'unknown' : 'rejected'] += 1;

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isOneOf } from '../../support/wait-until.ts';
-import { OVERLOADED } from '../expected-errors.ts';
+import { OVERLOADED, TIMED_OUT } from '../expected-errors.ts';
 import type { Storage } from '../fixtures/accounts.ts';
 import { CLIENT_TIMEOUT_MS, messageOf, untilPasses } from '../patience.ts';
 import { isCalm } from '../shape.ts';
@@ -42,6 +42,7 @@ export const badFunction: Step = {
 /** Sends more slow mutations than the storages can run. The ledger notes the rejected ones as never run. */
 export const overload: Step = {
   name: 'overload',
+  causes: () => TIMED_OUT,
   weight: 4,
   choices: (shape) => onlyIf(isCalm(shape)),
   async run(world) {
