@@ -7,6 +7,7 @@ import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { emptyResult, type FileResult } from './results.ts';
 import type { Job, Kind } from './schedule.ts';
+import { type Heartbeat, type StallLimits, StallWatch } from './stall-watch.ts';
 
 export interface JobOptions {
   readonly root: string;
@@ -25,7 +26,7 @@ const GRACE_MS = 5000;
 
 export async function runJob(
   job: Pick<Job, 'files' | 'isForcedToExit' | 'node'> & { readonly kind?: Kind },
-  { root, limitMs, isLive }: JobOptions,
+  { root, limitMs, isLive, testLimitMs, spinLimitMs }: JobOptions & StallLimits,
 ): Promise<JobOutcome> {
   const startedMs = performance.now();
   const files = job.files.map((file) => path.resolve(root, file));
@@ -34,23 +35,34 @@ export async function runJob(
   const detached = job.kind === 'background';
   const child = fork(WORKER, files, {
     ...{ cwd: root, env, detached, execPath: job.node ?? process.execPath },
+    // Node applies this to each test and hook that has no timeout of its own, but not to a suite as a whole.
+    execArgv: [...process.execArgv, `--test-timeout=${testLimitMs}`],
     stdio: ['ignore', stdio, stdio, 'ipc'],
   });
   if (detached && child.pid !== undefined) lowerPriority(child.pid);
   const reports: FileResult[][] = [];
-  child.on('message', (message) => reports.push(message as FileResult[]));
+  using watch = new StallWatch(child, { testLimitMs, spinLimitMs });
+  child.on('message', (message: FileResult[] | Heartbeat) => {
+    if (Array.isArray(message)) reports.push(message);
+    else watch.hear(message);
+  });
   const output = await awaitEnd(child, limitMs);
   const [results] = reports;
-  const ending = abnormalEnding(child, results, limitMs);
+  const ending = watch.verdict ?? abnormalEnding(child, results, limitMs);
   const reported = results ?? [];
   if (ending === undefined) return { results: reported, output };
-  const others = files.length > 1 ? ` of this file and ${files.length - 1} more` : '';
-  const broken: FileResult = {
-    ...emptyResult(job.files[0] ?? ''),
-    failures: [`the worker process${others} ${ending}`],
-    wallMs: performance.now() - startedMs,
-  };
+  const broken = { ...blame(job.files, watch.last, ending), wallMs: performance.now() - startedMs };
   return { results: [...reported, broken], output };
+}
+
+/** Names the test that was running when the worker ended, if there was one. */
+function blame(files: readonly string[], last: Heartbeat | undefined, ending: string): FileResult {
+  if (last !== undefined && last.running.length > 0) {
+    const failure = `${last.running.join(' > ')}: the worker process ${ending}`;
+    return { ...emptyResult(last.file), failures: [failure] };
+  }
+  const others = files.length > 1 ? ` of this file and ${files.length - 1} more` : '';
+  return { ...emptyResult(files[0] ?? ''), failures: [`the worker process${others} ${ending}`] };
 }
 
 /** Linux may share the CPU among sessions first. A background job has a session of its own, whose priority is lowered too. */

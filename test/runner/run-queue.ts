@@ -17,6 +17,9 @@ export interface QueueOptions {
   readonly patience?: number;
 }
 
+/** No test computes for nearly this long without yielding. */
+const SPIN_LIMIT_MS = 120_000;
+
 export function print(text: string): void {
   process.stdout.write(`${text}\n`);
 }
@@ -29,7 +32,9 @@ export async function runQueue(
   await runJobs(schedule(jobs, readTimes()), slots, async (job) => {
     if (stopsAtFailure && hasFailure(results)) return;
     const limitMs = job.limitMinutes * 60_000 * patience;
-    const options = { root, limitMs, isLive: jobs.length === 1 };
+    const testLimitMs = (job.testMinutes ?? job.limitMinutes) * 60_000 * patience;
+    const spinLimitMs = SPIN_LIMIT_MS * patience;
+    const options = { root, limitMs, testLimitMs, spinLimitMs, isLive: jobs.length === 1 };
     const outcome =
       job.program === undefined
         ? await runJob(job, options)

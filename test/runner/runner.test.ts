@@ -11,19 +11,25 @@ import { runJob } from './run-job.ts';
 import { runProgram } from './run-program.ts';
 import { type Kind, runJobs, schedule } from './schedule.ts';
 import { failUnexpectedSkips } from './skips.ts';
+import type { StallLimits } from './stall-watch.ts';
 import { planStep, STEPS } from './steps.ts';
 import { filesOf, tiers } from './tiers.ts';
 import { withResults } from './times.ts';
 
-async function run(sources: readonly string[], isForcedToExit = false) {
+async function run(
+  sources: readonly string[],
+  isForcedToExit = false,
+  limits: Partial<StallLimits> = {},
+) {
   const root = realpathSync(mkdtempSync(path.join(tmpdir(), 'tonearm-runner-')));
   const files = sources.map((source, at) => {
-    const imports = "import { after, describe, it } from 'node:test';";
+    const imports = "import { after, before, describe, it } from 'node:test';";
     writeFileSync(path.join(root, `${at}.mjs`), `${imports}\n${source}`);
     return `${at}.mjs`;
   });
   try {
-    return await runJob({ files, isForcedToExit }, { root, limitMs: 60_000, isLive: false });
+    const usual = { limitMs: 60_000, testLimitMs: 60_000, spinLimitMs: 60_000 };
+    return await runJob({ files, isForcedToExit }, { root, isLive: false, ...usual, ...limits });
   } finally {
     rmSync(root, { recursive: true });
   }
@@ -93,6 +99,49 @@ describe('the test runner', () => {
     );
     assert.match(output, /cleaned up.*the cause/s);
   });
+
+  for (const [what, hung, failures] of [
+    ['test that waits for nothing', "it('b', () => new Promise(() => {}));", ['b']],
+    ['test that polls for ever', "it('b', async () => { for (;;) await pause(); });", ['b']],
+    ['hook', "before(async () => { for (;;) await pause(); }); it('b', () => {});", ['b', 'a']],
+  ] as const) {
+    it(`times out a ${what}, runs the other tests, and ends`, async () => {
+      const pause = 'const pause = () => new Promise((resolve) => setTimeout(resolve, 20));';
+      const { results, output } = await run(
+        [`${pause} describe('a', () => { ${hung} });`, "it('c', () => {});"],
+        false,
+        { testLimitMs: 200 },
+      );
+      assert.deepEqual(
+        results.map((one) => [one.file, one.passed, ...one.failures]),
+        [
+          ['0.mjs', 0, ...failures],
+          ['1.mjs', 1],
+        ],
+      );
+      assert.match(output, /timed out after 200ms/);
+    });
+  }
+
+  for (const [how, loop] of [
+    ['synchronously', 'for (;;);'],
+    ['in microtasks', 'for (;;) await null;'],
+  ]) {
+    it(`kills a worker whose test spins ${how}, and names the test`, async () => {
+      const { results } = await run(
+        [
+          "it('a', () => {});",
+          `describe('b', () => { it('c', () => {}); it('d', async () => { ${loop} }); });`,
+        ],
+        false,
+        { spinLimitMs: 1000 },
+      );
+      assert.deepEqual(
+        results.map(({ file, failures }) => [file, ...failures]),
+        [['1.mjs', 'b > d: the worker process blocked its event loop for 1 s of CPU time']],
+      );
+    });
+  }
 
   it('runs a job without tracking promises, and still fails it for an unhandled rejection', async () => {
     const { results, output } = await run([

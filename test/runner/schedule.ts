@@ -39,6 +39,8 @@ export interface Job {
   readonly program?: readonly string[];
   /** A job that runs for more than this many minutes counts as hung. */
   readonly limitMinutes: number;
+  /** A test or hook that runs for more than this many minutes fails. Default: `limitMinutes`. */
+  readonly testMinutes?: number;
   readonly kind: Kind;
   /** The Node that runs the files. Default: that of this process. */
   readonly node?: string | undefined;

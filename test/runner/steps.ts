@@ -57,10 +57,7 @@ export function planStep(step: Step, root: string): readonly Job[] {
     default: {
       const tier = tiers[step === 'test' ? 'fast' : step];
       const node = step === 'test' ? newestNode(root) : undefined;
-      // Behind the jobs of all tiers, a background job may get little CPU time until the run ends.
-      return jobsOf(tier, ciFilesOf(tier, root)).map((job) =>
-        job.kind === 'background' ? { ...job, node, limitMinutes: 90 } : { ...job, node },
-      );
+      return jobsOf(tier, ciFilesOf(tier, root)).map((job) => ({ ...job, node }));
     }
   }
 }

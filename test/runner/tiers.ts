@@ -13,6 +13,8 @@ export interface Tier {
   readonly exclude?: readonly string[];
   /** A worker process that runs for more than this many minutes counts as hung. */
   readonly limitMinutes: number;
+  /** A test or hook that runs for more than this many minutes fails. Its subtests count towards that time. */
+  readonly testMinutes: number;
   /** Installs what the tests need, once, so that workers do not race to do it. */
   readonly prepare?: (files: readonly string[]) => Promise<void>;
   /** Divides the files into jobs. */
@@ -148,10 +150,19 @@ export function filesOf({ patterns, exclude = [] }: Tier, root: string): readonl
     .sort();
 }
 
-export function jobsOf({ plan, limitMinutes }: Tier, files: readonly string[]): readonly Job[] {
+/** A starved job's limit leaves time for a report after one of its tests has timed out. */
+const BACKGROUND = {
+  limitMinutes: BACKGROUND_LIMIT_MINUTES + 10,
+  testMinutes: BACKGROUND_LIMIT_MINUTES,
+};
+
+export function jobsOf(
+  { plan, limitMinutes, testMinutes }: Tier,
+  files: readonly string[],
+): readonly Job[] {
   return plan(files).map((job) => ({
     ...job,
-    limitMinutes: job.kind === 'background' ? BACKGROUND_LIMIT_MINUTES : limitMinutes,
+    ...(job.kind === 'background' ? BACKGROUND : { limitMinutes, testMinutes }),
   }));
 }
 
@@ -166,15 +177,33 @@ export const tiers: Readonly<Record<TierName, Tier>> = {
     ],
     exclude: LOCAL,
     limitMinutes: 15,
+    testMinutes: 5,
     plan: inParallel,
   },
-  local: { patterns: LOCAL, limitMinutes: 30, prepare: installKubectlInCi, plan: inParallel },
+  local: {
+    patterns: LOCAL,
+    limitMinutes: 30,
+    testMinutes: 15,
+    prepare: installKubectlInCi,
+    plan: inParallel,
+  },
   integration: {
     patterns: ['test/integration/**/*.test.ts'],
     limitMinutes: 45,
+    testMinutes: 30,
     prepare: installServersAndConnectors,
     plan: inParallel,
   },
-  kubernetes: { patterns: ['test/kubernetes/**/*.test.ts'], limitMinutes: 60, plan: inOneProcess },
-  containers: { patterns: ['test/containers/**/*.test.ts'], limitMinutes: 30, plan: inOneProcess },
+  kubernetes: {
+    patterns: ['test/kubernetes/**/*.test.ts'],
+    limitMinutes: 60,
+    testMinutes: 30,
+    plan: inOneProcess,
+  },
+  containers: {
+    patterns: ['test/containers/**/*.test.ts'],
+    limitMinutes: 30,
+    testMinutes: 20,
+    plan: inOneProcess,
+  },
 };

@@ -12,6 +12,7 @@ import { boundDiffs } from './bounded-diffs.ts';
 import { CpuMeter, SAMPLE_EVERY_MS } from './cpu-meter.ts';
 import { withTrackingSwitch } from './promise-tracking.ts';
 import { emptyResult, type FileResult } from './results.ts';
+import type { Heartbeat } from './stall-watch.ts';
 
 const root = process.cwd();
 const files = process.argv.slice(2);
@@ -24,6 +25,12 @@ const meter = new CpuMeter(ownsNamespace ? 1 : process.pid);
 /** Node imports all files before it runs a test, so the first file's times include those imports. */
 let current = files[0] ?? '';
 let charged = { wallMs: 0, cpuMs: meter.observe(processTable.times()) };
+let running: readonly string[] = [];
+let isForcedToExit = process.env['TONEARM_FORCE_EXIT'] === 'true';
+
+function beat(): void {
+  process.send?.({ file: path.relative(root, current), running } satisfies Heartbeat);
+}
 
 function update(change: (result: FileResult) => Partial<FileResult>): void {
   const result = results.get(current) ?? emptyResult(path.relative(root, current));
@@ -47,22 +54,42 @@ function enter({ nesting, file }: EventData.TestDequeue): void {
   current = file;
 }
 
+function hasTimedOut(error: unknown): boolean {
+  if (!(error instanceof Error)) return false;
+  // The error of a failed hook has the timeout as its cause.
+  return [error.message, error.cause].some(
+    (text) => typeof text === 'string' && text.startsWith('test timed out'),
+  );
+}
+
 // Exit handlers kill the servers that tests have started. They do not run if a signal ends the process directly, so
 // these signals are turned into `process.exit`.
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => process.exit(1));
 process.on('disconnect', () => process.exit(1));
 process.channel?.unref();
 setInterval(charge, SAMPLE_EVERY_MS).unref();
+setInterval(beat, SAMPLE_EVERY_MS).unref();
 
 // A property that names no seed gets this one, so that only a change of code fails it. A soak draws new seeds.
 if (!isSoak) fc.configureGlobal({ seed: 1 });
 boundDiffs();
+beat();
 
 const [stream, stopTracking] = withTrackingSwitch(() =>
   run({ files, isolation: 'none', concurrency: 1 }),
 );
 stream.once('test:dequeue', stopTracking);
 stream.on('test:dequeue', enter);
+// Node emits this event before it calls the test, so the runner learns the name even if the test never yields.
+stream.on('test:dequeue', ({ nesting, name }) => {
+  running = [...running.slice(0, nesting), name];
+  beat();
+});
+stream.on('test:complete', ({ nesting, details }) => {
+  running = running.slice(0, nesting);
+  // A test or hook that has timed out still runs, and may keep the process alive.
+  if (hasTimedOut(details.error)) isForcedToExit = true;
+});
 stream.on('test:pass', ({ name, skip = false, todo = false, details }) => {
   const reason = typeof skip === 'string' ? skip : 'no reason was given';
   if (skip !== false) update(({ skips }) => ({ skips: [...skips, { name, reason }] }));
@@ -79,12 +106,11 @@ stream.on('test:fail', ({ name, details }) => {
 });
 const report = stream.compose<NodeJS.ReadableStream>(spec);
 report.pipe(process.stdout);
-const isForcedToExit = process.env['TONEARM_FORCE_EXIT'] === 'true';
-if (isForcedToExit) {
-  // Node ends a run at `beforeExit`, which an open connection postpones. Its own `forceExit` would cut the report off.
-  await once(stream, 'test:dequeue');
-  after(() => void setImmediate(() => process.emit('beforeExit', 0)));
-}
+// Node ends a run at `beforeExit`, which an open connection postpones. Its own `forceExit` would cut the report off.
+const endIfForced = (): void => {
+  if (isForcedToExit) process.emit('beforeExit', 0);
+};
+void once(stream, 'test:dequeue').then(() => after(() => void setImmediate(endIfForced)));
 await finished(report);
 charge();
 for (current of files) {

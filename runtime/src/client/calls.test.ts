@@ -6,6 +6,7 @@ import { ClusterError, type ErrorCode } from '../foundation/errors.ts';
 import { ReturnedValues } from '../net/core/iproto/call-result.ts';
 import type { CallFunction } from '../server/iproto/iproto-context.ts';
 import { ClientWorld } from '../test-doubles/protocol/client-world.ts';
+import { runUntil } from '../test-doubles/simulated/run-clock.ts';
 import type { CallKind } from './judge-outcome.ts';
 
 const read: CallKind = { isRead: true, isWhole: true, isCrud: true };
@@ -72,7 +73,7 @@ describe('client calls', () => {
     await world.serve('a', never);
     const reading = world.ask(read);
     const writing = world.ask(write);
-    while (world.called.length < 2) await world.clock.advance(10);
+    await runUntil(world.clock, '2 calls', () => world.called.length >= 2, 10);
     await world.serve('b');
     world.network.host('a').die();
     assert.equal(await world.outcome(reading), 'b');
@@ -121,7 +122,7 @@ describe('client calls', () => {
     let isReady = false;
     await world.serve('service', async () => (isReady ? done('ready') : Promise.reject(unknown)));
     const asked = world.ask(write);
-    while (world.called.length < 4) await world.clock.advance(10);
+    await runUntil(world.clock, '4 calls', () => world.called.length >= 4, 10);
     isReady = true;
     assert.equal(await world.outcome(asked), 'ready');
     assert.equal(world.network.host('service').connections, 5);
@@ -199,7 +200,7 @@ describe('client calls', () => {
       });
     const server = await world.serve('a', slow);
     const writing = world.ask(write);
-    while (answers.length === 0) await world.clock.advance(10);
+    await runUntil(world.clock, 'a response', () => answers.length > 0, 10);
     const closing = server.closeClients(1000);
     await world.clock.advance(50);
     await world.serve('b');
@@ -214,7 +215,7 @@ describe('client calls', () => {
     const reason = new Error('enough');
     const giver = new AbortController();
     const asked = [read, write].map((kind) => world.ask(kind, { signal: giver.signal }));
-    while (world.called.length < 2) await world.clock.advance(10);
+    await runUntil(world.clock, '2 calls', () => world.called.length >= 2, 10);
     giver.abort(reason);
     assert.deepEqual(await Promise.all(asked), [reason, 'OUTCOME_UNKNOWN']);
     assert.equal(await world.ask(write, { signal: giver.signal }), reason);

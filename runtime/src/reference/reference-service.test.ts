@@ -5,6 +5,7 @@ import { silentLogger } from '../foundation/logger.ts';
 import { callOwn, type PeerMethod } from '../net/peer-method.ts';
 import { StorageService } from '../replication/storage-service.ts';
 import { capableWhile } from '../test-doubles/capabilities.ts';
+import { runUntilSettled } from '../test-doubles/simulated/run-clock.ts';
 import { SimulatedDisk } from '../test-doubles/simulated/simulated-disk.ts';
 import { SeededRandom } from '../testing/seeded-random.ts';
 import { SimulatedClock } from '../testing/simulated-clock.ts';
@@ -106,12 +107,8 @@ class Group {
     for (const { service } of leaders) service.run(ended.signal).catch(assert.ifError);
   }
 
-  async finish<T>(work: Promise<T>): Promise<T> {
-    const ended = new AbortController();
-    const end = (): void => ended.abort();
-    work.then(end, end);
-    while (!ended.signal.aborted) await this.clock.advance(1);
-    return work;
+  finish<T>(work: Promise<T>): Promise<T> {
+    return runUntilSettled(this.clock, 'the request', work, 1);
   }
 
   get values(): readonly unknown[] {

@@ -3,6 +3,7 @@ import { describe, it } from 'node:test';
 import { topologySchema } from '../contract/cluster-config.ts';
 import type { Seat } from '../contract/provider-records.ts';
 import { ClusterError } from '../foundation/errors.ts';
+import { runUntilSettled } from '../test-doubles/simulated/run-clock.ts';
 import { SimulatedNetwork } from '../test-doubles/simulated/simulated-peers.ts';
 import { SeededRandom } from '../testing/seeded-random.ts';
 import { SimulatedClock } from '../testing/simulated-clock.ts';
@@ -51,11 +52,8 @@ class Fixture {
     return absence;
   }
 
-  async pass<T>(task: Promise<T>): Promise<T> {
-    const ended = new AbortController();
-    const done = task.finally(() => ended.abort());
-    while (!ended.signal.aborted && (await this.clock.next()));
-    return done;
+  pass<T>(task: Promise<T>): Promise<T> {
+    return runUntilSettled(this.clock, 'the task', task);
   }
 
   async wait(ms: number): Promise<void> {

@@ -7,6 +7,7 @@ import { encode } from '../net/core/msgpack/encode.ts';
 import type { Reader, Transaction } from '../storage/core/engine.ts';
 import type { Disk } from '../storage/disk.ts';
 import type { DataRequest } from '../storage/iproto-storage.ts';
+import { runUntilSettled } from '../test-doubles/simulated/run-clock.ts';
 import { SimulatedDisk } from '../test-doubles/simulated/simulated-disk.ts';
 import { SeededRandom } from '../testing/seeded-random.ts';
 import { SimulatedClock } from '../testing/simulated-clock.ts';
@@ -241,7 +242,8 @@ describe("a leader's storage", () => {
       const write = assert.rejects(fixture.storage.write(insert(1)), refused('OUTCOME_UNKNOWN'));
       await fixture.settle();
       await end(fixture);
-      await write;
+      // The clock stands still, because the write would otherwise time out with the same error.
+      await runUntilSettled(fixture.clock, 'the pending write', write, 0);
       if (name === 'it takes too long') return;
       await assert.rejects(fixture.storage.write(insert(2)), refused('NO_LEADER'));
     });

@@ -60,3 +60,13 @@ describe('isOneOf', () => {
     for (const error of others) assert.ok(!isOneOf([NOT_RUN], error), error.message);
   });
 });
+
+it('ends a wait whose attempt never returns, and says what it waited for', async (t) => {
+  t.mock.timers.enable({ apis: ['setTimeout'] });
+  const waiting = waitUntil('a leader', () => new Promise<never>(() => undefined), 1000);
+  t.mock.timers.tick(61_000);
+  await assert.rejects(waiting, {
+    message: /a leader/,
+    cause: new Error('one attempt did not end within 61000 ms'),
+  });
+});

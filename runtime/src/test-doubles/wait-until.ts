@@ -20,6 +20,8 @@ export const NOT_RUN =
 export const NOT_FOUND = /\b(ENOENT|NotFound)\b/;
 
 const CODE = /\b[A-Z][A-Z_]+\b/g;
+/** An attempt may outlast the timeout of its wait by this much, so that a slow request can fail with its own error. */
+const PROBE_GRACE_MS = 60_000;
 
 /** Carries an error that the test expects from a probe to the wait that called it. */
 class Expected extends Error {}
@@ -75,6 +77,19 @@ function expecting<T>(
   };
 }
 
+async function within<T>(limitMs: number, probe: Probe<T>): Promise<T | undefined | false> {
+  let timer: NodeJS.Timeout | undefined;
+  const overdue = new Promise<never>((_, reject) => {
+    const giveUp = (): void => reject(new Error(`one attempt did not end within ${limitMs} ms`));
+    timer = setTimeout(giveUp, limitMs);
+  });
+  try {
+    return await Promise.race([probe(), overdue]);
+  } finally {
+    clearTimeout(timer);
+  }
+}
+
 /** Resolves with the first value of `probe` that is neither undefined nor false. */
 export async function waitUntil<T>(
   what: string,
@@ -86,7 +101,7 @@ export async function waitUntil<T>(
   let last: unknown;
   for (;;) {
     try {
-      const value = await probe();
+      const value = await within(timeoutMs + PROBE_GRACE_MS, probe);
       if (value !== undefined && value !== false) return value;
     } catch (error) {
       if (!(error instanceof Expected))

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { runUntilSettled } from '../test-doubles/simulated/run-clock.ts';
 import { SimulatedClock } from './simulated-clock.ts';
 
 /** Runs several timers and promise chains, one of them long, and records the time and order of their events. */
@@ -34,6 +35,27 @@ describe('a simulated clock', () => {
       ]);
     });
   }
+
+  it('names a loop that keeps it from advancing', async () => {
+    const clock = new SimulatedClock({ isAlone: true });
+    const sleepForEver = async (): Promise<void> => {
+      for (;;) await clock.sleep(-1);
+    };
+    void sleepForEver();
+    await assert.rejects(
+      async () => {
+        while (await clock.next());
+      },
+      { message: /stuck at 0 ms, because a loop keeps sleeping for -1 ms/, stack: /sleepForEver/ },
+    );
+  });
+
+  it('gives up on work that never ends, and names it', async () => {
+    const clock = new SimulatedClock({ isAlone: true });
+    await assert.rejects(runUntilSettled(clock, 'the join', new Promise(() => undefined)), {
+      message: 'not within 0 simulated ms: the end of the join',
+    });
+  });
 
   it('still yields to the event loop occasionally with isAlone', async () => {
     const clock = new SimulatedClock({ isAlone: true });

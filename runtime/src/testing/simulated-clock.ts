@@ -16,12 +16,17 @@ export interface SimulatedClockOptions {
 
 /** With `isAlone`, the clock yields to the event loop once per this many events. */
 const EVENTS_IN_A_TURN = 16;
+/** After this many timers at one instant, the code under test is taken to be in an endless loop. */
+const TIMERS_AT_ONCE_MAX = 1_000_000;
 
 /** A clock that advances only on request. The same sleeps end in the same order in every run. */
 export class SimulatedClock implements Clock {
   readonly #eventsInTurn: number;
   #nowMs = 0;
   #events = 0;
+  #firedAtOnce = 0;
+  /** Its stack shows who keeps the clock from advancing. */
+  #standstill: Error | undefined;
   /** Timers are kept in creation order, so that the older one fires first when two are due at the same time. */
   readonly #timers: Timer[] = [];
 
@@ -38,6 +43,10 @@ export class SimulatedClock implements Clock {
   }
 
   sleep(delayMs: number, signal?: AbortSignal): Promise<void> {
+    if (this.#firedAtOnce >= TIMERS_AT_ONCE_MAX && delayMs <= 0)
+      this.#standstill = new Error(
+        `The simulated clock is stuck at ${this.#nowMs} ms, because a loop keeps sleeping for ${delayMs} ms.`,
+      );
     return new Promise((resolve, reject) => {
       if (signal?.aborted === true) {
         reject(signal.reason as Error);
@@ -60,13 +69,18 @@ export class SimulatedClock implements Clock {
     });
   }
 
-  /** Lets pending work run, and then jumps to the next timer and fires it. Resolves with false if there is none. */
+  /**
+   * Lets pending work run, and then jumps to the next timer and fires it. Resolves with false if there is none. Rejects
+   * if an endless series of sleeps without a delay keeps the time from advancing.
+   */
   async next(): Promise<boolean> {
     await this.#settled();
+    if (this.#standstill !== undefined) throw this.#standstill;
     const index = this.#soonest();
     const timer = this.#timers[index];
     if (timer === undefined) return false;
     this.#remove(index);
+    this.#firedAtOnce = timer.dueMs > this.#nowMs ? 0 : this.#firedAtOnce + 1;
     this.#nowMs = Math.max(this.#nowMs, timer.dueMs);
     timer.fire();
     return true;
@@ -81,6 +95,7 @@ export class SimulatedClock implements Clock {
       if (!due) break;
       await this.next();
     }
+    if (endMs > this.#nowMs) this.#firedAtOnce = 0;
     this.#nowMs = endMs;
     await new Promise((resolve) => setImmediate(resolve));
   }

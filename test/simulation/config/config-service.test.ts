@@ -21,6 +21,10 @@ import type { Json } from '../../../runtime/src/contract/json.ts';
 import { decisionSchema } from '../../../runtime/src/contract/provider-records.ts';
 import type { ConfigPatch } from '../../../runtime/src/contract/two-phase.ts';
 import { ClusterError } from '../../../runtime/src/foundation/errors.ts';
+import {
+  runUntil,
+  runUntilSettled,
+} from '../../../runtime/src/test-doubles/simulated/run-clock.ts';
 import { ConfigWorld, type SimulatedInstance } from './config-world.ts';
 
 const REPLICA_SET = 'dddddddd-dddd-4ddd-addd-dddddddddddd';
@@ -83,13 +87,8 @@ class Story {
   ): Promise<PatchResult> {
     const { service } = this.at(index);
     assert.ok(service !== undefined);
-    const settled = new AbortController();
-    const outcome = service
-      .patch(patch, { author: 'test', message: 'story', ...options })
-      .finally(() => settled.abort());
-    outcome.catch(() => undefined);
-    while (!settled.signal.aborted) await this.world.clock.next();
-    return outcome;
+    const outcome = service.patch(patch, { author: 'test', message: 'story', ...options });
+    return runUntilSettled(this.world.clock, 'the config change', outcome);
   }
 
   async refusal(
@@ -206,7 +205,7 @@ for (const hasProvider of [true, false]) {
       const story = await Story.bootstrapped(hasProvider);
       const victim = story.at(0);
       void victim.service?.patch({ a: { x: 1 } }, { author: 'test', message: '' });
-      while (story.at(1).service?.lock === undefined) await story.world.clock.next();
+      await runUntil(story.world.clock, 'a lock', () => story.at(1).service?.lock !== undefined);
       victim.kill();
       await story.world.clock.advance(1000);
       assert.ok(story.at(1).service?.lock !== undefined, 'a lock is not given up lightly');
@@ -516,7 +515,7 @@ describe('ConfigService and its state provider', () => {
     const story = await Story.bootstrapped();
     const { store, providerConfig } = story.world;
     void story.at(0).service?.patch({ a: { x: 1 } }, { author: 'test', message: '' });
-    while (story.at(1).service?.lock === undefined) await story.world.clock.next();
+    await runUntil(story.world.clock, 'a lock', () => story.at(1).service?.lock !== undefined);
     story.at(0).kill();
     const { changeId } = story.at(1).service?.lock?.change ?? assert.fail();
     const key = `${providerConfig.prefix}config/decision/${changeId}`;
@@ -617,11 +616,7 @@ describe('a repair without a state provider', () => {
       config: service ?? assert.fail(),
       peers: story.world.network.peersFor(address),
     };
-    const settled = new AbortController();
-    const outcome = action(options, names).finally(() => settled.abort());
-    outcome.catch(() => undefined);
-    while (!settled.signal.aborted) await story.world.clock.next();
-    return outcome;
+    return runUntilSettled(story.world.clock, 'the config change', action(options, names));
   }
 
   /** Builds a cluster that is stuck in a config change: instance 3 coordinates it, and dies after the prepare phase. */
@@ -630,7 +625,7 @@ describe('a repair without a state provider', () => {
     void story.at(3).service?.patch({ a: { x: 1 } }, { author: 'test', message: '' });
     const areLocked = (): boolean =>
       story.instances.slice(0, 3).every(({ service }) => service?.lock !== undefined);
-    while (!areLocked()) await story.world.clock.next();
+    await runUntil(story.world.clock, 'all locks', areLocked);
     story.at(3).kill();
     await story.world.clock.advance(60_000);
     assert.match(story.at(0).service?.issues()[0]?.message ?? '', /tonearm repair disable/);

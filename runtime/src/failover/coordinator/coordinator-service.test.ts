@@ -3,6 +3,7 @@ import { describe, it } from 'node:test';
 import { topologySchema } from '../../contract/cluster-config.ts';
 import { type Appointment, providerKeys } from '../../contract/provider-records.ts';
 import { silentLogger } from '../../foundation/logger.ts';
+import { runUntil } from '../../test-doubles/simulated/run-clock.ts';
 import { SimulatedNetwork } from '../../test-doubles/simulated/simulated-peers.ts';
 import { SimulatedStateProvider } from '../../test-doubles/simulated/simulated-state-provider.ts';
 import { SimulatedStore } from '../../test-doubles/simulated/simulated-store.ts';
@@ -318,7 +319,12 @@ describe('the coordinator', () => {
     await coordinator.configure({ ...topology, failover });
     const leaders: string[] = [];
     for (let term = 2; term < 5; term++) {
-      while (appointment()?.term !== term) await clock.advance(100);
+      await runUntil(
+        clock,
+        `an appointment for term ${term}`,
+        () => appointment()?.term === term,
+        100,
+      );
       leaders.push(appointment()?.leader ?? '');
     }
     assert.deepEqual(leaders, [B, A, B]);

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { beforeEach, describe, it } from 'node:test';
 import { ClusterError } from '../../foundation/errors.ts';
 import { silentLogger } from '../../foundation/logger.ts';
+import { runUntilSettled } from '../../test-doubles/simulated/run-clock.ts';
 import { SimulatedDisk } from '../../test-doubles/simulated/simulated-disk.ts';
 import { SeededRandom } from '../../testing/seeded-random.ts';
 import { SimulatedClock } from '../../testing/simulated-clock.ts';
@@ -26,15 +27,8 @@ describe('granted peer leases', () => {
     return started;
   };
   /** Advances virtual time until the work has settled. */
-  const settled = async <T>(work: Promise<T>): Promise<T> => {
-    const progress = { isDone: false };
-    const end = (): void => {
-      progress.isDone = true;
-    };
-    work.then(end, end);
-    while (!progress.isDone) await clock.advance(1);
-    return work;
-  };
+  const settled = <T>(work: Promise<T>): Promise<T> =>
+    runUntilSettled(clock, 'the request', work, 1);
   const promise = (isOver: () => Promise<boolean> = alive): Promise<string> =>
     settled(grants.promise(isOver, async () => 'promised'));
   const assertRefused = async (work: Promise<unknown>, atMostMs: number): Promise<void> => {

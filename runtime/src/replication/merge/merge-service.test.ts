@@ -17,6 +17,7 @@ import type { MemoryTransaction } from '../../storage/core/memory/memory-transac
 import type { FieldOptions, IndexOptions } from '../../storage/core/spaces/space-definition.ts';
 import type { Batch } from '../../storage/wal/core/log-format.ts';
 import { capableWhile } from '../../test-doubles/capabilities.ts';
+import { runUntilSettled } from '../../test-doubles/simulated/run-clock.ts';
 import { SimulatedDisk } from '../../test-doubles/simulated/simulated-disk.ts';
 import { SimulatedNetwork } from '../../test-doubles/simulated/simulated-peers.ts';
 import { SeededRandom } from '../../testing/seeded-random.ts';
@@ -162,12 +163,8 @@ class Fork {
     return fork;
   }
 
-  async finish<T>(work: Promise<T>): Promise<T> {
-    const ended = new AbortController();
-    const end = (): void => ended.abort();
-    work.then(end, end);
-    while (!ended.signal.aborted) await this.clock.advance(1);
-    return work;
+  finish<T>(work: Promise<T>): Promise<T> {
+    return runUntilSettled(this.clock, 'the request', work, 1);
   }
 
   call<M extends PeerMethod>(method: M, body: object = {}): Promise<PeerReply<M>> {

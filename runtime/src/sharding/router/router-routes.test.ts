@@ -6,6 +6,7 @@ import { SpaceCache } from '../../crud/router/space-cache.ts';
 import { StorageCalls } from '../../crud/router/storage-calls.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import { PeerError } from '../../net/peers.ts';
+import { runUntilSettled } from '../../test-doubles/simulated/run-clock.ts';
 import { SimulatedClock } from '../../testing/simulated-clock.ts';
 import { RouterService } from './router-service.ts';
 import { makeVshard } from './vshard-access.ts';
@@ -93,13 +94,8 @@ class World {
     return this.#end(spaces.load('default', call.timeoutMs));
   }
 
-  async #end(done: Promise<unknown>): Promise<unknown> {
-    const settled = done.then(
-      () => true,
-      () => true,
-    );
-    while (!(await Promise.race([settled, Promise.resolve(false)])) && (await this.clock.next()));
-    return done;
+  #end(done: Promise<unknown>): Promise<unknown> {
+    return runUntilSettled(this.clock, 'the call', done);
   }
 
   #answer(address: string, method: string, body: unknown): unknown {

@@ -3,6 +3,7 @@ import { describe, it } from 'node:test';
 import { topologySchema, type VshardGroups } from '../../contract/cluster-config.ts';
 import { ClusterError, type ErrorCode } from '../../foundation/errors.ts';
 import { PeerError, type Peers } from '../../net/peers.ts';
+import { runUntilSettled } from '../../test-doubles/simulated/run-clock.ts';
 import { SimulatedClock } from '../../testing/simulated-clock.ts';
 import type { BucketCall } from '../buckets/bucket-call.ts';
 import { RouterService } from './router-service.ts';
@@ -82,12 +83,7 @@ function routerWith(
       timeoutMs: 1000,
       ...over,
     });
-    const settled = done.then(
-      () => true,
-      () => true,
-    );
-    while (!(await Promise.race([settled, Promise.resolve(false)])) && (await clock.next()));
-    return done;
+    return runUntilSettled(clock, 'the call', done);
   };
   return { call, asked, router };
 }

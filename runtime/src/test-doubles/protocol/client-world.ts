@@ -15,6 +15,7 @@ import { SimulatedClock } from '../../testing/simulated-clock.ts';
 import { failureLog } from '../failure-log.ts';
 import { ReferenceIprotoStorage } from '../reference-engine/reference-iproto-storage.ts';
 import { MemoryNetwork } from '../simulated/memory-network.ts';
+import { runUntilSettled } from '../simulated/run-clock.ts';
 
 export class ClientWorld {
   readonly clock = new SimulatedClock();
@@ -70,12 +71,7 @@ export class ClientWorld {
   }
 
   /** Advances the clock until `asked` resolves. */
-  async outcome(asked: Promise<unknown>): Promise<unknown> {
-    let answer: { readonly value: unknown } | undefined;
-    void asked.then((value) => {
-      answer = { value };
-    });
-    while (answer === undefined) await this.clock.advance(10);
-    return answer.value;
+  outcome(asked: Promise<unknown>): Promise<unknown> {
+    return runUntilSettled(this.clock, "the client's call", asked, 10);
   }
 }

@@ -15,6 +15,7 @@ import { SeededRandom } from '../../testing/seeded-random.ts';
 import { SimulatedClock } from '../../testing/simulated-clock.ts';
 import { capableWhile } from '../capabilities.ts';
 import { typedCalls } from '../protocol/typed-calls.ts';
+import { runUntilSettled } from '../simulated/run-clock.ts';
 import { SimulatedRowDatabase } from '../simulated/simulated-row-database.ts';
 import { wireCopy } from '../simulated/wire-copy.ts';
 import { EngineStorage } from './engine-storage.ts';
@@ -185,13 +186,8 @@ export class MovingBuckets {
   }
 
   /** Advances the clock until `work` settles. */
-  async passing<T>(work: Promise<T>): Promise<T> {
-    const over = { isTrue: false };
-    const done = work.finally(() => {
-      over.isTrue = true;
-    });
-    while (!over.isTrue) await this.clock.advance(1);
-    return done;
+  passing<T>(work: Promise<T>): Promise<T> {
+    return runUntilSettled(this.clock, 'the work on the buckets', work, 1);
   }
 
   async call(_from: string, to: string, method: string, body: unknown): Promise<unknown> {
