@@ -123,6 +123,19 @@ describe('the test runner', () => {
     });
   }
 
+  it('ends a job whose top-level hook has timed out and still polls', async () => {
+    const hook =
+      'async () => { for (;;) await new Promise((resolve) => setTimeout(resolve, 20)); }';
+    const { results, output } = await run([`after(${hook}); it('a', () => {});`], false, {
+      testLimitMs: 200,
+    });
+    assert.deepEqual(
+      results.map(({ passed, failures }) => [passed, failures.length]),
+      [[1, 1]],
+    );
+    assert.match(output, /timed out after 200ms/);
+  });
+
   for (const [how, loop] of [
     ['synchronously', 'for (;;);'],
     ['in microtasks', 'for (;;) await null;'],

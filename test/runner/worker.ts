@@ -111,6 +111,12 @@ const endIfForced = (): void => {
   if (isForcedToExit) process.emit('beforeExit', 0);
 };
 void once(stream, 'test:dequeue').then(() => after(() => void setImmediate(endIfForced)));
+// Node reports a failed top-level `after` hook under its file's name, and skips the remaining hooks, including that one.
+stream.on('test:fail', ({ name, file, details }) => {
+  if (name !== file) return;
+  if (hasTimedOut(details.error)) isForcedToExit = true;
+  setImmediate(endIfForced);
+});
 await finished(report);
 charge();
 for (current of files) {
