@@ -3,7 +3,7 @@
  * three nodes, so the third node is its spare. The lane goes on with two nodes.
  */
 import assert from 'node:assert/strict';
-import { closeSync, globSync, openSync, readFileSync, writeSync } from 'node:fs';
+import { globSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { despite, eventually } from '../support/wait-until.ts';
@@ -54,21 +54,28 @@ describe('a cluster that loses copies', {
   it('rebuilds a follower whose WAL is damaged, and keeps the damaged file', async () => {
     const follower = await employees.followerOf(SET);
     const folder = await field(await volumeOf(follower), '.spec.local.path');
-    await withTraffic({ kubernetes, employees }, 'WAL damaged', async (traffic) => {
+    const signal = (name: 'STOP' | 'KILL') =>
+      nodes!.signal(
+        { namespace: employees.namespace, pod: follower },
+        name,
+        ({ command }, at) => at > 0 && command.some((word) => word.endsWith('main.js')),
+      );
+    await withTraffic({ kubernetes, employees }, 'WAL damaged', async () => {
+      // The background rereading would replace a damaged segment with a snapshot, so that nothing needs a rebuild. The
+      // process is therefore frozen before the damage, and never runs again.
+      await signal('STOP');
       const segment = globSync(`${folder}/**/log/*`).toSorted().at(-1) ?? assert.fail(folder);
-      const snapshots = (): string[] => globSync(path.join(segment, '../../snapshot/*.snap'));
-      const earlier = snapshots();
-      const damaged = flipLastBit(segment);
-      await traffic.goesOn();
-      await employees.replacePod(follower);
+      const damaged = flipMiddleBit(segment);
+      await signal('KILL');
+      const kept = `${folder}/**/aside/*-rebuild/log/${path.basename(segment)}`;
+      await kubernetes.waitUntil(
+        'the damaged WAL to be set aside',
+        () => globSync(kept).length > 0,
+      );
       await redundant();
-      // The background rereading may find the damage first. It then writes a snapshot that replaces the segment, and
-      // renames the segment only later, which the restart can forestall.
-      const name = path.basename(segment);
-      const kept = [`${folder}/**/aside/**/${name}*`, `${segment}.damaged`];
-      if (snapshots().some((one) => !earlier.includes(one))) kept.push(segment);
-      assert.ok(
-        globSync(kept).some((file) => file !== segment || readFileSync(file).includes(damaged)),
+      assert.deepEqual(
+        globSync(kept).map((file) => readFileSync(file).includes(damaged)),
+        [true],
       );
     });
   });
@@ -141,12 +148,11 @@ describe('a cluster that loses copies', {
   });
 });
 
-/** Changes the file in place, because the instance is still appending to it. Returns the bytes up to the damage. */
-function flipLastBit(file: string): Buffer {
+/** Damages a row that later rows follow, which a crash cannot explain. Returns the bytes up to the damage. */
+function flipMiddleBit(file: string): Buffer {
   const bytes = readFileSync(file);
-  const offset = bytes.findLastIndex((byte) => byte !== 0);
-  const descriptor = openSync(file, 'r+');
-  writeSync(descriptor, Uint8Array.of(bytes[offset]! ^ 1), 0, 1, offset);
-  closeSync(descriptor);
-  return readFileSync(file).subarray(0, offset + 1);
+  const offset = Math.floor(bytes.findLastIndex((byte) => byte !== 0) / 2);
+  bytes[offset]! ^= 1;
+  writeFileSync(file, bytes);
+  return bytes.subarray(0, offset + 1);
 }
