@@ -46,7 +46,9 @@ export class IprotoClient {
   readonly ended: Promise<void>;
   #sync = 0;
   #out: Uint8Array[] = [];
-  #in = new Uint8Array();
+  #in: Uint8Array[] = [];
+  /** The bytes that the reply in `#in` still lacks. Joining its chunks at each arrival would take quadratic time. */
+  #missing = 0;
   #isOpen = true;
 
   private constructor(socket: Socket, rest: Uint8Array) {
@@ -128,17 +130,21 @@ export class IprotoClient {
   }
 
   #received(chunk: Uint8Array): void {
-    const bytes = this.#in.length === 0 ? chunk : Buffer.concat([this.#in, chunk]);
+    this.#in.push(chunk);
+    this.#missing -= chunk.length;
+    if (this.#missing > 0) return;
+    const bytes = this.#in.length === 1 ? chunk : Buffer.concat(this.#in);
     let at = 0;
     while (at < bytes.length) {
       const length = frameLength(bytes, at, bytes.length);
       if (length < 0) break;
       const begin = at + lengthSize(bytes[at] ?? 0);
-      if (begin + length > bytes.length) break;
+      this.#missing = begin + length - bytes.length;
+      if (this.#missing > 0) break;
       at = begin + length;
       this.#reply(bytes.subarray(begin, at));
     }
-    this.#in = bytes.slice(at);
+    this.#in = at === bytes.length ? [] : [bytes.subarray(at)];
   }
 
   #reply(frame: Uint8Array): void {
