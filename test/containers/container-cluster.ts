@@ -8,6 +8,7 @@ import { bucketIdStrCrc32 } from '../../runtime/src/sharding/core/bucket-id.ts';
 import { type Answer, asJson, sendAsAdmin } from '../../runtime/src/testing/admin-request.ts';
 import { firstSections } from '../../runtime/src/testing/cluster/first-config.ts';
 import { imageNames } from '../kubernetes/images/build-images.ts';
+import { IprotoClient } from '../support/clients/iproto-client.ts';
 import { employeesLayout } from '../support/clusters/first-config.ts';
 import { despite, ignoring, UNANSWERED, UNREACHABLE, waitUntil } from '../support/wait-until.ts';
 import { Container, Networks } from './container.ts';
@@ -49,6 +50,13 @@ export class ContainerInstance {
     const { host, port } = await this.container.address();
     const request = { ...asJson(body), cookie: COOKIE, timeoutMs };
     return sendAsAdmin(method, `http://${host}:${port}${url}`, request);
+  }
+
+  /** Opens a connection to the binary port, and closes it after `use`. */
+  async withClient<T>(use: (client: IprotoClient) => Promise<T>): Promise<T> {
+    const { host, port } = await this.container.address(IPROTO_PORT);
+    const client = await IprotoClient.connect(port, { host, user: 'admin', password: COOKIE });
+    return use(client).finally(() => client.close());
   }
 
   async status(timeoutMs?: number): Promise<InstanceStatus> {
@@ -216,6 +224,13 @@ async function startInstance(name: string, networks: Networks): Promise<Containe
     TONEARM_CLUSTER_UUID: CLUSTER_UUID,
   };
   const ready = Wait.forHttp('/health/live', HTTP_PORT);
-  const options = { name, image: images.employees, environment, port: HTTP_PORT, ready };
+  const options = {
+    name,
+    image: images.employees,
+    environment,
+    port: HTTP_PORT,
+    otherPorts: [IPROTO_PORT],
+    ready,
+  };
   return new ContainerInstance(await Container.start(options, networks));
 }

@@ -26,6 +26,7 @@ export interface ContainerOptions {
   readonly files?: readonly { readonly content: string; readonly target: string }[];
   /** The port that is published to the test. */
   readonly port: number;
+  readonly otherPorts?: readonly number[];
   readonly ready: WaitStrategy;
 }
 
@@ -34,7 +35,7 @@ export class Container {
   readonly #handle: Handle;
   readonly #port: number;
   readonly #networks: Networks;
-  #published: number | undefined;
+  readonly #published = new Map<number, number>();
 
   private constructor(options: ContainerOptions, handle: Handle, networks: Networks) {
     this.name = options.name;
@@ -47,7 +48,7 @@ export class Container {
     let generic = new GenericContainer(options.image)
       .withUser('0:0')
       .withNetwork(networks.test)
-      .withExposedPorts(options.port)
+      .withExposedPorts(options.port, ...(options.otherPorts ?? []))
       .withEnvironment({ ...options.environment })
       .withCopyContentToContainer([...(options.files ?? [])])
       .withWaitStrategy(options.ready)
@@ -63,21 +64,23 @@ export class Container {
   }
 
   /** Returns the address for the test to use. The published port may change with each start or network change. */
-  async address(): Promise<{ readonly host: string; readonly port: number }> {
+  async address(inner = this.#port): Promise<{ readonly host: string; readonly port: number }> {
     const { host } = (await getContainerRuntimeClient()).info.containerRuntime;
-    if (this.#published === undefined) {
+    let port = this.#published.get(inner);
+    if (port === undefined) {
       const { NetworkSettings: settings } = await this.#handle.inspect();
-      const [binding] = settings.Ports[`${this.#port}/tcp`] ?? [];
+      const [binding] = settings.Ports[`${inner}/tcp`] ?? [];
       if (binding === undefined) throw new Error(`${this.name} has no published port`);
-      this.#published = Number(binding.HostPort);
+      port = Number(binding.HostPort);
+      this.#published.set(inner, port);
     }
-    return { host, port: this.#published };
+    return { host, port };
   }
 
   /** Drops all packets between this container and the others, without closing any connection. */
   async cut(): Promise<void> {
     await this.#networks.cluster().disconnect({ Container: this.#handle.id, Force: true });
-    this.#published = undefined;
+    this.#published.clear();
   }
 
   async mend(): Promise<void> {
@@ -85,17 +88,17 @@ export class Container {
       Container: this.#handle.id,
       EndpointConfig: { Aliases: [this.name] },
     });
-    this.#published = undefined;
+    this.#published.clear();
   }
 
   async kill(): Promise<void> {
     await this.#handle.kill();
-    this.#published = undefined;
+    this.#published.clear();
   }
 
   async start(): Promise<void> {
     await this.#handle.start();
-    this.#published = undefined;
+    this.#published.clear();
   }
 
   async log(): Promise<string> {

@@ -2,10 +2,12 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { LEADER_PENDING } from '../support/clients/crud-calls.ts';
 import { despite, waitUntil } from '../support/wait-until.ts';
 import { EmployeeWriter } from '../support/workloads/employee-writer.ts';
 import { LeaderWatch } from '../support/workloads/leader-watch.ts';
 import { ContainerCluster } from './container-cluster.ts';
+import { DirectRow } from './direct-row.ts';
 
 /** The time after which any leader lease has expired, even one that had just been renewed. */
 const LEASE_MS = 2500;
@@ -39,14 +41,27 @@ describe('failover in containers', () => {
     await Promise.all(writers.map((writer) => writer.acknowledges(20)));
   };
 
-  it('replaces a leader that loses its network, which does not lead after it returns', async () => {
+  it('replaces a leader that is cut off, which then serves no stale read and accepts no write', async () => {
     const old = await cluster.settled(0);
+    const id = ['a', 'b', 'c', 'd', 'e'].find((one) => cluster.setOf(one) === 0) ?? assert.fail();
+    const row = new DirectRow(id);
+    await row.write(old, 'before the cut');
+    assert.equal(await row.read(old), 'before the cut');
+
     await old.container.cut();
     const next = await cluster.leaderOf(0, old);
+    await row.write(next, 'at the successor');
+    await Promise.all([
+      assert.rejects(row.read(old), LEADER_PENDING),
+      assert.rejects(row.write(old, 'at the old leader'), LEADER_PENDING),
+      assert.rejects(row.update(old, 'at the old leader'), /error 7: .* accepts no writes/),
+    ]);
     await writesGoOn();
     assert.equal((await old.status()).replicaSet?.writable, false);
+
     await old.container.mend();
     assert.equal(await cluster.settled(0), next);
+    assert.equal(await row.read(next), 'at the successor');
   });
 
   it('replaces a leader whose container was killed, which rejoins with its rows', async () => {

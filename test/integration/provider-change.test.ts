@@ -1,5 +1,6 @@
 /**
- * Changes the failover mode, the state provider and its credentials under writes. No acknowledged write may be lost.
+ * Changes the failover mode, the state provider and its credentials under writes, and kills a leader in the modes without
+ * a provider. No acknowledged write may be lost, except by the kill in mode `eventual`.
  */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
@@ -22,6 +23,7 @@ const PREFIX = '/live/';
 const NOWHERE = 'http://127.0.0.1:1';
 /** The IPROTO errors of an instance that is no longer the leader, or lost leadership during the request. */
 const DEPOSED = /\berror (7|78|116):/;
+const FAILOVER_SECONDS = 3;
 
 const userOf = (username: string): object => ({ username, password: 'secret' });
 
@@ -167,4 +169,35 @@ describe('a running cluster', { skip }, () => {
       });
     }
   });
+
+  /** Kills the leader under writes, checks its successor's rows, writes there, and lets the old leader return. */
+  async function killLeader(mode: 'raft' | 'eventual'): Promise<void> {
+    await underWrites(() => change({ mode, failover_timeout: FAILOVER_SECONDS }));
+    if (mode === 'eventual')
+      await set.wait(
+        'the first of the priority leads',
+        async () => (await set.settled()) === set.instances[0],
+      );
+    const load = await startLoad();
+    const old = await set.leader();
+    assert.deepEqual(load.refusals, []);
+    await old.crash();
+    await load.finish();
+    // The leader acknowledges alone in this mode, so only the rows of earlier loads, which all members had, must survive.
+    if (mode === 'eventual') writers.forgetAcknowledgements();
+    const successor = await set.leader();
+    const { rows, violations } = await writers.read(successor);
+    assert.deepEqual([...violations, ...writers.settle(rows).violations], []);
+    const next = await writers.load(successor, 'steady');
+    await set.wait('the successor acknowledges writes', () => next.acknowledgements > 20);
+    old.start();
+    await finish(next);
+    assert.deepEqual([load.surprises, next.surprises], [[], []]);
+  }
+
+  it('replaces a leader that is killed in mode raft, and loses no acknowledged write', () =>
+    killLeader('raft'));
+
+  it('replaces a leader that is killed in mode eventual, and all members end with the same rows', () =>
+    killLeader('eventual'));
 });

@@ -2,6 +2,8 @@
  * Names the test that shows each feature on real processes. CI fails unless every one of them runs and passes
  * (`missing-tests.ts`), so a feature cannot lose its last such test unnoticed. Whoever renames, moves or deletes one of
  * these tests names its replacement here.
+ *
+ * The tests of tracing, the GraphQL API and the migration from Cartridge run their instances inside the test's process.
  */
 
 /** The title is that of a test in the file, or in a module that the file takes steps from. */
@@ -17,13 +19,13 @@ export const FEATURE_TESTS: FeatureTests = {
     'test/local/reload.test.ts',
     'serves the new code of imported files, in the same process and term, with the same rows',
   ],
-  'Idempotency keys': [
-    'examples/shop/test/shop.test.ts',
-    'charges once for a repeated idempotency key',
+  'Mutations and their retries': [
+    'test/integration/releases/mixed-mutations.test.ts',
+    'runs each mutation once through leader kills, beside instances of 0.3.0',
   ],
-  'Reference spaces': [
-    'examples/shop/test/shop.test.ts',
-    'charges the current price, and keeps it in the order',
+  'Reference spaces, which hold the prices of the shop': [
+    'test/integration/shop-page.test.ts',
+    'shows a transfer from one window in the other, and a new order',
   ],
   'Faulty functions, overload, merges, a second site, hibernation, restoring a replica set, and full storages':
     [
@@ -74,8 +76,8 @@ export const FEATURE_TESTS: FeatureTests = {
   ],
   crud: ['test/integration/crud-connectors.test.ts', 'are also served over HTTP'],
   'Tarantool connectors': [
-    'test/integration/connectors.test.ts',
-    'gets the same responses from an instance as from Tarantool',
+    'test/integration/crud-connectors.test.ts',
+    'write rows to the buckets that the rows name',
   ],
   'Import and export': [
     'test/local/import-export.test.ts',
@@ -137,8 +139,8 @@ export const FEATURE_TESTS: FeatureTests = {
     'updates both storages at once, leaders last and before routers, and fails no write in a drain',
   ],
   Upgrades: [
-    'test/integration/releases/mixed-mutations.test.ts',
-    'runs each mutation once through leader kills, beside instances of 0.3.0',
+    'test/integration/up/release-0-5.test.ts',
+    'starts with its rows, users, config history and events, and continues its archive',
   ],
   'Scaling and rebalancing': [
     'test/kubernetes/employees-scale.test.ts',
@@ -166,6 +168,14 @@ export const FEATURE_TESTS: FeatureTests = {
     'test/kubernetes/employees-failover.test.ts',
     'is replaced when its data process is killed',
   ],
+  'Failover in mode raft': [
+    'test/integration/provider-change.test.ts',
+    'replaces a leader that is killed in mode raft, and loses no acknowledged write',
+  ],
+  'Failover in mode eventual': [
+    'test/integration/provider-change.test.ts',
+    'replaces a leader that is killed in mode eventual, and all members end with the same rows',
+  ],
   'Changing the state provider': [
     'test/integration/provider-change.test.ts',
     'moves to another provider, and away from one that is gone',
@@ -176,7 +186,7 @@ export const FEATURE_TESTS: FeatureTests = {
   ],
   'A leader that is cut off': [
     'test/containers/failover.test.ts',
-    'replaces a leader that loses its network, which does not lead after it returns',
+    'replaces a leader that is cut off, which then serves no stale read and accepts no write',
   ],
   'A leader that stalls': [
     'test/integration/busy-leader.test.ts',
@@ -190,6 +200,18 @@ export const FEATURE_TESTS: FeatureTests = {
   'The WAL after a kill': [
     'test/local/log-survives-kill.test.ts',
     'has every acknowledged row, without gaps, in mode fsync',
+  ],
+  'An interrupted join': [
+    'test/integration/three-instances.test.ts',
+    'completes its join after a restart, with the rows that changed meanwhile',
+  ],
+  'A wrong clock': [
+    'test/integration/three-instances.test.ts',
+    'raises an issue and expires no row, until the clock is corrected',
+  ],
+  'Copies that differ': [
+    'test/integration/three-instances.test.ts',
+    'is found by tonearm verify, and rebuilt after tonearm repair choose',
   ],
   'Rebuilding a damaged copy': [
     'test/kubernetes/repair.test.ts',

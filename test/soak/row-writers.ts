@@ -127,6 +127,11 @@ export class RowWriters {
     return { violations: [...all, ...settled.violations], told: settled.told };
   }
 
+  /** Lets the next check accept any prefix of the writes since the previous one. */
+  forgetAcknowledgements(): void {
+    for (const ledger of this.#ledgers) ledger.forgetAcknowledgements();
+  }
+
   /** Checks the rows against what was sent and acknowledged, and makes them the starting point of the next round. */
   settle(rows: Rows): Verdict {
     const violations: string[] = [];

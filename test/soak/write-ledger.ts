@@ -74,6 +74,11 @@ export class WriteLedger {
     this.#acknowledged = Math.max(this.#acknowledged, step);
   }
 
+  /** Records a fault that may lose acknowledged steps. The data must still be a prefix of the steps. */
+  forgetAcknowledgements(): void {
+    this.#acknowledged = 0;
+  }
+
   /** Records that a whole step, or `only` one of its statements, had no effect. */
   refuse(step: number, only?: Change): void {
     const changes = this.#steps[step - 1] ?? [];
