@@ -27,10 +27,10 @@ export const FEATURE_TESTS: FeatureTests = {
     'test/integration/shop-page.test.ts',
     'shows a transfer from one window in the other, and a new order',
   ],
-  'Faulty functions, overload, merges, a second site, hibernation, restoring a replica set, and full storages':
+  'Faulty functions, overload, merges, a second site, hibernation, a frozen or lost replica set, and full storages':
     [
       'test/integration/lifecycle.test.ts',
-      'merges, changes its site, hibernates, and keeps working when it is full',
+      'restores, merges, changes its site, hibernates, and keeps working when it is full',
     ],
   'Live queries and access rules in browsers': [
     'test/integration/shop-page.test.ts',
