@@ -17,7 +17,7 @@ const PAUSE_MS = 300;
 export class Watcher {
   /** The latest result for each account, which is null if it has no row. An account that may be out of date is absent. */
   readonly latest = new Map<number, number | null>();
-  readonly ids = Array.from({ length: WATCHED }, (_, id) => id);
+  ids: readonly number[] = Array.from({ length: WATCHED }, (_, id) => id);
   readonly faults: string[] = [];
   /** The values that were seen since the last check, by account. */
   readonly seen: [id: number, value: number][] = [];

@@ -22,6 +22,8 @@ export interface PlayedStep extends Incarnation {
 
 /** Creates the parts that differ between real processes and the simulator. */
 interface Backend<C> {
+  /** Default: enough to reach nearly every bucket. */
+  readonly watchedAccounts?: number;
   newCluster(): C;
   newDestination(name: string): Destination;
 }
@@ -99,6 +101,7 @@ export class World<C extends OperatedCluster = OperatedCluster> {
     const cluster = this.#backend.newCluster();
     const random = new SeededRandom(this.random.integer(2 ** 32));
     const workload = new Workload(cluster, random);
+    workload.watcher.ids = workload.watcher.ids.slice(0, this.#backend.watchedAccounts);
     workload.caused = this.#incarnations.at(-1)?.workload.caused ?? [];
     this.#incarnations.push({ cluster, workload });
     this.listed = [];

@@ -25,6 +25,8 @@ interface Tally {
   seeds: number;
   failed: number;
   readonly counts: Record<string, number>;
+  /** How many seeds have met each situation. */
+  readonly reached: Record<string, number>;
 }
 
 interface Failed {
@@ -33,6 +35,8 @@ interface Failed {
   readonly violation: string;
 }
 
+/** A situation that this many seeds never reach is a fault of the generator. */
+const SEEDS_TO_REACH_ALL = 200;
 const PROGRESS_MS = 10_000;
 /** The most failures that are printed. Further ones are only counted, because they are usually similar. */
 const FAILURES_SHOWN = 200;
@@ -86,18 +90,23 @@ class Night {
   constructor(chosen: readonly Scenario[], options: NightOptions) {
     this.#options = options;
     this.#tallies = new Map(
-      chosen.map((scenario) => [scenario, { seeds: 0, failed: 0, counts: {} }]),
+      chosen.map((scenario) => [scenario, { seeds: 0, failed: 0, counts: {}, reached: {} }]),
     );
     this.#startMs = options.nowMs();
     this.#toldMs = this.#startMs;
   }
 
-  played(scenario: Scenario, seed: number, { violations, counts }: SeedOutcome): void {
+  played(
+    scenario: Scenario,
+    seed: number,
+    { violations, counts, reached = [] }: SeedOutcome,
+  ): void {
     const tally = this.#tallies.get(scenario);
     if (tally === undefined) return;
     tally.seeds += 1;
     this.#seeds += 1;
     addCounts(tally.counts, counts);
+    addCounts(tally.reached, Object.fromEntries(reached.map((situation) => [situation, 1])));
     const [violation] = violations;
     if (violation !== undefined) {
       tally.failed += 1;
@@ -117,6 +126,9 @@ class Night {
         `${name}: ${seeds} seeds, ${failed} failed${happened.length > 0 ? '; ' : ''}${happened.join(', ')}`,
       );
     }
+    const unreached = [...this.#tallies].flatMap(([scenario, tally]) =>
+      this.#printReach(scenario, tally),
+    );
     for (const failed of this.#failed) {
       print(sentenceOf(failed));
       print(howToReplay(failed.scenario, failed.seed, this.#options.drawn));
@@ -124,7 +136,23 @@ class Night {
     const hidden = this.#failures - this.#failed.length;
     if (hidden > 0) print(`… and ${hidden} more`);
     print(`${this.#seeds} seeds, ${this.#failures} failed`);
-    return this.#failures === 0;
+    for (const sentence of unreached) print(sentence);
+    return this.#failures === 0 && unreached.length === 0;
+  }
+
+  /** Prints how many seeds have met each situation, and returns a sentence for each that so many should have met. */
+  #printReach({ name, situations = [] }: Scenario, { seeds, reached }: Tally): readonly string[] {
+    const { print, drawn } = this.#options;
+    if (situations.length > 0) print(`Seeds of ${name}, out of ${seeds}, in which:`);
+    for (const situation of situations)
+      print(`${String(reached[situation] ?? 0).padStart(6)}  ${situation}`);
+    if (seeds < SEEDS_TO_REACH_ALL || drawn?.faults !== undefined) return [];
+    return situations
+      .filter((situation) => reached[situation] === undefined)
+      .map(
+        (situation) =>
+          `FAILED ${name}: in none of ${seeds} seeds ${situation}, so the generator must be improved.`,
+      );
   }
 
   #printProgress(): void {

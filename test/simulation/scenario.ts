@@ -12,6 +12,8 @@ export interface Scenario {
   run(seed: number, script?: string, logs?: string): Promise<ScenarioRun>;
   /** Draws the script of a seed with options. Only a scenario that has this also traces `logs`, a part of a pod's name. */
   readonly draw?: (seed: number, options: DrawOptions) => Promise<string>;
+  /** The situations that its seeds are meant to reach. */
+  readonly situations?: readonly string[];
   /** Proposes smaller versions of a script, with the largest reductions first. It is needed to shrink a failing run. */
   readonly smaller?: (script: string) => Iterable<string>;
 }
@@ -32,6 +34,8 @@ export interface ScenarioRun {
   readonly trace: readonly string[];
   /** The count of each kind of event, which shows that the run did real work. */
   readonly counts: Readonly<Record<string, number>>;
+  /** The scenario's situations that the run has met. */
+  readonly reached?: readonly string[];
   /** The script that was played, as one line. Together with the seed, it reproduces the run. */
   readonly script?: string;
 }

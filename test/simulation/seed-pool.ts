@@ -18,6 +18,7 @@ export interface SeedTask {
 export interface SeedOutcome {
   readonly violations: readonly string[];
   readonly counts: Readonly<Record<string, number>>;
+  readonly reached?: readonly string[];
   /** A digest of the trace, which is equal for identical runs. */
   readonly digest: string;
 }

@@ -17,9 +17,9 @@ const subjects = new Map([
 async function play({ subject, seed, script }: SeedTask): Promise<SeedOutcome> {
   const scenario = subjects.get(subject);
   if (scenario === undefined) throw new Error(`There is no scenario or planted bug "${subject}".`);
-  const { violations, counts, trace } = await scenario.run(seed, script);
+  const { violations, counts, trace, reached = [] } = await scenario.run(seed, script);
   const digest = createHash('sha256').update(trace.join('\n')).digest('hex');
-  return { violations, counts, digest };
+  return { violations, counts, reached, digest };
 }
 
 process.on('message', (task: SeedTask) => {

@@ -1,31 +1,47 @@
-/** Draws the script of a seed. */
+/**
+ * Draws the script of a seed. As in swarm testing, a seed has a few kinds of fault and uses them many times. They come in
+ * episodes, each of which aims at a moment or a combination that single faults at random times would rarely meet.
+ */
 import assert from 'node:assert/strict';
 import { SeededRandom } from '@tonearm/runtime/testing';
 import type { Shape } from '../../lifecycle/shape.ts';
 import type { Step } from '../../lifecycle/step.ts';
 import { type DrawOptions, UsageError } from '../scenario.ts';
-import { faults } from './faults/all.ts';
+import { type Author, EPISODES, type FaultOptions, type Purpose } from './episodes.ts';
+import { DEPOSING, faults, HINDERING, SILENCING } from './faults/all.ts';
 import type { Fault, Settings } from './run.ts';
 import { formatSettings, namesOf, readItem, shapeOf } from './script.ts';
 import { edits, procedures } from './steps.ts';
 
 const MODES = [
-  { mode: 'stateful', weight: 12 },
-  { mode: 'raft', weight: 5 },
-  { mode: 'eventual', weight: 2 },
-  { mode: 'disabled', weight: 1 },
+  { mode: 'stateful', weight: 13 },
+  { mode: 'raft', weight: 4 },
+  { mode: 'eventual', weight: 1.5 },
+  { mode: 'disabled', weight: 1.5 },
 ] as const;
 /** The CPU time of a rollout grows with the square of the instances, so most clusters start small. */
 const SIZES = [
-  { sets: 1, replicas: 2, weight: 12 },
+  { sets: 1, replicas: 2, weight: 10 },
   { sets: 2, replicas: 2, weight: 8 },
-  { sets: 2, replicas: 1, weight: 3 },
-  { sets: 3, replicas: 2, weight: 1 },
+  { sets: 2, replicas: 1, weight: 4 },
+  { sets: 3, replicas: 2, weight: 0.5 },
   { sets: 1, replicas: 3, weight: 3 },
   { sets: 2, replicas: 3, weight: 0.5 },
 ];
+/** How many kinds of fault a seed has for each purpose, and which kinds serve it. */
+const PALETTE: Readonly<Record<Purpose, readonly [number, ReadonlySet<string> | undefined]>> = {
+  depose: [2, DEPOSING],
+  hinder: [1, HINDERING],
+  silence: [1, SILENCING],
+  any: [2, undefined],
+};
 const FAULT_MS = [1000, 20_000] as const;
-const GAP_MS = 4000;
+/** A leader's lease and a follower's place in the in-sync set outlast a shorter fault. */
+const DECISIVE_MS = 3500;
+/** Waiting costs CPU time, so only this share of the faults may last longer than `SHORT_MS`. */
+const LONG = 0.12;
+const SHORT_MS = 7000;
+const EPISODES_IN_A_ROUND = 4;
 /** A long run has a round of faults after each such time without load. */
 const IDLE_MINUTES = 30;
 
@@ -47,14 +63,15 @@ function faultNamed(wanted: string): Fault {
   throw new UsageError(`There is no fault "${wanted}". The faults are ${namesOf(faults)}.`);
 }
 
-class Draft {
+class Draft implements Author {
   readonly parts: string[];
-  readonly #random: SeededRandom;
+  readonly random: SeededRandom;
   readonly #faults: readonly Fault[];
+  #palette = new Map<string, readonly Fault[]>();
   #shape: Shape;
 
   constructor(random: SeededRandom, kinds = faults) {
-    this.#random = random;
+    this.random = random;
     const suiting = (one: Settings): readonly Fault[] =>
       kinds.filter((kind) => kind.suits?.(one) !== false);
     let settings = this.#settings();
@@ -64,6 +81,10 @@ class Draft {
     this.parts = [formatSettings(settings)];
   }
 
+  get shape(): Shape {
+    return this.#shape;
+  }
+
   add(text: string): void {
     const item = readItem(this.#shape, text);
     if (typeof item === 'string') assert.fail(`"${text}" was drawn, but ${item}.`);
@@ -71,51 +92,81 @@ class Draft {
     this.parts.push(text);
   }
 
-  /** Adds a round in which edits and faults overlap, and sometimes a procedure after it. */
+  /** Adds a round of episodes, and sometimes a procedure after it. */
   addRounds(): void {
-    const random = this.#random;
-    let faultsLeft = 1 + random.integer(3);
-    for (let left = faultsLeft + 1 + random.integer(2); left > 0; left--) {
-      const isFault = random.integer(left) < faultsLeft;
-      if (isFault) faultsLeft--;
-      const text = isFault ? this.#fault() : this.#step(edits);
-      this.add(left === 1 ? text : `${text} +${this.#seconds([0, GAP_MS])}`);
+    const { random } = this;
+    this.#drawPalette();
+    let left = EPISODES.filter(({ suits }) => suits?.(this.#shape) !== false);
+    for (let count = 0; count < EPISODES_IN_A_ROUND; count++) {
+      if (count > 0 && random.chance(0.8)) this.add(`regain +${this.#seconds(0, 500)}`);
+      const episode = this.#pick(left);
+      if (episode.isCostly === true) left = left.filter((other) => other !== episode);
+      episode.write(this);
     }
-    if (random.chance(0.3)) this.add(this.#step(procedures));
+    this.add('regain');
+    if (random.chance(0.35)) this.add(this.#step(procedures));
+  }
+
+  fault(purpose: Purpose, { isOnSameSet, event, gapMs = 1000 }: FaultOptions = {}): void {
+    const { random } = this;
+    const { name, forMs: [minMs, maxMs] = FAULT_MS } = random.pick(this.#palette.get(purpose)!);
+    const isDecisive = (purpose === 'depose' || purpose === 'hinder') && maxMs > SHORT_MS;
+    const fromMs = isDecisive ? Math.max(minMs, DECISIVE_MS) : minMs;
+    const toMs = random.chance(LONG) ? maxMs : Math.max(fromMs, Math.min(maxMs, SHORT_MS));
+    const words = [
+      `${name} ${secondsOf(fromMs + (toMs - fromMs) * random.fraction())} #${random.integer(1000)}`,
+      ...(isOnSameSet === true ? ['same'] : []),
+      ...(event === undefined ? [] : [`@${event}`]),
+    ];
+    this.add(`${words.join(' ')} +${this.#seconds(0, gapMs)}`);
+  }
+
+  edit(names: readonly string[], gapMs = 0): void {
+    const step = this.#step(edits.filter(({ name }) => names.includes(name)));
+    this.add(`${step} +${this.#seconds(0, gapMs)}`);
+  }
+
+  #drawPalette(): void {
+    this.#palette = new Map(
+      Object.entries(PALETTE).map(([purpose, [length, names]]) => {
+        const fitting = this.#faults.filter(({ name }) => names?.has(name) !== false);
+        const kinds = fitting.length > 0 ? fitting : this.#faults;
+        return [purpose, Array.from({ length }, () => this.#pick(kinds))];
+      }),
+    );
   }
 
   #settings(): Settings {
-    const random = this.#random;
+    const { random } = this;
     const { mode } = this.#pick(MODES);
     const { sets, replicas } = this.#pick(
       SIZES.filter((size) => mode !== 'raft' || size.replicas === 3),
     );
-    const routers = mode === 'stateful' ? random.pick([1, 2]) : 1;
-    return { mode, sets, replicas, routers, nodes: replicas + 2 };
-  }
-
-  #fault(): string {
-    const { name, forMs = FAULT_MS } = this.#pick(this.#faults);
-    return `${name} ${this.#seconds(forMs)} #${this.#random.integer(1000)}`;
+    const routers = mode === 'stateful' ? random.pick([1, 2, 2]) : 1;
+    return { mode, sets, replicas, routers, nodes: replicas + 2, redraw: true };
   }
 
   #step(steps: readonly Step[]): string {
     const step = this.#pick(steps.filter((one) => one.choices(this.#shape).length > 0));
-    const argument = this.#random.pick(step.choices(this.#shape));
+    const argument = this.random.pick(step.choices(this.#shape));
     return argument === '' ? step.name : `${step.name}:${argument}`;
   }
 
   /** Short times are more likely, because they cost less and cause more races. */
-  #seconds([minMs, maxMs]: readonly [number, number]): string {
-    return `${Math.round((minMs + (maxMs - minMs) * this.#random.fraction() ** 2) / 100) / 10}s`;
+  #seconds(minMs: number, maxMs: number): string {
+    return secondsOf(minMs + (maxMs - minMs) * this.random.fraction() ** 2);
   }
 
   #pick<T extends { readonly weight: number }>(all: readonly T[]): T {
-    let left = this.#random.fraction() * all.reduce((sum, { weight }) => sum + weight, 0);
+    let left = this.random.fraction() * all.reduce((sum, { weight }) => sum + weight, 0);
     for (const one of all) {
       left -= one.weight;
       if (left < 0) return one;
     }
-    return this.#random.pick(all);
+    return this.random.pick(all);
   }
+}
+
+function secondsOf(ms: number): string {
+  return `${Math.round(ms / 100) / 10}s`;
 }

@@ -1,10 +1,10 @@
 /** Plays a script on real instances under the real operator, in the simulated world. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { DISRUPTIONS, EVOLVING } from '../../lifecycle/expected-errors.ts';
 import { shopOf } from '../../lifecycle/fixtures/shop.ts';
 import { messageOf } from '../../lifecycle/patience.ts';
 import { begin, countsOf, playStep, settleAndCheck } from '../../lifecycle/phases.ts';
+import type { Step } from '../../lifecycle/step.ts';
 import { World as Lifecycle } from '../../lifecycle/world.ts';
 import type { ScenarioRun } from '../scenario.ts';
 import { Kubernetes } from '../world/kubernetes/kubernetes.ts';
@@ -12,13 +12,20 @@ import type { VirtualTime } from '../world/virtual-time.ts';
 import { inWorld, type World } from '../world/world.ts';
 import { checksOf } from './checks/all.ts';
 import { INSTANCE_ENVIRONMENT } from './checks/bounds.ts';
+import { Consistent } from './checks/consistent.ts';
+import { Identical } from './checks/identical.ts';
 import { membersOf } from './checks/truth.ts';
+import { FAULT_ERRORS } from './clients/calls.ts';
 import { MISSING_IMAGE } from './edits/edit.ts';
+import { awaitCopies } from './events.ts';
+import { Injector } from './injector.ts';
 import { MemoryDestination } from './memory-destination.ts';
+import { Observer } from './observer.ts';
 import { ProductCluster } from './product-cluster.ts';
 import type { Check, ProductBug, Run, Settings } from './run.ts';
 import { safe } from './safe.ts';
 import { type Item, type PlannedFault, parseScript, shapeOf } from './script.ts';
+import type { Situation } from './situations.ts';
 import { traceConditions, traceLogs } from './trace.ts';
 
 interface PlayOptions {
@@ -26,16 +33,13 @@ interface PlayOptions {
   readonly logs: string | undefined;
 }
 
-/** What a client may get during a fault. An internal error is never among them. */
-const FAULT_ERRORS = [
-  ...DISRUPTIONS,
-  ...EVOLVING,
-  /\b(DISK_FULL|STORAGE_FAILED|PROVIDER_UNAVAILABLE)\b/,
-];
 /** Requests are much of a run's CPU time, so the load is dense only while items start, and sparse while the run waits. */
 const SLOWDOWN = { dense: 1.5, sparse: 8 };
-const BURST_MS = 14;
-const DENSE_MS = 2000;
+/** These steps replace data, or stop the cluster. */
+const REPLACING = ['restore', 'lose-set', 'hibernate', 'read-only'];
+const DENSE_MS = 300;
+/** Each write to a watched bucket costs a run of its watches, and the contended lists have watchers of their own. */
+const WATCHED_ACCOUNTS = 11;
 
 export async function play(
   seed: number,
@@ -51,16 +55,22 @@ export async function play(
   await inWorld(seed, async (world) => {
     world.time.trace(`script: ${script}`);
     if (logs !== undefined) traceLogs(world, logs);
-    run = new ProductRun(world, settings);
+    run = new ProductRun(world, settings, items);
     planted.adopt(bug?.plant(run), (undo) => undo?.());
-    await run.play(items);
+    await run.play();
   }).catch((error: unknown) => {
     if (run === undefined || run.time.violations.length === 0) throw error;
   });
   const { time, lifecycle } = run!;
   const seconds = Math.round(time.nowMs / 1000);
   const counts = { ...time.counts, ...countsOf(lifecycle), 'simulated seconds': seconds };
-  return { script, violations: time.violations, trace: time.lines, counts };
+  return {
+    script,
+    violations: time.violations,
+    trace: time.lines,
+    counts,
+    reached: [...run!.reached],
+  };
 }
 
 class ProductRun implements Run {
@@ -70,14 +80,19 @@ class ProductRun implements Run {
   readonly settings: Settings;
   readonly lifecycle: Lifecycle;
   readonly active: string[] = [];
+  readonly reached = new Set<Situation>();
   readonly #ended = new AbortController();
   readonly signal = this.#ended.signal;
   readonly #faults: Promise<void>[] = [];
+  readonly #items: readonly Item[];
+  readonly #injector: Injector;
+  readonly #consistent: Consistent;
+  readonly #identical = new Identical(this);
   #checks: readonly Check[] = [];
   #hasAllowedLoss = false;
   #loadTimer: NodeJS.Timeout | undefined;
 
-  constructor(world: World, settings: Settings) {
+  constructor(world: World, settings: Settings, items: readonly Item[]) {
     const { time } = world;
     this.time = time;
     this.world = world;
@@ -89,24 +104,43 @@ class ProductRun implements Run {
       environment: INSTANCE_ENVIRONMENT,
     });
     this.lifecycle = new Lifecycle(time.seed, time.trace, {
+      watchedAccounts: WATCHED_ACCOUNTS,
       newCluster: () => new ProductCluster(world, this.kube),
       newDestination: (name) => new MemoryDestination(world.objectStores, name),
     });
     this.lifecycle.shape = shapeOf(settings);
+    this.#items = items;
+    const observer = new Observer(this);
+    this.#consistent = new Consistent(this, observer, (work) =>
+      this.#blame('Consistent', () => work),
+    );
+    this.#injector = new Injector(this, {
+      kinds: [...new Set(items.flatMap(({ fault }) => fault?.kind ?? []))],
+      observer,
+      active: this.active,
+      burst: () => this.#burst(),
+    });
     traceConditions(this);
+  }
+
+  reach(situation: Situation): void {
+    if (!this.reached.has(situation)) this.time.trace(`REACHED: ${situation}`);
+    this.reached.add(situation);
   }
 
   allowLoss(reason: string, sinceMs = 0): void {
     const { workload } = this.lifecycle;
     this.time.trace(`writes may be lost: ${reason}`);
     if (!workload.mayLoseWrites) this.time.count('rounds that may lose writes');
+    this.reach('a round may lose writes');
     workload.allowLoss(sinceMs);
     this.#hasAllowedLoss = true;
   }
 
-  async play(items: readonly Item[]): Promise<void> {
+  async play(): Promise<void> {
+    const items = this.#items;
     await this.#blame('The start', () => this.#begin(items[0]));
-    this.#checks = [safe(this), ...checksOf(this)];
+    this.#checks = [safe(this), ...checksOf(this), this.#consistent, this.#identical];
     for (const check of this.#checks) void this.#blame(check.name, () => check.watch?.());
     for (const [index, item] of items.entries()) {
       this.time.trace(`ITEM ${index + 1}: ${item.text}`);
@@ -131,16 +165,34 @@ class ProductRun implements Run {
   async #playItem(item: Item): Promise<void> {
     const { fault, step, shape } = item;
     this.#raiseLoad();
+    if (step.name !== 'restore') this.#identical.disturb();
+    await this.#blame('Consistent', () => this.#prepareClients(step));
     // The ledger cannot say what the cluster held at a time when writes may have been lost.
     const argument = step.name === 'restore' && this.#hasAllowedLoss ? 'latest' : item.argument;
     if (argument !== item.argument)
       this.time.trace('writes may have been lost, so this restores the latest point instead');
     await playStep(this.lifecycle, { ...item, argument }, async () => {
       if (fault === undefined) this.time.count(step.name);
-      else
-        this.#faults.push(this.#blame(`The fault ${fault.kind.name}`, () => this.#inject(fault)));
+      else await this.#startFault(fault);
+      if (step.name === 'regain') await awaitCopies(this);
+      if (step.name === 'restore')
+        await this.#blame('Identical', async () => this.#compareRestore());
       await (shape.isBusy ? sleep(item.gapMs) : this.#endRound());
     });
+  }
+
+  /** The demanding clients run beside edits and faults. Other steps assert how a cluster responds to their own requests. */
+  async #prepareClients({ name, startsWork }: Step): Promise<void> {
+    const { shape } = this.lifecycle;
+    const isInOutage = shape.isEtcdDown || shape.isDestinationDown;
+    if (startsWork === true && !isInOutage) await this.#consistent.start();
+    else if (REPLACING.includes(name)) await this.#consistent.interrupt();
+  }
+
+  #compareRestore(): void {
+    const { restoredMs } = this.lifecycle.cluster as ProductCluster;
+    if (restoredMs !== undefined) this.#identical.requireRestored(restoredMs);
+    this.#identical.disturb();
   }
 
   #raiseLoad(): void {
@@ -152,20 +204,18 @@ class ProductRun implements Run {
     }, DENSE_MS);
   }
 
-  async #inject({ kind, forMs, salt }: PlannedFault): Promise<void> {
-    const { time, active } = this;
+  /** Waits for the fault's event, and leaves the fault running. */
+  async #startFault(fault: PlannedFault): Promise<void> {
     const { workload } = this.lifecycle;
     workload.caused = [...workload.caused, ...FAULT_ERRORS];
-    active.push(kind.name);
-    // A request takes a few milliseconds, so a fault would rarely meet one by chance.
-    const burst = this.#blame('Safe', () => workload.burst());
-    await time.root.clock.sleep(BURST_MS * time.random(`burst ${salt}`).fraction());
-    const heal = await kind.inject(this, time.random(`fault ${kind.name} ${salt}`));
-    time.count(heal === undefined ? 'faults without a target' : kind.name);
-    if (heal !== undefined) await sleep(forMs).then(heal);
-    time.trace(`${kind.name} ${heal === undefined ? 'has no target' : 'has ended'}`);
-    active.splice(active.indexOf(kind.name), 1);
-    await burst;
+    const set = await this.#injector.aim(fault);
+    const name = `The fault ${fault.kind.name}`;
+    this.#faults.push(this.#blame(name, () => this.#injector.inject(fault, set)));
+  }
+
+  #burst(): void {
+    this.#consistent.hurry();
+    this.#faults.push(this.#blame('Safe', () => this.lifecycle.workload.burst()));
   }
 
   async #endRound(): Promise<void> {

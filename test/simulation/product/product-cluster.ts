@@ -20,6 +20,8 @@ import type { World } from '../world/world.ts';
 export class ProductCluster extends OperatedCluster {
   readonly api: KubernetesApi;
   readonly routerAddress = `${CLUSTER}-router.default.svc:3301`;
+  /** The time from which this cluster was restored, unless it is new or has the contents of a backup. */
+  restoredMs: number | undefined;
   readonly #world: World;
   readonly #kube: Kubernetes;
   readonly #pids = new WeakMap<InstanceProcess, number>();
@@ -60,6 +62,7 @@ export class ProductCluster extends OperatedCluster {
     };
     const replicaSets = enoughSets(manifest, plan);
     await this.serve(withSpec(manifest, { replicaSets, bootstrap: { mode: 'Restore', restore } }));
+    if (target.backup === undefined) this.restoredMs = Date.parse(time);
     return { restoredMs: Date.parse(time), message: `Restored backup ${backup} to ${time}` };
   }
 

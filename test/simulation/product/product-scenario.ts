@@ -1,6 +1,7 @@
 /** Registers the scenario `product`. It loads the runtime and the operator only when a run needs them. */
 import type { DrawOptions, Scenario } from '../scenario.ts';
 import type { ProductBug } from './run.ts';
+import { SITUATIONS } from './situations.ts';
 import { smallerScripts } from './smaller.ts';
 
 async function draw(seed: number, options: DrawOptions): Promise<string> {
@@ -11,6 +12,7 @@ export function productScenario(loadBug?: () => Promise<ProductBug>): Scenario {
   return {
     name: 'product',
     draw,
+    situations: SITUATIONS,
     smaller: smallerScripts,
     async run(seed, script, logs) {
       const { play } = await import('./play.ts');
@@ -29,6 +31,7 @@ async function drawEdits(seed: number, options: DrawOptions): Promise<string> {
 export const editsScenario: Scenario = {
   ...productScenario(),
   name: 'product-edits',
+  situations: [],
   draw: drawEdits,
   run: async (seed, script, logs) =>
     productScenario().run(seed, script ?? (await drawEdits(seed, {})), logs),

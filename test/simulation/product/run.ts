@@ -4,6 +4,8 @@ import type { World as Lifecycle } from '../../lifecycle/world.ts';
 import type { Kubernetes } from '../world/kubernetes/kubernetes.ts';
 import type { VirtualTime } from '../world/virtual-time.ts';
 import type { World } from '../world/world.ts';
+import type { Member, SetTruth } from './checks/truth.ts';
+import type { Situation } from './situations.ts';
 
 /** The cluster with which a run starts. */
 export interface Settings {
@@ -14,6 +16,8 @@ export interface Settings {
   readonly replicas: number;
   readonly routers: number;
   readonly nodes: number;
+  /** Whether a fault without a target is replaced with another of the script's kinds. Default: false. */
+  readonly redraw?: boolean;
 }
 
 export interface Run {
@@ -32,6 +36,14 @@ export interface Run {
    * Call it when the loss becomes possible, because clients notice it as soon as they are served again.
    */
   allowLoss(reason: string, sinceMs?: number): void;
+  reach(situation: Situation): void;
+}
+
+/** Narrows the targets of one fault, and learns which of them it hits. */
+export interface Sights {
+  /** The name of the storage replica set to hit. Default: any. */
+  readonly set: string | undefined;
+  onTarget(target: Member & { readonly set: SetTruth }): void;
 }
 
 export type Heal = () => void | Promise<void>;
@@ -44,7 +56,11 @@ export interface Fault {
   readonly forMs?: readonly [min: number, max: number];
   suits?(settings: Settings): boolean;
   /** Picks a target, traces it, and returns what ends the fault. Returns undefined if there is no target now. */
-  inject(run: Run, random: SeededRandom): Heal | undefined | Promise<Heal | undefined>;
+  inject(
+    run: Run,
+    random: SeededRandom,
+    sights: Sights,
+  ): Heal | undefined | Promise<Heal | undefined>;
 }
 
 /** A method that rejects ends the run with a violation under the check's name. */

@@ -16,7 +16,7 @@ export function safe({ lifecycle }: Run): Check {
       if (shape.isStalled) return;
       // Writes of unknown outcome block their keys, so a long run would run out of keys.
       if (workload.mayLoseWrites || shape.last === 'idle') await adoptContents(lifecycle);
-      if (!workload.mayLoseWrites) return;
+      if (!workload.mayLoseWrites) return workload.repeatMutations();
       await workload.rates.raise();
       workload.forbidLoss();
     },

@@ -1,16 +1,18 @@
 /**
  * Parses a script, which is everything that a run draws in advance:
  *
- *     mode=raft sets=2 replicas=3; sets:3 +0.5s; pause-leader 12s #481 +2s; migrate; idle 600s; hibernate
+ *     mode=raft sets=2 replicas=3; sets:3 +0.5s; pause-leader 12s #481 @sending +2s; crash-follower 1s same; idle 600s; hibernate
  *
  * The settings come first. Each further item is a step of the lifecycle test, a time without load, or a fault with its
- * duration and the number that picks its target. After `+2s` the next item starts two seconds later. An item without
- * `+` ends a round: the faults run out, and the cluster is checked.
+ * duration and the number that picks its target. With `same`, a fault hits the replica set of the one before it, and with
+ * `@sending` it waits for that event. After `+2s` the next item starts two seconds later. An item without `+` ends a round:
+ * the faults run out, and the cluster is checked.
  */
 import { type PlannedStep, planStep, readStep } from '../../lifecycle/plan.ts';
 import { FIRST_SHAPE, type Shape } from '../../lifecycle/shape.ts';
 import type { Step } from '../../lifecycle/step.ts';
 import { UsageError } from '../scenario.ts';
+import { EVENT_NAMES, type EventName } from './events.ts';
 import { faults } from './faults/all.ts';
 import type { Fault, Settings } from './run.ts';
 import { idle, steps } from './steps.ts';
@@ -19,6 +21,8 @@ export interface PlannedFault {
   readonly kind: Fault;
   readonly forMs: number;
   readonly salt: number;
+  readonly isOnSameSet: boolean;
+  readonly event: EventName | undefined;
 }
 
 export interface Item extends PlannedStep {
@@ -33,16 +37,17 @@ export interface Script {
 }
 
 const DEFAULTS: Settings = { mode: 'stateful', sets: 2, replicas: 2, routers: 1, nodes: 4 };
-const ALLOWED: Readonly<Record<string, readonly (string | number)[]>> = {
+const ALLOWED: Readonly<Record<string, readonly (string | number | boolean)[]>> = {
   mode: ['stateful', 'raft', 'eventual', 'disabled'],
   sets: [1, 2, 3],
   replicas: [1, 2, 3, 4, 5],
   routers: [1, 2, 3],
   nodes: [1, 2, 3, 4, 5, 6, 7, 8],
+  redraw: [true, false],
 };
 const SECONDS = String.raw`(\d{1,6}(?:\.\d+)?)s`;
 const ITEM = new RegExp(
-  String.raw`^([^\s+#]+)(?: +${SECONDS})?(?: +#(\d+))? *(?:(\+)(?:${SECONDS})?)?$`,
+  String.raw`^([^\s+#]+)(?: +${SECONDS})?(?: +#(\d+))?(?: +(same))?(?: +@([\w-]+))? *(?:(\+)(?:${SECONDS})?)?$`,
 );
 /** A fault counts as a step, so that `restore:during-2` can name it. */
 const FAULT_STEP: Step = {
@@ -101,7 +106,7 @@ export function formatSettings(settings: Settings): string {
 
 /** Parses one item. If it is invalid in the state `before`, it returns the reason as a string. */
 export function readItem(before: Shape, text: string): Item | string {
-  const [, word, seconds, salt, plus = '', gap = '1'] = ITEM.exec(text) ?? [];
+  const [, word, seconds, salt, same, eventName, plus = '', gap = '1'] = ITEM.exec(text) ?? [];
   if (word === undefined)
     return 'write a step like "sets:3 +2s", or a fault like "pause-leader 12s #7 +2s"';
   const common = { text, gapMs: 1000 * Number(gap) };
@@ -109,14 +114,25 @@ export function readItem(before: Shape, text: string): Item | string {
   if (kind === undefined && word !== idle.name) {
     const planned = readKnownStep(before, word, plus);
     if (typeof planned === 'string') return planned;
-    return [seconds, salt].every((part) => part === undefined)
+    return [seconds, salt, same, eventName].every((part) => part === undefined)
       ? { ...planned, ...common }
-      : 'a step has no duration or number';
+      : 'a step has no duration, number, replica set or event';
   }
   if (seconds === undefined) return `it needs a duration, as in "${word} 10s"`;
   if (kind === undefined) return { ...planStep(before, idle, seconds, plus !== ''), ...common };
-  const fault = { kind, forMs: 1000 * Number(seconds), salt: Number(salt ?? 0) };
+  const fault = readFault(kind, { seconds, salt, same, eventName });
+  if (typeof fault === 'string') return fault;
   return { ...planStep(before, FAULT_STEP, '', plus !== ''), ...common, fault };
+}
+
+function readFault(
+  kind: Fault,
+  { seconds, salt = '0', same, eventName }: Readonly<Record<string, string | undefined>>,
+): PlannedFault | string {
+  const event = EVENT_NAMES.find((name) => name === eventName);
+  if (event !== eventName) return `the events are ${EVENT_NAMES.join(', ')}`;
+  const forMs = 1000 * Number(seconds);
+  return { kind, forMs, salt: Number(salt), isOnSameSet: same !== undefined, event };
 }
 
 function readKnownStep(before: Shape, word: string, plus: string): PlannedStep | string {

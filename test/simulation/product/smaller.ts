@@ -14,7 +14,7 @@ export function* smallerScripts(script: string): Iterable<string> {
     const shorter = item.replace(/ ([\d.]+)s/, (whole, seconds) =>
       Number(seconds) < 2 ? whole : ` ${Math.floor(Number(seconds) / 2)}s`,
     );
-    for (const simpler of [item.replace(GAP, ''), shorter])
+    for (const simpler of [item.replace(GAP, ''), shorter, item.replace(/ @[\w-]+/, '')])
       if (simpler !== item) yield join(items.with(at, simpler));
   }
 }

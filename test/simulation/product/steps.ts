@@ -49,9 +49,23 @@ const nap: Step = {
   },
 };
 
+/** Unlike on real processes, a cluster may also shrink to one replica set, which is the cheapest way to remove one. */
+const anySets: Step = {
+  ...sets,
+  weight: 12,
+  choices: (shape) => [
+    ...sets.choices(shape),
+    ...onlyIf(shape.sets === 2 && shape.data === 'little', ['1']),
+  ],
+  next: ({ replicated }, count) => ({
+    sets: Number(count),
+    replicated: replicated.filter((set) => set <= Number(count)),
+  }),
+};
+
 /** These steps may overlap with faults and with each other. */
 export const edits: readonly Step[] = [
-  { ...sets, weight: 12 },
+  anySets,
   replicas,
   ...[rollout, declare, resize].map((step) => ({ ...step, weight: 1 })),
   ...[migrate, evolve, nap, setting, config, mutate].map((step) => ({ ...step, weight: 2 })),
@@ -61,7 +75,7 @@ export const edits: readonly Step[] = [
 /** These steps assert how a healthy cluster responds, so each is a round of its own. */
 export const procedures: readonly Step[] = [
   ...[hibernate, readOnly, loseSet, moveDestination, writeReference, schema, refuse],
-  { ...restore, weight: 10 },
+  { ...restore, weight: 24 },
 ].map((step) => ({
   ...step,
   choices: (shape) =>
@@ -71,13 +85,22 @@ export const procedures: readonly Step[] = [
     ),
 }));
 
+/** Waits until the replica sets have all their copies again, so that the next fault has something to break. */
+const regain: Step = {
+  name: 'regain',
+  weight: 0,
+  startsWork: true,
+  choices: () => [''],
+  run: () => undefined,
+};
+
 /** Seeds draw only edits and procedures. Faults cover the outages, and filling a cluster takes long. */
 export const steps: readonly Step[] = [
   ...edits,
   ...procedures,
   ...[kill, freeze, destinationDown, destinationUp, etcdDown, etcdUp],
   ...[write, fill, deleteRows, squeeze, restoreKey],
-  ...[edit, stalled],
+  ...[edit, stalled, regain],
 ];
 
 /** `idle 600s` lets the time pass without load. */

@@ -125,6 +125,7 @@ async function followAdvice(
     done.add(command);
     run.time.trace(`${exception}, so a person runs: ${command}`);
     run.time.count('printed commands');
+    run.reach('a person runs a printed command');
     if (exception === WRITES_MAY_BE_LOST) run.allowLoss(command);
     return runKubectl(run, command).catch((error: unknown) =>
       assert.fail(`The printed command "${command}" fails: ${messageOf(error)}`),

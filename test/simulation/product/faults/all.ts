@@ -33,6 +33,21 @@ export const LEADER_LOSSES = named(
 /** A failover does not depend on what these faults affect. */
 export const UNRELATED_TO_FAILOVER = named(/^(destination|clock|api-server)-|-operator/);
 
+/** These faults make a replica set change its leader, if they last. */
+export const DEPOSING = named(
+  /^((crash|pause|isolate|mute|delete|partition)-leader|kill-leader-.*|partition-leader-.*|switchover|(power-cut|reboot|lose)-leader-(node|volume)|lose-lock-.*)$/,
+);
+
+/** These faults keep a follower from getting its leader's rows. */
+export const HINDERING = named(
+  /-(from|to)-peers$|^(crash|kill|pause|isolate|delete|fill|hang|slow|lose|rewind)-follower(-and-launcher|-disk|-volume)?$/,
+);
+
+/** These faults lose the replies to calls that have run. */
+export const SILENCING = named(
+  /^reset-(leader|router)-|^cut-leader-from-routers|^(crash|pause|deafen|mute|delete)-router$/,
+);
+
 const KEEP_LEADERS = new Set([
   ...named(/^(destination|clock|delete|evict|drain)-/),
   ...HARMLESS_FAULTS,
@@ -40,9 +55,9 @@ const KEEP_LEADERS = new Set([
 
 export const faults: readonly Fault[] = kinds.map((kind) => ({
   ...kind,
-  inject(run, random) {
+  inject(run, random, sights) {
     if (run.settings.mode === 'eventual' && !KEEP_LEADERS.has(kind.name))
       run.allowLoss('in mode eventual, a leader alone acknowledges writes');
-    return kind.inject(run, random);
+    return kind.inject(run, random, sights);
   },
 }));

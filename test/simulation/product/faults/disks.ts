@@ -11,6 +11,7 @@ import {
   hasSpareCopy,
   healsItself,
   LASTING,
+  mayLoseProcess,
   STORAGES,
   type Target,
 } from './targets.ts';
@@ -84,7 +85,7 @@ const HARMS: Readonly<Record<string, Harm>> = {
 
 const OF_ROUTERS_TOO = /config|identity|small-files/;
 
-const destructive = { weight: 1, forMs: BRIEF, suits: hasFailover, where: hasSpareCopy };
+const destructive = { weight: 1, forMs: BRIEF, suits: hasFailover, where: mayLoseProcess };
 
 function damaging(name: string, harm: Harm, isAtRest: boolean): Fault[] {
   return aimed(

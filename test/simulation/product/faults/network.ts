@@ -1,6 +1,6 @@
 /** Faults of the network, of DNS, and of the services that a cluster depends on. */
 import { CALM_DATAGRAMS } from '../../../../runtime/src/test-doubles/simulated/simulated-datagrams.ts';
-import type { Place } from '../../world/network/network.ts';
+import type { Host, Place } from '../../world/network/network.ts';
 import { setsOf } from '../checks/truth.ts';
 import type { Fault, Run } from '../run.ts';
 import {
@@ -10,6 +10,7 @@ import {
   healsItself,
   isStateful,
   LASTING,
+  restartsSoon,
   STORAGES,
   type Target,
 } from './targets.ts';
@@ -38,6 +39,20 @@ function cut(side: Side, direction: Direction = 'both') {
   };
 }
 
+/** Separates the hosts from the rest of the cluster, from etcd and from the operator. Clients still reach both sides. */
+function partition(hosts: readonly Host[], run: Run): () => void {
+  const { world, kube } = run;
+  const pods = setsOf(run).flatMap((set) => set.pods);
+  const others = [
+    ...pods.filter((pod) => !hosts.some(({ name }) => name === pod)),
+    ...[world.etcd.host, kube.operator.host],
+  ];
+  const heals = hosts.flatMap((host) => others.map((other) => world.network.cut(host, other)));
+  return () => {
+    for (const heal of heals) heal();
+  };
+}
+
 function outage<Kind extends string>(
   name: string,
   kinds: readonly NoInfer<Kind>[],
@@ -63,6 +78,19 @@ const short = { weight: 1, forMs: [1000, 8000] } as const;
 
 export const networkFaults: readonly Fault[] = [
   ...aimed('isolate-*', ALL_ROLES, { ...lasting, weight: 2 }, cut(everything)),
+  ...aimed('partition-*', ['leader'], { ...lasting, weight: 5 }, ({ container }, run) =>
+    partition([container.host], run),
+  ),
+  ...aimed(
+    'partition-*-with-router',
+    ['leader'],
+    { ...lasting, weight: 3, suits: (settings) => settings.routers > 1 },
+    ({ container }, run, random) => {
+      const running = setsOf(run).flatMap((set) => (set.isStorage ? [] : set.members));
+      if (running.length === 0) return undefined;
+      return partition([container.host, random.pick(running).container.host], run);
+    },
+  ),
   ...aimed('mute-*', ALL_ROLES, lasting, cut(everything, 'outgoing')),
   ...aimed('deafen-*', ALL_ROLES, lasting, cut(everything, 'incoming')),
   ...aimed('cut-*-from-peers', STORAGES, lasting, cut(peers)),
@@ -104,10 +132,15 @@ export const networkFaults: readonly Fault[] = [
     forMs: LASTING,
     inject: ({ world }) => world.network.dns.failFor('*'),
   },
-  ...aimed('dns-down-for-restarted-*', ALL_ROLES, lasting, ({ container }, { world }) => {
-    container.crash();
-    return world.network.dns.failFor(container.host);
-  }),
+  ...aimed(
+    'dns-down-for-restarted-*',
+    ALL_ROLES,
+    { ...lasting, where: restartsSoon },
+    ({ container }, { world }) => {
+      container.crash();
+      return world.network.dns.failFor(container.host);
+    },
+  ),
   {
     name: 'api-server-down',
     weight: 2,

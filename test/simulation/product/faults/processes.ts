@@ -9,18 +9,21 @@ import {
   aimed,
   BRIEF,
   comesTrue,
-  hasSpareCopy,
   healsItself,
   isStateful,
   LASTING,
+  mayLoseProcess,
+  restartsSoon,
 } from './targets.ts';
 
+const fatal = { weight: 3, forMs: BRIEF, where: restartsSoon };
+
 export const processFaults: readonly Fault[] = [
-  ...aimed('crash-*', ALL_ROLES, { weight: 3, forMs: BRIEF }, ({ container }) => {
+  ...aimed('crash-*', ALL_ROLES, fatal, ({ container }) => {
     container.crash();
     return healsItself;
   }),
-  ...aimed('kill-*-and-launcher', ALL_ROLES, { weight: 3, forMs: BRIEF }, ({ container }) => {
+  ...aimed('kill-*-and-launcher', ALL_ROLES, fatal, ({ container }) => {
     container.kill();
     return healsItself;
   }),
@@ -60,10 +63,10 @@ export const processFaults: readonly Fault[] = [
     'lose-lock-renewal-and-*',
     ['leader'],
     {
-      weight: 16,
+      weight: 2,
       forMs: [5000, 10_000],
       suits: (one) => isStateful(one) && one.replicas > 1,
-      where: hasSpareCopy,
+      where: mayLoseProcess,
     },
     async ({ container }, run, random) => {
       const renewal = run.world.etcd.loseNext(isLockRenewal, random.pick(['request', 'reply']));

@@ -1,4 +1,5 @@
 /** Aims an effect at an instance. Each kind of target makes a fault of its own. */
+import { RESOURCES } from '@tonearm/operator/api';
 import type { SeededRandom } from '@tonearm/runtime/testing';
 import type { KubeNode } from '../../world/kubernetes/kube-node.ts';
 import { hasDifferingRow } from '../checks/differing-rows.ts';
@@ -24,6 +25,8 @@ export const BRIEF = [500, 4000] as const;
 /** For a fault that should sometimes outlast the time by which an alarm may be late. */
 export const LASTING = [1000, 35_000] as const;
 
+const RESTARTS_MAX = 2;
+
 export function healsItself(): void {}
 
 export function isStateful({ mode }: Run['settings']): boolean {
@@ -42,11 +45,14 @@ export function aimed(name: string, roles: readonly Role[], aim: Aim, effect: Ef
     name: name.replace('*', role),
     suits: (settings) =>
       (role !== 'follower' || settings.replicas > 1) && aim.suits?.(settings) !== false,
-    inject(run, random) {
-      const targets = targetsOf(run).filter((one) => roleOf(one) === role && where(one, run));
+    inject(run, random, sights) {
+      const targets = targetsOf(run)
+        .filter(({ set }) => !set.isStorage || set.name === (sights.set ?? set.name))
+        .filter((one) => roleOf(one) === role && where(one, run));
       if (targets.length === 0) return undefined;
       const target = random.pick(targets);
       run.time.trace(`the target is ${target.pod} on ${target.node.name}`);
+      sights.onTarget(target);
       return effect(target, run, random);
     },
   }));
@@ -59,6 +65,12 @@ function targetsOf(run: Run): readonly Target[] {
       return node?.isUp === true ? [{ ...member, set, node }] : [];
     }),
   );
+}
+
+/** The kubelet doubles its delay after each restart, so a run would soon do nothing but wait. */
+export function restartsSoon({ pod }: Target, { kube }: Run): boolean {
+  const [container] = kube.get(RESOURCES.pods, pod)?.status?.containerStatuses ?? [];
+  return (container?.restartCount ?? 0) < RESTARTS_MAX;
 }
 
 function roleOf({ set, pod }: Target): Role {
@@ -77,6 +89,10 @@ function canSpare({ settings }: Run, set: SetTruth, lost: number): boolean {
 
 export function hasSpareCopy({ set }: Target, run: Run): boolean {
   return canSpare(run, set, 1);
+}
+
+export function mayLoseProcess(target: Target, run: Run): boolean {
+  return hasSpareCopy(target, run) && restartsSoon(target, run);
 }
 
 export function hasSpareNode(target: Target, run: Run): boolean {
