@@ -37,9 +37,10 @@ export class Injector {
   async aim({ event, isOnSameSet, salt }: PlannedFault): Promise<string | undefined> {
     const { time } = this.#run;
     const same = isOnSameSet ? this.#lastSet : undefined;
-    if (event === undefined) return same;
+    const fraction = time.random(`burst ${salt}`).fraction();
     this.#options.burst();
-    if (event === 'commit') await sleep(JOBS_MS * time.random(`burst ${salt}`).fraction() ** 2);
+    if (event === undefined) return sleep(BURST_MS * fraction, same);
+    if (event === 'commit') await sleep(JOBS_MS * fraction ** 2);
     const set = await awaitEvent(this.#run, event, same);
     time.trace(set === undefined ? `@${event} has not come` : `@${event} has come in ${set}`);
     return set ?? same;
@@ -48,11 +49,7 @@ export class Injector {
   /** Resolves when the fault has ended. */
   async inject(planned: PlannedFault, set: string | undefined): Promise<void> {
     const { time, settings } = this.#run;
-    const { kind, forMs, salt, event } = planned;
-    if (event === undefined) {
-      this.#options.burst();
-      await time.root.clock.sleep(BURST_MS * time.random(`burst ${salt}`).fraction());
-    }
+    const { kind, forMs, salt } = planned;
     const random = time.random(`fault ${kind.name} ${salt}`);
     if (await this.#play(kind, forMs, set, random)) return;
     for (let draws = 0; settings.redraw === true && draws < REDRAWS; draws++) {
