@@ -1,4 +1,4 @@
-/** Plays one seed of each family of scenarios, and three of `product`. `simulation.test.ts` plays more. */
+/** Plays one seed of each family of scenarios, and two of `product`. `simulation.test.ts` plays more. */
 import assert from 'node:assert/strict';
 import { after, describe, it } from 'node:test';
 import { howToReplay } from './scenario.ts';
@@ -6,7 +6,7 @@ import { scenarios } from './scenarios.ts';
 import { SeedPool } from './seed-pool.ts';
 
 const SEEDS = [3];
-const PRODUCT_SEEDS = [3, 4, 5];
+const PRODUCT_SEEDS = [5, 6];
 
 describe('a few seeds of the simulation', () => {
   const pool = new SeedPool({ jobs: 1 });

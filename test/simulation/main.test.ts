@@ -42,7 +42,7 @@ describe('npm run simulate', { concurrency: 4 }, () => {
   it('plays all scenarios for a given time', onlyInSoak, async () => {
     const lines = await simulate('--hours=0.0002', '--jobs=2');
     assert.deepEqual(
-      lines.slice(0, -1).map((line) => line.split(':')[0]),
+      lines.slice(0, scenarios.length).map((line) => line.split(':')[0]),
       scenarios.map(({ name }) => name),
     );
     assert.match(lines.at(-1) ?? '', /^\d+ seeds, 0 failed$/);

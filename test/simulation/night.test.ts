@@ -56,6 +56,38 @@ describe('a long simulation run', () => {
     });
   });
 
+  it('counts the seeds that meet each situation, and fails if 200 never meet one', async () => {
+    const search = async (seeds: number): Promise<readonly string[]> => {
+      const printed: string[] = [];
+      const isWell = await playNight(
+        [{ ...scenarioOf('thin'), situations: ['it rains', 'it snows'] }],
+        {
+          from: 1,
+          seeds,
+          jobs: 1,
+          nowMs: () => 0,
+          signal: new AbortController().signal,
+          print: (line) => printed.push(line),
+          play: async ({ seed }) => ({
+            violations: [],
+            counts: {},
+            reached: seed % 2 === 0 ? ['it rains'] : [],
+            digest: '',
+          }),
+        },
+      );
+      assert.equal(isWell, seeds < 200);
+      return printed.slice(1);
+    };
+    assert.deepEqual(await search(6), [
+      'Seeds of thin, out of 6, in which:',
+      '     3  it rains',
+      '     0  it snows',
+      '6 seeds, 0 failed',
+    ]);
+    assert.match((await search(200)).at(-1)!, /^FAILED thin: in none of 200 seeds it snows/);
+  });
+
   it('ends when its time is up', async () => {
     const { tasks, printed } = await night({ from: 7, forMs: 10_000 });
     assert.deepEqual(tasks, ['calm 7', 'wild 7', 'calm 8']);

@@ -36,9 +36,14 @@ export const sampledSeeds: readonly SampledSeeds[] = [
   },
   {
     scenario: 'product',
-    shows: 'real instances under the real operator are safe, unattended, truthful and bounded',
-    seeds: 30,
-    least: { 'acknowledged writes': 9000, 'unknown writes': 5, 'samples with an alarm': 10 },
+    shows: 'real instances under the real operator pass every check under dense faults',
+    seeds: 50,
+    least: {
+      'acknowledged writes': 15_000,
+      'unknown writes': 200,
+      'checked operations': 5000,
+      'samples with an alarm': 50,
+    },
   },
   {
     scenario: 'product-edits',

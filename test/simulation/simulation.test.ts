@@ -67,11 +67,12 @@ describe('the simulation', { concurrency: 1000 }, () => {
     });
   }
 
-  for (const { shows, script, seed = 1, counts = {} } of fixedScripts) {
+  for (const { shows, script, seed = 1, counts = {}, reaches = [] } of fixedScripts) {
     it(`the product ${shows}`, async () => {
       const outcome = await assertWell('product', seed, script);
       for (const [what, count] of Object.entries({ 'faults without a target': 0, ...counts }))
         assert.equal(outcome.counts[what] ?? 0, count, what);
+      for (const situation of reaches) assert.ok(outcome.reached?.includes(situation), situation);
     });
   }
 

@@ -1,3 +1,5 @@
+import type { Situation } from './situations.ts';
+
 /** The scripts that CI plays. Unlike a seed, a script keeps its meaning when a fault or a step is added. */
 export const fixedScripts: readonly {
   readonly shows: string;
@@ -6,7 +8,21 @@ export const fixedScripts: readonly {
   readonly seed?: number;
   /** Events that must occur exactly this often. */
   readonly counts?: Readonly<Record<string, number>>;
+  readonly reaches?: readonly Situation[];
 }[] = [
+  {
+    shows:
+      'serves nothing stale at a deposed leader, moves receipts with their buckets, and restores every row',
+    script:
+      'sets=1 routers=2; partition-leader 6s @commit; sets:2 +0s; pause-leader 4s @sent; restore:after-1',
+    reaches: [
+      'a deposed leader is asked for a key that its successor has changed',
+      'a leader is lost at the commit point of a transfer',
+      'a repeat is answered from its receipt after a failover',
+      'a repeat is answered from its receipt after a move',
+      'a restore is compared row by row',
+    ],
+  },
   {
     shows: 'prints the command that chooses between two members with different rows',
     script: 'sets=1 routers=1; alter-leader-row 1s',

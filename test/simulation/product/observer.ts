@@ -33,14 +33,15 @@ export class Observer {
   readonly #hasDropped = new WeakMap<InstanceProcess, boolean>();
   /** The replica set of each active fault that has one. */
   readonly #struck: string[] = [];
+  readonly #led = new WeakSet<InstanceProcess>();
   #state: readonly unknown[] = [];
 
   constructor(run: Run) {
     this.#run = run;
   }
 
-  /** `onChange` is called after each failover, move of buckets, and end of a fault. */
-  async watch(onChange: () => void): Promise<void> {
+  /** `onSample` learns whether there was a failover, a move of buckets, a restart or the end of a fault since its last call. */
+  async watch(onSample: (hasChanged: boolean) => void): Promise<void> {
     const run = this.#run;
     const { time, world, signal, active } = run;
     world.onLog(({ message }) => {
@@ -56,7 +57,7 @@ export class Observer {
       this.#state = state;
       const isLed = this.sets.every(({ leader }) => leader !== undefined);
       if (!isSame || !isLed || active.length > 0) this.steadySinceMs = time.nowMs;
-      if (!isSame) onChange();
+      onSample(!isSame);
       await time.root.clock.sleep(SAMPLE_MS);
     }
   }
@@ -124,8 +125,6 @@ export class Observer {
         run.reach('a deposed leader runs beside its successor');
     }
   }
-
-  readonly #led = new WeakSet<InstanceProcess>();
 
   #follow(set: SetTruth): void {
     const leader = set.leader?.container;

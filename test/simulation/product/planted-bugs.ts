@@ -6,9 +6,9 @@ import { productScenario } from './product-scenario.ts';
 
 const FINDINGS: Readonly<Record<keyof typeof bugs, RegExp>> = {
   'safe: a leader does not wait for its followers':
-    /Safe: .*(differs from the ledger|wrong sum|A read at)/,
+    /(Safe|Consistent): .*(differs from the ledger|wrong sum|A read at|not linearizable|A repeat changed|A watcher of)/,
   'safe: a repeated mutation does not find its receipt':
-    /wrong sum|A repeat changed|differs from the ledger/,
+    /wrong sum|A repeat changed|differs from the ledger|not linearizable/,
   'unattended: a dead process keeps its data directory locked': /Unattended: .*does not recover/,
   'truthful: the operator misses what instances report':
     /Truthful: .*Degraded is not True, but etcd is down/,

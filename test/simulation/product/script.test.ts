@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { describe, it } from 'node:test';
 import { drawScript } from './draw.ts';
+import { EVENT_NAMES } from './events.ts';
 import { faults } from './faults/all.ts';
 import { parseScript } from './script.ts';
 import { smallerScripts } from './smaller.ts';
@@ -9,10 +10,27 @@ import { edits, procedures } from './steps.ts';
 
 describe('a script of the scenario product', () => {
   it('is drawn with every edit and procedure, and can have any fault', () => {
-    const items = Array.from({ length: 400 }, (_, seed) => parseScript(drawScript(seed, {})).items);
+    const items = Array.from(
+      { length: 1000 },
+      (_, seed) => parseScript(drawScript(seed, {})).items,
+    );
     const drawn = new Set(items.flat().map(({ fault, step }) => (fault?.kind ?? step).name));
     for (const { name } of [...edits, ...procedures]) assert.ok(drawn.has(name), name);
     for (const { name, weight } of faults) assert.ok(weight > 0, name);
+  });
+
+  it('uses a few kinds of fault many times, in pairs and on every event', () => {
+    const scripts = Array.from({ length: 200 }, (_, seed) =>
+      parseScript(drawScript(seed, {})).items.flatMap(({ fault }) => fault ?? []),
+    );
+    for (const planned of scripts) {
+      assert.ok(planned.length >= 4);
+      assert.ok(new Set(planned.map(({ kind }) => kind)).size <= 6);
+    }
+    const paired = scripts.filter((planned) => planned.some(({ isOnSameSet }) => isOnSameSet));
+    assert.ok(paired.length > scripts.length / 2, `${paired.length} scripts have a pair.`);
+    const events = new Set(scripts.flat().flatMap(({ event }) => event ?? []));
+    assert.deepEqual(events, new Set(EVENT_NAMES));
   });
 
   it('has the faults and the length that were asked for', () => {
@@ -48,6 +66,8 @@ describe('a script of the scenario product', () => {
         /Item 2 of the script, "fly": no step or fault.*steps are sets, .*faults are/s,
       ],
       ['sets=2; sets:2', /write sets:3/],
+      ['sets=2; crash-leader 1s @noon', /the events are commit, /],
+      ['sets=2; rollout @commit', /a step has no .* event/],
       ['sets=2; crash-router', /needs a duration/],
       ['sets=2; crash-router -1s', /a fault like/],
       ['sets=2; rollout 5s', /a step has no duration/],

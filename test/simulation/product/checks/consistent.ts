@@ -15,6 +15,7 @@ import { type Caller, Calls } from '../clients/calls.ts';
 import { Contest } from '../clients/contest.ts';
 import type { Observer } from '../observer.ts';
 import type { Check, Run } from '../run.ts';
+import { requireSingleOwners } from './single-owners.ts';
 
 const REPEATS = 20;
 /** A calm cluster gets this many pairs of appends to each list, each followed by silence. */
@@ -64,7 +65,10 @@ export class Consistent implements Check {
   }
 
   watch(): Promise<void> {
-    return this.#observer.watch(() => this.#contest?.changed());
+    return this.#observer.watch((hasChanged) => {
+      requireSingleOwners(this.#run, this.#observer.sets);
+      if (hasChanged) this.#contest?.changed();
+    });
   }
 
   /** Ends the clients without their last reads, before a step that may replace the cluster or its data. */

@@ -142,7 +142,10 @@ function textOf(row: unknown): string {
 }
 
 function requireSame(subject: string, found: Rows, other: string, expected: Rows): void {
-  const [missing, extra] = [[...expected].filter((row) => !found.has(row)), [...found].filter((row) => !expected.has(row))];
+  const [missing, extra] = [
+    [...expected].filter((row) => !found.has(row)),
+    [...found].filter((row) => !expected.has(row)),
+  ];
   const shown = (rows: readonly string[]): string => rows.slice(0, 4).join(', ').slice(0, 400);
   assert.ok(
     missing.length + extra.length === 0,
