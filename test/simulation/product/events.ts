@@ -21,6 +21,8 @@ const POLL_MS = 1;
 const REFRESH_MS = 40;
 /** A fault starts anyway if its event has not come by then. */
 const PATIENCE_MS = 10_000;
+/** A leader without followers acknowledges each commit at once, so this event may never come. */
+const COMMIT_PATIENCE_MS = 200;
 const REGAIN_MS = 15_000;
 
 function onLeader(holds: (leader: Member) => boolean): Test {
@@ -85,7 +87,8 @@ export async function awaitEvent(
   const before = new Map(read().map((set) => [set.name, termsOf(set)]));
   const occurs = (set: SetTruth): boolean =>
     EVENTS[event](set, before.get(set.name) ?? { promised: 0, led: 0 });
-  for (const endMs = time.nowMs + PATIENCE_MS; time.nowMs < endMs; ) {
+  const patienceMs = event === 'commit' ? COMMIT_PATIENCE_MS : PATIENCE_MS;
+  for (const endMs = time.nowMs + patienceMs; time.nowMs < endMs; ) {
     const sets = read();
     for (const freshMs = time.nowMs + REFRESH_MS; time.nowMs < freshMs; ) {
       const found = sets.filter(occurs);

@@ -2,6 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { SeededRandom } from '@tonearm/runtime/testing';
 import { awaitEvent } from './events.ts';
+import { DEPOSING } from './faults/all.ts';
 import type { Observer, Strike } from './observer.ts';
 import type { Fault, Heal, Run } from './run.ts';
 import type { PlannedFault } from './script.ts';
@@ -21,6 +22,8 @@ const BURST_MS = 14;
 /** Their jobs take about this long, and a fault that waits for a commit may meet any commit of those. */
 const JOBS_MS = 70;
 const REDRAWS = 12;
+/** The first draws keep the replica set, and the purpose of deposing its leader. */
+const CLOSE_REDRAWS = 3;
 const REDRAW_MS = 300;
 
 export class Injector {
@@ -54,12 +57,21 @@ export class Injector {
     if (await this.#play(kind, forMs, set, random)) return;
     for (let draws = 0; settings.redraw === true && draws < REDRAWS; draws++) {
       this.#run.reach('a fault without a target is drawn again');
-      const other = random.pick(this.#options.kinds);
+      const isClose = draws < CLOSE_REDRAWS;
+      const other = random.pick(isClose ? this.#kindsLike(kind) : this.#options.kinds);
       time.trace(`${other.name} is drawn instead`);
-      if (await this.#play(other, forMs, draws < REDRAWS / 4 ? set : undefined, random)) return;
+      if (await this.#play(other, forMs, isClose ? set : undefined, random)) return;
       await sleep(REDRAW_MS);
     }
     time.count('faults without a target');
+  }
+
+  #kindsLike(kind: Fault): readonly Fault[] {
+    const { kinds } = this.#options;
+    const alike = kinds.filter(
+      (other) => other !== kind && DEPOSING.has(other.name) === DEPOSING.has(kind.name),
+    );
+    return alike.length > 0 ? alike : kinds;
   }
 
   /** Resolves with false if the fault has no target. */
