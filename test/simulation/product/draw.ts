@@ -8,7 +8,7 @@ import type { Shape } from '../../lifecycle/shape.ts';
 import type { Step } from '../../lifecycle/step.ts';
 import { type DrawOptions, UsageError } from '../scenario.ts';
 import { type Author, EPISODES, type FaultOptions, type Purpose } from './episodes.ts';
-import { DEPOSING, faults, HINDERING, SILENCING } from './faults/all.ts';
+import { DARKENING, DEPOSING, faults, HINDERING, SILENCING } from './faults/all.ts';
 import type { Fault, Settings } from './run.ts';
 import { formatSettings, namesOf, readItem, shapeOf } from './script.ts';
 import { edits, procedures } from './steps.ts';
@@ -33,11 +33,18 @@ const PALETTE: Readonly<Record<Purpose, readonly [number, ReadonlySet<string> | 
   depose: [2, DEPOSING],
   hinder: [1, HINDERING],
   silence: [1, SILENCING],
+  darken: [1, DARKENING],
   any: [2, undefined],
 };
 const FAULT_MS = [1000, 20_000] as const;
-/** A leader's lease and a follower's place in the in-sync set outlast a shorter fault. */
-const DECISIVE_MS = 3500;
+/** A shorter fault would not outlast a lease, a follower's place in the in-sync set, or the operator's patience. */
+const LEAST_MS: Readonly<Record<Purpose, number>> = {
+  depose: 3500,
+  hinder: 3500,
+  darken: 11_000,
+  silence: 0,
+  any: 0,
+};
 /** Waiting costs CPU time, so only this share of the faults may last longer than `SHORT_MS`. */
 const LONG = 0.12;
 const SHORT_MS = 7000;
@@ -110,9 +117,8 @@ class Draft implements Author {
   fault(purpose: Purpose, { isOnSameSet, event, gapMs = 1000 }: FaultOptions = {}): void {
     const { random } = this;
     const { name, forMs: [minMs, maxMs] = FAULT_MS } = random.pick(this.#palette.get(purpose)!);
-    const isDecisive = (purpose === 'depose' || purpose === 'hinder') && maxMs > SHORT_MS;
-    const fromMs = isDecisive ? Math.max(minMs, DECISIVE_MS) : minMs;
-    const toMs = random.chance(LONG) ? maxMs : Math.max(fromMs, Math.min(maxMs, SHORT_MS));
+    const fromMs = maxMs > SHORT_MS ? Math.min(maxMs, Math.max(minMs, LEAST_MS[purpose])) : minMs;
+    const toMs = random.chance(LONG) ? maxMs : Math.min(maxMs, Math.max(1.3 * fromMs, SHORT_MS));
     const words = [
       `${name} ${secondsOf(fromMs + (toMs - fromMs) * random.fraction())} #${random.integer(1000)}`,
       ...(isOnSameSet === true ? ['same'] : []),
@@ -121,9 +127,9 @@ class Draft implements Author {
     this.add(`${words.join(' ')} +${this.#seconds(0, gapMs)}`);
   }
 
-  edit(names: readonly string[], gapMs = 0): void {
+  edit(names: readonly string[], gapMs: readonly [number, number] = [0, 0]): void {
     const step = this.#step(edits.filter(({ name }) => names.includes(name)));
-    this.add(`${step} +${this.#seconds(0, gapMs)}`);
+    this.add(`${step} +${this.#seconds(...gapMs)}`);
   }
 
   #drawPalette(): void {

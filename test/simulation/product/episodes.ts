@@ -3,8 +3,8 @@ import type { SeededRandom } from '@tonearm/runtime/testing';
 import type { Shape } from '../../lifecycle/shape.ts';
 import type { EventName } from './events.ts';
 
-/** To depose a leader, to hinder a follower, to silence replies, or anything at all. */
-export type Purpose = 'depose' | 'hinder' | 'silence' | 'any';
+/** To depose a leader, to hinder a follower, to silence replies, to darken a whole replica set, or anything at all. */
+export type Purpose = 'depose' | 'hinder' | 'silence' | 'darken' | 'any';
 
 export interface FaultOptions {
   readonly isOnSameSet?: boolean;
@@ -18,8 +18,8 @@ export interface Author {
   readonly shape: Shape;
   /** Adds one of the seed's faults for this purpose. */
   fault(purpose: Purpose, options?: FaultOptions): void;
-  /** Adds one of these edits. */
-  edit(names: readonly string[], gapMs?: number): void;
+  /** Adds one of these edits, with a time in this range until the next item. */
+  edit(names: readonly string[], gapMs?: readonly [min: number, max: number]): void;
 }
 
 interface Episode {
@@ -68,8 +68,10 @@ function overlap(author: Author): void {
 /** A replica set is added or removed, and faults meet the transfers. */
 function move(author: Author): void {
   const { random } = author;
+  // The only replica set cannot be removed, so another comes first, and goes while it is still being filled or soon after.
+  if (author.shape.sets === 1 && random.chance(0.4)) author.edit(['sets'], [2000, 6000]);
   author.edit(['sets']);
-  author.fault(random.pick(['depose', 'depose', 'depose', 'any']), {
+  author.fault(random.pick(['depose', 'depose', 'depose', 'darken', 'darken', 'any']), {
     event: random.pick(TRANSFER),
   });
   if (random.chance(0.4))
@@ -77,17 +79,17 @@ function move(author: Author): void {
 }
 
 /** Returns an episode in which a fault meets one of the edits. */
-function during(edits: readonly string[], event?: EventName): Episode['write'] {
+function during(edits: readonly string[], event: EventName): Episode['write'] {
   return (author) => {
-    author.edit(edits, event === undefined ? 1000 : 0);
+    author.edit(edits);
     author.fault(author.random.pick(['depose', 'any']), { event });
   };
 }
 
 /** The edit starts after the fault, so it meets a cluster that is already in trouble. */
 function editInTrouble(author: Author): void {
-  author.fault(author.random.pick(['depose', 'hinder', 'any']), { gapMs: 2500 });
-  author.edit(['sets', 'replicas', 'config', 'setting', 'backup', 'mutate'], 1000);
+  author.fault(author.random.pick(['depose', 'hinder', 'darken', 'any']), { gapMs: 2500 });
+  author.edit(['sets', 'replicas', 'config', 'setting', 'backup', 'mutate'], [0, 1000]);
 }
 
 export const EPISODES: readonly Episode[] = [

@@ -55,7 +55,7 @@ const anySets: Step = {
   weight: 12,
   choices: (shape) => [
     ...sets.choices(shape),
-    ...onlyIf(shape.sets === 2 && shape.data === 'little', ['1']),
+    ...onlyIf(shape.sets === 2 && shape.data === 'little', ['1', '1']),
   ],
   next: ({ replicated }, count) => ({
     sets: Number(count),

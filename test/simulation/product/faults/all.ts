@@ -38,6 +38,9 @@ export const DEPOSING = named(
   /^((crash|pause|isolate|mute|delete|partition)-leader|kill-leader-.*|partition-leader-.*|switchover|(power-cut|reboot|lose)-leader-(node|volume)|lose-lock-.*)$/,
 );
 
+/** These faults leave a replica set without any member that could take over. */
+export const DARKENING = named(/-replica-set$|^reboot-only-copy/);
+
 /** These faults keep a follower from getting its leader's rows. */
 export const HINDERING = named(
   /-(from|to)-peers$|^(crash|kill|pause|isolate|delete|fill|hang|slow|lose|rewind)-follower(-and-launcher|-disk|-volume)?$/,

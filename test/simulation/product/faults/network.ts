@@ -91,6 +91,12 @@ export const networkFaults: readonly Fault[] = [
       return partition([container.host, random.pick(running).container.host], run);
     },
   ),
+  ...aimed('partition-replica-set', ['leader'], { ...lasting, weight: 2 }, ({ set }, run) =>
+    partition(
+      set.members.map(({ container }) => container.host),
+      run,
+    ),
+  ),
   ...aimed('mute-*', ALL_ROLES, lasting, cut(everything, 'outgoing')),
   ...aimed('deafen-*', ALL_ROLES, lasting, cut(everything, 'incoming')),
   ...aimed('cut-*-from-peers', STORAGES, lasting, cut(peers)),

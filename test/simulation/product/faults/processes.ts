@@ -31,6 +31,12 @@ export const processFaults: readonly Fault[] = [
     container.pause();
     return () => container.resume();
   }),
+  ...aimed('pause-replica-set', ['leader'], { weight: 1, forMs: LASTING }, ({ set }) => {
+    for (const { container } of set.members) container.pause();
+    return () => {
+      for (const { container } of set.members) container.resume();
+    };
+  }),
   ...aimed('stall-*', ALL_ROLES, { weight: 1, forMs: [8000, 9000] }, ({ container }, _, random) => {
     container.stall(random.integer(8000));
     return healsItself;
