@@ -85,7 +85,7 @@ class Draft implements Author {
     while (suiting(settings).length === 0) settings = this.#settings();
     this.#faults = suiting(settings);
     this.#shape = shapeOf(settings);
-    this.parts = [formatSettings(settings)];
+    this.parts = [formatSettings({ ...settings, redraw: kinds === faults ? 'any' : 'listed' })];
   }
 
   get shape(): Shape {
@@ -149,7 +149,7 @@ class Draft implements Author {
       SIZES.filter((size) => mode !== 'raft' || size.replicas === 3),
     );
     const routers = mode === 'stateful' ? random.pick([1, 2, 2]) : 1;
-    return { mode, sets, replicas, routers, nodes: replicas + 2, redraw: true };
+    return { mode, sets, replicas, routers, nodes: replicas + 2 };
   }
 
   #step(steps: readonly Step[]): string {

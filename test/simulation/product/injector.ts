@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { SeededRandom } from '@tonearm/runtime/testing';
 import { awaitEvent } from './events.ts';
-import { DEPOSING } from './faults/all.ts';
+import { DEPOSING, faults, SILENCING } from './faults/all.ts';
 import type { Observer, Strike } from './observer.ts';
 import type { Fault, Heal, Run } from './run.ts';
 import type { PlannedFault } from './script.ts';
@@ -55,10 +55,10 @@ export class Injector {
     const { kind, forMs, salt } = planned;
     const random = time.random(`fault ${kind.name} ${salt}`);
     if (await this.#play(kind, forMs, set, random)) return;
-    for (let draws = 0; settings.redraw === true && draws < REDRAWS; draws++) {
+    for (let draws = 0; settings.redraw !== undefined && draws < REDRAWS; draws++) {
       this.#run.reach('a fault without a target is drawn again');
       const isClose = draws < CLOSE_REDRAWS;
-      const other = random.pick(isClose ? this.#kindsLike(kind) : this.#options.kinds);
+      const other = random.pick(isClose ? this.#kindsLike(kind) : this.#spareKinds());
       time.trace(`${other.name} is drawn instead`);
       if (await this.#play(other, forMs, isClose ? set : undefined, random)) return;
       await sleep(REDRAW_MS);
@@ -72,6 +72,16 @@ export class Injector {
       (other) => other !== kind && DEPOSING.has(other.name) === DEPOSING.has(kind.name),
     );
     return alike.length > 0 ? alike : kinds;
+  }
+
+  #spareKinds(): readonly Fault[] {
+    const { settings } = this.#run;
+    if (settings.redraw === 'listed') return this.#options.kinds;
+    return faults.filter(
+      (kind) =>
+        kind.suits?.(settings) !== false &&
+        [DEPOSING, SILENCING].some((group) => group.has(kind.name)),
+    );
   }
 
   /** Resolves with false if the fault has no target. */

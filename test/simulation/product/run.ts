@@ -16,8 +16,8 @@ export interface Settings {
   readonly replicas: number;
   readonly routers: number;
   readonly nodes: number;
-  /** Whether a fault without a target is replaced with another of the script's kinds. Default: false. */
-  readonly redraw?: boolean;
+  /** What replaces a fault without a target: only a kind that the script lists, or in the end any. Default: nothing. */
+  readonly redraw?: 'listed' | 'any';
 }
 
 export interface Run {

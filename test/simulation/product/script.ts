@@ -37,13 +37,13 @@ export interface Script {
 }
 
 const DEFAULTS: Settings = { mode: 'stateful', sets: 2, replicas: 2, routers: 1, nodes: 4 };
-const ALLOWED: Readonly<Record<string, readonly (string | number | boolean)[]>> = {
+const ALLOWED: Readonly<Record<string, readonly (string | number)[]>> = {
   mode: ['stateful', 'raft', 'eventual', 'disabled'],
   sets: [1, 2, 3],
   replicas: [1, 2, 3, 4, 5],
   routers: [1, 2, 3],
   nodes: [1, 2, 3, 4, 5, 6, 7, 8],
-  redraw: [true, false],
+  redraw: ['listed', 'any'],
 };
 const SECONDS = String.raw`(\d{1,6}(?:\.\d+)?)s`;
 const ITEM = new RegExp(

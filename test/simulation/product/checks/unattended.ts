@@ -96,6 +96,8 @@ function* exceptionsOf(run: Run, acknowledged: Acknowledged): Generator<[string,
   const isNodeGone = kube.nodes.some(({ name }) => kube.get(RESOURCES.nodes, name) === undefined);
   if (isNodeGone && run.settings.mode === 'eventual')
     yield ['a volume is lost in mode eventual', /^kubectl tonearm replace /];
+  if (run.settings.mode === 'eventual' && membersOf(run).some((one) => damageOf(one).length > 0))
+    yield ['a copy is damaged in mode eventual', / repair rebuild /];
   if (warnsOfPossibleLoss(run)) yield [LOSS_IS_REPORTED, / dismiss-loss /];
   if (hasDoubledBuckets(run)) yield ['lost writes gave a bucket two owners', / repair buckets /];
   if (setsOf(run).some((set) => needsChoice(run, set)))
