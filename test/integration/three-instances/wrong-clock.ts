@@ -46,10 +46,10 @@ export function describeWrongClock(started: () => ReplicaSet): void {
       assert.deepEqual(await sessions(), [live, expired]);
 
       rmSync(clock);
-      await eventually('the issue ends, and expiry resumes', async () => {
-        assert.deepEqual(await issues(), []);
-        assert.deepEqual(await sessions(), [live]);
-      });
+      await eventually('the issue ends', async () => assert.deepEqual(await issues(), []));
+      // A jump in either direction voids the lease, so the leader rejects requests until it has renewed that.
+      assert.equal(await set.settled(), leader);
+      await eventually('expiry resumes', async () => assert.deepEqual(await sessions(), [live]));
     });
   });
 }
