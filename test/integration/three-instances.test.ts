@@ -17,7 +17,7 @@ describe('a replica set of three', () => {
   let set: ReplicaSet;
 
   before(async () => {
-    const application = path.join(import.meta.dirname, 'three-instances/application.ts');
+    const application = path.join(import.meta.dirname, 'three-instances/fixtures/application.ts');
     const options = { instances: 3, application, role: 'spaces', environment: SHIFTABLE_CLOCK };
     set = await ReplicaSet.start({ ...options, ttlSeconds: SHORT_LEASE_SECONDS });
   });

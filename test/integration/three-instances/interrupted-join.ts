@@ -21,7 +21,7 @@ function titleOf(kind: string, id: number): string {
 }
 
 export function describeInterruptedJoin(started: () => ReplicaSet): void {
-  /** Makes the member copy its leader, and resolves when `application.ts` has killed it. */
+  /** Makes the member copy its leader, and resolves when `fixtures/application.ts` has killed it. */
   async function interruptJoin(member: LocalInstance): Promise<void> {
     bodyOf(await member.request('POST', '/admin/reseed', {}));
     await started().wait(`${member.name} exits to be reseeded`, () => !member.isRunning);

@@ -10,7 +10,7 @@ import { writeRows } from './write-rows.ts';
 
 /** The instances need this environment. */
 export const SHIFTABLE_CLOCK = {
-  NODE_OPTIONS: `--import=${pathToFileURL(path.join(import.meta.dirname, 'shifted-clock.mjs')).href}`,
+  NODE_OPTIONS: `--import=${pathToFileURL(path.join(import.meta.dirname, 'fixtures/shifted-clock.mjs')).href}`,
 };
 const HOUR = 3600;
 
