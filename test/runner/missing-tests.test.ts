@@ -14,7 +14,7 @@ const SOURCES = {
     it('is left to the soak', { skip: '${SOAK_ONLY}' }, () => {});
     describe('a soak', { skip: '${SOAK_ONLY}' }, () => it('is in a skipped suite', () => {}));
     it('skips itself', (test) => test.skip());
-    it.todo('is not written');`,
+    it('is not written', { todo: true }, () => {});`,
   'b.mjs': "it('is in another file', () => {}); it('fails', () => { throw 1; });",
   'empty.mjs': '',
 };
