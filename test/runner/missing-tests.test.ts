@@ -26,7 +26,8 @@ describe('a test that is named for a feature', () => {
   before(async () => {
     for (const [file, source] of Object.entries(SOURCES))
       writeFileSync(path.join(root, file), `import { describe, it } from 'node:test';${source}`);
-    ({ results } = await runJob({ files }, { root, limitMs: 60_000, isLive: false }));
+    const limits = { limitMs: 60_000, testLimitMs: 60_000, spinLimitMs: 60_000 };
+    ({ results } = await runJob({ files }, { root, isLive: false, ...limits }));
   });
   after(() => rmSync(root, { recursive: true }));
 
