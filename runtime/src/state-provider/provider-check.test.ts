@@ -42,6 +42,26 @@ describe('ProviderCheck', () => {
     ]);
   });
 
+  it('checks as often while it reports a problem as while it doubts one, and less often without', async () => {
+    const clock = new SimulatedClock();
+    const store = new SimulatedStore();
+    const client = new SimulatedStateProvider({ store, clock, random: new SeededRandom(1) });
+    const looks = [['b is away'], ['b is away'], ['b is away'], [], []];
+    const seconds: number[] = [];
+    const end = new AbortController();
+    const startMs = clock.monotonicMs();
+    const check = async () => {
+      if (!end.signal.aborted) seconds.push((clock.monotonicMs() - startMs) / 1000);
+      if (looks.length === 1) end.abort();
+      return looks.shift() ?? [];
+    };
+    const provider = Object.assign(client, { check });
+    const run = new ProviderCheck({ provider, clock, isMine: () => true }).run(end.signal);
+    for (let step = 0; step < 20 && (await clock.next()); step++);
+    await run;
+    assert.deepEqual(seconds, [5, 10, 15, 20, 50]);
+  });
+
   it('does not run on an instance that is not the active coordinator', async () => {
     assert.deepEqual(await told([['b is away'], ['b is away']], false), []);
   });

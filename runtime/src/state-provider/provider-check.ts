@@ -16,8 +16,8 @@ export interface ProviderCheckOptions {
 const TIMEOUT_MS = 2000;
 const QUIET_MS = 30_000;
 /**
- * The delay before a second check confirms a problem. Unconfirmed problems are not reported, because every restart
- * makes an etcd member briefly unavailable.
+ * The delay before the next check confirms a problem, or finds that it has ended. Unconfirmed problems are not reported,
+ * because every restart makes an etcd member briefly unavailable.
  */
 const IN_DOUBT_MS = 5000;
 
@@ -44,8 +44,8 @@ export class ProviderCheck {
     while (!signal.aborted) {
       await clock.sleep(delayMs, signal).catch(() => undefined);
       await this.#look(signal);
-      const isSure = this.#options.isMine() && this.#reported.length === this.#found.length;
-      delayMs = isSure ? QUIET_MS : IN_DOUBT_MS;
+      const isWell = this.#options.isMine() && this.#found.length === 0;
+      delayMs = isWell ? QUIET_MS : IN_DOUBT_MS;
     }
   }
 
