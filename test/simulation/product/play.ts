@@ -37,6 +37,8 @@ interface PlayOptions {
 const SLOWDOWN = { dense: 1.5, sparse: 8 };
 /** These steps replace data, or stop the cluster. */
 const REPLACING = ['restore', 'lose-set', 'hibernate', 'read-only'];
+/** Every wait of a check has a shorter limit of its own, so this only ends a run that would hang. */
+const PHASE_MS = 1_200_000;
 const DENSE_MS = 300;
 /** Each write to a watched bucket costs a run of its watches, and the contended lists have watchers of their own. */
 const WATCHED_ACCOUNTS = 11;
@@ -230,7 +232,15 @@ class ProductRun implements Run {
   }
 
   async #check(phase: 'recover' | 'verify' | 'finish', checks = this.#checks): Promise<void> {
-    for (const check of checks) await this.#blame(check.name, () => check[phase]?.());
+    for (const check of checks) {
+      const giveUp = (): void =>
+        this.time.violation(
+          `${check.name}: its phase "${phase}" has not ended within ${PHASE_MS / 1000} s.`,
+        );
+      const timer = setTimeout(giveUp, PHASE_MS);
+      await this.#blame(check.name, () => check[phase]?.());
+      clearTimeout(timer);
+    }
   }
 
   /** Turns a failure into a violation. That ends the run, so the promise then never settles. */

@@ -4,6 +4,8 @@
  */
 import assert from 'node:assert/strict';
 import { RESOURCES } from '@tonearm/operator/api';
+import { providerKeys } from '../../../../runtime/src/contract/provider-keys.ts';
+import { appointmentSchema } from '../../../../runtime/src/contract/provider-records.ts';
 import { describeCondition } from '../../../lifecycle/operated-cluster.ts';
 import { messageOf } from '../../../lifecycle/patience.ts';
 import { runKubectl } from '../../world/kubernetes/kubectl.ts';
@@ -16,6 +18,7 @@ import {
   conditionsOf,
   damageOf,
   hasDoubledBuckets,
+  type Member,
   membersOf,
   missingCopiesOf,
   setsOf,
@@ -102,14 +105,25 @@ function* exceptionsOf(run: Run, acknowledged: Acknowledged): Generator<[string,
   if (hasDoubledBuckets(run)) yield ['lost writes gave a bucket two owners', / repair buckets /];
   if (setsOf(run).some((set) => needsChoice(run, set)))
     yield ['two members differ', / repair choose /];
-  for (const { members, leader } of setsOf(run)) {
-    if (
-      leader === undefined &&
-      members.length > 0 &&
-      members.every((one) => acknowledged.isMissingOn(one))
+  const mayLack = (one: Member): boolean =>
+    acknowledged.isMissingOn(one) || (isNodeGone && hasLeftInSyncSet(run, one));
+  if (
+    setsOf(run).some(
+      ({ members, leader }) => leader === undefined && members.length > 0 && members.every(mayLack),
     )
-      yield [WRITES_MAY_BE_LOST, / --force |accept-data-loss/];
-  }
+  )
+    yield [WRITES_MAY_BE_LOST, / --force |accept-data-loss/];
+}
+
+/** Such a member may well have every write, but nothing that is left can prove it. */
+function hasLeftInSyncSet({ world }: Run, { storage }: Member): boolean {
+  const entry = world.etcd
+    .entries()
+    .find(({ key }) => key.endsWith(providerKeys.leader(storage.replicaSetUuid)));
+  if (entry === undefined) return false;
+  return !appointmentSchema
+    .parse(JSON.parse(entry.value))
+    .inSync.some(({ uuid }) => uuid === storage.seat.uuid);
 }
 
 /** Runs the first printed command that an exception justifies, and that has not been run yet. */
@@ -129,8 +143,13 @@ async function followAdvice(
     run.time.count('printed commands');
     run.reach('a person runs a printed command');
     if (exception === WRITES_MAY_BE_LOST) run.allowLoss(command);
-    return runKubectl(run, command).catch((error: unknown) =>
-      assert.fail(`The printed command "${command}" fails: ${messageOf(error)}`),
-    );
+    const ended = runKubectl(run, command).catch((error: unknown) => {
+      if (!run.signal.aborted)
+        run.time.violation(
+          `Unattended: The printed command "${command}" fails: ${messageOf(error)}`,
+        );
+    });
+    // One command may wait for another, as when a lost node had two volumes, so the person opens a second terminal.
+    return Promise.race([ended, run.time.root.clock.sleep(PERSON_MS)]);
   }
 }

@@ -15,6 +15,8 @@ interface Place {
 }
 
 const FIRST_LOCAL_PORT = 18_081;
+/** Commands that overlap share the doubles. If the first to end removed them, the others would run the real kubectl. */
+const doublesByWorld = new WeakMap<World, { commands: number; readonly remove: () => void }>();
 
 /** Runs a command as a person would whose current namespace is another one, and who confirms every prompt. */
 export async function runKubectl(place: Place, command: string): Promise<void> {
@@ -29,6 +31,24 @@ async function runPlugin({ world, kube }: Place, words: readonly string[]): Prom
   const line = (text = ''): void => world.time.trace(`  ${text}`);
   const { program } = openPlugin({ line, problem: line, bold: String, dim: String });
   program.hook('preAction', (_program, action) => void action.setOptionValue('yes', true));
+  const doubles = doublesByWorld.get(world) ?? {
+    commands: 0,
+    remove: installDoubles({ world, kube }),
+  };
+  doublesByWorld.set(world, doubles);
+  doubles.commands++;
+  try {
+    await program.parseAsync(words, { from: 'user' });
+  } finally {
+    if (--doubles.commands === 0) {
+      doublesByWorld.delete(world);
+      doubles.remove();
+    }
+  }
+}
+
+/** Returns what removes the doubles. The end of the world does that too, because a command may never end. */
+function installDoubles({ world, kube }: Place): () => void {
   const forwards: (() => void)[] = [];
   const real = Object.getOwnPropertyDescriptors(Kubectl.prototype);
   Object.assign(Kubectl.prototype, {
@@ -45,17 +65,19 @@ async function runPlugin({ world, kube }: Place, words: readonly string[]): Prom
   });
   // Real file operations would finish outside virtual time, so the files that a command saves are only traced.
   const { mkdir, writeFile } = files;
-  const trace = async (path: string): Promise<void> => line(`The command creates ${path}.`);
+  const trace = async (path: string): Promise<void> =>
+    world.time.trace(`  The command creates ${path}.`);
   Object.assign(files, { mkdir: trace, writeFile: trace });
   syncBuiltinESMExports();
-  try {
-    await program.parseAsync(words, { from: 'user' });
-  } finally {
+  const remove = (): void => {
+    stopListening();
     Object.assign(files, { mkdir, writeFile });
     syncBuiltinESMExports();
     Object.defineProperties(Kubectl.prototype, real);
     for (const end of forwards) end();
-  }
+  };
+  const stopListening = world.network.kernel.onKill(remove);
+  return remove;
 }
 
 const OPTIONS = {

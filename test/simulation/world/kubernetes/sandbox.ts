@@ -18,6 +18,7 @@ import {
   type RunningContainer,
 } from '../../../../cli/src/embedded/node/pods/pod-sandbox.ts';
 import { parseBytes } from '../../../../operator/src/api/quantity.ts';
+import { RESTART_CODE } from '../../../../runtime/src/launcher/held.ts';
 import { type InstanceProcess, startInstance } from '../machine/instance-process.ts';
 import type { Machine } from '../machine/machine.ts';
 import { Volume } from '../machine/volume.ts';
@@ -99,7 +100,7 @@ export class Sandbox implements PodSandbox {
     return {
       kind: 'ready',
       origin: 'present',
-      start: () => this.#run(startInstance(world, options)),
+      start: () => this.#run(() => startInstance(world, options)),
     };
   }
 
@@ -140,15 +141,28 @@ export class Sandbox implements PodSandbox {
     );
   }
 
-  #run(instance: InstanceProcess): RunningContainer {
-    this.instance = instance;
-    this.#wasReady = false;
-    const exited = instance.exited.then(async (exitCode) => {
+  #run(start: () => InstanceProcess): RunningContainer {
+    let isStopped = false;
+    let instance = start();
+    const launch = async (): Promise<number> => {
+      this.instance = instance;
+      this.#wasReady = false;
+      const exitCode = await instance.exited;
+      if (exitCode !== RESTART_CODE || isStopped || !this.#parts.machine.isUp) return exitCode;
+      // The launcher starts the instance again for a rebuild, so the container does not end.
+      instance = start();
+      return launch();
+    };
+    const exited = launch().then(async (exitCode) => {
       // A kubelet lists its containers once a second.
       await this.#kubelet.clock.sleep(this.#kubelet.random.integer(1000));
       return { exitCode, signal: undefined, error: undefined };
     });
-    return { exited, terminate: () => instance.terminate(), kill: () => instance.kill() };
+    const stop = (how: 'terminate' | 'kill') => (): void => {
+      isStopped = true;
+      instance[how]();
+    };
+    return { exited, terminate: stop('terminate'), kill: stop('kill') };
   }
 
   #dataVolume({ metadata: { namespace, name, uid }, spec }: Pod): Volume | undefined {
