@@ -146,7 +146,7 @@ export function issuesOfWork(
     const why = lastError ?? decision?.reason ?? '';
     issue(
       'warning',
-      `${progress.left} buckets of group "${name}" need to move, but none has moved for ${Math.floor((nowMs - progress.changedMs) / 1000)} seconds: ${why}.`,
+      `${progress.left} buckets of group "${name}" need to move, but none has moved for ${Math.floor((nowMs - progress.changedMs) / 1000)} seconds: ${why.replace(/\.$/, '')}.`,
     );
   }
   return issues;
