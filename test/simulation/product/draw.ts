@@ -8,7 +8,7 @@ import type { Shape } from '../../lifecycle/shape.ts';
 import type { Step } from '../../lifecycle/step.ts';
 import { type DrawOptions, UsageError } from '../scenario.ts';
 import { type Author, EPISODES, type FaultOptions, type Purpose } from './episodes.ts';
-import { DARKENING, DEPOSING, faults, HINDERING, SILENCING } from './faults/all.ts';
+import { DARKENING, DEPOSING, DISASTERS, faults, HINDERING, SILENCING } from './faults/all.ts';
 import type { Fault, Settings } from './run.ts';
 import { formatSettings, namesOf, readItem, shapeOf } from './script.ts';
 import { edits, procedures } from './steps.ts';
@@ -48,6 +48,9 @@ const LEAST_MS: Readonly<Record<Purpose, number>> = {
 /** Waiting costs CPU time, so only this share of the faults may last longer than `SHORT_MS`. */
 const LONG = 0.12;
 const SHORT_MS = 7000;
+const DISASTER_MS = [12_000, 25_000] as const;
+/** This outlasts what expires by itself, such as receipts, the leases of jobs, and idle connections. */
+const OUTAGE_MS = [65_000, 90_000] as const;
 const EPISODES_IN_A_ROUND = 4;
 /** A long run has a round of faults after each such time without load. */
 const IDLE_MINUTES = 30;
@@ -99,7 +102,7 @@ class Draft implements Author {
     this.parts.push(text);
   }
 
-  /** Adds a round of episodes, and sometimes a procedure after it. */
+  /** Adds a round of episodes, and often a procedure, a disaster or a long outage after it. */
   addRounds(): void {
     const { random } = this;
     this.#drawPalette();
@@ -112,6 +115,16 @@ class Draft implements Author {
     }
     this.add('regain');
     if (random.chance(0.35)) this.add(this.#step(procedures));
+    else if (random.chance(0.25)) this.#addAlone(DISASTERS, DISASTER_MS);
+    else if (random.chance(0.4) && this.#shape.sets > 1) this.#addAlone(DARKENING, OUTAGE_MS);
+  }
+
+  /** Adds a round of one fault, which would leave the other faults of a round without a target or a check. */
+  #addAlone(names: ReadonlySet<string>, [minMs, maxMs]: readonly [number, number]): void {
+    const kinds = this.#faults.filter(({ name }) => names.has(name));
+    if (kinds.length === 0) return;
+    const duration = this.#seconds(minMs, maxMs);
+    this.add(`${this.#pick(kinds).name} ${duration} #${this.random.integer(1000)} @commit`);
   }
 
   fault(purpose: Purpose, { isOnSameSet, event, gapMs = 1000 }: FaultOptions = {}): void {

@@ -25,7 +25,7 @@ describe('a script of the scenario product', () => {
     );
     for (const planned of scripts) {
       assert.ok(planned.length >= 4);
-      assert.ok(new Set(planned.map(({ kind }) => kind)).size <= 7);
+      assert.ok(new Set(planned.map(({ kind }) => kind)).size <= 8);
     }
     const paired = scripts.filter((planned) => planned.some(({ isOnSameSet }) => isOnSameSet));
     assert.ok(paired.length > scripts.length / 2, `${paired.length} scripts have a pair.`);

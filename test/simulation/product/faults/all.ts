@@ -51,6 +51,9 @@ export const SILENCING = named(
   /^reset-(leader|router)-|^cut-leader-from-routers|^(crash|pause|deafen|mute|delete)-router$/,
 );
 
+/** These faults destroy acknowledged writes, so the cluster must wait for a person to accept that. */
+export const DISASTERS = named(/^lose-last-in-sync-/);
+
 const KEEP_LEADERS = new Set([
   ...named(/^(destination|clock|delete|evict|drain)-/),
   ...HARMLESS_FAULTS,

@@ -7,9 +7,11 @@ import {
   ALL_ROLES,
   aimed,
   BRIEF,
+  comesTrue,
   hasFailover,
   hasSpareCopy,
   healsItself,
+  isStateful,
   LASTING,
   mayLoseProcess,
   STORAGES,
@@ -115,6 +117,22 @@ async function rewind(target: Target, run: Run): Promise<Heal | undefined> {
   return healsItself;
 }
 
+/** The followers are down while the leader acknowledges more writes, and stay down after it has returned without its data. */
+async function loseLastInSync({ set, container, storage }: Target, run: Run): Promise<Heal> {
+  const followers = set.members.filter(({ pod }) => pod !== container.name);
+  const holds = followers.map(({ pod }) => run.kube.hold(pod));
+  const end = Math.max(...followers.map((one) => one.storage.position.sequence));
+  for (const follower of followers) follower.container.kill();
+  if (await comesTrue(run, () => storage.acknowledged.sequence > end + 10)) {
+    await run.time.root.clock.sleep(1000);
+    container.kill();
+    container.volume.lose();
+  }
+  return () => {
+    for (const release of holds) release();
+  };
+}
+
 export const diskFaults: readonly Fault[] = [
   ...Object.entries(PASSING).flatMap(([name, begin]) =>
     aimed(name, STORAGES, { weight: 1.5, forMs: LASTING }, ({ container: { volume } }) => {
@@ -131,6 +149,12 @@ export const diskFaults: readonly Fault[] = [
     container.volume.lose();
     return healsItself;
   }),
+  ...aimed(
+    'lose-last-in-sync-volume',
+    ['leader'],
+    { ...destructive, forMs: [8000, 25_000], suits: (one) => isStateful(one) && one.replicas > 1 },
+    loseLastInSync,
+  ),
   ...aimed('rewind-*-volume', STORAGES, destructive, rewind),
   ...aimed(
     'rewind-*-volume-while-alone',
