@@ -8,7 +8,15 @@ import type { Shape } from '../../lifecycle/shape.ts';
 import type { Step } from '../../lifecycle/step.ts';
 import { type DrawOptions, UsageError } from '../scenario.ts';
 import { type Author, EPISODES, type FaultOptions, type Purpose } from './episodes.ts';
-import { DARKENING, DEPOSING, DISASTERS, faults, HINDERING, SILENCING } from './faults/all.ts';
+import {
+  DARKENING,
+  DEPOSING,
+  DISASTERS,
+  faults,
+  HINDERING,
+  OUTAGES,
+  SILENCING,
+} from './faults/all.ts';
 import type { Fault, Settings } from './run.ts';
 import { formatSettings, namesOf, readItem, shapeOf } from './script.ts';
 import { edits, procedures } from './steps.ts';
@@ -116,7 +124,7 @@ class Draft implements Author {
     this.add('regain');
     if (random.chance(0.35)) this.add(this.#step(procedures));
     else if (random.chance(0.25)) this.#addAlone(DISASTERS, DISASTER_MS);
-    else if (random.chance(0.4) && this.#shape.sets > 1) this.#addAlone(DARKENING, OUTAGE_MS);
+    else if (random.chance(0.4) && this.#shape.sets > 1) this.#addAlone(OUTAGES, OUTAGE_MS);
   }
 
   /** Adds a round of one fault, which would leave the other faults of a round without a target or a check. */
@@ -124,7 +132,7 @@ class Draft implements Author {
     const kinds = this.#faults.filter(({ name }) => names.has(name));
     if (kinds.length === 0) return;
     const duration = this.#seconds(minMs, maxMs);
-    this.add(`${this.#pick(kinds).name} ${duration} #${this.random.integer(1000)} @commit`);
+    this.add(`${this.random.pick(kinds).name} ${duration} #${this.random.integer(1000)} @commit`);
   }
 
   fault(purpose: Purpose, { isOnSameSet, event, gapMs = 1000 }: FaultOptions = {}): void {

@@ -51,6 +51,9 @@ export const SILENCING = named(
   /^reset-(leader|router)-|^cut-leader-from-routers|^(crash|pause|deafen|mute|delete)-router$/,
 );
 
+/** These faults keep a whole replica set from the others, in both directions or in one. */
+export const OUTAGES = named(/^(partition-replica-set|deafen-all-members)$/);
+
 /** These faults destroy acknowledged writes, so the cluster must wait for a person to accept that. */
 export const DISASTERS = named(/^lose-last-in-sync-/);
 

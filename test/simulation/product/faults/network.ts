@@ -97,6 +97,16 @@ export const networkFaults: readonly Fault[] = [
       run,
     ),
   ),
+  // Its requests still take effect, and it never learns of that. Seeds use this mostly as a long outage.
+  ...aimed('deafen-all-members', ['leader'], { ...lasting, weight: 0.05 }, ({ set }, run) => {
+    const others = setsOf(run).flatMap(({ name, pods }) => (name === set.name ? [] : pods));
+    const heals = set.pods.flatMap((pod) =>
+      others.map((other) => run.world.network.cutOneWay(other, pod)),
+    );
+    return () => {
+      for (const heal of heals) heal();
+    };
+  }),
   ...aimed('mute-*', ALL_ROLES, lasting, cut(everything, 'outgoing')),
   ...aimed('deafen-*', ALL_ROLES, lasting, cut(everything, 'incoming')),
   ...aimed('cut-*-from-peers', STORAGES, lasting, cut(peers)),
