@@ -167,6 +167,7 @@ class ProductRun implements Run {
   async #playItem(item: Item): Promise<void> {
     const { fault, step, shape } = item;
     this.#raiseLoad();
+    if (step.name === 'lose-set') await this.#identical.awaitArchived();
     if (step.name !== 'restore') this.#identical.disturb();
     await this.#blame('Consistent', () => this.#prepareClients(step));
     // The ledger cannot say what the cluster held at a time when writes may have been lost.

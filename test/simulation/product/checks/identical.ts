@@ -59,6 +59,15 @@ export class Identical implements Check {
     await sleep(PRECISION_MS);
   }
 
+  /** A step that destroys every copy of a replica set relies on the archive having this check's own rows too. */
+  async awaitArchived(): Promise<void> {
+    const { destination, cluster } = this.#run.lifecycle;
+    const wantedMs = this.#quiet.at(-1)?.fromMs ?? 0;
+    await untilPasses('the archive to have the last rows', async () =>
+      assert.ok((await destination.reachMs(cluster.uuid)) >= wantedMs),
+    );
+  }
+
   /** Call it before anything writes again. */
   disturb(): void {
     const last = this.#quiet.at(-1);
