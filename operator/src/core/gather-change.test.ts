@@ -153,6 +153,33 @@ describe('gatherChange', () => {
     assert.equal(change?.sections['limits'], undefined);
   });
 
+  it('expels together with a replacement that was aborted, if there is no state provider', () => {
+    const messageIn = (mode: 'stateful' | 'eventual', isAborted: boolean): string => {
+      const cluster = buildCluster();
+      const losing = settledWorld({
+        ...cluster,
+        spec: { ...cluster.spec, failover: { ...cluster.spec.failover, mode } },
+      });
+      losing.scale('employees-router-1', 0);
+      losing.loseDisk('employees-storage-1-1');
+      losing.tick();
+      const aborted = {
+        kind: 'aborted',
+        wish: 'earlier',
+        reason: 'an instance does not respond',
+      } as const;
+      return (
+        changeOf({ ...losing.snapshot(), ...(isAborted && { lastChange: aborted }) })?.message ?? ''
+      );
+    };
+    assert.match(
+      messageIn('eventual', true),
+      /^Expelling .* employees-storage-1-1 has lost its data/,
+    );
+    assert.match(messageIn('eventual', false), /^Instance employees-storage-1-1 has lost its data/);
+    assert.match(messageIn('stateful', true), /^Instance employees-storage-1-1 has lost its data/);
+  });
+
   it('does not wait for instances whose replica set was not recreated with its cluster', () => {
     const remade = settledWorld();
     const gone = remade.disks.get('employees-storage-2-0')?.uuid ?? assert.fail('no disk');

@@ -8,7 +8,7 @@
  * change until the spec, the config or the pods have changed. It would only be rejected again, and each attempt locks
  * the config on every instance.
  */
-import { hashJson } from '@tonearm/runtime/config';
+import { hashJson, stateProviderOf } from '@tonearm/runtime/config';
 import type { Sections, Topology } from '@tonearm/runtime/contract';
 import { closeDraft, editInOrder, openDraft, toJson } from './config-draft.ts';
 import { isGone, podSlotsOf } from './pods/pod-slots.ts';
@@ -19,6 +19,8 @@ import { readTopology, serversOf } from './topology.ts';
 import type { Action, ChangeTarget, Reason, Verdict } from './verdict.ts';
 import { act, wait } from './verdict.ts';
 
+const EXPULSIONS: readonly string[] = ['ExpellingReplicaSet', 'ExpellingInstance'];
+
 export function gatherChange(
   snapshot: ClusterSnapshot,
   verdicts: readonly Verdict[],
@@ -28,7 +30,7 @@ export function gatherChange(
   const requested = verdicts.filter((verdict) => verdict.kind === 'edit');
   if (requested.length === 0) return [];
   const replacing = requested.filter(({ reason }) => reason === 'ReplacingInstance');
-  const edits = replacing.length > 0 ? replacing : requested;
+  const edits = replacing.length > 0 ? withExpulsions(snapshot, replacing, requested) : requested;
   const whole = judgeDesiredChange(snapshot, edits);
   if (whole.kind === 'unchanged') return [];
   if (whole.kind === 'open') return drive(snapshot, whole);
@@ -54,6 +56,23 @@ type Judged =
   | OpenChange
   | { readonly kind: 'unchanged' }
   | { readonly kind: 'refused'; readonly message: string };
+
+/**
+ * Without a state provider, every instance that a change does not expel must prepare it. A lost instance that is leaving
+ * anyway is never replaced, so it would block all replacements, and those its expulsion. They then go into one change.
+ */
+function withExpulsions(
+  snapshot: ClusterSnapshot,
+  replacing: readonly EditVerdict[],
+  requested: readonly EditVerdict[],
+): readonly EditVerdict[] {
+  const { lastChange, config } = snapshot;
+  if (lastChange.kind !== 'aborted' || stateProviderOf(config) !== undefined) return replacing;
+  const both = requested.filter(
+    (edit) => replacing.includes(edit) || EXPULSIONS.includes(edit.reason),
+  );
+  return judgeDesiredChange(snapshot, both).kind === 'open' ? both : replacing;
+}
 
 function judgeDesiredChange(snapshot: ClusterSnapshot, edits: readonly EditVerdict[]): Judged {
   const edited = editInOrder(...edits.map(({ edit }) => edit))(openDraft(snapshot.config));
