@@ -170,10 +170,12 @@ class ProductRun implements Run {
     if (step.name === 'lose-set') await this.#identical.awaitArchived();
     if (step.name !== 'restore') this.#identical.disturb();
     await this.#blame('Consistent', () => this.#prepareClients(step));
-    // The ledger cannot say what the cluster held at a time when writes may have been lost.
-    const argument = step.name === 'restore' && this.#hasAllowedLoss ? 'latest' : item.argument;
+    // The ledger cannot say what the cluster held at a time when writes may have been lost, or a clock was wrong.
+    const hadWrongClock = Object.keys(this.time.counts).some((name) => name.startsWith('clock-'));
+    const isUnsure = this.#hasAllowedLoss || hadWrongClock;
+    const argument = step.name === 'restore' && isUnsure ? 'latest' : item.argument;
     if (argument !== item.argument)
-      this.time.trace('writes may have been lost, so this restores the latest point instead');
+      this.time.trace('earlier times cannot be checked, so this restores the latest point instead');
     await playStep(this.lifecycle, { ...item, argument }, async () => {
       if (fault === undefined) this.time.count(step.name);
       else await this.#startFault(fault);

@@ -143,8 +143,10 @@ async function followAdvice(
     run.time.count('printed commands');
     run.reach('a person runs a printed command');
     if (exception === WRITES_MAY_BE_LOST) run.allowLoss(command);
+    const { cluster } = run.lifecycle;
     const ended = runKubectl(run, command).catch((error: unknown) => {
-      if (!run.signal.aborted)
+      // The person interrupts a command that still waits when its cluster is stopped.
+      if (!run.signal.aborted && cluster.isRunning)
         run.time.violation(
           `Unattended: The printed command "${command}" fails: ${messageOf(error)}`,
         );

@@ -84,7 +84,14 @@ function canSpare({ settings }: Run, set: SetTruth, lost: number): boolean {
   const isWhole = members.length === pods.length && missingCopiesOf(set).length === 0;
   const needed = settings.mode === 'raft' ? pods.length / 2 : 0;
   const isIntact = members.flatMap(damageOf).length === 0 && !hasDifferingRow(set);
-  return isWhole && isIntact && pods.length - lost > needed;
+  const canElect = settings.mode !== 'raft' || !set.isStorage || members.every(mayVote);
+  return isWhole && isIntact && canElect && pods.length - lost > needed;
+}
+
+/** A member that may have lost the tail of its WAL votes again only once it has recorded that it has caught up. */
+function mayVote({ container, storage }: Member): boolean {
+  const record = new TextDecoder().decode(container.volume.read('raft.json'));
+  return new RegExp(`"soundIncarnation":${storage.seat.incarnation}\\b`).test(record);
 }
 
 export function hasSpareCopy({ set }: Target, run: Run): boolean {
