@@ -130,6 +130,10 @@ export const bugs = {
     script:
       'replicas=2; crash-leader 1s #1; reset-leader-connections 1s #2; reset-router-connections 1s #3; mutate',
   },
+  'consistent: a repeated idempotency key runs again': {
+    plant: () => wrap(Receipts.prototype, 'find', () => () => undefined),
+    script: 'sets=1 replicas=1; setting +3s; regain',
+  },
   'unattended: a dead process keeps its data directory locked': {
     plant: keepLocks,
     script: 'replicas=1; crash-router 1s',

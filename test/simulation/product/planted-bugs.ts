@@ -9,6 +9,7 @@ const FINDINGS: Readonly<Record<keyof typeof bugs, RegExp>> = {
     /(Safe|Consistent): .*(differs from the ledger|wrong sum|A read at|not linearizable|A repeat changed|A watcher of)/,
   'safe: a repeated mutation does not find its receipt':
     /wrong sum|A repeat changed|differs from the ledger|not linearizable/,
+  'consistent: a repeated idempotency key runs again': /Consistent: A repeat changed list/,
   'unattended: a dead process keeps its data directory locked': /Unattended: .*does not recover/,
   'truthful: the operator misses what instances report':
     /Truthful: .*Degraded is not True, but etcd is down/,
