@@ -18,6 +18,7 @@ const USAGE = `Plays scenarios of the simulation, seed by seed.
   npm run simulate -- --hours=8 --jobs=2                         runs all scenarios for that long, from a seed of the clock
 
 With --scenario=product:
+  --script='…'                  plays your own script with --seed; see docs/internals/product-scenario.md
   --faults=dns-down,switchover  draws only these faults
   --minutes=1440                plays at least that much simulated time, with edits and faults every half hour
   --logs=storage-1              adds the logs of the pods whose name contains this to the trace of --seed; "shop" is all
@@ -86,6 +87,8 @@ async function replay(scenario: Scenario, seed: number, script?: string): Promis
   // Drawn faults may overlap so that one has no target. But whoever writes a script expects all of it to happen.
   const missed = run.counts['faults without a target'] ?? 0;
   const note = missed === 0 ? '' : `, and ${missed} of its faults had no target and did not happen`;
+  const late = run.counts['events that did not come'] ?? 0;
+  if (late > 0) print(`${late} of its faults started without the event that they waited for.`);
   print(`${scenario.name} seed ${seed}: ${run.violations.length} violations${note}`);
   return run.violations.length === 0 && (missed === 0 || values.script === undefined);
 }

@@ -46,6 +46,7 @@ export class Injector {
     if (event === 'commit') await sleep(JOBS_MS * fraction ** 2);
     const set = await awaitEvent(this.#run, event, same);
     time.trace(set === undefined ? `@${event} has not come` : `@${event} has come in ${set}`);
+    if (set === undefined) time.count('events that did not come');
     return set ?? same;
   }
 

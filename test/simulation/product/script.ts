@@ -108,7 +108,7 @@ export function formatSettings(settings: Settings): string {
 export function readItem(before: Shape, text: string): Item | string {
   const [, word, seconds, salt, same, eventName, plus = '', gap = '1'] = ITEM.exec(text) ?? [];
   if (word === undefined)
-    return 'write a step like "sets:3 +2s", or a fault like "pause-leader 12s #7 +2s"';
+    return 'write a step like "sets:3 +2s", or a fault like "pause-leader 12s #7 same @commit +2s", with its parts in this order';
   const common = { text, gapMs: 1000 * Number(gap) };
   const kind = faults.find(({ name }) => name === word);
   if (kind === undefined && word !== idle.name) {
