@@ -59,7 +59,7 @@ type Judged =
 
 /**
  * Without a state provider, every instance that a change does not expel must prepare it. A lost instance that is leaving
- * anyway is never replaced, so it would block all replacements, and those its expulsion. They then go into one change.
+ * anyway is never replaced, so it blocks the replacements that its expulsion waits for. Both then go into one change.
  */
 function withExpulsions(
   snapshot: ClusterSnapshot,
