@@ -12,7 +12,7 @@ export const storage = defineRole({
   functions: {
     addNote: mutation({
       input: schema.notes.validator,
-      by: (note) => note.id,
+      by: 'id',
       run: (tx, note) => tx(schema.notes).insert(note),
     }),
     findNote: query({

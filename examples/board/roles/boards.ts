@@ -28,7 +28,6 @@ const cards = defineSpace({
 const ofBoard = z.object({ board: name });
 const ofMember = ofBoard.extend({ user: name });
 const ofCard = ofBoard.extend({ id: name });
-const by = ({ board }: { board: string }): string => board;
 const MATCHES_MAX = 10;
 
 export const boards = defineRole({
@@ -37,18 +36,22 @@ export const boards = defineRole({
   functions: {
     createBoard: mutation({
       input: ofMember,
-      by,
+      by: 'board',
       run(tx, member) {
         if (tx(members).count() > 0)
           throw new AppError('NAME_TAKEN', { status: 409, message: 'This board exists already.' });
         tx(members).insert(member);
       },
     }),
-    members: query({ input: ofBoard, by, run: (tx) => tx(members).select() }),
-    invite: mutation({ input: ofMember, by, run: (tx, member) => tx(members).replace(member) }),
+    members: query({ input: ofBoard, by: 'board', run: (tx) => tx(members).select() }),
+    invite: mutation({
+      input: ofMember,
+      by: 'board',
+      run: (tx, member) => tx(members).replace(member),
+    }),
     removeMember: mutation({
       input: ofMember,
-      by,
+      by: 'board',
       run(tx, { board, user }) {
         tx(members).delete([board, user]);
         // Anybody could create a board without members again, and would get its cards.
@@ -59,12 +62,12 @@ export const boards = defineRole({
 
     cards: query({
       input: ofBoard.extend({ first: z.int().min(1).max(1000) }),
-      by,
+      by: 'board',
       run: (tx, { first }) => tx(cards).page([], { first, order: 'desc' }),
     }),
     search: query({
       input: ofBoard.extend({ text: z.string().toLowerCase() }),
-      by,
+      by: 'board',
       run: (tx, { text }) =>
         tx(cards)
           .select()
@@ -73,12 +76,12 @@ export const boards = defineRole({
     }),
     addCard: mutation({
       input: ofCard.extend({ title: z.string().min(1).max(200) }),
-      by,
+      by: 'board',
       run: (tx, card) => tx(cards).insert({ ...card, column: 'todo', moves: 0 }),
     }),
     moveCard: mutation({
       input: ofCard.extend({ column }),
-      by,
+      by: 'board',
       run: (tx, { board, id, column }) =>
         tx(cards).update(
           [board, id],
@@ -90,7 +93,7 @@ export const boards = defineRole({
     }),
     deleteCard: mutation({
       input: ofCard,
-      by,
+      by: 'board',
       run: (tx, { board, id }) => tx(cards).delete([board, id]),
     }),
   },

@@ -30,7 +30,7 @@ export const logins = defineRole({
     find: query({ input: name, by: (user) => user, run: (tx, user) => tx(accounts).get(user) }),
     register: mutation({
       input: accounts.validator,
-      by: ({ user }) => user,
+      by: 'user',
       run: (tx, account) => tx(accounts).get(account.user) ?? tx(accounts).insert(account),
     }),
   },

@@ -14,7 +14,7 @@ const passwords = defineSpace({
 
 const signUp = mutation({
   input: passwords.validator,
-  by: (input) => input.customer_id,
+  by: 'customer_id',
   run(tx, input) {
     const { customer_id } = input;
     tx(customers).insert({ customer_id, name: customer_id });

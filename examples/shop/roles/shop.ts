@@ -51,7 +51,7 @@ const addFirstPrices = mutation({
 
 const register = mutation({
   input: customers.validator,
-  by: (input) => input.customer_id,
+  by: 'customer_id',
   run(tx, input) {
     tx(wallets).insert({ customer_id: input.customer_id, balance: 0 });
     return tx(customers).insert(input);
@@ -60,13 +60,13 @@ const register = mutation({
 
 const deposit = mutation({
   input: customer.extend({ amount: z.int().positive() }),
-  by: (input) => input.customer_id,
+  by: 'customer_id',
   run: (tx, { customer_id, amount }) => tx(wallets).update(customer_id, [['+', 'balance', amount]]),
 });
 
 const checkout = mutation({
   input: customer.extend(basket.shape),
-  by: (input) => input.customer_id,
+  by: 'customer_id',
   run(tx, { customer_id, items }, { config, now }) {
     const configured = (sku: string): number | undefined => {
       const listed = config(shopConfig).prices ?? {};
@@ -92,7 +92,7 @@ const checkout = mutation({
 
 const account = query({
   input: customer,
-  by: (input) => input.customer_id,
+  by: 'customer_id',
   run: (tx, { customer_id }) => ({
     ...tx(customers).getOrThrow(customer_id),
     balance: tx(wallets).getOrThrow(customer_id).balance,
@@ -106,7 +106,7 @@ const listOrders = query({
     first: z.int().min(1).max(100).default(20),
     after: z.string().nullish(),
   }),
-  by: (input) => input.customer_id,
+  by: 'customer_id',
   run: (tx, { first, after }) => tx(orders).page([], { order: 'desc', first, after }),
 });
 

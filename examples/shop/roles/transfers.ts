@@ -15,14 +15,14 @@ const payment = z.strictObject({
 export const refund = mutationJob({
   name: 'refund',
   input: payment,
-  by: ({ from }) => from,
+  by: 'from',
   run: (tx, { from, amount }) => tx(wallets).update(from, [['+', 'balance', amount]]),
 });
 
 export const credit = mutationJob({
   name: 'credit',
   input: payment,
-  by: ({ to }) => to,
+  by: 'to',
   run(tx, input) {
     if (tx(wallets).get(input.to) === undefined) tx.enqueue(refund, input);
     else tx(wallets).update(input.to, [['+', 'balance', input.amount]]);
@@ -31,7 +31,7 @@ export const credit = mutationJob({
 
 export const transfer = mutation({
   input: payment,
-  by: ({ from }) => from,
+  by: 'from',
   run(tx, input) {
     const { from, amount } = input;
     const { balance } = tx(wallets).getOrThrow(from);

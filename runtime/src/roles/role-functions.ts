@@ -3,6 +3,7 @@ import { z } from 'zod';
 import { didYouMean } from '../foundation/suggest.ts';
 import type { AnyFunction, FunctionKind } from './api/define-function.ts';
 import type { RoleDefinition } from './api/define-role.ts';
+import { faultOfKeyFields, NAMES_INSTEAD } from './core/key-fields.ts';
 
 type Declaring = Pick<
   RoleDefinition,
@@ -64,11 +65,12 @@ function faultOf(definition: Partial<AnyFunction> | null | undefined): string | 
     return 'it must come from mutation(), query() or queryAll()';
   for (const part of REQUIRED[kind]) {
     const given = definition[part];
-    if (typeof given !== 'function') return `a ${kind} needs the function "${part}"`;
+    if (typeof given !== 'function')
+      return `a ${kind} needs the function "${part}"${part === 'by' ? `, ${NAMES_INSTEAD}` : ''}`;
     if (given.constructor.name === 'AsyncFunction')
       return `"${part}" must not be async, because a transaction cannot wait. Do asynchronous work in the caller`;
   }
-  return faultOfOptions(definition, kind);
+  return faultOfOptions(definition, kind) ?? faultOfKeyFields(definition);
 }
 
 function faultOfOptions(definition: Partial<AnyFunction>, kind: FunctionKind): string | undefined {

@@ -8,12 +8,17 @@ import type { RoleDefinition } from './api/define-role.ts';
 import type { AnyStream } from './api/define-stream.ts';
 import type { AnyJob } from './api/defined-job.ts';
 import { namesOf, queuesOf } from './core/job-names.ts';
+import { faultOfKeyFields, NAMES_INSTEAD } from './core/key-fields.ts';
 import { budgetSchema } from './role-functions.ts';
 
 type Declaring = Pick<RoleDefinition, 'name' | 'jobs' | 'streams'>;
 
 const DAY_MS = 86_400_000;
 const callback = z.custom((value) => typeof value === 'function', 'must be a function');
+const key = z.custom(
+  (value) => typeof value === 'function',
+  `must be a function, ${NAMES_INSTEAD}`,
+);
 const duration = z.int().min(1).max(DAY_MS).optional();
 const concurrency = z.int().min(1).max(10_000).optional();
 const delay = z
@@ -34,7 +39,7 @@ const common = {
       error: 'must be a zod schema',
     })
     .optional(),
-  by: callback.optional(),
+  by: key.optional(),
   ordered: z.union([z.boolean(), workNameSchema]).optional(),
   attempts: z.int().min(1).optional(),
   atMostOnce: z.boolean().optional(),
@@ -46,7 +51,7 @@ const common = {
 
 const jobShapes: Readonly<Record<JobKind, z.ZodRawShape>> = {
   handler: { ...common, run: callback, concurrency, timeoutMs: duration },
-  mutation: { ...common, run: callback, by: callback, concurrency, budget: budgetSchema },
+  mutation: { ...common, run: callback, by: key, concurrency, budget: budgetSchema },
   external: { ...common, leaseMs: duration },
 };
 
@@ -136,6 +141,7 @@ function faultOfJob(job: AnyJob): string | undefined {
     fault ??
     faultOfNames(job) ??
     faultOfCallbacks(job) ??
+    faultOfKeyFields(job) ??
     faultOfSchedule(job) ??
     faultOfRepeats(job)
   );
@@ -197,7 +203,7 @@ function faultOfStream(stream: AnyStream): string | undefined {
 
 function faultOfShape(shape: z.ZodRawShape, definition: object): string | undefined {
   const known = Object.keys(shape);
-  const other = Object.keys(definition).find((key) => !known.includes(key));
+  const other = Object.keys(definition).find((name) => !known.includes(name));
   if (other !== undefined) return `there is no option "${other}"${didYouMean(other, known)}`;
   const issue = z.object(shape).safeParse(definition).error?.issues[0];
   return issue && `${issue.path.join('.')}: ${brokenRule(issue)}`;

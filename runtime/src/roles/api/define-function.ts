@@ -5,12 +5,24 @@ import type { Logger } from '../../foundation/logger.ts';
 import type { DateTime } from '../../net/core/values/datetime.ts';
 import type { Decimal } from '../../net/core/values/decimal.ts';
 import { REFERENCE_KEY } from '../../storage/core/spaces/reference-spaces.ts';
+import { withKeyReader } from '../core/key-fields.ts';
 import type { ReadTransaction, Transaction } from './transaction.ts';
 
 type ShardingKeyPart = string | number | bigint | boolean | Decimal | DateTime | Uint8Array;
 
 /** The value of a space's sharding key, or a list with a value for each of its fields. */
 export type ShardingKey = ShardingKeyPart | readonly ShardingKeyPart[];
+
+/** The names of the fields that every input has, and whose values have this type. */
+type FieldOf<Input, Value> = [Input] extends [ShardingKeyPart | readonly unknown[]]
+  ? never
+  : keyof { [Name in keyof Input as Input[Name] extends Value ? Name : never]: true } & string;
+
+/** The field of the input that holds the sharding key, the fields that hold its parts, or a function that returns it. */
+export type KeyOfInput<Input> =
+  | FieldOf<Input, ShardingKey>
+  | readonly [FieldOf<Input, ShardingKeyPart>, ...FieldOf<Input, ShardingKeyPart>[]]
+  | ((input: Input) => ShardingKey);
 
 /**
  * The `by` of a function that runs on the owner of the reference spaces. Only such a mutation or mutation job can write
@@ -69,15 +81,15 @@ type OutputSchema = z.ZodType | undefined;
 type ResultOf<Output, Result> = Received<Output extends z.ZodType ? z.output<Output> : Result>;
 
 export interface MutationOptions<Schema extends z.ZodType, Result> extends WithInput<Schema> {
-  /** Returns the sharding key whose rows the function uses. It must depend only on the input. */
-  readonly by: (input: z.output<Schema>) => ShardingKey;
+  /** The sharding key whose rows the function uses, as in `by: 'customer_id'`. It must depend only on the input. */
+  readonly by: KeyOfInput<z.output<Schema>>;
   /** Runs as one transaction. If it throws, nothing is written. */
   readonly run: (tx: Transaction, input: z.output<Schema>, context: FunctionContext) => Result;
 }
 
 export interface QueryOptions<Schema extends z.ZodType, Result> extends WithInput<Schema> {
-  /** Returns the sharding key whose rows the function reads. It must depend only on the input. */
-  readonly by: (input: z.output<Schema>) => ShardingKey;
+  /** The sharding key whose rows the function reads, as in `by: 'customer_id'`. It must depend only on the input. */
+  readonly by: KeyOfInput<z.output<Schema>>;
   /** Lets followers serve the query. They may not have the latest writes. Default: false. */
   readonly preferReplica?: boolean;
   readonly run: (tx: ReadTransaction, input: z.output<Schema>, context: FunctionContext) => Result;
@@ -180,5 +192,5 @@ function defined<Kind extends FunctionKind>(
   kind: Kind,
   options: object,
 ): AnyFunction & { readonly kind: Kind } {
-  return { ...(options as Omit<AnyFunction, 'kind'>), kind };
+  return { ...withKeyReader(options as Omit<AnyFunction, 'kind'>), kind };
 }

@@ -1,7 +1,8 @@
 /** Defines the `jobs` of a role (`docs/reference/jobs.md`). */
 import type { z } from 'zod';
 import type { Budget } from '../../foundation/guards/budget.ts';
-import type { FunctionContext, ShardingKey, Synchronous } from './define-function.ts';
+import { withKeyReader } from '../core/key-fields.ts';
+import type { FunctionContext, KeyOfInput, Synchronous } from './define-function.ts';
 import type { AnyJob, Backoff, CompensationFor, DefinedJob, ExternalJob } from './defined-job.ts';
 import type { RoleContext } from './role-context.ts';
 import type { Transaction } from './transaction.ts';
@@ -51,8 +52,8 @@ interface CommonOptions<Schema> {
 }
 
 interface WithKey<Schema extends z.ZodType> {
-  /** Returns the sharding key that the job belongs to. An ordered job needs it to be enqueued outside a mutation. */
-  readonly by?: (input: z.output<Schema>) => ShardingKey;
+  /** The sharding key that the job belongs to. An ordered job needs it to be enqueued outside a mutation. */
+  readonly by?: KeyOfInput<z.output<Schema>>;
 }
 
 interface WithSideEffects {
@@ -75,8 +76,8 @@ export interface JobOptions<Schema extends z.ZodType>
 }
 
 export interface MutationJobOptions<Schema extends z.ZodType> extends CommonOptions<Schema> {
-  /** Returns the sharding key whose rows the job changes. It may differ from the key that enqueues the job. */
-  readonly by: (input: z.output<Schema>) => ShardingKey;
+  /** The sharding key whose rows the job changes. It may differ from the key that enqueues the job. */
+  readonly by: KeyOfInput<z.output<Schema>>;
   /** The limits on one run. Default: those of the application, from the options `function_*_limit`. */
   readonly budget?: Budget;
   /** How many of these jobs the leader of each replica set sends at once. Default: 256. */
@@ -118,5 +119,5 @@ export function externalJob<Schema extends z.ZodType = z.ZodVoid>(
 }
 
 function defined(kind: AnyJob['kind'], options: object): AnyJob {
-  return { ...(options as Omit<AnyJob, 'kind'>), kind };
+  return { ...withKeyReader(options as Omit<AnyJob, 'kind'>), kind };
 }

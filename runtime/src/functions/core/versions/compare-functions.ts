@@ -2,7 +2,12 @@
 import { compareInputs, type InputComparison } from '../../../roles/core/compare-inputs.ts';
 import { isSameDescription } from '../../../roles/core/describe-input.ts';
 import { asStoredRows, type NameChange, nameChangesOf, type SpaceNames } from './compare-rows.ts';
-import { conflictOf, type FunctionDescription, isSameSource } from './describe-function.ts';
+import {
+  conflictOf,
+  type FunctionDescription,
+  hasSameBy,
+  isSameSource,
+} from './describe-function.ts';
 import { resultType } from './result-types.ts';
 
 /** What happens to the calls from routers of one version to storages of the other. */
@@ -128,10 +133,6 @@ function isUnchanged(one: FunctionDescription, other: FunctionDescription): bool
     hasSameBy(one, other) &&
     isSameSource([one.merge, one.parsedMerge], [other.merge, other.parsedMerge])
   );
-}
-
-function hasSameBy(one: FunctionDescription, other: FunctionDescription): boolean {
-  return isSameSource([one.by, one.parsedBy], [other.by, other.parsedBy]);
 }
 
 function compareVersions(

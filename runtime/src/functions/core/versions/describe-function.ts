@@ -4,9 +4,12 @@ import {
   describeInput,
   fingerprintOf,
   type InputDescription,
+  isSameDescription,
 } from '../../../roles/core/describe-input.ts';
 import type { Literal } from './row-terms.ts';
+import { usualKeySources } from './source/key-sources.ts';
 import { parseCallback, sourceOf } from './source/parse-callback.ts';
+import { pickedFields } from './source/picked-fields.ts';
 import { readRun } from './source/read-run.ts';
 import { roughTokens } from './source/rough-tokens.ts';
 
@@ -33,6 +36,8 @@ export interface FunctionDescription {
   /** The fingerprints of their parsed source, which 0.4.0 lacks. */
   readonly parsedBy?: string | undefined;
   readonly parsedMerge?: string | undefined;
+  /** The fields of the input that `by` names or only picks. It is not in the fingerprint, and 0.5.0 lacks it. */
+  readonly byFields?: readonly string[];
   /** The keys of the object literals in `run`. They matter only if a space has changed, and are not in the fingerprint. */
   readonly keys?: readonly string[];
   readonly literals?: readonly Literal[];
@@ -41,7 +46,10 @@ export interface FunctionDescription {
 }
 
 /** What every call needs. Only a `queryAll` loads the parser for it. */
-type CallDescription = Omit<FunctionDescription, 'parsedBy' | 'keys' | 'literals' | 'listsFields'>;
+type CallDescription = Omit<
+  FunctionDescription,
+  'parsedBy' | 'byFields' | 'keys' | 'literals' | 'listsFields'
+>;
 
 /** What an instance knows about its own version of a function. */
 export interface OwnVersion extends CallDescription {
@@ -53,9 +61,11 @@ const known = new WeakMap<FunctionCode, OwnVersion>();
 
 export function describeFunction(fn: FunctionCode): FunctionDescription {
   const { keys, literals, listsFields } = readRun(fn.run);
+  const byFields = fn.by && pickedFields(fn.by);
   return {
     ...describeCall(fn),
     ...(fn.by && { parsedBy: parsedFingerprint(fn.by) }),
+    ...(byFields && { byFields }),
     keys,
     literals,
     ...(listsFields && { listsFields }),
@@ -71,6 +81,20 @@ type SourceFingerprints = readonly [rough: string | null, parsed: string | undef
 /** Compares two callbacks by the best fingerprint that both versions have. */
 export function isSameSource(one: SourceFingerprints, other: SourceFingerprints): boolean {
   return one[1] === undefined || other[1] === undefined ? one[0] === other[0] : one[1] === other[1];
+}
+
+/** Returns whether two versions are known to compute the same sharding key from an input. */
+export function hasSameBy(one: FunctionDescription, other: FunctionDescription): boolean {
+  if (isSameSource([one.by, one.parsedBy], [other.by, other.parsedBy])) return true;
+  if (one.byFields !== undefined && other.byFields !== undefined)
+    return isSameDescription(one.byFields, other.byFields);
+  return isUsualFor(one.byFields, other) || isUsualFor(other.byFields, one);
+}
+
+/** An older release reports only a hash of its `by`, so only the usual spellings can be recognized. */
+function isUsualFor(fields: readonly string[] | undefined, { by }: FunctionDescription): boolean {
+  const sources = fields === undefined ? [] : usualKeySources(fields);
+  return sources.some((source) => fingerprintOf(roughTokens(source)) === by);
 }
 
 function describeCall(fn: FunctionCode): CallDescription {

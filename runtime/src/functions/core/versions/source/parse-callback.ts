@@ -1,6 +1,8 @@
 /** Parses the source of an application's callback. */
 import type { AnyNode, Token } from 'acorn';
 import { parseExpression } from '../../../../foundation/node/javascript-parser.ts';
+import { keyFieldsOf } from '../../../../roles/core/key-fields.ts';
+import { keySource } from './key-sources.ts';
 
 export type FunctionNode = Extract<AnyNode, { readonly params: unknown }>;
 
@@ -22,8 +24,10 @@ const OPTIONS = {
   checkPrivateFields: false,
 } as const;
 
+/** Every `by` that names its fields is the same code, so its source is written from the names. */
 export function sourceOf(callback: object): string {
-  return Function.prototype.toString.call(callback);
+  const fields = keyFieldsOf(callback);
+  return fields === undefined ? Function.prototype.toString.call(callback) : keySource(fields);
 }
 
 export function parseCallback(callback: object): ParsedCallback {
