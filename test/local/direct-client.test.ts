@@ -4,12 +4,14 @@
  */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
+import path from 'node:path';
 import { it } from 'node:test';
 import { connect } from '@tonearm/runtime/client';
 import { employees } from '../../examples/employees/roles/employee-space.ts';
 import { COOKIE, type LocalInstance } from '../support/clusters/local-instance.ts';
 import { shareCluster } from '../support/clusters/shared-cluster.ts';
 import { ignoring, waitUntil } from '../support/wait-until.ts';
+import type { raises as role } from './fixtures/raises-application.ts';
 import { readiness } from './steps/readiness.ts';
 import { serving } from './steps/serving-and-stopping.ts';
 
@@ -17,7 +19,12 @@ import { serving } from './steps/serving-and-stopping.ts';
 const TIMED_OUT =
   /\b(OUTCOME_UNKNOWN|NO_LEADER|PEER_UNREACHABLE|WRONG_BUCKET|BUCKET_MOVING|OVERLOADED)\b/;
 
-const shared = shareCluster({ storages: [3, 1], bucketCount: 20 });
+const shared = shareCluster({
+  storages: [3, 1],
+  bucketCount: 20,
+  application: path.join(import.meta.dirname, 'fixtures/raises-application.ts'),
+});
+const DIRECT = { password: COOKIE, direct: true, directFunctions: true, timeoutMs: 20_000 };
 readiness(shared);
 serving(shared);
 
@@ -37,26 +44,37 @@ it('a direct client needs only the leader of a row, also after its bucket has mo
   await using running = new AsyncDisposableStack();
   const cluster = shared();
   const addresses = `127.0.0.1:${cluster.router.port}`;
-  const client = await connect({ addresses, password: COOKIE, direct: true, timeoutMs: 20_000 });
+  const client = await connect({ addresses, ...DIRECT });
   const staff = running.use(client).space(employees);
+  const functions = client.role<typeof role>('app.roles.storage');
   const id = Array.from('abcdefgh').find((one) => cluster.setOf(one) === 1) ?? assert.fail();
   await staff.insert({ employee_id: id, name: 'Ann', department: '', position: '', salary: 0 });
 
   let raises = 0;
-  const isAnsweredWithout = async (
-    others: readonly LocalInstance[],
-  ): Promise<boolean | undefined> => {
-    raises += 1;
+  const isAnsweredWithout = async (others: readonly LocalInstance[]): Promise<boolean> => {
+    raises += 2;
     await staff.update(id, [['+', 'salary', 1]]);
-    return whileFrozen(others, () =>
-      staff.get(id, { timeoutMs: 300 }).then(Boolean, ignoring(TIMED_OUT)),
-    );
+    assert.equal(await functions.raise({ id }), raises);
+    const soon = { timeoutMs: 300 };
+    const read = async (): Promise<boolean> => {
+      const reads = [staff.get(id, soon), functions.salary({ id }, soon)];
+      return (await Promise.all(reads.map((one) => one.catch(ignoring(TIMED_OUT))))).every(Boolean);
+    };
+    return whileFrozen(others, read);
   };
   const [first = [], second = []] = cluster.storages;
   await waitUntil(
     'its leader is asked',
     () => isAnsweredWithout([cluster.router, ...first]),
     60_000,
+  );
+  // The client sends this to the other replica set, whose leader forwards it.
+  const padded = Array.from({ length: 20 }, (_, count) => id + ' '.repeat(count));
+  const misleading = padded.find((one) => cluster.setOf(one) === 0) ?? assert.fail();
+  await waitUntil('a wrong guess is forwarded', () =>
+    whileFrozen([cluster.router], () =>
+      functions.salary({ id: misleading }, { timeoutMs: 300 }).catch(ignoring(TIMED_OUT)),
+    ),
   );
   await cluster.weigh(1, 0);
   await waitUntil(
@@ -73,14 +91,17 @@ it('a direct client fails no write while leaders are stopped, one after the othe
   await cluster.holds(20, 0);
   await cluster.settled(0);
   const addresses = `127.0.0.1:${cluster.router.port}`;
-  const client = await connect({ addresses, password: COOKIE, direct: true, timeoutMs: 20_000 });
+  const client = await connect({ addresses, ...DIRECT });
   const staff = running.use(client).space(employees);
+  const functions = client.role<typeof role>('app.roles.storage');
   await staff.insert({ employee_id: 'ann', name: 'Ann', department: '', position: '', salary: 0 });
 
   const raises = { done: 0, failed: [] as unknown[], isOver: false };
-  const raising = Array.from({ length: 16 }, async () => {
+  const raising = Array.from({ length: 16 }, async (_, at) => {
+    const raise = (): Promise<unknown> =>
+      at % 2 === 0 ? functions.raise({ id: 'ann' }) : staff.update('ann', [['+', 'salary', 1]]);
     while (!raises.isOver) {
-      await staff.update('ann', [['+', 'salary', 1]]).then(
+      await raise().then(
         () => raises.done++,
         (error: unknown) => raises.failed.push(error),
       );

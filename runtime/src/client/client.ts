@@ -65,6 +65,7 @@ export class Client implements AsyncDisposable {
       random: systemRandom,
       timeoutMs,
       queries,
+      routes,
     });
     this.#jobs = new ClientJobs(calls, this.#functions, systemClock);
     this.#routes = routes;

@@ -41,6 +41,11 @@ export interface ConnectOptions {
    * them. Calls for a leader that it cannot reach go through `addresses`. Default: false.
    */
   readonly direct?: boolean | undefined;
+  /**
+   * Does the same for the mutations and queries whose `by` names its fields. A lone call then returns sooner, but the
+   * leaders also do the work of a router. Default: false.
+   */
+  readonly directFunctions?: boolean | undefined;
   /** Encrypts every connection, on the same port. `true` trusts the system's CAs. Default: false. */
   readonly tls?: boolean | ClientTls | undefined;
 }
@@ -84,7 +89,9 @@ export async function connect(options: ConnectOptions): Promise<Client> {
     throw error;
   }
   const calls = new Calls(endpoints, systemClock, timeoutMs);
-  const routes = options.direct === true ? new DirectRoutes(calls, ways) : undefined;
+  const direct = { rows: options.direct === true, functions: options.directFunctions === true };
+  const routes =
+    direct.rows || direct.functions ? new DirectRoutes(calls, ways, direct) : undefined;
   const queries = await fetchQueries(calls, Math.max(1, deadlineMs - systemClock.monotonicMs()));
   return new Client(endpoints, calls, routes, { timeoutMs: options.timeoutMs, queries });
 }

@@ -18,7 +18,7 @@ it('the routes of a space that was idle for a while are dropped, along with thei
   await world.serve('router', async () => new ReturnedValues(answer(), null));
   const first = await world.serve('first');
   await world.serve('second');
-  const routes = new DirectRoutes(world.calls, world.dialing);
+  const routes = new DirectRoutes(world.calls, world.dialing, { rows: true, functions: false });
   const leaderOf = (space: string): string | undefined => routes.find(space, { key: 1 })?.address;
   const afterUse = async (space: string): Promise<string | undefined> => {
     for (let step = 0; step < 50 && leaderOf(space) === undefined; step++)

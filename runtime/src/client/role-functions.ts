@@ -7,7 +7,7 @@
  * The client has only the TypeScript types of these functions, so the routers tell it which of them are queries. Any
  * other function counts as a mutation, which a lost attempt may have applied.
  */
-import { AppError } from '../foundation/app-error.ts';
+import { AppError, isOwnError } from '../foundation/app-error.ts';
 import type { Clock } from '../foundation/clock.ts';
 import { ClusterError, type ErrorCode } from '../foundation/errors.ts';
 import type { Random } from '../foundation/random.ts';
@@ -26,6 +26,7 @@ import type { Value } from '../net/core/values/values.ts';
 import type { MutationCallOptions, WatchOptions } from '../roles/api/function-client.ts';
 import type { CallOptions, Calls, OwnRetries } from './calls.ts';
 import type { ClientWatches } from './client-watches.ts';
+import type { DirectRoutes } from './direct-routes.ts';
 import { judgeOutcome, type Verdict } from './judge-outcome.ts';
 import { callFrame, type Outcome } from './question.ts';
 
@@ -38,6 +39,7 @@ export interface RoleFunctionsOptions {
   readonly timeoutMs: number | undefined;
   /** The result of `fetchQueries`. */
   readonly queries?: readonly string[] | undefined;
+  readonly routes?: Pick<DirectRoutes, 'findForCall'> | undefined;
 }
 
 type Options = MutationCallOptions & Pick<CallOptions, 'signal'>;
@@ -119,8 +121,10 @@ export class RoleFunctions {
     const options = { group: group ?? null, idempotencyKey, ...(waitFor != null && { waitFor }) };
     const retries = new Attempts(id, options, this.#cluster, this.#spent);
     retries.isQuery = this.#queries.has(fn);
+    const nearest = group === undefined ? this.#options.routes?.findForCall(fn, input) : undefined;
+    retries.isDirect = nearest !== undefined;
     try {
-      const [reply] = await calls.run({ ...KIND, frame, retries }, { timeoutMs, signal });
+      const [reply] = await calls.run({ ...KIND, frame, retries, nearest }, { timeoutMs, signal });
       const { result, receipt, isQuery } = reply as Extract<
         ClientReply,
         { readonly result: unknown }
@@ -134,6 +138,11 @@ export class RoleFunctions {
       if (retries.hasBecomeMutation) this.#queries.delete(fn);
     }
   }
+}
+
+/** During a rollout, a leader may lack a function that the routers have. A router then waits for matching code. */
+function lacksFunction(error: ClusterError): boolean {
+  return isOwnError(error, 'ROLE_UNKNOWN') || isOwnError(error, 'ROLE_FUNCTION_UNKNOWN');
 }
 
 /** Estimates the cluster's wall clock. It uses the client's clock until a router reports a different time. */
@@ -162,6 +171,8 @@ class Attempts implements OwnRetries {
   isUncertain = false;
   isQuery = false;
   hasBecomeMutation = false;
+  /** Whether the attempt in flight went straight to a leader. Only the first one can. */
+  isDirect = false;
   readonly #id: string;
   readonly #options: Readonly<Record<string, Value>>;
   readonly #cluster: ClusterClock;
@@ -193,7 +204,12 @@ class Attempts implements OwnRetries {
   }
 
   judge(outcome: Outcome): Verdict {
-    if (outcome.kind === 'refused') return this.#judgeError(outcome.error);
+    const wasDirect = this.isDirect;
+    this.isDirect = false;
+    if (outcome.kind === 'refused')
+      return wasDirect && lacksFunction(outcome.error)
+        ? { kind: 'elsewhere', error: outcome.error, isUseless: false }
+        : this.#judgeError(outcome.error);
     if (outcome.kind === 'lost') {
       this.isUncertain ||= outcome.loss === 'unknown';
       return judgeOutcome(outcome, KIND);

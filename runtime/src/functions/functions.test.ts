@@ -11,6 +11,7 @@ import { defineRole, type RoleDefinition } from '../roles/api/define-role.ts';
 import { defineSpace } from '../roles/api/spaces/define-space.ts';
 import { checkDefinitions } from '../roles/check-definitions.ts';
 import { startRole } from '../testing/start-role.ts';
+import { CLIENT_ROUTES } from './core/client-protocol.ts';
 import { compactCalls } from './core/compact-calls.ts';
 
 const wallets = defineSpace({
@@ -37,7 +38,7 @@ const bank = defineRole({
   functions: {
     deposit: mutation({
       input: payment,
-      by: ({ id }) => id,
+      by: 'id',
       run(tx, { id, amount }) {
         if (amount < 0) throw new AppError('NEGATIVE', { status: 422, details: { amount } });
         return tx(wallets).upsert({ id, balance: amount }, [['+', 'balance', amount]]).balance;
@@ -331,10 +332,21 @@ describe('the functions of a role', () => {
     assert.equal(await functions.caller(), 'teller');
     await assert.rejects(functions.deposit(input), denied);
     await assert.rejects(teller.call('app.bank.deposit', [input]), denied);
+    await assert.rejects(teller.call(CLIENT_ROUTES, ['app.bank.deposit']), denied);
     const headers = basic(login.user, login.password);
     assert.deepEqual(await post('caller', {}, headers), [200, 'teller']);
     assert.equal((await post('deposit', input, headers))[0], 403);
     assert.equal(await role.functions.wallet('gus'), null);
+  });
+
+  it('have routes for a direct client only if by names its field', async () => {
+    const routesOf = (name: string) => client.call(CLIENT_ROUTES, [`app.bank.${name}`]);
+    assert.partialDeepStrictEqual(await routesOf('deposit'), {
+      sharding_key: ['id'],
+      ranges: [{ first: 1 }],
+    });
+    for (const name of ['transfer', 'caller', 'legacy'])
+      assert.deepEqual(((await routesOf(name)) as { ranges: unknown }).ranges, []);
   });
 
   it('keep their receipts out of the schema that clients see', async () => {

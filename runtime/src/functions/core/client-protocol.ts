@@ -12,6 +12,9 @@ export const CLIENT_CALL = 'tonearm.call';
 /** Returns the full names of the queries that the user may call. Routers up to version 0.4.0 do not have it. */
 export const CLIENT_QUERIES = 'tonearm.queries';
 
+/** Returns the routes of a function, in the shape of `crud.routes`. Routers up to version 0.5.0 do not have it. */
+export const CLIENT_ROUTES = 'tonearm.function_routes';
+
 /** Names a receipt that no attempt can need once the caller has the outcome. `receipt-releases.ts` has the rule. */
 const spentReceiptSchema = z.tuple([
   z.string(),

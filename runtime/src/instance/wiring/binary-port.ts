@@ -2,13 +2,14 @@
 
 import { CRUD_ROUTER } from '../../built-in-roles/crud-router.ts';
 import { ClusterError } from '../../foundation/errors.ts';
+import { functionRoutes } from '../../functions/function-routes.ts';
 import { QUEUE_API } from '../../jobs/tubes/core/tube-config.ts';
 import type { Tracing } from '../../metrics/tracing.ts';
 import type { RoleHost } from '../../roles/role-host.ts';
 import { callBoxSpace, parseBoxSpaceCall } from '../../server/iproto/box-space-calls.ts';
 import { roleOf } from '../../server/iproto/call-access.ts';
 import { behindFirstCrudCall } from '../../server/iproto/first-crud-call.ts';
-import { withFunctions } from '../../server/iproto/function-calls.ts';
+import { withFunctionRoutes, withFunctions } from '../../server/iproto/function-calls.ts';
 import type { CallFunction } from '../../server/iproto/iproto-context.ts';
 import { IprotoServer } from '../../server/iproto/iproto-server.ts';
 import { usersOf } from '../../server/iproto/iproto-users.ts';
@@ -94,7 +95,7 @@ export function buildBinaryPort(context: InstanceContext, instance: Needs): Ipro
 
 /** Returns a handler for mutations, queries, jobs and tubes, which delegates other names to `next`. */
 function withApplication(
-  { clock, logger }: InstanceContext,
+  { clock, logger, topology }: InstanceContext,
   instance: Needs,
   next: CallFunction,
 ): CallFunction {
@@ -102,7 +103,12 @@ function withApplication(
   const isServed = (): boolean => roles.isRunning(QUEUE_API);
   const tubes = withTubes({ tubes: work.tubes, isServed, logger }, next);
   const { workers } = work;
-  return withFunctions(withEnqueue(workers, functions.router), clock, withWorkers(workers, tubes));
+  const sources = { functions: functions.router, router: instance.routers.buckets, topology };
+  const others = withFunctionRoutes(
+    (role, name) => functionRoutes(sources, role, name),
+    withWorkers(workers, tubes),
+  );
+  return withFunctions(withEnqueue(workers, functions.router), clock, others);
 }
 
 /** Returns a handler that calls a role's function by its full name, `<role>.<function>`. */

@@ -5,7 +5,7 @@ import { DDL_MANAGER } from '../../built-in-roles/ddl-manager.ts';
 import { resolveRole } from '../../contract/role-aliases.ts';
 import { requireCrudAccess } from '../../crud/functions/crud-access.ts';
 import { CRUD_STORAGE } from '../../crud/router/storage-calls.ts';
-import { CLIENT_CALL } from '../../functions/core/client-protocol.ts';
+import { CLIENT_CALL, CLIENT_ROUTES } from '../../functions/core/client-protocol.ts';
 import { isWatchCall, WATCH_CALLS } from '../../live/core/client-protocol.ts';
 import { viewId } from '../../storage/core/spaces/schema-views.ts';
 import { isStreamCall } from '../../streams/core/consumer-protocol.ts';
@@ -30,7 +30,7 @@ export function roleOf(name: string): string {
  */
 export function requireCall(user: SessionUser, name: string, firstArgument: () => unknown): void {
   if (user.isPeer) return;
-  if (name === CLIENT_CALL || name === WATCH_CALLS.open)
+  if (name === CLIENT_CALL || name === CLIENT_ROUTES || name === WATCH_CALLS.open)
     return requireFunction(user, firstArgument());
   // The other calls of watches reach only those that this connection has opened.
   if (isWatchCall(name)) return;

@@ -1,5 +1,6 @@
 /** Calls of mutations and queries over the binary protocol, by connectors and by the TypeScript client. */
 import { z } from 'zod';
+import type { SpaceRoutes } from '../../crud/core/space-routes.ts';
 import { rejected } from '../../foundation/async/rejected.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import { ClusterError } from '../../foundation/errors.ts';
@@ -7,6 +8,7 @@ import { isFresh } from '../../functions/core/attempt-times.ts';
 import {
   attemptSchema,
   CLIENT_CALL,
+  CLIENT_ROUTES,
   type ClientReply,
   type SpentReceipt,
 } from '../../functions/core/client-protocol.ts';
@@ -56,6 +58,19 @@ export function withFunctions(
       return rejected(error);
     }
   };
+}
+
+/** Returns a call handler that tells the client where the calls of a function run, and otherwise delegates to `next`. */
+export function withFunctionRoutes(
+  routesOf: (role: string, name: string) => SpaceRoutes,
+  next: CallFunction,
+): CallFunction {
+  const respond = async ([fn]: readonly unknown[]): Promise<SpaceRoutes> => {
+    const { role, name } = splitProcedure(typeof fn === 'string' ? fn : '');
+    return routesOf(role, name);
+  };
+  return (procedure, args, caller) =>
+    procedure === CLIENT_ROUTES ? respond(args) : next(procedure, args, caller);
 }
 
 function connectorOptions(procedure: string, args: readonly unknown[]): FunctionCall['options'] {
