@@ -88,7 +88,7 @@ async function testCalls(
   await testTrade(t, shop, trade, from);
 }
 
-/** Only the latest release needs this test. In `testUpgrade`, the current code opens the same files pod by pod. */
+/** The release before the latest needs no such test, because its `testUpgrade` opens the same files pod by pod. */
 export function testStateFolder(release: Release): void {
   it('starts with its rows, users, config history and events, and continues its archive', async (t) => {
     const unpacked = unpackRelease(t, release);

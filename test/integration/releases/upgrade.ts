@@ -10,6 +10,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { RUNTIME_VERSION } from '../../../runtime/src/instance/runtime-version.ts';
 import { LONG_LEASE, SHOP_APPLICATION, type Shop } from '../../local/fixtures/releases/shop.ts';
 import { extractRuntime, hasCommit } from '../../support/released-runtime.ts';
+import { onlyInSoak } from '../../support/soak.ts';
 import { startRecorded } from './recorded-ports.ts';
 import { assertArchiveContinues, type Release, root, unpackRelease } from './release.ts';
 import { type MixedSetTest, testRollback } from './rollback.ts';
@@ -58,11 +59,16 @@ interface UpgradeOptions {
   readonly spec?: object;
   /** If this is given, one follower is first upgraded, tested with this function, and rolled back. */
   readonly beforeRollback?: MixedSetTest;
+  /** CI rolls out over the last two releases, and starts on the state folders of the others. */
+  readonly isSoakOnly?: boolean;
 }
 
-export function testUpgrade(release: Release, { spec = {}, beforeRollback }: UpgradeOptions): void {
+export function testUpgrade(release: Release, options: UpgradeOptions): void {
+  const { spec = {}, beforeRollback, isSoakOnly = false } = options;
   const { name, commit, reports } = release;
-  const skip = !hasCommit(commit) && `this clone lacks ${commit}: run git fetch --unshallow`;
+  const skip =
+    (isSoakOnly && onlyInSoak.skip) ||
+    (!hasCommit(commit) && `this clone lacks ${commit}: run git fetch --unshallow`);
 
   it(`upgrades ${name} without losing a write, its stored data or the archive`, {
     skip,

@@ -4,7 +4,7 @@ import { describe, it } from 'node:test';
 import { ROWS_APPLICATION } from '../../local/fixtures/releases/shop.ts';
 import { sweepDamage } from '../../support/faults/damage-sweep.ts';
 import { type Release, unpackRelease } from '../releases/release.ts';
-import { testBackups } from '../releases/stored-data.ts';
+import { testBackups, testStateFolder } from '../releases/stored-data.ts';
 import { testUpgrade } from '../releases/upgrade.ts';
 
 const release: Release = {
@@ -15,6 +15,7 @@ const release: Release = {
 };
 
 describe('the data that release 0.2.0 wrote', () => {
+  testStateFolder(release);
   // Restoring this stage covers the most, because it replays a scale-out from the WAL archive.
   testBackups(release, 'scaled-out');
 
@@ -25,4 +26,4 @@ describe('the data that release 0.2.0 wrote', () => {
 });
 
 // Updating both storages at once saves time. The upgrade from the latest release has the default pace.
-testUpgrade(release, { spec: { rollout: { maxConcurrentReplicaSets: 2 } } });
+testUpgrade(release, { spec: { rollout: { maxConcurrentReplicaSets: 2 } }, isSoakOnly: true });

@@ -4,7 +4,7 @@ import { SHOP_APPLICATION } from '../../local/fixtures/releases/shop.ts';
 import { SHOP_LAYOUT } from '../../local/fixtures/releases/trade.ts';
 import type { Release } from '../releases/release.ts';
 import { testSites } from '../releases/sites.ts';
-import { testBackups } from '../releases/stored-data.ts';
+import { testBackups, testStateFolder } from '../releases/stored-data.ts';
 import { testUpgrade } from '../releases/upgrade.ts';
 
 const release: Release = {
@@ -16,8 +16,9 @@ const release: Release = {
 };
 
 describe('the data that release 0.3.0 wrote', () => {
+  testStateFolder(release);
   testBackups(release, 'last');
   testSites(release);
 });
 
-testUpgrade(release, { spec: { rollout: { maxConcurrentReplicaSets: 2 } } });
+testUpgrade(release, { spec: { rollout: { maxConcurrentReplicaSets: 2 } }, isSoakOnly: true });
