@@ -2,7 +2,7 @@
  * Runs a whole cluster in containers: three etcd members, a proxy that can delay their traffic, and the employees
  * example.
  */
-import type { InstanceStatus } from '@tonearm/runtime/contract';
+import { eventPageSchema, type InstanceStatus } from '@tonearm/runtime/contract';
 import { Wait } from 'testcontainers';
 import { bucketIdStrCrc32 } from '../../runtime/src/sharding/core/bucket-id.ts';
 import { type Answer, asJson, sendAsAdmin } from '../../runtime/src/testing/admin-request.ts';
@@ -139,6 +139,13 @@ export class ContainerCluster {
       const isSettled = leaders.length === 1 && leaders[0]?.inSync.length === instances.length;
       return isSettled ? views.findIndex((view) => view?.writable === true) : -1;
     });
+  }
+
+  /** Returns the cluster's events, newest first. They say why a leader has changed. */
+  async events(): Promise<string> {
+    const { body } = await this.router.request('GET', '/admin/events');
+    const { events } = eventPageSchema.parse(body);
+    return events.map(({ time, message }) => `${time} ${message}`).join('\n');
   }
 
   /** Polls until `find` returns the index of an instance. On a timeout, the error shows each instance's last status. */

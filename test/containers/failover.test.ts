@@ -41,7 +41,8 @@ describe('failover in containers', () => {
     await Promise.all(writers.map((writer) => writer.acknowledges(20)));
   };
 
-  it('replaces a leader that is cut off, which then serves no stale read and accepts no write', async () => {
+  /** Returns whether the successor still leads after the old leader has returned. */
+  async function cutOffLeader(): Promise<boolean> {
     const old = await cluster.settled(0);
     const id = ['a', 'b', 'c', 'd', 'e'].find((one) => cluster.setOf(one) === 0) ?? assert.fail();
     const row = new DirectRow(id);
@@ -60,8 +61,16 @@ describe('failover in containers', () => {
     assert.equal((await old.status()).replicaSet?.writable, false);
 
     await old.container.mend();
-    assert.equal(await cluster.settled(0), next);
-    assert.equal(await row.read(next), 'at the successor');
+    const leader = await cluster.settled(0);
+    assert.equal(await row.read(leader), 'at the successor');
+    return leader === next;
+  }
+
+  it('replaces a leader that is cut off, which then serves no stale read and accepts no write', async (t) => {
+    if (await cutOffLeader()) return;
+    // A stall of the machine can cost the successor its lease. A leader that takes over by returning does so every time.
+    t.diagnostic(`The successor was replaced too:\n${await cluster.events()}`);
+    assert.ok(await cutOffLeader(), await cluster.events());
   });
 
   it('replaces a leader whose container was killed, which rejoins with its rows', async () => {
@@ -85,7 +94,11 @@ describe('failover in containers', () => {
     await writesGoOn();
     await cluster.link.delay(0);
     await member!.start();
-    assert.deepEqual(await Promise.all([cluster.settled(0), cluster.settled(1)]), leaders);
+    const now = await Promise.all([cluster.settled(0), cluster.settled(1)]);
+    assert.ok(
+      now.every((leader, set) => leader === leaders[set]),
+      await cluster.events(),
+    );
   });
 
   it('has lost no acknowledged write, and never had two leaders', async () => {

@@ -45,7 +45,8 @@ export function planStep(step: Step, root: string): readonly Job[] {
         files: [file],
         program: [ENTRIES.containers, `--only=${file}`],
         limitMinutes: tiers.containers.limitMinutes,
-        kind: file.includes('dockerfiles') ? 'computing' : 'cluster',
+        // The cluster has eight containers, and its tests expect leaders to keep a lease of two seconds.
+        kind: file.includes('dockerfiles') ? 'computing' : 'demanding',
       }));
     case 'soak':
       return SAMPLED_SUITES.map(({ name, seed }) => ({
