@@ -22,18 +22,5 @@ export function findVisible(
 
 export function give({ memory: { arena } }: MemoryEngine, handle: number, sink: TupleSink): void {
   const start = arena.startOf(handle);
-  sink.tuple(arena.chunkOf(handle), start, start + arena.sizeOf(handle));
-}
-
-/**
- * Passes a stored tuple to the sink together with a `DataView`, which speeds up copying. Range reads use this instead
- * of `give`, because they spend most of their time copying tuples.
- */
-export function giveOfMany(
-  { memory: { arena } }: MemoryEngine,
-  handle: number,
-  sink: TupleSink,
-): void {
-  const start = arena.startOf(handle);
   sink.tuple(arena.chunkOf(handle), start, start + arena.sizeOf(handle), arena.viewOf(handle));
 }

@@ -47,7 +47,7 @@ import type {
   IprotoStorage,
   TupleSink,
 } from '../../storage/iproto-storage.ts';
-import { findVisible, give, giveOfMany } from '../../storage/stored-row.ts';
+import { findVisible, give } from '../../storage/stored-row.ts';
 import { areLocal } from '../acknowledgement/local-spaces.ts';
 import {
   convertedKey,
@@ -431,7 +431,7 @@ export class RequestStorage implements IprotoStorage {
     for (let left = limit; left > 0; left -= batch.length) {
       const count = selection.fill(batch, Math.min(left, batch.length));
       engine.memory.arena.prefetch(batch, count);
-      for (let i = 0; i < count; i++) giveOfMany(engine, batch[i] as number, sink);
+      for (let i = 0; i < count; i++) give(engine, batch[i] as number, sink);
       if (count < batch.length) return;
     }
   }

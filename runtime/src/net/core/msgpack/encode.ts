@@ -14,13 +14,13 @@ import type { Value } from '../values/values.ts';
 import { Extension, extensionType, writeUuid } from './extension.ts';
 import { IN_HEAP_BYTES, pooledCopy } from './pooled-copy.ts';
 import { borrowBuffer, OWN_BYTES_MAX, returnBuffer } from './spare-buffers.ts';
+import { copyWords, suitsWords, VIEW_SLACK } from './words.ts';
 
 /** The smallest capacity after growth. Every growth allocates outside the V8 heap, so small steps are wasteful. */
 const GROWN_CAPACITY_MIN = 512;
 /** Up to these lengths, a loop is faster than a native call. */
 const SHORT_TEXT = 48;
 const SHORT_BYTES = 64;
-const SHORT_WORDS = 256;
 
 const encoder = new TextEncoder();
 
@@ -240,12 +240,11 @@ export class MsgpackWriter {
   /** Copies bytes that are already MessagePack. Given a `view` of them, it copies short runs four bytes at a time. */
   raw(from: Uint8Array, start: number, end: number, view?: DataView): void {
     const size = end - start;
-    // V8's mid-tier compiler checks the bounds of `setInt32` as if it wrote eight bytes. After one such false overrun,
-    // V8 never inlines the call again, and range reads stay a quarter slower for the life of the process.
-    this.reserve(view === undefined ? size : size + 4);
+    this.reserve(view === undefined ? size : size + VIEW_SLACK);
     const { bytes, length } = this;
-    if (view !== undefined && size >= 4 && size <= SHORT_WORDS) {
-      this.#copyWords(view, start, size);
+    if (view !== undefined && suitsWords(view, start, end)) {
+      // V8 does not inline a private getter, so it is called only to create the view.
+      copyWords(view, start, end, this.#lazyView ?? this.#view, length);
     } else if (size <= SHORT_BYTES) {
       for (let index = 0; index < size; index++)
         bytes[length + index] = from[start + index] as number;
@@ -274,19 +273,6 @@ export class MsgpackWriter {
     larger.set(this.bytes.subarray(0, this.length));
     this.bytes = larger;
     this.#lazyView = undefined;
-  }
-
-  /**
-   * Copies `size` bytes, four at a time. If `size` is not a multiple of four, the last step overlaps the one before it.
-   * For example, 6 bytes are copied as bytes 0 to 3 and then bytes 2 to 5.
-   */
-  #copyWords(from: DataView, start: number, size: number): void {
-    const to = this.#view;
-    const { length } = this;
-    const last = size - 4;
-    for (let at = 0; at < last; at += 4)
-      to.setInt32(length + at, from.getInt32(start + at, true), true);
-    to.setInt32(length + last, from.getInt32(start + last, true), true);
   }
 
   get #view(): DataView {

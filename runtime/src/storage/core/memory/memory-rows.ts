@@ -176,7 +176,7 @@ export class MemoryRows {
     const streams = this.capture.streamsOf(space);
     if (streams !== undefined) this.capture.requireRoom(streams, space, end - at);
     const handle = space.put(bytes, at, end, insertNew);
-    this.rows.replace(space, bytes, at, end);
+    this.#logStored(space, handle);
     if (streams !== undefined) this.capture.changed(streams, space, 0, handle);
     this.#changed(space, 0, handle);
     return handle;
@@ -190,7 +190,7 @@ export class MemoryRows {
     const streams = this.capture.streamsOf(space);
     if (streams !== undefined) this.capture.requireRoom(streams, space, end - at);
     const handle = space.put(bytes, at, end, replaceNew);
-    this.rows.replace(space, bytes, at, end);
+    this.#logStored(space, handle);
     if (streams !== undefined) this.capture.changed(streams, space, space.previous, handle);
     this.#changed(space, space.previous, handle);
     return handle;
@@ -240,7 +240,7 @@ export class MemoryRows {
   receive(space: MemorySpace, bytes: Uint8Array, at: number, end: number): void {
     if (space.overlay !== undefined) this.#warm(space.overlay, bytes, at);
     const handle = space.put(bytes, at, end, insertMoving);
-    this.rows.replace(space, bytes, at, end);
+    this.#logStored(space, handle);
     this.#changed(space, 0, handle);
   }
 
@@ -248,7 +248,7 @@ export class MemoryRows {
   storeUnchecked(space: MemorySpace, { bytes, length }: MsgpackWriter): void {
     space.check.locate(bytes, 0);
     const handle = space.put(bytes, 0, length, unchecked);
-    this.rows.replace(space, bytes, 0, length);
+    this.#logStored(space, handle);
     this.#changed(space, space.previous, handle);
   }
 
@@ -409,6 +409,14 @@ export class MemoryRows {
     const { arena } = this.memory;
     const start = arena.startOf(handle);
     return { bytes: arena.chunkOf(handle), start, end: start + arena.sizeOf(handle) };
+  }
+
+  /** Records the WAL row of a tuple that was just stored. The stored copy has a view, so it is the faster source. */
+  #logStored(space: MemorySpace, handle: number): void {
+    const { arena } = this.memory;
+    const start = arena.startOf(handle);
+    const end = start + arena.sizeOf(handle);
+    this.rows.replace(space, arena.chunkOf(handle), start, end, arena.viewOf(handle));
   }
 
   #takeOpen(): OpenChanges {

@@ -374,7 +374,8 @@ export class MemorySpace {
   relocate(from: number): void {
     const { arena } = this.#memory;
     const start = arena.startOf(from);
-    const to = arena.store(arena.chunkOf(from), start, start + arena.sizeOf(from));
+    const end = start + arena.sizeOf(from);
+    const to = arena.store(arena.chunkOf(from), start, end, arena.viewOf(from));
     const count = this.#isLoading ? 1 : this.#indexes.length;
     for (let i = 0; i < count; i++) (this.#indexes[i] as MemoryIndex).relocate(from, to);
     if (this.#builds.length > 0) this.#tellBuilds(from, to);

@@ -10,6 +10,7 @@
  */
 import { assert } from '../../../../foundation/assert.ts';
 import { copyBytes } from '../../../../foundation/node/native-bytes.ts';
+import { copyWords, suitsWords } from '../../../../net/core/msgpack/words.ts';
 import type { MemoryBudget } from './memory-budget.ts';
 import { PageBuffers } from './page-buffers.ts';
 import * as sizes from './size-classes.ts';
@@ -41,6 +42,7 @@ export interface TupleTotals {
 export class Arena {
   readonly #buffers: PageBuffers;
   readonly #pages: readonly Uint8Array[];
+  readonly #views: readonly DataView[];
   readonly #budget: MemoryBudget;
   /** For each size class, the first open page that has a free block. */
   readonly #partial = new Int32Array(classUnits.length).fill(NONE);
@@ -67,6 +69,7 @@ export class Arena {
     this.#budget = budget;
     this.#buffers = new PageBuffers(budget, spareBytesMax);
     this.#pages = this.#buffers.bytes;
+    this.#views = this.#buffers.views;
   }
 
   /** The total size of the tuples, without the overhead of size classes and pages. */
@@ -103,7 +106,7 @@ export class Arena {
 
   /** Returns a `DataView` of the tuple's buffer, for multi-byte reads. */
   viewOf(handle: number): DataView {
-    return this.#buffers.views[handle >>> PAGE_UNIT_BITS] as DataView;
+    return this.#views[handle >>> PAGE_UNIT_BITS] as DataView;
   }
 
   /** Returns the offset of the tuple in its buffer. */
@@ -132,8 +135,11 @@ export class Arena {
     prefetched[0] = seen;
   }
 
-  /** Copies the bytes from `start` to `end` into a new block, and returns its handle. */
-  store(bytes: Uint8Array, start: number, end: number): number {
+  /**
+   * Copies the bytes from `start` to `end` into a new block, and returns its handle. A `view` of the same memory as
+   * `bytes` makes the copy faster.
+   */
+  store(bytes: Uint8Array, start: number, end: number, view?: DataView): number {
     const size = end - start;
     const units = unitsFor(size);
     const handle = units > PAGE_UNITS ? this.#allocateLarge(units) : this.#allocate(units);
@@ -141,8 +147,10 @@ export class Arena {
     const at = (handle & PAGE_UNIT_MASK) << UNIT_BITS;
     writeLength(chunk, at, size);
     const to = at + BLOCK_HEADER;
-    // Most tuples are so short that a loop is faster than a native call.
-    if (size <= SHORT) for (let i = 0; i < size; i++) chunk[to + i] = bytes[start + i] as number;
+    if (view !== undefined && suitsWords(view, start, end))
+      copyWords(view, start, end, this.viewOf(handle), to);
+    else if (size <= SHORT)
+      for (let i = 0; i < size; i++) chunk[to + i] = bytes[start + i] as number;
     else copyBytes(bytes, start, end, chunk, to);
     this.#tupleBytes += size;
     this.#count += 1;

@@ -8,6 +8,7 @@
  */
 import { errorNumber } from '../../../../foundation/error-numbers.ts';
 import { ClusterError } from '../../../../foundation/errors.ts';
+import { VIEW_SLACK } from '../../../../net/core/msgpack/words.ts';
 import type { MemoryBudget } from './memory-budget.ts';
 import { PAGE_UNIT_BITS } from './size-classes.ts';
 
@@ -75,8 +76,8 @@ export class PageBuffers {
         protocolNumber: errorNumber.MEMORY_ISSUE,
       });
     }
-    const buffer = new SharedArrayBuffer(size);
-    this.bytes[page] = new Uint8Array(buffer);
+    const buffer = new SharedArrayBuffer(size + VIEW_SLACK);
+    this.bytes[page] = new Uint8Array(buffer, 0, size);
     this.views[page] = new DataView(buffer);
     return page;
   }
