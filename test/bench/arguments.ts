@@ -85,7 +85,7 @@ Suites
   sharding      rows through a router, by crud.* and over HTTP, beside Tarantool without one
   tls           crud.* with TLS between the instances, beside plaintext
   functions     CPU time of a mutation, queries, scans and YCSB E, beside the same logic in Lua on Tarantool
-  shop          the shop's checkout over HTTP, beside Fastify with a transaction or a stored function in PostgreSQL
+  shop          the shop's checkouts and reads over HTTP, from the Node client and one at a time, beside PostgreSQL and Redis
   sustained     minutes of the shop's deposits at full speed: errors, the longest pause, and whether the rate lasts
   endurance     hours of the shop under the operator, with backups, config changes and switchovers: alarms and memory (needs etcd)
   report        the shop's report over many orders: its time, how long other calls wait, and its exactness in a rebalance
@@ -120,7 +120,7 @@ Options
   --json=FILE      write the results there as well
   --compare=FILE   show how the ratios have changed since an earlier --json
   --folder=DIR     where servers keep their data (a temporary folder)
-  --install        install Debian's redis-server, or wrk and postgresql for the suites that use them, if missing (needs root)
+  --install        install Debian's redis-server, wrk and postgresql for the suites that use them, if missing (needs root)
   --sources        run instances from the sources with a compile cache, not from the bundle as a pod does
   --cold           start: with an empty cache of compiled code each time
 `;

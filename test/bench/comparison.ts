@@ -71,8 +71,17 @@ function judge(
   return goal.bound === 'at-least' ? figure >= goal.value : figure <= goal.value;
 }
 
+/** Shows how the processes of one server share the CPU time of a call. */
+export interface ProcessCpu {
+  readonly title: string;
+  readonly server: string;
+  /** The median CPU time per call, by the name of the process. */
+  readonly micros: Readonly<Record<string, number>>;
+}
+
 export interface SuiteResult {
   readonly comparisons: readonly Comparison[];
+  readonly processCpu?: readonly ProcessCpu[];
   /** Every raw figure, by measurement and server, with one value per round. */
   readonly samples: unknown;
 }

@@ -15,7 +15,7 @@ const PACKAGES: Readonly<Partial<Record<SuiteName, readonly string[]>>> = {
   endurance: [],
   sharding: ['wrk'],
   shards: ['wrk'],
-  shop: ['wrk', 'postgresql'],
+  shop: ['wrk', 'postgresql', 'redis-server'],
 };
 
 /** Every package but PostgreSQL puts a program of its own name on the PATH. */

@@ -32,13 +32,13 @@ import { runRelease } from './release.ts';
 import {
   renderAdmin,
   renderChanges,
-  renderComparisons,
   renderFailover,
   renderIdle,
   renderPauses,
   renderRebalance,
   renderScale,
   renderShards,
+  renderSuite,
 } from './render.ts';
 import { runScale } from './scale/scale.ts';
 import { Session } from './session.ts';
@@ -250,7 +250,7 @@ async function run(options: BenchOptions): Promise<void> {
     return;
   }
   const report = await measure(options, options.suite);
-  print(report, renderComparisons(report.comparisons));
+  print(report, renderSuite(report));
   if (earlier !== undefined) printChanges(report, earlier);
 }
 

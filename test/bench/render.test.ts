@@ -7,6 +7,7 @@ import {
   renderFailover,
   renderFigure,
   renderIdle,
+  renderSuite,
 } from './render.ts';
 
 const get: ComparisonInput = {
@@ -20,6 +21,28 @@ const get: ComparisonInput = {
 };
 
 describe('the table of results', () => {
+  it('is followed by the CPU time of each process, if the suite has measured it', () => {
+    const result = { comparisons: [buildComparison(get)], samples: undefined };
+    const table = renderComparisons(result.comparisons);
+    assert.equal(renderSuite(result), table);
+    const processCpu = [
+      { title: 'HTTP read', server: 'Redis', micros: { leader: 6 } },
+      { title: 'lone read', server: 'Tonearm', micros: { client: 80, leader: 131 } },
+    ];
+    assert.deepEqual(
+      renderSuite({ ...result, processCpu })
+        .slice(table.length)
+        .split('\n'),
+      [
+        '',
+        'CPU per call  of        leader  client',
+        'HTTP read     Redis    6.00 µs       –',
+        'lone read     Tonearm   131 µs   80 µs',
+        '',
+      ],
+    );
+  });
+
   it('marks goals that are missed, met and not measured', () => {
     const table = renderComparisons([
       buildComparison(get),

@@ -1,7 +1,7 @@
 /** Formats results as tables for a terminal of 100 columns. */
 import type { AdminFigure } from './cluster/admin.ts';
 import type { ShardsFigure } from './cluster/shards.ts';
-import type { Comparison, Goal, RatioChange, Unit } from './comparison.ts';
+import type { Comparison, Goal, ProcessCpu, RatioChange, SuiteResult, Unit } from './comparison.ts';
 import type { FailoverFigure } from './failover/failover.ts';
 import type { IdleRow } from './failover/idle.ts';
 import type { RebalanceFigure } from './rebalance/rebalance.ts';
@@ -11,6 +11,22 @@ import type { Pause } from './storage/pauses.ts';
 
 /** Runs differ by about 10% anyway, so a result is marked as worse only if it is below 90% of the earlier result. */
 const NOISE = 0.9;
+
+export function renderSuite({ comparisons, processCpu }: SuiteResult): string {
+  const table = renderComparisons(comparisons);
+  return processCpu === undefined ? table : `${table}\n${renderProcessCpu(processCpu)}`;
+}
+
+function renderProcessCpu(figures: readonly ProcessCpu[]): string {
+  const names = [...new Set(figures.flatMap(({ micros }) => Object.keys(micros)))];
+  const rows = figures.map(({ title, server, micros }) => [
+    title,
+    server,
+    ...names.map((name) => renderFigure(micros[name] ?? null, 'microseconds')),
+    '',
+  ]);
+  return renderTable([['CPU per call', 'of', ...names, ''], ...rows], 2);
+}
 
 export function renderComparisons(comparisons: readonly Comparison[]): string {
   const header = ['', 'against', 'ours', 'theirs', 'ratio', 'of rounds', 'goal', ''];

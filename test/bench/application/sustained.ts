@@ -11,7 +11,8 @@ import type { shop } from '../../../examples/shop/roles/shop.ts';
 import { COOKIE } from '../../support/clusters/local-instance.ts';
 import { buildComparison, type Goal, type SuiteResult, type Unit } from '../comparison.ts';
 import type { Session } from '../session.ts';
-import { BALANCE, startShopCluster } from '../targets/shops.ts';
+import { BALANCE } from '../targets/shop-store.ts';
+import { startShopCluster } from '../targets/shops.ts';
 
 const CALLERS = 256;
 const WARM_UP_SECONDS = 3;

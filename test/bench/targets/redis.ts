@@ -7,8 +7,10 @@ export interface RedisOptions {
   readonly name: string;
   readonly port: number;
   readonly folder: string;
-  /** The fsync policy of the append-only file. `no` disables persistence entirely. */
+  /** The fsync policy of the append-only file. With `no`, Redis still writes the file before it responds. */
   readonly appendFile: 'everysec' | 'always' | 'no';
+  /** Makes the server a replica of the one on this port. */
+  readonly leaderPort?: number;
 }
 
 export class Redis implements Target {
@@ -25,7 +27,7 @@ export class Redis implements Target {
   }
 
   async start(): Promise<void> {
-    const { port, folder, appendFile } = this.#options;
+    const { port, folder, appendFile, leaderPort } = this.#options;
     const settings: Readonly<Record<string, string>> = {
       port: String(port),
       bind: '127.0.0.1',
@@ -34,13 +36,16 @@ export class Redis implements Target {
       // Snapshots and rewrites of the append-only file are off, so that they cannot disturb a measurement.
       save: '',
       'auto-aof-rewrite-percentage': '0',
-      ...(appendFile === 'no'
-        ? { appendonly: 'no' }
-        : { appendonly: 'yes', appendfsync: appendFile }),
+      appendonly: 'yes',
+      appendfsync: appendFile,
+      // By default, a leader waits five seconds for more replicas before it serves the first one.
+      'repl-diskless-sync-delay': '0',
     };
+    const flags = Object.entries(settings).flatMap(([name, value]) => [`--${name}`, value]);
+    if (leaderPort !== undefined) flags.push('--replicaof', '127.0.0.1', String(leaderPort));
     this.#process = ServerProcess.start({
       file: 'redis-server',
-      arguments: Object.entries(settings).flatMap(([name, value]) => [`--${name}`, value]),
+      arguments: flags,
       folder,
       logFile: `${folder}.log`,
     });

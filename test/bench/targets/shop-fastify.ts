@@ -1,54 +1,22 @@
 /**
- * The shop's checkout on Fastify and PostgreSQL: `node shop-fastify.ts PORT`, with the database in PGHOST and the like.
- * The route under `/transaction` runs two prepared statements in a transaction, and that under `/function` calls the
- * stored function of `shop.sql`. Unlike a mutation, neither stores a receipt.
+ * The shop's routes on Fastify: `node shop-fastify.ts PORT postgresql SOCKET_FOLDER`, or `PORT redis REDIS_PORT`.
+ * PostgreSQL has them twice, under `/transaction` and under `/function`. Unlike a mutation, no checkout stores a receipt.
  */
 import Fastify from 'fastify';
-import pg from 'pg';
+import { connectPostgres } from './shop-postgres.ts';
+import { RedisStore } from './shop-redis.ts';
+import { type Item, PRICES, type ShopStore } from './shop-store.ts';
 
-interface Checkout {
+interface Read {
   readonly Params: { readonly id: string };
-  readonly Body: { readonly items: readonly { readonly sku: string; readonly quantity: number }[] };
 }
 
-type Values = [customer: string, lines: string, total: number, placedAt: number];
-type Placed = { readonly number: number | null };
-
-const PRICES = new Map([['tea', 450]]);
-const DEBIT = 'update wallet set balance = balance - $2 where customer_id = $1 and balance >= $2';
-const INSERT = `insert into "order"
-  select $1::text, coalesce(max(number), 0) + 1, $2::jsonb, $3::integer, $4::bigint from "order" where customer_id = $1
-  returning number`;
-const CALL = 'select checkout($1, $2, $3, $4) as number';
-
-// Idle connections stay open, so that they keep their prepared statements between rounds.
-const pool = new pg.Pool({ max: 16, idleTimeoutMillis: 0 });
-
-async function inTransaction(values: Values): Promise<number | null> {
-  const [customer, , total] = values;
-  const client = await pool.connect();
-  try {
-    await client.query('begin');
-    // The update locks the wallet, so the next statement sees the customer's latest order.
-    const debit = await client.query({ name: 'debit', text: DEBIT, values: [customer, total] });
-    const placed =
-      debit.rowCount === 1
-        ? await client.query<Placed>({ name: 'insert', text: INSERT, values })
-        : undefined;
-    await client.query('commit');
-    client.release();
-    return placed?.rows[0]?.number ?? null;
-  } catch (error) {
-    // Closing the connection rolls the transaction back.
-    client.release(true);
-    throw error;
-  }
+interface Checkout extends Read {
+  readonly Body: { readonly items: readonly Item[] };
 }
 
-async function inFunction(values: Values): Promise<number | null> {
-  const { rows } = await pool.query<Placed>({ name: 'call', text: CALL, values });
-  return rows[0]?.number ?? null;
-}
+/** With this type, Fastify serializes an object, and sends a string as it is. */
+const JSON_TYPE = 'application/json; charset=utf-8';
 
 const item = {
   type: 'object',
@@ -66,23 +34,26 @@ const basket = {
   properties: { items: { type: 'array', minItems: 1, items: item } },
 };
 
+const [port, database, address = ''] = process.argv.slice(2);
 const app = Fastify();
-for (const [prefix, place] of Object.entries({
-  transaction: inTransaction,
-  function: inFunction,
-})) {
-  const route = `/${prefix}/customers/:id/orders`;
+
+function addRoutes(prefix: string, store: ShopStore<unknown, unknown>): void {
+  const route = `${prefix}/customers/:id/orders`;
   app.post<Checkout>(route, { schema: { body: basket } }, async ({ params, body }, reply) => {
-    const lines = body.items.map(({ sku, quantity }) => ({
-      sku,
-      quantity,
-      price: PRICES.get(sku) ?? 0,
-    }));
-    const total = lines.reduce((sum, line) => sum + line.quantity * line.price, 0);
-    const now = Date.now();
-    const number = await place([params.id, JSON.stringify(lines), total, now]);
-    if (number === null) return reply.code(409).send({ code: 'INSUFFICIENT_FUNDS' });
-    return reply.code(201).send({ customer_id: params.id, number, lines, total, placed_at: now });
+    const order = await store.checkout(params.id, body.items);
+    if (order === null) return reply.code(409).send({ code: 'INSUFFICIENT_FUNDS' });
+    return reply.code(201).type(JSON_TYPE).send(order);
+  });
+  app.get<Read>(route, async ({ params }, reply) => {
+    const orders = await store.lastOrders(params.id);
+    return reply.type(JSON_TYPE).send(orders);
   });
 }
-await app.listen({ host: '127.0.0.1', port: Number(process.argv[2]) });
+
+if (database === 'redis') addRoutes('', await RedisStore.connect(Number(address)));
+else {
+  const { transaction, storedFunction } = connectPostgres(address);
+  addRoutes('/transaction', transaction);
+  addRoutes('/function', storedFunction);
+}
+await app.listen({ host: '127.0.0.1', port: Number(port) });

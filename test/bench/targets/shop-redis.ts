@@ -1,0 +1,117 @@
+/**
+ * The shop's calls on Redis through ioredis, on one connection with automatic pipelining. A wallet is a counter, and a
+ * customer's orders are a list of JSON strings. A checkout runs `shop-redis.lua`, and then waits for the replica.
+ */
+import { readFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import path from 'node:path';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { installFromNpm } from '../../integration/connectors/install.ts';
+import {
+  type Account,
+  BALANCE,
+  type Item,
+  ORDERS_PER_READ,
+  type Order,
+  PRICES,
+  type ShopStore,
+} from './shop-store.ts';
+
+const IOREDIS_VERSION = '6.2.0';
+/** The first checkouts also wait for the replica to start. */
+const REPLICA_PATIENCE_MS = 60_000;
+const ACCOUNT_SCRIPT = `return { redis.call('get', KEYS[1]), redis.call('llen', KEYS[2]) }`;
+
+type Argument = string | number;
+
+/** The part of ioredis that the suite uses. It is no dependency of the project, so its own types are not available. */
+interface Connection {
+  script(subcommand: 'load', source: string): Promise<string>;
+  evalsha(digest: string, keyCount: number, ...args: Argument[]): Promise<string | null>;
+  eval(source: string, keyCount: number, ...args: Argument[]): Promise<unknown>;
+  wait(replicas: number, timeoutMs: number): Promise<number>;
+  lrange(key: string, first: number, last: number): Promise<string[]>;
+  hset(key: string, fields: Readonly<Record<string, Argument>>): Promise<number>;
+  set(key: string, value: Argument): Promise<unknown>;
+  disconnect(): void;
+}
+
+interface IoRedis {
+  readonly Redis: new (options: object) => Connection;
+}
+
+export class RedisStore implements ShopStore<string, string>, Disposable {
+  /** The same calls with their results as objects, as the other Node clients return them. */
+  readonly parsed: ShopStore = {
+    checkout: async (customer, items) =>
+      JSON.parse((await this.checkout(customer, items)) ?? 'null') as Order | null,
+    lastOrders: async (customer) => JSON.parse(await this.lastOrders(customer)) as Order[],
+  };
+  readonly #redis: Connection;
+  readonly #checkoutDigest: string;
+  #nextWait: Promise<void> | undefined;
+
+  private constructor(redis: Connection, checkoutDigest: string) {
+    this.#redis = redis;
+    this.#checkoutDigest = checkoutDigest;
+  }
+
+  static async connect(port: number): Promise<RedisStore> {
+    const folder = installFromNpm('ioredis', IOREDIS_VERSION);
+    const { Redis } = createRequire(path.join(folder, 'package.json'))('ioredis') as IoRedis;
+    const redis = new Redis({
+      host: '127.0.0.1',
+      port,
+      enableAutoPipelining: true,
+      // After reconnecting, ioredis would send checkouts again, and WAIT would not cover those of the old connection.
+      retryStrategy: () => null,
+    });
+    const source = readFileSync(path.join(import.meta.dirname, 'shop-redis.lua'), 'utf8');
+    return new RedisStore(redis, await redis.script('load', source));
+  }
+
+  async checkout(customer: string, items: readonly Item[]): Promise<string | null> {
+    const keys = ['prices', `wallet:${customer}`, `orders:${customer}`, 'placed_at'];
+    const args: Argument[] = [...keys, customer, Date.now()];
+    for (const { sku, quantity } of items) args.push(sku, quantity);
+    // WAIT blocks its connection and covers all earlier writes on it, so the checkouts of one turn of the event loop share
+    // one. It is scheduled before the script, so that it still joins the pipeline that ioredis sends after this turn.
+    this.#nextWait ??= this.#waitForReplica();
+    const [, order] = await Promise.all([
+      this.#nextWait,
+      this.#redis.evalsha(this.#checkoutDigest, keys.length, ...args),
+    ]);
+    return order;
+  }
+
+  async lastOrders(customer: string): Promise<string> {
+    const orders = await this.#redis.lrange(`orders:${customer}`, 0, ORDERS_PER_READ - 1);
+    return `[${orders.join(',')}]`;
+  }
+
+  async addPrices(): Promise<void> {
+    await this.#redis.hset('prices', Object.fromEntries(PRICES));
+  }
+
+  async register(customer: string): Promise<void> {
+    await this.#redis.set(`wallet:${customer}`, BALANCE);
+  }
+
+  async account(customer: string): Promise<Account> {
+    const keys = [`wallet:${customer}`, `orders:${customer}`];
+    const reply = await this.#redis.eval(ACCOUNT_SCRIPT, keys.length, ...keys);
+    const [balance, orders] = reply as [string, number];
+    return { customer_id: customer, balance: Number(balance), orders };
+  }
+
+  [Symbol.dispose](): void {
+    this.#redis.disconnect();
+  }
+
+  async #waitForReplica(): Promise<void> {
+    await nextTurn();
+    this.#nextWait = undefined;
+    const replicas = await this.#redis.wait(1, REPLICA_PATIENCE_MS);
+    if (replicas < 1) throw new Error('The Redis replica has not acknowledged a checkout.');
+  }
+}
