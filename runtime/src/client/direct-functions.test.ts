@@ -49,7 +49,9 @@ async function start(t: TestContext) {
   const random = new SeededRandom(1);
   const functions = new RoleFunctions({ calls, clock, watches, random, timeoutMs: 10_000, routes });
   const call = (input: unknown = { id: 'a' }, options = {}): Promise<unknown> =>
-    world.outcome(functions.call('r.f', input, options).catch((error: ClusterError) => error.code));
+    world.outcome(
+      functions.call('r.f', input, options).catch((error: unknown) => (error as ClusterError).code),
+    );
   assert.equal(await call(), 'router');
   for (let tries = 0; (await call()) !== 'leader'; tries++) assert.ok(tries < 20);
   state.attempts.length = 0;

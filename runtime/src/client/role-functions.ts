@@ -27,6 +27,7 @@ import type { MutationCallOptions, WatchOptions } from '../roles/api/function-cl
 import type { CallOptions, Calls, OwnRetries } from './calls.ts';
 import type { ClientWatches } from './client-watches.ts';
 import type { DirectRoutes } from './direct-routes.ts';
+import type { Endpoint } from './endpoint.ts';
 import { judgeOutcome, type Verdict } from './judge-outcome.ts';
 import { callFrame, type Outcome } from './question.ts';
 
@@ -121,7 +122,7 @@ export class RoleFunctions {
     const options = { group: group ?? null, idempotencyKey, ...(waitFor != null && { waitFor }) };
     const retries = new Attempts(id, options, this.#cluster, this.#spent);
     retries.isQuery = this.#queries.has(fn);
-    const nearest = group === undefined ? this.#options.routes?.findForCall(fn, input) : undefined;
+    const nearest = this.#leaderFor(fn, input, group);
     retries.isDirect = nearest !== undefined;
     try {
       const [reply] = await calls.run({ ...KIND, frame, retries, nearest }, { timeoutMs, signal });
@@ -137,6 +138,11 @@ export class RoleFunctions {
     } finally {
       if (retries.hasBecomeMutation) this.#queries.delete(fn);
     }
+  }
+
+  /** The routes of a function do not cover a call that chooses its vshard group. */
+  #leaderFor(fn: string, input: unknown, group: string | undefined): Endpoint | undefined {
+    return group === undefined ? this.#options.routes?.findForCall(fn, input) : undefined;
   }
 }
 
