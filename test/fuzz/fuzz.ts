@@ -11,7 +11,8 @@ import { killAtExit } from '../support/processes.ts';
 
 export const PARSERS = ['iproto', 'msgpack', 'gossip', 'wal', 'snapshot'] as const;
 
-const FLAGS = ['--conditions=source', '--max-old-space-size=128'];
+/** The target `msgpack` already holds about 105 MiB once it has generated its corpus, before it parses anything. */
+const FLAGS = ['--conditions=source', '--max-old-space-size=256'];
 /** A fuzzer counts as hung after this long without progress. It normally reports several times a second. */
 const HANG_MS = hangLimitMs(120_000);
 
