@@ -1,9 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { SeededRandom } from '../../../testing/seeded-random.ts';
-import { copyWords } from './words.ts';
+import { compareWords, copyWords, WORD_BYTES } from './words.ts';
 
-const WORD_BYTES = 4;
 const random = new SeededRandom(1);
 const randomBytes = (length: number): Uint8Array =>
   Uint8Array.from({ length }, () => random.integer(256));
@@ -24,6 +23,18 @@ describe('runs of words', () => {
         expected.set(from.subarray(start, start + size), at);
         copyWords(viewOf(from), start, start + size, viewOf(to), at);
         assert.deepEqual(to, expected);
+      }
+    });
+  });
+
+  it('compare as their bytes do, wherever the first difference is', () => {
+    forEachRun((size, a, b) => {
+      const left = randomBytes(a + size);
+      const right = randomBytes(b + size + random.pick([0, 5]));
+      for (let shared = 0; shared <= size; shared++) {
+        right.set(left.subarray(a, a + shared), b);
+        const expected = Buffer.compare(left.subarray(a), right.subarray(b, b + size));
+        assert.equal(compareWords(viewOf(left), a, viewOf(right), b, size), expected);
       }
     });
   });

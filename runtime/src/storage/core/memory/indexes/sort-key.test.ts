@@ -5,7 +5,7 @@ import { compareValues, type Value } from '../../../../net/core/values/values.ts
 import { randomKeys } from '../../../../test-doubles/reference-engine/random-keys.ts';
 import { SeededRandom } from '../../../../testing/seeded-random.ts';
 import { compareRaw, type Kind, kinds } from '../tuples/raw-values.ts';
-import { KEY_BYTES_MAX, SortKey } from './sort-key.ts';
+import { HINT_BYTES, KEY_BYTES_MAX, SortKey } from './sort-key.ts';
 
 function keyOf(kind: Kind, encoded: Uint8Array): { bytes: Buffer; isExact: boolean } {
   const key = new SortKey();
@@ -52,6 +52,57 @@ describe('SortKey', () => {
       }
     });
   }
+
+  it('has the same bytes whether a string is read by words or by bytes', () => {
+    const random = new SeededRandom(1);
+    const [byWords, byBytes] = [new SortKey(), new SortKey()];
+    const letters = [3, 4, 0x7f, 0x80, 0x82, 0x83, 0xff];
+    for (let length = 0; length <= KEY_BYTES_MAX + 6; length++) {
+      // One byte needs an escape, unless `escaped` is the length. The string ends with its buffer.
+      for (let escaped = 0; escaped <= length; escaped++) {
+        const content = Uint8Array.from({ length }, (_, at) =>
+          at === escaped ? random.integer(3) : random.pick(letters),
+        );
+        const at = random.integer(4);
+        const from = Uint8Array.of(...new Uint8Array(at), 0xd9, length, ...content);
+        const limit = random.pick([KEY_BYTES_MAX, 1 + random.integer(KEY_BYTES_MAX)]);
+        const before = random.integer(Math.min(limit, 5));
+        const write = (key: SortKey, view?: DataView): unknown => {
+          key.clear(0);
+          for (let n = 0; n < before; n++) key.add(kinds.boolean, Uint8Array.of(0xc3), 0, limit);
+          return [key.add(kinds.bytes, from, at, limit, view), key.bytes.slice(0, key.length)];
+        };
+        assert.deepEqual(write(byWords, new DataView(from.buffer)), write(byBytes));
+      }
+    }
+  });
+
+  it('encodes an integer as its length and its significant bytes, and reads hints and shared bytes from those', () => {
+    const [key, previous] = [new SortKey(), new SortKey()];
+    for (let bits = 0n; bits < 64n; bits++) {
+      for (const value of [2n ** bits - 1n, 2n ** bits, -(2n ** bits), -(2n ** bits) / 3n]) {
+        let count = 0;
+        while (value >> BigInt(8 * count) !== (value < 0n ? -1n : 0n)) count++;
+        const digits = Array.from({ length: count }, (_, at) =>
+          Number(BigInt.asUintN(8, value >> BigInt(8 * (count - 1 - at)))),
+        );
+        const expected = Buffer.of(value < 0n ? 0x7f - count : 0x80 + count, ...digits);
+        previous.bytes.set(key.bytes);
+        previous.length = key.length;
+        key.clear(0);
+        key.add(kinds.integer, encode(value), 0, KEY_BYTES_MAX);
+        key.end();
+        assert.deepEqual(Buffer.from(key.bytes.subarray(0, key.length)), expected);
+        const padded = Buffer.concat([expected, Buffer.alloc(HINT_BYTES)]);
+        for (let at = 0; at <= key.length; at++) {
+          assert.equal(key.hintAt(at), padded.readUIntBE(at, HINT_BYTES));
+          const both = expected.subarray(0, Math.min(at, previous.length));
+          const differing = both.findIndex((byte, n) => byte !== previous.bytes[n]);
+          assert.equal(key.sharedWith(previous, at), differing === -1 ? both.length : differing);
+        }
+      }
+    }
+  });
 
   const spellings = [
     [
