@@ -24,6 +24,15 @@ describe('KeyHash', () => {
     assert.equal(keys.handles().length, 0);
   });
 
+  it('knows a hash whose only handle did not fit its segment', () => {
+    const keys = new KeyHash(new MemoryBudget());
+    for (let handle = 1; handle <= 1100; handle++) keys.add(7, handle);
+    keys.add(8, 2000);
+    assert.deepEqual([keys.has(7), keys.has(8), keys.has(9)], [true, true, false]);
+    keys.remove(8, 2000);
+    assert.equal(keys.has(8), false);
+  });
+
   it('finds the remaining keys after many others were removed', () => {
     const keys = new KeyHash(new MemoryBudget());
     const hashOf = (handle: number): number => Math.imul(handle, 0x9e37_79b1) >>> 0;
