@@ -14,6 +14,7 @@ import { hasPaths } from '../../spaces/index-paths.ts';
 import type { IndexDefinition, IndexPart, SpaceDefinition } from '../../spaces/space-definition.ts';
 import { Arena } from '../allocation/arena.ts';
 import { PAGE_BYTES } from '../allocation/size-classes.ts';
+import type { SortBuffer } from '../indexes/bulk-sort.ts';
 import { KeyOrder } from '../indexes/key-order.ts';
 import { type IndexMemory, MemoryIndex } from '../indexes/memory-index.ts';
 import { integerAt, locateField, type RawValue, uint32 } from '../tuples/raw-values.ts';
@@ -182,7 +183,9 @@ export class PathIndex extends MemoryIndex {
     }
   }
 
-  override *loadInSteps(rows: Uint32Array): Generator<void, number> {
+  override *loadInSteps(rows: Uint32Array, buffer: SortBuffer): Generator<void, number> {
+    // The entries need memory of their own, and may leave no room for a sort.
+    buffer.release();
     const entries: number[] = [];
     let work = 0;
     for (const row of rows) {
@@ -194,7 +197,7 @@ export class PathIndex extends MemoryIndex {
       yield;
     }
     if (this.hasRoomToSort(entries.length))
-      return this.rowOf(yield* super.loadInSteps(Uint32Array.from(entries)));
+      return this.rowOf(yield* super.loadInSteps(Uint32Array.from(entries), buffer));
     return yield* this.#insertInSteps(entries);
   }
 
