@@ -6,21 +6,28 @@ import { ClusterError } from '../foundation/errors.ts';
 import { decode } from '../net/core/msgpack/decode.ts';
 import { encode, encodeWith } from '../net/core/msgpack/encode.ts';
 import { Extension } from '../net/core/msgpack/extension.ts';
+import { ShapeTree } from '../net/core/msgpack/shapes.ts';
 import { DateTime } from '../net/core/values/datetime.ts';
 import { decimal } from '../net/core/values/decimal.ts';
 import { EncodedValue } from '../net/core/values/encoded-value.ts';
+import { exactItem } from '../net/core/values/remembered.ts';
 import type { Tuple } from '../net/core/values/values.ts';
 import type { DefinedSpace } from '../roles/api/spaces/define-space.ts';
+import { RowView } from '../roles/api/spaces/row-view.ts';
 import type { OpenTransaction, UpdateOperation } from '../storage/core/engine.ts';
 import { MemoryEngine } from '../storage/core/memory/memory-engine.ts';
 import type { MemoryTransaction } from '../storage/core/memory/memory-transaction.ts';
 import { type FieldType, fieldTypes } from '../storage/core/spaces/field-types.ts';
-import type { FieldOptions, SpaceDefinition } from '../storage/core/spaces/space-definition.ts';
+import {
+  completeDefinition,
+  type FieldOptions,
+  type SpaceDefinition,
+} from '../storage/core/spaces/space-definition.ts';
 import { encodeTuple } from '../storage/core/spaces/tuple-bytes.ts';
 import { ReferenceEngine } from '../test-doubles/reference-engine/reference-engine.ts';
 import { CallMeter } from './call-meter.ts';
 import { openTransaction } from './local-space.ts';
-import type { Row } from './row-decoder.ts';
+import { type Row, RowDecoder } from './row-decoder.ts';
 
 const UUID = '0a1b2c3d-4e5f-4000-8000-00000000abcd';
 const raw = (...bytes: number[]): EncodedValue => new EncodedValue(Uint8Array.from(bytes));
@@ -204,6 +211,30 @@ describe('the rows of a function', () => {
         assert.deepEqual(stored(), bytes);
       }
     }
+  });
+
+  it('are the same with and without generated code, whatever the stored order and length', () => {
+    const view = RowView.of(declared);
+    const more = { name: 'undeclared', type: 'any' } as const;
+    const storedFormat = fc.shuffledSubarray([...format, more], { minLength: format.length - 2 });
+    const lossy = fc.constantFrom(DOUBLE_TWO, FLOAT, NOT_UTF8, RAW_UUID, NUMBER_KEYS);
+    const tuples = fc.array(fc.oneof(any, lossy), { maxLength: format.length + 2, size: 'max' });
+    const generated = new ShapeTree({ sampleEvery: 1, samples: 1 });
+    const exactly = (row: Row): unknown[] =>
+      Object.entries(row).map(([name, value]) => [name, value, exactItem(row, name, value)]);
+    const property = fc.property(storedFormat, tuples, (stored, tuple) => {
+      const definition = completeDefinition({ name: 'things', format: stored, indexes: [] });
+      const bytes = encode(tuple as Tuple);
+      const [row, general] = [generated, new ShapeTree({ shapes: 0 })].map((shapes) =>
+        new RowDecoder(definition, view, -1, shapes).decode(bytes, 0),
+      ) as [Row, Row];
+      const values = decode(bytes) as Tuple;
+      const expected = format.map((field) => [field.name, values[stored.indexOf(field)] ?? null]);
+      assert.deepEqual(row, Object.fromEntries(expected));
+      assert.deepEqual(exactly(row), exactly(general));
+    });
+    fc.assert(property, { seed: 1, numRuns: 100 });
+    assert.ok(generated.codeOf(format.map(({ name }) => name)));
   });
 
   it('have null for the fields that the tuple or the stored format lacks', () => {

@@ -1,7 +1,7 @@
 /** Presents a watch as an async iterable, for roles and for the TypeScript client. */
 import type { ClusterError } from '../foundation/errors.ts';
 import { encodeValue } from '../functions/core/function-values.ts';
-import { decode } from '../net/core/msgpack/decode.ts';
+import { decodeShaped } from '../net/core/msgpack/decode-shaped.ts';
 import type { WatchOptions } from '../roles/api/function-client.ts';
 import { checkWatchOptions } from './core/watch-rules.ts';
 import type { Watch } from './watch.ts';
@@ -27,7 +27,7 @@ export function iterateWatch(
 /** The caller may change its object before the loop starts. An input that cannot be sent fails in the loop. */
 function copyOf(input: unknown): unknown {
   try {
-    return decode(encodeValue(input, 'input'));
+    return decodeShaped(encodeValue(input, 'input'));
   } catch {
     return input;
   }
@@ -57,7 +57,7 @@ async function* resultsOf(
         await new Promise<void>((resolve) => {
           wake = resolve;
         });
-      else if (update.kind === 'result') yield decode(update.result);
+      else if (update.kind === 'result') yield decodeShaped(update.result);
       else if (update.kind === 'stale') onStale(update.error);
       else throw update.error;
     }

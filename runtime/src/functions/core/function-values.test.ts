@@ -16,6 +16,25 @@ describe('encodeValue', () => {
     }
   });
 
+  it('shortens the header of a huge map that has undefined properties', () => {
+    const entries = Array.from({ length: 2 ** 16 }, (_, at) => [
+      `k${at}`,
+      at < 20 ? at : undefined,
+    ]);
+    const expected = encode(Object.fromEntries(entries.slice(0, 20)) as Record<string, number>);
+    assert.deepEqual(encodeValue(Object.fromEntries(entries), 'input'), expected);
+  });
+
+  it('runs a getter once, in maps of every size', () => {
+    for (let size = 0; size < 40; size++) {
+      let runs = 0;
+      const value = Object.fromEntries(Array.from({ length: size }, (_, at) => [`k${at}`, at]));
+      Object.defineProperty(value, 'lazy', { enumerable: true, get: () => ++runs });
+      encodeValue(value, 'input');
+      assert.equal(runs, 1);
+    }
+  });
+
   it('names the path of a value that cannot be sent', () => {
     const value = { lines: [1, { ok: 1, at: new Date(0) }] };
     assert.throws(() => encodeValue(value, 'input'), { field: 'lines[1].at' });

@@ -8,7 +8,7 @@ import { valueFromJson, valueToJson } from '../../crud/json/crud-json-values.ts'
 import { ClusterError } from '../../foundation/errors.ts';
 import { requireExactInput } from '../../functions/core/json-input.ts';
 import type { FunctionRouter } from '../../functions/function-router.ts';
-import { decode } from '../../net/core/msgpack/decode.ts';
+import { decodeShaped } from '../../net/core/msgpack/decode-shaped.ts';
 import type { RoleDefinition } from '../../roles/api/define-role.ts';
 import { functionOpenApi, type ServedFunction } from './function-openapi.ts';
 import { EXACT_NUMBERS } from './json-bodies.ts';
@@ -37,7 +37,7 @@ export function functionRoutes(
       const checkNumbers = (json: string): void => requireExactInput(each.definition.input, json);
       const config = { ...EXACT_NUMBERS, checkNumbers, ...CHECKS_GRANTS, ...right.config };
       app.post(each.url, { config }, async (request, reply) => {
-        const result = valueToJson(decode(await call(router, each, request)));
+        const result = valueToJson(decodeShaped(await call(router, each, request)));
         // The result is serialized here, because Fastify would send a string result as plain text.
         return reply.type('application/json; charset=utf-8').send(JSON.stringify(result));
       });

@@ -78,12 +78,22 @@ function readMap(reader: MsgpackReader): Value {
   for (let index = 0; index < count; index++) {
     const first = bytes[reader.position] as number;
     const key = reader.key();
-    hasLossyKeys ||= typeof key !== 'string' || isLossy(key, first);
+    hasLossyKeys ||= isLossyKey(key, first);
     const name = keyText(key);
     setKey(map, name, readItem(reader, map, name));
   }
-  if (hasLossyKeys) rememberKeys(map, keysOf(bytes, start, count));
+  if (hasLossyKeys) rememberKeysAt(map, bytes, start, count);
   return map;
+}
+
+/** Returns whether a key loses information as a property name. `first` is its first byte. */
+export function isLossyKey(key: Value, first: number): boolean {
+  return typeof key !== 'string' || isLossy(key, first);
+}
+
+/** Records the original keys of a map, whose `count` entries begin at `start`. */
+export function rememberKeysAt(map: object, bytes: Uint8Array, start: number, count: number): void {
+  rememberKeys(map, keysOf(bytes, start, count));
 }
 
 function keysOf(bytes: Uint8Array, start: number, count: number): readonly RememberedKey[] {

@@ -9,7 +9,7 @@ import type { BrowserFailure, StreamHeartbeat } from '../../../contract/browser-
 import { valueToJson } from '../../../crud/json/crud-json-values.ts';
 import type { Clock } from '../../../foundation/clock.ts';
 import type { WatchUpdate } from '../../../live/watch.ts';
-import { decode } from '../../../net/core/msgpack/decode.ts';
+import { decodeShaped } from '../../../net/core/msgpack/decode-shaped.ts';
 
 export type StreamedUpdate =
   | Extract<WatchUpdate, { readonly kind: 'result' }>
@@ -34,7 +34,7 @@ const LAST_READ_MS = 500;
 const jsonOfResults = new WeakMap<Uint8Array, string>();
 
 export function resultJson(result: Uint8Array): string {
-  const json = jsonOfResults.get(result) ?? JSON.stringify(valueToJson(decode(result)));
+  const json = jsonOfResults.get(result) ?? JSON.stringify(valueToJson(decodeShaped(result)));
   jsonOfResults.set(result, json);
   return json;
 }
