@@ -1,7 +1,7 @@
 /** Uploads a range of an instance's WAL in chunks, for a backup and for the continuous archive. */
 
 import type { Position } from '../contract/instance-status.ts';
-import { CALL_RECEIPTS } from '../functions/receipts.ts';
+import { CALL_RECEIPTS } from '../functions/storage/receipts.ts';
 import { JOB_SPACE } from '../jobs/core/job-row.ts';
 import type { ReplicaStore } from '../replication/store/replica-store.ts';
 import { BUCKET_SPACE } from '../storage/core/buckets/bucket-row.ts';

@@ -6,7 +6,7 @@ import { CRUD_STORAGE } from '../crud/router/storage-calls.ts';
 import { crudStorageFunctions } from '../crud/storage/storage-functions.ts';
 import type { CrudKeys } from '../crud/top/crud-keys.ts';
 import type { Clock } from '../foundation/clock.ts';
-import type { FunctionStorage } from '../functions/function-storage.ts';
+import type { FunctionStorage } from '../functions/storage/function-storage.ts';
 import { type AnyRole, defineRole, type RoleIssue } from '../roles/api/define-role.ts';
 import type { RoleTask } from '../roles/api/role-task.ts';
 import type { BucketService } from '../sharding/buckets/bucket-service.ts';

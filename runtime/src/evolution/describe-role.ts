@@ -1,7 +1,8 @@
 /** Describes a role's declarations as JSON, which another version of the application can compare with its own. */
-import { guardFingerprint } from '../functions/access-guards.ts';
+
 import { describeFunction } from '../functions/core/versions/describe-function.ts';
 import { mayReturnRows } from '../functions/core/versions/source/plain-results.ts';
+import { guardFingerprint } from '../functions/storage/access-guards.ts';
 import { describeJob } from '../jobs/core/compare-jobs.ts';
 import type { RoleDefinition } from '../roles/api/define-role.ts';
 import type { AnyStream } from '../roles/api/define-stream.ts';

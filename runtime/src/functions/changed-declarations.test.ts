@@ -15,8 +15,8 @@ import type { MemoryTransaction } from '../storage/core/memory/memory-transactio
 import { withFields } from '../storage/core/spaces/altered-format.ts';
 import { judgeAccess } from '../storage/core/spaces/judge-access.ts';
 import { ShardedStorages } from '../test-doubles/storages/sharded-storages.ts';
-import { CallMeter } from './call-meter.ts';
-import { openTransaction } from './local-space.ts';
+import { CallMeter } from './transaction/call-meter.ts';
+import { openTransaction } from './transaction/local-space.ts';
 
 const base = { name: 'user', primaryKey: ['id'], shardingKey: ['id'] } as const;
 const text = { type: 'string', isNullable: true } as const;

@@ -19,7 +19,7 @@ import { defaultTimeMs, stallLimitMs } from './core/default-limits.ts';
 import { encodeValue } from './core/function-values.ts';
 import { type Outcome, openOutcome } from './core/messages.ts';
 import { FunctionBudgets, type FunctionBudgetsOptions } from './function-budgets.ts';
-import { FunctionStorage } from './function-storage.ts';
+import { FunctionStorage } from './storage/function-storage.ts';
 
 const notes = defineSpace({
   name: 'note',

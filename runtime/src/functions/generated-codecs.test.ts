@@ -293,7 +293,7 @@ describe('code generation', () => {
     const script = `
       import { z } from ${from('zod')};
       import { encodeResult, readInput } from ${from('./core/function-values.ts')};
-      import { RowDecoder } from ${from('./row-decoder.ts')};
+      import { RowDecoder } from ${from('./transaction/row-decoder.ts')};
       import { RowView } from ${from('../roles/api/spaces/row-view.ts')};
       const space = { name: 'things', format: [{ name: 'item', type: 'map' }], indexes: [] };
       const rows = new RowDecoder(space, RowView.of(space));

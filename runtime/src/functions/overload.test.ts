@@ -12,7 +12,7 @@ import type { RoleContext } from '../roles/api/role-context.ts';
 import { defineSpace } from '../roles/api/spaces/define-space.ts';
 import { SeededRandom } from '../testing/seeded-random.ts';
 import { startRole } from '../testing/start-role.ts';
-import { FunctionRouter } from './function-router.ts';
+import { FunctionRouter } from './router/function-router.ts';
 
 const cell = new Int32Array(new SharedArrayBuffer(4));
 const ran: number[] = [];

@@ -6,7 +6,7 @@ import { z } from 'zod';
 import { AppError } from '../foundation/app-error.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import { openOutcome } from '../functions/core/messages.ts';
-import { CALL_RECEIPTS } from '../functions/receipts.ts';
+import { CALL_RECEIPTS } from '../functions/storage/receipts.ts';
 import { decode } from '../net/core/msgpack/decode.ts';
 import { encode } from '../net/core/msgpack/encode.ts';
 import type { Tuple } from '../net/core/values/values.ts';

@@ -10,7 +10,7 @@
 
 import { WakeUp } from '../foundation/async/wake-up.ts';
 import { ClusterError } from '../foundation/errors.ts';
-import type { Receipts } from '../functions/receipts.ts';
+import type { Receipts } from '../functions/storage/receipts.ts';
 import type { MemoryTransaction } from '../storage/core/memory/memory-transaction.ts';
 import { AWAITED_MAX, isConclusive, type JobProgress, jobProgressOf } from './core/job-progress.ts';
 import { JOB_SPACE, type Job, jobId, readJobId } from './core/job-row.ts';

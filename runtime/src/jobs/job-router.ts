@@ -5,7 +5,7 @@ import type { Clock } from '../foundation/clock.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import { runGuarded } from '../foundation/guards/running-code.ts';
 import type { Random } from '../foundation/random.ts';
-import type { FunctionCall, FunctionRouter } from '../functions/function-router.ts';
+import type { FunctionCall, FunctionRouter } from '../functions/router/function-router.ts';
 import { isNotExecuted } from '../net/core/execution-proof.ts';
 import { decode } from '../net/core/msgpack/decode.ts';
 import type { AnyFunction } from '../roles/api/define-function.ts';

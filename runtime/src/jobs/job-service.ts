@@ -8,7 +8,7 @@ import type { JobRun } from '../contract/admin/function-stats.ts';
 import { jobStates } from '../contract/admin/jobs.ts';
 import { encodeValue, readInput } from '../functions/core/function-values.ts';
 import { mutationRequestSchema, storageName } from '../functions/core/messages.ts';
-import type { FunctionStorage } from '../functions/function-storage.ts';
+import type { FunctionStorage } from '../functions/storage/function-storage.ts';
 import { decode } from '../net/core/msgpack/decode.ts';
 import { encode } from '../net/core/msgpack/encode.ts';
 import { serve } from '../net/peer-method.ts';

@@ -7,8 +7,8 @@
  */
 import { ClusterError } from '../foundation/errors.ts';
 import { isSameKey, showKey } from '../functions/core/call-key.ts';
-import type { KeyedCall } from '../functions/key-scope.ts';
-import type { TransactionJobs } from '../functions/local-space.ts';
+import type { KeyedCall } from '../functions/transaction/key-scope.ts';
+import type { TransactionJobs } from '../functions/transaction/local-space.ts';
 import type { AnyJob } from '../roles/api/defined-job.ts';
 import { createSpaceIn } from '../sharding/spaces/space-access.ts';
 import type { Reader, Transaction } from '../storage/core/engine.ts';

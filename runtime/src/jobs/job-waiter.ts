@@ -10,7 +10,7 @@ import { resultInJson } from '../crud/json/result-in-json.ts';
 import type { Clock } from '../foundation/clock.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import type { Logger } from '../foundation/logger.ts';
-import type { AppliedMutation, JobWaits } from '../functions/function-router.ts';
+import type { AppliedMutation, JobWaits } from '../functions/router/function-router.ts';
 import type { RouterService } from '../sharding/router/router-service.ts';
 import {
   AWAITED_MAX,

@@ -1,5 +1,5 @@
 /** Stores and produces the causes of a mutation job's steps. `core/causes.ts` explains them. */
-import { CALL_RECEIPTS } from '../functions/receipts.ts';
+import { CALL_RECEIPTS } from '../functions/storage/receipts.ts';
 import type { MemoryTransaction } from '../storage/core/memory/memory-transaction.ts';
 import { type Cause, causeIn, causeKey, causeReceipt, isBeyond } from './core/causes.ts';
 import type { WorkHost } from './work-host.ts';

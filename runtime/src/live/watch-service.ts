@@ -11,7 +11,7 @@ import type { ClusterError } from '../foundation/errors.ts';
 import { textOfBytes } from '../foundation/node/native-bytes.ts';
 import { encodeValue } from '../functions/core/function-values.ts';
 import type { StampedResult } from '../functions/core/messages.ts';
-import type { FunctionRouter } from '../functions/function-router.ts';
+import type { FunctionRouter } from '../functions/router/function-router.ts';
 import { decode } from '../net/core/msgpack/decode.ts';
 import { asClusterError } from '../net/internal-calls.ts';
 import type { RouterService } from '../sharding/router/router-service.ts';

@@ -7,7 +7,7 @@ import { after, before, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ClusterError, connect } from '@tonearm/runtime/client';
 import type { RebalancerOverview } from '@tonearm/runtime/contract';
-import { Receipts } from '../../../runtime/src/functions/receipts.ts';
+import { Receipts } from '../../../runtime/src/functions/storage/receipts.ts';
 import { bodyOf } from '../../../runtime/src/testing/admin-request.ts';
 import { SeededRandom } from '../../../runtime/src/testing/seeded-random.ts';
 import { CONFIG_BUSY } from '../../support/clients/until-accepted.ts';

@@ -2,7 +2,7 @@
 import type { InstanceStatus } from '@tonearm/runtime/contract';
 import { CoordinatorLockKeeper } from '../../../runtime/src/failover/coordinator/coordinator-lock.ts';
 import { CoordinatorSession } from '../../../runtime/src/failover/coordinator/coordinator-session.ts';
-import { Receipts } from '../../../runtime/src/functions/receipts.ts';
+import { Receipts } from '../../../runtime/src/functions/storage/receipts.ts';
 import { LeaderTerm } from '../../../runtime/src/replication/acknowledgement/leader-term.ts';
 import type { ProductBug, Run } from './run.ts';
 

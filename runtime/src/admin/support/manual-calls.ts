@@ -8,7 +8,7 @@ import { valueFromJson, valueToJson } from '../../crud/json/crud-json-values.ts'
 import { parseKeepingNumbers } from '../../crud/json/json-numbers.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import { requireExactInput } from '../../functions/core/json-input.ts';
-import type { FunctionRouter } from '../../functions/function-router.ts';
+import type { FunctionRouter } from '../../functions/router/function-router.ts';
 import { decode } from '../../net/core/msgpack/decode.ts';
 import type { RoleHost } from '../../roles/role-host.ts';
 

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { z } from 'zod';
 import type { RestorePlan } from '../../contract/recovery/backup.ts';
-import { CALL_RECEIPTS } from '../../functions/receipts.ts';
+import { CALL_RECEIPTS } from '../../functions/storage/receipts.ts';
 import { mutation } from '../../roles/api/define-function.ts';
 import { mutationJob } from '../../roles/api/define-job.ts';
 import { defineRole } from '../../roles/api/define-role.ts';

@@ -1,6 +1,6 @@
 /** Measures the bounded resources of an instance. Its capacity issues and metrics both come from this one list. */
 import type { Capacity } from '../../contract/capacity/capacity.ts';
-import { callUsage, keyUsage, type ReceiptLimits } from '../../functions/receipts.ts';
+import { callUsage, keyUsage, type ReceiptLimits } from '../../functions/storage/receipts.ts';
 import { JOB_SPACE } from '../../jobs/core/job-row.ts';
 import type { ReplicaStore } from '../../replication/store/replica-store.ts';
 import { volumeUsage } from '../../replication/store/volume-use.ts';

@@ -7,7 +7,7 @@ import { parseBody } from '../../contract/parsing/parse-body.ts';
 import { valueFromJson, valueToJson } from '../../crud/json/crud-json-values.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import { requireExactInput } from '../../functions/core/json-input.ts';
-import type { FunctionRouter } from '../../functions/function-router.ts';
+import type { FunctionRouter } from '../../functions/router/function-router.ts';
 import { decodeShaped } from '../../net/core/msgpack/decode-shaped.ts';
 import type { RoleDefinition } from '../../roles/api/define-role.ts';
 import { functionOpenApi, type ServedFunction } from './function-openapi.ts';

@@ -11,7 +11,7 @@ import {
   openOutcome,
   storageName,
 } from '../../functions/core/messages.ts';
-import { FunctionStorage } from '../../functions/function-storage.ts';
+import { FunctionStorage } from '../../functions/storage/function-storage.ts';
 import { STORAGE_ROLE } from '../../jobs/core/messages.ts';
 import { nextCronTime } from '../../jobs/cron.ts';
 import { Isolation } from '../../jobs/isolation.ts';

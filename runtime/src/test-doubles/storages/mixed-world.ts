@@ -1,9 +1,9 @@
 /** Connects routers and storages that run different versions of the function `r.f`, over one engine. */
 import { ClusterError } from '../../foundation/errors.ts';
 import { silentLogger } from '../../foundation/logger.ts';
-import { type FunctionCall, FunctionRouter } from '../../functions/function-router.ts';
-import { FunctionStorage } from '../../functions/function-storage.ts';
-import { StorageVersions } from '../../functions/storage-versions.ts';
+import { type FunctionCall, FunctionRouter } from '../../functions/router/function-router.ts';
+import { StorageVersions } from '../../functions/router/storage-versions.ts';
+import { FunctionStorage } from '../../functions/storage/function-storage.ts';
 import { decodeInternal, encodeInternal } from '../../net/core/internal-codec.ts';
 import { decode } from '../../net/core/msgpack/decode.ts';
 import { callOwn, type PeerMethod } from '../../net/peer-method.ts';

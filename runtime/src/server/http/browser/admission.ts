@@ -2,10 +2,10 @@
 import type { FastifyRequest } from 'fastify';
 import type { Clock } from '../../../foundation/clock.ts';
 import { ClusterError } from '../../../foundation/errors.ts';
-import { callRuleOf } from '../../../functions/access-guards.ts';
 import { ANONYMOUS, userOfEndUser } from '../../../functions/core/end-user.ts';
 import { encodeValue, isPlainObject, readInput } from '../../../functions/core/function-values.ts';
 import type { CallRule } from '../../../functions/core/messages.ts';
+import { callRuleOf } from '../../../functions/storage/access-guards.ts';
 import type { BrowserApi, EndUser } from '../../../roles/api/define-browser-api.ts';
 import { type AnyFunction, reference } from '../../../roles/api/define-function.ts';
 import type { RunningChecks } from './running-checks.ts';

@@ -1,0 +1,315 @@
+/**
+ * A receipt records the outcome of a mutation. A retry that finds the receipt returns that outcome, instead of running
+ * the mutation a second time.
+ *
+ * A receipt is a row of a sharded system space, written in the mutation's own transaction. Replication, bucket moves and
+ * backups therefore carry it together with the mutation's rows, and whichever attempt arrives second finds it.
+ *
+ * A receipt stays until it expires, or its caller releases it (see `receipt-releases.ts`). It is never evicted: when
+ * receipts reach their memory limit, new mutations are rejected instead.
+ */
+import { sha256 } from '@noble/hashes/sha2.js';
+import type { Usage } from '../../contract/capacity/capacity.ts';
+import type { Clock } from '../../foundation/clock.ts';
+import { ClusterError } from '../../foundation/errors.ts';
+import { decode } from '../../net/core/msgpack/decode.ts';
+import type { MsgpackWriter } from '../../net/core/msgpack/encode.ts';
+import { compareValues } from '../../net/core/values/values.ts';
+import type { SpaceDefinition } from '../../roles/api/spaces/space-definition.ts';
+import type { BucketStorage } from '../../sharding/buckets/bucket-storage.ts';
+import { createSpaceIn } from '../../sharding/spaces/space-access.ts';
+import { BUCKET_ID } from '../../storage/core/buckets/sharding-metadata.ts';
+import type { MemoryTransaction } from '../../storage/core/memory/memory-transaction.ts';
+import { receiptExpiry, TIMEOUT_MS_MAX } from '../core/attempt-times.ts';
+import { encodeValue } from '../core/function-values.ts';
+import type { MutationRequest, Outcome } from '../core/messages.ts';
+import type { NotedResult } from './returned-rows.ts';
+
+export interface ReceiptLimits {
+  /** The memory limit for all receipts together. The receipts of calls with an idempotency key may use half of it. */
+  readonly bytes: number;
+  /** Whether idempotency keys may grow beyond their half into memory that is free. Default: false. */
+  readonly keysUseFreeMemory?: boolean;
+  readonly idempotencyKeyTtlMs: number;
+}
+
+/**
+ * The spaces for the receipts of ordinary calls, and of calls with an idempotency key. They are separate so that the
+ * long-lived receipts of idempotency keys cannot crowd out all others.
+ */
+export const CALL_RECEIPTS = '_receipt';
+const KEY_RECEIPTS = '_idempotency_key';
+const SPACES = [CALL_RECEIPTS, KEY_RECEIPTS] as const;
+
+const JOB_PREFIX = 'job:';
+const JOB_END_PREFIX = 'end:';
+const NOTHING = new Uint8Array();
+const EXPIRY_INDEX = 'expires';
+const SWEEP_ROWS = 1000;
+const RECEIPT_FIELDS = 6;
+/**
+ * The estimated index memory per receipt. The measured size of an index is not used, because it does not fall when rows
+ * are deleted: the index keeps its nodes for reuse.
+ */
+const INDEX_BYTES = 48;
+const DIGEST_BYTES = 16;
+/** Idempotency keys stop growing into free memory at this share of `memtx_memory`, which leaves the rest to rows. */
+const KEYS_UP_TO_SHARE = 0.8;
+
+function receiptSpace(name: string): SpaceDefinition {
+  return {
+    name,
+    format: [
+      { name: BUCKET_ID, type: 'unsigned' },
+      { name: 'id', type: name === KEY_RECEIPTS ? 'varbinary' : 'string' },
+      { name: 'expires', type: 'unsigned' },
+      { name: 'is_success', type: 'boolean' },
+      { name: 'outcome', type: 'varbinary' },
+      { name: 'request_hash', type: 'varbinary', isNullable: true },
+    ],
+    indexes: [
+      { name: BUCKET_ID, parts: [BUCKET_ID, 'id'] },
+      { name: EXPIRY_INDEX, unique: false, parts: ['expires'] },
+    ],
+  };
+}
+
+type Receipt = readonly [
+  bucketId: number,
+  id: string | Uint8Array,
+  expires: number,
+  isSuccess: boolean,
+  outcome: Uint8Array,
+  requestHash: Uint8Array | null,
+  /** These follow the fields of the format, so earlier releases keep them and ignore them. */
+  rowNote?: Uint8Array | null,
+  jobs?: readonly string[],
+];
+
+/** The space and key under which one call's receipt (its recorded outcome) is stored. */
+export interface ReceiptSlot {
+  readonly space: (typeof SPACES)[number];
+  readonly bucketId: number;
+  readonly id: string | Uint8Array;
+  readonly expires: number;
+  /**
+   * A hash of the function name and input, to detect an idempotency key that is reused for a different request. It is
+   * null for a call without an idempotency key, whose random id is never reused.
+   */
+  readonly requestHash: Uint8Array | null;
+}
+
+/** The receipt of a mutation job. The prefix keeps it apart from those of calls. */
+export function jobReceiptSlot(bucketId: number, jobId: string, expires: number): ReceiptSlot {
+  return { space: CALL_RECEIPTS, bucketId, id: JOB_PREFIX + jobId, expires, requestHash: null };
+}
+
+function jobEndSlot(
+  space: ReceiptSlot['space'],
+  bucketId: number,
+  jobId: string,
+  expires: number,
+): ReceiptSlot {
+  const id = JOB_END_PREFIX + jobId;
+  return {
+    space,
+    bucketId,
+    id: space === KEY_RECEIPTS ? digest(id) : id,
+    expires,
+    requestHash: null,
+  };
+}
+
+/** Returns the memory that idempotency keys use, and how much they may use now. */
+export function keyUsage(
+  reader: Pick<MemoryTransaction, 'bytesOf' | 'memoryUse'>,
+  { bytes, keysUseFreeMemory = false }: ReceiptLimits,
+): Usage {
+  const used = reader.bytesOf(KEY_RECEIPTS, INDEX_BYTES);
+  if (!keysUseFreeMemory) return { used, limit: bytes / 2 };
+  const { liveBytes, limitBytes } = reader.memoryUse;
+  return { used, limit: Math.max(bytes / 2, used + KEYS_UP_TO_SHARE * limitBytes - liveBytes) };
+}
+
+/** Returns the same for the receipts of other calls. Keys that have grown into free memory take nothing from them. */
+export function callUsage(
+  reader: Pick<MemoryTransaction, 'bytesOf'>,
+  { bytes, keysUseFreeMemory = false }: ReceiptLimits,
+): Usage {
+  const keys = reader.bytesOf(KEY_RECEIPTS, INDEX_BYTES);
+  const limit = bytes - (keysUseFreeMemory ? Math.min(keys, bytes / 2) : keys);
+  return { used: reader.bytesOf(CALL_RECEIPTS, INDEX_BYTES), limit };
+}
+
+export class Receipts {
+  readonly #limits: ReceiptLimits;
+  readonly #clock: Clock;
+
+  constructor(limits: ReceiptLimits, clock: Clock) {
+    this.#limits = limits;
+    this.#clock = clock;
+  }
+
+  static exist(reader: MemoryTransaction): boolean {
+    return reader.space(CALL_RECEIPTS) !== undefined;
+  }
+
+  static create(transaction: MemoryTransaction): void {
+    for (const name of SPACES) createSpaceIn(transaction, receiptSpace(name));
+  }
+
+  /**
+   * Returns where a call's receipt is stored. Two calls with the same idempotency key share a receipt only if they also
+   * have the same user and sharding key. Having the same bucket is not enough, because which sharding keys share a
+   * bucket depends on the bucket count.
+   */
+  slotOf(fn: string, request: MutationRequest): ReceiptSlot {
+    const { bucketId, id, user, key } = request;
+    const expires = receiptExpiry(request.deadline);
+    if (!request.isIdempotencyKey)
+      return { space: CALL_RECEIPTS, bucketId, id, expires, requestHash: null };
+    return {
+      space: KEY_RECEIPTS,
+      bucketId,
+      id: digest([user, key, id]),
+      expires: Math.max(
+        expires,
+        Math.ceil(this.#clock.wallMs() + this.#limits.idempotencyKeyTtlMs),
+      ),
+      requestHash: digest([fn, decode(request.input)]),
+    };
+  }
+
+  /** The outcome of an earlier attempt, or `'reused'` if the idempotency key belongs to another request. */
+  find(reader: MemoryTransaction, slot: ReceiptSlot): Outcome | 'reused' | undefined {
+    const receipt = receiptAt(reader, slot);
+    if (receipt === undefined) return undefined;
+    const [, , , isSuccess, outcome, requestHash, , jobs] = receipt;
+    if (compareValues(requestHash, slot.requestHash) !== 0) return 'reused';
+    return jobs === undefined ? [isSuccess, outcome] : [isSuccess, outcome, jobs];
+  }
+
+  /** Returns what a receipt says about the rows in its result (see `returned-rows.ts`). */
+  rowNoteOf(reader: MemoryTransaction, slot: ReceiptSlot): Uint8Array | undefined {
+    return receiptAt(reader, slot)?.[RECEIPT_FIELDS] ?? undefined;
+  }
+
+  requireRoom(reader: MemoryTransaction, { space }: Pick<ReceiptSlot, 'space'>): void {
+    const { bytes, keysUseFreeMemory = false } = this.#limits;
+    const keys = space === KEY_RECEIPTS ? keyUsage(reader, this.#limits) : undefined;
+    if (keys !== undefined && keys.used >= keys.limit) {
+      const why = keysUseFreeMemory
+        ? `take ${keys.used} bytes on this replica set, and ${100 * KEYS_UP_TO_SHARE} % of memtx_memory is in use. Nothing was written. Raise memtx_memory, delete rows, or add replica sets.`
+        : `take half of receipt_memory (${bytes} bytes) on this replica set. Nothing was written. Raise receipt_memory, or add replica sets.`;
+      throw new ClusterError('RECEIPTS_FULL', {
+        message: `Idempotency keys ${why} A lower idempotency_key_ttl applies to new keys.`,
+      });
+    }
+    const calls = callUsage(reader, this.#limits);
+    if (calls.used < calls.limit) return;
+    throw new ClusterError('RECEIPTS_FULL', {
+      message: `The receipts of recent mutations fill receipt_memory (${bytes} bytes) on this replica set. Nothing was written. Raise receipt_memory, return smaller results, or use a shorter timeout.`,
+    });
+  }
+
+  record(
+    transaction: MemoryTransaction,
+    slot: ReceiptSlot,
+    outcome: Outcome,
+    noted?: NotedResult,
+  ): void {
+    const rows = transaction.encodedRows(slot.space);
+    const { writer } = rows;
+    const jobs = outcome[2];
+    const noteFields = noted === undefined ? 0 : 1;
+    writer.arrayHeader(RECEIPT_FIELDS + (jobs === undefined ? noteFields : 2));
+    writer.value(slot.bucketId);
+    writer.value(slot.id);
+    writer.value(slot.expires);
+    writer.value(outcome[0]);
+    writer.binary(noted?.result ?? outcome[1]);
+    writer.value(slot.requestHash);
+    if (noted !== undefined) writer.binary(noted.note);
+    else if (jobs !== undefined) writer.value(null);
+    if (jobs !== undefined) writer.value(jobs);
+    rows.replace();
+  }
+
+  /**
+   * Records that an awaited job has succeeded, and which jobs it has enqueued. A record that lasts longer than any call
+   * counts as an idempotency key. If those have no room, it lasts only long enough for a caller that is waiting now.
+   */
+  recordJobEnd(
+    transaction: MemoryTransaction,
+    { bucketId, jobId, expires }: { bucketId: number; jobId: string; expires: number },
+    enqueued: readonly string[],
+  ): void {
+    const now = this.#clock.wallMs();
+    const isLong = expires > receiptExpiry(now + TIMEOUT_MS_MAX);
+    const keys = isLong ? keyUsage(transaction, this.#limits) : undefined;
+    const slot =
+      keys !== undefined && keys.used < keys.limit
+        ? jobEndSlot(KEY_RECEIPTS, bucketId, jobId, expires)
+        : jobEndSlot(CALL_RECEIPTS, bucketId, jobId, isLong ? receiptExpiry(now) : expires);
+    this.record(transaction, slot, [true, NOTHING, enqueued]);
+  }
+
+  /** Returns the jobs that an awaited job has enqueued, or undefined if there is no record of its success. */
+  findJobEnd(reader: MemoryTransaction, bucketId: number, jobId: string): Outcome[2] {
+    const inSpace = (space: ReceiptSlot['space']): Outcome[2] =>
+      receiptAt(reader, jobEndSlot(space, bucketId, jobId, 0))?.[7];
+    return inSpace(CALL_RECEIPTS) ?? inSpace(KEY_RECEIPTS);
+  }
+
+  /** Deletes the receipts of finished calls. Those of a bucket that is moving stay until they expire. */
+  static release(
+    transaction: MemoryTransaction,
+    bucketIds: readonly number[],
+    ids: readonly string[],
+  ): void {
+    const rows = transaction.encodedRows(CALL_RECEIPTS);
+    bucketIds.forEach((bucketId, at) => {
+      const id = ids[at];
+      // The ids come from clients too, which must not reach the receipts of jobs. Only those have a colon.
+      if (id === undefined || id.includes(':')) return;
+      writeKey(rows.writer, bucketId, id);
+      rows.delete();
+    });
+  }
+
+  /**
+   * Deletes expired receipts, in transactions that are short enough for other requests to run between them. Receipts in
+   * a bucket that is moving are skipped, and the bucket's next owner deletes them.
+   */
+  async sweep(storage: BucketStorage, signal: AbortSignal): Promise<void> {
+    for (const space of SPACES) {
+      let after: Uint8Array | undefined;
+      do {
+        const batch = {
+          index: EXPIRY_INDEX,
+          below: this.#clock.wallMs(),
+          limit: SWEEP_ROWS,
+          after,
+        };
+        after = await storage.write((rows) => rows.encodedRows(space).deleteBelow(batch));
+        await this.#clock.sleep(0, signal);
+      } while (after !== undefined);
+    }
+  }
+}
+
+function receiptAt(reader: MemoryTransaction, slot: ReceiptSlot): Receipt | undefined {
+  const rows = reader.encodedRows(slot.space);
+  writeKey(rows.writer, slot.bucketId, slot.id);
+  return rows.get() as Receipt | undefined;
+}
+
+function writeKey(writer: MsgpackWriter, bucketId: number, id: ReceiptSlot['id']): void {
+  writer.arrayHeader(2);
+  writer.value(bucketId);
+  writer.value(id);
+}
+
+export function digest(value: unknown): Uint8Array {
+  return sha256(encodeValue(value, 'input', true)).slice(0, DIGEST_BYTES);
+}

@@ -1,0 +1,122 @@
+/** Decodes stored tuples straight into row objects. */
+import type { ClusterError } from '../../foundation/errors.ts';
+import { isAsciiAt, MsgpackReader } from '../../net/core/msgpack/decode.ts';
+import { lossyItem } from '../../net/core/msgpack/decode-remembering.ts';
+import { readShapedRemembering } from '../../net/core/msgpack/decode-shaped.ts';
+import { type ShapeCode, ShapeTree } from '../../net/core/msgpack/shapes.ts';
+import { skip } from '../../net/core/msgpack/skip.ts';
+import { type RememberedItem, rememberItems } from '../../net/core/values/remembered.ts';
+import type { Value } from '../../net/core/values/values.ts';
+import type { RowView, ViewField } from '../../roles/api/spaces/row-view.ts';
+import { fitsField } from '../../storage/core/spaces/field-types.ts';
+import { valueOfNil } from '../../storage/core/spaces/missing-values.ts';
+import type { SpaceDefinition } from '../../storage/core/spaces/space-definition.ts';
+
+export type Row = Readonly<Record<string, unknown>>;
+
+export type RowReader = Pick<RowDecoder, 'decode' | 'misfitIn'>;
+
+const reader = new MsgpackReader(new Uint8Array());
+/** Declared rows have a budget of their own, which the maps that callers send cannot use up. */
+const rowShapes = new ShapeTree();
+
+export class RowDecoder {
+  /** The names of a row's properties. */
+  readonly #names: readonly string[];
+  /** For each stored field up to the last declared one, its place in `#names`, or -1 if rows do not have it. */
+  readonly #places: readonly number[];
+  /** The values of the row that is being decoded, in the order of `#names`. */
+  readonly #values: Value[];
+  readonly #keyField: number;
+  /** The fields whose stored type allows values that the declaration does not. */
+  readonly #checked: readonly ViewField[];
+  readonly #missing: readonly { readonly place: number; readonly value: string }[];
+  readonly #view: RowView;
+  readonly #shapes: ShapeTree;
+  #code: ShapeCode | undefined;
+
+  /** A declared field that is not stored is null. The caller must have checked that the declaration allows that. */
+  constructor(
+    definition: SpaceDefinition,
+    view: RowView,
+    keyField = -1,
+    shapes: ShapeTree = rowShapes,
+  ) {
+    const { format } = definition;
+    const { fields } = view;
+    const { checkedFields } = view.accessTo(definition);
+    const positions = fields.map(({ stored }) => format.findIndex(({ name }) => name === stored));
+    this.#names = fields.map(({ name }) => name);
+    this.#places = format
+      .slice(0, Math.max(-1, ...positions) + 1)
+      .map((_, at) => positions.indexOf(at));
+    this.#values = fields.map(() => null);
+    this.#keyField = keyField;
+    this.#checked = fields.filter(({ stored }) => checkedFields.includes(stored));
+    this.#missing = format.flatMap(({ missingValue: value }, at) =>
+      value !== undefined && positions.includes(at)
+        ? [{ place: positions.indexOf(at), value }]
+        : [],
+    );
+    this.#view = view;
+    this.#shapes = shapes;
+  }
+
+  /** Returns the error for a decoded row that has a value which its declaration does not allow. */
+  misfitIn(row: Row): ClusterError | undefined {
+    if (this.#checked.length === 0) return undefined;
+    for (const field of this.#checked)
+      if (!fitsField(field.format, row[field.name])) return this.#view.misfit(field);
+    return undefined;
+  }
+
+  /**
+   * Returns a row that has exactly the declared fields. A value whose encoding JavaScript cannot represent is
+   * remembered. `key` is the likely value of the key field, which then need not be decoded again for every row.
+   */
+  decode(bytes: Uint8Array, start: number, key?: unknown): Row {
+    const places = this.#places;
+    const values = this.#values;
+    reader.reset(bytes, start);
+    const count = reader.arrayHeader();
+    let lossy: Map<string, RememberedItem> | undefined;
+    for (let field = 0; field < places.length; field++) {
+      const place = places[field] as number;
+      const at = reader.position;
+      if (place < 0) {
+        if (field < count) reader.position = skip(bytes, at);
+      } else if (field >= count) values[place] = null;
+      else if (field === this.#keyField && isShortStringAt(bytes, at, key)) {
+        values[place] = key;
+        reader.position = at + 1 + key.length;
+      } else {
+        const value = readShapedRemembering(reader);
+        const item = lossyItem(value, bytes, at, reader.position);
+        values[place] = value;
+        if (item !== undefined)
+          (lossy ??= new Map<string, RememberedItem>()).set(this.#names[place] as string, item);
+      }
+    }
+    if (this.#missing.length > 0) this.#fillMissing();
+    const row = this.#build();
+    if (lossy !== undefined) rememberItems(row, lossy);
+    return row;
+  }
+
+  #fillMissing(): void {
+    for (const { place, value } of this.#missing) this.#values[place] ??= valueOfNil(value);
+  }
+
+  #build(): Row {
+    const values = this.#values;
+    this.#code ??= this.#shapes.codeOf(this.#names);
+    if (this.#code !== undefined) return this.#code.build(values);
+    return Object.fromEntries(this.#names.map((name, place) => [name, values[place]]));
+  }
+}
+
+/** Whether `text` is an ASCII string of under 32 characters, and the value at `at` is that string. */
+export function isShortStringAt(bytes: Uint8Array, at: number, text: unknown): text is string {
+  if (typeof text !== 'string' || text.length >= 32) return false;
+  return bytes[at] === (0xa0 | text.length) && isAsciiAt(bytes, at + 1, text);
+}
