@@ -60,7 +60,7 @@ export const overPeerConnections: PeersSetUp = {
       storage: new ReferenceIprotoStorage(),
       listener: new IprotoListener({ host, port, logger }),
       call: async () => undefined,
-      callInternally: calls(handlers).answer,
+      callInternally: calls(handlers).start,
       users: usersOf({ clusterCookie: 'same', guestAccess: 'none' }),
       instance: { uuid: 'i', replicaSetUuid: 'r', id: 1 },
       logger,

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { it, type TestContext } from 'node:test';
 import { ClusterError } from '../foundation/errors.ts';
-import type { FunctionCall } from '../functions/router/function-router.ts';
+import type { FunctionCall } from '../functions/router/function-call.ts';
 import { encode } from '../net/core/msgpack/encode.ts';
 import { withFunctionRoutes, withFunctions } from '../server/iproto/function-calls.ts';
 import { ClientWorld } from '../test-doubles/protocol/client-world.ts';

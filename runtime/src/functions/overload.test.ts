@@ -1,15 +1,18 @@
 /** Tests what callers see when a storage sheds their calls. */
+
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { z } from 'zod';
 import type { OwnRetries } from '../client/calls.ts';
 import { connect } from '../client/connect.ts';
 import { RoleFunctions } from '../client/role-functions.ts';
+import type { Completion } from '../foundation/async/completion.ts';
 import { ClusterError, type ErrorCode } from '../foundation/errors.ts';
 import { mutation, query } from '../roles/api/define-function.ts';
 import { defineRole } from '../roles/api/define-role.ts';
 import type { RoleContext } from '../roles/api/role-context.ts';
 import { defineSpace } from '../roles/api/spaces/define-space.ts';
+import { oneLeaderRouter } from '../test-doubles/storages/one-leader-router.ts';
 import { SeededRandom } from '../testing/seeded-random.ts';
 import { startRole } from '../testing/start-role.ts';
 import { FunctionRouter } from './router/function-router.ts';
@@ -157,10 +160,9 @@ describe('a mutation that is shed', () => {
   function throughRouter(next: () => ClusterError): Promise<unknown> {
     const topology = { replicasets: { set: { roles: [slow.name], vshard_group: 'default' } } };
     const roles = { definitions: new Map([[slow.name, slow]]), enabled: () => [slow.name] };
-    const router = { call: () => Promise.reject(next()), bucketCount: () => 1 };
+    const router = oneLeaderRouter(clock, () => Promise.reject(next()));
     const options = {
       router,
-      callHere: () => undefined,
       roles: () => roles,
       topology: () => topology,
       clock,
@@ -171,13 +173,13 @@ describe('a mutation that is shed', () => {
   }
 
   function throughClient(next: () => ClusterError): Promise<unknown> {
-    const run = async ({ retries }: { readonly retries: OwnRetries }): Promise<never> => {
+    const start = (call: OwnRetries, _options: object, done: Completion<never>): void => {
       for (;;) {
-        const verdict = retries.judge({ kind: 'refused', error: next() });
-        if (verdict.kind === 'failed') throw verdict.error;
+        const verdict = call.judge({ kind: 'refused', error: next() });
+        if (verdict.kind === 'failed') return done.reject(verdict.error);
       }
     };
-    return new RoleFunctions({ calls: { run }, clock, random } as never).call(
+    return new RoleFunctions({ calls: { start }, clock, random } as never).call(
       'app.slow.work',
       1,
       {},

@@ -4,6 +4,7 @@
  * A job exists if and only if the transaction that enqueued it has committed. A handler runs at least once, and a mutation
  * job takes effect exactly once. `docs/internals/decisions/0023-jobs-and-streams.md` has the reasons.
  */
+
 import type { JobRun } from '../contract/admin/function-stats.ts';
 import { jobStates } from '../contract/admin/jobs.ts';
 import { encodeValue, readInput } from '../functions/core/function-values.ts';
@@ -14,8 +15,8 @@ import { encode } from '../net/core/msgpack/encode.ts';
 import { serve } from '../net/peer-method.ts';
 import type { InternalHandlers } from '../net/peers.ts';
 import type { RoleDefinition, RoleFunction, RoleIssue } from '../roles/api/define-role.ts';
-import type { RoleContext } from '../roles/api/role-context.ts';
 import { readQueueName } from '../roles/core/job-names.ts';
+import type { MemoryTransaction } from '../storage/core/memory/memory-transaction.ts';
 import { AwaitedJobs } from './awaited-jobs.ts';
 import { jobId } from './core/job-row.ts';
 import {
@@ -88,7 +89,7 @@ export class JobService {
     this.#deliver = (context, given: unknown) =>
       targets.deliver(context, deliverySchema.parse(given));
     this.#entries = new Map<string, RoleFunction>([
-      [storageName('mutation', PUT), (context, given: unknown) => this.#put(context, given)],
+      [storageName('mutation', PUT), (_context, given: unknown) => this.#put(given)],
       [ACT, (_context, given: unknown) => storage.act(actRequestSchema.parse(given))],
       [FORGET, (_context, given: unknown) => targets.forget(forgetRequestSchema.parse(given))],
       [LIST, (_context, given: unknown) => storage.list(listRequestSchema.parse(given))],
@@ -167,17 +168,18 @@ export class JobService {
     ];
   }
 
-  #put(context: RoleContext, given: unknown): Promise<unknown> {
+  #put(given: unknown): Promise<unknown> {
     const request = mutationRequestSchema.parse(given);
     const compared = request.isIdempotencyKey
       ? { ...request, input: withoutCode(request.input) }
       : request;
-    return this.#options.functions.commitOnce({ fn: PUT, context }, compared, (rows) => {
+    const run = (rows: MemoryTransaction): Uint8Array => {
       const job = readInput(newJobSchema, request.input) as NewJob;
       const id = jobId(this.storage.add(rows, job, request));
       this.storage.tubeCalls.add(job.name, 'put');
       return encode(id);
-    });
+    };
+    return this.#options.functions.commitOnce({ fn: PUT, run }, compared);
   }
 }
 

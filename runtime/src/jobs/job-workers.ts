@@ -5,7 +5,7 @@ import { ClusterError } from '../foundation/errors.ts';
 import { didYouMean } from '../foundation/suggest.ts';
 import { readCallOptions } from '../functions/core/call-options.ts';
 import { encodeValue, readInput } from '../functions/core/function-values.ts';
-import type { FunctionCall } from '../functions/router/function-router.ts';
+import type { FunctionCall } from '../functions/router/function-call.ts';
 import { EncodedValue } from '../net/core/values/encoded-value.ts';
 import type { AnyJob } from '../roles/api/defined-job.ts';
 import { startsOf, withoutRepeat } from './core/at-most-once.ts';

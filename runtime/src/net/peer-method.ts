@@ -5,8 +5,10 @@
  * A method's name and the shapes of its request and reply are part of the wire protocol, which instances of different
  * versions share during a rollout.
  */
+
 import { z } from 'zod';
 import { brokenRule } from '../contract/parsing/broken-rule.ts';
+import { type Completion, promised } from '../foundation/async/completion.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import type {
   CallerSignal,
@@ -108,6 +110,20 @@ export function serve<M extends PeerMethod>(
       return handle(parsed.data as PeerRequest<M>, callerSignal);
     },
   ];
+}
+
+/** Like `serve`, for a handler that needs no promise. */
+export function serveAtOnce<M extends PeerMethod>(
+  { name, input }: M,
+  handle: (request: PeerRequest<M>, done: Completion<PeerResult<M>>) => void,
+): readonly [string, InternalHandler] {
+  const start = (body: unknown, done: Completion<unknown>): void => {
+    const parsed = input.safeParse(body);
+    if (parsed.success) handle(parsed.data as PeerRequest<M>, done);
+    else done.reject(malformedRequest(parsed.error));
+  };
+  const call = (body: unknown): Promise<unknown> => promised((done) => start(body, done));
+  return [name, Object.assign(call, { start })];
 }
 
 export function malformedRequest({ issues: [issue] }: z.ZodError): ClusterError {

@@ -5,6 +5,7 @@
  * One role's error never keeps the others from being applied, and `apply` returns the first error. A role whose `init`
  * failed does not run until the next `apply` retries it.
  */
+
 import type { FastifyPluginAsync } from 'fastify';
 import type { z } from 'zod';
 import { scrubError, scrubSecrets } from '../config/core/secret-sections.ts';
@@ -12,6 +13,7 @@ import type { Sections } from '../contract/cluster-config.ts';
 import type { Issue } from '../contract/instance-status.ts';
 import { resolveRole } from '../contract/role-aliases.ts';
 import type { ConfigPatch, Refusal } from '../contract/two-phase.ts';
+import { type Completion, completeWith, Restating } from '../foundation/async/completion.ts';
 import { within } from '../foundation/async/within.ts';
 import type { Clock } from '../foundation/clock.ts';
 import { ClusterError } from '../foundation/errors.ts';
@@ -38,6 +40,7 @@ import { measureRpc } from './measure-rpc.ts';
 import { runPatchHooks } from './patch-hooks.ts';
 import { readOnlyContexts, rejectWrites, warnOfWrites } from './read-only-context.ts';
 import { RoleCallbacks, STOP_LIMIT_MS } from './role-callbacks.ts';
+import type { RoleEntry } from './role-entry.ts';
 import { dependenciesOf } from './role-functions.ts';
 import { roleIssues } from './role-issues.ts';
 import { repeatWarnings } from './role-jobs.ts';
@@ -67,7 +70,7 @@ export interface RoleHostOptions {
   readonly countersOf?: (role: string, fn: string) => FunctionCounters | undefined;
   readonly makeContext: (scope: RoleScope) => RoleContext;
   /** Looks up a function whose name is not among the role's `rpc` functions. */
-  readonly entryOf?: (role: RoleDefinition, name: string) => RoleFunction | undefined;
+  readonly entryOf?: (role: RoleDefinition, name: string) => RoleEntry | undefined;
   /** Throws a `TypeError` for a mistake in the roles that the host cannot find by itself. */
   readonly checkRoles?: (roles: readonly RoleDefinition[]) => void;
   /** Runs before a role with `spaces` is started or applied. If it rejects, the role fails. */
@@ -129,12 +132,10 @@ export interface RoleCall {
   readonly call: RoleFunction;
   readonly context: RoleContext;
   /**
-   * True if the call is a mutation from the role's `functions`. It writes only in its own transaction, never through
-   * the role's context.
+   * Runs the call without a promise, and never throws. It exists for the runtime's writes, such as mutations, and for
+   * queries. These reach rows only through a transaction of their own, and never through the role's context.
    */
-  readonly isMutation?: boolean;
-  /** True if the call is a query from the role's `functions`. It reads synchronously, and only in its own transaction. */
-  readonly isQuery?: boolean;
+  readonly start?: (args: readonly unknown[], done: Completion<unknown>) => void;
 }
 
 export class RoleHost {
@@ -297,17 +298,17 @@ export class RoleHost {
     const name = `rpc function ${role}.${fn}`;
     const named: RoleFunction = (own, ...args) => runNamed(name, () => entry(own, ...args));
     const call = measureRpc(isRpc ? named : entry, counters, this.#options.clock);
-    if (mode === 'write')
-      return { call: this.#tellingErrors(role, fn, call), context, isMutation: !isRpc };
-    if (!isRpc && /^(guarded\.)?query\./.test(fn))
-      return { call: this.#tellingErrors(role, fn, call), context, isQuery: true };
+    const restate = (error: unknown): unknown => this.#restated(`${role}.${fn}`, error);
+    if (!isRpc && (mode === 'write' || /^(guarded\.)?query\./.test(fn)))
+      return { call: restating(call, restate), context, start: starter(entry, context, restate) };
+    if (mode === 'write') return { call: restating(call, restate), context };
     const guard = this.#options.allowsCallroWrites === true ? warnOfWrites : rejectWrites;
     const restrict = readOnlyContexts(context, guard(`${role}.${fn}`, context.logger));
     const reading: RoleFunction = (own, ...args) => call(restrict(own), ...args);
-    return { call: this.#tellingErrors(role, fn, reading), context };
+    return { call: restating(reading, restate), context };
   }
 
-  #entryOf(name: string, fn: string): RoleFunction | undefined {
+  #entryOf(name: string, fn: string): RoleEntry | undefined {
     const role = this.#roles.get(name);
     if (role?.rpc !== undefined && Object.hasOwn(role.rpc, fn)) return role.rpc[fn];
     return role && this.#options.entryOf?.(role, fn);
@@ -319,25 +320,15 @@ export class RoleHost {
   }
 
   /**
-   * Wraps a function so that its errors can be sent to a caller on another instance. An error with status 500 is
+   * Returns a function's error in a form that can be sent to a caller on another instance. An error with status 500 is
    * logged, and one that has no error code becomes ROLE_FAILED with the same message.
    */
-  #tellingErrors(role: string, fn: string, call: RoleFunction): RoleFunction {
-    const fail = (error: unknown): never => {
-      markOrigin(error, `${role}.${fn} on ${this.#options.name ?? 'an instance'}, called by`);
-      this.#options.failures?.recordOnce(`${role}.${fn}`, error);
-      if (error instanceof ClusterError || error instanceof PeerError) throw error;
-      const message = error instanceof Error ? error.message : String(error);
-      throw new ClusterError('ROLE_FAILED', { message, cause: error });
-    };
-    return (context, ...args) => {
-      try {
-        const given = call(context, ...args);
-        return given instanceof Promise ? given.catch(fail) : given;
-      } catch (error) {
-        return fail(error);
-      }
-    };
+  #restated(fn: string, error: unknown): unknown {
+    markOrigin(error, `${fn} on ${this.#options.name ?? 'an instance'}, called by`);
+    this.#options.failures?.recordOnce(fn, error);
+    if (error instanceof ClusterError || error instanceof PeerError) return error;
+    const message = error instanceof Error ? error.message : String(error);
+    return new ClusterError('ROLE_FAILED', { message, cause: error });
   }
 
   /**
@@ -578,6 +569,36 @@ export class RoleHost {
   async #stopOf(name: string, context: RoleContext): Promise<void> {
     await this.#roles.get(name)?.stop?.(context, { isLeader: this.#isLeader });
   }
+}
+
+function restating(call: RoleFunction, restate: (error: unknown) => unknown): RoleFunction {
+  const fail = (error: unknown): never => {
+    throw restate(error);
+  };
+  return (context, ...args) => {
+    try {
+      const given = call(context, ...args);
+      return given instanceof Promise ? given.catch(fail) : given;
+    } catch (error) {
+      return fail(error);
+    }
+  };
+}
+
+function starter(
+  entry: RoleEntry,
+  context: RoleContext,
+  restate: (error: unknown) => unknown,
+): NonNullable<RoleCall['start']> {
+  return (args, done) => {
+    const restated = new Restating(done, restate);
+    try {
+      if (entry.start !== undefined) entry.start(context, args[0], restated);
+      else completeWith(Promise.resolve(entry(context, ...(args as never[]))), restated);
+    } catch (error) {
+      restated.reject(error);
+    }
+  };
 }
 
 function asRoleError(role: string, error: unknown): Error {

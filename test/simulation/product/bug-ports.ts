@@ -122,7 +122,14 @@ function forgetLeases({ time }: Run): () => void {
 
 export const bugs = {
   'safe: a leader does not wait for its followers': {
-    plant: () => wrap(LeaderTerm.prototype, 'deliver', () => (value) => Promise.resolve(value)),
+    plant: () =>
+      wrap(
+        LeaderTerm.prototype,
+        'deliver',
+        () =>
+          ({ value }, done) =>
+            done.resolve(value),
+      ),
     script: 'replicas=2; cut-leader-from-peers 3s +0.4s; kill:leader-1 +0s; kill:leader-2',
   },
   'safe: a repeated mutation does not find its receipt': {

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { encodeInternal } from '../../net/core/internal-codec.ts';
+import { encode, encodeWith } from '../../net/core/msgpack/encode.ts';
 import { SeededRandom } from '../../testing/seeded-random.ts';
 import { compactCalls } from './compact-calls.ts';
 
@@ -23,6 +24,11 @@ function bodyOf(request: object, fields: object = {}): object {
   };
 }
 
+function encoded(body: object): Uint8Array {
+  assert.ok(compactCalls.fits(body));
+  return encodeWith((out) => compactCalls.writeBody(out, body));
+}
+
 describe('the compact form of a bucket call', () => {
   it('returns every field as it was sent', () => {
     const random = new SeededRandom(1);
@@ -39,7 +45,7 @@ describe('the compact form of a bucket call', () => {
         ...pick({}, { fingerprint: '0123456789ab' }),
       };
       const body = bodyOf(request, { role: text(), sentMs: pick(0, 2 ** 40) });
-      assert.deepEqual(compactCalls.decodeBody(compactCalls.encodeBody(body)!), body);
+      assert.deepEqual(compactCalls.decodeBody(encoded(body)), body);
     }
   });
 
@@ -59,11 +65,11 @@ describe('the compact form of a bucket call', () => {
       bodyOf(mutation, { args: [null] }),
       bodyOf(mutation, { args: [mutation, 1] }),
     ])
-      assert.equal(compactCalls.encodeBody(body), undefined);
+      assert.equal(compactCalls.fits(body), false);
   });
 
   it('rejects a call that is cut short', () => {
-    const bytes = compactCalls.encodeBody(bodyOf(mutation))!;
+    const bytes = encoded(bodyOf(mutation));
     for (let size = 0; size < bytes.length; size++)
       assert.throws(() => compactCalls.decodeBody(bytes.subarray(0, size)), RangeError);
   });
@@ -72,14 +78,15 @@ describe('the compact form of a bucket call', () => {
     for (const size of [0, 64, 256, 16_384]) {
       const bytes = new Uint8Array(size).fill(7);
       for (const result of [bytes, [true, bytes], [false, bytes]]) {
-        const reply = compactCalls.encodeResult(result)!;
+        assert.ok(compactCalls.isShortResult(result));
+        const reply = encode(result);
         const decoded = compactCalls.decodeResult(reply, 0);
         reply.fill(0);
         assert.deepEqual(decoded, result);
       }
     }
     for (const result of [null, [true, 'text'], new Uint8Array(16_385)])
-      assert.equal(compactCalls.encodeResult(result), undefined);
+      assert.equal(compactCalls.isShortResult(result), false);
     assert.equal(compactCalls.decodeResult(encodeInternal({ ok: true, value: 1 }), 0), undefined);
   });
 });

@@ -1,75 +1,38 @@
 /**
- * Sends calls of mutations and queries to the storages. Every instance can do so, whether or not it runs the function's
- * role, because all instances have the same code.
- *
- * A mutation is sent again until it has an outcome or its deadline has passed. That is safe because the storage records
- * the outcome, and returns it instead of running the mutation twice. Once an attempt may have run, only a recorded
- * outcome is final, and every other failure is reported as OUTCOME_UNKNOWN.
- *
- * A call that the storage's version of the application would misread is also sent again until its deadline (see
- * `core/versions/other-version.ts`).
+ * Takes the calls of mutations and queries, and passes each to the code that sends its kind. Every instance can do so,
+ * whether or not it runs the function's role, because all instances have the same code.
  */
 import type { Topology } from '../../contract/cluster-config.ts';
 import { rejectRounded } from '../../contract/parsing/rounded-numbers.ts';
 import { isOwnError } from '../../foundation/app-error.ts';
+import { promised } from '../../foundation/async/completion.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import type { Random } from '../../foundation/random.ts';
 import { didYouMean } from '../../foundation/suggest.ts';
-import { isNotExecuted, isOverloaded, maySucceedSoon } from '../../net/core/execution-proof.ts';
-import { decode } from '../../net/core/msgpack/decode.ts';
 import type { CopyWaits } from '../../reference/copy-waits.ts';
 import { type AnyFunction, reference } from '../../roles/api/define-function.ts';
-import type { MutationCallOptions } from '../../roles/api/function-client.ts';
 import type { RoleHost } from '../../roles/role-host.ts';
-import { type BucketCall, requireBuckets } from '../../sharding/buckets/bucket-call.ts';
-import { isWorthRepeating } from '../../sharding/router/core/call-timeout.ts';
-import type { RouterService } from '../../sharding/router/router-service.ts';
-import { bucketOfCallKey, type CallKey, callKeyOf, isSameKey } from '../core/call-key.ts';
-import { mutationUnknown, readCallOptions } from '../core/call-options.ts';
+import { isSameKey } from '../core/call-key.ts';
+import { readCallOptions } from '../core/call-options.ts';
 import type { SpentReceipt } from '../core/client-protocol.ts';
-import { encodeResult, encodeValue, readInput } from '../core/function-values.ts';
 import {
   asStamped,
-  type CallRule,
   guardedName,
-  type MutationRequest,
-  type Outcome,
-  openOutcome,
-  type Part,
-  type QueryAllRequest,
-  type QueryRequest,
-  readPart,
   type StampedResult,
-  type StorageTurn,
-  storageName,
   type WatchingClients,
 } from '../core/messages.ts';
-import { routeInput } from '../core/routed-input.ts';
 import { ownVersionOf } from '../core/versions/describe-function.ts';
-import {
-  asksForTerms,
-  encodeTerms,
-  isWaitForCode,
-  requireCommittedFit,
-  requireFit,
-  waitForCode,
-} from '../core/versions/other-version.ts';
-import { firstUnlike, isSameCode, originOf } from '../core/versions/part-origins.ts';
-import type { RowTerms } from '../core/versions/row-terms.ts';
-import { callFingerprintOf, describeRows } from '../describe-rows.ts';
 import { FunctionBudgets } from '../function-budgets.ts';
+import { CallPlan, type PlannedCall } from './call-plan.ts';
+import { encodedInput, type FunctionCall, failureOf } from './function-call.ts';
+import { KeyedCall, type KeyedServices } from './keyed-call.ts';
 import type { ReceiptReleases } from './receipt-releases.ts';
-import { SlicedRead } from './sliced-read.ts';
+import { SpreadReads, type SpreadReadsOptions } from './spread-reads.ts';
 import type { StorageVersions } from './storage-versions.ts';
 
 export interface FunctionRouterOptions {
-  readonly router: Pick<
-    RouterService,
-    'call' | 'readReplica' | 'whole' | 'bucketCount' | 'ownerOf'
-  >;
-  /** Runs the call without a network hop if this instance leads the bucket's replica set. Otherwise it returns undefined. */
-  readonly callHere: (call: BucketCall) => Promise<unknown> | undefined;
+  readonly router: KeyedServices['router'] & SpreadReadsOptions['router'];
   readonly releases: Pick<ReceiptReleases, 'add'>;
   readonly roles: () => Pick<RoleHost, 'definitions' | 'enabled'>;
   readonly topology: () => Topology;
@@ -99,92 +62,28 @@ export interface JobWaits {
   ): Promise<Uint8Array>;
 }
 
-export interface ClientAttempt {
-  readonly id: string;
-  readonly isRepeat: boolean;
-  readonly turn?: StorageTurn | undefined;
-  /** The router sets this once a mutation with a turn has an outcome. */
-  bucketId?: number;
-  /** The router sets this if the call's receipt is no longer needed once the client has the outcome. */
-  spent?: SpentReceipt;
-}
-
-export interface FunctionCall {
-  readonly role: string;
-  readonly name: string;
-  readonly input: unknown;
-  readonly user: string;
-  /** Set for a browser's call of a function that has a guard. */
-  readonly rule?: CallRule | undefined;
-  /** The caller's options, not validated yet. */
-  readonly options: MutationCallOptions | undefined;
-  /** Set by a client that retries by itself, perhaps through another router. */
-  readonly attempt?: ClientAttempt | undefined;
-  /** The sharding key, if the runtime has built the input itself. The router then leaves its validation to the storage. */
-  readonly key?: CallKey;
-  /** Makes a query ignore `preferReplica`. A follower's rows could take a watcher back in time. */
-  readonly needsLeader?: boolean;
-}
-
-type StampedCall = FunctionCall & { readonly clients?: WatchingClients | undefined };
-
-type Route = Pick<BucketCall, 'role' | 'fn' | 'timeoutMs'> & { readonly group: string };
-
-/** What the calls of one function share. Building its names for each call would mean hashing them at each lookup. */
-interface Names {
-  readonly role: string;
-  readonly name: string;
-  /** The function's full name, `<role>.<function>`. */
-  readonly full: string;
-  readonly onStorage: string;
-  readonly fingerprint: string;
-  readonly rows: RowTerms;
-  /** Until this time, calls carry their terms from the start, because a storage has recently asked for them. */
-  sendsTermsUntilMs: number;
-}
-
-/** A call that is being sent. */
-interface Pending<Request extends QueryAllRequest> {
-  readonly call: FunctionCall;
-  readonly definition: AnyFunction;
-  readonly route: Route;
-  readonly request: Request;
-  /** When the retries end, on the monotonic clock. */
-  readonly deadlineMs: number;
-}
-
-/** A mutation that is being sent. */
-interface Sending extends Pending<QueryRequest> {
-  readonly id: string;
-  readonly isIdempotencyKey: boolean;
-  /** When the retries end, on the wall clock. */
-  readonly deadline: number;
-  isRepeat: boolean;
-}
-
-const RETRY_DELAY_MS = 5;
-const RETRY_DELAY_MS_MAX = 200;
-/**
- * The timeout of a mutation's first attempt. Later attempts wait longer. A reply can be lost while the connection stays
- * open, so an attempt that waited for the call's whole timeout would leave no time for a retry.
- */
-const ATTEMPT_MS = 2000;
-const SENDS_TERMS_MS = 5000;
-
-const FOLLOWERS_FIRST = { preferReplica: true, balance: true } as const;
-
 export class FunctionRouter {
   readonly #options: FunctionRouterOptions;
   readonly #groups = new WeakMap<Topology, Map<string, readonly string[]>>();
-  readonly #names = new WeakMap<AnyFunction, Names>();
+  readonly #plans = new WeakMap<AnyFunction, CallPlan>();
   readonly #budgets: FunctionBudgets;
-  readonly #idPrefix: string;
-  #idCount = 0;
+  readonly #keyed: KeyedServices;
+  readonly #spread: SpreadReads;
 
   constructor(options: FunctionRouterOptions) {
+    const { router, releases, clock, versions } = options;
+    const idPrefix = options.random.uuid().replaceAll('-', '').slice(-20);
+    let idCount = 0;
     this.#options = options;
-    this.#budgets = options.budgets ?? new FunctionBudgets({ clock: options.clock });
-    this.#idPrefix = options.random.uuid().replaceAll('-', '').slice(-20);
+    this.#budgets = options.budgets ?? new FunctionBudgets({ clock });
+    this.#spread = new SpreadReads(options);
+    this.#keyed = {
+      router,
+      releases,
+      clock,
+      storagesCheck: () => versions?.areChecked !== false,
+      newId: () => idPrefix + (idCount++).toString(36),
+    };
   }
 
   find(role: string, name: string): AnyFunction | undefined {
@@ -207,9 +106,10 @@ export class FunctionRouter {
     try {
       definition ??= this.find(call.role, call.name) ?? this.#unknown(call);
       rejectRounded(definition.input, call.input);
-      if (definition.kind === 'mutation') return this.#mutate(call, definition);
-      if (definition.kind === 'queryAll') return this.#queryAll(call, definition);
-      return this.#query(call, definition) as Promise<Uint8Array>;
+      const planned = this.#planned(call, definition);
+      if (definition.kind === 'queryAll') return this.#spread.queryAll(planned);
+      const keyed = new KeyedCall(planned, this.#keyed);
+      return definition.kind === 'mutation' ? this.#mutate(keyed) : this.#query(keyed);
     } catch (error) {
       const mayHaveRun = definition?.kind === 'mutation' && call.attempt?.isRepeat === true;
       return this.#blame(call, definition, error).then((cause) =>
@@ -220,8 +120,7 @@ export class FunctionRouter {
 
   /** Runs a keyed query, and reads in the same transaction which mutations of these browser clients its result includes. */
   callStamped(call: FunctionCall, clients: WatchingClients | undefined): Promise<StampedResult> {
-    const stamped: StampedCall = { ...call, clients };
-    return this.call(stamped).then(asStamped);
+    return this.call({ ...call, clients }).then(asStamped);
   }
 
   /** Throws if the function is unknown. */
@@ -232,8 +131,8 @@ export class FunctionRouter {
   /** Validates a call of a keyed function without sending it, and returns where it would go. */
   locate(call: FunctionCall): { readonly group: string; readonly bucketId: number } {
     const definition = this.find(call.role, call.name) ?? this.#unknown(call);
-    const route = this.#routeOf(call, definition);
-    return { group: route.group, bucketId: this.#keyedRequest(call, definition, route).bucketId };
+    const { group, bucketId } = new KeyedCall(this.#planned(call, definition), this.#keyed);
+    return { group, bucketId };
   }
 
   /** Returns the error for a call that this instance has rejected. It is a 503 if the storages' version would accept it. */
@@ -247,7 +146,7 @@ export class FunctionRouter {
     if (!isOfInput && !isOwnError(error, 'ROLE_FUNCTION_UNKNOWN')) return error;
     try {
       readCallOptions(call.options, definition?.kind);
-      const input = encodeValue(call.input, 'input');
+      const input = encodedInput(call);
       const fingerprint = definition && ownVersionOf(definition).fingerprint;
       const groups = this.groupsOf(role);
       const rejected = { groups, role, name, input, fingerprint };
@@ -263,331 +162,69 @@ export class FunctionRouter {
     });
   }
 
-  #query(call: StampedCall, definition: AnyFunction): Promise<unknown> {
-    const { clock, callHere } = this.#options;
-    const route = this.#routeOf(call, definition);
-    const request = this.#keyedRequest(call, definition, route);
-    if (call.clients !== undefined) Object.assign(request, { clients: call.clients });
-    const deadlineMs = clock.monotonicMs() + route.timeoutMs;
-    const pending = { call, definition, route, request, deadlineMs };
-    const here = prefersReplica(pending) ? undefined : callHere(readOf(pending, route.timeoutMs));
-    return (here ?? this.#routeQuery(pending, route.timeoutMs)).catch((error: unknown) => {
-      const send = (timeoutMs: number): Promise<unknown> => this.#routeQuery(pending, timeoutMs);
-      // Only the router can wait for a leader and follow a bucket that has moved.
-      const leftMs = Math.floor(deadlineMs - clock.monotonicMs());
-      if (here === undefined || !isPassing(error) || leftMs <= 0)
-        return this.#readAgain(pending, error, send);
-      return send(leftMs).catch((next: unknown) => this.#readAgain(pending, next, send));
-    });
+  #query(keyed: KeyedCall): Promise<Uint8Array> {
+    const { definition } = keyed.plan;
+    const prefersReplica = definition.preferReplica === true && keyed.call.needsLeader !== true;
+    const checksResult = definition.output !== undefined && !this.#keyed.storagesCheck();
+    if (!prefersReplica && !checksResult) return send(keyed);
+    return this.#spread.query(keyed, { prefersReplica, checksResult }) as Promise<Uint8Array>;
   }
 
-  #routeQuery(pending: Pending<QueryRequest>, timeoutMs: number): Promise<unknown> {
-    const { router } = this.#options;
-    const { call, definition } = pending;
-    const read = readOf(pending, timeoutMs);
-    const sent = prefersReplica(pending)
-      ? router.readReplica(read, FOLLOWERS_FIRST)
-      : router.call(read);
-    if (definition.output === undefined || this.#storagesCheck) return sent;
-    return sent.then((result) => {
-      requireFit(
-        this.#namesOf(call, definition).full,
-        ownVersionOf(definition),
-        asStamped(result).result,
-      );
-      return result;
-    });
+  /** A wait begins after the retries have ended, so none of its errors can send the mutation again. */
+  #mutate(keyed: KeyedCall): Promise<Uint8Array> {
+    const waitFor = keyed.call.options?.waitFor;
+    if (waitFor == null) return send(keyed);
+    return waitFor === 'copies' ? this.#sendAndCopy(keyed) : this.#sendAndWait(keyed);
   }
 
-  /** Repeats a read that has failed, for as long as it waits for matching code. */
-  async #readAgain<T>(
-    pending: Pending<QueryAllRequest>,
-    firstError: unknown,
-    send: (timeoutMs: number) => Promise<T>,
-  ): Promise<T> {
-    const { clock } = this.#options;
-    const fn = this.#namesOf(pending.call, pending.definition).full;
-    let error = firstError;
-    for (let delayMs = RETRY_DELAY_MS; ; delayMs = Math.min(2 * delayMs, RETRY_DELAY_MS_MAX)) {
-      error = this.#asWait(pending, error) ?? error;
-      const timeoutMs = Math.floor(pending.deadlineMs - clock.monotonicMs() - delayMs);
-      if (!isWaitForCode(fn, error) || !isWorthRepeating(timeoutMs, pending.route.timeoutMs))
-        throw error;
-      try {
-        await clock.sleep(delayMs);
-        return await send(timeoutMs);
-      } catch (next) {
-        error = next;
-      }
-    }
-  }
-
-  #queryAll(call: FunctionCall, definition: AnyFunction): Promise<Uint8Array> {
-    const route = this.#routeOf(call, definition);
-    const input = encodeValue(call.input, 'input');
-    const parsed = this.#ofApplication(call, definition, route, () =>
-      readInput(definition.input, input),
-    );
-    const request = {
-      input,
-      user: call.user,
-      fingerprint: this.#namesOf(call, definition).fingerprint,
-    };
-    this.#addTermsIfAsked(call, definition, route, request);
-    const deadlineMs = this.#options.clock.monotonicMs() + route.timeoutMs;
-    const pending = { call, definition, route, request, deadlineMs };
-    const send = async (timeoutMs: number): Promise<Uint8Array> =>
-      this.#merge(pending, await this.#readParts(pending, timeoutMs), parsed);
-    return send(route.timeoutMs).catch((error: unknown) => this.#readAgain(pending, error, send));
-  }
-
-  async #readParts(pending: Pending<QueryAllRequest>, timeoutMs: number): Promise<readonly Part[]> {
-    const { router, clock } = this.#options;
-    const { call, definition, request } = pending;
-    const route = { ...pending.route, timeoutMs };
-    const choice = definition.preferReplica === true ? FOLLOWERS_FIRST : undefined;
-    const fn = this.#namesOf(call, definition).full;
-    if (definition.sliced === true)
-      return new SlicedRead({ router, clock, fn, route, request, choice }).parts();
-    const replies = await router.whole.read({ ...route, args: [request] }, choice);
-    return Array.from(replies.values(), readPart);
-  }
-
-  #merge(
-    { call, definition, route }: Pending<QueryAllRequest>,
-    encoded: readonly Part[],
-    input: unknown,
-  ): Uint8Array {
-    const fn = this.#namesOf(call, definition).full;
-    const parts = encoded.map(({ part, origin }) => ({ value: decode(part), origin }));
-    const unlike = firstUnlike(parts);
-    if (unlike !== undefined)
-      throw waitForCode(
-        fn,
-        `differs between replica sets, and so does the shape of "${unlike}"`,
-        unlike,
-      );
-    const values = parts.map(({ value }) => value);
-    try {
-      return this.#ofApplication(call, definition, route, () =>
-        encodeResult(definition.output, definition.merge?.(values, input)),
-      );
-    } catch (error) {
-      const roles = [...this.#options.roles().definitions.values()];
-      const own = originOf(
-        definition,
-        roles.flatMap(({ spaces = [] }) => spaces),
-      );
-      const isOwnCode = parts.every(({ origin = own }) => isSameCode(origin, own));
-      if (isOwnCode || !isOwnError(error, 'ROLE_FAILED')) throw error;
-      throw waitForCode(
-        fn,
-        `returns parts that the caller cannot merge (${error.message})`,
-        error.field,
-      );
-    }
-  }
-
-  #mutate(call: FunctionCall, definition: AnyFunction): Promise<Uint8Array> {
-    const { clock } = this.#options;
-    const { attempt, options } = call;
-    const route = this.#routeOf(call, definition);
-    const sending: Sending = {
-      call,
-      definition,
-      route,
-      request: this.#keyedRequest(call, definition, route),
-      id: options?.idempotencyKey ?? attempt?.id ?? this.#idPrefix + (this.#idCount++).toString(36),
-      isIdempotencyKey: options?.idempotencyKey != null,
-      deadline: clock.wallMs() + route.timeoutMs,
-      deadlineMs: clock.monotonicMs() + route.timeoutMs,
-      isRepeat: attempt?.isRepeat ?? false,
-    };
-    if (options?.waitFor === 'copies') return this.#sendAndCopy(sending);
-    if (options?.waitFor != null) return this.#sendAndWait(sending);
-    // This is `#send` with one promise fewer, because most calls come this way.
-    const finish = (outcome: Outcome): Uint8Array => this.#finish(sending, outcome);
-    const retry = (error: unknown): Promise<Uint8Array> => this.#retry(sending, error).then(finish);
-    return this.#sendFirst(sending).then(finish, retry);
-  }
-
-  /** The wait begins after the retries have ended, so none of its errors can send the mutation again. */
-  #sendAndWait(sending: Sending): Promise<Uint8Array> {
+  #sendAndWait(keyed: KeyedCall): Promise<Uint8Array> {
     const waits = this.#options.jobWaits?.();
     if (waits === undefined) throw new ClusterError('NOT_SUPPORTED', { field: 'waitFor' });
-    const { full } = this.#namesOf(sending.call, sending.definition);
-    return waits.after(full, sending.deadlineMs, () =>
-      this.#send(sending).then((outcome) => ({
-        result: this.#finish(sending, outcome),
-        jobs: outcome[2],
-      })),
+    const deadlineMs = this.#options.clock.monotonicMs() + keyed.timeoutMs;
+    return waits.after(keyed.plan.full, deadlineMs, () =>
+      send(keyed).then((result) => ({ result, jobs: keyed.jobs })),
     );
   }
 
-  #sendAndCopy(sending: Sending): Promise<Uint8Array> {
-    const { copyWaits, clock } = this.#options;
+  #sendAndCopy(keyed: KeyedCall): Promise<Uint8Array> {
+    const { copyWaits } = this.#options;
     if (copyWaits === undefined) throw new ClusterError('NOT_SUPPORTED', { field: 'waitFor' });
-    const { full: fn } = this.#namesOf(sending.call, sending.definition);
-    if (!isSameKey(sending.request.key, [reference()]))
+    const { plan, group, timeoutMs } = keyed;
+    const fn = plan.full;
+    if (!isSameKey(keyed.args[0].key, [reference()]))
       throw new ClusterError('REQUEST_INVALID', {
         field: 'waitFor',
         message: `waitFor: "copies" needs a mutation with "by: reference", so ${fn} was not run. It cannot wait for the copies of what a job writes.`,
       });
-    const timeoutMs = sending.deadlineMs - clock.monotonicMs();
-    return copyWaits.after({ fn, group: sending.route.group, timeoutMs }, () =>
-      this.#send(sending).then((outcome) => this.#finish(sending, outcome)),
-    );
-  }
-
-  #send(sending: Sending): Promise<Outcome> {
-    return this.#sendFirst(sending).catch((error: unknown) => this.#retry(sending, error));
-  }
-
-  #sendFirst(sending: Sending): Promise<Outcome> {
-    const { router, callHere } = this.#options;
-    const first = attemptOf(sending, sending.route.timeoutMs);
-    // Only the first attempt may run locally. Retries go through the router, which can wait for a leader and follow a
-    // bucket that has moved.
-    return (callHere(first) ?? router.call(first)) as Promise<Outcome>;
-  }
-
-  /** Opens a mutation's outcome, and releases its receipt if it can. A client does that once the outcome has reached it. */
-  #finish(sending: Sending, outcome: Outcome): Uint8Array {
-    const { call, definition, route, request, id } = sending;
-    // A storage checks a result before it commits, but a receipt may be from any version.
-    const mayBeOlder = sending.isRepeat || sending.isIdempotencyKey;
-    if (outcome[0] && definition.output !== undefined && (mayBeOlder || !this.#storagesCheck))
-      requireCommittedFit(this.#namesOf(call, definition).full, definition, outcome[1]);
-    if (!mayBeOlder) {
-      const receipt: SpentReceipt = [route.group, request.bucketId, id, outcome[1].length];
-      if (call.attempt === undefined) this.release(receipt);
-      else call.attempt.spent = receipt;
-    }
-    if (call.attempt?.turn !== undefined) call.attempt.bucketId = request.bucketId;
-    return openOutcome(outcome);
+    return copyWaits.after({ fn, group, timeoutMs }, () => send(keyed));
   }
 
   release(receipt: SpentReceipt): void {
     this.#options.releases.add(receipt);
   }
 
-  /** Repeats a mutation whose first attempt has failed, until it has an outcome or another attempt is pointless. */
-  async #retry(sending: Sending, firstError: unknown): Promise<Outcome> {
-    const { clock, router } = this.#options;
-    const { call, route, deadlineMs } = sending;
-    let error = firstError;
-    for (let delayMs = RETRY_DELAY_MS; ; delayMs = Math.min(2 * delayMs, RETRY_DELAY_MS_MAX)) {
-      error = this.#asWait(sending, error) ?? error;
-      sending.isRepeat ||= error instanceof ClusterError && error.code === 'OUTCOME_UNKNOWN';
-      const timeoutMs = Math.floor(deadlineMs - clock.monotonicMs() - delayMs);
-      if (!isWorthRetrying(error, sending) || !isWorthRepeating(timeoutMs, route.timeoutMs))
-        throw failureOf(call, sending.isRepeat, error);
-      try {
-        await clock.sleep(delayMs);
-        return (await router.call(attemptOf(sending, timeoutMs))) as Outcome;
-      } catch (next) {
-        error = next;
-      }
-    }
-  }
-
-  #keyedRequest(call: FunctionCall, definition: AnyFunction, route: Route): QueryRequest {
-    const input = encodeValue(call.input, 'input');
-    const given =
-      call.key ??
-      this.#ofApplication(call, definition, route, () =>
-        definition.by?.(routeInput(definition.input, input)),
-      );
-    const key = callKeyOf(given, this.#namesOf(call, definition).full) as QueryRequest['key'];
-    const bucketId = bucketOfCallKey(key, requireBuckets(this.#options.router, route.group));
-    const { user } = call;
-    const waitMs = route.timeoutMs;
-    const { fingerprint } = this.#namesOf(call, definition);
-    const request = { input, user, key, bucketId, waitMs, fingerprint };
-    if (call.rule !== undefined) Object.assign(request, { rule: call.rule });
-    this.#addTermsIfAsked(call, definition, route, request);
-    return request;
-  }
-
-  #addTermsIfAsked(
-    call: FunctionCall,
-    definition: AnyFunction,
-    route: Route,
-    request: QueryAllRequest,
-  ): void {
-    const names = this.#namesOf(call, definition);
-    if (names.sendsTermsUntilMs === 0) return;
-    if (names.sendsTermsUntilMs < this.#options.clock.monotonicMs()) names.sendsTermsUntilMs = 0;
-    request.terms ??= this.#ofApplication(call, definition, route, () =>
-      encodeTerms(definition, request.input),
-    );
-  }
-
-  /**
-   * Returns the error with which a call waits if the storage has asked for its terms or lacks the function, and
-   * undefined after any other error.
-   */
-  #asWait(
-    { call, definition, route, request }: Pending<QueryAllRequest>,
-    error: unknown,
-  ): ClusterError | undefined {
-    const names = this.#namesOf(call, definition);
-    if (asksForTerms(error)) {
-      names.sendsTermsUntilMs = this.#options.clock.monotonicMs() + SENDS_TERMS_MS;
-      this.#addTermsIfAsked(call, definition, route, request);
-      request.rows ??= JSON.stringify(names.rows);
-      return waitForCode(names.full, 'differs');
-    }
-    const isAbsent =
-      isOwnError(error, 'ROLE_FUNCTION_UNKNOWN') && error.message.includes(`"${route.fn}"`);
-    if (!isAbsent || call.key !== undefined) return undefined;
-    const kind = call.rule?.guard === undefined ? definition.kind : `guarded ${definition.kind}`;
-    return waitForCode(names.full, `has no ${kind} "${call.name}"`);
-  }
-
-  get #storagesCheck(): boolean {
-    return this.#options.versions?.areChecked !== false;
-  }
-
-  /** Runs application code (a `by` or `merge` callback, or a schema), and wraps its exceptions as a storage would. */
-  #ofApplication<T>(call: FunctionCall, definition: AnyFunction, route: Route, work: () => T): T {
-    const limits = this.#budgets.limitsOf(definition, route.timeoutMs);
-    try {
-      return this.#budgets.enforceOutside(this.#namesOf(call, definition).full, limits, work);
-    } catch (error) {
-      if (error instanceof ClusterError) throw error;
-      const message = error instanceof Error ? error.message : String(error);
-      throw new ClusterError('ROLE_FAILED', { message, cause: error });
-    }
-  }
-
-  #routeOf(call: FunctionCall, definition: AnyFunction): Route {
-    const { role, onStorage } = this.#namesOf(call, definition);
-    const fn = call.rule?.guard === undefined ? onStorage : guardedName(onStorage);
-    const { timeoutMs, group = this.groupOf(role) } = readCallOptions(
+  #planned(call: FunctionCall, definition: AnyFunction): PlannedCall {
+    const plan = this.#planOf(call, definition);
+    const fn = call.rule?.guard === undefined ? plan.onStorage : guardedName(plan.onStorage);
+    const { timeoutMs, group = this.groupOf(plan.role) } = readCallOptions(
       call.options,
       definition.kind,
     );
-    return { role, fn, timeoutMs, group };
+    return { call, plan, group, fn, timeoutMs };
   }
 
-  #namesOf({ role, name }: FunctionCall, definition: AnyFunction): Names {
-    const known = this.#names.get(definition);
+  #planOf(call: FunctionCall, definition: AnyFunction): CallPlan {
+    const known = this.#plans.get(definition);
     // An application may list one definition under several names.
-    if (known?.role === role && known.name === name) return known;
-    const onStorage = storageName(definition.kind, name);
-    const rows = describeRows(definition, this.#options.roles().definitions.values());
-    const names = {
-      role,
-      name,
-      full: `${role}.${name}`,
-      onStorage,
-      fingerprint: callFingerprintOf(definition, rows),
-      rows,
-      sendsTermsUntilMs: 0,
-    };
-    this.#names.set(definition, names);
-    return names;
+    if (known?.role === call.role && known.name === call.name) return known;
+    const roles = this.#options.roles().definitions.values();
+    const plan = new CallPlan(call, definition, {
+      roles,
+      clock: this.#options.clock,
+      budgets: this.#budgets,
+    });
+    this.#plans.set(definition, plan);
+    return plan;
   }
 
   /** Returns the one vshard group whose replica sets run a role, and throws if there is not exactly one. */
@@ -598,14 +235,15 @@ export class FunctionRouter {
       known = new Map<string, readonly string[]>();
       this.#groups.set(topology, known);
     }
-    const groups = known.get(role) ?? this.#groupsWith(topology, role);
+    const cached = known.get(role);
+    const groups = cached ?? this.#groupsWith(topology, role);
     const group = groups[0];
     if (group === undefined) {
       if (Object.keys(topology.replicasets).length === 0) throw new ClusterError('NOT_READY');
       const message = `No replica set runs the role "${role}". Enable it on the storages.`;
       throw new ClusterError('ROLE_UNKNOWN', { message });
     }
-    known.set(role, groups);
+    if (cached === undefined) known.set(role, groups);
     if (groups.length === 1) return group;
     throw new ClusterError('REQUEST_INVALID', {
       field: 'group',
@@ -638,61 +276,6 @@ export class FunctionRouter {
   }
 }
 
-function prefersReplica({ call, definition }: Pending<QueryRequest>): boolean {
-  return definition.preferReplica === true && call.needsLeader !== true;
-}
-
-function readOf({ route, request }: Pending<QueryRequest>, timeoutMs: number): BucketCall {
-  const { group, role, fn } = route;
-  return { group, role, fn, bucketId: request.bucketId, mode: 'read', args: [request], timeoutMs };
-}
-
-/**
- * Builds the call for one attempt. Fields are copied one by one, because object spread measurably slows short
- * mutations.
- */
-function attemptOf(sending: Sending, timeoutMs: number): BucketCall {
-  const { route, id, isIdempotencyKey, deadline, isRepeat } = sending;
-  const { group, role, fn } = route;
-  const { input, user, key, bucketId, fingerprint, terms, rows } = sending.request;
-  const requestTimeoutMs = ATTEMPT_MS + route.timeoutMs - timeoutMs;
-  const waitMs = Math.min(timeoutMs, requestTimeoutMs);
-  const sent: MutationRequest = {
-    input,
-    user,
-    key,
-    bucketId,
-    id,
-    isIdempotencyKey,
-    deadline,
-    isRepeat,
-    waitMs,
-    fingerprint,
-  };
-  if (sending.call.rule !== undefined) Object.assign(sent, { rule: sending.call.rule });
-  if (sending.call.attempt?.turn !== undefined) sent.turn = sending.call.attempt.turn;
-  if (terms !== undefined) sent.terms = terms;
-  if (rows !== undefined) sent.rows = rows;
-  if (sending.call.options?.waitFor === 'mutationJobs') sent.awaitsJobs = true;
-  return { group, role, fn, bucketId, mode: 'write', args: [sent], timeoutMs, requestTimeoutMs };
-}
-
-/**
- * Returns whether a mutation is retried after this error. RECEIPTS_FULL means that the storage has no room to record
- * the outcome until older records expire. For calls without an idempotency key, that happens within seconds, so a retry
- * may succeed. The records of calls with a key last for hours, so such a call is not retried.
- */
-function isWorthRetrying(error: unknown, { isIdempotencyKey }: Sending): boolean {
-  if (!(error instanceof ClusterError)) return false;
-  if (error.code === 'RECEIPTS_FULL') return !isIdempotencyKey;
-  return error.code === 'OUTCOME_UNKNOWN' || isPassing(error);
-}
-
-function isPassing(error: unknown): boolean {
-  if (!(error instanceof ClusterError) || isOverloaded(error)) return false;
-  return maySucceedSoon(error) || isNotExecuted(error);
-}
-
-function failureOf({ role, name }: FunctionCall, mayHaveRun: boolean, error: unknown): Error {
-  return mayHaveRun ? mutationUnknown(`${role}.${name}`, error) : (error as Error);
+function send(keyed: KeyedCall): Promise<Uint8Array> {
+  return promised((done) => keyed.send(done));
 }

@@ -4,6 +4,7 @@ import { z } from 'zod';
 import { ClusterError } from '../../foundation/errors.ts';
 import { query } from '../../roles/api/define-function.ts';
 import type { BucketCall } from '../../sharding/buckets/bucket-call.ts';
+import { oneLeaderRouter } from '../../test-doubles/storages/one-leader-router.ts';
 import { SeededRandom } from '../../testing/seeded-random.ts';
 import { SimulatedClock } from '../../testing/simulated-clock.ts';
 import { FunctionRouter, type FunctionRouterOptions } from './function-router.ts';
@@ -26,14 +27,18 @@ async function failLocally(
     roles: () => ({ definitions: new Map() }),
     clock,
     random: new SeededRandom(1),
-    router: { call, bucketCount: () => 10 },
-    callHere: () => clock.sleep(afterMs).then(() => Promise.reject(error)),
+    router: oneLeaderRouter(clock, call, {
+      startHere: (_call, done) => {
+        void clock.sleep(afterMs).then(() => done.reject(error));
+        return true;
+      },
+    }),
   } as unknown as FunctionRouterOptions);
   const options = { timeoutMs: 1000, group: 'default' };
   const outcome = router
     .call({ role: 'r', name: 'q', input: 'ada', user: 'u', options }, definition)
     .catch((thrown: unknown) => thrown);
-  await clock.advance(afterMs);
+  await clock.advance(afterMs + 10);
   return { outcome: await outcome, routedMs };
 }
 
@@ -41,7 +46,7 @@ describe('a query that fails locally', () => {
   it('is routed with the remaining time if the bucket or the leadership has moved', async () => {
     for (const code of ['WRONG_BUCKET', 'NOT_LEADER', 'NO_LEADER'] as const) {
       const ended = await failLocally(new ClusterError(code), 300);
-      assert.deepEqual(ended, { outcome: ROUTED, routedMs: [700] });
+      assert.deepEqual(ended, { outcome: ROUTED, routedMs: [695] });
     }
   });
 

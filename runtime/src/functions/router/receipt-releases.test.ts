@@ -1,4 +1,5 @@
 /** Tests the release of receipts with a router and a storage, on a fake clock and a faulty network. */
+
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { z } from 'zod';
@@ -20,10 +21,12 @@ import {
 } from '../../storage/core/buckets/bucket-row.ts';
 import { capableWhile } from '../../test-doubles/capabilities.ts';
 import { EngineStorage } from '../../test-doubles/storages/engine-storage.ts';
+import { oneLeaderRouter } from '../../test-doubles/storages/one-leader-router.ts';
 import { SeededRandom } from '../../testing/seeded-random.ts';
 import { functionMethods } from '../peer-methods.ts';
 import { FunctionStorage } from '../storage/function-storage.ts';
-import { type ClientAttempt, FunctionRouter } from './function-router.ts';
+import type { ClientAttempt } from './function-call.ts';
+import { FunctionRouter } from './function-router.ts';
 import { ReceiptReleases } from './receipt-releases.ts';
 
 const counters = defineSpace({
@@ -74,8 +77,7 @@ class World {
     const topology = { replicasets: { set: { roles: [role.name], vshard_group: 'default' } } };
     const roles = { definitions: new Map([[role.name, role]]), enabled: () => [role.name] };
     this.router = new FunctionRouter({
-      router: { call, bucketCount: () => 1 } as never,
-      callHere: () => undefined,
+      router: oneLeaderRouter(clock, call) as never,
       releases: new ReceiptReleases({
         ownerOf: () => 'set',
         router: { ask } as never,

@@ -25,6 +25,11 @@ export class CallerVersions {
     this.own = callerOf(own, own.spaces, false);
   }
 
+  /** Returns whether the call comes from this very version. */
+  isOwn({ fingerprint }: QueryAllRequest): boolean {
+    return fingerprint === this.#fingerprint;
+  }
+
   /** Throws the request for the router's terms if they are not known. A router of 0.3.0 counts as this version. */
   of({ fingerprint, rows }: QueryAllRequest): Caller {
     if (fingerprint === undefined || fingerprint === this.#fingerprint) return this.own;

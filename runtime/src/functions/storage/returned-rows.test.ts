@@ -442,7 +442,7 @@ describe('a row in the receipt of an idempotency key', () => {
 
   it('is stored and read in its first format', async () => {
     const stored = decode(
-      readFileSync(new URL('testdata/receipt-with-rows.msgpack', import.meta.url)),
+      readFileSync(new URL('../testdata/receipt-with-rows.msgpack', import.meta.url)),
     ) as Tuple;
     const writing = await start();
     await call(writing, before, before, KEY);

@@ -92,14 +92,9 @@ export class ReturnedRows {
     return listed === undefined ? decoder : this.#origins.track(decoder, listed);
   };
 
-  /** Calls `attempt`, and calls it once more if its run has asked for marks. */
-  serve<T>(attempt: () => Promise<T>): Promise<T> {
-    if (!this.#options.caller.hasOtherRows) return attempt();
-    const first = async (): Promise<T> => attempt();
-    return first().catch((error: unknown) => {
-      if (this.doubt === undefined || error !== this.doubt) throw error;
-      return attempt();
-    });
+  /** Returns whether a run has ended with this error so that it is repeated with marks. */
+  asksForMarks(error: unknown): boolean {
+    return this.doubt !== undefined && error === this.doubt;
   }
 
   /** Starts a run, and returns the transaction that it must use. */

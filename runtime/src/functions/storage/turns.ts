@@ -51,7 +51,7 @@ interface TakenTurn {
 }
 
 /** A call's turn, with its bucket and the digest of its user. */
-interface OwnedTurn extends StorageTurn {
+export interface OwnedTurn extends StorageTurn {
   readonly bucketId: number;
   readonly user: Uint8Array;
 }
@@ -70,31 +70,29 @@ export class Turns {
     this.#clock = clock;
   }
 
-  /** Calls `commit` once the call's predecessor has run. Without a wait, it does so before it returns. */
-  async run(call: Call, turn: StorageTurn, commit: () => Promise<Outcome>): Promise<Outcome> {
-    const own = ownedTurnOf(call, turn);
-    if (!this.#isDue(own)) await this.#wait(own);
-    const outcome = await commit();
-    if (this.#read(own).some((taken) => reaches(taken, own, own.number))) return outcome;
-    // The outcome was an earlier call's, with the same idempotency key. It is returned even if nothing can be written.
+  /**
+   * Takes the turn of a call that has not run, because it got the outcome of an earlier one with the same idempotency key.
+   * It never rejects, because that outcome is returned even if nothing can be written.
+   */
+  async pass(own: OwnedTurn, outcome: Outcome): Promise<void> {
+    // The caller may be in the middle of an acknowledgement.
+    await Promise.resolve();
+    if (this.#read(own).some((taken) => reaches(taken, own, own.number))) return;
     const record = (rows: MemoryTransaction): void => {
       this.#receipts.requireRoom(rows, { space: CALL_RECEIPTS });
-      this.take(rows, call, turn, () => outcome);
+      this.take(rows, own, () => outcome);
     };
     await this.#storage()
       .write(record, { timeoutMs: WAIT_MS })
       .catch(() => undefined);
-    return outcome;
   }
 
   /** Runs `work` and records the call's number, or throws if a later call of its user has run. */
   take(
     rows: MemoryTransaction,
-    call: Call,
-    turn: StorageTurn,
+    own: OwnedTurn,
     work: (rows: MemoryTransaction) => Outcome,
   ): Outcome {
-    const own = ownedTurnOf(call, turn);
     const { bucketId, client, number, user } = own;
     const earlier = takenTurns(rows, bucketId, client, USERS_MAX);
     if (earlier.some((taken) => reaches(taken, own, number + 1))) {
@@ -116,7 +114,8 @@ export class Turns {
     return outcome;
   }
 
-  #isDue(own: OwnedTurn): boolean {
+  /** Returns whether the call's predecessor has run. */
+  isDue(own: OwnedTurn): boolean {
     return own.after === 0 || this.#read(own).some((taken) => admits(taken, own));
   }
 
@@ -131,7 +130,8 @@ export class Turns {
     return turns;
   }
 
-  async #wait(own: OwnedTurn): Promise<void> {
+  /** Resolves once the call's predecessor has run, or rejects with OUT_OF_ORDER. */
+  async wait(own: OwnedTurn): Promise<void> {
     const [lane, userLane] = [laneOf(own), userLaneOf(own)];
     if (this.#stalled.has(userLane)) throw new ClusterError('OUT_OF_ORDER');
     const waiting = this.#waiting.get(lane) ?? new Map<() => void, OwnedTurn>();
@@ -142,7 +142,7 @@ export class Turns {
     if (waiting.size === 0) this.#waiting.delete(lane);
     // Each call wakes the next, so a long chain would otherwise keep all other requests waiting.
     await this.#clock.sleep(0);
-    if (this.#isDue(own)) return;
+    if (this.isDue(own)) return;
     if (!this.#stalled.has(userLane))
       void this.#clock.sleep(STALL_MS).then(() => this.#stalled.delete(userLane));
     this.#stalled.add(userLane);
@@ -150,7 +150,7 @@ export class Turns {
   }
 }
 
-function ownedTurnOf({ bucketId, user }: Call, turn: StorageTurn): OwnedTurn {
+export function ownedTurnOf({ bucketId, user }: Call, turn: StorageTurn): OwnedTurn {
   return { ...turn, bucketId, user: digest(user) };
 }
 

@@ -1,4 +1,5 @@
 /** Tests peer connections against a real binary protocol server. */
+
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { Topology } from '../../contract/cluster-config.ts';
@@ -11,6 +12,7 @@ import { ReferenceIprotoStorage } from '../../test-doubles/reference-engine/refe
 import { MemoryNetwork } from '../../test-doubles/simulated/memory-network.ts';
 import { SimulatedClock } from '../../testing/simulated-clock.ts';
 import { encodeInternal } from '../core/internal-codec.ts';
+import { EncodedValue } from '../core/values/encoded-value.ts';
 import { PeerError } from '../peers.ts';
 import { BinaryPeers } from './binary-peers.ts';
 import { InstanceConnections } from './instance-connections.ts';
@@ -35,9 +37,10 @@ async function start(limits: Partial<IprotoLimits> = {}): Promise<World> {
     listener: network.host('a'),
     storage: new ReferenceIprotoStorage(),
     call: () => assert.fail('peers call no functions of clients'),
-    callInternally: async (method) => {
-      if (method === 'slow') await clock.sleep(100);
-      return encodeInternal({ ok: true, value: 'answered' });
+    callInternally: (method, _body, responder) => {
+      const answer = new EncodedValue(encodeInternal({ ok: true, value: 'answered' }).slice());
+      if (method === 'slow') void clock.sleep(100).then(() => responder.respond(answer));
+      else responder.respond(answer);
     },
     users: usersOf({ clusterCookie: 'c', guestAccess: 'none' }),
     instance: { uuid: 'a', replicaSetUuid: 'the-set', id: 1 },

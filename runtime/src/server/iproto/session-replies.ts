@@ -16,6 +16,8 @@ export interface SessionReplies extends FastPathCaller {
   hasStack: boolean;
   /** True for a peer connection from another instance. */
   isLink: boolean;
+  /** True while the session executes the requests of a read from its socket. */
+  readonly isWorking: boolean;
   readonly mayBePeer: boolean;
   readonly salt: Uint8Array;
   readonly streams: Streams;

@@ -6,7 +6,7 @@
  * rows, its result is discarded and the router calls the bucket's new owner.
  */
 
-import { rejected } from '../../foundation/async/rejected.ts';
+import { type Completion, completeWith } from '../../foundation/async/completion.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import { isStarved } from '../../foundation/guards/budget.ts';
 import { outcomeUnknown, thrownWithin } from '../../net/core/execution-proof.ts';
@@ -58,32 +58,20 @@ export class BucketFunctions {
     });
   }
 
-  run(call: BucketCall, fn: RoleCall): Promise<unknown> {
-    if (call.bucketId === 0) return this.#runForAll(call, fn);
-    if (fn.isQuery === true) return this.#runQuery(call, fn);
-    if (call.mode === 'read') return this.#runReading(call, fn);
-    const release = this.#options.references.write(call.bucketId);
-    if (fn.isMutation !== true) return this.#execute(call, fn).finally(release);
-    return start(call, fn).then(
-      (value) => {
-        release();
-        return value;
-      },
-      (error: unknown) => {
-        release();
-        // A mutation is one transaction, so its stop has rolled back all of it.
-        if (isStarved(error)) throw error;
-        return throwAsWrite(error);
-      },
-    );
+  /** Runs a mutation or query before it returns, and then holds only the reply. It never throws. */
+  run(call: BucketCall, fn: RoleCall, done: Completion<unknown>): void {
+    const { references, requireWritable } = this.#options;
+    const { bucketId, mode, args } = call;
+    if (bucketId === 0) completeWith(this.#runForAll(call, fn), done);
+    else if (fn.start === undefined) completeWith(this.#runRpc(call, fn), done);
+    else if (mode === 'read') fn.start(args, new QueryEnd(call, requireWritable, done));
+    else fn.start(args, new MutationEnd(references.write(bucketId), done));
   }
 
-  /** A query has read all its rows when it returns its promise, so its bucket may move while the reply waits. */
-  #runQuery(call: BucketCall, fn: RoleCall): Promise<unknown> {
-    return start(call, fn).then((result) => {
-      this.#options.requireWritable(call.replicaSetUuid);
-      return result;
-    }, throwAsRead);
+  #runRpc(call: BucketCall, fn: RoleCall): Promise<unknown> {
+    if (call.mode === 'read') return this.#runReading(call, fn);
+    const release = this.#options.references.write(call.bucketId);
+    return this.#execute(call, fn).finally(release);
   }
 
   async #runForAll(call: BucketCall, fn: RoleCall): Promise<MapResponse> {
@@ -120,11 +108,11 @@ export class BucketFunctions {
     return outcome.value;
   }
 
-  async #execute(call: BucketCall, { call: fn, context, isMutation }: RoleCall): Promise<unknown> {
+  async #execute(call: BucketCall, { call: fn, context, start }: RoleCall): Promise<unknown> {
     const { references, requireWritable } = this.#options;
     const run = (own: RoleContext): Promise<unknown> =>
       references.begin(async () => fn(own, ...(call.args as never[])));
-    if (isMutation === true) return run(context).catch(throwAsWrite);
+    if (start !== undefined && call.mode === 'write') return run(context).catch(throwAsWrite);
     if (call.mode === 'write') return this.#write(call, run, context);
     const result = await run(context).catch(throwAsRead);
     // Leadership is checked again after the read. If another instance became leader during the call, it may have
@@ -154,11 +142,55 @@ export class BucketFunctions {
   }
 }
 
-function start({ args }: BucketCall, { call, context }: RoleCall): Promise<unknown> {
-  try {
-    return Promise.resolve(call(context, ...(args as never[])));
-  } catch (error) {
-    return rejected(error);
+/** A mutation keeps its bucket from moving until its reply is released. */
+class MutationEnd implements Completion<unknown> {
+  readonly #release: () => void;
+  readonly #done: Completion<unknown>;
+
+  constructor(release: () => void, done: Completion<unknown>) {
+    this.#release = release;
+    this.#done = done;
+  }
+
+  resolve(outcome: unknown): void {
+    this.#release();
+    this.#done.resolve(outcome);
+  }
+
+  reject(error: unknown): void {
+    this.#release();
+    // A mutation is one transaction, so its stop has rolled back all of it.
+    this.#done.reject(isStarved(error) ? error : errorOfWrite(error));
+  }
+}
+
+/** A query has read all its rows when it returns, so its bucket may move while the reply waits. */
+class QueryEnd implements Completion<unknown> {
+  readonly #call: BucketCall;
+  readonly #requireWritable: BucketFunctionsOptions['requireWritable'];
+  readonly #done: Completion<unknown>;
+
+  constructor(
+    call: BucketCall,
+    requireWritable: BucketFunctionsOptions['requireWritable'],
+    done: Completion<unknown>,
+  ) {
+    this.#call = call;
+    this.#requireWritable = requireWritable;
+    this.#done = done;
+  }
+
+  resolve(result: unknown): void {
+    try {
+      this.#requireWritable(this.#call.replicaSetUuid);
+    } catch (error) {
+      return this.#done.reject(error);
+    }
+    this.#done.resolve(result);
+  }
+
+  reject(error: unknown): void {
+    this.#done.reject(thrownWithin(error, 'read'));
   }
 }
 
@@ -167,7 +199,11 @@ function throwAsRead(error: unknown): never {
 }
 
 function throwAsWrite(error: unknown): never {
-  throw error instanceof PeerError ? outcomeUnknown(error) : thrownWithin(error, 'write');
+  throw errorOfWrite(error);
+}
+
+function errorOfWrite(error: unknown): unknown {
+  return error instanceof PeerError ? outcomeUnknown(error) : thrownWithin(error, 'write');
 }
 
 /**

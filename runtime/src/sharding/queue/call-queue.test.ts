@@ -59,7 +59,7 @@ class Storage implements Clock {
       this.cpuMs += costMs;
       this.freezeMs = 0;
     };
-    this.queue.run(call, start).catch((error: unknown) => {
+    this.queue.runAsync(call, start).catch((error: unknown) => {
       Object.assign(sent, { error, rejectedMs: this.nowMs });
     });
     return sent;
@@ -111,7 +111,7 @@ describe("a storage's queue", () => {
     const { queue } = new Storage();
     const call = { bucketId: 1, role: 'shop', fn: 'query.get', args: [], timeoutMs: 700 };
 
-    assert.equal(await queue.run(call, async () => queue.leftMs()), 700);
+    assert.equal(await queue.runAsync(call, async () => queue.leftMs()), 700);
     assert.deepEqual([queue.totals.waited, queue.leftMs()], [0, Infinity]);
   });
 

@@ -31,7 +31,9 @@ export type Attempt =
   | ({ readonly kind: 'later'; readonly reason: string; readonly code?: ErrorCode } & Unanswered)
   /** The call waited for a leader until its deadline. */
   | { readonly kind: 'late'; readonly reason: string }
-  | { readonly kind: 'failed'; readonly error: Error };
+  /** The call's sender wants it to be retried after a delay. If no time is left, it fails with this error. */
+  | { readonly kind: 'repeat'; readonly error: Error }
+  | { readonly kind: 'failed'; readonly error: Error; readonly isLocal?: true };
 
 type CallTerms = Pick<BucketCall, 'mode' | 'requestTimeoutMs'>;
 

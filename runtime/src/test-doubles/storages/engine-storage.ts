@@ -1,5 +1,6 @@
 /** A leader's storage without a WAL or followers. Writes by roles and services take effect immediately. */
 
+import { type Completion, completeWith } from '../../foundation/async/completion.ts';
 import type { BucketStorage } from '../../sharding/buckets/bucket-storage.ts';
 import type { BucketTable } from '../../storage/core/memory/buckets/bucket-table.ts';
 import { MemoryEngine } from '../../storage/core/memory/memory-engine.ts';
@@ -63,6 +64,14 @@ export class EngineStorage implements BucketStorage {
       transaction.rollback();
       throw error;
     }
+  }
+
+  startWrite<T>(work: (changes: MemoryTransaction) => T, _: object, done: Completion<T>): void {
+    completeWith(this.write(work), done);
+  }
+
+  startRead<T>(work: (reader: MemoryTransaction) => T, _: object, done: Completion<T>): void {
+    completeWith(this.read(work), done);
   }
 
   async makeReady(): Promise<() => void> {

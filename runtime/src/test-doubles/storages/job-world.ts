@@ -84,7 +84,7 @@ class Leader {
       lossyTerm: () => set.lossyTerm,
     };
     this.functions = new FunctionStorage({
-      ...{ clock, storage: host.storage, roles: () => [role], jobs: () => this.jobs.storage },
+      ...{ clock, storage: () => this.storage, roles: () => [role], jobs: () => this.jobs.storage },
       limits: { bytes: 1e8, idempotencyKeyTtlMs: 1000 },
     });
     const call = async (sent: BucketCall): Promise<unknown> => {

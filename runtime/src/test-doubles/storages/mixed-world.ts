@@ -1,7 +1,9 @@
 /** Connects routers and storages that run different versions of the function `r.f`, over one engine. */
+
 import { ClusterError } from '../../foundation/errors.ts';
 import { silentLogger } from '../../foundation/logger.ts';
-import { type FunctionCall, FunctionRouter } from '../../functions/router/function-router.ts';
+import type { FunctionCall } from '../../functions/router/function-call.ts';
+import { FunctionRouter } from '../../functions/router/function-router.ts';
 import { StorageVersions } from '../../functions/router/storage-versions.ts';
 import { FunctionStorage } from '../../functions/storage/function-storage.ts';
 import { decodeInternal, encodeInternal } from '../../net/core/internal-codec.ts';
@@ -15,6 +17,7 @@ import { createSpace } from '../../sharding/spaces/space-access.ts';
 import { SeededRandom } from '../../testing/seeded-random.ts';
 import { capableWhile } from '../capabilities.ts';
 import { EngineStorage } from './engine-storage.ts';
+import { oneLeaderRouter } from './one-leader-router.ts';
 
 /** A function, and the spaces of its role. */
 export type Version = (AnyFunction & { readonly spaces?: readonly DeclaredSpace[] }) | undefined;
@@ -72,9 +75,8 @@ export class World {
   ): (input?: unknown, options?: object) => Promise<unknown> {
     const [role, clock] = [roleOf(version), this.#clock];
     const router = {
-      bucketCount: () => 1,
+      ...oneLeaderRouter(clock, (call) => this.#serve(this.storages[0], call)),
       owners: () => this.storages.map((_, at) => String(at)),
-      call: (call: BucketCall) => this.#serve(this.storages[0], call),
       whole: {
         read: async (call: BucketCall) =>
           new Map((await Promise.all(this.storages.map((f) => this.#serve(f, call)))).entries()),
@@ -86,7 +88,6 @@ export class World {
     } as never;
     const functions = new FunctionRouter({
       router,
-      callHere: () => undefined,
       releases: { add: () => undefined },
       versions: new StorageVersions({
         router,

@@ -308,7 +308,9 @@ export class ReplicaSetServices implements JoinedReplicaSet {
       this.#copier.handlers(),
       this.standby.handlers(),
       [
-        serve(bucketMethods.read, (read) => this.buckets.queue.run(read, this.#replicaReads.read)),
+        serve(bucketMethods.read, (read) =>
+          this.buckets.queue.runAsync(read, this.#replicaReads.read),
+        ),
         serve(
           crudMethods.space,
           answerFastPathSpace(this.storage, () => this.storage.requests.schemaVersion),

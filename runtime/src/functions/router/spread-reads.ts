@@ -1,0 +1,142 @@
+/**
+ * The reads that may ask several instances: a `queryAll`, and a query that prefers followers. Each is repeated as a whole
+ * for as long as it waits for matching code.
+ */
+import { isOwnError } from '../../foundation/app-error.ts';
+import type { Clock } from '../../foundation/clock.ts';
+import { decode } from '../../net/core/msgpack/decode.ts';
+import type { RoleHost } from '../../roles/role-host.ts';
+import { isWorthRepeating } from '../../sharding/router/core/call-timeout.ts';
+import type { RouterService } from '../../sharding/router/router-service.ts';
+import { encodeResult, readInput } from '../core/function-values.ts';
+import { asStamped, type Part, type QueryAllRequest, readPart } from '../core/messages.ts';
+import { ownVersionOf } from '../core/versions/describe-function.ts';
+import { isWaitForCode, requireFit, waitForCode } from '../core/versions/other-version.ts';
+import { firstUnlike, isSameCode, originOf } from '../core/versions/part-origins.ts';
+import type { PlannedCall } from './call-plan.ts';
+import { encodedInput } from './function-call.ts';
+import type { KeyedCall } from './keyed-call.ts';
+import { SlicedRead } from './sliced-read.ts';
+
+export interface SpreadReadsOptions {
+  readonly router: Pick<
+    RouterService,
+    'call' | 'readReplica' | 'whole' | 'bucketCount' | 'ownerOf'
+  >;
+  readonly roles: () => Pick<RoleHost, 'definitions'>;
+  readonly clock: Clock;
+}
+
+const RETRY_DELAY_MS = 5;
+const RETRY_DELAY_MS_MAX = 200;
+const FOLLOWERS_FIRST = { preferReplica: true, balance: true } as const;
+
+export class SpreadReads {
+  readonly #options: SpreadReadsOptions;
+
+  constructor(options: SpreadReadsOptions) {
+    this.#options = options;
+  }
+
+  /** With `checksResult`, this router checks the result against `output`, which a storage of 0.3.0 does not do. */
+  query(keyed: KeyedCall, { prefersReplica, checksResult }: ReadChoice): Promise<unknown> {
+    const { router } = this.#options;
+    const { plan, group, role, fn, bucketId, args } = keyed;
+    return this.#repeating(keyed, args[0], async (timeoutMs) => {
+      const read = { group, role, fn, bucketId, mode: 'read', args, timeoutMs } as const;
+      const result = await (prefersReplica
+        ? router.readReplica(read, FOLLOWERS_FIRST)
+        : router.call(read));
+      if (checksResult)
+        requireFit(plan.full, ownVersionOf(plan.definition), asStamped(result).result);
+      return result;
+    });
+  }
+
+  /** Throws at once if the input is invalid. */
+  queryAll(planned: PlannedCall): Promise<Uint8Array> {
+    const { call, plan } = planned;
+    const input = encodedInput(call);
+    const parsed = plan.ofApplication(planned.timeoutMs, () =>
+      readInput(plan.definition.input, input),
+    );
+    const request = { input, user: call.user, fingerprint: plan.fingerprint };
+    plan.addTermsIfAsked(request, planned.timeoutMs);
+    return this.#repeating(planned, request, async (timeoutMs) =>
+      this.#merge(planned, await this.#readParts(planned, request, timeoutMs), parsed),
+    );
+  }
+
+  async #repeating<T>(
+    planned: PlannedCall,
+    request: QueryAllRequest,
+    send: (timeoutMs: number) => Promise<T>,
+  ): Promise<T> {
+    const { clock } = this.#options;
+    const { plan } = planned;
+    const deadlineMs = clock.monotonicMs() + planned.timeoutMs;
+    let { timeoutMs } = planned;
+    for (let delayMs = RETRY_DELAY_MS; ; delayMs = Math.min(2 * delayMs, RETRY_DELAY_MS_MAX)) {
+      try {
+        return await send(timeoutMs);
+      } catch (thrown) {
+        const error = plan.asWait(planned, request, thrown);
+        timeoutMs = Math.floor(deadlineMs - clock.monotonicMs() - delayMs);
+        if (!isWaitForCode(plan.full, error) || !isWorthRepeating(timeoutMs, planned.timeoutMs))
+          throw error;
+      }
+      await clock.sleep(delayMs);
+    }
+  }
+
+  async #readParts(
+    { plan, group, fn }: PlannedCall,
+    request: QueryAllRequest,
+    timeoutMs: number,
+  ): Promise<readonly Part[]> {
+    const { router, clock } = this.#options;
+    const { definition, role, full } = plan;
+    const route = { role, fn, timeoutMs, group };
+    const choice = definition.preferReplica === true ? FOLLOWERS_FIRST : undefined;
+    if (definition.sliced === true)
+      return new SlicedRead({ router, clock, fn: full, route, request, choice }).parts();
+    const replies = await router.whole.read({ ...route, args: [request] }, choice);
+    return Array.from(replies.values(), readPart);
+  }
+
+  #merge({ plan, timeoutMs }: PlannedCall, encoded: readonly Part[], input: unknown): Uint8Array {
+    const { full: fn, definition } = plan;
+    const parts = encoded.map(({ part, origin }) => ({ value: decode(part), origin }));
+    const unlike = firstUnlike(parts);
+    if (unlike !== undefined)
+      throw waitForCode(
+        fn,
+        `differs between replica sets, and so does the shape of "${unlike}"`,
+        unlike,
+      );
+    const values = parts.map(({ value }) => value);
+    try {
+      return plan.ofApplication(timeoutMs, () =>
+        encodeResult(definition.output, definition.merge?.(values, input)),
+      );
+    } catch (error) {
+      const roles = [...this.#options.roles().definitions.values()];
+      const own = originOf(
+        definition,
+        roles.flatMap(({ spaces = [] }) => spaces),
+      );
+      const isOwnCode = parts.every(({ origin = own }) => isSameCode(origin, own));
+      if (isOwnCode || !isOwnError(error, 'ROLE_FAILED')) throw error;
+      throw waitForCode(
+        fn,
+        `returns parts that the caller cannot merge (${error.message})`,
+        error.field,
+      );
+    }
+  }
+}
+
+interface ReadChoice {
+  readonly prefersReplica: boolean;
+  readonly checksResult: boolean;
+}

@@ -1,0 +1,267 @@
+/** Runs a function once, inside a transaction that the caller has opened: its input, its guard, its code and its result. */
+import type { z } from 'zod';
+import type { BusyKeys } from '../../crud/top/busy-keys.ts';
+import type { Clock } from '../../foundation/clock.ts';
+import { ClusterError } from '../../foundation/errors.ts';
+import { refuseThenable } from '../../foundation/guards/refuse-thenable.ts';
+import type { Scope } from '../../foundation/guards/stray-errors.ts';
+import { crc32 } from '../../foundation/node/native-bytes.ts';
+import { protectedData } from '../../foundation/protected-data.ts';
+import type { AnyFunction, FunctionContext } from '../../roles/api/define-function.ts';
+import type { RoleContext } from '../../roles/api/role-context.ts';
+import type { DefinedSpace } from '../../roles/api/spaces/defined-space.ts';
+import type { Transaction } from '../../roles/api/transaction.ts';
+import type { FunctionCounters, FunctionStats } from '../../roles/function-stats.ts';
+import type { MemoryTransaction } from '../../storage/core/memory/memory-transaction.ts';
+import { callKeyOf, isSameKey, showKey } from '../core/call-key.ts';
+import { endUserOf } from '../core/end-user.ts';
+import { encodeResult, readInput } from '../core/function-values.ts';
+import type { QueryAllRequest, QueryRequest } from '../core/messages.ts';
+import { takeInput } from '../core/routed-input.ts';
+import { receiveInput, requireFit, termsOf, waitForCode } from '../core/versions/other-version.ts';
+import { FunctionBudgets, isBudgetExceeded } from '../function-budgets.ts';
+import type { CallMeter } from '../transaction/call-meter.ts';
+import type { KeyedCall } from '../transaction/key-scope.ts';
+import { addJobs, openTransaction, type TransactionJobs } from '../transaction/local-space.ts';
+import type { AccessCheck } from './access-guards.ts';
+import { FunctionScopes } from './function-scopes.ts';
+import { ReadSlice } from './read-slice.ts';
+import { ReturnedRows } from './returned-rows.ts';
+import { detailsOf } from './run-details.ts';
+import { isOfTheStorage } from './storage-errors.ts';
+
+export interface FunctionRunnerOptions {
+  readonly clock: Clock;
+  readonly stats?: FunctionStats;
+  readonly busyKeys?: BusyKeys;
+  /** Default: the limits of an instance that has no successor and no memory limit. */
+  readonly budgets?: FunctionBudgets;
+  readonly isTraced?: boolean;
+  /** Serves `tx.enqueue` and `tx.cancel`. */
+  readonly jobs?: () => TransactionJobs;
+  /** Returns how long the caller of the running function still waits, or Infinity if that is not known. */
+  readonly leftMs?: () => number;
+}
+
+export interface ServedFunction {
+  /** The function's full name, `<role>.<function>`. */
+  readonly fn: string;
+  /** The name of the mutation job, if the function is one. */
+  readonly job?: string | undefined;
+  readonly definition: AnyFunction;
+  readonly section: string;
+  readonly context: RoleContext;
+}
+
+/** What all runs of a function share. A call that needs one of the last three fields runs on a copy. */
+export interface RunPlan extends Omit<ServedFunction, 'section'> {
+  readonly scope: Scope;
+  readonly counters: FunctionCounters | undefined;
+  readonly config: FunctionContext['config'];
+  readonly rows: ReturnedRows | undefined;
+  readonly guard: AccessCheck | undefined;
+  /** Makes a run end after the guard, because the call has a receipt. */
+  readonly isReplay: boolean;
+}
+
+interface PartRequest extends QueryAllRequest {
+  readonly readSlice: ReadSlice | undefined;
+  /** Receives the spaces that the function opens. */
+  readonly opened: Set<DefinedSpace>;
+}
+
+type RunRequest = QueryRequest | PartRequest;
+
+/** The transaction of a run, and its meter. */
+interface Metered {
+  readonly engine: MemoryTransaction;
+  readonly meter: CallMeter;
+}
+
+export class FunctionRunner {
+  readonly budgets: FunctionBudgets;
+  readonly #options: FunctionRunnerOptions;
+  readonly #scopes: FunctionScopes;
+
+  constructor(options: FunctionRunnerOptions) {
+    this.#options = options;
+    this.#scopes = new FunctionScopes(options.isTraced === true);
+    this.budgets = options.budgets ?? new FunctionBudgets({ clock: options.clock });
+  }
+
+  planOf({ fn, job, definition, section, context }: ServedFunction): RunPlan {
+    return {
+      fn,
+      job,
+      definition,
+      context,
+      scope: this.#scopes.of(fn, context.logger),
+      counters: this.#options.stats?.of(job === undefined ? definition.kind : 'job', job ?? fn),
+      config: (schema) => parsedConfig(schema, context.config.get(section)),
+      rows: undefined,
+      guard: undefined,
+      isReplay: false,
+    };
+  }
+
+  /** Runs the function within its budget, and records the run in the statistics. Returns the encoded result. */
+  run(plan: RunPlan, request: RunRequest, engine: MemoryTransaction): Uint8Array {
+    const { budgets } = this;
+    const { fn, job, definition, scope } = plan;
+    const counters = plan.isReplay ? undefined : plan.counters;
+    const key = this.#sampleKey(plan, request);
+    const leftMs = this.#options.leftMs?.();
+    const run = budgets.start(fn, budgets.limitsOf(definition, leftMs), engine);
+    const { meter, startedMs } = run;
+    try {
+      // The scope encloses the hard stop, which would skip its cleanup.
+      const result = scope(() =>
+        budgets.enforce(
+          run,
+          crc32(request.input) | 0,
+          () => this.#run(plan, request, { engine, meter }),
+          // A job outlives the call that delivers it.
+          job === undefined ? leftMs : undefined,
+        ),
+      );
+      const { elapsedMs, scannedRows } = meter;
+      counters?.returned(elapsedMs, scannedRows, detailsOf(meter, elapsedMs, key));
+      return result;
+    } catch (error) {
+      keepDoubt(plan, error);
+      const elapsedMs = budgets.clock.monotonicMs() - startedMs;
+      counters?.threw(elapsedMs, meter.scannedRows, error, detailsOf(meter, elapsedMs, key));
+      throw error;
+    }
+  }
+
+  /** Counts a run for `tonearm top`, and returns its key. */
+  #sampleKey({ fn, job }: RunPlan, request: RunRequest): QueryRequest['key'] | undefined {
+    const { busyKeys } = this.#options;
+    const key = 'key' in request ? request.key : undefined;
+    if (busyKeys?.isDue() === true) busyKeys.record(key, job ?? fn);
+    return key;
+  }
+
+  /**
+   * Runs the function and encodes its result. Encoding happens inside the transaction, so that a result that cannot be
+   * sent rolls the writes back.
+   */
+  #run(plan: RunPlan, request: RunRequest, metered: Metered): Uint8Array {
+    const { fn, definition } = plan;
+    const { engine, meter } = metered;
+    const terms = termsOf(definition, request);
+    const input =
+      plan.job === undefined
+        ? receiveInput(fn, definition, request.input, terms)
+        : takeInput(definition.input, request.input);
+    if (!('key' in request)) return this.#runPart(plan, request, input, metered);
+    const keyed = { fn, key: request.key, bucketId: request.bucketId, user: request.user };
+    requireSameKey(plan, input, request);
+    plan.guard?.(
+      openTransaction(engine, { fn, keyed, mayWrite: false, meter, isGuard: true }),
+      input,
+    );
+    if (plan.isReplay) return new Uint8Array();
+    const encoded = this.#runKeyed(plan, keyed, input, metered);
+    if (terms !== undefined) requireFit(fn, terms, encoded);
+    return encoded;
+  }
+
+  #runKeyed(
+    plan: RunPlan,
+    keyed: KeyedCall & { readonly user: string },
+    input: unknown,
+    { engine, meter }: Metered,
+  ): Uint8Array {
+    const { fn, definition, rows } = plan;
+    const mayWrite = definition.kind === 'mutation';
+    const call = { fn, keyed, mayWrite, meter, buckets: undefined };
+    const tx = rows?.open(engine, call) ?? openTransaction(engine, call);
+    const jobs = mayWrite ? this.#options.jobs?.() : undefined;
+    if (jobs !== undefined) addJobs(tx, jobs, engine, { call: keyed, meter });
+    const result = definition.run(tx, input, this.#contextOf(plan, keyed.user));
+    refuseThenable(result);
+    return rows?.encode(result) ?? encodeResult(definition.output, result);
+  }
+
+  #runPart(
+    plan: RunPlan,
+    { readSlice: slice, opened, user }: PartRequest,
+    input: unknown,
+    { engine, meter }: Metered,
+  ): Uint8Array {
+    const { fn, definition, rows } = plan;
+    const call = { fn, keyed: undefined, mayWrite: false, meter, buckets: slice?.buckets };
+    const open = (rows?.open(engine, call) ?? openTransaction(engine, call)) as (
+      space: DefinedSpace,
+    ) => unknown;
+    const tx = (space: DefinedSpace): unknown => {
+      const local = open(space);
+      opened.add(space);
+      return local;
+    };
+    const context = this.#contextOf(plan, user);
+    const run = (): unknown => definition.run(tx as Transaction, input, context);
+    const part = slice === undefined ? run() : slice.run(meter, run);
+    refuseThenable(part);
+    // A part is not validated, because the output schema describes the merged result.
+    return rows?.encode(part) ?? encodeResult(undefined, part);
+  }
+
+  #contextOf({ context, config }: RunPlan, user: string): FunctionContext {
+    return {
+      user,
+      endUser: endUserOf(user),
+      now: this.#options.clock.wallMs(),
+      logger: context.logger,
+      config,
+    };
+  }
+}
+
+/** Throws the wait of a run that asks for marks, or has failed with them. Neither is the function's own failure. */
+function keepDoubt({ rows }: RunPlan, error: unknown): void {
+  const doubt = rows?.doubt;
+  if (doubt === undefined) return;
+  if (error === doubt || !(isOfTheStorage(error) || isBudgetExceeded(error))) throw doubt;
+}
+
+function requireSameKey(
+  { fn, job, definition }: RunPlan,
+  input: unknown,
+  { key: routed, input: bytes }: QueryRequest,
+): void {
+  const given = definition.by?.(input);
+  if (routed.length === 1 && typeof given === 'string' && given === routed[0]) return;
+  const key = callKeyOf(given, fn);
+  if (isSameKey(key, routed)) return;
+  // A key that is the same the second time is not generated, so the router has another version of `by`.
+  const again = callKeyOf(definition.by?.(readInput(definition.input, bytes)), fn);
+  if (job === undefined && isSameKey(key, again)) {
+    const keys = `${showKey(key)} and not ${showKey(routed)}`;
+    throw waitForCode(fn, `of "by", which must depend only on the input, returns ${keys}`);
+  }
+  throw new ClusterError('WRONG_SHARDING_KEY', {
+    message:
+      `"by" of ${fn} returned ${showKey(routed)} on the router and ${showKey(key)} on the storage. It must depend only on ` +
+      'the input, in every deployed version. Generate a new key in the caller, not in "by" or in a default of the schema.',
+  });
+}
+
+const configs = new WeakMap<
+  z.ZodType,
+  { readonly section: unknown; readonly parsed: () => unknown }
+>();
+
+/**
+ * Parses a role's config section, and caches the result. Comparing by identity is enough, because a section stays the
+ * same frozen object until the cluster config changes.
+ */
+function parsedConfig<Config>(schema: z.ZodType<Config>, section: unknown): Config {
+  const known = configs.get(schema);
+  if (known !== undefined && known.section === section) return known.parsed() as Config;
+  const parsed = protectedData(schema.parse(section));
+  configs.set(schema, { section, parsed });
+  return parsed();
+}

@@ -1,0 +1,256 @@
+/**
+ * One attempt of a mutation on its storage. It runs the mutation and records the outcome in one transaction, unless
+ * another attempt of the call has an outcome already.
+ *
+ * An attempt that succeeds makes no promise: it runs before `start` returns, and its outcome is held until the commit is
+ * acknowledged. Only a failure, or a page's call that is ahead of its turn, goes on later.
+ */
+import { isOwnError } from '../../foundation/app-error.ts';
+import { type Completion, completeWith, promised } from '../../foundation/async/completion.ts';
+import type { Clock } from '../../foundation/clock.ts';
+import { ClusterError } from '../../foundation/errors.ts';
+import { errorForPeer, errorToSend } from '../../net/core/internal-codec.ts';
+import type { StorageService } from '../../replication/storage-service.ts';
+import type { FailureLog } from '../../roles/failure-log.ts';
+import { isStreamSpace } from '../../storage/core/capture/stream-spaces.ts';
+import type { MemoryTransaction } from '../../storage/core/memory/memory-transaction.ts';
+import { isTooLate } from '../core/attempt-times.ts';
+import { failure, type MutationRequest, type Outcome } from '../core/messages.ts';
+import type { CallerRows } from '../core/versions/translate-rows.ts';
+import { isBudgetExceeded } from '../function-budgets.ts';
+import type { TransactionJobs } from '../transaction/local-space.ts';
+import { withheldOutcome } from './access-guards.ts';
+import type { FunctionRunner, RunPlan } from './function-runner.ts';
+import { type ReceiptSlot, Receipts } from './receipts.ts';
+import { replayRows } from './returned-rows.ts';
+import { asRoleError, isOfTheStorage } from './storage-errors.ts';
+import type { OwnedTurn } from './turns.ts';
+import { ownedTurnOf, type Turns } from './turns.ts';
+
+export interface MutationServices {
+  readonly storage: () => Pick<StorageService, 'startWrite'>;
+  readonly clock: Clock;
+  readonly receipts: Receipts;
+  readonly turns: Turns;
+  readonly runner: FunctionRunner;
+  readonly failures: FailureLog | undefined;
+  readonly jobs: (() => TransactionJobs) | undefined;
+}
+
+/** A write of the runtime that takes effect once, like a mutation. `run` returns an encoded result. */
+export interface RuntimeWrite {
+  readonly fn: string;
+  readonly run: (transaction: MemoryTransaction) => Uint8Array;
+  readonly rows?: undefined;
+  readonly guard?: undefined;
+}
+
+type Work = (transaction: MemoryTransaction) => Outcome;
+
+export class MutationAttempt implements Completion<Outcome> {
+  readonly #services: MutationServices;
+  readonly #plan: RunPlan | RuntimeWrite;
+  readonly #request: MutationRequest;
+  readonly #done: Completion<Outcome>;
+  readonly #turn: OwnedTurn | undefined;
+  /** Whether the last transaction has recorded the call's turn. */
+  #hasTakenTurn = false;
+
+  constructor(
+    services: MutationServices,
+    plan: RunPlan | RuntimeWrite,
+    request: MutationRequest,
+    done: Completion<Outcome>,
+  ) {
+    this.#services = services;
+    this.#plan = plan;
+    this.#request = request;
+    this.#done = done;
+    this.#turn = request.turn && ownedTurnOf(request, request.turn);
+  }
+
+  start(): void {
+    const { turns } = this.#services;
+    if (this.#turn === undefined || turns.isDue(this.#turn)) return this.#commit();
+    turns.wait(this.#turn).then(
+      () => this.#commit(),
+      (error: unknown) => this.#done.reject(error),
+    );
+  }
+
+  resolve(outcome: Outcome): void {
+    if (this.#turn === undefined || this.#hasTakenTurn) return this.#done.resolve(outcome);
+    const passed = this.#services.turns.pass(this.#turn, outcome);
+    completeWith(
+      passed.then(() => outcome),
+      this.#done,
+    );
+  }
+
+  reject(thrown: unknown): void {
+    const recovery = this.#recover(thrown).catch((error: unknown) => {
+      if (this.#plan.rows?.asksForMarks(error) !== true) throw error;
+      return this.#write(this.#mutate).catch((next: unknown) => this.#recover(next));
+    });
+    recovery.then(
+      (outcome) => this.resolve(outcome),
+      (error: unknown) => this.#done.reject(error),
+    );
+  }
+
+  readonly #mutate: Work = (transaction) => {
+    const plan = this.#plan;
+    const { runner } = this.#services;
+    return [
+      true,
+      'run' in plan ? plan.run(transaction) : runner.run(plan, this.#request, transaction),
+    ];
+  };
+
+  #commit(): void {
+    try {
+      this.#startWrite(this.#mutate, false, this);
+    } catch (error) {
+      this.reject(error);
+    }
+  }
+
+  /** Finds the outcome of a call whose transaction has failed, or rejects if the call has none. */
+  async #recover(first: unknown): Promise<Outcome> {
+    try {
+      if (!(first instanceof ClusterError) || first.code !== 'MEMORY_FULL') throw first;
+      // Even a mutation that deletes rows needs memory, to record its outcome, so it too fails when memory is full. To
+      // let it through, the mutation runs again with a little memory beyond the limit. This second run commits only if
+      // it frees space.
+      return await this.#write(ifShrinking(this.#mutate, first), true);
+    } catch (thrown) {
+      if (isOnlyAttempt(this.#request, thrown) || isOfTheStorage(thrown)) throw thrown;
+      // Another attempt of this call may still arrive, and could succeed after the caller was told that the call had
+      // failed. To prevent that, the failure is recorded as the call's outcome.
+      this.#services.failures?.recordOnce(this.#plan.fn, thrown);
+      const outcome = failure(errorForPeer(asRoleError(thrown)));
+      return this.#write(() => outcome);
+    }
+  }
+
+  #write(work: Work, mayUseReserve = false): Promise<Outcome> {
+    return promised((done) => this.#startWrite(work, mayUseReserve, done));
+  }
+
+  #startWrite(work: Work, mayUseReserve: boolean, done: Completion<Outcome>): void {
+    const once: Work = (transaction) => this.#once(transaction, work);
+    const write: Work = mayUseReserve ? (rows) => rows.withReserve(() => once(rows)) : once;
+    this.#services.storage().startWrite(write, { timeoutMs: this.#request.waitMs }, done);
+  }
+
+  /** Runs `work` and records its outcome (the receipt), or returns the outcome that another attempt has recorded. */
+  #once(transaction: MemoryTransaction, work: Work): Outcome {
+    const { receipts, clock } = this.#services;
+    const { fn, rows } = this.#plan;
+    const slot = receipts.slotOf(fn, this.#request);
+    this.#hasTakenTurn = false;
+    const earlier = earlierOutcome(receipts, transaction, slot);
+    if (earlier !== undefined) return this.#answerRepeat(transaction, slot, earlier);
+    if (isTooLate(this.#request.deadline, clock.wallMs()))
+      throw new ClusterError('REQUEST_EXPIRED');
+    receipts.requireRoom(transaction, slot);
+    const outcome = this.#runFirst(transaction, slot, work);
+    receipts.record(transaction, slot, outcome, outcome[0] ? rows?.noted : undefined);
+    return outcome;
+  }
+
+  /** Runs a call that has no receipt. */
+  #runFirst(transaction: MemoryTransaction, slot: ReceiptSlot, work: Work): Outcome {
+    const run: Work =
+      this.#request.awaitsJobs === true ? (rows) => this.#listingJobs(rows, slot, work) : work;
+    if (this.#turn === undefined) return run(transaction);
+    const outcome = this.#services.turns.take(transaction, this.#turn, run);
+    this.#hasTakenTurn = true;
+    return outcome;
+  }
+
+  /** Runs `work`, and adds the jobs that it has enqueued to its outcome. They can be awaited while its receipt lasts. */
+  #listingJobs(transaction: MemoryTransaction, { expires }: ReceiptSlot, work: Work): Outcome {
+    const run = (): Outcome => work(transaction);
+    const [outcome, jobs] = this.#services.jobs?.().track(expires, run) ?? [run(), []];
+    return [outcome[0], outcome[1], jobs];
+  }
+
+  #answerRepeat(transaction: MemoryTransaction, slot: ReceiptSlot, earlier: Outcome): Outcome {
+    const { fn, rows } = this.#plan;
+    const refusal = this.#refuseReplay(transaction, earlier);
+    if (refusal !== undefined || rows === undefined) return refusal ?? earlier;
+    const note = this.#services.receipts.rowNoteOf(transaction, slot);
+    return replayed(fn, earlier, note, rows.caller);
+  }
+
+  /** Runs the guard of a call that has a receipt, and returns what a refused user gets instead. The receipt stays. */
+  #refuseReplay(transaction: MemoryTransaction, [isApplied]: Outcome): Outcome | undefined {
+    const plan = this.#plan;
+    const request = this.#request;
+    if ('run' in plan || plan.guard === undefined) return undefined;
+    try {
+      this.#services.runner.run({ ...plan, rows: undefined, isReplay: true }, request, transaction);
+      return undefined;
+    } catch (thrown) {
+      if (isOfTheStorage(thrown)) throw thrown;
+      this.#services.failures?.recordOnce(plan.fn, thrown);
+      const isOfThisCall = isApplied && (request.isRepeat || !request.isIdempotencyKey);
+      return failure(errorForPeer(isOfThisCall ? withheldOutcome(plan.fn) : asRoleError(thrown)));
+    }
+  }
+}
+
+export function earlierOutcome(
+  receipts: Receipts,
+  transaction: MemoryTransaction,
+  slot: ReceiptSlot,
+): Outcome | undefined {
+  const earlier = receipts.find(transaction, slot);
+  if (earlier !== 'reused') return earlier;
+  return failure(errorToSend(new ClusterError('IDEMPOTENCY_KEY_REUSED')));
+}
+
+/** Returns a recorded outcome with the rows that the caller declares. */
+export function replayed(
+  fn: string,
+  earlier: Outcome,
+  note: Uint8Array | undefined,
+  caller: () => CallerRows,
+): Outcome {
+  if (!earlier[0]) return earlier;
+  const result = replayRows(fn, earlier[1], note, caller());
+  if (result instanceof ClusterError) return failure(errorToSend(result));
+  return earlier[2] === undefined ? [true, result] : [true, result, earlier[2]];
+}
+
+/** Returns whether a failed mutation needs no receipt, because no other attempt of the call can arrive. */
+function isOnlyAttempt(
+  { isRepeat, isIdempotencyKey, turn }: MutationRequest,
+  thrown: unknown,
+): boolean {
+  // A run that has used up its budget may have outlasted the router's wait, so the next attempt may be on its way.
+  if (isRepeat || isBudgetExceeded(thrown)) return false;
+  // A failure that is recorded also takes its turn, so the calls that follow it go on at once.
+  if (!isIdempotencyKey) return turn === undefined;
+  // A guard's refusal does not use up the key, so the user can repeat the call after being admitted.
+  return isOwnError(thrown, 'FORBIDDEN');
+}
+
+/**
+ * Wraps `work` so that it throws `refusal` unless it reduces the total size of the rows. The change events that its
+ * deletes produce do not count.
+ */
+function ifShrinking(work: Work, refusal: ClusterError): Work {
+  return (transaction) => {
+    const rowBytes = (): number =>
+      transaction
+        .spaces()
+        .filter(({ name }) => !isStreamSpace(name))
+        .reduce((sum, { name }) => sum + transaction.bytesOf(name, 0), 0);
+    const before = rowBytes();
+    const outcome = work(transaction);
+    if (rowBytes() >= before) throw refusal;
+    return outcome;
+  };
+}
