@@ -21,6 +21,13 @@ interface Unanswered {
   readonly isUnanswered?: boolean;
 }
 
+/** Why an attempt failed. The code and the field are those of its error, if it had one. */
+interface Cause {
+  readonly reason: string;
+  readonly code?: ErrorCode;
+  readonly field?: string | undefined;
+}
+
 export type Attempt =
   | { readonly kind: 'answered'; readonly value: unknown }
   /** Retry as soon as the replica set has a leader that accepts calls. */
@@ -28,7 +35,7 @@ export type Attempt =
   /** The bucket has moved. `to` is its new owner, if that is known. */
   | { readonly kind: 'moved'; readonly to: string | undefined; readonly reason: string }
   /** Retry after a delay, because the router is not notified when the cause of this failure goes away. */
-  | ({ readonly kind: 'later'; readonly reason: string; readonly code?: ErrorCode } & Unanswered)
+  | ({ readonly kind: 'later' } & Cause & Unanswered)
   /** The call waited for a leader until its deadline. */
   | { readonly kind: 'late'; readonly reason: string }
   /** The call's sender wants it to be retried after a delay. If no time is left, it fails with this error. */
@@ -47,10 +54,10 @@ export function judge(
   gate.heard();
   const isRepeatable = isNotExecuted(error) || (call.mode === 'read' && maySucceedSoon(error));
   if (!isRepeatable || isOverloaded(error)) return { kind: 'failed', error };
-  const { code, message: reason } = error;
-  if (!isNotExecuted(error)) return { kind: 'later', reason, code };
+  const { code, field, message: reason } = error;
+  if (!isNotExecuted(error)) return { kind: 'later', reason, code, field };
   if (code === 'WRONG_BUCKET') return { kind: 'moved', to: destinationInRefusal(error), reason };
-  if (code !== 'NOT_LEADER' && code !== 'NO_LEADER') return { kind: 'later', reason, code };
+  if (code !== 'NOT_LEADER' && code !== 'NO_LEADER') return { kind: 'later', reason, code, field };
   const successor = leaderInRefusal(error);
   if (successor !== undefined) gate.learn(successor);
   gate.refused(leader, reason);
@@ -94,7 +101,7 @@ const OWN_CODES: ReadonlySet<ErrorCode> = new Set([
 ]);
 
 export function notDone(
-  { reason, code = 'NO_LEADER' }: { readonly reason: string; readonly code?: ErrorCode },
+  { reason, code = 'NO_LEADER', field }: Cause,
   timeoutMs: number,
   isUnanswered = false,
 ): ClusterError {
@@ -105,6 +112,7 @@ export function notDone(
   const advice = code === 'ROLE_UNKNOWN' ? '' : retry;
   return new ClusterError(OWN_CODES.has(code) ? code : 'NO_LEADER', {
     message: `Nothing was written or read within ${Math.round(timeoutMs)} ms: ${reason.replace(/\.$/, '')}.${advice}`,
+    ...(field === undefined || !OWN_CODES.has(code) ? {} : { field }),
   });
 }
 
