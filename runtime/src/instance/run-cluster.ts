@@ -9,6 +9,7 @@ import { systemClock } from '../foundation/clock.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import { containStrayError } from '../foundation/guards/stray-errors.ts';
 import { createLogger, type Logger } from '../foundation/logger.ts';
+import { keepTickClass } from '../foundation/node/keep-tick-class.ts';
 import { shrinkHeap } from '../foundation/node/shrink-heap.ts';
 import type { Migration } from '../roles/api/define-migration.ts';
 import type { AnyRole } from '../roles/api/define-role.ts';
@@ -78,6 +79,7 @@ export async function runCluster(options: ClusterOptions): Promise<void> {
   if (isRunning)
     throw new TypeError('runCluster was called twice in this process: one process is one instance');
   isRunning = true;
+  keepTickClass();
   const checkFolder = process.env[CHECK_FOLDER_VARIABLE];
   if (checkFolder !== undefined)
     await (await import('./adapters/check-and-exit.ts')).checkAndExit(checkFolder, options);
