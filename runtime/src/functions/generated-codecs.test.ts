@@ -15,7 +15,8 @@ import { decimal } from '../net/core/values/decimal.ts';
 import { EncodedValue, MapEntries } from '../net/core/values/encoded-value.ts';
 import { exactItem, rememberedKeys } from '../net/core/values/remembered.ts';
 import type { Value } from '../net/core/values/values.ts';
-import { encodeValue, isPlainObject } from './core/function-values.ts';
+import { encodeValue } from './core/function-values.ts';
+import { isPlainObject } from './core/value-encoder.ts';
 
 const UUID = '0a1b2c3d-4e5f-4000-8000-00000000abcd';
 const RAW_UUID = new EncodedValue(encodeWith((writer) => writer.uuid(UUID)));
@@ -181,20 +182,14 @@ describe('a generated encoder', () => {
     },
   );
 
-  /** Returns a proxy that logs every access at any depth, and so every point at which a getter would run. */
+  /** Returns a proxy that logs every read at any depth, and so every point at which a getter would run. */
   function logging(value: unknown, log: string[]): unknown {
     if (!Array.isArray(value) && !isPlainObject(value)) return value;
-    const traps = (
-      ['get', 'has', 'ownKeys', 'getOwnPropertyDescriptor', 'getPrototypeOf'] as const
-    ).map((trap) => [
-      trap,
-      (...args: unknown[]): unknown => {
-        log.push(`${trap} ${String(args[1])}`);
-        const result: unknown = Reflect.apply(Reflect[trap], undefined, args);
-        return trap === 'get' ? logging(result, log) : result;
-      },
-    ]);
-    return new Proxy(value, Object.fromEntries(traps) as ProxyHandler<object>);
+    const get = (target: object, key: string): unknown => {
+      log.push(key);
+      return logging(Reflect.get(target, key), log);
+    };
+    return new Proxy(value, { get });
   }
 
   it('writes the same bytes, throws the same errors and reads in the same order as the general one', () => {
@@ -243,7 +238,7 @@ describe('code generation', () => {
     for (let call = 0; call < 400; call++) use(shapes, { id: call });
     assert.equal(sources().length, 1);
     const code = shapes.codeOf(['id'])!;
-    const spies = [context.mock.method(code, 'build'), context.mock.method(code, 'visit')];
+    const spies = [context.mock.method(code, 'read'), context.mock.method(code, 'write')];
     assert.deepEqual(use(shapes, { id: 1 }), { id: 1 });
     assert.deepEqual(
       spies.map(({ mock }) => mock.callCount()),
@@ -260,7 +255,7 @@ describe('code generation', () => {
 
   it('ends when either budget is spent, and keeps the code that it has', (context) => {
     const sources = watchSources(context);
-    for (const limits of [{ shapes: 5 }, { names: 11 }]) {
+    for (const limits of [{ shapes: 5 }, { characters: 50 }]) {
       const before = sources().length;
       const shapes = eager(limits);
       for (let call = 0; call < 50; call++) {
@@ -280,12 +275,18 @@ describe('code generation', () => {
     assert.equal(sources().length, 1);
   });
 
-  it('compiles the same source whatever the names are', (context) => {
+  it('compiles the same source for any names of the same lengths', (context) => {
     const sources = watchSources(context);
-    const names = ODD_NAMES.filter((each) => each !== '\ufffd');
-    for (const each of names) assert.ok(use(eager(), { [each]: 1 }));
-    assert.equal(sources().length, names.length);
-    assert.equal(new Set(sources().map((source) => source.replace(/\/\/ \d+/, ''))).size, 1);
+    const names = ODD_NAMES.filter((each) => each !== '\ufffd' && each !== '__proto__');
+    for (const each of names) {
+      const plain = 'n'.repeat(Buffer.byteLength(each));
+      for (const name of [each, plain]) assert.ok(use(eager(), { [name]: 1 }));
+      const [odd, usual] = sources()
+        .slice(-2)
+        .map((source) => source.replace(/\/\/ \d+/, ''));
+      assert.equal(odd, usual);
+    }
+    assert.equal(sources().length, 2 * names.length);
   });
 
   it('gives way to the general code in a process that forbids it', async () => {

@@ -5,7 +5,7 @@
  * which `{ ...row }` and `Object.assign` copy, but which a deep comparison sees too. Neither is ever encoded.
  */
 import { Existing } from '../../net/core/values/remembered.ts';
-import { isPlainObject } from '../core/function-values.ts';
+import { isPlainObject } from '../core/value-encoder.ts';
 import type { RowNames } from '../core/versions/row-terms.ts';
 import type { RowReader } from '../transaction/row-decoder.ts';
 

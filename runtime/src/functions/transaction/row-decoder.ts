@@ -1,11 +1,9 @@
 /** Decodes stored tuples straight into row objects. */
 import type { ClusterError } from '../../foundation/errors.ts';
 import { isAsciiAt, MsgpackReader } from '../../net/core/msgpack/decode.ts';
-import { lossyItem } from '../../net/core/msgpack/decode-remembering.ts';
-import { readShapedRemembering } from '../../net/core/msgpack/decode-shaped.ts';
-import { type ShapeCode, ShapeTree } from '../../net/core/msgpack/shapes.ts';
+import { ShapedDecoder } from '../../net/core/msgpack/decode-shaped.ts';
+import { type Code, type Place, ShapeTree, valueShapes } from '../../net/core/msgpack/shapes.ts';
 import { skip } from '../../net/core/msgpack/skip.ts';
-import { type RememberedItem, rememberItems } from '../../net/core/values/remembered.ts';
 import type { Value } from '../../net/core/values/values.ts';
 import type { RowView, ViewField } from '../../roles/api/spaces/row-view.ts';
 import { fitsField } from '../../storage/core/spaces/field-types.ts';
@@ -17,6 +15,7 @@ export type Row = Readonly<Record<string, unknown>>;
 export type RowReader = Pick<RowDecoder, 'decode' | 'misfitIn'>;
 
 const reader = new MsgpackReader(new Uint8Array());
+const decoder = new ShapedDecoder(valueShapes, { remembers: true });
 /** Declared rows have a budget of their own, which the maps that callers send cannot use up. */
 const rowShapes = new ShapeTree();
 
@@ -27,13 +26,15 @@ export class RowDecoder {
   readonly #places: readonly number[];
   /** The values of the row that is being decoded, in the order of `#names`. */
   readonly #values: Value[];
+  /** The guesses about the value of each of `#names`. */
+  readonly #fields: readonly Place[];
   readonly #keyField: number;
   /** The fields whose stored type allows values that the declaration does not. */
   readonly #checked: readonly ViewField[];
   readonly #missing: readonly { readonly place: number; readonly value: string }[];
   readonly #view: RowView;
   readonly #shapes: ShapeTree;
-  #code: ShapeCode | undefined;
+  #code: Code | undefined;
 
   /** A declared field that is not stored is null. The caller must have checked that the declaration allows that. */
   constructor(
@@ -51,6 +52,7 @@ export class RowDecoder {
       .slice(0, Math.max(-1, ...positions) + 1)
       .map((_, at) => positions.indexOf(at));
     this.#values = fields.map(() => null);
+    this.#fields = fields.map(({ name }) => ({ name, lastText: '', lastCode: undefined }));
     this.#keyField = keyField;
     this.#checked = fields.filter(({ stored }) => checkedFields.includes(stored));
     this.#missing = format.flatMap(({ missingValue: value }, at) =>
@@ -79,7 +81,7 @@ export class RowDecoder {
     const values = this.#values;
     reader.reset(bytes, start);
     const count = reader.arrayHeader();
-    let lossy: Map<string, RememberedItem> | undefined;
+    decoder.begin();
     for (let field = 0; field < places.length; field++) {
       const place = places[field] as number;
       const at = reader.position;
@@ -89,17 +91,11 @@ export class RowDecoder {
       else if (field === this.#keyField && isShortStringAt(bytes, at, key)) {
         values[place] = key;
         reader.position = at + 1 + key.length;
-      } else {
-        const value = readShapedRemembering(reader);
-        const item = lossyItem(value, bytes, at, reader.position);
-        values[place] = value;
-        if (item !== undefined)
-          (lossy ??= new Map<string, RememberedItem>()).set(this.#names[place] as string, item);
-      }
+      } else values[place] = decoder.entry(reader, this.#fields[place] as Place, 0);
     }
     if (this.#missing.length > 0) this.#fillMissing();
     const row = this.#build();
-    if (lossy !== undefined) rememberItems(row, lossy);
+    if (decoder.lossyCount > 0) decoder.remember(row, 0);
     return row;
   }
 
@@ -107,11 +103,11 @@ export class RowDecoder {
     for (const { place, value } of this.#missing) this.#values[place] ??= valueOfNil(value);
   }
 
-  #build(): Row {
+  #build(): Record<string, Value> {
     const values = this.#values;
     this.#code ??= this.#shapes.codeOf(this.#names);
     if (this.#code !== undefined) return this.#code.build(values);
-    return Object.fromEntries(this.#names.map((name, place) => [name, values[place]]));
+    return Object.fromEntries(this.#names.map((name, place) => [name, values[place] as Value]));
   }
 }
 

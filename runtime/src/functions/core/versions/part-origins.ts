@@ -7,7 +7,7 @@
  */
 import { z } from 'zod';
 import { fingerprintOf } from '../../../roles/core/describe-input.ts';
-import { isPlainObject } from '../function-values.ts';
+import { isPlainObject } from '../value-encoder.ts';
 import { type FunctionCode, isSameSource } from './describe-function.ts';
 import { parseCallback, sourceOf } from './source/parse-callback.ts';
 import { readRun } from './source/read-run.ts';

@@ -1,6 +1,6 @@
 /** Lists the objects in a function's result, and those among them that have all the fields of a space. */
 import type { InputDescription } from '../../../roles/core/describe-input.ts';
-import { isPlainObject } from '../function-values.ts';
+import { isPlainObject } from '../value-encoder.ts';
 import { fieldsStatedBy, resultType, typesInside } from './result-types.ts';
 import { fieldsOf, type RowNames } from './row-terms.ts';
 import type { Path } from './source/row-flow.ts';

@@ -4,7 +4,7 @@
  * properties that the caller does not know do no harm.
  */
 import type { InputDescription } from '../../../roles/core/describe-input.ts';
-import { isPlainObject } from '../function-values.ts';
+import { isPlainObject } from '../value-encoder.ts';
 
 const ANY: InputDescription = { type: 'any' };
 

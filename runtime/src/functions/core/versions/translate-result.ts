@@ -4,7 +4,7 @@
  * An object is translated only if it is proven to be a row, or if the caller's `output` declares it as one. Any other
  * object stays as it is, and the result is refused if the caller's version may have built that object differently.
  */
-import { isPlainObject } from '../function-values.ts';
+import { isPlainObject } from '../value-encoder.ts';
 import { type FoundObject, findObjects, isOuter, isUnder } from './result-objects.ts';
 import { changedNames, fieldsOf, type Literal, namesOf, type RowNames } from './row-terms.ts';
 import type { RunSource } from './source/read-run.ts';

@@ -1,22 +1,27 @@
 /**
- * Decodes the values of functions, and builds their frequent maps with generated code (see `shapes.ts`). The values and
+ * Decodes the values of functions, and reads their frequent maps with generated code (see `shapes.ts`). The values and
  * errors are those of `decode.ts` and `decode-remembering.ts`, whose code reads every value but an array or a map.
  */
 import { type RememberedItem, rememberItem, rememberItems } from '../values/remembered.ts';
 import { setKey, type Value } from '../values/values.ts';
-import { keyText, MsgpackReader } from './decode.ts';
+import { isAsciiAt, keyText, MsgpackReader } from './decode.ts';
 import { isLossyKey, lossyItem, readRemembering, rememberKeysAt } from './decode-remembering.ts';
-import { SHAPE_NAMES_MAX, type Shape, type ShapeTree, valueShapes } from './shapes.ts';
-import { isArrayAt, isMapAt } from './skip.ts';
+import type { BegunMap, MapReader } from './shape-code.ts';
+import { type Place, type Shape, type ShapeTree, valueShapes } from './shapes.ts';
 
 /** Deeper values are left to the general decoder, so that both need about the same room on the stack. */
 const DEPTH_MAX = 16;
+/** V8 makes a dictionary of an array that is created much longer than this. */
+const SIZED_ITEMS_MAX = 10_000;
 
 type Properties = Record<string, Value>;
 
-export class ShapedDecoder {
+export class ShapedDecoder implements MapReader<Shape> {
+  lossyCount = 0;
   readonly #shapes: ShapeTree;
   readonly #remembers: boolean;
+  /** The entries that `lossyCount` counts, of all the maps that are being read. */
+  readonly #lossy: (readonly [name: string, item: RememberedItem])[] = [];
 
   /** A decoder that `remembers` stands in for `readRemembering`, and any other for `MsgpackReader.value`. */
   constructor(shapes: ShapeTree, { remembers }: { readonly remembers: boolean }) {
@@ -25,61 +30,102 @@ export class ShapedDecoder {
   }
 
   read(reader: MsgpackReader): Value {
+    this.begin();
     return this.#value(reader, this.#shapes.root, 0);
   }
 
-  /** `owner` is the nearest key above the value, or the root if that key is not in the tree. */
-  #value(reader: MsgpackReader, owner: Shape, depth: number): Value {
+  /** Forgets what an error has left behind. A caller of `entry` calls this before each map. */
+  begin(): void {
+    if (this.lossyCount > 0) this.#lossy.length = this.lossyCount = 0;
+  }
+
+  entry(reader: MsgpackReader, key: Place, depth: number): Value {
     const { bytes, position } = reader;
-    const isArray = isArrayAt(bytes, position);
-    if (!isArray && !isMapAt(bytes, position)) return reader.value();
-    const count = isArray ? reader.arrayHeader() : reader.mapHeader();
+    const first = bytes[position] as number;
+    if (first < 0x80) {
+      reader.position = position + 1;
+      return first;
+    }
+    const { lastText } = key;
+    if (first === 0xa0 + lastText.length && isAsciiAt(bytes, position + 1, lastText)) {
+      reader.position = position + 1 + lastText.length;
+      return lastText;
+    }
+    return first >= 0xcc && first <= 0xd3 ? reader.integer() : this.#otherEntry(reader, key, depth);
+  }
+
+  remember(map: Properties, lossyCount: number): Value {
+    rememberItems(map, new Map(this.#lossy.splice(lossyCount)));
+    this.lossyCount = lossyCount;
+    return map;
+  }
+
+  resume(reader: MsgpackReader, begun: BegunMap<Shape>, depth: number): Value {
+    const { count, keysAt, lossyCount, values } = begun;
+    let shape = begun.key ?? this.#shapes.root;
+    while (values.length < count) {
+      const key = readKey(reader, shape);
+      if (key === undefined) break;
+      shape = key;
+      values.push(this.entry(reader, key, depth));
+    }
+    const left = count - values.length;
+    const code = left === 0 ? shape.code : undefined;
+    const map = code === undefined ? mapOf(shape.names, values) : code.build(values);
+    if (this.lossyCount > lossyCount) this.remember(map, lossyCount);
+    if (code !== undefined) {
+      this.#shapes.guesses[slotOf(reader.bytes, keysAt, count)] = code;
+      return map;
+    }
+    if (this.#readRest(reader, map, left, depth)) rememberKeysAt(map, reader.bytes, keysAt, count);
+    this.#shapes.missed(map, count);
+    return map;
+  }
+
+  #otherEntry(reader: MsgpackReader, key: Place, depth: number): Value {
+    const { bytes, position } = reader;
+    const value = this.#value(reader, key, depth);
+    if (typeof value === 'object') return value;
+    const first = bytes[position] as number;
+    if (first >= 0xa0 && first < 0xc0) key.lastText = value as string;
+    const item = this.#lossyItem(reader, position, value);
+    if (item !== undefined) this.lossyCount = this.#lossy.push([key.name, item]);
+    return value;
+  }
+
+  #value(reader: MsgpackReader, owner: Place, depth: number): Value {
+    const { bytes, position } = reader;
+    const first = bytes[position] as number;
+    const isMap = (first & 0xf0) === 0x80 || first === 0xde || first === 0xdf;
+    if (!isMap && (first & 0xf0) !== 0x90 && first !== 0xdc && first !== 0xdd)
+      return reader.value();
+    const count = isMap ? reader.mapHeader() : reader.arrayHeader();
     if (depth < DEPTH_MAX && count <= bytes.length - reader.position)
-      return isArray
-        ? this.#array(reader, count, owner, depth + 1)
-        : this.#map(reader, count, owner, depth + 1);
+      return isMap
+        ? this.#map(reader, count, depth + 1)
+        : this.#array(reader, count, owner, depth + 1);
     reader.position = position;
     return this.#remembers ? readRemembering(reader) : reader.value();
   }
 
-  #array(reader: MsgpackReader, count: number, owner: Shape, depth: number): Value {
-    const items: Value[] = [];
+  #array(reader: MsgpackReader, count: number, owner: Place, depth: number): Value {
+    const items = count <= SIZED_ITEMS_MAX ? new Array<Value>(count) : [];
     for (let index = 0; index < count; index++) {
       const start = reader.position;
       const value = this.#value(reader, owner, depth);
-      const item = this.#lossyItem(reader, start, value);
+      items[index] = value;
+      const item = typeof value === 'object' ? undefined : this.#lossyItem(reader, start, value);
       if (item !== undefined) rememberItem(items, index, item);
-      items.push(value);
     }
     return items;
   }
 
-  #map(reader: MsgpackReader, count: number, owner: Shape, depth: number): Value {
-    const keysAt = reader.position;
-    const values = new Array<Value>(Math.min(count, SHAPE_NAMES_MAX));
-    let shape = this.#shapes.root;
-    let lossy: Map<string, RememberedItem> | undefined;
-    for (let index = 0; index < count; index++) {
-      const key =
-        index === 0
-          ? (owner.likelyInner = readKey(reader, shape, owner.likelyInner))
-          : (shape.likelyChild = readKey(reader, shape, shape.likelyChild));
-      if (key === undefined) break;
-      shape = key;
-      const start = reader.position;
-      const value = this.#value(reader, key, depth);
-      const item = this.#lossyItem(reader, start, value);
-      if (item !== undefined) (lossy ??= new Map<string, RememberedItem>()).set(key.name, item);
-      values[index] = value;
-    }
-    const left = count - shape.names.length;
-    const code = left === 0 ? shape.code : undefined;
-    const map = code === undefined ? mapOf(shape.names, values) : code.build(values);
-    if (lossy !== undefined) rememberItems(map, lossy);
-    if (code !== undefined) return map;
-    if (this.#readRest(reader, map, left, depth)) rememberKeysAt(map, reader.bytes, keysAt, count);
-    this.#shapes.missed(map, count);
-    return map;
+  #map(reader: MsgpackReader, count: number, depth: number): Value {
+    const { bytes, position: keysAt } = reader;
+    const guess = this.#shapes.guesses[slotOf(bytes, keysAt, count)];
+    if (guess?.count === count) return guess.read(this, reader, depth);
+    const { lossyCount } = this;
+    return this.resume(reader, { count, keysAt, lossyCount, key: undefined, values: [] }, depth);
   }
 
   /** Reads the last `count` entries of a map. Returns whether its keys must be remembered. */
@@ -117,13 +163,13 @@ export function readShapedRemembering(reader: MsgpackReader): Value {
   return remembering.read(reader);
 }
 
+/** Returns where the guess for a map is kept, from its size and the beginning of its first key. */
+function slotOf(bytes: Uint8Array, at: number, count: number): number {
+  return (count * 41 + (bytes[at] ?? 0) * 7 + (bytes[at + 1] ?? 0)) & 0xff;
+}
+
 /** Reads the next key if it is that of a child of `shape`, and returns the child. Otherwise it reads nothing. */
-function readKey(
-  reader: MsgpackReader,
-  shape: Shape,
-  likely: Shape | undefined,
-): Shape | undefined {
-  if (likely !== undefined && skipKey(reader, likely)) return likely;
+function readKey(reader: MsgpackReader, shape: Shape): Shape | undefined {
   if (shape.children.size === 0) return undefined;
   const start = reader.position;
   const name = reader.key();

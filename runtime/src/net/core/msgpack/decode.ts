@@ -9,6 +9,7 @@ import { DateTime, dateTimeFromBytes } from '../values/datetime.ts';
 import { Decimal, decimalFromBytes } from '../values/decimal.ts';
 import { setKey, type Value } from '../values/values.ts';
 import { Extension, extensionType, uuidText } from './extension.ts';
+import { unitAt } from './unit-at.ts';
 
 const utf8 = new TextDecoder('utf-8', { ignoreBOM: true });
 /** Up to this length, a loop is faster than a call of `TextDecoder`. */
@@ -76,6 +77,11 @@ export class MsgpackReader {
     if (first >= 0xc0) return this.#long(first);
     if (first >= 0xa0) return this.#text(first & 0x1f);
     return first >= 0x90 ? this.#array(first & 0x0f) : this.#map(first & 0x0f);
+  }
+
+  /** Reads an integer whose first byte is one of 0xcc to 0xd3. */
+  integer(): Value {
+    return this.#number(this.#bytes[this.position++] as number);
   }
 
   /** Returns the length of the array at the current position, and advances to its first item. */
@@ -236,7 +242,10 @@ export class MsgpackReader {
   }
 
   #uint32(): number {
-    return this.#uint16() * 0x1_0000 + this.#uint16();
+    const bytes = this.#bytes;
+    const at = this.#take(4);
+    const upper = ((bytes[at] as number) << 8) | (bytes[at + 1] as number);
+    return upper * 0x1_0000 + (((bytes[at + 2] as number) << 8) | (bytes[at + 3] as number));
   }
 
   #take(size: number): number {
@@ -271,8 +280,9 @@ function knownExtension(
 
 /** Returns whether `text` is ASCII, and the bytes from `start` on spell it. */
 export function isAsciiAt(bytes: Uint8Array, start: number, text: string): boolean {
-  for (let at = 0; at < text.length; at++) {
-    const unit = text.charCodeAt(at);
+  // Strings that are compared often share their beginning, as ids do.
+  for (let at = text.length - 1; at >= 0; at--) {
+    const unit = unitAt(text, at);
     if (unit >= 0x80 || unit !== bytes[start + at]) return false;
   }
   return true;
