@@ -70,7 +70,7 @@ export class UniqueIndexWarnings {
 
   #isDue(): boolean {
     const { leadsBuckets, schemaVersion } = this.#options;
-    return leadsBuckets() && schemaVersion() !== this.#checkedVersion;
+    return schemaVersion() !== this.#checkedVersion && leadsBuckets();
   }
 
   #report(reader: Reader): void {

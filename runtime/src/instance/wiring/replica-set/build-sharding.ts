@@ -104,7 +104,7 @@ export function buildUniqueIndexWarnings(
     ...context,
     storage: set.storage,
     changes: set.storage.changes,
-    leadsBuckets: () => set.isWritable && set.buckets.count > 0,
+    leadsBuckets: () => set.buckets.count > 0 && set.isWritable,
     schemaVersion: () => set.storage.copies.store.engine.schemaVersion,
     declaredSpaces: () => roles().declaredSpaces(roles().knownRoles),
   });

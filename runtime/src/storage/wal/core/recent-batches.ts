@@ -95,6 +95,9 @@ export function batchesBehind(
 
 /** Returns the index of the first batch with a row after `sequence`. */
 function firstBehind(batches: Batches, sequence: number): number {
+  // An up-to-date follower lacks only the newest batch.
+  const newest = batches.length - 1;
+  if (newest >= 0 && batches.at(newest)?.firstSequence === sequence + 1) return newest;
   let low = 0;
   let high = batches.length;
   while (low < high) {
