@@ -53,7 +53,7 @@ const replicationFindings: Readonly<Record<ReplicationBug, readonly [from: numbe
   'snapshot-before-its-end': [100, /at which it ends/],
   'join-misses-rows': [1, /different rows|misses acknowledged rows/],
   'term-continued': [4, /different rows|misses acknowledged rows/],
-  'lower-term-rows': [130, /which no leader of \d+ gave|misses acknowledged rows/],
+  'lower-term-rows': [303, /which no leader of \d+ gave|misses acknowledged rows/],
   'position-before-the-promise': [1, /before its promise of \d+ was durable/],
   'acknowledged-by-a-minority': [6, /misses acknowledged rows/],
   'cut-rows-not-kept': [1, /is lost, and not in lost/],
@@ -61,7 +61,7 @@ const replicationFindings: Readonly<Record<ReplicationBug, readonly [from: numbe
 const ofAcks: readonly string[] = ['acknowledged-by-a-minority', 'cut-rows-not-kept'];
 
 const eventualFindings: Readonly<Record<EventualBug, readonly [from: number, RegExp]>> = {
-  'one-slot': [26, /has two leaders|two logs differ/],
+  'one-slot': [6, /has two leaders|two logs differ/],
   'no-freeze': [5, /without a fault rows .* were lost/],
   'rows-dropped': [5, /are in no log and not lost/],
   'never-yields': [15, /later: 0 are writable/],

@@ -1,18 +1,21 @@
-/** The leader's response to a follower's pull. */
+/**
+ * The leader's responses to its followers' pulls, in either encoding. A pull that finds no new rows waits, and the next
+ * append responds to it synchronously.
+ */
 
-import type { Clock } from '../foundation/clock.ts';
 import { ClusterError } from '../foundation/errors.ts';
+import { SCHEMA } from '../storage/iproto-storage.ts';
+import type { Batch } from '../storage/wal/core/log-format.ts';
 import { matchPosition } from '../storage/wal/core/log-matching.ts';
 import type { LeaderTerm } from './acknowledgement/leader-term.ts';
-import type { PullAnswer, PullRequest } from './core/messages.ts';
+import type { NewRows, PullAnswer, PullRequest } from './core/messages.ts';
+import type { ReplicatedBuilds } from './indexes/replicated-builds.ts';
 import type { LeadershipPort } from './leadership.ts';
 import type { ReplicaStore } from './store/replica-store.ts';
 
 export interface PullSources {
   readonly store: ReplicaStore;
   readonly leader: LeaderTerm | undefined;
-  readonly leadership: LeadershipPort;
-  readonly clock: Clock;
   readonly limits: {
     readonly pullBytes: number;
     /** An empty follower gets a snapshot instead of the WAL if the WAL is larger than this. */
@@ -20,39 +23,109 @@ export interface PullSources {
   };
 }
 
+export interface PullServerOptions extends Omit<PullSources, 'leader'> {
+  readonly leader: () => LeaderTerm | undefined;
+  readonly leadership: LeadershipPort;
+  readonly builds: ReplicatedBuilds;
+  /** Takes note of the request's term, or throws if the request is meant for another replica set. */
+  readonly admit: (request: PullRequest) => void;
+}
+
+export interface PullResponder {
+  /** `keepsSchema` is true if no row after the follower's position changes the schema. */
+  resolve(answer: PullAnswer, keepsSchema: boolean): void;
+  reject(error: unknown): void;
+}
+
 /**
  * The longest time for which the leader holds a follower's request while there are no new rows. It is short so that an
  * idle follower still sends requests often. A follower that has sent none recently is considered unavailable.
  */
 const LONGEST_WAIT_MS = 1000;
+/**
+ * A follower may learn that this instance is the new leader before this instance does. Its request for rows then waits
+ * up to this long for the new term to begin here.
+ */
+const BEGIN_MS = 500;
 
-export async function answerPull(request: PullRequest, sources: PullSources): Promise<PullAnswer> {
-  const { store, leadership, clock, limits } = sources;
-  const leader = requireLeader(request.term, sources);
-  const match = matchPosition(store.history, request.position);
-  if (match.kind === 'shared' && request.isIncomplete !== true) {
-    leader.pulled(request.seat, request.position.sequence, request.session ?? 0);
+export class PullServer {
+  onPull: (request: PullRequest) => void = () => undefined;
+  readonly #options: PullServerOptions;
+
+  constructor(options: PullServerOptions) {
+    this.#options = options;
   }
-  if (match.kind === 'shared' && store.end.sequence === request.position.sequence) {
-    await store.rowSignal.wait(clock, Math.min(request.waitMs, LONGEST_WAIT_MS));
+
+  /** Responds exactly once, now or later, unless it throws. */
+  serve(request: PullRequest, responder: PullResponder): void {
+    const { admit, leader } = this.#options;
+    admit(request);
+    this.onPull(request);
+    if ((leader()?.term ?? 0) >= request.term) this.#accept(request, responder);
+    else this.#wait(request, responder, BEGIN_MS, () => this.#accept(request, responder));
   }
-  const current = leadership.current();
-  const common = {
-    term: leader.term,
-    acknowledged: store.history.at(leader.acknowledged),
-    inSync: current.kind === 'leader' && current.term === leader.term ? [...current.inSync] : [],
-  };
-  if (match.kind === 'conflict') return { kind: 'conflict', ...common, hint: match.hint };
-  const join = (): PullAnswer => {
-    store.joiners.add(request.seat.uuid);
-    return { kind: 'join', ...common };
-  };
-  const { sequence } = request.position;
-  if (sequence === 0 && isBetterJoined(leader, store, limits)) return join();
-  const batches = await store.log.behind(sequence, limits.pullBytes);
-  if (batches === undefined) return join();
-  const digest = store.digests.fieldsFor(request.seat.uuid);
-  return { kind: 'rows', ...common, batches: [...batches], ...digest };
+
+  /** Counts the follower's position as its acknowledgement, and responds once there are rows after it. */
+  #accept(request: PullRequest, responder: PullResponder): void {
+    const { store } = this.#options;
+    const { position } = request;
+    const leader = requireLeader(request.term, { store, leader: this.#options.leader() });
+    const match = matchPosition(store.history, position);
+    if (match.kind === 'conflict')
+      return responder.resolve({ ...match, ...this.#stateOf(leader) }, false);
+    if (request.isIncomplete !== true)
+      leader.pulled(request.seat, position.sequence, request.session ?? 0);
+    const waitMs = store.end.sequence === position.sequence ? LONGEST_WAIT_MS : 0;
+    this.#wait(request, responder, waitMs, () => this.#sendRows(request, responder, leader));
+  }
+
+  #wait(request: PullRequest, responder: PullResponder, mostMs: number, resume: () => void): void {
+    const { store, builds } = this.#options;
+    store.waitingPulls.add(Math.min(builds.waitMsOf(request), mostMs), () => {
+      try {
+        resume();
+      } catch (error) {
+        responder.reject(error);
+      }
+    });
+  }
+
+  #sendRows(request: PullRequest, responder: PullResponder, leader: LeaderTerm): void {
+    const { store, limits, builds } = this.#options;
+    const { seat, position } = request;
+    const { term, acknowledged, inSync } = this.#stateOf(leader);
+    const respond = (found: readonly Batch[] | undefined): void => {
+      if (found === undefined) {
+        store.joiners.add(seat.uuid);
+        return responder.resolve({ kind: 'join', term, acknowledged, inSync }, false);
+      }
+      const rows: NewRows = { kind: 'rows', term, acknowledged, inSync, batches: [...found] };
+      const digest = store.digests.fieldsFor(seat.uuid);
+      // `newest` knows only the rows that this instance has written in its current term.
+      const isKnown = position.term === term && !leader.ended;
+      responder.resolve(
+        builds.announce(request, digest === undefined ? rows : { ...rows, ...digest }),
+        isKnown && store.newest.of(SCHEMA) <= position.sequence,
+      );
+    };
+    if (position.sequence === 0 && isBetterJoined(leader, store, limits)) return respond(undefined);
+    const cached = store.log.cachedBehind(position.sequence, limits.pullBytes);
+    if (cached !== undefined) return respond(cached);
+    store.log
+      .behind(position.sequence, limits.pullBytes)
+      .then(respond)
+      .catch((error: unknown) => responder.reject(error));
+  }
+
+  #stateOf({
+    term,
+    acknowledged,
+  }: LeaderTerm): Pick<PullAnswer, 'term' | 'acknowledged' | 'inSync'> {
+    const { store, leadership } = this.#options;
+    const current = leadership.current();
+    const inSync = current.kind === 'leader' && current.term === term ? [...current.inSync] : [];
+    return { term, acknowledged: store.history.at(acknowledged), inSync };
+  }
 }
 
 /**

@@ -1,5 +1,5 @@
 /**
- * Copies an instance's data to and from its peers: it serves pulls and snapshots, joins a leader, and reseeds. It also
+ * Copies an instance's data to and from its peers: it serves snapshots, joins a leader, and reseeds. It also
  * runs the background tasks that take snapshots, move rows to disk and free memory.
  */
 
@@ -16,18 +16,18 @@ import type { SnapshotInfo } from '../storage/snapshot/snapshot-files.ts';
 import type { WorkProgress } from '../storage/work-progress.ts';
 import { awaitCopies } from './acknowledgement/await-copies.ts';
 import type { LeaderTerm } from './acknowledgement/leader-term.ts';
-import type { LeaveRequest, SnapshotRequest } from './core/messages.ts';
-import {
-  type LeaveAnswer,
-  type PullAnswer,
-  type PullRequest,
-  type SnapshotAnswer,
+import type {
+  LeaveAnswer,
+  LeaveRequest,
+  PullRequest,
+  SnapshotAnswer,
+  SnapshotRequest,
 } from './core/messages.ts';
 import type { LeadershipPort } from './leadership.ts';
 import { replicationMethods } from './peer-methods.ts';
 import { Scrubber, type ScrubberOptions } from './scrub/scrubber.ts';
 import { answerSnapshot } from './serve-join.ts';
-import { answerPull, type PullSources, requireLeader } from './serve-pull.ts';
+import { type PullSources, requireLeader } from './serve-pull.ts';
 import { type FetchPiece, type JoinedSnapshot, SnapshotDownload } from './snapshot-join.ts';
 import type { StorageLimits } from './storage-limits.ts';
 import { moveDiskRows } from './store/move-disk-rows.ts';
@@ -53,11 +53,6 @@ export interface StorageCopiesOptions
   readonly onJoined: () => void;
 }
 
-/**
- * A follower may learn that this instance is the new leader before this instance does. Its request for rows then waits
- * up to this long for the new term to begin here.
- */
-const BEGIN_MS = 500;
 /** An interrupted download counts as running for this long. Without a leader, the old data may be all that is left. */
 const RESUME_MS = 20_000;
 
@@ -159,7 +154,9 @@ export class StorageCopies {
   /** Frees the memory of deleted rows and dropped spaces, until the signal aborts. */
   freeMemory(signal: AbortSignal): Promise<void> {
     const { store, clock, limits } = this.#options;
-    return freeMemory(() => store.engine, { clock, limits, changes: store.changes }, signal);
+    const sequence = (): number => store.end.sequence;
+    const { changes } = store;
+    return freeMemory(() => store.engine, { clock, limits, changes, sequence }, signal);
   }
 
   issues(): readonly Issue[] {
@@ -169,17 +166,6 @@ export class StorageCopies {
       `The snapshot of the leader could not be stored: ${this.#joinFailure}. Without it this ` +
       'instance cannot get its rows. Free some disk space; the download is retried.';
     return [...issues, { level: 'warning', topic: 'join-failed', message }];
-  }
-
-  /**
-   * Responds to a follower's request for rows. If the request names a term that this instance has not begun to lead
-   * yet, it first waits briefly for that term to begin.
-   */
-  async answerPull(request: PullRequest): Promise<PullAnswer> {
-    const { store, clock, leader } = this.#options;
-    const isAhead = (leader()?.term ?? 0) < request.term;
-    if (isAhead) await store.rowSignal.wait(clock, Math.min(request.waitMs, BEGIN_MS));
-    return answerPull(request, this.#sources());
   }
 
   handlers(): InternalHandlers {
@@ -254,9 +240,9 @@ export class StorageCopies {
   }
 
   async #onSnapshot(request: SnapshotRequest): Promise<SnapshotAnswer> {
-    const { disk, replicaSetUuid } = this.#options;
+    const { disk, clock, replicaSetUuid } = this.#options;
     requireReplicaSet(replicaSetUuid, request, this.#options);
-    const sources = { ...this.#sources(), disk, replicaSnapshots: this.#snapshots };
+    const sources = { ...this.#sources(), disk, clock, replicaSnapshots: this.#snapshots };
     return answerSnapshot(request, { ...sources, suspect: (path) => this.scrubber.suspect(path) });
   }
 
@@ -287,8 +273,8 @@ export class StorageCopies {
   }
 
   #sources(): PullSources {
-    const { store, leadership, clock, limits } = this.#options;
-    return { store, leader: this.#options.leader(), leadership, clock, limits };
+    const { store, limits } = this.#options;
+    return { store, leader: this.#options.leader(), limits };
   }
 }
 

@@ -147,6 +147,12 @@ export class TermPromise {
     this.#record = { ...this.#record, promisedTerm: term, ledTerm: term };
   }
 
+  /** Returns whether this is the in-sync set that was recorded last. */
+  hasInSync(term: number, inSyncEntries: readonly Seat[]): boolean {
+    const known = this.#record.inSync;
+    return known.term === term && sameInSyncSet(known.seats, inSyncEntries);
+  }
+
   /** Records a term's in-sync set, unless the term is outdated. The write is awaited only if the members changed. */
   async saveInSync(term: number, inSyncEntries: readonly Seat[]): Promise<void> {
     const known = this.#record.inSync;

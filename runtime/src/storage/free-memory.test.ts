@@ -22,7 +22,7 @@ async function isCollectedAfter(change: (engine: MemoryEngine) => MemoryEngine):
   const ended = new AbortController();
   let engine = new MemoryEngine({});
   const changes = new Condition(clock);
-  const options = { clock, limits: defaultStorageLimits, changes };
+  const options = { clock, limits: defaultStorageLimits, changes, sequence: () => 0 };
   const freeing = freeMemory(() => engine, options, ended.signal);
   const before = engine;
   engine = change(engine);

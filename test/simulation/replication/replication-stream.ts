@@ -61,6 +61,7 @@ export class StreamWatch {
   /** Observes the rows that a follower accepts. `clock` is the clock of the follower's process. */
   follow(uuid: string, storage: StorageService, clock: Clock): void {
     const receive = storage.receive.bind(storage);
+    const receiveNow = storage.receiveNow.bind(storage);
     const recent: (readonly [PullRequest, PullAnswer])[] = [];
     const again = async (): Promise<void> => {
       const [request, answer] = this.#random.pick(recent);
@@ -68,12 +69,21 @@ export class StreamWatch {
       this.late += 1;
       this.#received(uuid, answer, await receive(request, answer));
     };
-    storage.receive = async (request, answer) => {
+    const remember = (request: PullRequest, answer: PullAnswer): void => {
       recent.push([request, answer]);
       if (recent.length > LATE_KEPT) recent.shift();
       // The replay may fail because the process has exited, which is harmless.
       if (this.#random.chance(this.#again)) again().catch(() => undefined);
-      const isReceived = await receive(request, answer);
+    };
+    storage.receive = async (request, answer, ask) => {
+      remember(request, answer);
+      const isReceived = await receive(request, answer, ask);
+      this.#received(uuid, answer, isReceived);
+      return isReceived;
+    };
+    storage.receiveNow = (request, answer, ask) => {
+      const isReceived = receiveNow(request, answer, ask);
+      if (isReceived) remember(request, answer);
       this.#received(uuid, answer, isReceived);
       return isReceived;
     };

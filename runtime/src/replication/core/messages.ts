@@ -70,7 +70,12 @@ export const pullAnswerSchema = z.discriminatedUnion('kind', [
    */
   z.object({ kind: z.literal('join'), ...common }),
 ]);
-export type PullAnswer = z.infer<typeof pullAnswerSchema>;
+type SentAnswer = z.infer<typeof pullAnswerSchema>;
+export type NewRows = Extract<SentAnswer, { readonly kind: 'rows' }> & {
+  /** True if the batches are known to change no schema, and so to create no index. Only a compact response says so. */
+  readonly keepsSchema?: true;
+};
+export type PullAnswer = NewRows | Exclude<SentAnswer, { readonly kind: 'rows' }>;
 export type RowsAnswer = Exclude<PullAnswer, { readonly kind: 'join' }>;
 
 export const snapshotRequestSchema = z.object({

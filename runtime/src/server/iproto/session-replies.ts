@@ -46,6 +46,8 @@ export interface SessionReplies extends FastPathCaller {
   okWhen(awaited: AwaitedRow, head: ReplyHead): void;
   /** Ends a call. `answer` writes the reply, and may resume the requests that were queued behind the call. */
   callEnded(answer: () => void): void;
+  /** Ends a call, and sends its encoded result without waiting for the end of the tick. */
+  callReturnsNow(head: ReplyHead, result: Uint8Array): void;
   /** Executes a frame that was queued in a stream. */
   executeLater(frame: Uint8Array): void;
 }

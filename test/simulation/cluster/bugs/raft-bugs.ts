@@ -51,7 +51,7 @@ export const raftBugs: readonly ClusterBug[] = [
   {
     name: 'commits-older-term',
     rule: 'rows of an older term are acknowledged only with one of the own term, however many have them',
-    from: 1,
+    from: 10,
     finding: /without the acknowledged row|misses acknowledged rows/,
     ...inFocus('raft-crossed'),
     plant: ({ clock, machine }: PlantedProcess): Planting => {

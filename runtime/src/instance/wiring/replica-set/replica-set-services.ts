@@ -118,6 +118,7 @@ export class ReplicaSetServices implements JoinedReplicaSet {
     this.changes = this.#replica.changes;
     this.failover = this.#replica.failover;
     this.storage = this.#replica.storage;
+    this.storage.pulls.onPull = ({ seat }) => this.#absence.heard(seat.uuid);
     this.giveWay = buildGiveWay(context, this);
     this.reach = buildLeaderReach(context);
     this.coordinator = this.#replica.coordinator;
@@ -294,7 +295,7 @@ export class ReplicaSetServices implements JoinedReplicaSet {
 
   handlers(): InternalHandlers {
     return mergeHandlers(
-      this.#replica.handlers({ onPull: ({ seat }) => this.#absence.heard(seat.uuid) }),
+      this.#replica.handlers(),
       this.#absence.handlers(),
       this.giveWay.fitness.handlers(),
       this.reach.handlers(),

@@ -1,0 +1,326 @@
+/** Follows commits from a leader to its follower and back, over a real peer connection in memory. */
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import type { Topology } from '../contract/cluster-config.ts';
+import type { Seat } from '../contract/provider-records.ts';
+import { ClusterError } from '../foundation/errors.ts';
+import { silentLogger } from '../foundation/logger.ts';
+import { InstanceConnections } from '../net/connections/instance-connections.ts';
+import type { InternalAnswer } from '../net/core/internal-codec.ts';
+import { decodeInternal, encodeInternal, openAnswer } from '../net/core/internal-codec.ts';
+import type { ByteDialer } from '../net/core/iproto/connection.ts';
+import { InternalCalls } from '../net/internal-calls.ts';
+import type { Peers } from '../net/peers.ts';
+import { IprotoServer } from '../server/iproto/iproto-server.ts';
+import { usersOf } from '../server/iproto/iproto-users.ts';
+import type { Disk } from '../storage/disk.ts';
+import { capableWhile } from '../test-doubles/capabilities.ts';
+import { failureLog } from '../test-doubles/failure-log.ts';
+import { MemoryNetwork } from '../test-doubles/simulated/memory-network.ts';
+import { runUntil, runUntilSettled } from '../test-doubles/simulated/run-clock.ts';
+import { SimulatedDisk } from '../test-doubles/simulated/simulated-disk.ts';
+import { SeededRandom } from '../testing/seeded-random.ts';
+import { SimulatedClock } from '../testing/simulated-clock.ts';
+import { COMPACT_PULL } from './core/compact-pulls.ts';
+import type { Leadership, LeadershipPort } from './leadership.ts';
+import { ReplicationService } from './replication-service.ts';
+import { serveCompactPulls } from './serve-compact-pull.ts';
+import { StorageService, type StorageServiceOptions } from './storage-service.ts';
+
+const uuidOf = (number: number): string => `00000000-0000-4000-8000-00000000000${number}`;
+const seatOf = (number: number): Seat => ({ uuid: uuidOf(number), incarnation: 1 });
+const GENERAL_PULL = 'replication.pull';
+
+interface Setup {
+  readonly logMode?: 'write' | 'fsync';
+  /** An old instance knows only the general encoding. */
+  readonly old?: 'leader' | 'follower';
+  readonly replyBytes?: number;
+}
+
+function fixed(current: () => Leadership): LeadershipPort {
+  return { current, onChange: () => () => undefined, proposeInSync: async () => 'unknown' };
+}
+
+class Pair implements AsyncDisposable {
+  readonly clock = new SimulatedClock();
+  readonly leader: StorageService;
+  readonly follower: StorageService;
+  /** What the follower has done. A pull appears as its method. */
+  readonly steps: string[] = [];
+  readonly fatal: unknown[] = [];
+  sleeps = 0;
+  isDiskFull = false;
+  isDiskBroken = false;
+  inSync: readonly Seat[] = [seatOf(1), seatOf(2)];
+  readonly #setup: Setup;
+  readonly #network = new MemoryNetwork();
+  readonly #ended = new AbortController();
+  readonly #following = fixed(() => ({ kind: 'follower', term: 1, leader: 'leader' }));
+  readonly #countingClock = {
+    monotonicMs: () => this.clock.monotonicMs(),
+    wallMs: () => this.clock.wallMs(),
+    sleep: (ms: number, signal?: AbortSignal) => {
+      this.sleeps++;
+      return this.clock.sleep(ms, signal);
+    },
+  };
+
+  private constructor(setup: Setup) {
+    this.#setup = setup;
+    const deadlineMs = Number.POSITIVE_INFINITY;
+    this.leader = this.#storage(1, {
+      disk: this.#disk(),
+      leadership: fixed(() => ({ kind: 'leader', term: 1, deadlineMs, inSync: this.inSync })),
+    });
+    this.follower = this.#storage(2, {
+      disk: this.#recorded(this.#disk()),
+      leadership: this.#following,
+      isDiskFull: () => this.isDiskFull,
+    });
+  }
+
+  /** Resolves once the follower has a space and waits for more rows. */
+  static async start(setup: Setup = {}): Promise<Pair> {
+    const pair = new Pair(setup);
+    await pair.#open();
+    await pair.until('the leader is writable', () => pair.leader.isWritable);
+    const created = pair.leader.write((tx) => {
+      tx.createSpace('rows', { format: [{ name: 'id', type: 'unsigned' }] });
+      tx.createIndex('rows', { name: 'primary', parts: ['id'] });
+    });
+    await pair.settled(created);
+    await pair.insert(0);
+    pair.steps.length = 0;
+    return pair;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#ended.abort();
+    await this.settled(Promise.all([this.leader.close(), this.follower.close()]));
+  }
+
+  until(what: string, isDone: () => boolean): Promise<void> {
+    return runUntil(this.clock, what, isDone, 1);
+  }
+
+  settled<T>(work: Promise<T>): Promise<T> {
+    return runUntilSettled(this.clock, 'the work', work, 1);
+  }
+
+  insert(id: number, ...more: string[]): Promise<unknown> {
+    const options = { timeoutMs: 300 };
+    return this.settled(this.leader.write((tx) => tx.insert('rows', [id, ...more]), options));
+  }
+
+  followerHas(id: number): Promise<boolean> {
+    return this.follower.read((reader) => reader.select('rows', [id]).length === 1);
+  }
+
+  async #open(): Promise<void> {
+    const { leader, follower } = this;
+    const { old, replyBytes } = this.#setup;
+    const [clock, logger] = [this.#countingClock, silentLogger];
+    await Promise.all([leader.open(), follower.open()]);
+    const { engine } = follower.copies.store;
+    const applyBatch = engine.applyBatch.bind(engine);
+    engine.applyBatch = (batch) => {
+      this.steps.push('apply');
+      applyBatch(batch);
+    };
+    const calls = new InternalCalls({ handlers: () => leader.handlers(), logger });
+    await new IprotoServer({
+      clock,
+      logger,
+      failures: failureLog(),
+      listener: this.#network.host('leader'),
+      storage: leader.requests,
+      call: () => assert.fail('a follower calls no function'),
+      callInternally: calls.answer,
+      ...(old !== 'leader' && { pulls: serveCompactPulls(leader.pulls, calls) }),
+      ...(replyBytes !== undefined && { limits: { replyBytes } }),
+      users: usersOf({ clusterCookie: 'c', guestAccess: 'none' }),
+      instance: { uuid: uuidOf(1), replicaSetUuid: uuidOf(0), id: 1 },
+    }).listen();
+    const http: Peers = {
+      call: async (_address, method, body) => {
+        this.steps.push('HTTP');
+        const answer = await calls.answer(method, encodeInternal(body));
+        return openAnswer(decodeInternal(Uint8Array.from(answer)) as InternalAnswer);
+      },
+    };
+    const servers = { leader: { uri: 'leader', http_uri: 'leader' } };
+    const topology = (): Topology => ({ servers }) as unknown as Topology;
+    const dialer = this.#recordingDialer();
+    const replication = new ReplicationService({
+      clock,
+      logger,
+      http,
+      storage: follower,
+      leadership: this.#following,
+      peers: new InstanceConnections({ dialer, clock, http, topology, cookie: 'c' }).pulls,
+      capabilities: capableWhile('compact-pulls', () => old !== 'follower'),
+      addressOf: String,
+    });
+    replication.run(this.#ended.signal).catch((error: unknown) => this.fatal.push(error));
+  }
+
+  #storage(
+    number: number,
+    own: Pick<StorageServiceOptions, 'disk' | 'leadership' | 'isDiskFull'>,
+  ): StorageService {
+    return new StorageService({
+      ...own,
+      clock: this.#countingClock,
+      logger: silentLogger,
+      identity: { uuid: uuidOf(number), logIncarnation: 1 },
+      replicaSetUuid: uuidOf(0),
+      logMode: this.#setup.logMode ?? 'write',
+      fatal: (error) => this.fatal.push(error),
+    });
+  }
+
+  #disk(): Disk {
+    const random = new SeededRandom(1);
+    return new SimulatedDisk({ clock: this.clock, random, latencyMs: 0 }).mount();
+  }
+
+  #recorded(disk: Disk): Disk {
+    const openAppend: Disk['openAppend'] = async (path) => {
+      const file = await disk.openAppend(path);
+      return {
+        write: (bytes) => {
+          if (this.isDiskBroken) throw new Error('EIO');
+          file.write(bytes);
+          this.steps.push('append');
+        },
+        sync: async () => {
+          await this.clock.sleep(5);
+          await file.sync();
+          this.steps.push('sync');
+        },
+        close: () => file.close(),
+      };
+    };
+    return { ...disk, openAppend };
+  }
+
+  /** Records each pull, and then the first moment at which anything that was awaited could continue. */
+  #recordingDialer(): ByteDialer {
+    return {
+      dial: (address, session) => {
+        const connection = this.#network.dial(address, session);
+        const send: typeof connection.send = (bytes, start, end) => {
+          const frame = Buffer.from(bytes.subarray(start, end));
+          this.steps.push(...[COMPACT_PULL, GENERAL_PULL].filter((name) => frame.includes(name)));
+          queueMicrotask(() => this.steps.push('yield'));
+          connection.send(bytes, start, end);
+        };
+        return { ...connection, send };
+      },
+    };
+  }
+}
+
+const hasCode = (code: string) => (error: unknown) =>
+  error instanceof ClusterError && error.code === code;
+
+describe('a follower', () => {
+  it('appends, acknowledges and applies in one step', async (t) => {
+    await using pair = await Pair.start();
+    const queued = t.mock.method(pair.follower.copies.store, 'exclusively');
+    await pair.insert(1);
+    assert.deepEqual(pair.steps, ['append', COMPACT_PULL, 'apply', 'yield']);
+    assert.equal(queued.mock.callCount(), 0);
+    assert.equal(await pair.followerHas(1), true);
+  });
+
+  it('acknowledges only after the sync in mode fsync', async () => {
+    await using pair = await Pair.start({ logMode: 'fsync' });
+    await pair.insert(1);
+    assert.deepEqual(pair.steps, ['append', 'sync', COMPACT_PULL, 'apply', 'yield']);
+  });
+
+  it('stops without acknowledging or applying if the append fails', async () => {
+    await using pair = await Pair.start();
+    pair.isDiskBroken = true;
+    await assert.rejects(pair.insert(1), hasCode('OUTCOME_UNKNOWN'));
+    assert.deepEqual(pair.steps, []);
+    assert.deepEqual(pair.fatal[0], new Error('EIO'));
+    assert.ok(hasCode('STORAGE_FAILED')(pair.fatal[1]), 'the loop ends');
+  });
+
+  it('takes no rows while its disk is full, and catches up afterwards', async () => {
+    await using pair = await Pair.start();
+    pair.isDiskFull = true;
+    await assert.rejects(pair.insert(1), hasCode('OUTCOME_UNKNOWN'));
+    assert.equal(pair.steps.includes('append'), false);
+    pair.isDiskFull = false;
+    await pair.until('the row arrives', () => pair.steps.includes('apply'));
+    assert.equal(await pair.followerHas(1), true);
+  });
+
+  it('takes no rows of a term after it has promised a later one', async () => {
+    await using pair = await Pair.start();
+    await pair.settled(pair.follower.promise(2));
+    await assert.rejects(pair.insert(1), hasCode('OUTCOME_UNKNOWN'));
+    assert.equal(await pair.followerHas(1), false);
+    assert.equal(pair.leader.isWritable, false);
+  });
+
+  it('records a changed in-sync set', async () => {
+    await using pair = await Pair.start();
+    pair.inSync = [seatOf(1)];
+    await pair.insert(1);
+    await pair.until('the follower knows', () => !pair.follower.isInSync);
+    assert.deepEqual(pair.follower.report().inSync, { term: 1, seats: [seatOf(1)] });
+  });
+
+  it('fetches a batch over HTTP if it is too large for the peer connection', async () => {
+    await using pair = await Pair.start({ replyBytes: 2000 });
+    await pair.insert(1, 'x'.repeat(3000));
+    assert.deepEqual(pair.steps, ['HTTP', 'append', COMPACT_PULL, 'apply', 'yield']);
+  });
+
+  it('keeps pulling while its leader is idle', async () => {
+    await using pair = await Pair.start();
+    const startedMs = pair.clock.monotonicMs();
+    await pair.until('the next pull', () => pair.steps.includes(COMPACT_PULL));
+    assert.ok(pair.clock.monotonicMs() - startedMs >= 990, 'the leader holds the pull');
+  });
+});
+
+describe('a leader', () => {
+  it('appends at the end of a read if its follower is idle, and otherwise at the end of the tick', async () => {
+    await using pair = await Pair.start();
+    const { leader } = pair;
+    const commit = (id: number): Promise<unknown> => {
+      leader.copies.store.beginCommits();
+      const written = leader.write((tx) => tx.insert('rows', [id]));
+      leader.copies.store.endCommits();
+      return written;
+    };
+    const { sequence } = leader.position;
+    const writes = [commit(1), commit(2), commit(3)];
+    assert.equal(leader.position.sequence, sequence + 1);
+    await pair.settled(Promise.all(writes));
+    assert.equal(pair.steps.filter((step) => step === 'apply').length, 2, 'two batches');
+  });
+
+  it('and its follower set no timer for a commit', async () => {
+    await using pair = await Pair.start();
+    pair.sleeps = 0;
+    for (let id = 1; id <= 100; id++) await pair.leader.write((tx) => tx.insert('rows', [id]));
+    assert.equal(await pair.followerHas(100), true);
+    assert.ok(pair.sleeps < 5, `${pair.sleeps} timers were set`);
+  });
+});
+
+for (const old of ['leader', 'follower'] as const) {
+  it(`a commit is replicated in the general encoding if the ${old} is of an older release`, async () => {
+    await using pair = await Pair.start({ old });
+    await pair.insert(1);
+    assert.deepEqual(pair.steps, ['append', GENERAL_PULL, 'apply', 'yield']);
+    assert.equal(await pair.followerHas(1), true);
+  });
+}
