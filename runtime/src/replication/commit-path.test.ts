@@ -136,7 +136,7 @@ class Pair implements AsyncDisposable {
       listener: this.#network.host('leader'),
       storage: leader.requests,
       call: () => assert.fail('a follower calls no function'),
-      callInternally: calls.answer,
+      callInternally: calls.start,
       ...(old !== 'leader' && { pulls: serveCompactPulls(leader.pulls, calls) }),
       ...(replyBytes !== undefined && { limits: { replyBytes } }),
       users: usersOf({ clusterCookie: 'c', guestAccess: 'none' }),

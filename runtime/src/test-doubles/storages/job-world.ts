@@ -1,6 +1,8 @@
 /** Runs jobs and streams on two replica sets in one process, on a simulated clock. Each set is its rows and its leader. */
+
 import type { Sections } from '../../contract/cluster-config.ts';
 import type { BucketStatus } from '../../contract/sharding.ts';
+import { completeWith } from '../../foundation/async/completion.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import { silentLogger } from '../../foundation/logger.ts';
 import { bucketOfCallKey, callKeyOf } from '../../functions/core/call-key.ts';
@@ -11,7 +13,10 @@ import {
   openOutcome,
   storageName,
 } from '../../functions/core/messages.ts';
-import { FunctionStorage } from '../../functions/storage/function-storage.ts';
+import {
+  FunctionStorage,
+  type FunctionStorageOptions,
+} from '../../functions/storage/function-storage.ts';
 import { STORAGE_ROLE } from '../../jobs/core/messages.ts';
 import { nextCronTime } from '../../jobs/cron.ts';
 import { Isolation } from '../../jobs/isolation.ts';
@@ -43,13 +48,15 @@ import { setUuidOf } from './written-archive.ts';
 export const BUCKETS = 8;
 export const SET_UUIDS = [setUuidOf('a'), setUuidOf('b')] as const;
 
+type LeaderStorage = ReturnType<FunctionStorageOptions['storage']>;
+
 /** A leader for one term. It knows nothing but the rows. */
 class Leader {
   readonly functions: FunctionStorage;
   readonly jobs: JobService;
   readonly streams: StreamService;
   readonly context: RoleContext;
-  readonly storage: BucketStorage;
+  readonly storage: LeaderStorage;
   /** Whether its process goes on after the term, as in a switchover. */
   hasSurvived = false;
   readonly #ended = new AbortController();
@@ -135,9 +142,17 @@ class Leader {
     if (!this.hasSurvived) this.#stopped.abort(this.#ended.signal.reason);
   }
 
-  #storageOf(set: JobSet): BucketStorage {
+  #storageOf(set: JobSet): LeaderStorage {
     const { rows } = set;
     const { signal } = this.#ended;
+    const write: BucketStorage['write'] = async (work) => {
+      if (signal.aborted) throw new ClusterError('NO_LEADER');
+      const before = rows.writes;
+      const written = rows.write(work);
+      set.flush();
+      if (rows.writes > before) this.wake();
+      return written;
+    };
     return {
       get isWritable() {
         return !signal.aborted;
@@ -145,14 +160,9 @@ class Leader {
       buckets: rows.buckets,
       makeReady: () => rows.makeReady(),
       read: (work) => rows.read(work),
-      write: async (work) => {
-        if (signal.aborted) throw new ClusterError('NO_LEADER');
-        const before = rows.writes;
-        const written = rows.write(work);
-        set.flush();
-        if (rows.writes > before) this.wake();
-        return written;
-      },
+      write,
+      startRead: (work, options, done) => rows.startRead(work, options, done),
+      startWrite: (work, _options, done) => completeWith(write(work), done),
     };
   }
 }
