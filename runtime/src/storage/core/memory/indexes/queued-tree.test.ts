@@ -50,6 +50,10 @@ const tags: Readonly<Record<string, (random: SeededRandom, n: number) => string>
   descending: (_, n) => padded(1e6 - n),
   'almost ascending': (random, n) =>
     padded(random.chance(0.02) ? random.integer(n + 1) : n + random.integer(9)),
+  ascending: (_, n) => padded(n),
+  'ascending in each of several groups': (random, n) => `tenant-${random.integer(9)}-${padded(n)}`,
+  'four at a time, with a late difference': (random, n) =>
+    `${n >> 2}${'-'.repeat(random.pick([12, 70]))}${random.integer(3)}`,
   'few different': (random) => padded(random.integer(5)),
 };
 
@@ -78,7 +82,18 @@ describe('a batch of tree inserts', () => {
         }
       }
       assert.ok(waited > 500, `only ${waited} inserts were queued`);
+      const place = { leaf: 0, slot: 0 };
+      batched.toStart(place);
+      for (let left = batched.size - 1; left > 0; left--) {
+        const handle = batched.handleAt(place);
+        batched.forward(place);
+        assert.ok(order.compareStored(handle, batched.handleAt(place)) < 0);
+      }
       assert.deepEqual(leavesOf(batched), leavesOf(single));
+      for (const handle of leavesOf(single).flatMap((leaf) => [...leaf])) {
+        order.probeHandle(handle);
+        assert.ok(batched.remove(handle));
+      }
       assert.deepEqual(leavesOf(queued.current), leavesOf(single));
     });
   }

@@ -35,6 +35,10 @@ export class QueuedTree {
     return this.#tree.size + this.#queued;
   }
 
+  get searchedInserts(): number {
+    return this.#tree.searchedInserts;
+  }
+
   get usedBytes(): number {
     return this.#tree.usedBytes;
   }
