@@ -20,6 +20,7 @@ import type { BucketStorage } from '../../sharding/buckets/bucket-storage.ts';
 import { createSpaceIn } from '../../sharding/spaces/space-access.ts';
 import { BUCKET_ID } from '../../storage/core/buckets/sharding-metadata.ts';
 import type { MemoryTransaction } from '../../storage/core/memory/memory-transaction.ts';
+import { RECEIPT_SPACE } from '../../storage/core/spaces/own-spaces.ts';
 import { receiptExpiry, TIMEOUT_MS_MAX } from '../core/attempt-times.ts';
 import { encodeValue } from '../core/function-values.ts';
 import type { MutationRequest, Outcome } from '../core/messages.ts';
@@ -37,7 +38,7 @@ export interface ReceiptLimits {
  * The spaces for the receipts of ordinary calls, and of calls with an idempotency key. They are separate so that the
  * long-lived receipts of idempotency keys cannot crowd out all others.
  */
-export const CALL_RECEIPTS = '_receipt';
+export const CALL_RECEIPTS = RECEIPT_SPACE;
 const KEY_RECEIPTS = '_idempotency_key';
 const SPACES = [CALL_RECEIPTS, KEY_RECEIPTS] as const;
 

@@ -4,6 +4,9 @@
  */
 import { ClusterError } from '../../../foundation/errors.ts';
 
+/** The receipts of calls. Most are deleted within a second, and are only ever looked up by their primary key. */
+export const RECEIPT_SPACE = '_receipt';
+
 export function isOwnSpace(name: string): boolean {
   return name.startsWith('_');
 }

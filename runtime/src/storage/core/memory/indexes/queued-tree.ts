@@ -9,30 +9,42 @@
  *   therefore takes no memory, and the memory figures are at all times those of immediate inserts. They are read without
  *   emptying the queue, so that a look at all spaces causes no long pause.
  * - A queued tuple cannot be freed, because it must first be removed from the tree.
+ *
+ * The tree of a space with short-lived rows keeps its newest tuples, which are called *young*, waiting for much longer.
+ * One that is removed meanwhile never enters the tree. Young tuples reserve no nodes. Those come from the reserve of the
+ * memory budget, like the nodes of any write that has passed its check, so their insert cannot fail either.
  */
 import type { MemoryBudget } from '../allocation/memory-budget.ts';
 import type { KeyOrder } from './key-order.ts';
 import { BATCH_MAX, Tree } from './tree.ts';
 
+/** At this many young tuples, the oldest enter the tree. This limits the pause of a read that has to insert them all. */
+export const YOUNG_MAX = 1024;
+
 export class QueuedTree {
   readonly #tree: Tree;
   readonly #order: KeyOrder;
   readonly #queue = new Uint32Array(BATCH_MAX);
-  #queued = 0;
+  /** The young tuples, oldest first, if the rows are short-lived. All tuples then wait here, and not in `#queue`. */
+  readonly #young: Set<number> | undefined;
+  #waiting = 0;
+  /** How many tuples may wait in `#queue` until it is next emptied. */
+  #capacity = 0;
 
-  constructor(order: KeyOrder, budget: MemoryBudget) {
+  constructor(order: KeyOrder, budget: MemoryBudget, isShortLived = false) {
     this.#tree = new Tree(order, budget);
     this.#order = order;
+    this.#young = isShortLived ? new Set() : undefined;
   }
 
   /** The tree with all its tuples. Reading this leaves the search key of the `KeyOrder` as it is. */
   get current(): Tree {
-    if (this.#queued > 0) this.flush();
+    if (this.#waiting > 0) this.flush();
     return this.#tree;
   }
 
   get size(): number {
-    return this.#tree.size + this.#queued;
+    return this.#tree.size + this.#waiting;
   }
 
   get searchedInserts(): number {
@@ -50,26 +62,55 @@ export class QueuedTree {
 
   /** Adds a tuple that is not in the tree yet. */
   insert(handle: number): void {
-    this.#queue[this.#queued++] = handle;
-    const canWait =
-      this.#queued < BATCH_MAX &&
-      this.#queued <= this.#tree.reservedInserts &&
-      this.#order.comparesQuickly(handle);
-    if (!canWait) this.flush();
+    if (this.#young !== undefined) return this.#insertYoung(this.#young, handle);
+    if (this.#waiting === 0) this.#capacity = Math.min(BATCH_MAX - 1, this.#tree.reservedInserts);
+    this.#queue[this.#waiting++] = handle;
+    if (this.#waiting > this.#capacity || !this.#order.comparesQuickly(handle)) this.flush();
   }
 
-  /** Inserts the queued tuples. This is a write even if a read causes it (see `critical-sections.ts`). */
+  /** Like `Tree.remove`. The young tuples stay as they are, except for this one. */
+  remove(probed: number): boolean {
+    const young = this.#young;
+    if (young === undefined) return this.current.remove(probed);
+    if (!young.delete(probed)) return this.#tree.remove(probed);
+    this.#waiting -= 1;
+    return true;
+  }
+
+  /** Inserts the waiting tuples. This is a write even if a read causes it (see `critical-sections.ts`). */
   flush(): void {
-    const count = this.#queued;
-    this.#queued = 0;
+    const young = this.#young;
+    if (young === undefined) this.#insertQueue(this.#waiting);
+    else while (young.size > 0) this.#insertOldest(young);
+  }
+
+  /** The waiting tuples are not read, because they may have been freed since their index was dropped. */
+  dispose(): void {
+    this.#waiting = 0;
+    this.#young?.clear();
+    this.#tree.dispose();
+  }
+
+  #insertYoung(young: Set<number>, handle: number): void {
+    young.add(handle);
+    this.#waiting += 1;
+    if (this.#waiting === YOUNG_MAX) this.#insertOldest(young);
+  }
+
+  #insertOldest(young: Set<number>): void {
+    let count = 0;
+    for (const handle of young) {
+      young.delete(handle);
+      this.#queue[count++] = handle;
+      if (count === BATCH_MAX) break;
+    }
+    this.#insertQueue(count);
+  }
+
+  #insertQueue(count: number): void {
+    this.#waiting -= count;
     // If inserts alternate with range reads, each is alone, and would only pay for the extra passes of a batch.
     if (count === 1) this.#tree.insert(this.#queue[0] as number);
     else this.#tree.insertAll(this.#queue, count);
-  }
-
-  /** The queued tuples are not read, because they may have been freed since their index was dropped. */
-  dispose(): void {
-    this.#queued = 0;
-    this.#tree.dispose();
   }
 }
