@@ -1,5 +1,6 @@
 /**
- * Reads ahead in a snapshot block or a WAL batch, to find a *group*: consecutive rows that store tuples in one space.
+ * Reads ahead in a snapshot block, a WAL batch or a chunk of a bucket transfer, to find a *group*: consecutive rows that
+ * store tuples in one space.
  *
  * Applied one by one, each row waits for a cache miss in the primary key's hash table. The hashes of a group are known
  * in advance, so those misses can overlap. Reading ahead changes no data and reports no damage. A group just ends before
@@ -37,11 +38,23 @@ export class RowGroup {
     return this.count === 0 ? undefined : space;
   }
 
+  /** Like `read`, for the concatenated tuples of a bucket transfer. Returns whether a group starts at `at`. */
+  readTuples(space: MemorySpace, tuples: Uint8Array, at: number): boolean {
+    this.count = 0;
+    if (!takesGroups(space)) return false;
+    for (let next = at; next !== NONE && next < tuples.length && this.count < ROWS_MAX; )
+      next = this.#addTuple(space, tuples, next);
+    return this.count > 0;
+  }
+
   /** Adds the row at `at` and returns its end, or returns `NONE` if the row does not belong to the group. */
   #add(space: MemorySpace, payload: Uint8Array, at: number): number {
     const spaceAt = locateSpace(payload, at);
     if (spaceAt === NONE || integerAt(payload, spaceAt) !== space.id) return NONE;
-    const start = skip(payload, spaceAt);
+    return this.#addTuple(space, payload, skip(payload, spaceAt));
+  }
+
+  #addTuple(space: MemorySpace, payload: Uint8Array, start: number): number {
     if (!isArrayAt(payload, start)) return NONE;
     const { check } = space;
     const end = check.locateToEnd(payload, start);

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import fc from 'fast-check';
+import { encode } from '../../../../net/core/msgpack/encode.ts';
 import { transact } from '../../../../test-doubles/reference-engine/random-steps.ts';
 import { SimulatedRowDatabase } from '../../../../test-doubles/simulated/simulated-row-database.ts';
 import { BUCKET_SPACE, bucketFormat, bucketIndexes } from '../../buckets/bucket-row.ts';
@@ -104,6 +105,31 @@ describe('rows that move between replica sets', () => {
       destination.write((tx) => tx.insert('numbered', [null, 1])),
       [4, 1],
     );
+  });
+
+  it('are checked one by one, although they are read in groups', () => {
+    const [source, destination] = [new Instance('memory'), new Instance('memory')];
+    source.become('active');
+    source.write((tx) => {
+      for (let id = 0; id < 150; id++) tx.insert('first', [id, 1, 'text']);
+    });
+    const limits = { bytes: 1e6, rows: 1000 };
+    const part = source.write(({ moving }) => moving.take([1], undefined, limits)).parts[0]!;
+    destination.become('receiving');
+    const rejected = [
+      [[149, 1, 'again'], 'DUPLICATE_KEY'],
+      [['id', 1, 'text'], 'TUPLE_INVALID'],
+      [[], 'TUPLE_INVALID'],
+    ] as const;
+    for (const [tuple, code] of rejected) {
+      const rows = Buffer.concat([part.rows, encode(tuple)]);
+      const transaction = destination.engine.begin();
+      assert.throws(() => transaction.moving.receive([{ ...part, rows }]), { code });
+      transaction.rollback();
+    }
+    destination.write(({ moving }) => moving.receive([part]));
+    destination.become('active');
+    assert.deepEqual(destination.rows(), source.rows());
   });
 
   const row = fc.tuple(

@@ -15,6 +15,7 @@ import type { IndexPart, SpaceDefinition } from '../../spaces/space-definition.t
 import type { MemoryRows } from '../memory-rows.ts';
 import { MemorySchema } from '../memory-schema.ts';
 import type { MemorySpace } from '../memory-space.ts';
+import { RowGroup } from '../row-group.ts';
 import { locateField } from '../tuples/raw-values.ts';
 import { walkBucket } from './bucket-walk.ts';
 import {
@@ -68,6 +69,7 @@ interface Taking {
  * collection after every 64 MiB of newly allocated buffers.
  */
 const writer = new MsgpackWriter();
+const group = new RowGroup();
 
 export class MovingRows {
   readonly #engine: MemoryRows;
@@ -175,14 +177,23 @@ export class MovingRows {
     for (const part of parts) {
       const space = this.#spaceOf(part);
       const { rows } = part;
-      for (let at = 0; at < rows.length; ) {
-        const end = skip(rows, at);
-        space.check.check(rows, at, end);
-        this.#engine.receive(space, rows, at, end);
-        at = end;
-      }
+      for (let at = 0; at < rows.length; ) at = this.#receiveGroup(space, rows, at);
       this.#passSequence(space, rows);
     }
+  }
+
+  /** Inserts the group of tuples that starts at `at`, or else that one tuple. Returns their end. */
+  #receiveGroup(space: MemorySpace, rows: Uint8Array, at: number): number {
+    const isGroup = group.readTuples(space, rows, at);
+    if (isGroup) space.primary().prefetchHashes(group.hashes, group.count);
+    let start = at;
+    for (let i = 0; i < (isGroup ? group.count : 1); i++) {
+      const end = isGroup ? (group.ends[i] as number) : skip(rows, start);
+      space.check.check(rows, start, end);
+      this.#engine.receive(space, rows, start, end);
+      start = end;
+    }
+    return start;
   }
 
   #spaceOf({ space: name, schema }: RowsOfSpace): MemorySpace {
