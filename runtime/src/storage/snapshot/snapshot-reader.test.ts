@@ -76,6 +76,14 @@ describe('verifying a snapshot', () => {
     }
   });
 
+  it('pauses between the blocks of one chunk, once it has passed on enough rows', async () => {
+    const seen: (number | 'pause')[] = [];
+    const onBlock = (payload: Uint8Array): void => void seen.push(payload.length);
+    const pause = async (): Promise<void> => void seen.push('pause');
+    assert.deepEqual(await read(FILE, { onBlock, pause }), WHOLE);
+    assert.deepEqual(seen, [5, 24, 'pause', 80, 9, 'pause']);
+  });
+
   it('locates every damaged byte and every cut, and can go on from the intact part', async () => {
     for (const [at, byte] of FILE.entries()) {
       for (const file of [FILE.with(at, byte ^ (1 << (at % 8))), FILE.subarray(0, at)]) {
