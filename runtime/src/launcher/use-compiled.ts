@@ -1,4 +1,7 @@
-/** The launcher preloads this file into an instance. It supplies the compiled code of the application's files. */
+/**
+ * The launcher preloads this file into an instance. It supplies the compiled code of the application's files, and
+ * spares Node the search for the runtime's own.
+ */
 import { readFileSync } from 'node:fs';
 import { registerHooks } from 'node:module';
 import { isMainThread } from 'node:worker_threads';
@@ -17,7 +20,27 @@ function useCompiled(file: string): void {
   });
 }
 
+/**
+ * The files of the bundle import each other about 700 times, and Node would examine the file system for each import. The
+ * hook ends at the first `require`, which comes after those imports, so that it never affects how CommonJS is resolved.
+ */
+function resolveBundle(): void {
+  const bundle = new URL('../', import.meta.url).href;
+  const hooks = registerHooks({
+    resolve(specifier, context, next) {
+      const { parentURL = '', conditions } = context;
+      if (!conditions.includes('import')) hooks.deregister();
+      else if (parentURL.startsWith(bundle) && /^\.\.?\/.*\.js$/.test(specifier))
+        return { url: new URL(specifier, parentURL).href, format: 'module', shortCircuit: true };
+      return next(specifier, context);
+    },
+  });
+}
+
 // The flag is removed, so that the application's child processes do not preload this file. Worker threads still do.
 process.execArgv = process.execArgv.filter((flag) => flag !== `--import=${import.meta.url}`);
 const file = isMainThread ? findCompiled(process.argv[1] ?? '') : undefined;
-if (file !== undefined) useCompiled(file);
+if (file !== undefined) {
+  useCompiled(file);
+  resolveBundle();
+}
