@@ -2,6 +2,7 @@
  * Runs the suites whose instances live in the test's own process. Each starts its own instances, and they share only the
  * loaded runtime, which takes longer to import than most of them take to run. They must leave no global state behind.
  */
+import './in-process/call-path.ts';
 import './in-process/changed-fields.ts';
 import './in-process/database-users.ts';
 import './in-process/declaration-pairs.ts';
