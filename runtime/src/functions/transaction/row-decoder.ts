@@ -104,11 +104,13 @@ export class RowDecoder {
   }
 
   #build(): Record<string, Value> {
-    const values = this.#values;
     this.#code ??= this.#shapes.codeOf(this.#names);
-    if (this.#code !== undefined) return this.#code.build(values);
-    return Object.fromEntries(this.#names.map((name, place) => [name, values[place] as Value]));
+    return this.#code?.build(this.#values) ?? objectOf(this.#names, this.#values);
   }
+}
+
+function objectOf(names: readonly string[], values: readonly Value[]): Record<string, Value> {
+  return Object.fromEntries(names.map((name, place) => [name, values[place] as Value]));
 }
 
 /** Whether `text` is an ASCII string of under 32 characters, and the value at `at` is that string. */
