@@ -123,10 +123,10 @@ export class StorageRowAccess implements RowAccess {
 
   #renew(): void {
     this.forget();
-    const leader = this.#options.requireWritable();
+    // The lease may expire right after this check. `committed` must not throw then, because the rows are already applied.
+    this.#leader = this.#options.requireWritable();
     const current = this.#options.leadership.current();
     if (current.kind !== 'leader') return;
-    this.#leader = leader;
     this.#untilMs = current.deadlineMs;
     const { clock } = this.#options;
     this.#wallFromMs = clock.wallMs();
