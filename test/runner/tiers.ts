@@ -108,6 +108,7 @@ const LOCAL = [
   'test/simulation/{features,world/machine}/*.test.ts',
   'test/fuzz/*.test.ts',
   'runtime/src/server/iproto/fuzzed-frames.test.ts',
+  'runtime/src/server/iproto/session-runs.test.ts',
   'runtime/src/instance/tests/{config-guard,job-services,json-numbers,outside-workers,route-paths,route-rights,standby,users}.test.ts',
   'test/bench/client.test.ts',
   'examples/*/test/*.test.ts',

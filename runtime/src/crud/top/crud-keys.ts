@@ -3,6 +3,7 @@ import { COVERED_RANGE } from '../../net/core/iproto/covered-range.ts';
 import { EACH_KEY } from '../../net/core/iproto/each-key.ts';
 import { requestType } from '../../net/core/iproto/protocol.ts';
 import type { IprotoRequest } from '../../net/core/iproto/request.ts';
+import type { RequestRun } from '../../net/core/iproto/request-run.ts';
 import { isArrayAt } from '../../net/core/msgpack/skip.ts';
 import type { Value } from '../../net/core/values/values.ts';
 import type { MemorySpace } from '../../storage/core/memory/memory-space.ts';
@@ -52,6 +53,16 @@ export class CrudKeys {
     const hasKey = type === requestType.UPDATE || type === requestType.DELETE;
     if (this.#busy.isDue())
       this.#record(space, hasKey ? { bytes, at: keyAt, index } : { bytes, at: tupleAt });
+  }
+
+  /** Like `plainRead` or `plainWrite`, for the first `count` requests of a run. */
+  plainRun({ type, space, bytes, starts, index, iterator }: RequestRun, count: number): void {
+    for (let i = 0; i < count; i++) {
+      if (!this.#busy.isDue()) continue;
+      const at = starts[i] as number;
+      const isRead = type === requestType.SELECT;
+      this.#record(space, isRead ? { bytes, at, index, iterator } : { bytes, at });
+    }
   }
 
   read(request: GetRequest | CountRequest): void {

@@ -32,15 +32,20 @@ export class ForwardedRequests {
     this.#session = session;
   }
 
+  /** Returns the connection to the leader if requests of this type are being forwarded. */
+  leaderFor(type: number): PeerConnection | undefined {
+    const isLocal =
+      this.#session.isLink || (type === requestType.SELECT && this.pendingBytes === 0);
+    return isLocal ? undefined : this.#context.leaderLink();
+  }
+
   /**
    * Forwards a request to the leader, or returns false if it must run locally. Throws if the user lacks the grant.
    * `end` is the end of the request's frame.
    */
   take(request: IprotoRequest, end: number): boolean {
     const session = this.#session;
-    if (session.isLink || (request.type === requestType.SELECT && this.pendingBytes === 0))
-      return false;
-    const connection = this.#context.leaderLink();
+    const connection = this.leaderFor(request.type);
     // A transaction needs local access to the rows, so it cannot be forwarded.
     if (
       connection === undefined ||

@@ -18,9 +18,6 @@ import type { RawValue } from './tuples/raw-values.ts';
 /** The iterator numbers of the binary protocol. */
 export const iterators = { EQ: 0, REQ: 1, ALL: 2, LT: 3, LE: 4, GE: 5, GT: 6 } as const;
 
-const downward: ReadonlySet<number> = new Set([iterators.REQ, iterators.LE, iterators.LT]);
-const strict: ReadonlySet<number> = new Set([iterators.GT, iterators.LT]);
-
 export interface Range {
   bytes: Uint8Array;
   iterator: number;
@@ -28,6 +25,17 @@ export interface Range {
   keyParts: number;
   /** The offset in `bytes` of the tuple after which this page of results starts, or -1 for the first page. */
   afterAt: number;
+  /** The leaf in which the search for the key ends, if `Tree.findLeaves` has already found it. */
+  leaf?: number;
+}
+
+/** Whether an iteration starts after the entries that equal its key, and not before them. */
+export function startsBehindKey(iterator: number): boolean {
+  return iterator === iterators.GT || iterator === iterators.LE || iterator === iterators.REQ;
+}
+
+function isDownward(iterator: number): boolean {
+  return iterator === iterators.REQ || iterator === iterators.LE || iterator === iterators.LT;
 }
 
 export class Selection {
@@ -54,11 +62,10 @@ export class Selection {
     if (index.definition.type === 'hash') checkHashRange(space, index, range);
     this.#index = index;
     this.#paths = index instanceof PathIndex ? index : undefined;
-    this.#isDownward = downward.has(iterator);
+    this.#isDownward = isDownward(iterator);
     // An empty key is a prefix of every key, so it matches all rows, even with GT or LT.
     const isEverything = keyParts === 0;
-    const isStrict = !isEverything && strict.has(iterator);
-    const fromUpper = this.#isDownward !== isStrict;
+    const fromUpper = startsBehindKey(iterator);
     this.#isEqual = !isEverything && (iterator === iterators.EQ || iterator === iterators.REQ);
     this.#isAtEnd = false;
     if (range.afterAt >= 0) this.#startBehind(space, range, fromUpper);
@@ -76,12 +83,15 @@ export class Selection {
     return handle;
   }
 
-  /** Writes up to `most` handles into `handles`, and returns how many it wrote. */
-  fill(handles: Uint32Array, most: number): number {
+  /** Writes up to `most` handles into `handles`, from position `at` on, and returns how many it wrote. */
+  fill(handles: Uint32Array, most: number, at = 0): number {
+    const isPlain = this.#hiding === undefined && this.#paths === undefined && !this.#isEqual;
+    if (isPlain && !this.#isDownward && !this.#isAtEnd)
+      return (this.#index as MemoryIndex).tree.copyForward(this.#place, handles, at, most);
     for (let count = 0; count < most; count++) {
       const handle = this.next();
       if (handle === 0) return count;
-      handles[count] = handle;
+      handles[at + count] = handle;
     }
     return most;
   }
@@ -125,7 +135,8 @@ export class Selection {
   #startAtKey(range: Range, fromUpper: boolean): void {
     const { order, tree } = this.#index as MemoryIndex;
     order.probeKey(range.bytes, range.keyAt, range.keyParts);
-    tree.seek(fromUpper, this.#place);
+    if (range.leaf === undefined) tree.seek(fromUpper, this.#place);
+    else tree.seekIn(range.leaf, fromUpper, this.#place);
   }
 
   #startBehind(space: MemorySpace, range: Range, fromUpper: boolean): void {
@@ -164,9 +175,9 @@ export function entryAfter({ check }: MemorySpace, index: PathIndex, range: Rang
 export function isInRange(index: PathIndex, range: Range, entry: RawValue): boolean {
   const { bytes, keyAt, keyParts, iterator } = range;
   const side = index.entries.compareKeys(entry, { bytes, at: keyAt }, keyParts);
-  if (side === 0) return keyParts === 0 || !strict.has(iterator);
+  if (side === 0) return keyParts === 0 || (iterator !== iterators.GT && iterator !== iterators.LT);
   if (iterator === iterators.EQ || iterator === iterators.REQ) return false;
-  return downward.has(iterator) ? side < 0 : side > 0;
+  return isDownward(iterator) ? side < 0 : side > 0;
 }
 
 /** Rejects anything but a full-key lookup or a full scan, because a hash index guarantees no order. */
