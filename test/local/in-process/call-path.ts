@@ -111,7 +111,7 @@ async function countDuring(work: () => Promise<void>): Promise<Counts> {
   let [promises, timers] = [0, 0];
   const hook = createHook({ init: (_id, type) => void (timers += Number(type === 'Timeout')) });
   hook.enable();
-  const stopPromises = promiseHooks.onInit(() => void promises++) as () => void;
+  const stopPromises = promiseHooks.onInit(() => (promises += 1)) as () => void;
   try {
     await work();
   } finally {
@@ -175,7 +175,7 @@ describe('calls through a router that leads half of the buckets', () => {
         values.set(id, values.get(id)! + (step.adds ?? 0));
         const outcome = step
           .call({ id, tag: ++tag })
-          .catch((error: { code: string }) => error.code);
+          .catch((error: unknown) => (error as { code: string }).code);
         return { id, tag, step, outcome, expected: step.error ?? values.get(id) };
       });
       assert.deepEqual(

@@ -27,7 +27,7 @@ export class PeerResponder implements Responder, ReplyHead {
   respond(response: Value): void {
     // A later request's commit can release this response while the reply to that request is half written.
     if (this.#session.isWorking && !this.#isStarting)
-      return queueMicrotask(() => this.respond(response));
+      return void Promise.resolve().then(() => this.respond(response));
     this.#session.callReturns(this, [response]);
   }
 }

@@ -199,11 +199,15 @@ export class Backlog<T extends Waiting> implements Usage {
   }
 
   #count(lane: Usage, flow: Usage, { bytes }: T, sign: 1 | -1): void {
-    for (const usage of [this, lane, flow]) {
-      usage.calls += sign;
-      usage.bytes += sign * bytes;
-    }
+    count(this, bytes, sign);
+    count(lane, bytes, sign);
+    count(flow, bytes, sign);
   }
+}
+
+function count(usage: Usage, bytes: number, sign: 1 | -1): void {
+  usage.calls += sign;
+  usage.bytes += sign * bytes;
 }
 
 function mayStart<T>({ items }: Flow<T>): boolean {

@@ -135,7 +135,8 @@ export class RoutedCalls {
       value = await this.#repeat(sending, await Promise.resolve(first));
     } catch (error) {
       this.#count(call, -1);
-      return done.reject(error);
+      done.reject(error);
+      return;
     }
     this.#count(call, -1);
     done.resolve(value);

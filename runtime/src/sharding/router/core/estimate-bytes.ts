@@ -10,8 +10,9 @@ export function estimateBytes(value: unknown): number {
   if (ArrayBuffer.isView(value)) return OF_ENTRY + value.byteLength;
   if (typeof value !== 'object' || value === null) return OF_SCALAR;
   let bytes = OF_ENTRY;
-  for (const [key, part] of Object.entries(value)) {
-    bytes += OF_SCALAR + (Array.isArray(value) ? 0 : key.length) + estimateBytes(part);
-  }
+  if (Array.isArray(value)) for (const item of value) bytes += OF_SCALAR + estimateBytes(item);
+  else
+    for (const key in value)
+      bytes += OF_SCALAR + key.length + estimateBytes((value as Record<string, unknown>)[key]);
   return bytes;
 }
