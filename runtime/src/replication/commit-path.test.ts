@@ -38,8 +38,12 @@ interface Setup {
   readonly replyBytes?: number;
 }
 
-function fixed(current: () => Leadership): LeadershipPort {
-  return { current, onChange: () => () => undefined, proposeInSync: async () => 'unknown' };
+function fixed(current: () => Leadership, proposals: (readonly Seat[])[] = []): LeadershipPort {
+  const proposeInSync: LeadershipPort['proposeInSync'] = async (seats) => {
+    proposals.push(seats);
+    return 'unknown';
+  };
+  return { current, onChange: () => () => undefined, proposeInSync };
 }
 
 class Pair implements AsyncDisposable {
@@ -49,6 +53,8 @@ class Pair implements AsyncDisposable {
   /** What the follower has done. A pull appears as its method. */
   readonly steps: string[] = [];
   readonly fatal: unknown[] = [];
+  /** The in-sync sets that the leader has proposed. */
+  readonly proposals: (readonly Seat[])[] = [];
   sleeps = 0;
   isDiskFull = false;
   isDiskBroken = false;
@@ -71,7 +77,10 @@ class Pair implements AsyncDisposable {
     const deadlineMs = Number.POSITIVE_INFINITY;
     this.leader = this.#storage(1, {
       disk: this.#disk(),
-      leadership: fixed(() => ({ kind: 'leader', term: 1, deadlineMs, inSync: this.inSync })),
+      leadership: fixed(
+        () => ({ kind: 'leader', term: 1, deadlineMs, inSync: this.inSync }),
+        this.proposals,
+      ),
     });
     this.follower = this.#storage(2, {
       disk: this.#recorded(this.#disk()),
@@ -305,6 +314,19 @@ describe('a leader', () => {
     assert.equal(leader.position.sequence, sequence + 1);
     await pair.settled(Promise.all(writes));
     assert.equal(pair.steps.filter((step) => step === 'apply').length, 2, 'two batches');
+  });
+
+  it('drops a silent follower soon after a data request has ended its idle time', async () => {
+    await using pair = await Pair.start();
+    const { store } = pair.leader.copies;
+    await pair.settled(pair.clock.sleep(3000));
+    pair.isDiskBroken = true;
+    // The reply to a data request is held by its session, so the leader learns of the write only from the append.
+    const transaction = store.engine.begin();
+    transaction.insert('rows', [1]);
+    store.commit(transaction, 1);
+    await pair.settled(pair.clock.sleep(2500));
+    assert.deepEqual(pair.proposals[0], [seatOf(1)]);
   });
 
   it('and its follower set no timer for a commit', async () => {
