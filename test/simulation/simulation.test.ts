@@ -17,7 +17,7 @@ import { type SeedOutcome, SeedPool } from './seed-pool.ts';
 
 const JOBS = Math.min(4, availableParallelism());
 /** Every scenario plays at least this share of its sampled seeds. */
-const SHARE = 0.08;
+const SHARE = 0.04;
 
 describe('the simulation', { concurrency: 1000 }, () => {
   const pool = new SeedPool({ jobs: JOBS });

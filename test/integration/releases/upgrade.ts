@@ -59,7 +59,7 @@ interface UpgradeOptions {
   readonly spec?: object;
   /** If this is given, one follower is first upgraded, tested with this function, and rolled back. */
   readonly beforeRollback?: MixedSetTest;
-  /** CI rolls out over the last two releases, and starts on the state folders of the others. */
+  /** CI rolls out over the last release, and starts on the state folders of the others. */
   readonly isSoakOnly?: boolean;
 }
 

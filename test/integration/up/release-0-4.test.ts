@@ -4,7 +4,7 @@ import { CATALOG_APPLICATION } from '../../local/fixtures/releases/shop.ts';
 import { CATALOG_LAYOUT } from '../../local/fixtures/releases/stock.ts';
 import type { Release } from '../releases/release.ts';
 import { testRepair } from '../releases/rollback.ts';
-import { testBackups } from '../releases/stored-data.ts';
+import { testBackups, testStateFolder } from '../releases/stored-data.ts';
 import { testUpgrade } from '../releases/upgrade.ts';
 
 const release: Release = {
@@ -16,10 +16,12 @@ const release: Release = {
 };
 
 describe('the data that release 0.4.0 wrote', () => {
+  testStateFolder(release);
   testBackups(release, 'last');
 });
 
 testUpgrade(release, {
   spec: { rollout: { maxConcurrentReplicaSets: 2 } },
   beforeRollback: testRepair,
+  isSoakOnly: true,
 });
