@@ -1,0 +1,123 @@
+/**
+ * Tests pipelined calls beside instances of 0.5.0. There is a router of each version, and each storage replica set has a
+ * member of each. CI mixes these versions in the rollout of `up/release-0-5.test.ts`.
+ */
+import assert from 'node:assert/strict';
+import { cpSync, mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { it } from 'node:test';
+import { pathToFileURL } from 'node:url';
+import { type Client, connect } from '@tonearm/runtime/client';
+import { RUNTIME_VERSION } from '../../../runtime/src/instance/runtime-version.ts';
+import { LocalCluster } from '../../support/clusters/local-cluster.ts';
+import { extractRuntime, hasCommit } from '../../support/released-runtime.ts';
+import { onlyInSoak } from '../../support/soak.ts';
+import { waitUntil } from '../../support/wait-until.ts';
+import type { tallying } from '../fixtures/mixed-tallies.ts';
+import { tallies } from '../fixtures/tally-space.ts';
+
+const COMMIT = 'bfd9539f';
+const [OLD, NEW] = ['0.5.0-dev', RUNTIME_VERSION];
+const FIXTURES = path.resolve(import.meta.dirname, '../fixtures');
+const RELEASED = new Set(['router-0', 'storage-1-0', 'storage-2-1']);
+const WRITERS_PER_CLIENT = 8;
+const TIMEOUT_MS = 120_000;
+
+/** Increments a tally of its own, and reads it back with crud. Odd writers use idempotency keys. */
+class Writer {
+  count = 0;
+  isStopped = false;
+  readonly ended: Promise<void>;
+
+  constructor(client: Client, id: number) {
+    this.ended = this.#run(client, id);
+  }
+
+  async #run(client: Client, id: number): Promise<void> {
+    const role = client.role<typeof tallying>('app.roles.storage');
+    while (!this.isStopped) {
+      const value = this.count + 1;
+      const options = id % 2 === 1 ? { idempotencyKey: String(value) } : {};
+      assert.equal(await role.increment({ id }, options), value);
+      assert.deepEqual(await client.space(tallies).get(id), { id, value });
+      this.count = value;
+    }
+  }
+}
+
+const skip =
+  onlyInSoak.skip ||
+  (!hasCommit(COMMIT) && `this clone lacks ${COMMIT}: run git fetch --unshallow`);
+
+it('serves routed and direct clients beside 0.5.0, through failovers and bucket moves', {
+  skip,
+}, async (t) => {
+  await using running = new AsyncDisposableStack();
+  const folder = mkdtempSync(path.join(tmpdir(), 'tonearm-mixed-'));
+  running.defer(() => rmSync(folder, { recursive: true, force: true }));
+  const tree = extractRuntime(COMMIT, folder, []);
+  for (const file of ['mixed-tallies.ts', 'tally-space.ts'])
+    cpSync(path.join(FIXTURES, file), path.join(tree, file));
+  const old = {
+    args: [path.join(tree, 'runtime/dist/launcher/main.js'), path.join(tree, 'mixed-tallies.ts')],
+    environment: { IS_RELEASED: 'true' },
+  };
+  const cluster = running.use(
+    await LocalCluster.start({
+      provider: 'stateboard',
+      routers: 2,
+      storages: [2, 2],
+      bucketCount: 30,
+      application: path.join(FIXTURES, 'mixed-tallies.ts'),
+      commandOf: (name) => (RELEASED.has(name) ? old : undefined),
+    }),
+  );
+  const oldClient = pathToFileURL(path.join(tree, 'runtime/dist/client/index.js')).href;
+  const released = (await import(oldClient)) as { readonly connect: typeof connect };
+  const clients: Client[] = [];
+  for (const { addresses, password } of cluster.routers) {
+    const routed = { addresses, password, timeoutMs: TIMEOUT_MS };
+    clients.push(
+      running.use(await connect(routed)),
+      running.use(await connect({ ...routed, direct: true, directFunctions: true })),
+      running.use(await released.connect({ ...routed, direct: true })),
+    );
+  }
+  const writers = Array.from(
+    { length: WRITERS_PER_CLIENT * clients.length },
+    (_, id) => new Writer(clients[Math.floor(id / WRITERS_PER_CLIENT)]!, id),
+  );
+  const ended = Promise.all(writers.map((writer) => writer.ended));
+  running.defer(async () => {
+    for (const writer of writers) writer.isStopped = true;
+    await ended;
+  });
+  const advance = (): Promise<unknown> => {
+    const goals = writers.map(({ count }) => count + 20);
+    const isReached = (): boolean => writers.every(({ count }, at) => count >= goals[at]!);
+    return Promise.race([ended, waitUntil('every writer advances', isReached, TIMEOUT_MS)]);
+  };
+  const leaderVersions = (): Promise<readonly string[]> =>
+    Promise.all(
+      [0, 1].map(async (set) => (await (await cluster.settled(set)).status()).runtimeVersion),
+    );
+
+  await advance();
+  assert.deepEqual(await leaderVersions(), [OLD, NEW]);
+  for (const set of [0, 1]) {
+    const leader = await cluster.settled(set);
+    await leader.killDataProcess();
+    await advance();
+    leader.start();
+    await cluster.ready([leader]);
+  }
+  assert.deepEqual(await leaderVersions(), [NEW, OLD]);
+  await cluster.weigh(1, 0);
+  await cluster.holds(30, 0);
+  await advance();
+  await cluster.weigh(1, 1);
+  await cluster.holds(15, 15);
+  await advance();
+  t.diagnostic(`${writers.reduce((sum, { count }) => sum + count, 0)} increments`);
+});
