@@ -8,6 +8,7 @@
 import { decode } from '../../net/core/msgpack/decode.ts';
 import { MsgpackWriter } from '../../net/core/msgpack/encode.ts';
 import type { Tuple, Value } from '../../net/core/values/values.ts';
+import { INTENT_SPACE } from './buckets/lock-spaces.ts';
 import type { FieldFormat } from './spaces/field-types.ts';
 import { hasPaths } from './spaces/index-paths.ts';
 import type { Integer, SequenceDefinition } from './spaces/sequences.ts';
@@ -60,6 +61,8 @@ const ALTER_SPACE = 12;
  */
 const CREATE_PATH_SPACE = 13;
 const CREATE_PATH_INDEX = rowKinds.createPathIndex;
+/** This is `CREATE_SPACE` for `_intent`. Version 0.5.0 would write to locked buckets, so it must stop here too. */
+const CREATE_INTENT_SPACE = 15;
 
 /**
  * Converts between `Row` objects and MessagePack. A UUID is a string in JavaScript, and only its field's type marks it
@@ -111,10 +114,8 @@ function toArray(row: Row): readonly Value[] {
       return [REPLACE, row.space, row.tuple];
     case 'delete':
       return [DELETE, row.space, row.key];
-    case 'create-space': {
-      const kind = row.definition.indexes.some(hasPaths) ? CREATE_PATH_SPACE : CREATE_SPACE;
-      return [kind, row.definition as unknown as Value];
-    }
+    case 'create-space':
+      return [kindToCreate(row.definition), row.definition as unknown as Value];
     case 'drop-space':
       return [DROP_SPACE, row.space];
     case 'create-index': {
@@ -128,6 +129,11 @@ function toArray(row: Row): readonly Value[] {
     default:
       return otherToArray(row);
   }
+}
+
+function kindToCreate({ name, indexes }: SpaceDefinition): number {
+  if (name === INTENT_SPACE) return CREATE_INTENT_SPACE;
+  return indexes.some(hasPaths) ? CREATE_PATH_SPACE : CREATE_SPACE;
 }
 
 type OtherRow = Extract<
@@ -163,6 +169,7 @@ function fromArray(row: readonly unknown[]): Row {
       return { kind: 'delete', space: first as number, key: second as readonly Value[] };
     case CREATE_SPACE:
     case CREATE_PATH_SPACE:
+    case CREATE_INTENT_SPACE:
       return { kind: 'create-space', definition: first as SpaceDefinition };
     case DROP_SPACE:
       return { kind: 'drop-space', space: first as number };

@@ -1,6 +1,5 @@
 import { errorNumber } from '../../../foundation/error-numbers.ts';
 import { ClusterError } from '../../../foundation/errors.ts';
-import { BUCKET_SPACE } from '../buckets/bucket-row.ts';
 import type { Integer, SequenceDefinition } from '../spaces/sequences.ts';
 import type { SpaceDefinition } from '../spaces/space-definition.ts';
 import type { BucketTable } from './buckets/bucket-table.ts';
@@ -36,14 +35,13 @@ export class Catalog {
     this.#highestId = Math.max(this.#highestId, space.id);
     this.#byName.set(space.name, space);
     this.#byId.set(space.id, space);
-    if (space.name !== BUCKET_SPACE) return;
-    this.#buckets.follow(space.indexes.length === 0 ? [] : space.handles());
+    this.#buckets.mirrorOf(space.name)?.follow(space.indexes.length === 0 ? [] : space.handles());
   }
 
   remove(space: MemorySpace): void {
     this.#byName.delete(space.name);
     this.#byId.delete(space.id);
-    if (space.name === BUCKET_SPACE) this.#buckets.forget();
+    this.#buckets.mirrorOf(space.name)?.forget();
   }
 
   /** Changes the name or format of a space. */

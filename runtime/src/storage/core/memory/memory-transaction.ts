@@ -34,6 +34,7 @@ import { writeKey, writeTuple } from '../spaces/write-values.ts';
 import type { Arena } from './allocation/arena.ts';
 import { liveMemoryBytes } from './allocation/live-memory.ts';
 import { countHidden } from './buckets/bucket-walk.ts';
+import { HeldRows } from './buckets/held-rows.ts';
 import { MovingRows } from './buckets/moving-rows.ts';
 import { EncodedRows } from './encoded-rows.ts';
 import { engineStats, type SpaceStats } from './engine-stats.ts';
@@ -86,6 +87,12 @@ export class MemoryTransaction implements OpenTransaction {
   get moving(): MovingRows {
     assert(!this.#ended, 'a transaction must not be used after it ends');
     return new MovingRows(this.#engine, this.touched);
+  }
+
+  /** The operations on the held writes of a locked bucket. */
+  get held(): HeldRows {
+    assert(!this.#ended, 'a transaction must not be used after it ends');
+    return new HeldRows(this.#engine, this.touched);
   }
 
   /** The operations on reference spaces. */

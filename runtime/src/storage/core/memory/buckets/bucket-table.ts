@@ -11,8 +11,10 @@ import { type BucketStatus, bucketStatuses } from '../../../../contract/sharding
 import { lastIndexOfByte } from '../../../../foundation/node/native-bytes.ts';
 import { decode } from '../../../../net/core/msgpack/decode.ts';
 import { type BucketCover, bucketMark } from '../../buckets/bucket-cover.ts';
-import { type BucketRow, fromBucketTuple } from '../../buckets/bucket-row.ts';
+import { BUCKET_SPACE, type BucketRow, fromBucketTuple } from '../../buckets/bucket-row.ts';
+import { INTENT_SPACE } from '../../buckets/lock-spaces.ts';
 import type { Arena } from '../allocation/arena.ts';
+import { type LockSignals, LockTable } from './lock-table.ts';
 
 /**
  * A status is stored as its position in this list plus one. The readable statuses (`active` to `sending`) are adjacent,
@@ -36,11 +38,15 @@ const BUCKETS_MOST = 1_000_000;
 /** Below this share of all buckets, searching for each is faster than a loop over the table. */
 const FEW_SHARE = 1 / 128;
 
+/** A table that is told of every change of a system space. */
+export type Mirror = Pick<BucketTable, 'follow' | 'forget' | 'stored' | 'removed'>;
+
 export class BucketTable {
   /** Increases whenever the set of readable buckets changes. */
   version = 1;
   /** The number of buckets whose rows are hidden from reads, because they are arriving or have been sent away. */
   hiddenCount = 0;
+  readonly locks: LockTable;
   readonly #arena: Arena;
   #codes = new Uint8Array(0);
   /** The handle of each bucket's `_bucket` row. */
@@ -50,8 +56,9 @@ export class BucketTable {
   #coverCount = 0;
   #coverSum = 0;
 
-  constructor(arena: Arena) {
+  constructor(arena: Arena, lockSignals?: LockSignals) {
     this.#arena = arena;
+    this.locks = new LockTable(arena, lockSignals);
   }
 
   /** Whether the `_bucket` space exists. */
@@ -84,6 +91,11 @@ export class BucketTable {
   isWritable(id: number): boolean {
     const code = this.#codes[id];
     return code === ACTIVE || code === PINNED || !this.#isThere;
+  }
+
+  /** Whether the application's rows and jobs can be written: the bucket is writable, and not locked. */
+  takesWrites(id: number): boolean {
+    return this.isWritable(id) && !this.locks.rejects(id);
   }
 
   isReadable(id: number): boolean {
@@ -144,6 +156,12 @@ export class BucketTable {
       else ranges.push({ first: id, last: id });
     }
     return ranges;
+  }
+
+  /** Returns the table that mirrors a space, if one does. */
+  mirrorOf(space: string): Mirror | undefined {
+    if (space === INTENT_SPACE) return this.locks;
+    return space === BUCKET_SPACE ? this : undefined;
   }
 
   /** Rebuilds the table from the rows of a `_bucket` space that was just added to the catalog. */

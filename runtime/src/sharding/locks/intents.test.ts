@@ -1,0 +1,96 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { decode } from '../../net/core/msgpack/decode.ts';
+import { holdFor, LockedEngine } from '../../test-doubles/storages/locked-engine.ts';
+import { applyIntent, discardIntent, readIntent, runHeld, storeIntent } from './intents.ts';
+import { keepLockSpaces } from './lock-spaces.ts';
+
+const LOCKED = { code: 'BUCKET_MOVING', message: /Bucket 1 is locked/ };
+
+describe('held writes', () => {
+  for (const engine of ['memory', 'disk'] as const) {
+    it(`stay invisible until they are applied, also on a follower (${engine})`, async () => {
+      const leader = await LockedEngine.open(engine);
+      leader.now((rows) => {
+        rows.insert('wallets', ['ann', 1, 10]);
+        rows.insert('wallets', ['bob', 1, 5]);
+      });
+      leader.hold(1, (rows) => rows.update('wallets', ['ann'], [['+', 'balance', 1]]));
+      const seen = leader.hold(1, (rows) => {
+        rows.delete('wallets', ['bob']);
+        rows.insert('wallets', ['cy', 1, 0]);
+        return rows.update('wallets', ['ann'], [['+', 'balance', 1]]);
+      });
+      assert.deepEqual(seen, ['ann', 1, 12]);
+      assert.deepEqual(leader.balances(), { ann: 10, bob: 5 });
+      const follower = leader.follower();
+      for (const copy of [leader, follower]) {
+        assert.throws(() => copy.now((rows) => rows.insert('wallets', ['di', 1, 0])), LOCKED);
+        assert.throws(() => copy.now((rows) => rows.delete('wallets', ['ann'])), LOCKED);
+        assert.throws(() => copy.now((rows) => rows.replace('wallets', ['ann', 2, 0])), LOCKED);
+        copy.now((rows) => rows.insert('wallets', ['eve', 2, 0]));
+        copy.now((rows) => rows.insert('_decision', [1, 'a', [], 0, 'f', null]));
+        copy.isReadOnly = true;
+        copy.now((rows) => applyIntent(rows, 1));
+        assert.deepEqual(copy.balances(), { ann: 12, cy: 0, eve: 0 });
+        assert.equal(copy.engine.buckets.locks.count, 0);
+      }
+    });
+  }
+
+  it('keep their lock if a row has changed, or the transaction is rolled back', async () => {
+    const leader = await LockedEngine.open();
+    const { writes } = leader.now((rows) =>
+      runHeld(rows, 1, () => rows.insert('wallets', ['ann', 1, 1])),
+    );
+    leader.now((rows) => rows.insert('wallets', ['ann', 1, 7]));
+    leader.now((rows) => storeIntent(rows, { ...holdFor(1), keys: [['ann']], writes }));
+    assert.throws(() => leader.now((rows) => applyIntent(rows, 1)), /its row has changed/);
+    const { locks } = leader.engine.buckets;
+    assert.deepEqual([locks.holdsKey(1, ['ann']), locks.holdsKey(1, ['bob'])], [true, false]);
+    leader.now((rows) => discardIntent(rows, 1));
+    assert.equal(
+      leader.now((rows) => readIntent(rows, 1)),
+      undefined,
+    );
+    assert.deepEqual(leader.balances(), { ann: 7 });
+  });
+
+  it('are rejected if they might not apply', async () => {
+    const leader = await LockedEngine.open();
+    assert.throws(
+      () => leader.hold(1, (rows) => rows.insert('wallets', ['ann', 2, 0])),
+      /own bucket/,
+    );
+    assert.throws(
+      () => leader.hold(1, (rows) => rows.insert('wallets', ['a'.repeat(300_000), 1, 0])),
+      /may write 262144 bytes/,
+    );
+    assert.throws(() => leader.hold(3, () => 0), { code: 'BUCKET_MOVING', message: /is moving/ });
+    leader.now((rows) => rows.createIndex('wallets', { name: 'balance', parts: ['balance'] }));
+    assert.throws(
+      () => leader.hold(1, (rows) => rows.insert('wallets', ['ann', 1, 0])),
+      /unique index "balance" lacks the sharding key/,
+    );
+    assert.deepEqual(leader.balances(), {});
+    assert.equal(leader.engine.buckets.locks.count, 0);
+  });
+});
+
+describe('the spaces of locks', () => {
+  it('make a snapshot unreadable for earlier releases only while they are needed', async () => {
+    const leader = await LockedEngine.open();
+    const isNewFormat = (): boolean =>
+      (decode(leader.engine.scan(undefined, 1 << 20).payload) as number[][]).some(
+        ([kind]) => kind === 15,
+      );
+    leader.hold(1, () => 0);
+    assert.equal(await keepLockSpaces(leader, { hasSteps: false }), false);
+    assert.equal(isNewFormat(), true);
+    leader.now((rows) => discardIntent(rows, 1));
+    assert.equal(await keepLockSpaces(leader, { hasSteps: false }), true);
+    const capabilities = { has: () => false };
+    assert.equal(await keepLockSpaces(leader, { hasSteps: true, capabilities }), false);
+    assert.equal(isNewFormat(), false);
+  });
+});

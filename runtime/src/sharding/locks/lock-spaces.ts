@@ -1,0 +1,47 @@
+/** Creates `_intent` and `_decision` only where they are needed, because earlier releases cannot open data that has them. */
+import type { Capabilities } from '../../contract/shared-capabilities.ts';
+import { INTENT_SPACE, lockSpaces } from '../../storage/core/buckets/lock-spaces.ts';
+import type { MemoryTransaction } from '../../storage/core/memory/memory-transaction.ts';
+import type { BucketStorage } from '../buckets/bucket-storage.ts';
+
+export interface LockSpaceNeeds {
+  /** Whether any role of the application has steps. It need not run here, because a bucket can bring its decisions. */
+  readonly hasSteps: boolean;
+  /** Default: every instance has all. */
+  readonly capabilities?: Pick<Capabilities, 'has'> | undefined;
+}
+
+export function hasLockSpaces(reader: Pick<MemoryTransaction, 'space'>): boolean {
+  return reader.space(INTENT_SPACE) !== undefined;
+}
+
+/**
+ * Creates or drops both spaces on a leader, and returns whether they now are as the application needs them. If not, call
+ * it again later: an instance lacks the capability `bucket-locks`, or rows are left to settle.
+ */
+export async function keepLockSpaces(
+  storage: Pick<BucketStorage, 'read' | 'write'>,
+  { hasSteps, capabilities }: LockSpaceNeeds,
+): Promise<boolean> {
+  if ((await storage.read(hasLockSpaces, { consistency: 'local' })) === hasSteps) return true;
+  if (!hasSteps) return storage.write(dropIfEmpty, { isEssential: true });
+  if (capabilities?.has('bucket-locks') === false) return false;
+  await storage.write(create, { isEssential: true });
+  return true;
+}
+
+function create(rows: MemoryTransaction): void {
+  if (hasLockSpaces(rows)) return;
+  for (const { name, format, index } of lockSpaces) {
+    rows.createSpace(name, { format });
+    rows.createIndex(name, index);
+  }
+}
+
+function dropIfEmpty(rows: MemoryTransaction): boolean {
+  if (!hasLockSpaces(rows)) return true;
+  // Unlike `count`, this includes the decisions of a bucket that is still arriving.
+  if (lockSpaces.some(({ name }) => rows.bytesOf(name, 0) > 0)) return false;
+  for (const { name } of lockSpaces) rows.dropSpace(name);
+  return true;
+}
