@@ -8,6 +8,7 @@ import type { ClusterConfig } from '../contract/cluster-config.ts';
 import { ARCHIVE_FAILING, BACKUP_SECTION } from '../contract/recovery/backup.ts';
 import { Condition } from '../foundation/async/condition.ts';
 import { systemClock } from '../foundation/clock.ts';
+import type { ClockTrust } from '../foundation/clock-trust.ts';
 import { silentLogger } from '../foundation/logger.ts';
 import type { StorageService } from '../replication/storage-service.ts';
 import { NodeDisk } from '../storage/adapters/node-disk.ts';
@@ -20,6 +21,7 @@ import {
   chunkHeaderSchema,
   chunksOf,
   configsOf,
+  headSchema,
   keys,
 } from './core/layout.ts';
 import { WalArchiver } from './wal-archiver.ts';
@@ -93,7 +95,7 @@ async function open(t: TestContext, isStorage = true) {
       const read = await Promise.all(chunks.map(({ key }) => archive.read(key, chunkHeaderSchema)));
       return read.map(({ header }) => header.undated ?? []);
     },
-    lead(promisedTerm: number, historyKept = 20) {
+    lead(promisedTerm: number, historyKept = 20, clockTrust?: ClockTrust) {
       const storage = { copies, promisedTerm, isWritable: true, replicaSetUuid: SET };
       const archiver = new WalArchiver({
         ...{ clusterUuid: CLUSTER, clusterName: 'shop', clock, logger: silentLogger, stores },
@@ -102,6 +104,7 @@ async function open(t: TestContext, isStorage = true) {
           storesBuckets: () => isStorage,
           whyNotInSync: () => undefined,
         },
+        ...(clockTrust && { clockTrust }),
         configHistory: async () => configs.slice(0, historyKept),
         onChange: () => changes.push(time.nowMs),
         storage: storage as unknown as StorageService,
@@ -144,6 +147,27 @@ describe('the WAL archiver', () => {
     assert.deepEqual(await set.lead(2)(), []);
     assert.deepEqual(await set.archived(), ['1.1', '2.1', '3.1', '4.2']);
   });
+
+  for (const [title, nowMs, wanted] of [
+    ['dates nothing before the end of the archive during a tie', 92_000, [100_001, 100_000]],
+    ['goes by the tied clocks if all are far behind the archive', 50_000, [50_000, 50_000]],
+  ] as const) {
+    it(title, async (t) => {
+      const set = await open(t);
+      set.time.nowMs = 100_000;
+      await set.append(1, 1);
+      set.copies.inSyncEnd = 1;
+      await set.lead(1)();
+      set.time.nowMs = nowMs;
+      await set.append(2, 1);
+      set.copies.inSyncEnd = 2;
+      const tied = { tie: { lagMs: 0, leadMs: 8000 }, timeFor: () => nowMs, notBefore: () => 0 };
+      assert.deepEqual(await set.lead(2, 20, tied as unknown as ClockTrust)(), []);
+      const chunks = chunksOf(await set.archive.list(keys.wal(CLUSTER, SET)));
+      const { header } = await set.archive.read(keys.head(CLUSTER, SET), headSchema);
+      assert.deepEqual([chunks.at(-1)?.atMs, header.untilMs], wanted);
+    });
+  }
 
   it('archives the whole WAL of a replaced router, even if its term is lower', async (t) => {
     const set = await open(t, false);

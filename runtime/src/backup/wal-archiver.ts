@@ -31,7 +31,7 @@ import {
   takeoverOf,
 } from './core/saved-config.ts';
 import { hasOpenTransfers, siteKeys } from './core/sites.ts';
-import { followTie } from './core/tied-times.ts';
+import { followTie, isInFuture } from './core/tied-times.ts';
 import { samePosition } from './core/wal-chain.ts';
 import type { Stores } from './object-store.ts';
 import { hasData, uploadWal } from './upload-wal.ts';
@@ -326,6 +326,7 @@ export class WalArchiver {
     const until = store.history.at(storage.copies.inSyncEnd);
     this.#note();
     const before = session.head;
+    this.#marks.followArchive(before, untilMs);
     const config = await archiveConfigs(archive, this.#options, {
       config: before.config,
       untilMs: before.untilMs,
@@ -369,7 +370,8 @@ export class WalArchiver {
     const offsetMs = nowMs - clock.monotonicMs();
     const stepMs = session.offsetMs === undefined ? undefined : offsetMs - session.offsetMs;
     const ties = followTie(head, { nowMs, stepMs, leadMs: clockTrust?.tie?.leadMs ?? 0 });
-    return { untilMs: nowMs, offsetMs, ties };
+    const isHeld = clockTrust?.tie !== undefined && !isInFuture(head, nowMs);
+    return { untilMs: isHeld ? Math.max(nowMs, head.untilMs) : nowMs, offsetMs, ties };
   }
 
   /**

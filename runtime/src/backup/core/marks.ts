@@ -8,8 +8,9 @@
  * and a restore cannot stop between two of them.
  */
 import type { Position } from '../../contract/instance-status.ts';
-import type { Mark } from './layout.ts';
-import { SKEW_MS } from './tied-times.ts';
+import { comparePositions } from '../../replication/core/in-sync-entries.ts';
+import type { Head, Mark } from './layout.ts';
+import { isInFuture, SKEW_MS } from './tied-times.ts';
 
 /** Rows whose exact write times are unknown: those up to `sequence` were written between `sinceMs` and `byMs`. */
 export type Undated = readonly [sinceMs: number, byMs: number, sequence: number];
@@ -39,6 +40,8 @@ export class Marks {
   #formerOffsetMs = Number.NaN;
   #behindSinceMs: number | undefined;
   #wasTied = false;
+  /** Whether the clocks have been tied since `followArchive` last corrected the samples. */
+  #mayBeEarly = false;
 
   /**
    * Corrects the samples after the clocks of the whole cluster have been set back. Times never decrease, so all further rows
@@ -51,6 +54,7 @@ export class Marks {
     const jumpMs = Math.round(offsetMs - (this.#offsetMs ?? offsetMs));
     if (this.#wasTied && jumpMs > SKEW_MS) this.clear();
     this.#wasTied = isTied;
+    this.#mayBeEarly ||= isTied;
     if (jumpMs > JUMP_MS) this.#formerOffsetMs = offsetMs - jumpMs;
     if (jumpMs < -JUMP_MS) {
       this.#behindSinceMs ??= monotonicMs;
@@ -60,6 +64,21 @@ export class Marks {
     }
     this.#offsetMs = offsetMs;
     this.#behindSinceMs = undefined;
+  }
+
+  /**
+   * Dates the rows after the archive's end no earlier than that end, if they were sampled during a tie. Their clock may
+   * be behind the archive, and a restore to a time that is already archived would then fail or include them.
+   */
+  followArchive(head: Head, nowMs: number): void {
+    if (!this.#mayBeEarly || isInFuture(head, nowMs)) return;
+    const { position, untilMs } = head;
+    this.#mayBeEarly = this.#wasTied;
+    this.#samples = this.#samples.map((sample) =>
+      sample.atMs <= untilMs && comparePositions(sample.end, position) > 0
+        ? { ...sample, atMs: untilMs + 1 }
+        : sample,
+    );
   }
 
   #shiftFuture(nowMs: number, byMs: number): void {

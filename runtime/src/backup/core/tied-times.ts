@@ -1,11 +1,12 @@
 /**
  * Keeps restores to a point in time right when rows were archived during a tie between clocks.
  *
- * Rows are then dated by the agreed time, which is the earliest candidate that is not before the archive's end. Times in
- * the archive therefore never go back, and they are right if that clock is. If a later clock was right, they are too early,
- * and a restore would include writes from after its time. So the head records an open tie, and the leader that sees it end
- * records the period as misdated unless the agreed time has proven right. A restore makes up for a small error by stopping
- * that much earlier. A large error makes the period a gap, because the end of a tie does not tell its exact size.
+ * Rows are then dated by the agreed time, which is the earliest candidate that is at most `SKEW_MS` before the archive's
+ * end. The archive's time stands still until that clock has passed it, so it never goes back, and is right if that clock
+ * is. If a later clock was right, the times are too early, and a restore would include writes from after its time. So the
+ * head records an open tie, and the leader that sees it end records the period as misdated unless the agreed time has
+ * proven right. A restore makes up for a small error by stopping that much earlier. A large error makes the period a gap,
+ * because the end of a tie does not tell its exact size.
  */
 import { describeDuration } from '../../contract/clock-skew.ts';
 import type { Evidence, SetEvidence } from './evidence.ts';
@@ -29,6 +30,11 @@ export const SKEW_MS = 10_000;
 const SCATTER_MS = 2000;
 const PERIODS_MAX = 16;
 
+/** Whether the archive ends so far in the future that it was dated by wrong clocks, and so is no bound for new rows. */
+export function isInFuture({ untilMs }: Head, nowMs: number): boolean {
+  return untilMs > nowMs + SKEW_MS;
+}
+
 /** Returns what the next head says about ties. */
 export function followTie(head: Head, dating: Dating): Ties {
   const { tie, misdated, untilMs } = head;
@@ -46,7 +52,9 @@ function wasRight(tie: NonNullable<Head['tie']>, untilMs: number, dating: Dating
   // Clocks that were brought together gradually do not show which of them has moved.
   if (tie.leadMsMax - tie.leadMs > SCATTER_MS) return false;
   if (dating.stepMs !== undefined) return dating.stepMs <= SCATTER_MS;
-  return dating.nowMs + SCATTER_MS < untilMs + tie.leadMs;
+  // While the archive's time stands still, the agreed time is behind it.
+  const lastMs = untilMs < tie.sinceMs ? untilMs - SKEW_MS : untilMs;
+  return dating.nowMs + SCATTER_MS < lastMs + tie.leadMs;
 }
 
 function bounded(periods: Misdated): Misdated {

@@ -68,6 +68,12 @@ describe('after a tie between clocks', () => {
     assert.equal(errorAfter([HOUR_MS], HOUR_MS), HOUR_MS);
   });
 
+  it('a new leader cannot prove that from a time that stood still', () => {
+    const tie = { sinceMs: START_MS + 1, leadMs: 8000, leadMsMax: 8000 };
+    const dating = { nowMs: START_MS + 3000, leadMs: 0, stepMs: undefined };
+    assert.equal(followTie({ ...head, tie }, dating).misdated?.[0]?.earlyMs, 8000);
+  });
+
   it('retention keeps its backups for as long as either clock asks', () => {
     const deleted = (leadMs: number): readonly string[] => {
       const manifests = [0, 100, 101, 102].map((hours) => {
