@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { Worker } from 'node:worker_threads';
+import type { Clock } from '../../foundation/clock.ts';
 import { SimulatedDisk } from '../../test-doubles/simulated/simulated-disk.ts';
 import { SeededRandom } from '../../testing/seeded-random.ts';
 import { SimulatedClock } from '../../testing/simulated-clock.ts';
@@ -45,7 +46,7 @@ async function keepInSmallHeap(rowBytes: number, heapMb: number): Promise<unknow
       const tuple = [1, Buffer.alloc(workerData.rowBytes, 7)];
       const payload = codec.encode([{ kind: 'replace', space: 512, tuple }]);
       const batch = { term: 1, firstSequence: 1, rowCount: 1, payload };
-      await new LostRows(disk.mount(), codec).keep([batch]);
+      await new LostRows(disk.mount(), codec, new SimulatedClock()).keep([batch]);
       parentPort.postMessage(disk.peek('lost/1.xlog').length > workerData.rowBytes);
     })();`;
   const worker = new Worker(program, {
@@ -62,13 +63,13 @@ async function keepInSmallHeap(rowBytes: number, heapMb: number): Promise<unknow
 describe('the rows of deposed leaders', () => {
   it('are saved per term, merged with earlier truncations, and found after a restart', async () => {
     const disk = newDisk();
-    const lost = new LostRows(disk.mount(), codec);
+    const lost = new LostRows(disk.mount(), codec, new SimulatedClock());
     await lost.keep([batch(1, 5, [row(5), row(6)]), batch(2, 7, [row(7)])]);
     await lost.keep([batch(1, 3, [row(3), row(4)])]);
     assert.deepEqual(keptRows(disk, 1), [row(3), row(4), row(5), row(6)]);
     assert.deepEqual(keptRows(disk, 2), [row(7)]);
 
-    const again = new LostRows(disk.mount(), codec);
+    const again = new LostRows(disk.mount(), codec, new SimulatedClock());
     await again.load();
     assert.deepEqual(again.issues(), lost.issues());
     assert.deepEqual(
@@ -78,16 +79,28 @@ describe('the rows of deposed leaders', () => {
   });
 
   it('are reported as possibly acknowledged, because a forced promotion can discard such rows', async () => {
-    const lost = new LostRows(newDisk().mount(), codec);
+    const lost = new LostRows(newDisk().mount(), codec, new SimulatedClock());
     await lost.keep([batch(1, 5, [row(5)])]);
     assert.match(lost.issues()[0]?.message ?? '', /been acknowledged if the promotion was forced/);
   });
 
   it('are not saved if they change no data', async () => {
     const disk = newDisk();
-    const lost = new LostRows(disk.mount(), codec);
+    const lost = new LostRows(disk.mount(), codec, new SimulatedClock());
     await lost.keep([batch(1, 1, [{ kind: 'begin-term', leader: 'a' }])]);
     assert.deepEqual([lost.issues(), disk.names('lost')], [[], []]);
+  });
+
+  it('are saved in slices, between which other work runs', async () => {
+    const disk = newDisk();
+    let [nowMs, pauses] = [0, 0];
+    const slow = { monotonicMs: () => nowMs++, sleep: () => Promise.resolve(pauses++) };
+    const lost = new LostRows(disk.mount(), codec, slow as unknown as Clock);
+    const rows = Array.from({ length: 100 }, (_, id) => row(id));
+    const batches = rows.map((one, at) => batch(1, at + 2, [one]));
+    await lost.keep([...batches, batch(1, 1, [{ kind: 'begin-term', leader: 'a' }]), ...batches]);
+    assert.deepEqual([lost.count, keptRows(disk, 1).slice(1)], [100, rows]);
+    assert.equal(pauses, 20);
   });
 
   it('can be saved with a small heap even if they are large', async () => {
@@ -105,7 +118,7 @@ describe('a damaged file in lost/', () => {
   const batches = [10, 12, 14].map((first) => batch(2, first, [row(first), row(first + 1)]));
 
   async function loaded(disk: SimulatedDisk): Promise<LostRows> {
-    const lost = new LostRows(disk.mount(), codec);
+    const lost = new LostRows(disk.mount(), codec, new SimulatedClock());
     await lost.load();
     return lost;
   }

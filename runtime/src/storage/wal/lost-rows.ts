@@ -11,19 +11,21 @@
  */
 import { z } from 'zod';
 import { type RaisedIssue, raise } from '../../contract/issues/issue-codes.ts';
+import { inSlices, type SliceOptions } from '../../foundation/async/slices.ts';
+import type { Clock } from '../../foundation/clock.ts';
 import type { RowCodec } from '../core/rows.ts';
 import { renameDamaged } from '../damaged-files.ts';
 import type { Disk } from '../disk.ts';
 import { JsonFile } from '../small-files/json-file.ts';
 import {
   type Batch,
-  encodeBatch,
+  encodeBatches,
   encodeHeader,
   type FoundBatch,
   FRAME,
   HEADER,
-  joined,
   lastSequence,
+  nextBatch,
   readHeader,
   validBatches,
 } from './core/log-format.ts';
@@ -54,9 +56,11 @@ export class LostRows {
   readonly unsaved: UnsavedRows;
   readonly #disk: Disk;
   readonly #codec: RowCodec;
+  readonly #slices: SliceOptions;
   readonly #kept = new Map<number, KeptFile>();
 
-  constructor(disk: Disk, codec: RowCodec) {
+  constructor(disk: Disk, codec: RowCodec, clock: Clock) {
+    this.#slices = { clock, sliceMs: 10, pauseRatio: 0 };
     this.#disk = disk;
     this.#codec = codec;
     this.unsaved = new UnsavedRows(disk);
@@ -73,16 +77,15 @@ export class LostRows {
    * if its only row is the `begin-term` marker, which carries no data.
    */
   async keep(batches: readonly Batch[], origin?: LostOrigin): Promise<void> {
-    for (const term of new Set(batches.map((batch) => batch.term))) {
-      const cut = batches.filter((batch) => batch.term === term);
+    for (const [term, unsorted] of Map.groupBy(batches, (batch) => batch.term)) {
+      const cut = inOrder(unsorted);
       if (this.#count(cut) === 0) continue;
       const before = await this.#readForRewrite(term);
-      const bySequence = new Map([...before, ...cut].map((batch) => [batch.firstSequence, batch]));
-      const all = [...bySequence.values()].toSorted((a, b) => a.firstSequence - b.firstSequence);
+      const all = before.length === 0 ? cut : inOrder(before.concat(cut));
       const saved = origin && (await this.#saveOrigin(term, origin));
-      const bytes = encoded(all);
+      const bytes = await encoded(all, this.#slices);
       await this.#disk.writeAtomic(rowsPath(term), bytes);
-      this.#note(term, bytes, saved ?? this.#kept.get(term)?.file.origin ?? null);
+      await this.#note(term, bytes, saved ?? this.#kept.get(term)?.file.origin ?? null);
     }
   }
 
@@ -168,7 +171,7 @@ export class LostRows {
   async #load(term: number): Promise<Uint8Array | undefined> {
     const bytes = await readAroundDamage(this.#disk, rowsPath(term));
     if (bytes === undefined) return undefined;
-    const kept = this.#note(term, bytes, await this.#readOrigin(term));
+    const kept = await this.#note(term, bytes, await this.#readOrigin(term));
     this.unsaved.note(writtenRows(kept, bytes), kept.rows);
     // If this fails, the file shows the damage again. It is not removed or rewritten until the record is stored.
     await this.unsaved.store().catch(() => undefined);
@@ -183,11 +186,11 @@ export class LostRows {
       await this.#disk.writeAtomic(`${rowsPath(term)}.copy`, bytes);
       await renameDamaged(this.#disk, `${rowsPath(term)}.copy`);
     }
-    return validBatches(bytes);
+    return batchesIn(bytes, this.#slices);
   }
 
-  #note(term: number, bytes: Uint8Array, origin: LostOrigin | null): KeptFile {
-    const batches = validBatches(bytes);
+  async #note(term: number, bytes: Uint8Array, origin: LostOrigin | null): Promise<KeptFile> {
+    const batches = await batchesIn(bytes, this.#slices);
     const pieces: Piece[] = [];
     for (const [at, batch] of batches.entries()) {
       const isFull = batch.end - (pieces.at(-1)?.end ?? 0) >= PIECE_BYTES;
@@ -225,13 +228,31 @@ export class LostRows {
     return origin;
   }
 
+  /** Counts the data rows in one term's sorted batches. Only the first can be the marker that begins the term. */
   #count(batches: readonly Batch[]): number {
-    const isData = ({ kind }: { readonly kind: string }): boolean => kind !== 'begin-term';
-    return batches.reduce(
-      (sum, { payload }) => sum + this.#codec.decode(payload).filter(isData).length,
-      0,
-    );
+    const [first] = batches;
+    const isMarker =
+      first?.rowCount === 1 && this.#codec.decode(first.payload)[0]?.kind === 'begin-term';
+    return batches.reduce((sum, { rowCount }) => sum + rowCount, isMarker ? -1 : 0);
   }
+}
+
+/** Sorts one term's batches. Of two that begin with the same row, the later one stays. */
+function inOrder(batches: readonly Batch[]): readonly Batch[] {
+  return batches
+    .toSorted((a, b) => a.firstSequence - b.firstSequence)
+    .filter((batch, at, all) => batch.firstSequence !== all[at + 1]?.firstSequence);
+}
+
+/** Like `validBatches`, but lets other work run, because a file may have millions of batches. */
+async function batchesIn(bytes: Uint8Array, slices: SliceOptions): Promise<readonly FoundBatch[]> {
+  const found: FoundBatch[] = [];
+  await inSlices(() => {
+    const batch = nextBatch(bytes, found.at(-1)?.end ?? 0);
+    if (batch !== undefined) found.push(batch);
+    return batch !== undefined;
+  }, slices);
+  return found;
 }
 
 /** Whether there is nothing but these batches between two offsets. */
@@ -266,14 +287,17 @@ function originFile(term: number): JsonFile<z.infer<typeof originSchema>> {
   return new JsonFile(`${FOLDER}/${term}.json`, { schema: originSchema, ifDamaged: 'missing' });
 }
 
-function encoded(batches: readonly Batch[]): Uint8Array {
-  const first = { sequence: batches[0]?.firstSequence ?? 1, checksum: 0 };
-  const parts = [encodeHeader(first)];
-  let checksum = 0;
-  for (const batch of batches) {
-    const result = encodeBatch(batch, checksum, 0);
-    ({ checksum } = result);
-    parts.push(result.bytes);
-  }
-  return joined(parts);
+async function encoded(batches: readonly Batch[], slices: SliceOptions): Promise<Uint8Array> {
+  const size = batches.reduce((sum, { payload }) => sum + FRAME + payload.length, HEADER);
+  const bytes = new Uint8Array(size);
+  bytes.set(encodeHeader({ sequence: batches[0]?.firstSequence ?? 1, checksum: 0 }));
+  let [at, offset, checksum] = [0, HEADER, 0];
+  await inSlices(() => {
+    const next = encodeBatches(batches.slice(at, ++at), checksum, 0);
+    bytes.set(next.bytes, offset);
+    offset += next.bytes.length;
+    ({ checksum } = next);
+    return at < batches.length;
+  }, slices);
+  return bytes;
 }

@@ -20,7 +20,15 @@ export function rowsAfter(runs: RowRanges, fork: number): RowRanges {
 }
 
 export function rowsOf(batches: readonly Batch[]): RowRanges {
-  return united(batches.map(rangeOf));
+  // Nearly every batch continues the one before it, so few ranges are left to sort.
+  const ranges: { term: number; first: number; last: number }[] = [];
+  for (const batch of batches) {
+    const before = ranges.at(-1);
+    if (before?.term === batch.term && before.last + 1 === batch.firstSequence)
+      before.last = lastSequence(batch);
+    else ranges.push(rangeOf(batch));
+  }
+  return united(ranges);
 }
 
 /** Sorts the ranges, and joins those that touch or overlap. */
