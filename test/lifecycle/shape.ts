@@ -17,6 +17,8 @@ export interface Shape {
   readonly replicas: number;
   /** The numbers of the storage replica sets that have one more member. */
   readonly replicated: readonly number[];
+  /** The numbers of the storage replica sets that had one more member when their removal was requested. */
+  readonly removedReplicated?: readonly number[];
   /** The memory limit of the storages. */
   readonly limitMib: number;
   /**

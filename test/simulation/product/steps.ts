@@ -2,6 +2,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RESTARTING } from '../../lifecycle/expected-errors.ts';
+import { storageName } from '../../lifecycle/manifest.ts';
 import { isCalm } from '../../lifecycle/shape.ts';
 import { onlyIf, type Step } from '../../lifecycle/step.ts';
 import { backup } from '../../lifecycle/steps/backup.ts';
@@ -29,6 +30,7 @@ import {
 } from '../../lifecycle/steps/spec.ts';
 import { squeeze } from '../../lifecycle/steps/squeeze.ts';
 import { write } from '../../lifecycle/steps/write.ts';
+import { ignoring, NOT_FOUND } from '../../support/wait-until.ts';
 import { edit } from './edits/edit.ts';
 import { stalled } from './edits/stalled.ts';
 
@@ -57,10 +59,22 @@ const anySets: Step = {
     ...sets.choices(shape),
     ...onlyIf(shape.sets === 2 && shape.data === 'little', ['1', '1']),
   ],
-  next: ({ replicated }, count) => ({
+  next: ({ replicated, removedReplicated = [] }, count) => ({
     sets: Number(count),
     replicated: replicated.filter((set) => set <= Number(count)),
+    removedReplicated: [...removedReplicated, ...replicated.filter((set) => set > Number(count))],
   }),
+  async run(world, count) {
+    await sets.run(world, count);
+    // A set keeps its size if this step has cancelled its removal, and otherwise starts anew. The checks need one size.
+    const { removedReplicated = [], replicated, replicas: size } = world.shape;
+    for (const set of new Set(removedReplicated)) {
+      if (set > Number(count) || replicated.includes(set)) continue;
+      await world.cluster.api
+        .patch(`replicasets/${storageName(set)}`, { spec: { replicas: size } })
+        .catch(ignoring(NOT_FOUND));
+    }
+  },
 };
 
 /** These steps may overlap with faults and with each other. */
