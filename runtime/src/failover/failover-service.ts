@@ -9,7 +9,8 @@
  * the rows of all lower terms. See `docs/internals/failover.md`.
  *
  * In modes `stateful` and `raft`, a process "stands aside" until it has proven that it is no copy of its instance
- * (`identity/address-proof.ts`). It then neither leads nor follows, and rejects its peers' requests.
+ * (`identity/address-proof.ts`). It then copies its leader's rows, but does not acknowledge them, lead or vote, and
+ * rejects its peers' requests.
  *
  * The service replaces the whole engine when the mode, the state provider, the lease TTL or the replica set changes, or
  * when the replica set becomes too small for mode `raft`. Before the first config there is no engine, and nobody leads.
@@ -48,13 +49,19 @@ import type { InternalHandler, InternalHandlers, Peers } from '../net/peers.ts';
 import { InSyncFile } from '../replication/acknowledgement/in-sync-file.ts';
 import { comparePositions } from '../replication/core/in-sync-entries.ts';
 import { ForcedPromotions } from '../replication/forced-promotions.ts';
-import type { InSyncOutcome, Leadership, LeadershipPort } from '../replication/leadership.ts';
+import type {
+  InSyncOutcome,
+  LeaderInTerm,
+  Leadership,
+  LeadershipPort,
+} from '../replication/leadership.ts';
 import type { StateProvider } from '../state-provider/state-provider.ts';
 import { isProviderTrouble } from '../state-provider/stored-records.ts';
 import type { Disk } from '../storage/disk.ts';
 import { BEFORE_ALL } from '../storage/wal/core/term-history.ts';
 import { AutomaticChanges } from './automatic-changes.ts';
 import { hasLedLast, type MemberReport } from './core/configured-leader.ts';
+import { gossipedLeader } from './core/eventual/gossiped-leader.ts';
 import { needsProof } from './core/identity/address-findings.ts';
 import { gossipedOrigin, type LeaderOrigin } from './core/leader-origin.ts';
 import { DisabledLeadership } from './disabled/disabled-leadership.ts';
@@ -146,6 +153,9 @@ export class FailoverService implements LeadershipPort {
   readonly #ownership: Ownership;
   #needsProof = false;
   #standsAside = false;
+  /** The leader whose rows this process copies while it stands aside. */
+  #observed: LeaderInTerm | undefined;
+  #topology: Topology | undefined;
   #file: InSyncFile | undefined;
   #forced: ForcedPromotions | undefined;
   #raft: RaftFile | undefined;
@@ -190,6 +200,7 @@ export class FailoverService implements LeadershipPort {
       const mode = effectiveMode(topology, replicaSetUuid);
       const key = engineKey(topology, mode, replicaSetUuid);
       const { state_provider: provider } = topology.failover;
+      this.#topology = topology;
       this.#checkProof(this.#needsProof || needsProof(topology));
       if (key === this.#running?.key && !this.#isOtherStore(provider)) this.#changeAccess(provider);
       else {
@@ -212,7 +223,9 @@ export class FailoverService implements LeadershipPort {
     if (engine === undefined)
       return { kind: 'none', term: 0, reason: 'this instance belongs to no replica set yet' };
     const current = engine.current();
-    return this.#standsAside ? { kind: 'none', term: current.term, reason: UNPROVEN } : current;
+    if (!this.#standsAside) return current;
+    const observed = this.#observed;
+    return { kind: 'none', term: current.term, reason: UNPROVEN, ...(observed && { observed }) };
   }
 
   leaderOf(replicaSetUuid: string): KnownLeader | undefined {
@@ -331,9 +344,13 @@ export class FailoverService implements LeadershipPort {
       isModeChanging: () => this.#isModeChanging(topology.failover.mode),
       onChange: () => {
         this.#observeTerm();
+        this.#updateObserved();
         notify(this.#listeners);
       },
-      onLeadersChange: () => notify(this.#leadersListeners),
+      onLeadersChange: () => {
+        if (this.#updateObserved()) notify(this.#listeners);
+        notify(this.#leadersListeners);
+      },
     };
     const engine =
       provider === undefined
@@ -352,7 +369,28 @@ export class FailoverService implements LeadershipPort {
     if (standsAside === this.#standsAside) return;
     this.#standsAside = standsAside;
     this.#running?.engine.wake?.();
+    this.#updateObserved();
     notify(this.#listeners);
+  }
+
+  /** Returns whether the observed leader has changed. */
+  #updateObserved(): boolean {
+    const [before, now] = [this.#observed, this.#standsAside ? this.#otherLeader() : undefined];
+    this.#observed = now;
+    return before?.leader !== now?.leader || before?.term !== now?.term;
+  }
+
+  /** Heartbeats go to the configured address, so without a state provider only gossip names the leader. */
+  #otherLeader(): LeaderInTerm | undefined {
+    const { membership, identity } = this.#options;
+    const [topology, set] = [this.#topology, this.#replicaSetUuid];
+    if (topology === undefined || set === undefined) return undefined;
+    const known =
+      this.#mode === 'stateful'
+        ? this.leaderOf(set)
+        : gossipedLeader(membership?.entries() ?? [], topology, set);
+    if (known === undefined || known.uuid === identity.uuid || known.term < 1) return undefined;
+    return { leader: known.uuid, term: known.term };
   }
 
   #observeTerm(): void {

@@ -6,9 +6,20 @@
  */
 import type { Seat } from '../contract/provider-records.ts';
 
+export interface LeaderInTerm {
+  readonly term: number;
+  readonly leader: string;
+}
+
 export type Leadership =
-  /** No leader is known. */
-  | { readonly kind: 'none'; readonly term: number; readonly reason: string }
+  /** No leader is known, or this process takes no part in its replica set. */
+  | {
+      readonly kind: 'none';
+      readonly term: number;
+      readonly reason: string;
+      /** A leader from which the process may pull rows, without acknowledging them. */
+      readonly observed?: LeaderInTerm;
+    }
   /** Another instance leads, and this one pulls rows from it. */
   | { readonly kind: 'follower'; readonly term: number; readonly leader: string }
   /**

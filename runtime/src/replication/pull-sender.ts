@@ -37,6 +37,8 @@ export interface PullSenderOptions extends PullTransports {
   readonly address: string;
   readonly timeoutMs: number;
   readonly signal: AbortSignal;
+  /** If true, no pull counts as an acknowledgement. */
+  readonly isObserver?: boolean;
 }
 
 export interface Pulled {
@@ -80,9 +82,10 @@ export class PullSender implements PeerRequest, Disposable {
   }
 
   /** Writes the pull before it returns, because it acknowledges rows that the caller is about to apply. */
-  readonly send = (request: PullRequest): void => {
-    const { peers, capabilities, address, timeoutMs, signal } = this.#options;
+  readonly send = (next: PullRequest): void => {
+    const { peers, capabilities, address, timeoutMs, signal, isObserver } = this.#options;
     if (signal.aborted) return;
+    const request = isObserver === true ? { ...next, isIncomplete: true } : next;
     this.#request = request;
     this.#isPending = true;
     const isCompact =

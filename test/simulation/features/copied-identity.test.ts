@@ -17,6 +17,8 @@ const isWritable = (one: SimulatedInstance): boolean =>
   one.isRunning && one.inside?.replicaSet?.isWritable === true;
 const codesAt = (one: SimulatedInstance): readonly string[] =>
   one.inside?.proof.issues().map(({ code }) => code) ?? [];
+const hasBeenInSync = (one: SimulatedInstance): boolean =>
+  Number.isFinite(one.inside?.replicaSet?.replication.inSyncAgoMs);
 const termOf = async (one: SimulatedInstance): Promise<number | undefined> =>
   (await one.status()).replicaSet?.term;
 
@@ -71,13 +73,15 @@ class Copies {
     for (const copy of this.#copies.splice(0)) await copy.stop();
   }
 
-  async write(leader: SimulatedInstance, space = 'usual'): Promise<void> {
+  async write(leader: SimulatedInstance, space = 'usual'): Promise<number> {
+    const id = ++this.#rows;
     const client = await this.set.connect(leader);
     try {
       await client.request(requestType.REPLACE, [
         [key.SPACE_NAME, space],
-        [key.TUPLE, [++this.#rows]],
+        [key.TUPLE, [id]],
       ]);
+      return id;
     } finally {
       client.close();
     }
@@ -153,7 +157,7 @@ function countsNoCopy(copies: Copies): void {
     const followers = copies.others(leader);
     const copy = copies.of(followers[0]!);
     copy.start();
-    await copy.comesTo('RolesConfigured');
+    await waitUntil('the copy has the rows', () => copy.inside?.replicaSet?.hasFollowed);
     for (const follower of followers) follower.pause();
     const write = copies.write(leader, 'safe').then(
       () => 'acknowledged',
@@ -184,6 +188,42 @@ function countsNoCopy(copies: Copies): void {
   });
 }
 
+function followsWhenMoved(copies: Copies): void {
+  it('lets a moved follower replicate and serve reads, without counting it as in sync', async () => {
+    const leader = await copies.set.settled();
+    const [follower] = copies.others(leader) as [SimulatedInstance];
+    const [term, moved] = [await termOf(leader), copies.of(follower)];
+    const id = await copies.write(leader);
+    await follower.stop();
+    moved.start();
+    const { uuid } = await moved.comesTo('RolesConfigured');
+    const client = await copies.set.connect(moved);
+    const hasRow = async (): Promise<boolean> =>
+      (
+        await client.request(requestType.SELECT, [
+          [key.SPACE_NAME, 'usual'],
+          [key.KEY, [id]],
+          [key.LIMIT, 1],
+        ])
+      ).length === 1;
+    await waitUntil('it has the row', hasRow).finally(() => client.close());
+    // The application has a synchronous space, so a set of two has no majority now.
+    const write = copies.write(leader, 'safe');
+    await (copies.set.instances.length > 2 ? write : assert.rejects(write, /must be in sync/));
+    await sleep(3000);
+    const { followers = [] } = (await leader.status()).replicaSet ?? {};
+    const seen = followers.find((one) => one.uuid === uuid) ?? assert.fail();
+    assert.ok(seen.idleMs >= 3000, 'The leader has counted a pull.');
+    // A leader keeps a majority in its in-sync set, even if those members are down.
+    assert.equal(seen.isInSync, copies.set.instances.length === 2);
+    assert.equal(moved.inside?.replicaSet?.hasFollowed, true);
+    assert.equal(hasBeenInSync(moved), false);
+    assert.equal(await termOf(leader), term);
+    await moved.stop();
+    follower.start();
+  });
+}
+
 /** It must be the last test of its suite, because the instances stay at their new addresses. */
 function movesAll(copies: Copies): void {
   it('serves again once one edit has corrected the addresses of all instances', async () => {
@@ -208,6 +248,7 @@ describeSimulated('copied identities in mode stateful', () => {
   reportsCopies(copies);
   keepsOneLeader(copies);
   countsNoCopy(copies);
+  followsWhenMoved(copies);
 
   it('keeps a leader on peer leases, although its copy can reach the state provider', async () => {
     const leader = await copies.set.settled();
@@ -238,12 +279,12 @@ describeSimulated('copied identities in mode stateful', () => {
     await follower.stop();
     assert.equal((await move()).status, 200);
     await copies.write(leader);
-    await waitUntil('the copy is in sync', () => copy.inside?.replicaSet?.hasFollowed);
+    await waitUntil('the copy is in sync', () => hasBeenInSync(copy));
 
     // The old directory has the old config, by which it is at the right address.
     follower.start();
     await waitUntil('it reports its twin', () => codesAt(follower).includes('identity-shared'));
-    assert.equal(follower.inside?.replicaSet?.hasFollowed, false);
+    assert.equal(hasBeenInSync(follower), false);
   });
 });
 
@@ -278,6 +319,7 @@ describeSimulated('copied identities in mode raft', () => {
   reportsCopies(copies);
   keepsOneLeader(copies);
   countsNoCopy(copies);
+  followsWhenMoved(copies);
   movesAll(copies);
 });
 
@@ -312,7 +354,9 @@ describeSimulated('the only instance of a cluster in mode raft', () => {
 });
 
 describeSimulated('copied identities in a replica set that is too small for Raft', () => {
-  keepsOneLeader(new Copies('raft', 2));
+  const copies = new Copies('raft', 2);
+  keepsOneLeader(copies);
+  followsWhenMoved(copies);
 });
 
 for (const mode of ['eventual', 'disabled'] as const) {

@@ -22,7 +22,8 @@ export const pullRequestSchema = z.object({
   /**
    * True if the follower has loaded the leader's snapshot, but still lacks some rows that were written while that
    * snapshot was taken. Its data is inconsistent until they arrive, so it could not take over as leader. Its position
-   * therefore does not count as an acknowledgement. A follower also sets it while its next row waits for an index build.
+   * therefore does not count as an acknowledgement. A follower also sets it while its next row waits for an index build,
+   * and so does a process that may be a copy of its instance.
    */
   isIncomplete: z.boolean().optional(),
   /**

@@ -13,7 +13,7 @@ export function twinIssue({ alias, uri }: Server, [a, b]: Twins): RaisedIssue {
 export function unprovenIssue({ alias, http_uri: address }: Server): RaisedIssue {
   const message =
     `This process is not found at ${address}, the configured address of instance ${alias}, so it does not lead, vote or ` +
-    'replicate. If it has moved, start it at that address again, or change its address in the config. ' +
+    'acknowledge writes. If it has moved, start it at that address again, or change its address in the config. ' +
     'If it has a copy of the data directory, stop it.';
   return raise('warning', 'address-unproven', message);
 }

@@ -215,7 +215,7 @@ export class ReplicaSetServices implements JoinedReplicaSet {
   }
 
   get hasFollowed(): boolean {
-    return Number.isFinite(this.replication.inSyncAgoMs);
+    return this.replication.hasCaughtUp;
   }
 
   /** Tells the peers why this instance is exiting. It returns quickly, whether or not they respond. */
