@@ -22,6 +22,8 @@ export interface InstanceStartOptions {
   readonly webUiPages?: readonly WebUiPage[] | undefined;
   /** The clock of functions, jobs and streams, which the test helpers move forward. Default: the platform's. */
   readonly applicationClock?: Clock;
+  /** Makes mutations rehearse their calls of `tx.call`. It blocks until `Date.now()` has advanced. Only test helpers set it. */
+  readonly pauseAfterRehearsal?: () => void;
   readonly logger: Logger;
   /** Called with an exit code when the instance ends on its own: 0 if expelled, 1 after a failure, or `RESTART_CODE`. */
   readonly onEnd: (code: number) => void;

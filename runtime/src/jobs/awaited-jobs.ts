@@ -60,6 +60,10 @@ export class AwaitedJobs {
     if (job.awaitedUntil !== null) this.#tracked?.ids.add(jobId(job));
   }
 
+  adopt(ids: readonly string[]): void {
+    for (const id of ids) this.#tracked?.ids.add(id);
+  }
+
   /** Must be called in the transaction in which an awaited job succeeds, dies or is deleted. */
   readonly ended = (job: Job): void => {
     const id = jobId(job);

@@ -152,6 +152,14 @@ export class JobStorage implements TransactionJobs {
     return this.#awaited.track(until, work);
   }
 
+  get awaitedUntil(): number | null {
+    return this.#awaited.until;
+  }
+
+  adopt(ids: readonly string[]): void {
+    this.#awaited.adopt(ids);
+  }
+
   enqueue(
     rows: Transaction,
     { fn, key, bucketId, user }: KeyedCall & { readonly user: string },
@@ -338,6 +346,6 @@ function notHere(job: string, role: string): ClusterError {
 
 function wrongKey({ fn, key }: Pick<KeyedCall, 'fn' | 'key'>, what: string): ClusterError {
   return new ClusterError('WRONG_SHARDING_KEY', {
-    message: `${fn} was called for the sharding key ${showKey(key)}, but ${what}. Only a mutation job can reach another key.`,
+    message: `${fn} was called for the sharding key ${showKey(key)}, but ${what}. Only a step or a mutation job can reach another key.`,
   });
 }

@@ -5,13 +5,16 @@ import { type Cause, causeIn, causeKey, causeReceipt, isBeyond } from './core/ca
 import type { WorkHost } from './work-host.ts';
 
 /** Returns a cause that covers every write that this replica set has acknowledged so far. */
-export function ownCause({ replicaSetUuid, acknowledged }: WorkHost): Cause {
+export function ownCause({
+  replicaSetUuid,
+  acknowledged,
+}: Pick<WorkHost, 'replicaSetUuid' | 'acknowledged'>): Cause {
   const { term, sequence } = acknowledged();
   return [replicaSetUuid(), term, sequence];
 }
 
 export function recordCause(
-  { clock }: WorkHost,
+  { clock }: Pick<WorkHost, 'clock'>,
   rows: MemoryTransaction,
   bucketId: number,
   cause: Cause,

@@ -3,7 +3,7 @@ import type { AdminFunctionInfo } from '../contract/admin/admin-functions.ts';
 import type { AdminFunction } from './api/admin-function.ts';
 import type { RoleDefinition } from './api/define-role.ts';
 import { faultOfDeclaration } from './core/admin-arguments.ts';
-import { checkFunctions } from './role-functions.ts';
+import { checkFunctions, checkSteps } from './role-functions.ts';
 import { checkJobsAndStreams } from './role-jobs.ts';
 import { checkSpaces } from './role-spaces.ts';
 
@@ -32,6 +32,7 @@ export function checkDefinitions(roles: readonly RoleDefinition[]): void {
   const owners = new Map<string, string>();
   for (const role of roles) {
     checkFunctions(role);
+    checkSteps(role);
     for (const [name, fn] of Object.entries(role.admin ?? {})) {
       const owner = owners.get(name);
       const fault =

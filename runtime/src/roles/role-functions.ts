@@ -1,4 +1,4 @@
-/** Validates the `functions` that a role declares, because Node runs TypeScript without checking types. */
+/** Validates the `functions` and `steps` that a role declares, because Node runs TypeScript without checking types. */
 import { z } from 'zod';
 import { didYouMean } from '../foundation/suggest.ts';
 import type { AnyFunction, FunctionKind } from './api/define-function.ts';
@@ -7,7 +7,7 @@ import { faultOfKeyFields, NAMES_INSTEAD } from './core/key-fields.ts';
 
 type Declaring = Pick<
   RoleDefinition,
-  'name' | 'functions' | 'rpc' | 'dependencies' | 'jobs' | 'streams'
+  'name' | 'functions' | 'steps' | 'rpc' | 'dependencies' | 'jobs' | 'streams'
 >;
 
 const limit = z.number().positive().optional();
@@ -29,16 +29,17 @@ const OPTIONAL: Readonly<Record<FunctionKind, readonly string[]>> = {
 };
 
 /**
- * Returns a role's dependencies. A role with mutations, queries, jobs or streams implicitly depends on
+ * Returns a role's dependencies. A role with mutations, queries, steps, jobs or streams implicitly depends on
  * `vshard-storage`, because they run where the buckets are stored.
  */
 export function dependenciesOf({
   dependencies = [],
   functions = {},
+  steps = {},
   jobs = [],
   streams = [],
 }: Declaring): readonly string[] {
-  const count = Object.keys(functions).length + jobs.length + streams.length;
+  const count = Object.keys({ ...functions, ...steps }).length + jobs.length + streams.length;
   const isImplied = count > 0 && !dependencies.includes('vshard-storage');
   return isImplied ? [...dependencies, 'vshard-storage'] : dependencies;
 }
@@ -50,6 +51,16 @@ export function checkFunctions({ name: role, functions = {}, rpc = {} }: Declari
       ? '"rpc" has a function with the same name'
       : (faultOfName(name) ?? faultOf(definition));
     if (fault !== undefined) throw new TypeError(`role "${role}", function "${name}": ${fault}`);
+  }
+}
+
+export function checkSteps({ name: role, steps = {} }: Declaring): void {
+  for (const [name, definition] of Object.entries<AnyFunction | undefined>(steps)) {
+    const fault =
+      definition?.kind === 'queryAll'
+        ? 'it must come from mutation() or query(), because a step runs on one sharding key'
+        : (faultOfName(name) ?? faultOf(definition));
+    if (fault !== undefined) throw new TypeError(`role "${role}", step "${name}": ${fault}`);
   }
 }
 

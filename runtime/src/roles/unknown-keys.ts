@@ -30,6 +30,7 @@ const ROLE_KEYS = keysOf<RoleDefinition>({
   config: 0,
   spaces: 0,
   functions: 0,
+  steps: 0,
   jobs: 0,
   streams: 0,
   init: 0,

@@ -25,6 +25,7 @@ interface Application {
   readonly authBackend?: AuthBackend | undefined;
   readonly webUiPages?: readonly WebUiPage[];
   readonly logger?: Logger;
+  readonly pauseAfterRehearsal?: () => void;
 }
 
 const REPLICA_SET = '00000000-0000-4000-8000-00000000a000';

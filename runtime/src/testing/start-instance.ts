@@ -31,6 +31,11 @@ export interface StartedInstance extends JobHelpers, AsyncDisposable {
   stop(): Promise<void>;
 }
 
+/** Blocks for more than a millisecond, so that a mutation which gives `Date.now()` to a step always fails. */
+function pauseAfterRehearsal(): void {
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1.2);
+}
+
 /**
  * Starts a cluster of one instance in this process, for testing an application. Resolves once its roles are running.
  */
@@ -43,7 +48,7 @@ export async function startInstance({
   authBackend,
 }: StartInstanceOptions): Promise<StartedInstance> {
   const one = await OneInstance.start(
-    { roles, migrations, authBackend },
+    { roles, migrations, authBackend, pauseAfterRehearsal },
     enabled,
     options,
     sections,

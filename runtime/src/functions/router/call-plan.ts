@@ -46,7 +46,11 @@ export class CallPlan {
   /** Until this time, calls carry their terms from the start, because a storage has recently asked for them. */
   #sendsTermsUntilMs = 0;
 
-  constructor({ role, name }: FunctionCall, definition: AnyFunction, services: PlanServices) {
+  constructor(
+    { role, name }: Pick<FunctionCall, 'role' | 'name'>,
+    definition: AnyFunction,
+    services: PlanServices,
+  ) {
     this.role = role;
     this.name = name;
     this.full = `${role}.${name}`;
@@ -89,6 +93,14 @@ export class CallPlan {
     );
   }
 
+  /** Adds the terms that a storage has asked for, and returns the error with which the call waits meanwhile. */
+  addTerms(request: QueryAllRequest, timeoutMs: number): ClusterError {
+    this.#sendsTermsUntilMs = this.#clock.monotonicMs() + SENDS_TERMS_MS;
+    this.addTermsIfAsked(request, timeoutMs);
+    request.rows ??= JSON.stringify(this.#rows);
+    return waitForCode(this.full, 'differs');
+  }
+
   /**
    * Returns the error with which a call waits if the storage has asked for its terms or lacks the function, and any other
    * error as it is. The request gets what the storage has asked for.
@@ -98,12 +110,7 @@ export class CallPlan {
     request: QueryAllRequest,
     error: Other,
   ): ClusterError | Other {
-    if (asksForTerms(error)) {
-      this.#sendsTermsUntilMs = this.#clock.monotonicMs() + SENDS_TERMS_MS;
-      this.addTermsIfAsked(request, timeoutMs);
-      request.rows ??= JSON.stringify(this.#rows);
-      return waitForCode(this.full, 'differs');
-    }
+    if (asksForTerms(error)) return this.addTerms(request, timeoutMs);
     const isAbsent = functionOf(error, 'ROLE_FUNCTION_UNKNOWN') === fn;
     if (!isAbsent || call.key !== undefined) return error;
     const { kind } = this.definition;

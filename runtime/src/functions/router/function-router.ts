@@ -254,7 +254,10 @@ export class FunctionRouter {
   /** Returns the vshard groups whose replica sets run a role. */
   groupsOf(role: string): readonly string[] {
     const topology = this.#options.topology();
-    return this.#groups.get(topology)?.get(role) ?? this.#groupsWith(topology, role);
+    const known = this.#groups.get(topology) ?? new Map<string, readonly string[]>();
+    const groups = known.get(role) ?? this.#groupsWith(topology, role);
+    if (groups.length > 0) this.#groups.set(topology, known.set(role, groups));
+    return groups;
   }
 
   #groupsWith({ replicasets }: Topology, role: string): readonly string[] {

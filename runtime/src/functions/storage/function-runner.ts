@@ -7,6 +7,7 @@ import { refuseThenable } from '../../foundation/guards/refuse-thenable.ts';
 import type { Scope } from '../../foundation/guards/stray-errors.ts';
 import { crc32 } from '../../foundation/node/native-bytes.ts';
 import { protectedData } from '../../foundation/protected-data.ts';
+import { Suspension } from '../../replication/access/suspension.ts';
 import type { AnyFunction, FunctionContext } from '../../roles/api/define-function.ts';
 import type { RoleContext } from '../../roles/api/role-context.ts';
 import type { DefinedSpace } from '../../roles/api/spaces/defined-space.ts';
@@ -43,6 +44,21 @@ export interface FunctionRunnerOptions {
   readonly leftMs?: () => number;
 }
 
+/** Serves `tx.call`, and the values of the context that stay the same when a mutation is run again. */
+export interface RunHooks {
+  readonly call: Transaction['call'];
+  readonly uuid: () => string;
+  /** How long the caller waits, if the next run belongs to a call that has started earlier. */
+  readonly waitsMs: number | undefined;
+  /** Returns the `tx.call` of a query or a guard, or undefined if the application has no steps. */
+  refusalFor(fn: string, isGuard: boolean): Transaction['call'] | undefined;
+  enter(plan: RunPlan, request: QueryAllRequest, engine: MemoryTransaction, meter: CallMeter): void;
+  now(): number;
+  /** Throws unless a run that has returned may commit. */
+  finish(): void;
+  leave(): void;
+}
+
 export interface ServedFunction {
   /** The function's full name, `<role>.<function>`. */
   readonly fn: string;
@@ -58,6 +74,7 @@ export interface RunPlan extends Omit<ServedFunction, 'section'> {
   readonly scope: Scope;
   readonly counters: FunctionCounters | undefined;
   readonly config: FunctionContext['config'];
+  readonly call: Transaction['call'] | undefined;
   readonly rows: ReturnedRows | undefined;
   readonly guard: AccessCheck | undefined;
   /** Makes a run end after the guard, because the call has a receipt. */
@@ -82,8 +99,10 @@ export class FunctionRunner {
   readonly budgets: FunctionBudgets;
   readonly #options: FunctionRunnerOptions;
   readonly #scopes: FunctionScopes;
+  readonly #hooks: RunHooks;
 
-  constructor(options: FunctionRunnerOptions) {
+  constructor(options: FunctionRunnerOptions, hooks: RunHooks) {
+    this.#hooks = hooks;
     this.#options = options;
     this.#scopes = new FunctionScopes(options.isTraced === true);
     this.budgets = options.budgets ?? new FunctionBudgets({ clock: options.clock });
@@ -98,6 +117,7 @@ export class FunctionRunner {
       scope: this.#scopes.of(fn, context.logger),
       counters: this.#options.stats?.of(job === undefined ? definition.kind : 'job', job ?? fn),
       config: (schema) => parsedConfig(schema, context.config.get(section)),
+      call: definition.kind === 'mutation' ? this.#hooks.call : this.#hooks.refusalFor(fn, false),
       rows: undefined,
       guard: undefined,
       isReplay: false,
@@ -110,9 +130,10 @@ export class FunctionRunner {
     const { fn, job, definition, scope } = plan;
     const counters = plan.isReplay ? undefined : plan.counters;
     const key = this.#sampleKey(plan, request);
-    const leftMs = this.#options.leftMs?.();
+    const leftMs = this.#leftMs();
     const run = budgets.start(fn, budgets.limitsOf(definition, leftMs), engine);
     const { meter, startedMs } = run;
+    this.#hooks.enter(plan, request, engine, meter);
     try {
       // The scope encloses the hard stop, which would skip its cleanup.
       const result = scope(() =>
@@ -124,15 +145,23 @@ export class FunctionRunner {
           job === undefined ? leftMs : undefined,
         ),
       );
+      this.#hooks.finish();
       const { elapsedMs, scannedRows } = meter;
       counters?.returned(elapsedMs, scannedRows, detailsOf(meter, elapsedMs, key));
       return result;
     } catch (error) {
+      if (error instanceof Suspension) throw error;
       keepDoubt(plan, error);
       const elapsedMs = budgets.clock.monotonicMs() - startedMs;
       counters?.threw(elapsedMs, meter.scannedRows, error, detailsOf(meter, elapsedMs, key));
       throw error;
+    } finally {
+      this.#hooks.leave();
     }
+  }
+
+  #leftMs(): number | undefined {
+    return this.#hooks.waitsMs ?? this.#options.leftMs?.();
   }
 
   /** Counts a run for `tonearm top`, and returns its key. */
@@ -159,7 +188,10 @@ export class FunctionRunner {
     const keyed = { fn, key: request.key, bucketId: request.bucketId, user: request.user };
     requireSameKey(plan, input, request);
     plan.guard?.(
-      openTransaction(engine, { fn, keyed, mayWrite: false, meter, isGuard: true }),
+      withCall(
+        openTransaction(engine, { fn, keyed, mayWrite: false, meter, isGuard: true }),
+        this.#hooks.refusalFor(fn, true),
+      ),
       input,
     );
     if (plan.isReplay) return new Uint8Array();
@@ -180,7 +212,11 @@ export class FunctionRunner {
     const tx = rows?.open(engine, call) ?? openTransaction(engine, call);
     const jobs = mayWrite ? this.#options.jobs?.() : undefined;
     if (jobs !== undefined) addJobs(tx, jobs, engine, { call: keyed, meter });
-    const result = definition.run(tx, input, this.#contextOf(plan, keyed.user));
+    const result = definition.run(
+      withCall(tx, plan.call),
+      input,
+      this.#contextOf(plan, keyed.user),
+    );
     refuseThenable(result);
     return rows?.encode(result) ?? encodeResult(definition.output, result);
   }
@@ -202,7 +238,8 @@ export class FunctionRunner {
       return local;
     };
     const context = this.#contextOf(plan, user);
-    const run = (): unknown => definition.run(tx as Transaction, input, context);
+    const run = (): unknown =>
+      definition.run(withCall(tx as Transaction, plan.call), input, context);
     const part = slice === undefined ? run() : slice.run(meter, run);
     refuseThenable(part);
     // A part is not validated, because the output schema describes the merged result.
@@ -213,11 +250,17 @@ export class FunctionRunner {
     return {
       user,
       endUser: endUserOf(user),
-      now: this.#options.clock.wallMs(),
+      now: this.#hooks.now(),
+      uuid: this.#hooks.uuid,
       logger: context.logger,
       config,
     };
   }
+}
+
+function withCall(tx: Transaction, call: Transaction['call'] | undefined): Transaction {
+  if (call !== undefined) tx.call = call;
+  return tx;
 }
 
 /** Throws the wait of a run that asks for marks, or has failed with them. Neither is the function's own failure. */

@@ -38,7 +38,12 @@ import { originOf } from '../core/versions/part-origins.ts';
 import type { CallerRows } from '../core/versions/translate-rows.ts';
 import { callFingerprintOf, describeRows } from '../describe-rows.ts';
 import { functionMethods } from '../peer-methods.ts';
-import { accessCheckOf } from './access-guards.ts';
+import { stepName, stepRequestSchema } from '../steps/core/messages.ts';
+import { StepCalls } from '../steps/step-calls.ts';
+import { hasSteps } from '../steps/step-catalog.ts';
+import type { StepHost } from '../steps/step-host.ts';
+import { StepService } from '../steps/step-service.ts';
+import { type AccessCheck, accessCheckOf } from './access-guards.ts';
 import { CallerVersions } from './caller-versions.ts';
 import {
   FunctionRunner,
@@ -66,6 +71,8 @@ export interface FunctionStorageOptions extends FunctionRunnerOptions {
   readonly clockTrust?: ClockTrust;
   readonly failures?: FailureLog;
   readonly limits: ReceiptLimits;
+  /** Without it, `tx.call` finds no steps. */
+  readonly steps?: StepHost;
 }
 
 /** What the calls of one function share. */
@@ -78,6 +85,7 @@ const SWEEP_INTERVAL_MS = 1000;
 
 export class FunctionStorage {
   readonly receipts: Receipts;
+  readonly steps: StepService | undefined;
   readonly #options: FunctionStorageOptions;
   readonly #entries = new WeakMap<RoleDefinition, ReadonlyMap<string, RoleEntry>>();
   readonly #runner: FunctionRunner;
@@ -87,7 +95,14 @@ export class FunctionStorage {
   constructor(options: FunctionStorageOptions) {
     const { storage, clock, failures, jobs } = options;
     const receipts = new Receipts(options.limits, clock, options.clockTrust);
-    const runner = new FunctionRunner(options);
+    const shared = { jobs, runner: (): FunctionRunner => this.#runner };
+    const calls = new StepCalls({
+      ...options,
+      runner: shared.runner,
+      coordinate: (call, write) => this.steps?.coordinator.start(call, write),
+    });
+    const runner = new FunctionRunner(options, calls);
+    this.steps = options.steps && new StepService({ ...shared, host: options.steps, calls });
     const turns = new Turns(storage, clock, receipts);
     this.#options = options;
     this.receipts = receipts;
@@ -134,9 +149,13 @@ export class FunctionStorage {
    * Jobs use receipts as well.
    */
   async prepare(hasJobs = false): Promise<void> {
-    const isNeeded = [...this.#options.roles()].some(({ functions = {} }) =>
-      Object.values(functions).some(({ kind }) => kind === 'mutation'),
-    );
+    const roles = [...this.#options.roles()];
+    const isNeeded =
+      hasSteps(roles) ||
+      roles.some(({ functions = {} }) =>
+        Object.values(functions).some(({ kind }) => kind === 'mutation'),
+      );
+    await this.steps?.settlement.keepSpaces();
     const storage = this.#options.storage();
     this.#hasReceipts = await storage.read((reader) => Receipts.exist(reader), {
       consistency: 'local',
@@ -160,6 +179,7 @@ export class FunctionStorage {
 
   handlers(): InternalHandlers {
     return new Map([
+      ...(this.steps?.handlers() ?? []),
       serve(functionMethods.release, ({ bucketIds, ids }) =>
         this.#options.storage().write((rows) => Receipts.release(rows, bucketIds, ids)),
       ),
@@ -203,16 +223,21 @@ export class FunctionStorage {
     name: role,
     section = role,
     functions = {},
+    steps = {},
   }: RoleDefinition): Map<string, RoleEntry> {
     const entries = Object.entries(functions).flatMap(([name, definition]) => {
       const entry = this.#entryOf({ fn: `${role}.${name}`, definition, section });
       const served = storageName(definition.kind, name);
       return [served, guardedName(served)].map((each) => [each, entry] as const);
     });
+    for (const [name, definition] of Object.entries(steps)) {
+      const entry = this.#entryOf({ fn: `${role}.${name}`, definition, section }, true);
+      entries.push([stepName(name), entry]);
+    }
     return new Map(entries);
   }
 
-  #entryOf(named: Omit<ServedFunction, 'context'>): RoleEntry {
+  #entryOf(named: Omit<ServedFunction, 'context'>, isStep = false): RoleEntry {
     const { definition } = named;
     let served: Served | undefined;
     return roleEntry((context, request, done) => {
@@ -220,7 +245,8 @@ export class FunctionStorage {
         const callers = served?.callers ?? this.#callersOf(definition);
         served = { plan: this.#runner.planOf({ ...named, context }), callers };
       }
-      if (definition.kind === 'mutation') this.#startMutation(served, request, done);
+      if (isStep) this.#startStep(served, request, done);
+      else if (definition.kind === 'mutation') this.#startMutation(served, request, done);
       else if (definition.kind === 'query') this.#startQuery(served, request, done);
       else this.#startPart(served, request, done);
     });
@@ -238,6 +264,12 @@ export class FunctionStorage {
     const plan = planOfCall(served, given, mutation, mutation.isIdempotencyKey);
     if (turn !== undefined) mutation.turn = storageTurnSchema.parse(turn);
     new MutationAttempt(this.#mutations, plan, mutation, done).start();
+  }
+
+  #startStep(served: Served, given: unknown, done: Completion<unknown>): void {
+    if (this.steps === undefined) throw new ClusterError('ROLE_FUNCTION_UNKNOWN');
+    const request = stepRequestSchema.parse(given);
+    this.steps.participant.start(planOfCaller(served, request, false, undefined), request, done);
   }
 
   #startQuery(served: Served, given: unknown, done: Completion<unknown>): void {
@@ -291,19 +323,28 @@ export class FunctionStorage {
 
 /** Adds what a call needs for its user and its caller's version, or throws the request for the caller's terms. */
 function planOfCall(
-  { plan, callers }: Served,
+  served: Served,
   given: unknown,
   request: QueryAllRequest,
   isNoted: boolean,
 ): RunPlan {
-  const { fn, definition } = plan;
   // The request's `rule` is not in its schema, because one more field there makes every parsed request larger.
   const { rule } = given as { readonly rule?: unknown };
   const guard = accessCheckOf(
-    plan,
+    served.plan,
     request.user,
     rule === undefined ? undefined : callRuleSchema.parse(rule),
   );
+  return planOfCaller(served, request, isNoted, guard);
+}
+
+function planOfCaller(
+  { plan, callers }: Served,
+  request: QueryAllRequest,
+  isNoted: boolean,
+  guard: AccessCheck | undefined,
+): RunPlan {
+  const { fn, definition } = plan;
   if (!callers.isOwn(request)) requireTerms(definition, request);
   const caller = callers.of(request);
   const rows =

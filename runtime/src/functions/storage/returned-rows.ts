@@ -12,6 +12,7 @@
 import { ClusterError } from '../../foundation/errors.ts';
 import { decode } from '../../net/core/msgpack/decode.ts';
 import type { AnyFunction } from '../../roles/api/define-function.ts';
+import type { RoleDefinition } from '../../roles/api/define-role.ts';
 import type { DefinedSpace } from '../../roles/api/spaces/defined-space.ts';
 import type { Transaction } from '../../roles/api/transaction.ts';
 import type { MemoryTransaction } from '../../storage/core/memory/memory-transaction.ts';
@@ -124,6 +125,16 @@ export class ReturnedRows {
       return local;
     };
     return open as unknown as Transaction;
+  }
+
+  /** Notes that a step has given the run an object, which may be a row of any space. */
+  mayReturn(engine: MemoryTransaction, roles: Iterable<RoleDefinition>, bucketId: number): void {
+    for (const space of [...roles].flatMap(({ spaces = [] }) => spaces)) {
+      const listed = this.#listed(space);
+      if (listed === undefined || this.#opened.has(listed) || !engine.space(space.name)) continue;
+      const layout = SpaceLayout.of(engine, space);
+      this.#opened.set(listed, new UndeclaredFields(engine, layout, bucketId));
+    }
   }
 
   /** Validates and encodes what `run` has returned, with the caller's rows. Throws SCHEMA_STALE if the call must wait. */

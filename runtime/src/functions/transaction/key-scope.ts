@@ -26,8 +26,8 @@ export interface KeyedCall {
 const AS_STORED =
   'Return the key from "by" as the rows store it: with the same type, and a UUID in lower case.';
 const ONE_KEY =
-  'That row may be on another replica set. Call a separate function for each key, give rows that change together ' +
-  'the same sharding key, or read across keys with queryAll.';
+  'That row may be on another replica set. Call a separate function for each key, such as a step that the mutation runs with tx.call, ' +
+  'give rows that change together the same sharding key, or read across keys with queryAll.';
 
 /** Checks the rows and keys of one sharded space against the sharding key of a call. */
 export class KeyScope {

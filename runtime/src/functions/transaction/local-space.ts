@@ -57,6 +57,10 @@ export interface TransactionJobs {
   cancel(engine: MemoryTransaction, call: KeyedCall, id: unknown): boolean;
   /** Runs `work`, and also returns the IDs of the jobs that it enqueues, which a caller can wait for until that time. */
   track<T>(until: number, work: () => T): readonly [result: T, jobs: readonly string[]];
+  /** The `until` of the running `track`, or null outside one. */
+  readonly awaitedUntil: number | null;
+  /** Adds the jobs of a step in another bucket to those that the running `track` returns. */
+  adopt(ids: readonly string[]): void;
 }
 
 /** Adds `enqueue` and `cancel` to the transaction of a mutation. */

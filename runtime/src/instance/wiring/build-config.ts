@@ -10,6 +10,7 @@ import type { ClusterConfig } from '../../contract/cluster-config.ts';
 import type { InstanceStatus } from '../../contract/instance-status.ts';
 import type { EventService } from '../../events/event-service.ts';
 import type { AddressProof } from '../../failover/identity/address-proof.ts';
+import { refuseEventual } from '../../functions/steps/refuse-eventual.ts';
 import type { HeldLeadership } from '../../launcher/held-leadership.ts';
 import type { MetricsService } from '../../metrics/metrics-service.ts';
 import type { RoleHost } from '../../roles/role-host.ts';
@@ -52,7 +53,15 @@ export function buildConfigService(context: InstanceContext, instance: Needs): C
         const refusal =
           validateSections(builtInSections(instance.metrics.roles.length > 0), next, previous) ??
           (previous === undefined ? await instance.backups.restore.validate(sections) : undefined);
-        return refusal ?? roles.validate({ sections, asked }, previous?.sections);
+        const enabled = roles.enabled(asked).flatMap((name) => roles.definitions.get(name) ?? []);
+        const modes = [previous && topologyOf(previous), topologyOf(next)].map(
+          (one) => one?.failover.mode,
+        );
+        return (
+          refusal ??
+          refuseEventual(enabled, modes) ??
+          roles.validate({ sections, asked }, previous?.sections)
+        );
       },
       onCommitted(next, previous) {
         events.configCommitted(next, previous);

@@ -107,6 +107,7 @@ function join(
       roles.leadershipChanged();
       lifecycle.leadershipChanged();
       instance.work.wake();
+      functions.steps.settlement.wake();
       const start = replicaSet.isWritable ? replicaSet.failover.termStart() : undefined;
       if (start !== undefined) events.record(leaderEvent(context.topology(), context.uuid, start));
     },
@@ -121,5 +122,6 @@ function join(
   instance.replicaSet = replicaSet;
   context.tasks.run('find buckets', (signal) => routers.buckets.routes.run(signal));
   context.tasks.run('follow watched buckets', (signal) => functions.watches.feeds.run(signal));
+  context.tasks.run('settle intents', (signal) => functions.steps.settlement.run(signal));
   return replicaSet;
 }

@@ -55,6 +55,13 @@ export function isNotExecuted(error: ClusterError): boolean {
   return error.details?.[PROOF] === false && !(error instanceof AppError);
 }
 
+/** The error of a mutation that has started, but was certainly rolled back as a whole. It keeps its proof. */
+export class RolledBack extends ClusterError {
+  constructor(code: ErrorCode, message: string, details?: ClusterError['details']) {
+    super(code, { message, details: { ...details, [PROOF]: false } });
+  }
+}
+
 /** Returns whether a storage has shed the call. Sending it again at once would only add to the load. */
 export function isOverloaded(error: ClusterError): boolean {
   return isOwnError(error, 'OVERLOADED');

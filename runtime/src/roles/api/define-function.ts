@@ -38,8 +38,10 @@ export interface FunctionContext {
   readonly user: string;
   /** The ID of the end user for whom an exposed function was called. No other kind of caller can set it. */
   readonly endUser?: string | undefined;
-  /** The storage's clock at the start of the call, in milliseconds since 1970. */
+  /** The storage's clock at the start of the call, in milliseconds since 1970. A step gets that of its mutation. */
   readonly now: number;
+  /** Returns a new random UUID. When a mutation is run again after `tx.call`, it returns the same ones in the same order. */
+  readonly uuid: () => string;
   readonly logger: Logger;
   /** The role's current config section, parsed by `schema`. */
   readonly config: <Config>(schema: z.ZodType<Config>) => Config;
@@ -145,6 +147,10 @@ export interface DefinedFunction<Kind extends FunctionKind, Input, Result> exten
   /** This property only carries types, and is never set at run time. */
   readonly '~types'?: { readonly input: Input; readonly result: Result };
 }
+
+export type AnySteps = Readonly<
+  Record<string, AnyFunction & { readonly kind: 'mutation' | 'query' }>
+>;
 
 export type AnyFunctions = Readonly<Record<string, AnyFunction>>;
 

@@ -13,7 +13,7 @@ import type { z } from 'zod';
 import type { MergeConflict, MergeResolution } from '../../contract/admin/merge.ts';
 import type { Sections } from '../../contract/cluster-config.ts';
 import type { AdminFunction } from './admin-function.ts';
-import type { AnyFunctions } from './define-function.ts';
+import type { AnyFunctions, AnySteps } from './define-function.ts';
 import type { AnyStream } from './define-stream.ts';
 import type { AnyJob } from './defined-job.ts';
 import type { RoleWithFunctions } from './function-client.ts';
@@ -83,6 +83,11 @@ export interface RoleDefinition<
    * implicitly depends on `vshard-storage`.
    */
   readonly functions?: AnyFunctions;
+  /**
+   * The mutations and queries that other mutations and mutation jobs run with `tx.call`. No outside caller can reach
+   * them, unless `functions` lists them too. They imply `vshard-storage`.
+   */
+  readonly steps?: AnySteps;
   /** Jobs, from `job`, `mutationJob` and `externalJob`. They imply `vshard-storage`. */
   readonly jobs?: readonly AnyJob[];
   /** Change streams, from `stream`. They imply `vshard-storage`. */

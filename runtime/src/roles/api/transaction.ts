@@ -75,8 +75,25 @@ export interface SpaceWriter<S extends DefinedSpace> extends SpaceReader<S> {
 
 export type ReadTransaction = <S extends DefinedSpace>(space: S) => SpaceReader<S>;
 
+/** A function from `mutation` or `query`. */
+interface Step<Input, Result> {
+  readonly kind: 'mutation' | 'query';
+  readonly '~types'?: { readonly input: Input; readonly result: Result };
+}
+
 export interface Transaction {
   <S extends DefinedSpace>(space: S): SpaceWriter<S>;
+  /**
+   * Runs one of the application's `steps` on the rows of its own sharding key, as a part of this transaction, and returns
+   * its result. A step's error fails the mutation, even if `run` catches it.
+   *
+   * `run` is repeated after each step, and must make the same calls again. So pass a step only values that come from the
+   * input, from rows, from earlier steps, from `context.now` or from `context.uuid()`.
+   */
+  call<Input, Result>(
+    step: Step<Input, Result>,
+    ...input: undefined extends Input ? [input?: NoInfer<Input>] : [input: NoInfer<Input>]
+  ): Result;
   /** Enqueues a job, which exists if and only if this transaction commits. Returns its ID. */
   enqueue<Input>(
     job: DefinedJob<Input>,

@@ -9,7 +9,7 @@
 import { type Completion, completeWith } from '../../foundation/async/completion.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import { isStarved } from '../../foundation/guards/budget.ts';
-import { outcomeUnknown, thrownWithin } from '../../net/core/execution-proof.ts';
+import { outcomeUnknown, RolledBack, thrownWithin } from '../../net/core/execution-proof.ts';
 import { PeerError } from '../../net/peers.ts';
 import type { RoleContext } from '../../roles/api/role-context.ts';
 import type { RoleCall } from '../../roles/role-host.ts';
@@ -160,7 +160,8 @@ class MutationEnd implements Completion<unknown> {
   reject(error: unknown): void {
     this.#release();
     // A mutation is one transaction, so its stop has rolled back all of it.
-    this.#done.reject(isStarved(error) ? error : errorOfWrite(error));
+    const isUndone = isStarved(error) || error instanceof RolledBack;
+    this.#done.reject(isUndone ? error : errorOfWrite(error));
   }
 }
 

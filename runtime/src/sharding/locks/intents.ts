@@ -60,12 +60,15 @@ export function runHeld<T>(rows: MemoryTransaction, bucketId: number, step: () =
 }
 
 /** Runs a step in the home bucket, where its writes stay. It rejects what `runHeld` would reject in another bucket. */
-export function runInline<T>(rows: MemoryTransaction, bucketId: number, step: () => T): T {
+export function runInline<T>(
+  rows: MemoryTransaction,
+  bucketId: number,
+  step: () => T,
+): { readonly result: T; readonly heldBytes: number } {
   const { held } = rows;
   const first = held.changeCount;
   const result = step();
-  requireHoldable(rows, held.capture(bucketId, first), 0);
-  return result;
+  return { result, heldBytes: requireHoldable(rows, held.capture(bucketId, first), 0).length };
 }
 
 /**

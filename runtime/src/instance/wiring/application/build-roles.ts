@@ -59,6 +59,7 @@ export function buildRoles(context: InstanceContext, instance: Needs): RoleHost 
     onApplied: () => {
       instance.replicaSet?.buckets.leadershipChanged();
       work.wake();
+      functions.steps.settlement.wake();
       functions.changeSource.invalidate();
       functions.watches.rolesApplied();
       void instance.replicaSet?.uniqueIndexes.check();

@@ -1,0 +1,56 @@
+/** What a home sends to the storage of a step, and the reply. Both travel in `bucket.call`. */
+import { z } from 'zod';
+import { callKeySchema } from '../../core/call-key.ts';
+import { type Outcome, queryAllRequestSchema, storageName } from '../../core/messages.ts';
+
+/** An acknowledged WAL position that a write depends on. `jobs/core/causes.ts` explains how a restore uses it. */
+export const causeSchema = z.tuple([z.string(), z.int(), z.int()]).readonly();
+export type Cause = z.infer<typeof causeSchema>;
+
+/** Returns the name under which a storage serves a step. Like that of a mutation, no client can call it. */
+export function stepName(name: string): string {
+  return storageName('step', name);
+}
+
+export const stepRequestSchema = z.compile(
+  queryAllRequestSchema.omit({ slice: true }).extend({
+    key: callKeySchema,
+    bucketId: z.int().min(1),
+    /** The full name of the mutation. */
+    fn: z.string(),
+    attemptId: z.string(),
+    homeBucket: z.int().min(1),
+    /** The attempt's priority in conflicts. */
+    deadline: z.number(),
+    /** The hold that an earlier step of the attempt has in this bucket. */
+    holdId: z.string().nullable(),
+    /** Whether the attempt has locked any bucket. */
+    hasLocks: z.boolean(),
+    /** The mutation's `context.now`. */
+    now: z.number(),
+    /** How long the home waits for the reply, and how long the mutation's caller waits. */
+    waitMs: z.number(),
+    callerWaitsMs: z.number().nullable(),
+    /** Until when a caller can wait for the mutation jobs that the step enqueues. */
+    awaitedUntil: z.number().nullable(),
+  }),
+);
+
+export type StepRequest = z.infer<typeof stepRequestSchema>;
+
+export interface StepResult {
+  /** The step's encoded result and its awaited jobs, or its own error. */
+  readonly outcome: Outcome;
+  readonly heldBytes: number;
+  /** In a unit test, the result of the step's rehearsal, which the mutation's rehearsals get. */
+  readonly rehearsed?: Uint8Array | null;
+}
+
+export type StepReply =
+  | ({ readonly kind: 'held'; readonly holdId: string; readonly cause: Cause } & StepResult)
+  /** The step has thrown an error of its own, and holds nothing new. */
+  | ({ readonly kind: 'failed' } & StepResult)
+  /** Another attempt has the bucket. */
+  | { readonly kind: 'busy'; readonly holder: string }
+  /** The storage could not run or hold the step. `error` is encoded like that of an outcome. */
+  | { readonly kind: 'refused'; readonly error: Uint8Array };

@@ -1,0 +1,40 @@
+/**
+ * The calls that end locks. They do not go through `bucket.call`, which needs running roles, because a role can wait for a
+ * schema change that waits for the locks. Each carries a batch.
+ */
+import { z } from 'zod';
+import { type PeerMethods, unchecked } from '../../net/peer-method.ts';
+import { type Cause, causeSchema } from './core/messages.ts';
+import type { Verdict } from './core/verdicts.ts';
+
+const bucketId = z.int().min(1);
+
+const settleSchema = z.object({
+  replicaSetUuid: z.string(),
+  applies: z.array(z.tuple([bucketId, z.string(), causeSchema])),
+  /** These name an attempt, because the home does not know the hold of a step whose reply was lost. */
+  discards: z.array(z.tuple([bucketId, z.string()])),
+});
+
+const askSchema = z.object({
+  replicaSetUuid: z.string(),
+  holds: z.array(
+    z.object({ bucketId, holdId: z.string(), attemptId: z.string(), homeBucket: bucketId }),
+  ),
+});
+
+export interface Settled {
+  /** For each apply, whether its hold has ended. */
+  readonly confirmed: readonly boolean[];
+  readonly cause: Cause;
+}
+
+/** A home that cannot decide now says why. */
+export type Answer =
+  | { readonly verdict: Verdict; readonly cause: Cause }
+  | { readonly verdict: 'unknown'; readonly reason: string };
+
+export const stepMethods = {
+  settle: { name: 'steps.settle', input: z.compile(settleSchema), output: unchecked<Settled>() },
+  ask: { name: 'steps.ask', input: askSchema, output: unchecked<readonly Answer[]>() },
+} satisfies PeerMethods;
