@@ -30,7 +30,7 @@ import {
   setsOf,
   takeoverOf,
 } from './core/saved-config.ts';
-import { hasOpenTransfers, siteKeys } from './core/sites.ts';
+import { hasOpenWork, siteKeys } from './core/sites.ts';
 import { followTie, isInFuture } from './core/tied-times.ts';
 import { samePosition } from './core/wal-chain.ts';
 import type { Stores } from './object-store.ts';
@@ -375,14 +375,14 @@ export class WalArchiver {
   }
 
   /**
-   * Returns the seal that the config asks for, once the replica set's open bucket transfers have ended. From then on the
+   * Returns the seal that the config asks for, once the replica set's bucket transfers and locks have ended. From then on the
    * storage rejects every change, so only the first rows of new terms can follow the position.
    */
   async #chooseSeal(known: SetSeal | undefined): Promise<SetSeal | undefined> {
     const { config, storage, clock } = this.#options;
     const { store } = storage.copies;
     const wanted = sealOf(config().sections);
-    if (wanted === undefined || hasOpenTransfers(store.engine.buckets)) return undefined;
+    if (wanted === undefined || hasOpenWork(store.engine.buckets)) return undefined;
     if (known?.version === wanted.version && store.history.has(known.position)) return known;
     const position = await store.drained();
     return { name: wanted.name, version: wanted.version, position, atMs: clock.wallMs() };

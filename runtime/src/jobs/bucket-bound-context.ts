@@ -7,6 +7,7 @@
 import { isOwnError } from '../foundation/app-error.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import type { RoleContext, Space } from '../roles/api/role-context.ts';
+import { whenFree } from './job-locks.ts';
 import { type WorkHost, wasInterrupted } from './work-host.ts';
 
 export class BucketBoundContext {
@@ -24,7 +25,7 @@ export class BucketBoundContext {
     this.context = {
       ...base,
       space: (name) => this.#bound(base.space(name)),
-      atomic: (work, options) => this.#whileHere(() => base.atomic(work, options)),
+      atomic: (work, options) => this.#write(() => base.atomic(work, options)),
     };
   }
 
@@ -36,14 +37,19 @@ export class BucketBoundContext {
   #bound(space: Space): Space {
     return {
       ...space,
-      insert: (...args) => this.#whileHere(() => space.insert(...args)),
-      replace: (...args) => this.#whileHere(() => space.replace(...args)),
-      update: (...args) => this.#whileHere(() => space.update(...args)),
-      delete: (...args) => this.#whileHere(() => space.delete(...args)),
+      insert: (...args) => this.#write(() => space.insert(...args)),
+      replace: (...args) => this.#write(() => space.replace(...args)),
+      update: (...args) => this.#write(() => space.update(...args)),
+      delete: (...args) => this.#write(() => space.delete(...args)),
       get: (...args) => this.#whileHere(() => space.get(...args)),
       select: (...args) => this.#whileHere(() => space.select(...args)),
       count: () => this.#whileHere(() => space.count()),
     };
+  }
+
+  /** A lock is routine, and its refusal would end a job with `atMostOnce`. So a write waits for the job's own bucket. */
+  #write<T>(operation: () => Promise<T>): Promise<T> {
+    return whenFree(this.#host, this.#bucketId, () => this.#whileHere(operation));
   }
 
   async #whileHere<T>(operation: () => Promise<T>): Promise<T> {

@@ -29,6 +29,7 @@ import { backoffOf, isSuspect } from './core/transitions.ts';
 import { askAgainMs, WAITS_FOR_TARGET } from './core/waiting.ts';
 import type { JobCalls, Patience } from './job-calls.ts';
 import type { JobCatalog } from './job-catalog.ts';
+import { whenFree } from './job-locks.ts';
 import type { JobStorage } from './job-storage.ts';
 import { ownCause } from './record-cause.ts';
 import { runHandler } from './run-handler.ts';
@@ -162,7 +163,9 @@ export class JobAttempts {
       const storage = this.#host.storage();
       // Roles that are stopping serve no calls, although their instance may still lead.
       if (this.#host.signal().aborted && storage.isWritable && storage.buckets.isWritable(bucketId))
-        await this.#storage.act({ bucketId, number, tag, name: null, action: report });
+        await whenFree(this.#host, bucketId, () =>
+          this.#storage.act({ bucketId, number, tag, name: null, action: report }),
+        );
       else await this.#calls.act(job, report, this.#patience(RUNNER_LEASE_MS));
     } catch (error) {
       if (job.target === null && isOwnError(error, 'READ_ONLY')) this.#held.push([job, report]);

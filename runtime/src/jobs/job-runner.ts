@@ -2,7 +2,7 @@
  * Starts the jobs of this replica set while this instance leads it.
  *
  * One transaction makes the jobs ready whose time has come, enqueues recurring ones, and claims as many as the concurrency
- * limits allow. The runner then sleeps until the next stored time, or until a job, a bucket or the config changes.
+ * limits allow. The runner then sleeps until the next stored time, or until a job, a bucket, a lock or the config changes.
  */
 import { within } from '../foundation/async/within.ts';
 import type { AnyJob } from '../roles/api/defined-job.ts';
@@ -132,9 +132,11 @@ export class JobRunner {
   }
 
   /** A worker cannot report while there is no leader, or while the cluster is read-only, so such a lease costs it nothing. */
-  #expiryOf({ name, leaseUntil, leaseMs }: Job): Expiry {
+  #expiryOf(job: Job): Expiry {
+    const { name, leaseUntil, leaseMs } = job;
     const definition = this.#options.catalog.find(name)?.definition;
     if (definition?.atMostOnce === true) return 'death';
+    if (this.#options.storage.locks.excusesLease(job)) return 'nothing';
     if (definition?.kind === 'handler') return 'loss';
     return leaseUntil - leaseMs < this.#leadsSince ? 'nothing' : 'failure';
   }
@@ -214,7 +216,7 @@ export class JobRunner {
     if (!hasSchedule || catalog.placement.bucketCount(group) === 0) return Number.POSITIVE_INFINITY;
     const key = [storedNameOf(job)];
     const bucketId = catalog.bucketOf(key, group);
-    if (!host.storage().buckets.isWritable(bucketId)) return Number.POSITIVE_INFINITY;
+    if (!storage.locks.takesWrites(bucketId)) return Number.POSITIVE_INFINITY;
     const call = {
       fn: `the schedule of job "${job.name}"`,
       key,

@@ -30,6 +30,7 @@ import { pausedBy } from './core/paused.ts';
 import { acted, backoffOf } from './core/transitions.ts';
 import { isWaitForTarget } from './core/waiting.ts';
 import type { JobCatalog } from './job-catalog.ts';
+import { JobLocks } from './job-locks.ts';
 import { scheduleSpace } from './job-schedules.ts';
 import { type JobCounts, type JobOrigin, JobTable, type TableHooks } from './job-table.ts';
 import { Notifier } from './notifier.ts';
@@ -51,6 +52,7 @@ const REVOKED_MAX = 10_000;
 
 export class JobStorage implements TransactionJobs {
   readonly changes: Notifier;
+  readonly locks: JobLocks;
   /** The attempts that have ended on this instance since it started, by job name. */
   readonly attempts = new Map<string, Record<AttemptOutcome, number>>();
   readonly tubeCalls = new TubeCounters();
@@ -72,6 +74,7 @@ export class JobStorage implements TransactionJobs {
     this.#host = host;
     this.#catalog = catalog;
     this.changes = new Notifier(host.clock);
+    this.locks = new JobLocks(host, () => this.changes.notify());
     this.#tagPrefix = host.random.uuid().replaceAll('-', '').slice(-14);
   }
 
@@ -82,6 +85,7 @@ export class JobStorage implements TransactionJobs {
     const isNeeded = this.#catalog.isNeeded;
     if (isNeeded && !exists) await storage.write((rows) => createSpaceIn(rows, jobSpace));
     this.isUsed = exists || isNeeded;
+    if (this.isUsed) this.locks.follow();
   }
 
   /**
@@ -113,8 +117,8 @@ export class JobStorage implements TransactionJobs {
   }
 
   table(rows: Transaction & TableHooks['memory']): JobTable {
-    const { storage, clock } = this.#host;
-    return new JobTable(rows, storage().buckets, Math.floor(clock.wallMs()), {
+    const { clock } = this.#host;
+    return new JobTable(rows, this.locks, Math.floor(clock.wallMs()), {
       onAwaitedEnd: this.#awaited.ended,
       memory: rows,
     });

@@ -104,7 +104,7 @@ export class JobSurvey {
     const { storage, logger } = this.#host;
     const released = this.#storage.write((table) => {
       for (const ref of held) {
-        const job = storage().buckets.isWritable(ref.bucketId) ? table.get(ref) : undefined;
+        const job = storage().buckets.takesWrites(ref.bucketId) ? table.get(ref) : undefined;
         if (job !== undefined && isHeldForOtherCode(job))
           table.change(job, scheduled(withoutHold(job), table.now, table.now));
       }

@@ -85,14 +85,16 @@ export interface ClaimOptions {
   readonly admits?: (job: Job) => boolean;
 }
 
+type OpenBuckets = Pick<BucketTable, 'takesWrites'>;
+
 export class JobTable {
   readonly now: number;
   readonly #rows: Transaction;
-  readonly #buckets: BucketTable;
+  readonly #buckets: OpenBuckets;
   readonly #hooks: TableHooks | undefined;
   #hasChanged = false;
 
-  constructor(rows: Transaction, buckets: BucketTable, now: number, hooks?: TableHooks) {
+  constructor(rows: Transaction, buckets: OpenBuckets, now: number, hooks?: TableHooks) {
     this.#hooks = hooks;
     this.#rows = rows;
     this.#buckets = buckets;
@@ -247,12 +249,12 @@ export class JobTable {
     return jobs;
   }
 
-  /** Makes the jobs of these claims ready again. Returns false if some are left, because their bucket is being sent. */
+  /** Makes the jobs of these claims ready again. Returns false if some are left, because their bucket is being sent or locked. */
   revoke(name: string, claimIds: ReadonlySet<string>): boolean {
     const taken: Job[] = [];
     for (const job of this.#scan([name, 'running'], { index: QUEUE_INDEX }))
       if (job.claimId !== null && claimIds.has(job.claimId)) taken.push(job);
-    const own = taken.filter(({ bucketId }) => this.#buckets.isWritable(bucketId));
+    const own = taken.filter(({ bucketId }) => this.#buckets.takesWrites(bucketId));
     for (const job of own)
       this.change(job, { ...job, state: 'ready', claimId: null, excused: job.excused + 1 });
     return own.length === taken.length;
@@ -354,15 +356,15 @@ export class JobTable {
   *#timers(): Generator<Job, void> {
     for (const job of this.#scan([], { index: TIMER_INDEX })) {
       const isDue = (wakeAtOf(job) ?? 0) <= this.now;
-      if (!isDue || this.#buckets.isWritable(job.bucketId)) yield job;
+      if (!isDue || this.#buckets.takesWrites(job.bucketId)) yield job;
       if (!isDue) return;
     }
   }
 
-  /** The jobs of a bucket that is being sent are left to its next owner. */
+  /** The jobs of a bucket that is being sent are left to its next owner, and those of a locked one wait. */
   *#writable(key: readonly unknown[], options: SelectOptions): Generator<Job, void> {
     for (const job of this.#scan(key, options))
-      if (this.#buckets.isWritable(job.bucketId)) yield job;
+      if (this.#buckets.takesWrites(job.bucketId)) yield job;
   }
 
   *#scan(key: readonly unknown[], options: SelectOptions): Generator<Job, void> {

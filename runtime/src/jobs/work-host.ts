@@ -14,8 +14,9 @@ import type { Random } from '../foundation/random.ts';
 import type { RoleDefinition } from '../roles/api/define-role.ts';
 import type { RoleHost } from '../roles/role-host.ts';
 import type { BucketStorage } from '../sharding/buckets/bucket-storage.ts';
+import type { BucketLocks } from '../sharding/locks/bucket-locks.ts';
 import type { TermRun } from '../storage/wal/core/term-history.ts';
-import { type Failure, failureOf, isUnavailability } from './core/failure.ts';
+import { type Failure, failureOf, isUnavailability, wasLockedOut } from './core/failure.ts';
 import type { Isolation } from './isolation.ts';
 
 export interface WorkHost {
@@ -33,6 +34,7 @@ export interface WorkHost {
   readonly sections: () => Sections;
   /** The storage of the replica set that the instance has joined. */
   readonly storage: () => BucketStorage;
+  readonly locks: () => BucketLocks;
   /** The vshard group of that replica set. */
   readonly group: () => string;
   readonly capabilities: Capabilities;
@@ -91,11 +93,12 @@ export function loggedError({ error, stack }: Failure): Error {
 }
 
 /**
- * Returns whether work has failed because this instance has stopped leading, the cluster has become read-only, or the
- * bucket is moving. The error alone is not enough: a storage elsewhere may stay unavailable, and attempts must then run out.
+ * Returns whether work has failed because this instance has stopped leading, the cluster has become read-only, the
+ * bucket is moving, or any bucket was locked. The error alone is not enough: a storage elsewhere may stay unavailable, and attempts must then run out.
  */
 export function wasInterrupted(host: WorkHost, thrown: unknown, bucketId?: number): boolean {
   if (!isUnavailability(thrown)) return false;
+  if (wasLockedOut(thrown)) return true;
   const storage = host.storage();
   if (!storage.isWritable || isReadOnly(host.sections())) return true;
   return bucketId !== undefined && !storage.buckets.isWritable(bucketId);

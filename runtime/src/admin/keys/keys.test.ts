@@ -26,6 +26,7 @@ import {
 } from '../../storage/core/buckets/bucket-row.ts';
 import type { FieldType } from '../../storage/core/spaces/field-types.ts';
 import { EngineStorage } from '../../test-doubles/storages/engine-storage.ts';
+import { holdFor, lockBucket } from '../../test-doubles/storages/locked-engine.ts';
 import { KeyReplay } from './core/key-replay.ts';
 import { toCopy } from './core/key-rows.ts';
 import { keyedSpaces } from './core/keyed-space.ts';
@@ -222,6 +223,15 @@ describe('the size of a key', () => {
 });
 
 describe('the restore of a key', () => {
+  it('is rejected while its bucket is locked', async () => {
+    const { storage, put, remove, read, restore } = await open();
+    await put(1, 7, 'a');
+    const saved = await read();
+    await remove(1);
+    await lockBucket(storage, holdFor(1));
+    await assert.rejects(restore(saved), { code: 'BUCKET_MOVING' });
+  });
+
   it('writes the differences, also swapped unique values, and leaves the other keys of the bucket', async () => {
     const { put, remove, read, send, restore, titles } = await open();
     for (const [id, title] of ['a', 'b', 'c', 'd'].entries()) await put(id, 7, title);

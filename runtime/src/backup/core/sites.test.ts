@@ -9,8 +9,14 @@ import {
   describeStale,
   describeUnnoticed,
   findRival,
+  hasOpenWork,
   isAbandoned,
 } from './sites.ts';
+
+it('a seal waits for a locked bucket', () => {
+  const isOpen = (count: number): boolean => hasOpenWork({ locks: { count }, countOf: () => 0 });
+  assert.deepEqual([isOpen(0), isOpen(1)], [false, true]);
+});
 
 const CLAIMS: readonly Claim[] = [
   { kind: 'break', cluster: 'source', seal: 7 },

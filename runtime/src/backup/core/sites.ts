@@ -108,7 +108,10 @@ export function takeoversOf(manifest: Manifest | undefined): number {
 
 const OPEN = ['sending', 'sent', 'receiving', 'received'] as const;
 
-/** A sealed replica set may still end the bucket transfers that it has begun, and is sealed only after that. */
-export function hasOpenTransfers(buckets: { countOf(status: BucketStatus): number }): boolean {
-  return OPEN.some((status) => buckets.countOf(status) > 0);
+/** A sealed replica set may still end the bucket transfers and the locks that it has begun, and is sealed only after that. */
+export function hasOpenWork(buckets: {
+  readonly locks: { readonly count: number };
+  countOf(status: BucketStatus): number;
+}): boolean {
+  return buckets.locks.count > 0 || OPEN.some((status) => buckets.countOf(status) > 0);
 }

@@ -69,7 +69,13 @@ async function expire(
     labelNames: ['space'],
   });
   const cutoffMs = nowMs - rule.ttl * 1000;
-  for await (const count of sweep(context, { ...rule, space, cutoffMs }, run.config.batch_size)) {
+  const sleep = (ms: number): Promise<void> => run.sleep(ms);
+  for await (const count of sweep(
+    context,
+    { ...rule, space, cutoffMs },
+    run.config.batch_size,
+    sleep,
+  )) {
     deleted.inc({ space }, count);
     await run.sleep(0);
     // The cutoff is void if the clock has come into doubt, or has been set back.

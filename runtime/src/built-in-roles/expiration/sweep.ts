@@ -33,16 +33,21 @@ interface Plan extends Rule {
 
 const TIME_TYPES = ['unsigned', 'integer', 'number', 'double', 'decimal', 'datetime'];
 
+/** A lock usually ends within milliseconds. These are the pauses before the rows that locks have kept are tried again. */
+const LOCKED_PAUSES_MS = [10, 40, 200, 750];
+
 /** Yields the number of rows that each batch has deleted. */
 export async function* sweep(
   context: RoleContext,
   rule: Rule,
   limit: number,
+  sleep: (ms: number) => Promise<void>,
 ): AsyncGenerator<number> {
   const description = await context.space(rule.space).describe();
   // The role may also run on replica sets that do not have this space.
   if (description === undefined) return;
   const plan = planOf(rule, description);
+  const locked: SpaceRow[] = [];
   let after: SpaceRow | undefined;
   do {
     const page = { ...plan.range, limit, ...(after && { after }) };
@@ -50,12 +55,30 @@ export async function* sweep(
       const found = rows.select(plan.space, page);
       const expired = found.filter((row) => timeMsOf(row[plan.field], plan) <= plan.cutoffMs);
       const isLast = found.length < limit || (plan.range !== undefined && hasLiveEnd(found, plan));
-      const deleted = expired.filter((row) => remove(rows, plan, row)).length;
+      const deleted = expired.filter((row) => remove(rows, plan, row, locked)).length;
       return { deleted, last: isLast ? undefined : found.at(-1) };
     });
     after = batch.last;
+    // Any further rows are left to the next pass.
+    locked.splice(limit);
     yield batch.deleted;
   } while (after !== undefined);
+  for (const pauseMs of LOCKED_PAUSES_MS) {
+    if (locked.length === 0) return;
+    await sleep(pauseMs);
+    // The caller checks at each yield that the rule and the cutoff still hold.
+    yield 0;
+    yield await context.atomic((rows) => removeAgain(rows, plan, locked));
+  }
+}
+
+/** Deletes those of the rows that are still expired, because the lock's holder may have extended their time. */
+function removeAgain(rows: AtomicRows, plan: Plan, locked: SpaceRow[]): number {
+  return locked.splice(0).filter((earlier) => {
+    const row = rows.get(plan.space, keyOfRow(earlier, plan.primaryKey));
+    if (row === undefined || !(timeMsOf(row[plan.field], plan) <= plan.cutoffMs)) return false;
+    return remove(rows, plan, row, locked);
+  }).length;
 }
 
 function planOf(rule: Rule, { format, indexes }: SpaceDescription): Plan {
@@ -91,13 +114,22 @@ function timeMsOf(value: unknown, { unit }: Rule): number {
   return isNumeric ? Number(value.toString()) * (unit === 'seconds' ? 1000 : 1) : Number.NaN;
 }
 
-/** Deletes a row. If its bucket is moving, the row is left to a later pass, here or on the destination. */
-function remove(rows: AtomicRows, { space, primaryKey }: Plan, row: SpaceRow): boolean {
+/**
+ * Deletes a row. If its bucket is moving, the row is left to a later pass, here or on the destination. If it is locked,
+ * the row is added to `locked`.
+ */
+function remove(
+  rows: AtomicRows,
+  { space, primaryKey }: Plan,
+  row: SpaceRow,
+  locked: SpaceRow[],
+): boolean {
   try {
     return rows.delete(space, keyOfRow(row, primaryKey));
   } catch (error) {
-    const code = error instanceof ClusterError ? error.code : undefined;
-    if (code === 'BUCKET_MOVING' || code === 'WRONG_BUCKET') return false;
-    throw error;
+    if (!(error instanceof ClusterError)) throw error;
+    if (error.code !== 'BUCKET_MOVING' && error.code !== 'WRONG_BUCKET') throw error;
+    if (error.details?.['locked'] === true) locked.push(row);
+    return false;
   }
 }

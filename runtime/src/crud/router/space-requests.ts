@@ -227,8 +227,10 @@ function isLongScan(error: unknown): boolean {
 
 function notDone(answer: Refused | Stale, timeoutMs: number): ClusterError {
   const within = `Nothing was done within ${Math.round(timeoutMs)} ms`;
-  if (answer.kind === 'refused')
-    return new ClusterError(answer.code, { message: `${within}: ${answer.message}` });
+  if (answer.kind === 'refused') {
+    const locked = answer.details?.['locked'] === true && { details: { locked: true } };
+    return new ClusterError(answer.code, { message: `${within}: ${answer.message}`, ...locked });
+  }
   const message = `${within}: the schema of the space is being changed. Try again.`;
   return new ClusterError('SCHEMA_STALE', { message });
 }

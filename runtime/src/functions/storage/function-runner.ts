@@ -13,6 +13,7 @@ import type { RoleContext } from '../../roles/api/role-context.ts';
 import type { DefinedSpace } from '../../roles/api/spaces/defined-space.ts';
 import type { Transaction } from '../../roles/api/transaction.ts';
 import type { FunctionCounters, FunctionStats } from '../../roles/function-stats.ts';
+import { lockRefusal } from '../../storage/core/buckets/lock-spaces.ts';
 import type { MemoryTransaction } from '../../storage/core/memory/memory-transaction.ts';
 import { callKeyOf, isSameKey, showKey } from '../core/call-key.ts';
 import { endUserOf } from '../core/end-user.ts';
@@ -128,6 +129,7 @@ export class FunctionRunner {
   run(plan: RunPlan, request: RunRequest, engine: MemoryTransaction): Uint8Array {
     const { budgets } = this;
     const { fn, job, definition, scope } = plan;
+    if (definition.kind === 'mutation') requireUnlocked(engine, request as QueryRequest);
     const counters = plan.isReplay ? undefined : plan.counters;
     const key = this.#sampleKey(plan, request);
     const leftMs = this.#leftMs();
@@ -261,6 +263,11 @@ export class FunctionRunner {
 function withCall(tx: Transaction, call: Transaction['call'] | undefined): Transaction {
   if (call !== undefined) tx.call = call;
   return tx;
+}
+
+/** A mutation must not start in a locked bucket. It would read rows that held writes replace, and could catch the refusal. */
+function requireUnlocked(engine: MemoryTransaction, { bucketId }: QueryRequest): void {
+  if (engine.isLocked(bucketId)) throw lockRefusal(bucketId);
 }
 
 /** Throws the wait of a run that asks for marks, or has failed with them. Neither is the function's own failure. */

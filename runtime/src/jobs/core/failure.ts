@@ -2,6 +2,7 @@
 import { AppError, isOwnError } from '../../foundation/app-error.ts';
 import type { ErrorCode } from '../../foundation/errors.ts';
 import { isStarved } from '../../foundation/guards/budget.ts';
+import { isLockRefusal } from '../../storage/core/buckets/lock-spaces.ts';
 
 export interface Failure {
   /** The message, followed by those of its causes. */
@@ -66,6 +67,15 @@ export function wasStopped(thrown: unknown, name: string): boolean {
 export function isUnavailability(thrown: unknown): boolean {
   try {
     return withCauses(thrown).some((one) => UNAVAILABLE.some((code) => isOwnError(one, code)));
+  } catch {
+    return false;
+  }
+}
+
+/** Returns whether the error, or one of its causes, comes from a locked bucket. It never throws. */
+export function wasLockedOut(thrown: unknown): boolean {
+  try {
+    return withCauses(thrown).some(isLockRefusal);
   } catch {
     return false;
   }

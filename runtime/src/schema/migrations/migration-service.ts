@@ -315,6 +315,8 @@ export class MigrationService {
     const check = new FitCheck(this.#options);
     const isFresh = await storage.write((transaction) => {
       signal.throwIfAborted();
+      // Writes that the previous code has held must be applied before the migration reads any row.
+      transaction.requireNoLocks();
       dropCopies(transaction);
       return !readRecords(transaction).some(
         (each) => each.name === migration.name && hasEffects(each),

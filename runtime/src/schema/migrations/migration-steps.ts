@@ -14,6 +14,7 @@ import {
   type StepRecord,
   writeRecord,
 } from '../../sharding/core/migration-record.ts';
+import { isLockRefusal } from '../../storage/core/buckets/lock-spaces.ts';
 import type { Reader } from '../../storage/core/engine.ts';
 import type { MemoryTransaction } from '../../storage/core/memory/memory-transaction.ts';
 import type { SpaceDefinition } from '../../storage/core/spaces/space-definition.ts';
@@ -60,16 +61,19 @@ export class MigrationSteps {
   }
 
   /**
-   * Runs `work` and stores the migration record that it returns, in one transaction. Retries while a bucket is moving.
+   * Runs `work` and stores the migration record that it returns, in one transaction. Retries while a bucket is moving
+   * or locked.
    */
   async change(
     work: (transaction: MemoryTransaction, record: MigrationRecord) => MigrationRecord,
   ): Promise<void> {
     const { storage, clock, signal } = this.#options;
-    for (;;) {
+    for (let hasMetLock = false; ; ) {
       signal.throwIfAborted();
       try {
         await storage.write((transaction) => {
+          // On a busy replica set, some bucket of a batch would be locked at every try.
+          if (hasMetLock) transaction.requireNoLocks();
           const record = work(transaction, this.#record(transaction));
           // A migration that has filled the memory must still be able to record that it failed.
           transaction.withReserve(() => writeRecord(transaction, record));
@@ -77,6 +81,7 @@ export class MigrationSteps {
         return;
       } catch (error) {
         if (!(error instanceof ClusterError) || error.code !== 'BUCKET_MOVING') throw error;
+        hasMetLock ||= isLockRefusal(error);
       }
       await clock.sleep(MOVING_MS, signal);
     }

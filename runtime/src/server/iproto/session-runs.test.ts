@@ -11,6 +11,7 @@ import { key, requestType } from '../../net/core/iproto/protocol.ts';
 import { encode } from '../../net/core/msgpack/encode.ts';
 import type { Tuple } from '../../net/core/values/values.ts';
 import type { Transaction } from '../../storage/core/engine.ts';
+import type { MemoryTransaction } from '../../storage/core/memory/memory-transaction.ts';
 import type { ReceivedReply } from '../../test-doubles/protocol/iproto-frames.ts';
 import { insert, summary } from '../../test-doubles/protocol/iproto-world.ts';
 import { frameOf, type Request, series } from '../../test-doubles/protocol/run-requests.ts';
@@ -23,6 +24,7 @@ import {
 } from '../../test-doubles/protocol/run-world.ts';
 import { rowsInOrder, transact } from '../../test-doubles/reference-engine/random-steps.ts';
 import { ReferenceIprotoStorage } from '../../test-doubles/reference-engine/reference-iproto-storage.ts';
+import { holdFor, lockBucket } from '../../test-doubles/storages/locked-engine.ts';
 import { ADMIN } from './iproto-users.ts';
 
 /** The state of the instance while one read from the socket is executed. */
@@ -285,6 +287,34 @@ describe('runs of pipelined requests', () => {
       ),
     )[0] as Tuple;
     assert.deepEqual(rows, [null, ['key 1', 2, 1, 0, ''], false, null]);
+  });
+
+  it('are rejected in a locked bucket, and so is the commit of a stream transaction', async () => {
+    const pair = new Pair();
+    const inStream = (type: number, value: Request['value'] = null): readonly Uint8Array[] =>
+      frames(1, () => ({ type, stream: 1, value }));
+    pipeline(pair, [
+      ...inStream(requestType.BEGIN),
+      ...inStream(requestType.INSERT, ['s', 1, 99, 0]),
+    ]);
+    pair.settle();
+    for (const world of [pair.runs, pair.single]) {
+      const write = async <T>(work: (rows: MemoryTransaction) => T): Promise<T> => {
+        const rows = world.engine().begin();
+        const result = work(rows);
+        rows.commit();
+        return result;
+      };
+      await lockBucket({ read: write, write }, holdFor(1));
+    }
+    const replies = [
+      ...pipeline(pair, [...inserts(40), ...inStream(requestType.COMMIT)]),
+      ...pair.settle(),
+    ];
+    const isLocked = ({ body }: ReceivedReply): boolean =>
+      /Bucket 1 is locked/.test(body[String(key.ERROR_24)] as string);
+    assert.equal(replies.filter(isLocked).length, 40 / BUCKETS + 1);
+    assert.equal(replies.filter(({ code }) => code === 0).length, 40 - 40 / BUCKETS);
   });
 
   it('fail their held replies when the lease is lost', () => {

@@ -9,12 +9,18 @@
 import { type Completion, completeWith } from '../../foundation/async/completion.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import { isStarved } from '../../foundation/guards/budget.ts';
-import { outcomeUnknown, RolledBack, thrownWithin } from '../../net/core/execution-proof.ts';
+import {
+  outcomeUnknown,
+  RolledBack,
+  thrownBefore,
+  thrownWithin,
+} from '../../net/core/execution-proof.ts';
 import { PeerError } from '../../net/peers.ts';
 import type { RoleContext } from '../../roles/api/role-context.ts';
 import type { RoleCall } from '../../roles/role-host.ts';
 import type { MapResponse } from '../../storage/core/buckets/bucket-cover.ts';
 import { bucketRefusal } from '../../storage/core/buckets/bucket-refusal.ts';
+import { isLockRefusal } from '../../storage/core/buckets/lock-spaces.ts';
 import type { MemoryTransaction } from '../../storage/core/memory/memory-transaction.ts';
 import type { RowWatch } from '../spaces/atomic-rows.ts';
 import type { RowWarnings } from '../spaces/row-warnings.ts';
@@ -159,6 +165,8 @@ class MutationEnd implements Completion<unknown> {
 
   reject(error: unknown): void {
     this.#release();
+    // The bucket was locked while the mutation waited for something else, such as its turn.
+    if (isLockRefusal(error)) return this.#done.reject(thrownBefore(error));
     // A mutation is one transaction, so its stop has rolled back all of it.
     const isUndone = isStarved(error) || error instanceof RolledBack;
     this.#done.reject(isUndone ? error : errorOfWrite(error));
@@ -214,7 +222,10 @@ function errorOfWrite(error: unknown): unknown {
 function writeRejected(call: BucketCall, cause: ClusterError, hasActed: boolean): ClusterError {
   const what = `"${call.role}.${call.fn}" wrote to a bucket that this replica set cannot write, and that transaction was rolled back.`;
   const earlier = hasActed ? 'Its earlier writes and calls stand.' : 'Nothing was applied.';
-  const message = `${what} ${earlier} A function should write only rows of the bucket that it is called for. ${cause.message}`;
+  const advice = isLockRefusal(cause)
+    ? ''
+    : ' A function should write only rows of the bucket that it is called for.';
+  const message = `${what} ${earlier}${advice} ${cause.message}`;
   return new ClusterError(hasActed ? 'PARTLY_DONE' : cause.code, { message, cause });
 }
 

@@ -27,8 +27,6 @@ export interface BucketLocksOptions {
   readonly clock: Clock;
   /** Returns the current table, which a reload of the data replaces. */
   readonly table: () => LockTable;
-  /** Returns whether another waiter may start in this turn of the event loop. Default: always true. */
-  readonly hasTime?: () => boolean;
 }
 
 interface Place {
@@ -38,6 +36,9 @@ interface Place {
 
 /** Receives the bucket's hold, or undefined if the bucket has been unlocked. */
 type LockListener = (bucketId: number, hold: Hold | undefined) => void;
+
+/** Waiters start for at most this long in one turn of the event loop. */
+const SLICE_MS = 10;
 
 export class BucketLocks {
   readonly #options: BucketLocksOptions;
@@ -50,6 +51,7 @@ export class BucketLocks {
   /** Is false while no bucket is taken or awaited, so that a call checks nothing else. */
   #isInUse = true;
   #isDue = false;
+  #isServingDue = false;
 
   constructor(options: BucketLocksOptions) {
     this.#options = options;
@@ -74,7 +76,7 @@ export class BucketLocks {
 
   /**
    * Makes other calls for a home bucket wait, until the returned function is called. It returns undefined if the bucket
-   * is taken, which cannot be while the call that has just started there is still in its first transaction.
+   * is taken, which can happen to a call that has waited for something else since it started.
    */
   reserve(bucketId: number, holder: Holder): (() => void) | undefined {
     if (this.#isTaken(bucketId)) return undefined;
@@ -132,11 +134,23 @@ export class BucketLocks {
   readonly #advance = (): void => {
     this.#isDue = false;
     this.#report();
-    let hasMore = false;
-    for (const [bucketId, line] of [...this.#lines])
-      hasMore = this.#serve(bucketId, line) || hasMore;
-    if (hasMore) void this.#options.clock.sleep(0).then(this.#schedule);
     this.#isInUse = this.#options.table().count + this.#reserved.size + this.#lines.size > 0;
+    if (this.#lines.size === 0 || this.#isServingDue) return;
+    this.#isServingDue = true;
+    // The listeners get to use a bucket before the next waiter locks it, or a busy bucket would never run its jobs.
+    void this.#options.clock.sleep(0).then(this.#serveAll);
+  };
+
+  readonly #serveAll = (): void => {
+    this.#isServingDue = false;
+    const untilMs = this.#options.clock.monotonicMs() + SLICE_MS;
+    for (const [bucketId, line] of [...this.#lines]) {
+      if (!this.#serve(bucketId, line, untilMs)) continue;
+      // The other lines go first in the next turn.
+      this.#lines.delete(bucketId);
+      this.#lines.set(bucketId, line);
+      return this.#schedule();
+    }
   };
 
   #report(): void {
@@ -151,12 +165,12 @@ export class BucketLocks {
   }
 
   /** Starts the waiters that may start, and returns whether it has stopped for lack of time. */
-  #serve(bucketId: number, line: Set<Place>): boolean {
+  #serve(bucketId: number, line: Set<Place>, untilMs: number): boolean {
     let holder = this.holderOf(bucketId);
     for (const place of line) {
       const { waiter } = place;
       if (holder === undefined || waiter.mayPass?.() === true) {
-        if (this.#options.hasTime?.() === false) return true;
+        if (this.#options.clock.monotonicMs() > untilMs) return true;
         this.#leave(bucketId, place);
         waiter.start();
         holder ??= this.holderOf(bucketId);
@@ -173,7 +187,7 @@ export class BucketLocks {
     const line = this.#lines.get(bucketId);
     if (line?.delete(place) !== true) return false;
     if (line.size === 0) this.#lines.delete(bucketId);
-    place.timer.abort();
+    place.timer.abort('the wait has ended');
     return true;
   }
 }

@@ -1,6 +1,10 @@
 import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
 import { describe, it } from 'node:test';
 import { decode } from '../../net/core/msgpack/decode.ts';
+import { readLost } from '../../replication/merge/core/read-lost.ts';
+import { transactionsOf } from '../../replication/merge/core/wal-rows.ts';
+import { decisionOf, decisionTuple } from '../../storage/core/buckets/lock-spaces.ts';
 import { holdFor, LockedEngine } from '../../test-doubles/storages/locked-engine.ts';
 import { applyIntent, discardIntent, readIntent, runHeld, storeIntent } from './intents.ts';
 import { keepLockSpaces } from './lock-spaces.ts';
@@ -78,6 +82,38 @@ describe('held writes', () => {
 });
 
 describe('the spaces of locks', () => {
+  const decision = { bucketId: 2, attemptId: 'a', holds: [[1, 'hold']], time: 5, fn: 'f' } as const;
+
+  it('open the WAL rows that were first written for them', () => {
+    const storage = new LockedEngine();
+    storage.engine.apply(readFileSync(new URL('testdata/intent-rows.msgpack', import.meta.url)));
+    assert.deepEqual(storage.engine.buckets.locks.holdOf(1), { ...holdFor(1), note: null });
+    storage.now((rows) => applyIntent(rows, 1));
+    assert.deepEqual(storage.balances(), { ann: 11, cy: 0 });
+    const [stored = []] = storage.now((rows) => rows.select('_decision', []));
+    assert.deepEqual(decisionOf(stored), { ...decision, note: null });
+  });
+
+  it('are never merged, and neither are the rows that were written with them', async () => {
+    const leader = await LockedEngine.open();
+    const merged = (): unknown => {
+      const [transaction] = transactionsOf(leader.engine.takeBatch(1, 1));
+      const nameOf = (id: number): string | undefined => leader.engine.catalog.findId(id)?.name;
+      const { changes, objection } = readLost(transaction!, { changed: {}, blocked: null }, nameOf);
+      return [changes.map(({ space }) => space), objection?.mayApply];
+    };
+    leader.engine.rows.take();
+    leader.hold(1, (rows) => rows.insert('wallets', ['ann', 1, 1]));
+    assert.deepEqual(merged(), [[], undefined]);
+    leader.now((rows) => applyIntent(rows, 1));
+    assert.deepEqual(merged(), [['wallets'], false]);
+    leader.now((rows) => {
+      rows.insert('wallets', ['bob', 2, 1]);
+      rows.insert('_decision', decisionTuple(decision));
+    });
+    assert.deepEqual(merged(), [['wallets'], false]);
+  });
+
   it('make a snapshot unreadable for earlier releases only while they are needed', async () => {
     const leader = await LockedEngine.open();
     const isNewFormat = (): boolean =>

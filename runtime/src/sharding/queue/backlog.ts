@@ -55,6 +55,9 @@ export class Backlog<T extends Waiting> implements Usage {
   readonly #order = new KeyOrder();
   /** The parked flows of each bucket. */
   readonly #parked = new Map<number, Flow<T>[]>();
+  /** The calls that wait for a locked bucket. They are kept elsewhere, but count against the limits. */
+  readonly aside: Usage = { calls: 0, bytes: 0 };
+  readonly #asideByBucket = new Map<number, Usage>();
   /** The time that the lane which was served last had used. A lane that was idle earns no credit below it. */
   #servedMs = 0;
 
@@ -69,6 +72,22 @@ export class Backlog<T extends Waiting> implements Usage {
       this.#isWithin(lane ?? NOTHING, LANE_TIMES_FREE) &&
       this.#isWithin(lane?.flows.get(bucketId) ?? NOTHING, FLOW_TIMES_FREE)
     );
+  }
+
+  /** Counts a call that waits for its bucket, until the returned function is called. Returns undefined if there is no room. */
+  countAside(bucketId: number, bytes: number): (() => void) | undefined {
+    const own = this.#asideByBucket.get(bucketId) ?? { calls: 0, bytes: 0 };
+    const hasRoom =
+      this.#isWithin(own, FLOW_TIMES_FREE) && this.#isWithin(this.aside, LANE_TIMES_FREE);
+    if (!hasRoom) return undefined;
+    this.#asideByBucket.set(bucketId, own);
+    count(own, bytes, 1);
+    count(this.aside, bytes, 1);
+    return () => {
+      count(own, bytes, -1);
+      count(this.aside, bytes, -1);
+      if (own.calls === 0) this.#asideByBucket.delete(bucketId);
+    };
   }
 
   /** Estimates how long one call of a lane runs. */
@@ -193,8 +212,8 @@ export class Backlog<T extends Waiting> implements Usage {
   #isWithin({ calls, bytes }: Usage, timesFree: number): boolean {
     const limits = this.#limits;
     return (
-      calls < timesFree * (limits.calls - this.calls) &&
-      bytes < timesFree * (limits.bytes - this.bytes)
+      calls < timesFree * (limits.calls - this.calls - this.aside.calls) &&
+      bytes < timesFree * (limits.bytes - this.bytes - this.aside.bytes)
     );
   }
 

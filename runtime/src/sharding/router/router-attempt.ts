@@ -12,6 +12,7 @@ import {
   outcomeUnknown,
 } from '../../net/core/execution-proof.ts';
 import { PeerError } from '../../net/peers.ts';
+import { isLockRefusal } from '../../storage/core/buckets/lock-spaces.ts';
 import { type BucketCall, DEFAULT_GROUP } from '../buckets/bucket-call.ts';
 import type { ReplicaSetGate } from './replica-set-gate.ts';
 import type { RouterRoutes } from './router-routes.ts';
@@ -26,6 +27,7 @@ interface Cause {
   readonly reason: string;
   readonly code?: ErrorCode;
   readonly field?: string | undefined;
+  readonly isLocked?: boolean;
 }
 
 export type Attempt =
@@ -57,11 +59,16 @@ export function judge(
   const { code, field, message: reason } = error;
   if (!isNotExecuted(error)) return { kind: 'later', reason, code, field };
   if (code === 'WRONG_BUCKET') return { kind: 'moved', to: destinationInRefusal(error), reason };
-  if (code !== 'NOT_LEADER' && code !== 'NO_LEADER') return { kind: 'later', reason, code, field };
+  if (code !== 'NOT_LEADER' && code !== 'NO_LEADER')
+    return { kind: 'later', reason, code, field, ...lockedIn(error) };
   const successor = leaderInRefusal(error);
   if (successor !== undefined) gate.learn(successor);
   gate.refused(leader, reason);
   return { kind: 'again', reason };
+}
+
+function lockedIn(error: ClusterError): Pick<Cause, 'isLocked'> {
+  return isLockRefusal(error) ? { isLocked: true } : {};
 }
 
 function judgeSilence(
@@ -101,7 +108,7 @@ const OWN_CODES: ReadonlySet<ErrorCode> = new Set([
 ]);
 
 export function notDone(
-  { reason, code = 'NO_LEADER', field }: Cause,
+  { reason, code = 'NO_LEADER', field, isLocked }: Cause,
   timeoutMs: number,
   isUnanswered = false,
 ): ClusterError {
@@ -113,6 +120,7 @@ export function notDone(
   return new ClusterError(OWN_CODES.has(code) ? code : 'NO_LEADER', {
     message: `Nothing was written or read within ${Math.round(timeoutMs)} ms: ${reason.replace(/\.$/, '')}.${advice}`,
     ...(field === undefined || !OWN_CODES.has(code) ? {} : { field }),
+    ...(isLocked === true && { details: { locked: true } }),
   });
 }
 

@@ -29,12 +29,14 @@ import type { AnyRole, RoleDefinition } from '../../roles/api/define-role.ts';
 import type { RoleContext } from '../../roles/api/role-context.ts';
 import type { BucketCall } from '../../sharding/buckets/bucket-call.ts';
 import type { BucketStorage } from '../../sharding/buckets/bucket-storage.ts';
+import { BucketLocks } from '../../sharding/locks/bucket-locks.ts';
 import { createSpaceIn, openSpace } from '../../sharding/spaces/space-access.ts';
 import {
   BUCKET_SPACE,
   bucketFormat,
   bucketIndexes,
 } from '../../storage/core/buckets/bucket-row.ts';
+import { lockRefusal } from '../../storage/core/buckets/lock-spaces.ts';
 import type { MemoryTransaction } from '../../storage/core/memory/memory-transaction.ts';
 import type { Batch } from '../../storage/wal/core/log-format.ts';
 import { TermHistory } from '../../storage/wal/core/term-history.ts';
@@ -77,12 +79,15 @@ class Leader {
     };
     this.context = context;
     this.storage = this.#storageOf(set);
+    const { buckets } = this.storage;
+    const locks = new BucketLocks({ clock, table: () => buckets.locks });
     const host: WorkHost = {
       ...{ clock, random, logger: silentLogger, roles: () => roles, signal: () => context.signal },
       handlerLimits: () => undefined,
       isolation: new Isolation(clock),
       sections: () => world.sections,
       storage: () => this.storage,
+      locks: () => locks,
       group: () => 'default',
       capabilities: { has: () => world.isSupported, isKnownToLack: () => world.hasOlderRuntime },
       replicaSetUuid: () => SET_UUIDS[world.sets[0] === set ? 0 : 1],
@@ -298,6 +303,7 @@ export class JobWorld implements Disposable {
   async receive(call: Pick<BucketCall, 'bucketId' | 'role' | 'fn' | 'args'>): Promise<unknown> {
     const { leader, role: own, rows } = this.ownerOf(call.bucketId);
     if (!rows.buckets.isWritable(call.bucketId)) throw new ClusterError('BUCKET_MOVING');
+    if (rows.buckets.locks.has(call.bucketId)) throw lockRefusal(call.bucketId);
     const role = call.role === STORAGE_ROLE ? { name: STORAGE_ROLE } : own;
     const entry = leader.functions.entryOf(role, call.fn) ?? leader.jobs.entryOf(role, call.fn);
     return wireCopy(await entry?.(leader.context, ...(wireCopy(call.args) as never[])));

@@ -1,5 +1,5 @@
 /** An engine with the spaces of locks and the sharded space `wallets`. Buckets 1 and 2 are active, and 3 is being sent. */
-import { discardIntent, readIntent, runHeld, storeIntent } from '../../sharding/locks/intents.ts';
+import { applyIntent, readIntent, runHeld, storeIntent } from '../../sharding/locks/intents.ts';
 import { keepLockSpaces } from '../../sharding/locks/lock-spaces.ts';
 import {
   BUCKET_SPACE,
@@ -17,6 +17,20 @@ type Work<T> = (rows: MemoryTransaction) => T;
 export function holdFor(bucketId: number, holdId = 'hold'): Hold {
   const attempt = { attemptId: 'attempt', homeBucket: 2, deadline: 0, fn: 'bank.transfer' };
   return { ...attempt, bucketId, holdId, time: 0, keys: [] };
+}
+
+/** Locks a bucket of any storage with the writes of `step`, and returns a function that applies them. */
+export async function lockBucket(
+  storage: Parameters<typeof keepLockSpaces>[0],
+  hold: Hold,
+  step: Work<unknown> = () => undefined,
+): Promise<() => Promise<unknown>> {
+  await keepLockSpaces(storage, { hasSteps: true });
+  await storage.write((rows) => {
+    const { writes } = runHeld(rows, hold.bucketId, () => step(rows));
+    storeIntent(rows, { ...hold, writes });
+  });
+  return () => storage.write((rows) => applyIntent(rows, hold.bucketId));
 }
 
 export class LockedEngine {
@@ -70,10 +84,6 @@ export class LockedEngine {
       storeIntent(rows, { ...(readIntent(rows, bucketId) ?? holdFor(bucketId, holdId)), writes });
       return result;
     });
-  }
-
-  unlock(bucketId: number): void {
-    this.now((rows) => discardIntent(rows, bucketId));
   }
 
   /** Returns an engine that has replayed all rows so far. It can be called once. */

@@ -199,6 +199,7 @@ export class JobServices implements StorageWork {
       sections: () => config()?.sections ?? NO_SECTIONS,
       replicaSetUuid: () => replicaSet().replicaSetUuid,
       storage: () => replicaSet().storage,
+      locks: () => replicaSet().buckets.locks,
       acknowledged: () => replicaSet().storage.acknowledged,
       terms: () => replicaSet().storage.copies.store.history.runs,
       lossyTerm: () => replicaSet().failover.lossyTerm(),

@@ -3,7 +3,7 @@
 import { timeoutScaleOf, vshardGroupsOf } from '../../../config/core/read-sections.ts';
 import { nameIn } from '../../../config/core/topology/names.ts';
 import type { ReplicaSetConfig } from '../../../contract/cluster-config.ts';
-import { isFrozen } from '../../../contract/recovery/site.ts';
+import { isFrozen, standbyOf } from '../../../contract/recovery/site.ts';
 import { askLeader } from '../../../failover/ask-leader.ts';
 import type { Condition } from '../../../foundation/async/condition.ts';
 import type { ReferenceService } from '../../../reference/reference-service.ts';
@@ -82,6 +82,7 @@ export function buildBuckets(context: ReplicaSetContext, set: Needs): BucketServ
       set.survey.storagesOf(own()?.vshard_group ?? '').filter((uuid) => uuid !== replicaSetUuid),
     isLocked: () => own()?.locked === true || isFrozen(config()?.sections),
     isFrozen: () => isFrozen(config()?.sections),
+    isStandby: () => standbyOf(config()?.sections) !== undefined,
     isUnchangeable: () => set.whyUnchangeable() !== undefined,
     hasWeight: () => (own()?.weight ?? 0) > 0,
     bucketCount: () => vshardGroupsOf(config())[own()?.vshard_group ?? '']?.bucket_count ?? 0,

@@ -3,7 +3,7 @@
  * schema and the coordinator.
  */
 
-import { hasOpenTransfers } from '../../../backup/core/sites.ts';
+import { hasOpenWork } from '../../../backup/core/sites.ts';
 import type { SetCopier } from '../../../backup/set-copier.ts';
 import type { SiteWatcher } from '../../../backup/site-watcher.ts';
 import type { StandbyService } from '../../../backup/standby/standby-service.ts';
@@ -292,7 +292,7 @@ export class ReplicaSetServices implements JoinedReplicaSet {
     const sections = this.#context.config()?.sections;
     const why = whyFrozen(sections);
     if (why === undefined || standbyOf(sections) !== undefined) return why;
-    return hasOpenTransfers(this.storage.buckets) ? undefined : why;
+    return hasOpenWork(this.storage.buckets) ? undefined : why;
   }
 
   isLed(uuid: string): boolean {

@@ -2,6 +2,7 @@
 import { decode } from '../../../net/core/msgpack/decode.ts';
 import type { Tuple } from '../../../net/core/values/values.ts';
 import { BUCKET_SPACE } from '../../../storage/core/buckets/bucket-row.ts';
+import { DECISION_SPACE, INTENT_SPACE } from '../../../storage/core/buckets/lock-spaces.ts';
 import { isStreamSpace } from '../../../storage/core/capture/stream-spaces.ts';
 import { isOwnSpace } from '../../../storage/core/spaces/own-spaces.ts';
 import { VERSION_SPACE } from '../../../storage/core/spaces/reference-spaces.ts';
@@ -44,10 +45,12 @@ const SYSTEM_SPACES: Readonly<Record<string, SpaceUse>> = {
   _migrations: 'migration',
   _migration_rows: 'migration',
   _space_history: 'derived',
+  [INTENT_SPACE]: 'derived',
+  [DECISION_SPACE]: 'derived',
   [BUCKET_SPACE]: 'bucket',
 };
 
-/** The surviving side makes its own rows in a `derived` space: stream events, copies for a migration, and conflicts. */
+/** The surviving side makes its own rows in a `derived` space: stream events, copies for a migration, conflicts and locks. */
 export function useOf(space: string): SpaceUse {
   if (!isOwnSpace(space)) return 'data';
   const isDerived = isStreamSpace(space) || /^_(merge|copy_of_)/.test(space);
@@ -80,6 +83,13 @@ const OF_REFERENCE: Objection = {
   mayApply: false,
 };
 
+const OF_STEPS: Objection = {
+  reason: 'rejected',
+  message:
+    'This is one part of a mutation that spans keys, and is not merged without the others. Check the rows of all its keys.',
+  mayApply: false,
+};
+
 const NO_BYTES = new Uint8Array();
 
 export function readLost(
@@ -98,6 +108,7 @@ export function readLost(
   // The surviving side fetches its own copy of the reference spaces.
   if (reader.isReferenceCopy) return { ...place, changes: [], objection: undefined };
   const found = [state.blocked === null ? undefined : BLOCKS[state.blocked], ...reader.objections];
+  if (reader.spansKeys && changes.length > 0) found.push(OF_STEPS);
   const objections = found.filter((one) => one !== undefined);
   const objection = objections.find(({ mayApply }) => !mayApply) ?? objections[0];
   return { ...place, changes, objection };
@@ -110,6 +121,7 @@ class LostReader {
   copyOf: Progress | undefined;
   state: BranchState;
   isReferenceCopy = false;
+  spansKeys = false;
   readonly #nameOf: (spaceId: number) => string | undefined;
 
   constructor(state: BranchState, nameOf: (spaceId: number) => string | undefined) {
@@ -120,6 +132,7 @@ class LostReader {
   data({ kind, space: spaceId, bytes }: DataRow): void {
     const space = this.#name(spaceId);
     const use = useOf(space);
+    this.spansKeys ||= [INTENT_SPACE, DECISION_SPACE].includes(space);
     if (space === PROGRESS_SPACE && kind === 'replace')
       this.copyOf = decodeMergeProgress(decode(bytes) as Tuple);
     if (space === VERSION_SPACE) {

@@ -5,6 +5,7 @@
  * mutation has committed in its home bucket, so that its intents must be applied. Both spaces are sharded. A decision
  * moves with its bucket, whereas a bucket with an intent does not move.
  */
+import { isOwnError } from '../../../foundation/app-error.ts';
 import { ClusterError } from '../../../foundation/errors.ts';
 import type { Tuple, Value } from '../../../net/core/values/values.ts';
 import { isOwnSpace } from '../spaces/own-spaces.ts';
@@ -116,4 +117,8 @@ export function lockRefusal(bucketId: number): ClusterError {
     message: `Bucket ${bucketId} is locked by a mutation that spans keys. Retry the write in a moment.`,
     details: { locked: true },
   });
+}
+
+export function isLockRefusal(error: unknown): error is ClusterError {
+  return isOwnError(error, 'BUCKET_MOVING') && error.details?.['locked'] === true;
 }

@@ -2,6 +2,7 @@
 
 import { errorNumber } from '../../../foundation/error-numbers.ts';
 import { ClusterError } from '../../../foundation/errors.ts';
+import { obeysLocks } from '../buckets/lock-spaces.ts';
 import { requireKeptOrder } from '../disk/index-keys.ts';
 import type { CreateOptions, ScanCursor, ScannedRows, SpaceOptions } from '../engine.ts';
 import { admitsFormat, alteredFormat } from '../spaces/altered-format.ts';
@@ -32,6 +33,7 @@ import {
   spaceFormat,
   spaceReference,
 } from '../spaces/space-definition.ts';
+import { hasHeldWrites } from './buckets/held-rows.ts';
 import type { Sequence } from './catalog.ts';
 import { FormatCheck } from './format-check.ts';
 import type { MemoryRows } from './memory-rows.ts';
@@ -39,10 +41,31 @@ import type { MemorySpace } from './memory-space.ts';
 import { scanSpaces } from './scan.ts';
 
 export class MemorySchema {
+  /** Whether a change was rejected because buckets are locked. */
+  awaitsLocks = false;
   readonly #engine: MemoryRows;
 
   constructor(engine: MemoryRows) {
     this.#engine = engine;
+  }
+
+  /** Throws while any bucket is locked. */
+  requireNoLocks(): void {
+    const [bucketId] = this.#engine.buckets.locks.ids();
+    if (bucketId === undefined) return;
+    this.awaitsLocks = true;
+    throw new ClusterError('BUCKET_MOVING', {
+      message: `The change waits for bucket ${bucketId}, which is locked by a mutation that spans keys. Nothing was changed. If this lasts, see the issues of this replica set's leader.`,
+      details: { locked: true },
+    });
+  }
+
+  /** Throws if a change of this space could keep held writes from being applied. A new space has none. */
+  requireUnlocked(space: MemorySpace): void {
+    if (this.#engine.buckets.locks.count === 0) return;
+    if (space.sharding === undefined || !obeysLocks(space.name)) return;
+    const hasRows = (space.overlay?.count() ?? space.size) > 0;
+    if (hasRows || hasHeldWrites(this.#engine, space.name)) this.requireNoLocks();
   }
 
   createSpace(name: string, options: SpaceOptions): SpaceDefinition {
@@ -75,6 +98,7 @@ export class MemorySchema {
     const { catalog, capture, memory } = this.#engine;
     if (memory.isClusterReadOnly() && (space.overlay?.count() ?? space.size) > 0)
       refuseInReadOnly(space.name);
+    this.requireUnlocked(space);
     capture.leaving(space);
     catalog.remove(space);
     this.#engine.changedSchema(
@@ -91,6 +115,7 @@ export class MemorySchema {
     const { name, format: before } = space.definition;
     const format = alteredFormat(space.definition, fields);
     if (sameFormat(before, format)) return space.definition;
+    this.requireUnlocked(space);
     if (format.length > before.length) {
       const check = space.findFormat(format) ?? newFormatCheck(this.#engine, space, format);
       check.finish();
@@ -100,6 +125,7 @@ export class MemorySchema {
 
   renameSpace(space: MemorySpace, name: string): void {
     if (this.#engine.catalog.find(name) !== undefined) refuseExisting(`Space "${name}"`);
+    this.requireUnlocked(space);
     this.#engine.capture.leaving(space);
     this.#alter(space, { name, format: space.definition.format });
     this.#engine.capture.arrived(space);
@@ -120,6 +146,7 @@ export class MemorySchema {
   truncate(space: MemorySpace): void {
     space.requireWritable();
     space.sharding?.requireNoMoves();
+    this.requireUnlocked(space);
     const { catalog, capture } = this.#engine;
     capture.emptying(space);
     const empty = this.#engine.newSpace(space.definition, { before: space });
@@ -147,6 +174,7 @@ export class MemorySchema {
       return same ? existing : refuseExisting(`Index "${space.name}.${options.name}"`);
     }
     requireSupported(this.#engine, space, index);
+    this.requireUnlocked(space);
     if (index.sequence !== undefined) this.#engine.catalog.sequence(index.sequence);
     space.overlay?.cool();
     space.createIndex(index, true);
@@ -169,6 +197,7 @@ export class MemorySchema {
         message: `"${space.name}.${name}" is the primary index: drop the space instead.`,
       });
     }
+    this.requireUnlocked(space);
     // A disk space evicts its cached rows before the index is detached. If they were evicted afterwards, the detached
     // index would still refer to them, and a rollback would restore an index with dangling entries.
     space.overlay?.cool();

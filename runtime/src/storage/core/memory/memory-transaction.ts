@@ -95,6 +95,21 @@ export class MemoryTransaction implements OpenTransaction {
     return new HeldRows(this.#engine, this.touched);
   }
 
+  /** Whether a lock rejects this transaction's writes to a bucket. */
+  isLocked(bucketId: number): boolean {
+    return this.#engine.memory.buckets.locks.rejects(bucketId);
+  }
+
+  /** Throws while any bucket is locked, as a schema change does. */
+  requireNoLocks(): void {
+    this.#schema.requireNoLocks();
+  }
+
+  /** Whether the transaction has failed because it needs all locks to end. The storage then waits, and runs it again. */
+  get awaitsLocks(): boolean {
+    return this.#schema.awaitsLocks;
+  }
+
   /** The operations on reference spaces. */
   get references(): ReferenceRows {
     assert(!this.#ended, 'a transaction must not be used after it ends');
@@ -112,6 +127,7 @@ export class MemoryTransaction implements OpenTransaction {
    */
   makeReadOnly(name: string): () => void {
     const space = this.#space(name);
+    this.#schema.requireUnlocked(space);
     space.isReadOnly = true;
     return () => {
       space.isReadOnly = false;

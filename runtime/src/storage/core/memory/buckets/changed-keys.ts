@@ -5,7 +5,9 @@
  * can be one key, as in an index that ignores case. A rollback leaves its keys recorded, so those rows are merely sent
  * again.
  */
+
 import type { MsgpackWriter } from '../../../../net/core/msgpack/encode.ts';
+import { INTENT_SPACE } from '../../buckets/lock-spaces.ts';
 import type { SpaceDefinition } from '../../spaces/space-definition.ts';
 import type { Catalog } from '../catalog.ts';
 import type { MemorySpace } from '../memory-space.ts';
@@ -118,8 +120,11 @@ export class ChangedKeys {
   }
 }
 
+/** Returns the spaces whose rows move with a bucket. A bucket may be locked while it is copied, but not when it leaves. */
 export function shardedSpaces({ catalog }: WatchedEngine): readonly MemorySpace[] {
-  return catalog.inOrder().filter(({ sharding }) => sharding !== undefined);
+  return catalog
+    .inOrder()
+    .filter(({ sharding, name }) => sharding !== undefined && name !== INTENT_SPACE);
 }
 
 export function keyBytesOf(text: string): Uint8Array {

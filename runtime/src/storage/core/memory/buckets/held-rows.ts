@@ -12,12 +12,12 @@ import { crc32 } from '../../../../foundation/node/native-bytes.ts';
 import { decode } from '../../../../net/core/msgpack/decode.ts';
 import { MsgpackWriter } from '../../../../net/core/msgpack/encode.ts';
 import { skip } from '../../../../net/core/msgpack/skip.ts';
-import { obeysLocks } from '../../buckets/lock-spaces.ts';
+import { HOLD_FIELDS, INTENT_SPACE, obeysLocks } from '../../buckets/lock-spaces.ts';
 import { isStreamSpace } from '../../capture/stream-spaces.ts';
 import type { SpaceDefinition } from '../../spaces/space-definition.ts';
 import type { MemoryRows } from '../memory-rows.ts';
 import type { MemorySpace } from '../memory-space.ts';
-import { firstField } from '../tuples/raw-values.ts';
+import { firstField, locateField } from '../tuples/raw-values.ts';
 import { findExactly } from './changed-keys.ts';
 import type { LockTable } from './lock-table.ts';
 
@@ -128,6 +128,17 @@ export class HeldRows {
     const start = arena.startOf(handle);
     return arena.chunkOf(handle).subarray(start, start + arena.sizeOf(handle));
   }
+}
+
+/** Returns whether any intent holds a write to this space. */
+export function hasHeldWrites({ catalog, memory }: MemoryRows, space: string): boolean {
+  const { arena } = memory;
+  for (const handle of catalog.find(INTENT_SPACE)?.handles() ?? []) {
+    const bytes = arena.chunkOf(handle);
+    const writes = decode(bytes, locateField(bytes, arena.startOf(handle), HOLD_FIELDS));
+    for (const write of readWrites(writes as Uint8Array)) if (write.space === space) return true;
+  }
+  return false;
 }
 
 function* readWrites(writes: Uint8Array): Generator<HeldWrite, void> {

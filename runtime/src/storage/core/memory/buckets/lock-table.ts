@@ -15,10 +15,16 @@ import { firstField, integerAt } from '../tuples/raw-values.ts';
 export class LockSignals {
   readonly #listeners = new Set<() => void>();
   #pauses = 0;
+  #isPausedFromOutside = (): boolean => false;
 
   /** Whether something waits for all locks to end, so that no further bucket may be locked. */
   get isPaused(): boolean {
-    return this.#pauses > 0;
+    return this.#pauses > 0 || this.#isPausedFromOutside();
+  }
+
+  /** Sets the one condition that stops new locks for as long as it holds. */
+  pauseWhile(condition: () => boolean): void {
+    this.#isPausedFromOutside = condition;
   }
 
   /** Stops new locks until the returned function is called, which must happen once. */

@@ -236,7 +236,9 @@ export class MovingRows {
   /** Deletes up to `most` rows of a bucket, and returns how many it deleted. */
   collect(bucketId: number, most: number): number {
     let count = 0;
-    for (const space of this.#spaces()) {
+    // A restore or a repair can give up a bucket that is locked, so this includes `_intent`.
+    for (const space of this.#engine.catalog.inOrder()) {
+      if (space.sharding === undefined) continue;
       // A disk space evicts the rows of one page when it loads the next, so only their keys last through the walk.
       const found: (number | Uint8Array)[] = [];
       walkBucket(space, { bucketId, limit: most - count }, (handle) =>
