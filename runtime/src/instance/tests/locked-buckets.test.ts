@@ -16,7 +16,7 @@ import { bucketIdStrCrc32 } from '../../sharding/core/bucket-id.ts';
 import { applyIntent } from '../../sharding/locks/intents.ts';
 import type { MemoryTransaction } from '../../storage/core/memory/memory-transaction.ts';
 import { holdFor, lockBucket } from '../../test-doubles/storages/locked-engine.ts';
-import { eventually } from '../../test-doubles/wait-until.ts';
+import { despite, eventually, NOT_RUN } from '../../test-doubles/wait-until.ts';
 import { COOKIE, OneInstance } from '../../testing/one-instance.ts';
 
 const BUCKET = bucketIdStrCrc32('ann', 30);
@@ -54,6 +54,8 @@ const app = defineRole({
   init: (given) => void (context = given),
   spaces: [notes, sessions],
   jobs: [appendLater],
+  // Without a step, the leader would drop the spaces of locks whenever they are empty.
+  steps: { unused: mutation({ by: () => 'ann', run: () => null }) },
   rpc: { peek: async (own) => (await own.space('note').get(['ann']))?.['text'] },
   functions: {
     append: mutation({
@@ -200,31 +202,30 @@ describe('a locked bucket', () => {
     await (await lock())();
   });
 
-  it('stays locked through a restart, and keeps a migration from starting', async () => {
+  it('stays locked through a restart, and makes a migration wait at its start and at a row', async () => {
     await lock();
     const seen: unknown[] = [];
     const up = defineMigration({
       name: '001',
-      up: (migration) =>
-        migration.changeRows('note', (note) => {
-          seen.push(note['text']);
-          return undefined;
-        }),
+      async up(migration) {
+        seen.push((await migration.space('note').get(['ann']))?.['text']);
+        await lockBucket(storage(), { ...holdFor(BUCKET), homeBucket: NOWHERE }, (rows) =>
+          rows.update('note', ['ann'], [['=', 'text', 'later']]),
+        );
+        await migration.changeRows('note', (note) => ({ text: `${String(note['text'])}!` }));
+      },
     });
     await one.runRelease({ roles: [app], migrations: [up] });
-    const applied = (): Promise<unknown> =>
-      storage().write((rows) => {
+    for (const expected of [[], ['held']]) {
+      const apply = (rows: MemoryTransaction): void => {
         assert.equal(rows.held.locks.signals.isPaused, true);
-        assert.deepEqual(seen, []);
+        assert.deepEqual(seen, expected);
         assert.equal(applyIntent(rows, BUCKET)?.holdId, 'hold');
-      });
-    await eventually(
-      'the migration waits',
-      () => applied().catch((error: unknown) => assert.fail(String(error))),
-      10_000,
-      20,
-    );
+      };
+      const applied = despite([NOT_RUN], () => storage().write(apply));
+      await eventually('the migration waits', applied, 10_000, 20);
+    }
     await one.comesTo('RolesConfigured');
-    assert.deepEqual(seen, ['held']);
+    assert.equal(await context.call(app).read('ann', PATIENT), 'later!');
   });
 });

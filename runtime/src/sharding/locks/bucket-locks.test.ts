@@ -8,6 +8,7 @@ import { CallQueue } from '../queue/call-queue.ts';
 import { BucketLocks } from './bucket-locks.ts';
 import { discardIntent } from './intents.ts';
 import { keepLockSpaces } from './lock-spaces.ts';
+import { WaitingCalls } from './waiting-calls.ts';
 
 async function open() {
   const storage = await LockedEngine.open();
@@ -54,6 +55,23 @@ describe('the locks of buckets', () => {
     await clock.advance(1);
     assert.deepEqual(log, ['patient starts']);
     assert.equal(locks.isFree(1), true);
+  });
+
+  it('make no query wait on a standby', async () => {
+    const { storage, clock, locks } = await open();
+    await lockBucket(storage, { ...holdFor(1), keys: [['ann']] });
+    const args = [{ key: ['ann'] }];
+    const call = { replicaSetUuid: '', bucketId: 1, role: 'app', fn: 'query.read', args };
+    const waits = (isStandby: boolean): boolean =>
+      new WaitingCalls({
+        locks,
+        queue: new CallQueue({ clock, name: () => 'a' }),
+        table: () => storage.engine.buckets.locks,
+        isStandby: () => isStandby,
+        refusalOf: () => undefined,
+        start: () => undefined,
+      }).holdBack({ ...call, mode: 'read' }, { resolve: () => undefined, reject: () => undefined });
+    assert.deepEqual([waits(true), waits(false)], [false, true]);
   });
 
   it('count their calls against the limits of the queue', () => {
