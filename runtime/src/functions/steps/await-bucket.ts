@@ -1,4 +1,5 @@
 /** Lets an attempt wait for a bucket by the rules of `core/conflicts.ts`. */
+import { keepContext } from '../../foundation/async/keep-context.ts';
 import type { Holder } from '../../sharding/locks/bucket-locks.ts';
 import { mustGiveWay, type Rank } from './core/conflicts.ts';
 import { GRACE_MS } from './core/limits.ts';
@@ -39,5 +40,6 @@ export function awaitBucket(host: StepHost, wait: BucketWait): void {
     }
     return state !== 'over';
   };
-  locks.wait(bucketId, { timeoutMs, mayPass, mayWaitFor, giveUp, start: () => end(wait.start) });
+  const start = keepContext(() => end(wait.start));
+  locks.wait(bucketId, { timeoutMs, mayPass, mayWaitFor, giveUp, start });
 }

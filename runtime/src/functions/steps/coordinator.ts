@@ -23,10 +23,8 @@
  * waiting. The commit, the apply and the forget each record their cause, so a restore never keeps one without the former.
  */
 import { completeWith, promised } from '../../foundation/async/completion.ts';
-import type { ClusterError } from '../../foundation/errors.ts';
 import { RolledBack } from '../../net/core/execution-proof.ts';
 import type { SuspendedWrite } from '../../replication/access/suspension.ts';
-import { hasLockSpaces } from '../../sharding/locks/lock-spaces.ts';
 import {
   DECISION_SPACE,
   type Decision,
@@ -52,7 +50,6 @@ export interface CoordinatorOptions {
   readonly calls: StepCalls;
   readonly deliveries: Deliveries;
   readonly counters: StepCounters;
-  readonly lackSpaces: (fn: string) => ClusterError;
 }
 
 /** What the calls that are being coordinated share. */
@@ -126,8 +123,9 @@ class CoordinatedCall<T> {
     this.#id = host.random.uuid();
     this.#term = host.storage().promisedTerm;
     this.#code = host.roles().definitions;
-    this.#untilMs =
-      host.clock.monotonicMs() + Math.min(ATTEMPTS_MS, TIMEOUT_SHARE * transcript.waitsMs);
+    // The router must learn of a rollback before it stops waiting, or the call's outcome would count as unknown.
+    const waitsMs = Math.min(transcript.waitsMs, write.options.timeoutMs ?? Infinity);
+    this.#untilMs = host.clock.monotonicMs() + Math.min(ATTEMPTS_MS, TIMEOUT_SHARE * waitsMs);
     this.#attempt = this.#newAttempt(transcript, rankingDeadline(call.deadline, transcript.now));
   }
 
@@ -343,7 +341,6 @@ class CoordinatedCall<T> {
     const { clock, recordCause } = this.#host;
     const { bucketId, fn } = this.#call;
     const { attemptId, causes } = this.#attempt;
-    if (!hasLockSpaces(rows)) throw this.#shared.lackSpaces(fn);
     const holds = [...this.#attempt.holds] as Decision['holds'];
     const decision = { bucketId, attemptId, holds, time: clock.wallMs(), fn };
     rows.replace(DECISION_SPACE, decisionTuple(decision));

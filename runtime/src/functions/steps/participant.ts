@@ -19,7 +19,7 @@ import { eventualMode } from './core/rules.ts';
 import { Transcript } from './core/transcript.ts';
 import type { StepCalls } from './step-calls.ts';
 import type { LocatedCall } from './step-catalog.ts';
-import { requireOwnBucket, type StepHost } from './step-host.ts';
+import { lacksLockSpaces, requireOwnBucket, type StepHost } from './step-host.ts';
 
 export interface ParticipantOptions {
   readonly host: StepHost;
@@ -28,8 +28,6 @@ export interface ParticipantOptions {
   readonly jobs: (() => TransactionJobs) | undefined;
   /** Is called when a step passes the reservation of a home. */
   readonly onOvertake: (bucketId: number) => void;
-  /** Asks for the spaces of locks, and returns the error with which a call waits for them. */
-  readonly lackSpaces: (fn: string) => ClusterError;
 }
 
 type Held = StepResult & { readonly holdId: string };
@@ -103,10 +101,10 @@ export class Participant {
 
   /** Returns the intent of the attempt's earlier steps, if there were any. Throws unless the step may run. */
   #admit({ bucketId, holdId, fn }: StepRequest, rows: MemoryTransaction): Intent | undefined {
-    const { host, lackSpaces } = this.#options;
+    const { host } = this.#options;
     requireOwnBucket(host, bucketId);
     if (host.isEventual()) throw eventualMode(fn);
-    if (!hasLockSpaces(rows)) throw lackSpaces(fn);
+    if (!hasLockSpaces(rows)) throw lacksLockSpaces(host, fn);
     const earlier = readIntent(rows, bucketId);
     if ((earlier?.holdId ?? null) === holdId) return earlier;
     const message = `${fn} has lost its lock on bucket ${bucketId}.`;

@@ -160,7 +160,7 @@ export class Settlement {
       await intents.discard(bucketId, (own) => own.holdId === holdId);
   }
 
-  /** The read returns only acknowledged decisions, and a decision's own call has begun to deliver it by then. */
+  /** The read returns only acknowledged decisions. It does no harm if their own calls deliver them too. */
   async #deliverAgain(): Promise<void> {
     const { host, deliveries } = this.#options;
     const page = { limit: DECISIONS_PER_ROUND, ...(this.#after && { after: this.#after }) };

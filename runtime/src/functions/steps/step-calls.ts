@@ -11,6 +11,7 @@ import type { AnyFunction } from '../../roles/api/define-function.ts';
 import type { Transaction } from '../../roles/api/transaction.ts';
 import { requireBuckets } from '../../sharding/buckets/bucket-call.ts';
 import { runInline } from '../../sharding/locks/intents.ts';
+import { hasLockSpaces } from '../../sharding/locks/lock-spaces.ts';
 import type { MemoryTransaction } from '../../storage/core/memory/memory-transaction.ts';
 import { bucketOfCallKey, callKeyOf } from '../core/call-key.ts';
 import { encodeValue } from '../core/function-values.ts';
@@ -29,7 +30,7 @@ import * as rules from './core/rules.ts';
 import { type StepCall, Transcript } from './core/transcript.ts';
 import { errorWithoutStep } from './core/verdicts.ts';
 import { type LocatedCall, type Step, StepCatalog } from './step-catalog.ts';
-import type { StepHost } from './step-host.ts';
+import { lacksLockSpaces, type StepHost } from './step-host.ts';
 
 /** A mutation whose first run has been rolled back. */
 export interface SuspendedCall {
@@ -78,6 +79,11 @@ export class StepCalls implements RunHooks {
   /** A first run gets one only when it needs it. */
   #transcript: Transcript<LocatedCall> | undefined;
   #mode: 'first run' | 'rerun' | 'step' = 'first run';
+  /**
+   * The meter of a run that is in a step of its own bucket. The watchdog's stop skips `finally` blocks inside that run, so
+   * `leave` resets this too.
+   */
+  #inlineOf: CallMeter | undefined;
 
   constructor(options: StepCallsOptions) {
     const { steps, runner } = options;
@@ -91,7 +97,15 @@ export class StepCalls implements RunHooks {
   }
 
   get waitsMs(): number | undefined {
-    return this.#mode === 'first run' ? undefined : this.#transcript?.waitsMs;
+    return this.#isNewCall ? undefined : this.#transcript?.waitsMs;
+  }
+
+  get #isNewCall(): boolean {
+    return this.#mode === 'first run' && this.#inlineOf === undefined;
+  }
+
+  get #isInStep(): boolean {
+    return this.#mode === 'step' || this.#inlineOf !== undefined;
   }
 
   refusalFor(fn: string, isGuard: boolean): Transaction['call'] | undefined {
@@ -110,14 +124,15 @@ export class StepCalls implements RunHooks {
     engine: MemoryTransaction,
     meter: CallMeter,
   ): void {
-    if (this.#mode === 'first run') this.#transcript = undefined;
+    if (this.#isNewCall) this.#transcript = undefined;
     this.#plan = plan;
     this.#request = request;
     this.#engine = engine;
     this.#meter = meter;
   }
 
-  leave(): void {
+  leave(meter: CallMeter): void {
+    if (this.#inlineOf === meter) this.#inlineOf = undefined;
     this.#engine = this.#meter = undefined;
   }
 
@@ -136,7 +151,7 @@ export class StepCalls implements RunHooks {
 
   finish(): void {
     const transcript = this.#transcript;
-    if (transcript === undefined || this.#mode === 'step' || this.#plan?.isReplay !== false) return;
+    if (transcript === undefined || this.#isInStep || this.#plan?.isReplay !== false) return;
     const divergence = transcript.end();
     if (divergence !== undefined) throw rules.callsDiffer(this.#plan.fn, divergence);
     if (!transcript.isComplete) throw this.#suspend(this.#plan, transcript);
@@ -144,14 +159,12 @@ export class StepCalls implements RunHooks {
 
   /** Calls `work`, in which a mutation runs again, or a step runs, with the values of `transcript`. */
   within<T>(transcript: Transcript<LocatedCall>, mode: 'rerun' | 'step', work: () => T): T {
-    const [outerTranscript, outerMode] = [this.#transcript, this.#mode];
     this.#transcript = transcript;
     this.#mode = mode;
     try {
       return work();
     } finally {
-      this.#transcript = outerTranscript;
-      this.#mode = outerMode;
+      this.#mode = 'first run';
     }
   }
 
@@ -191,7 +204,7 @@ export class StepCalls implements RunHooks {
       throw new TypeError('tx.call can be used only until "run" returns.');
     meter.beforeOperation();
     const host = this.#options.steps;
-    if (this.#mode === 'step') throw meter.fail(rules.callInStep(plan.fn));
+    if (this.#isInStep) throw meter.fail(rules.callInStep(plan.fn));
     if (plan.definition.kind !== 'mutation') throw meter.fail(rules.callInQuery(plan.fn));
     if (host === undefined) throw meter.fail(rules.notAStep(plan.fn));
     if (host.isEventual()) throw meter.fail(rules.eventualMode(plan.fn));
@@ -212,6 +225,7 @@ export class StepCalls implements RunHooks {
     const awaitedUntil = this.#options.jobs?.().awaitedUntil ?? null;
     const call = { name, input, step, key, bucketId, awaitedUntil };
     if (bucketId === request.bucketId) return this.#runInline(run, call);
+    if (!hasLockSpaces(run.engine)) throw meter.fail(lacksLockSpaces(host, plan.fn));
     transcript.stopAt(call);
     throw meter.fail(this.#suspend(plan, transcript));
   }
@@ -232,12 +246,12 @@ export class StepCalls implements RunHooks {
   }
 
   #runInline(run: Run, call: LocatedCall): readonly [Uint8Array, number] {
-    const { plan, request, engine, meter, transcript } = run;
+    const { plan, request, engine, meter } = run;
     const { input, key, bucketId, name } = call;
     const own = this.#inlinePlan(run, call);
     const stepRequest = { input, user: request.user, key: [...key], bucketId };
-    const runStep = (): Uint8Array =>
-      this.within(transcript, 'step', () => this.#options.runner().run(own, stepRequest, engine));
+    const runStep = (): Uint8Array => this.#options.runner().run(own, stepRequest, engine);
+    this.#inlineOf = meter;
     try {
       const { result, heldBytes } = runInline(engine, bucketId, runStep);
       return [result, heldBytes];
@@ -245,6 +259,7 @@ export class StepCalls implements RunHooks {
       if (isOfTheStorage(thrown)) throw meter.fail(thrown as ClusterError);
       throw stepFailed(run, name, asRoleError(thrown));
     } finally {
+      this.#inlineOf = undefined;
       this.#plan = plan;
       this.#request = request;
       this.#engine = engine;

@@ -4,6 +4,7 @@ import type { Clock } from '../../foundation/clock.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import type { Logger } from '../../foundation/logger.ts';
 import type { Random } from '../../foundation/random.ts';
+import { RolledBack } from '../../net/core/execution-proof.ts';
 import type { StorageService } from '../../replication/storage-service.ts';
 import type { RoleHost } from '../../roles/role-host.ts';
 import type { BucketLocks } from '../../sharding/locks/bucket-locks.ts';
@@ -63,6 +64,15 @@ export function requireOwnBucket({ storage }: StepHost, bucketId: number): void 
   const { buckets } = storage();
   if (!buckets.isThere || !buckets.isWritable(bucketId))
     throw bucketRefusal(bucketId, buckets.row(bucketId));
+}
+
+/** Returns the error with which a call waits until this leader has created the spaces of locks. */
+export function lacksLockSpaces({ router, storage }: StepHost, fn: string): ClusterError {
+  const set = router.nameOf(storage().replicaSetUuid);
+  return new RolledBack(
+    'SCHEMA_STALE',
+    `${fn} waits, because replica set ${set} cannot lock buckets until it has heard that every instance runs a Tonearm with steps. Nothing was applied. Finish the upgrade, and start or expel instances that are down.`,
+  );
 }
 
 /** A standby has a copy of its source's intents, which only the source may settle. */

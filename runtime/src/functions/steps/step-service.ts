@@ -1,6 +1,4 @@
 /** Mutations that span keys, on one instance: as their home, and as a participant. `coordinator.ts` explains the protocol. */
-import type { ClusterError } from '../../foundation/errors.ts';
-import { RolledBack } from '../../net/core/execution-proof.ts';
 import { serve } from '../../net/peer-method.ts';
 import type { InternalHandlers } from '../../net/peers.ts';
 import { Coordinator } from './coordinator.ts';
@@ -9,7 +7,7 @@ import { Intents } from './intents.ts';
 import { Participant, type ParticipantOptions } from './participant.ts';
 import { stepMethods } from './peer-methods.ts';
 import { Settlement } from './settlement.ts';
-import { StepCounters, type StepHost } from './step-host.ts';
+import { StepCounters } from './step-host.ts';
 
 export class StepService {
   readonly counters: StepCounters = new StepCounters();
@@ -17,21 +15,18 @@ export class StepService {
   readonly participant: Participant;
   readonly intents: Intents;
   readonly settlement: Settlement;
-  readonly #host: StepHost;
 
   constructor(options: Pick<ParticipantOptions, 'host' | 'calls' | 'runner' | 'jobs'>) {
     const { host, calls } = options;
     const { counters } = this;
-    const lackSpaces = (fn: string): ClusterError => this.#lackSpaces(fn);
     const intents = new Intents(host, counters);
     const deliveries = new Deliveries(host, intents.settle);
-    const coordinator = new Coordinator({ host, calls, deliveries, counters, lackSpaces });
+    const coordinator = new Coordinator({ host, calls, deliveries, counters });
     const onOvertake = (bucketId: number): void => coordinator.overtaken(bucketId);
     const isRunning = (attemptId: string): boolean => coordinator.isRunning(attemptId);
-    this.#host = host;
     this.intents = intents;
     this.coordinator = coordinator;
-    this.participant = new Participant({ ...options, onOvertake, lackSpaces });
+    this.participant = new Participant({ ...options, onOvertake });
     this.settlement = new Settlement({ host, intents, deliveries, isRunning });
   }
 
@@ -40,14 +35,5 @@ export class StepService {
       serve(stepMethods.settle, this.intents.settle),
       serve(stepMethods.ask, this.settlement.answer),
     ]);
-  }
-
-  #lackSpaces(fn: string): ClusterError {
-    const { router, storage } = this.#host;
-    const set = router.nameOf(storage().replicaSetUuid);
-    return new RolledBack(
-      'SCHEMA_STALE',
-      `${fn} waits, because replica set ${set} cannot lock buckets until it has heard that every instance runs a Tonearm with steps. Nothing was applied. Finish the upgrade, and start or disable instances that are down.`,
-    );
   }
 }

@@ -57,7 +57,7 @@ export interface RunHooks {
   now(): number;
   /** Throws unless a run that has returned may commit. */
   finish(): void;
-  leave(): void;
+  leave(meter: CallMeter): void;
 }
 
 export interface ServedFunction {
@@ -158,7 +158,7 @@ export class FunctionRunner {
       counters?.threw(elapsedMs, meter.scannedRows, error, detailsOf(meter, elapsedMs, key));
       throw error;
     } finally {
-      this.#hooks.leave();
+      this.#hooks.leave(meter);
     }
   }
 
