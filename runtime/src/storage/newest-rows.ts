@@ -23,7 +23,7 @@ export class NewestRows {
     return this.#bySpace.get(space) ?? 0;
   }
 
-  ofAll(spaces: ReadonlySet<number>): number {
+  ofAll(spaces: readonly number[]): number {
     let newest = 0;
     for (const space of spaces) newest = Math.max(newest, this.of(space));
     return newest;

@@ -120,10 +120,10 @@ export class CallMeter {
 
   /** Attributes scanned rows to an index, by its stored name. */
   used(space: ScannedSpace, index: string, rows: number): void {
-    this.#indexes ??= [];
-    const known = this.#indexes.find((each) => each.space === space && each.index === index);
-    if (known === undefined) this.#indexes.push({ space, index, rows });
-    else known.rows += rows;
+    const known = this.#indexes?.find((each) => each.space === space && each.index === index);
+    if (known !== undefined) known.rows += rows;
+    else if (this.#indexes === undefined) this.#indexes = [{ space, index, rows }];
+    else this.#indexes.push({ space, index, rows });
   }
 
   /** Counts the rows that did not match in a scan for which there is a narrower index. */

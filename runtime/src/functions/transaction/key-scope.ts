@@ -65,7 +65,10 @@ export class KeyScope {
    */
   valueOf(field: number): CallKey[number] | undefined {
     const { bucketField, keyFields } = this.#layout;
-    return field === bucketField ? this.call.bucketId : this.call.key[keyFields.indexOf(field)];
+    if (field === bucketField) return this.call.bucketId;
+    const part = keyFields.indexOf(field);
+    // V8 looks a negative index up as a property name, which is slow.
+    return part < 0 ? undefined : this.call.key[part];
   }
 
   /** Whether the stored tuple at `start` has the call's sharding key. */

@@ -105,7 +105,7 @@ export async function changeRows(steps: MigrationSteps, work: RowsToChange): Pro
       tookMs = clock.monotonicMs() - beganMs;
       const others = transaction
         .spaces()
-        .filter(({ id }) => transaction.touched.has(id))
+        .filter(({ id }) => transaction.touched.list.includes(id))
         .map((one) => one.name)
         .filter((one) => one !== name && !isOwnSpace(one));
       return { ...record, steps: { ...record.steps, ...usedSpaces(others), [key]: next } };

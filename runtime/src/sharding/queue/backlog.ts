@@ -3,13 +3,14 @@
  * Within a lane the buckets take turns, and the calls for one bucket keep their order.
  *
  * The calls for one key also keep their order across lanes: a flow is parked while its first call waits for a call of
- * another lane. The oldest call waits for none, so some flow always has a turn.
+ * another lane. The oldest call waits for none, so some flow always has a turn. While all calls are in one lane, its flows
+ * keep that order by themselves, so it is only tracked from the moment that another lane has a call.
  */
 import { LinkedList } from '../../foundation/linked-list.ts';
 import { KeyOrder, type Ordered, type Place } from './core/key-order.ts';
 import { LeastMean } from './core/least-mean.ts';
 
-export interface Waiting extends Ordered {
+export interface Waiting {
   readonly lane: string;
   readonly bucketId: number;
   readonly bytes: number;
@@ -30,7 +31,7 @@ interface Usage {
 interface Flow<T> extends Usage {
   readonly bucketId: number;
   readonly lane: Lane<T>;
-  readonly items: LinkedList<{ readonly item: T; readonly place: Place }>;
+  readonly items: LinkedList<{ readonly item: T; place: Place | undefined }>;
 }
 
 interface Lane<T> extends Usage {
@@ -45,6 +46,8 @@ interface Lane<T> extends Usage {
 /** A bucket may hold three times the room that is still free, and a lane seven times. The rest stays open to others. */
 const FLOW_TIMES_FREE = 3;
 const LANE_TIMES_FREE = 7;
+/** The order is also tracked from this many calls on, so that catching up with it never takes long. */
+const UNTRACKED_MAX = 1000;
 const NOTHING: Usage = { calls: 0, bytes: 0 };
 
 export class Backlog<T extends Waiting> implements Usage {
@@ -53,6 +56,9 @@ export class Backlog<T extends Waiting> implements Usage {
   readonly #limits: BacklogLimits;
   readonly #lanes = new Map<string, Lane<T>>();
   readonly #order = new KeyOrder();
+  readonly #orderOf: (item: T) => Ordered;
+  /** Whether the waiting calls have places in `#order`. Either all have, or none. */
+  #isTracked = false;
   /** The parked flows of each bucket. */
   readonly #parked = new Map<number, Flow<T>[]>();
   /** The calls that wait for a locked bucket. They are kept elsewhere, but count against the limits. */
@@ -61,8 +67,9 @@ export class Backlog<T extends Waiting> implements Usage {
   /** The time that the lane which was served last had used. A lane that was idle earns no credit below it. */
   #servedMs = 0;
 
-  constructor(limits: BacklogLimits) {
+  constructor(limits: BacklogLimits, orderOf: (item: T) => Ordered) {
     this.#limits = limits;
+    this.#orderOf = orderOf;
   }
 
   /** Returns whether another call may wait. The last call that is accepted may exceed the limit on bytes. */
@@ -109,18 +116,22 @@ export class Backlog<T extends Waiting> implements Usage {
 
   /** Returns whether a new call would have to wait for an earlier one of its key. */
   blocks(call: Ordered): boolean {
+    this.#track();
     return this.#order.blocks(call);
   }
 
   add(item: T): void {
     const lane = this.#lanes.get(item.lane) ?? this.#open(item);
     const { bucketId } = item;
+    if (this.calls === 0) this.#isTracked = false;
+    else if (lane.calls < this.calls || this.calls >= UNTRACKED_MAX) this.#track();
     let flow = lane.flows.get(bucketId);
     if (flow === undefined) {
       flow = { bucketId, lane, items: new LinkedList(), calls: 0, bytes: 0 };
       lane.flows.set(bucketId, flow);
     }
-    flow.items.add({ item, place: this.#order.join(item) });
+    const place = this.#isTracked ? this.#order.join(this.#orderOf(item)) : undefined;
+    flow.items.add({ item, place });
     this.#count(lane, flow, item, 1);
     if (flow.calls === 1) this.#schedule(flow);
   }
@@ -131,7 +142,7 @@ export class Backlog<T extends Waiting> implements Usage {
     const first = flow?.items.shift();
     if (flow === undefined || first === undefined) return undefined;
     if (!flow.lane.isUrgent) this.#servedMs = flow.lane.usedMs;
-    first.place.leave();
+    first.place?.leave();
     this.#count(flow.lane, flow, first.item, -1);
     this.#unpark(flow.bucketId);
     this.#schedule(flow);
@@ -154,7 +165,7 @@ export class Backlog<T extends Waiting> implements Usage {
       for (const flow of lane.flows.values())
         flow.items.removeWhere(({ item, place }) => {
           if (!isOver(item)) return false;
-          place.leave();
+          place?.leave();
           this.#count(lane, flow, item, -1);
           changed.add(flow.bucketId);
           return true;
@@ -166,6 +177,15 @@ export class Backlog<T extends Waiting> implements Usage {
       });
     }
     for (const bucketId of changed) this.#unpark(bucketId);
+  }
+
+  /** Gives the waiting calls their places. They are all in one lane, so each flow has its bucket's calls in order. */
+  #track(): void {
+    if (this.#isTracked) return;
+    this.#isTracked = true;
+    for (const { flows } of this.#lanes.values())
+      for (const { items } of flows.values())
+        for (const each of items.toArray()) each.place = this.#order.join(this.#orderOf(each.item));
   }
 
   #nextLane(hasTime: boolean): Lane<T> | undefined {
@@ -189,7 +209,7 @@ export class Backlog<T extends Waiting> implements Usage {
   }
 
   #unpark(bucketId: number): void {
-    const parked = this.#parked.get(bucketId);
+    const parked = this.#isTracked ? this.#parked.get(bucketId) : undefined;
     if (parked === undefined) return;
     this.#parked.delete(bucketId);
     for (const flow of parked) this.#schedule(flow);
@@ -230,5 +250,6 @@ function count(usage: Usage, bytes: number, sign: 1 | -1): void {
 }
 
 function mayStart<T>({ items }: Flow<T>): boolean {
-  return items.first?.place.isFirst() === true;
+  const { first } = items;
+  return first !== undefined && (first.place?.isFirst() ?? true);
 }

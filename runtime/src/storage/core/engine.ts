@@ -20,6 +20,7 @@ import type {
   SpaceDefinition,
   SpaceEngine,
 } from './spaces/space-definition.ts';
+import type { SpaceIds } from './spaces/space-ids.ts';
 
 /**
  * Tarantool's iterator types. EQ, GE, GT and ALL return rows in ascending order; REQ, LE and LT in descending order.
@@ -164,7 +165,7 @@ export interface OpenTransaction extends Transaction {
   /** Undoes all changes of the transaction. */
   rollback(): void;
   /** The ids of the spaces that the transaction has read or written. */
-  readonly touched: ReadonlySet<number>;
+  readonly touched: Pick<SpaceIds, 'list'>;
 }
 
 /** Records where `Engine.scan` resumes. Callers treat it as opaque. It stays valid when the data changes. */

@@ -41,6 +41,7 @@ import {
   spaceFormat,
   storedTuple,
 } from '../../storage/core/spaces/space-definition.ts';
+import { SpaceIds } from '../../storage/core/spaces/space-ids.ts';
 import { encodeKey, encodeTuple } from '../../storage/core/spaces/tuple-bytes.ts';
 import type { Catalog, Sequence } from './reference-engine-catalog.ts';
 import { ReferenceSpace } from './reference-space.ts';
@@ -50,7 +51,7 @@ import { checkUpdate, updated, upserted } from './update-operations.ts';
 const FIRST_SPACE_ID = 512;
 
 export class ReferenceTransaction implements OpenTransaction {
-  readonly touched = new Set<number>();
+  readonly touched = new SpaceIds();
   readonly #catalog: Catalog;
   readonly #rows: RowWriter;
   readonly #mark: RowMark;

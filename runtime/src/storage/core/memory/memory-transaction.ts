@@ -29,6 +29,7 @@ import {
   storedKey,
   storedTuple,
 } from '../spaces/space-definition.ts';
+import { SpaceIds } from '../spaces/space-ids.ts';
 import { encodeKey, encodeTuple } from '../spaces/tuple-bytes.ts';
 import { writeKey, writeTuple } from '../spaces/write-values.ts';
 import type { Arena } from './allocation/arena.ts';
@@ -52,7 +53,7 @@ import { fieldCount } from './tuples/raw-values.ts';
 import { type SimpleUpdate, writeSimpleUpdate } from './tuples/simple-update.ts';
 
 export class MemoryTransaction implements OpenTransaction {
-  readonly touched = new Set<number>();
+  readonly touched = new SpaceIds();
   /**
    * A bucket whose rows stay visible to this transaction after the bucket has moved to another replica set, or 0 for
    * none. This lets a function call that started before the move finish reading the bucket.
@@ -183,7 +184,7 @@ export class MemoryTransaction implements OpenTransaction {
 
   /** Records that a keyed query has read the touched spaces, so that later writes to them reach its watchers. */
   markQueried(): void {
-    this.#engine.changedBuckets?.queried(this.touched);
+    this.#engine.changedBuckets?.queried(this.touched.list);
   }
 
   /** Makes the watches of a bucket run again, even if none of the rows that they read changes. */

@@ -1,8 +1,10 @@
 /** The operations of a transaction on reference spaces. Copies are read and written without decoding their rows. */
+
 import { MsgpackWriter } from '../../../net/core/msgpack/encode.ts';
 import { skip } from '../../../net/core/msgpack/skip.ts';
 import type { Transaction } from '../engine.ts';
 import { readVersion, writeVersion } from '../spaces/reference-spaces.ts';
+import type { SpaceIds } from '../spaces/space-ids.ts';
 import { findExactly } from './buckets/changed-keys.ts';
 import type { MemoryRows } from './memory-rows.ts';
 import type { MemorySpace } from './memory-space.ts';
@@ -10,9 +12,9 @@ import { locateField } from './tuples/raw-values.ts';
 
 export class ReferenceRows {
   readonly #engine: MemoryRows;
-  readonly #transaction: Transaction & { readonly touched: Set<number> };
+  readonly #transaction: Transaction & { readonly touched: SpaceIds };
 
-  constructor(engine: MemoryRows, transaction: Transaction & { readonly touched: Set<number> }) {
+  constructor(engine: MemoryRows, transaction: Transaction & { readonly touched: SpaceIds }) {
     this.#engine = engine;
     this.#transaction = transaction;
   }

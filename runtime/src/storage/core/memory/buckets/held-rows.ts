@@ -7,6 +7,7 @@
  *
  * Stream events are not held, because applying a write emits them.
  */
+
 import { ClusterError } from '../../../../foundation/errors.ts';
 import { crc32 } from '../../../../foundation/node/native-bytes.ts';
 import { decode } from '../../../../net/core/msgpack/decode.ts';
@@ -15,6 +16,7 @@ import { skip } from '../../../../net/core/msgpack/skip.ts';
 import { HOLD_FIELDS, INTENT_SPACE, obeysLocks } from '../../buckets/lock-spaces.ts';
 import { isStreamSpace } from '../../capture/stream-spaces.ts';
 import type { SpaceDefinition } from '../../spaces/space-definition.ts';
+import type { SpaceIds } from '../../spaces/space-ids.ts';
 import type { MemoryRows } from '../memory-rows.ts';
 import type { MemorySpace } from '../memory-space.ts';
 import { firstField, locateField } from '../tuples/raw-values.ts';
@@ -40,9 +42,9 @@ const writer = new MsgpackWriter();
 
 export class HeldRows {
   readonly #engine: MemoryRows;
-  readonly #touched: Set<number>;
+  readonly #touched: SpaceIds;
 
-  constructor(engine: MemoryRows, touched: Set<number>) {
+  constructor(engine: MemoryRows, touched: SpaceIds) {
     this.#engine = engine;
     this.#touched = touched;
   }

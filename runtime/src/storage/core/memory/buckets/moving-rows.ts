@@ -5,6 +5,7 @@
  * from buckets that are hidden from reads. Spaces are matched by name, and must have the same definition on the sender
  * and the receiver.
  */
+
 import { ClusterError } from '../../../../foundation/errors.ts';
 import { crc32 } from '../../../../foundation/node/native-bytes.ts';
 import { decode } from '../../../../net/core/msgpack/decode.ts';
@@ -12,6 +13,7 @@ import { MsgpackWriter } from '../../../../net/core/msgpack/encode.ts';
 import { skip } from '../../../../net/core/msgpack/skip.ts';
 import { advanced, type Integer } from '../../spaces/sequences.ts';
 import type { IndexPart, SpaceDefinition } from '../../spaces/space-definition.ts';
+import type { SpaceIds } from '../../spaces/space-ids.ts';
 import type { MemoryRows } from '../memory-rows.ts';
 import { MemorySchema } from '../memory-schema.ts';
 import type { MemorySpace } from '../memory-space.ts';
@@ -73,9 +75,9 @@ const group = new RowGroup();
 
 export class MovingRows {
   readonly #engine: MemoryRows;
-  readonly #touched: Set<number>;
+  readonly #touched: SpaceIds;
 
-  constructor(engine: MemoryRows, touched: Set<number>) {
+  constructor(engine: MemoryRows, touched: SpaceIds) {
     this.#engine = engine;
     this.#touched = touched;
   }
