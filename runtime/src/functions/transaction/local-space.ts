@@ -273,15 +273,16 @@ class LocalSpace {
     return isStale ? this.#call.meter.fail(error) : error;
   }
 
-  #updateAt(previous: number, operations: readonly UpdateOperation[]): Row {
+  #updateAt(handle: number, operations: readonly UpdateOperation[]): Row {
     const { name, declared, fixedFields, view } = this.#layout;
     const changes = view.storedOperations(operations);
     let row: Row;
     try {
-      row = this.#rowAt(this.#engine.updateAt(name, previous, changes, fixedFields));
+      row = this.#rowAt(this.#engine.updateAt(name, handle, changes, fixedFields));
     } catch (error) {
       throw this.#restated(error, { operations });
     }
+    const previous = this.#engine.replaced;
     try {
       if (isDeclaredSpace(declared)) checkUpdatedRow(declared, row);
     } catch (error) {

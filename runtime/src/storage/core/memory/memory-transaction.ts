@@ -295,6 +295,13 @@ export class MemoryTransaction implements OpenTransaction {
     this.#engine.remove(this.#space(spaceName), handle);
   }
 
+  /** The handle of the old tuple, right after `updateAt`. The handle that was passed to it may now name the new one. */
+  get replaced(): number {
+    const change = this.#engine.openChanges.at(-1);
+    assert(change !== undefined && 'from' in change, 'a tuple has been replaced');
+    return change.from;
+  }
+
   /** Stores a tuple again that this transaction has replaced. */
   putBack(spaceName: string, handle: number): void {
     const space = this.#space(spaceName);
