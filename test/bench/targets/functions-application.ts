@@ -31,7 +31,7 @@ const input = z.object({ customer_id: z.string(), amount: z.int().positive() });
 
 const deposit = mutation({
   input,
-  by: ({ customer_id }) => customer_id,
+  by: 'customer_id',
   run(tx, { customer_id, amount }) {
     tx(wallets).replace({ customer_id, balance: amount, orders: 0 });
     return [customer_id];
@@ -40,7 +40,7 @@ const deposit = mutation({
 
 const checkout = mutation({
   input,
-  by: ({ customer_id }) => customer_id,
+  by: 'customer_id',
   run(tx, { customer_id, amount }, { now }) {
     if (tx(wallets).getOrThrow(customer_id).balance < amount)
       throw new AppError('INSUFFICIENT_FUNDS', { status: 409 });
@@ -55,7 +55,7 @@ const checkout = mutation({
 
 const HISTORY = 1000;
 const REGULARS = 50;
-const byCustomer = { input, by: ({ customer_id }: z.infer<typeof input>): string => customer_id };
+const byCustomer = { input, by: 'customer_id' } as const;
 
 const fill = mutation({
   ...byCustomer,
