@@ -97,14 +97,14 @@ export class StepCalls implements RunHooks {
   }
 
   get waitsMs(): number | undefined {
-    return this.#isNewCall ? undefined : this.#transcript?.waitsMs;
+    return this.#isNewCall() ? undefined : this.#transcript?.waitsMs;
   }
 
-  get #isNewCall(): boolean {
+  #isNewCall(): boolean {
     return this.#mode === 'first run' && this.#inlineOf === undefined;
   }
 
-  get #isInStep(): boolean {
+  #isInStep(): boolean {
     return this.#mode === 'step' || this.#inlineOf !== undefined;
   }
 
@@ -124,7 +124,7 @@ export class StepCalls implements RunHooks {
     engine: MemoryTransaction,
     meter: CallMeter,
   ): void {
-    if (this.#isNewCall) this.#transcript = undefined;
+    if (this.#isNewCall()) this.#transcript = undefined;
     this.#plan = plan;
     this.#request = request;
     this.#engine = engine;
@@ -151,7 +151,7 @@ export class StepCalls implements RunHooks {
 
   finish(): void {
     const transcript = this.#transcript;
-    if (transcript === undefined || this.#isInStep || this.#plan?.isReplay !== false) return;
+    if (transcript === undefined || this.#isInStep() || this.#plan?.isReplay !== false) return;
     const divergence = transcript.end();
     if (divergence !== undefined) throw rules.callsDiffer(this.#plan.fn, divergence);
     if (!transcript.isComplete) throw this.#suspend(this.#plan, transcript);
@@ -204,7 +204,7 @@ export class StepCalls implements RunHooks {
       throw new TypeError('tx.call can be used only until "run" returns.');
     meter.beforeOperation();
     const host = this.#options.steps;
-    if (this.#isInStep) throw meter.fail(rules.callInStep(plan.fn));
+    if (this.#isInStep()) throw meter.fail(rules.callInStep(plan.fn));
     if (plan.definition.kind !== 'mutation') throw meter.fail(rules.callInQuery(plan.fn));
     if (host === undefined) throw meter.fail(rules.notAStep(plan.fn));
     if (host.isEventual()) throw meter.fail(rules.eventualMode(plan.fn));

@@ -48,15 +48,15 @@ export class ReadSlice {
 
   reply(part: Uint8Array): SliceReply {
     if (this.#isAbandoned) return null;
-    return { part, buckets: [...(this.buckets ?? [])], ms: this.#elapsedMs, rows: this.#rows };
+    return { part, buckets: [...(this.buckets ?? [])], ms: this.#elapsedMs(), rows: this.#rows };
   }
 
   #isTooLong({ scannedRows, operations }: CallMeter): boolean {
     if (this.buckets === undefined && scannedRows + operations < SHORT_QUERY_ROWS) return false;
-    return scannedRows > SLICE_MAX.rows || this.#elapsedMs > SLICE_MAX.ms;
+    return scannedRows > SLICE_MAX.rows || this.#elapsedMs() > SLICE_MAX.ms;
   }
 
-  get #elapsedMs(): number {
+  #elapsedMs(): number {
     return this.#clock.monotonicMs() - this.#startedMs;
   }
 }

@@ -167,7 +167,7 @@ export class StableScan {
     const { check } = this.#space;
     check.locate(bytes, afterAt);
     order.probeTuple(bytes, check.positions);
-    if (order.compare(handle) * this.#sign <= 0) return false;
+    if (order.compare(handle) * this.#sign() <= 0) return false;
     order.probeHandle(handle);
     if (order.isExcluded()) return false;
     const { iterator } = this.#given;
@@ -192,10 +192,10 @@ export class StableScan {
   #isAfter(handle: number, other: number): boolean {
     const { order } = this.#index;
     order.probeHandle(other);
-    return order.compare(handle) * this.#sign > 0;
+    return order.compare(handle) * this.#sign() > 0;
   }
 
-  get #sign(): number {
+  #sign(): number {
     const { iterator } = this.#given;
     return iterator === 'REQ' || iterator === 'LE' || iterator === 'LT' ? -1 : 1;
   }
