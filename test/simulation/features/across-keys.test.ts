@@ -5,6 +5,7 @@ import { after, before, beforeEach, it, type TestContext } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Client, connect } from '@tonearm/runtime/client';
 import { READ_ONLY_SECTION, type RebalancerOverview } from '@tonearm/runtime/contract';
+import { defineRole } from '@tonearm/runtime/role';
 import { Intents } from '../../../runtime/src/functions/steps/intents.ts';
 import { Participant } from '../../../runtime/src/functions/steps/participant.ts';
 import { bucketIdStrCrc32 } from '../../../runtime/src/sharding/core/bucket-id.ts';
@@ -139,6 +140,15 @@ describeSimulated('mutations across two replica sets', () => {
     assert.equal(other?.inside?.functions.steps.counters.locks, 3);
   });
 
+  it('fail after three attempts whose calls differ', async () => {
+    const { counters } = (await cluster.leader('a')).inside!.functions.steps;
+    const { divergences } = counters;
+    await assert.rejects(role().transferAtRandom({ from: ANN, to: BOB }), /another input/);
+    assert.equal(counters.divergences, divergences + 3);
+    await settled();
+    assert.equal(await role().balance(BOB), START);
+  });
+
   it('keep the order of one key, and neither deadlock nor starve', async () => {
     const calls = Array.from({ length: 60 }, async (_, number) => {
       const home = number % ALL.length;
@@ -264,7 +274,7 @@ describeSimulated('mutations across two replica sets', () => {
 });
 
 describeSimulated('a rollout that adds steps', () => {
-  it('makes calls wait without locks, and its rollback leaves nothing stored', async () => {
+  it('makes calls wait without locks, settles before roles start, and is rolled back', async (context) => {
     const before = { roles: [bankWithoutSteps] };
     await using cluster = await ReleaseCluster.start(before);
     const role = () => cluster.on(0).call(bank);
@@ -284,10 +294,27 @@ describeSimulated('a rollout that adds steps', () => {
     assert.equal(await role().transfer({ from: ANN, to: AL, amount: 1 }), START + 2);
     await cluster.update(2, { roles: [bankWithOtherStep] });
     assert.equal(await waiting, START + 10);
-    for (const set of [1, 2]) await cluster.update(set, before);
+
+    const lost = context.mock.method(Intents.prototype, 'apply', async () => false);
+    await role().transfer(payment);
+    assert.deepEqual(await left(), [
+      [0, 1],
+      [1, 0],
+    ]);
+    for (const set of [1, 2]) await cluster.instance(set).crash();
+    lost.mock.restore();
+    const hanging = defineRole({ name: 'hanging', permanent: true, init: () => sleep(3_600_000) });
+    for (const set of [1, 2]) await cluster.restart(set, 0, { roles: [hanging, bankWithoutSteps] });
     await eventually('the spaces are dropped', async () =>
       assert.deepEqual(await left(), [[], []]),
     );
+    for (const set of [1, 2]) {
+      assert.notEqual((await cluster.instance(set).status()).state, 'RolesConfigured');
+      await cluster.instance(set).crash();
+      await cluster.restart(set, 0, before);
+    }
+    await cluster.healthy();
+    assert.equal(await role().balance(BOB), START + 20);
     assert.equal(await role().total(), ALL.length * START);
   });
 });
