@@ -142,7 +142,7 @@ export class FunctionRunner {
         budgets.enforce(
           run,
           crc32(request.input) | 0,
-          () => this.#run(plan, request, { engine, meter }),
+          () => this.#run(plan, request, run),
           // A job outlives the call that delivers it.
           job === undefined ? leftMs : undefined,
         ),
