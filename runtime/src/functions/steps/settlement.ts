@@ -6,6 +6,7 @@
 import { WakeUp } from '../../foundation/async/wake-up.ts';
 import type { Tuple } from '../../net/core/values/values.ts';
 import type { PeerRequest } from '../../net/peer-method.ts';
+import type { RoleDefinition } from '../../roles/api/define-role.ts';
 import { hasLockSpaces, keepLockSpaces } from '../../sharding/locks/lock-spaces.ts';
 import { DECISION_SPACE, decisionOf, type Hold } from '../../storage/core/buckets/lock-spaces.ts';
 import type { MemoryTransaction } from '../../storage/core/memory/memory-transaction.ts';
@@ -74,8 +75,11 @@ export class Settlement {
   }
 
   #needsSpaces(): boolean {
-    const { roles, storesBuckets } = this.#options.host;
-    return hasSteps(roles().definitions.values()) && storesBuckets();
+    const { roles, storesBuckets, groupsOf, group } = this.#options.host;
+    // A role that no replica set of this group runs cannot be called, so it must not stand in the way of a rollback.
+    const canBeCalled = (role: RoleDefinition): boolean =>
+      hasSteps([role]) && storesBuckets() && groupsOf(role.name).includes(group());
+    return [...roles().definitions.values()].some(canBeCalled);
   }
 
   /** Serves a participant. */

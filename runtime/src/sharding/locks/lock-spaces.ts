@@ -5,7 +5,7 @@ import type { MemoryTransaction } from '../../storage/core/memory/memory-transac
 import type { BucketStorage } from '../buckets/bucket-storage.ts';
 
 export interface LockSpaceNeeds {
-  /** Whether any role of the application has steps. It need not run here, because a bucket can bring its decisions. */
+  /** Whether the vshard group runs a role with steps. It need not run here, because a bucket can bring its decisions. */
   readonly hasSteps: boolean;
   /** Default: every instance has all. */
   readonly capabilities?: Pick<Capabilities, 'has'> | undefined;
