@@ -1,12 +1,12 @@
 /**
- * A transfer between two customers. No transaction spans two customers, so the debit enqueues the credit. Each step takes
- * effect exactly once, and the money is always in one wallet or in one job.
+ * A transfer between two customers that takes no lock, because the debit enqueues the credit. Each takes effect exactly
+ * once, and the money is always in one wallet or in one job. `payments.ts` does the same in one transaction.
  */
 import { AppError, mutation, mutationJob } from '@tonearm/runtime/role';
 import { z } from 'zod';
 import { wallets } from './spaces.ts';
 
-const payment = z.strictObject({
+export const payment = z.strictObject({
   from: z.string().min(1),
   to: z.string().min(1),
   amount: z.int().positive(),

@@ -2,9 +2,10 @@ import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { startRole } from '@tonearm/runtime/testing';
 import { api } from '../roles/api.ts';
+import { payments } from '../roles/payments.ts';
 import { shop } from '../roles/shop.ts';
 
-const start = () => startRole(shop, { with: [api] });
+const start = () => startRole(shop, { with: [api, payments] });
 const tea = [{ sku: 'tea', quantity: 1 }];
 
 describe('the shop', () => {
@@ -81,6 +82,17 @@ describe('the shop', () => {
     assert.equal((await role.functions.transfer({ from, to: 'nobody', amount: 300 })).balance, 700);
     await role.runDueJobs();
     assert.equal((await role.functions.account({ customer_id: from })).balance, 1000);
+  });
+
+  it('pays another customer in one transaction, or not at all', async () => {
+    const [from, to] = [await customerWith('jo', 1000), await customerWith('kim', 100)];
+    const store = role.context.call(payments);
+    assert.equal((await store.pay({ from, to, amount: 300 })).balance, 700);
+    await assert.rejects(store.pay({ from, to: 'nobody', amount: 1 }), { code: 'NOT_FOUND' });
+    await assert.rejects(store.pay({ from, to, amount: 701 }), { code: 'INSUFFICIENT_FUNDS' });
+    assert.equal((await store.pay({ from, to: from, amount: 700 })).balance, 700);
+    assert.equal((await role.functions.account({ customer_id: from })).balance, 700);
+    assert.equal((await role.functions.account({ customer_id: to })).balance, 400);
   });
 
   it('lists orders page by page, newest first', async () => {
