@@ -4,7 +4,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, before, it } from 'node:test';
-import { type Client, connect } from '@tonearm/runtime/client';
+import { AppError, type Client, connect } from '@tonearm/runtime/client';
 import { startCluster, type TestCluster } from '@tonearm/runtime/testing';
 import { bodyOf } from '../../runtime/src/testing/admin-request.ts';
 import { pagesWithExamples } from '../support/manual/pages.ts';
@@ -171,14 +171,42 @@ it('functions: the bank adds up', async () => {
   await assertSpread('wallet');
 });
 
+it('across keys: a gift is never seen half done, and a donation is credited or refunded', async () => {
+  const call = (name: string, ...args: object[] | [string]): Promise<unknown> =>
+    client.call(`app.roles.${name}`, args);
+  for (const id of KEYS) await insert('player', { id, coins: 10 });
+  await assertSpread('player');
+  const pairs = KEYS.slice(0, 10).map((one, at) => [one, KEYS[at + 10] ?? ''] as const);
+  const plays = pairs.map(async ([from, to]) => {
+    const gifts = [3, 4].map((coins) => call('game.give', { from, to, coins }));
+    const sums = [from, from].map((other) => call('game.sum', { one: to, other }));
+    assert.deepEqual((await Promise.all([...sums, ...gifts])).slice(0, 2), [20, 20]);
+    await assert.rejects(call('game.give', { from, to, coins: 4 }), { code: 'TOO_POOR' });
+    await assert.rejects(call('game.give', { from, to: 'none', coins: 1 }), { code: 'NOT_FOUND' });
+    for (const recipient of [to, 'none'])
+      await call(
+        'donations.donate',
+        { from, to: recipient, coins: 1 },
+        { wait_for: 'mutationJobs' },
+      );
+    assert.deepEqual([await call('game.coinsOf', from), await call('game.coinsOf', to)], [2, 18]);
+  });
+  await Promise.all(plays);
+  await assert.rejects(call('game.addCoins', { id: KEYS[0], coins: 1 }), /addCoins/);
+});
+
 it('unique values: an address has one owner, also while users race for it', async () => {
   const users = KEYS.map((key) => `user-${key}`);
   const emailOf = (user: string): Promise<unknown> =>
     client.call('app.roles.members.emailOf', [user]);
   const set = async (user_id: string, email: string): Promise<boolean> => {
-    const { status } = await cluster.request('PUT', `/members/${user_id}/email`, { email });
-    assert.ok(status === 200 || status === 409, `status ${status}`);
-    return status === 200;
+    try {
+      await client.call('app.roles.members.setEmail', [{ user_id, email }]);
+      return true;
+    } catch (error) {
+      if (error instanceof AppError && error.code === 'EMAIL_TAKEN') return false;
+      throw error;
+    }
   };
   const addresses = KEYS.slice(0, 10).map((key) => `${key}@example.com`);
   const held = new Map<string, string>();

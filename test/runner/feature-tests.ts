@@ -56,6 +56,10 @@ export const FEATURE_TESTS: FeatureTests = {
     'test/local/documented-roles.test.ts',
     'background tasks and monitoring: both leaders send their webhooks, which a metric counts',
   ],
+  'Mutations across keys': [
+    'test/local/documented-roles.test.ts',
+    'across keys: a gift is never seen half done, and a donation is credited or refunded',
+  ],
   'Globally unique values': [
     'test/local/documented-roles.test.ts',
     'unique values: an address has one owner, also while users race for it',

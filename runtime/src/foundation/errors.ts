@@ -132,7 +132,8 @@ const catalog = {
   },
   BUCKET_MOVING: {
     status: 503,
-    message: 'The bucket is moving to another replica set and is briefly read-only.',
+    message:
+      'The bucket is briefly read-only, because it is moving to another replica set or a step has locked it.',
     hint: 'Nothing was applied. Routers retry automatically.',
   },
   SCHEMA_MISSING: {
@@ -203,7 +204,7 @@ const catalog = {
   WRONG_SHARDING_KEY: {
     status: 500,
     message: 'A function used a row that does not belong to its sharding key.',
-    hint: 'Nothing was applied. Call a function for each key, give rows that change together the same sharding key, or read with `queryAll`.',
+    hint: 'Nothing was applied. Reach another key with `tx.call`, give rows that change together the same sharding key, or read with `queryAll`.',
   },
   IDEMPOTENCY_KEY_REUSED: {
     status: 422,

@@ -156,7 +156,7 @@ export type AnyFunctions = Readonly<Record<string, AnyFunction>>;
 
 /**
  * Defines a function that runs as one transaction on the leader that owns a sharding key. It takes effect only once,
- * even if the call is retried.
+ * even if the call is retried. It reaches other keys with `tx.call`.
  */
 export function mutation<
   Result extends Synchronous,
