@@ -294,6 +294,9 @@ describeSimulated('a rollout that adds steps', () => {
     assert.equal(await role().transfer({ from: ANN, to: AL, amount: 1 }), START + 2);
     await cluster.update(2, { roles: [bankWithOtherStep] });
     assert.equal(await waiting, START + 10);
+    await eventually('the decision is deleted', async () =>
+      assert.deepEqual((await left())[0], [0, 0]),
+    );
 
     const lost = context.mock.method(Intents.prototype, 'apply', async () => false);
     await role().transfer(payment);
