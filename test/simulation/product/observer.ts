@@ -1,7 +1,12 @@
 /** Follows the true state of the cluster, to name the situations that a run reaches and to tell the clients of changes. */
+import {
+  DECISION_SPACE,
+  INTENT_SPACE,
+} from '../../../runtime/src/storage/core/buckets/lock-spaces.ts';
 import type { InstanceProcess } from '../world/machine/instance-process.ts';
 import {
   conditionOf,
+  countOf,
   isJoining,
   type Member,
   type SetTruth,
@@ -114,6 +119,8 @@ export class Observer {
       ['a leader is lost while it sends buckets', sending > 0],
       ['a leader is lost while it receives buckets', receiving > 0],
       ['a leader is lost at the commit point of a transfer', received + sent > 0],
+      ['a leader is lost with an intent', countOf(leader, INTENT_SPACE) > 0],
+      ['a leader is lost with a decision', countOf(leader, DECISION_SPACE) > 0],
       ['a replica set loses its leader while it is being removed', isRemoved],
       ['a leader is lost while etcd or the operator is down', lacksControl],
     ];

@@ -1,6 +1,7 @@
 /** Plays a script on real instances under the real operator, in the simulated world. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
+import { FAILING_OVER } from '../../lifecycle/expected-errors.ts';
 import { shopOf } from '../../lifecycle/fixtures/shop.ts';
 import { messageOf } from '../../lifecycle/patience.ts';
 import { begin, countsOf, playStep, settleAndCheck } from '../../lifecycle/phases.ts';
@@ -10,7 +11,9 @@ import type { ScenarioRun } from '../scenario.ts';
 import { Kubernetes } from '../world/kubernetes/kubernetes.ts';
 import type { VirtualTime } from '../world/virtual-time.ts';
 import { inWorld, type World } from '../world/world.ts';
+import { bank } from './bank/role.ts';
 import { checksOf } from './checks/all.ts';
+import { Atomic, hasBank } from './checks/atomic.ts';
 import { INSTANCE_ENVIRONMENT } from './checks/bounds.ts';
 import { Consistent } from './checks/consistent.ts';
 import { Identical } from './checks/identical.ts';
@@ -75,6 +78,15 @@ export async function play(
   };
 }
 
+/** While a home has no leader, the buckets of its steps stay locked, also in other replica sets. */
+function withLocks(step: Step): Step {
+  const causes = (argument: string): readonly RegExp[] => {
+    const own = step.causes?.(argument) ?? [];
+    return own.includes(FAILING_OVER) ? [...own, /\bBUCKET_MOVING\b.* is locked by /] : own;
+  };
+  return { ...step, causes };
+}
+
 class ProductRun implements Run {
   readonly time: VirtualTime;
   readonly world: World;
@@ -89,6 +101,7 @@ class ProductRun implements Run {
   readonly #items: readonly Item[];
   readonly #injector: Injector;
   readonly #consistent: Consistent;
+  readonly #atomic = new Atomic(this, (work) => this.#blame('Atomic', () => work));
   readonly #identical = new Identical(this);
   #checks: readonly Check[] = [];
   #hasAllowedLoss = false;
@@ -102,7 +115,8 @@ class ProductRun implements Run {
     this.kube = Kubernetes.start({
       world,
       nodes: settings.nodes,
-      images: (image, environment) => (image === MISSING_IMAGE ? undefined : shopOf(environment)),
+      images: (image, environment) =>
+        image === MISSING_IMAGE ? undefined : shopOf(environment, hasBank(settings) ? [bank] : []),
       environment: INSTANCE_ENVIRONMENT,
     });
     this.lifecycle = new Lifecycle(time.seed, time.trace, {
@@ -136,13 +150,14 @@ class ProductRun implements Run {
     if (!workload.mayLoseWrites) this.time.count('rounds that may lose writes');
     this.reach('a round may lose writes');
     workload.allowLoss(sinceMs);
+    this.#atomic.allowLoss(sinceMs);
     this.#hasAllowedLoss = true;
   }
 
   async play(): Promise<void> {
     const items = this.#items;
     await this.#blame('The start', () => this.#begin(items[0]));
-    this.#checks = [safe(this), ...checksOf(this), this.#consistent, this.#identical];
+    this.#checks = [safe(this), ...checksOf(this), this.#atomic, this.#consistent, this.#identical];
     for (const check of this.#checks) void this.#blame(check.name, () => check.watch?.());
     for (const [index, item] of items.entries()) {
       this.time.trace(`ITEM ${index + 1}: ${item.text}`);
@@ -167,6 +182,7 @@ class ProductRun implements Run {
   async #playItem(item: Item): Promise<void> {
     const { fault, step, shape } = item;
     this.#raiseLoad();
+    this.#atomic.expectSets(shape.sets);
     if (step.name === 'lose-set') await this.#identical.awaitArchived();
     if (step.name !== 'restore') this.#identical.disturb();
     await this.#blame('Consistent', () => this.#prepareClients(step));
@@ -176,7 +192,7 @@ class ProductRun implements Run {
     const argument = step.name === 'restore' && isUnsure ? 'latest' : item.argument;
     if (argument !== item.argument)
       this.time.trace('earlier times cannot be checked, so this restores the latest point instead');
-    await playStep(this.lifecycle, { ...item, argument }, async () => {
+    await playStep(this.lifecycle, { ...item, step: withLocks(step), argument }, async () => {
       if (fault === undefined) this.time.count(step.name);
       else await this.#startFault(fault);
       if (step.name === 'regain') await awaitCopies(this);
@@ -190,12 +206,18 @@ class ProductRun implements Run {
   async #prepareClients({ name, startsWork }: Step): Promise<void> {
     const { shape } = this.lifecycle;
     const isInOutage = shape.isEtcdDown || shape.isDestinationDown;
-    if (startsWork === true && !isInOutage) await this.#consistent.start();
-    else if (REPLACING.includes(name)) await this.#consistent.interrupt();
+    if (startsWork === true && !isInOutage) {
+      await this.#consistent.start();
+      this.#atomic.start(this.#consistent.callers);
+    } else if (REPLACING.includes(name)) {
+      await this.#atomic.interrupt();
+      await this.#consistent.interrupt();
+    }
   }
 
   #compareRestore(): void {
     const { restoredMs } = this.lifecycle.cluster as ProductCluster;
+    this.#atomic.restored(restoredMs);
     if (restoredMs !== undefined) this.#identical.requireRestored(restoredMs);
     this.#identical.disturb();
   }
@@ -220,6 +242,7 @@ class ProductRun implements Run {
 
   #burst(): void {
     this.#consistent.hurry();
+    this.#atomic.rush();
     this.#faults.push(this.#blame('Safe', () => this.lifecycle.workload.burst()));
   }
 

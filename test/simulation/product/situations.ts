@@ -6,6 +6,8 @@ export const SITUATIONS = [
   'a leader is lost while it sends buckets',
   'a leader is lost while it receives buckets',
   'a leader is lost at the commit point of a transfer',
+  'a leader is lost with an intent',
+  'a leader is lost with a decision',
   'a replica set loses its leader while it is being removed',
   'a leader is lost while etcd or the operator is down',
   'a fault hits a member that is joining',
@@ -44,6 +46,7 @@ export const SITUATIONS = [
   'a watcher recovers after it was stale',
   'a restore is compared row by row',
   'a restore goes to a time among faults',
+  'the books of a restored cluster are audited',
 ] as const;
 
 export type Situation = (typeof SITUATIONS)[number];

@@ -61,6 +61,11 @@ export class Consistent implements Check {
     await this.#contest.start();
   }
 
+  /** The clients' connections, which stay open until `recover` or `interrupt`. */
+  get callers(): readonly Caller[] {
+    return this.#contest?.callers ?? [];
+  }
+
   hurry(): void {
     this.#contest?.hurry();
   }

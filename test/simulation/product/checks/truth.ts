@@ -66,6 +66,15 @@ export function membersOf(run: Run): readonly Member[] {
   return setsOf(run).flatMap(({ members }) => members);
 }
 
+/** Counts the rows of a space, acknowledged or not. A space that does not exist has none. */
+export function countOf({ container, storage }: Member, space: string): number {
+  return container.process.run(() =>
+    storage.copies.store.look((reader) =>
+      reader.space(space) ? reader.select(space, []).length : 0,
+    ),
+  );
+}
+
 export function isJoining({ storage }: Member): boolean {
   return !storage.isWritable && !storage.isInSync && storage.position.sequence === 0;
 }
