@@ -52,7 +52,9 @@ function download(file: Uint8Array, size: number, check = new SnapshotCheck()): 
 }
 
 async function faultOf(file: Uint8Array): Promise<{ offset: number; reason: string }> {
-  assert.equal((await read(file, { chunkBytes: 100 })).kind, 'faulty');
+  const small = await read(file, { chunkBytes: 100 });
+  assert.equal(small.kind, 'faulty');
+  assert.deepEqual(await read(file, { chunkBytes: 100, pause: async () => undefined }), small);
   const reading = await read(file, {});
   assert.deepEqual(download(file, 17), reading);
   assert.ok(reading.kind === 'faulty');
@@ -68,7 +70,9 @@ describe('verifying a snapshot', () => {
     for (let chunkBytes = 48; chunkBytes <= FILE.length; chunkBytes++) {
       const blocks: Uint8Array[] = [];
       const onBlock = (payload: Uint8Array): void => void blocks.push(payload.slice());
-      assert.deepEqual(await read(FILE, { chunkBytes, onBlock }), WHOLE);
+      // A reader that can pause also reads ahead.
+      const ahead = chunkBytes % 2 === 0 ? { pause: async () => undefined } : {};
+      assert.deepEqual(await read(FILE, { chunkBytes, onBlock, ...ahead }), WHOLE);
       assert.deepEqual(
         blocks,
         SIZES.map((size) => new Uint8Array(size).fill(size)),
