@@ -16,6 +16,8 @@ import type { Marks } from './core/marks.ts';
 /** The size of the rows in one object, before compression. It bounds memory use and event loop delays. */
 export const OBJECT_BYTES = 4 * 1024 * 1024;
 
+import { INTENT_SPACE } from '../storage/core/buckets/lock-spaces.ts';
+
 export interface WalUpload {
   readonly archive: Archive;
   readonly store: ReplicaStore;
@@ -89,7 +91,8 @@ function datesOf(
 }
 
 function receiptSpaceOf({ engine: { catalog } }: ReplicaStore): Pick<ChunkHeader, 'receiptSpace'> {
-  const receipts = catalog.find(JOB_SPACE) && catalog.find(CALL_RECEIPTS);
+  const hasCauses = catalog.find(JOB_SPACE) ?? catalog.find(INTENT_SPACE);
+  const receipts = hasCauses && catalog.find(CALL_RECEIPTS);
   return receipts === undefined ? {} : { receiptSpace: receipts.id };
 }
 

@@ -121,7 +121,7 @@ export const chunkHeaderSchema = z.object({
   marks: z.array(z.tuple([z.int(), z.int()]).readonly()),
   bucketSpace: z.int().nullable(),
   bucketChanges: z.array(bucketChangeSchema),
-  /** The ID of the space that has the causes of mutation jobs. It is absent if the replica set has no jobs. */
+  /** The ID of the space that has the causes of mutation jobs and steps. It is absent if the replica set has neither. */
   receiptSpace: z.int().optional(),
   /**
    * Ranges of rows whose exact write times are unknown, each as [from, to, sequence]. The rows up to `sequence` were

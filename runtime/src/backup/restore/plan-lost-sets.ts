@@ -24,6 +24,8 @@ import { type Surveyor, surveyBuckets } from './survey-sets.ts';
 export interface Planner extends Surveyor {
   /** Returns whether the application defines a mutation job. Default: false. */
   readonly hasMutationJobs?: () => boolean;
+  /** Returns whether it defines a step. Default: false. */
+  readonly hasSteps?: () => boolean;
 }
 
 export interface ArchivedSet {
@@ -61,7 +63,7 @@ export async function planLostSets(
     for (const one of own) {
       const claim = claims.sets.get(one.lost.uuid) ?? { rows: [], owned: 0, moved: 0 };
       const planned = planSet(config, one, claim, claims.lost);
-      sets.push(planner.hasMutationJobs?.() === true ? withJobWarning(planned) : planned);
+      sets.push(withWarnings(planned, planner));
     }
   }
   const rows = sets.map(({ set, continuation: { replicaSetUuid, term, buckets } }) => [
@@ -71,10 +73,15 @@ export async function planLostSets(
   return { id: hashJson(rows), sets };
 }
 
-function withJobWarning({ outcome, ...planned }: PlannedSet): PlannedSet {
+function withWarnings({ outcome, ...planned }: PlannedSet, planner: Planner): PlannedSet {
   const jobs = `Mutation jobs between ${outcome.name} and another replica set that ran after ${outcome.time} can be half done, and are not repaired. Compare the rows that they changed on both sides.`;
-  const warning = outcome.warning === undefined ? jobs : `${outcome.warning} ${jobs}`;
-  return { ...planned, outcome: { ...outcome, warning } };
+  const steps = `Mutations with steps between ${outcome.name} and another replica set that ran after ${outcome.time} can lose a half without a trace. Those that were unfinished keep their buckets locked until you settle them: see "tonearm intent list".`;
+  const warning = [
+    ...(outcome.warning === undefined ? [] : [outcome.warning]),
+    ...(planner.hasMutationJobs?.() === true ? [jobs] : []),
+    ...(planner.hasSteps?.() === true ? [steps] : []),
+  ].join(' ');
+  return { ...planned, outcome: warning === '' ? outcome : { ...outcome, warning } };
 }
 
 function planSet(

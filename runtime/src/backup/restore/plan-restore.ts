@@ -117,7 +117,7 @@ function settle(
   if (next.some(({ until }, at) => until !== caused[at]?.until)) return settle(next, backup);
   const doubts = withOrphans(caused).map(
     ({ restored }) =>
-      `Replica set ${restored.name} has steps of mutation jobs whose earlier steps are missing from another replica set. Compare the rows of both before you resume jobs.`,
+      `Replica set ${restored.name} has steps of mutation jobs, or of mutations that span keys, whose earlier steps are missing from another replica set. Compare the rows of both before you resume jobs.`,
   );
   return { sets, doubts };
 }

@@ -21,6 +21,8 @@ export interface FollowRoundsOptions {
   readonly config: () => ClusterConfig;
   /** Returns whether the application defines a mutation job. Default: false. */
   readonly hasMutationJobs?: () => boolean;
+  /** Returns whether it defines a step, which records causes as such a job does. Default: false. */
+  readonly hasSteps?: () => boolean;
 }
 
 export interface Round {
@@ -94,7 +96,7 @@ export class FollowRounds {
         seal: standby.source.seal?.version,
       }),
     );
-    const plan = await planCut(source, pending, this.#options.hasMutationJobs?.() === true);
+    const plan = await planCut(source, pending, recordsCauses(this.#options));
     this.#headers = source.headers;
     await this.#apply(pending, plan, next?.atMs ?? NEVER);
     const round = conclude(pending, plan, next);
@@ -219,4 +221,8 @@ function obstacleOf(pending: readonly Pending[], { blocked }: Steps): string | u
     return `Replica set ${waiting} waits for the other half of a transfer of bucket ${blocked.bucket}, which the archive does not have. If the source has restored a lost replica set, that half never comes, and the standby must be created again.`;
   const [slowest] = pending.toSorted((a, b) => a.wal.untilMs - b.wal.untilMs);
   return slowest && `The source has archived nothing later for ${slowest.applied.set.name}.`;
+}
+
+function recordsCauses({ hasMutationJobs, hasSteps }: FollowRoundsOptions): boolean {
+  return hasMutationJobs?.() === true || hasSteps?.() === true;
 }

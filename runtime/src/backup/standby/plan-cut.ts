@@ -20,7 +20,7 @@ const PATIENCE_CHUNKS = 10;
 export async function planCut(
   source: SourceArchive,
   pending: readonly Unapplied[],
-  hasMutationJobs: boolean,
+  recordsCauses: boolean,
 ): Promise<Steps> {
   const atMs = cutTime(pending.map(({ wal }) => wal));
   await source.readHeaders(pending.flatMap(({ wal }) => chunkAcross(wal.chunks, atMs) ?? []));
@@ -31,7 +31,7 @@ export async function planCut(
   // As in a restore, moving a cut back for a job can split a transfer, and the reverse.
   const settle = async (given: readonly PendingSet[], isServing: boolean): Promise<Steps> => {
     const plan = planSteps(given, isServing);
-    const ends = hasMutationJobs ? await withCauses(source, pending, plan.ends) : plan.ends;
+    const ends = recordsCauses ? await withCauses(source, pending, plan.ends) : plan.ends;
     if (ends.every((end, at) => end === plan.ends[at])) return plan;
     return settle(
       given.map((set, at) => ({ ...set, until: ends[at] ?? 0 })),

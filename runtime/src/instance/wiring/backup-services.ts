@@ -18,6 +18,7 @@ import type { ClockTrust } from '../../foundation/clock-trust.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import type { Logger } from '../../foundation/logger.ts';
 import type { Random } from '../../foundation/random.ts';
+import { hasSteps } from '../../functions/steps/step-catalog.ts';
 import type { Peers } from '../../net/peers.ts';
 import type { DisputedCopies } from '../../repair/compare/core/messages.ts';
 import type { StorageService } from '../../replication/storage-service.ts';
@@ -50,6 +51,7 @@ export interface BackupServicesOptions {
   readonly leaderOf: (replicaSetUuid: string) => string | undefined;
   readonly storesBuckets: (roles: readonly string[]) => boolean;
   readonly hasMutationJobs?: () => boolean;
+  readonly hasSteps?: () => boolean;
   readonly capabilities: Capabilities;
 }
 
@@ -73,6 +75,7 @@ export function buildBackups(
     patchConfig: (patch, options) => config.patch(patch, options),
     isConfigLocked: () => config.lock !== undefined,
     leaderOf: (uuid) => context.leaderOf(uuid)?.uuid,
+    hasSteps: () => hasSteps(roles.definitions.values()),
     hasMutationJobs: () =>
       [...roles.definitions.values()].some(({ jobs = [] }) =>
         jobs.some(({ kind }) => kind === 'mutation'),
