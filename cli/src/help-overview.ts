@@ -42,6 +42,7 @@ export const COMMANDS_BY_TASK: Readonly<Record<string, Readonly<Record<string, s
     rebalance: 'show and control how data is spread over replica sets',
     backup: 'create and verify backups, and restore a replica set',
     repair: 'fix failures that need your decision',
+    intent: 'show locked buckets, and settle stuck mutations with steps',
     'user, token': 'manage access to the Web UI and the admin API',
     'db-user': 'manage the database users of client programs',
   },

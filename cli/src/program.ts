@@ -10,6 +10,7 @@ import { addDatabaseUserCommands } from './commands/declarations/database-user-c
 import { addDeployCommand } from './commands/declarations/deploy-command.ts';
 import { addFailoverCommands } from './commands/declarations/failover-commands.ts';
 import { addHostCommands } from './commands/declarations/host-commands.ts';
+import { addIntentCommands } from './commands/declarations/intent-commands.ts';
 import { addJobCommands } from './commands/declarations/job-commands.ts';
 import { addKeyCommands } from './commands/declarations/key-commands.ts';
 import { addLocalClusterCommands } from './commands/declarations/local-cluster-commands.ts';
@@ -68,6 +69,7 @@ export function buildProgram(console: Console): Command {
   addSchemaCommands(program, console, stateOption);
   addTransferCommands(program, console, stateOption);
   addKeyCommands(program, console, stateOption);
+  addIntentCommands(program, console, stateOption);
   addJobCommands(program, console, stateOption);
   addStreamCommands(program, console, stateOption);
   addConfigCommands(program, console, stateOption);

@@ -8,6 +8,7 @@ export { describeUnsealedTakeover } from './backup/core/takeover-message.ts';
 export { findOtherOwner } from './config/core/topology/volume-owner.ts';
 export type { AsideFolder } from './contract/admin/aside.ts';
 export type { ClusterFunctions, JobRuns } from './contract/admin/function-stats.ts';
+export type { IntentList } from './contract/admin/intents.ts';
 export {
   changesNothing,
   type ExportedKey,

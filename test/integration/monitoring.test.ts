@@ -80,6 +80,8 @@ function filledIn(query: string, interval = '1m'): string {
 const OF_JOBS = /tonearm_(job|stream)/;
 /** Matches a query about functions, which the test of jobs covers too. */
 const OF_FUNCTIONS = /tonearm_function/;
+/** Matches a query about steps, which no application here has. */
+const OF_STEPS = /tonearm_(step|bucket_lock)_/;
 
 describe('the alert rules', () => {
   it('each link to a runbook', () => {
@@ -522,7 +524,7 @@ describe('the example under a real Prometheus', { skip: absent }, () => {
     });
     const panels = dashboard.panels
       .flatMap(({ targets = [] }) => targets.map(({ expr }) => expr))
-      .filter((expr) => !OF_JOBS.test(expr) && !OF_FUNCTIONS.test(expr));
+      .filter((expr) => ![OF_JOBS, OF_FUNCTIONS, OF_STEPS].some((topic) => topic.test(expr)));
     assert.ok(variables.length > 0 && panels.length > 0);
     for (const expression of [...variables, ...panels]) {
       const query = filledIn(expression);

@@ -14,6 +14,7 @@ import { ignoring, waitUntil } from '../support/wait-until.ts';
 import type { raises as role } from './fixtures/raises-application.ts';
 import { readiness } from './steps/readiness.ts';
 import { serving } from './steps/serving-and-stopping.ts';
+import { stuckIntent } from './steps/stuck-intent.ts';
 
 /** The errors of a read whose deadline passes while it waits for a frozen instance, or follows a bucket. */
 const TIMED_OUT =
@@ -26,6 +27,7 @@ const shared = shareCluster({
 });
 const DIRECT = { password: COOKIE, direct: true, directFunctions: true, timeoutMs: 20_000 };
 readiness(shared);
+stuckIntent(shared);
 serving(shared);
 
 async function whileFrozen<T>(

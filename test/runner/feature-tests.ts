@@ -87,6 +87,10 @@ export const FEATURE_TESTS: FeatureTests = {
     'test/local/import-export.test.ts',
     'keep every value and type through JSON Lines',
   ],
+  'tonearm intent': [
+    'test/local/direct-client.test.ts',
+    'names the holder of a lock whose home is frozen, and discards its intent',
+  ],
   'Migration from Cartridge': [
     'test/integration/import-connectors.test.ts',
     'takes each bucket of a Cartridge cluster from its owner',

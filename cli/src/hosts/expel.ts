@@ -2,6 +2,7 @@
 import { adminRequest } from '@tonearm/runtime/contract';
 import { z } from 'zod';
 import { CommandError } from '../command-error.ts';
+import { warnOfSteps } from '../commands/intent/loss-warning.ts';
 import { callAdmin } from '../connection/admin-client.ts';
 import { type AdminTarget, findTarget } from '../connection/admin-target.ts';
 import { callGraphql } from '../connection/graphql-client.ts';
@@ -43,6 +44,7 @@ export async function expelInstances(
     await editTopology(target, { servers });
   } else {
     requireHeirs(lost, replicasets);
+    await warnOfSteps(target);
     await confirmLoss(lost, options);
     await retire(target, lost);
     await callAdmin(target, adminRequest('editTopology', { servers, acceptDataLoss: true }));

@@ -22,6 +22,7 @@ import {
 } from './core/code-findings.ts';
 import { type Deployment, deploymentSchema } from './core/deployment.ts';
 import { migrationFindings, spaceFindings } from './core/space-findings.ts';
+import { stepFindings } from './core/step-findings.ts';
 import { streamFindings } from './core/stream-findings.ts';
 import { describeRole } from './describe-role.ts';
 
@@ -72,6 +73,7 @@ export async function checkApplication(
     ...sets.flatMap(roleFindings),
     ...ofSpaces,
     ...sets.flatMap(functionFindings),
+    ...stepFindings(sets),
     ...sets.flatMap(browserFindings),
     ...jobFindings(sets, stored),
     ...repeatWarnings(definitions).map(

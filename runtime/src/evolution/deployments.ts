@@ -29,7 +29,7 @@ export interface ClusterDeployments {
   }[];
 }
 
-export interface OwnDeployment extends Pick<Deployment, 'builtIn' | 'asked'> {
+export interface OwnDeployment extends Pick<Deployment, 'builtIn' | 'asked' | 'isEventual'> {
   readonly capabilities: Capabilities;
   readonly roles: Iterable<RoleDefinition>;
   readonly storage: BucketStorage & { roomForIndexes(): number };

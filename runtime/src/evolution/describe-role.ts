@@ -27,6 +27,9 @@ export function describeRole(role: RoleDefinition): RoleDescription {
     functions: Object.fromEntries(
       Object.entries(functions).map(([each, fn]) => [each, describeFunction(fn)]),
     ),
+    steps: Object.fromEntries(
+      Object.entries(role.steps ?? {}).map(([each, fn]) => [each, describeFunction(fn)]),
+    ),
     exposed: describeExposed(role),
     jobs: jobs.map(describeJob),
     streams: streams.map(describeStream),

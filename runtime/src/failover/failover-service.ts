@@ -245,6 +245,15 @@ export class FailoverService implements LeadershipPort {
     return Math.max(this.#forced?.lastTerm ?? 0, this.#running?.engine.lossyTerm() ?? 0);
   }
 
+  /**
+   * Returns the last term for which a person was warned of lost writes, by an issue or by having to disable a dead leader,
+   * or 0. Unlike `lossyTerm`, it leaves out a leader that has restarted beside an intact member.
+   */
+  warnedTerm(): number {
+    const takeover = this.#running?.engine.takeoverTerm?.() ?? 0;
+    return Math.max(this.#forced?.lastTerm ?? 0, this.#losses.lossTerm, takeover);
+  }
+
   stopWindow(): StopWindow | undefined {
     return this.#running?.engine.stopWindow?.();
   }

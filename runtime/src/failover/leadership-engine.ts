@@ -82,6 +82,8 @@ export interface LeadershipEngine {
   issues(): readonly RaisedIssue[];
   /** Returns the last term that this engine knows to have possibly begun without some acknowledged rows, or 0. */
   lossyTerm(): number;
+  /** In mode `disabled`, returns the last term in which this process replaced another leader without a switchover, or 0. */
+  takeoverTerm?(): number;
   /** Returns when stopping a starved run saves the lease. Modes without a state provider omit this method. */
   stopWindow?(): StopWindow | undefined;
   run(signal: AbortSignal): Promise<void>;

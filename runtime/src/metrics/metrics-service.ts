@@ -57,6 +57,7 @@ export interface MetricsServiceOptions {
   readonly binaryPort: () => Snapshot['binaryPort'];
   readonly crud: () => Snapshot['crud'];
   readonly functions: () => Snapshot['functions'];
+  readonly steps?: () => Snapshot['steps'];
   readonly failedLogins: () => Snapshot['failedLogins'];
   readonly capacities: () => Snapshot['capacities'];
   readonly work?: () => Promise<Pick<Snapshot, 'jobs' | 'streams'>>;
@@ -205,6 +206,7 @@ export class MetricsService {
       binaryPort: options.binaryPort(),
       crud: options.crud(),
       functions: options.functions(),
+      steps: options.steps?.(),
       failedLogins: options.failedLogins(),
     };
   }

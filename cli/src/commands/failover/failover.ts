@@ -8,6 +8,7 @@ import { callAdmin } from '../../connection/admin-client.ts';
 import { type AdminTarget, findTarget, type TargetOptions } from '../../connection/admin-target.ts';
 import { type Console, renderTable } from '../../console.ts';
 import { confirm } from '../../terminal/confirm.ts';
+import { warnOfSteps } from '../intent/loss-warning.ts';
 import { find, planPromotion } from './failover-promotion.ts';
 import { renderOverview } from './failover-table.ts';
 
@@ -54,6 +55,7 @@ export async function promoteThrough(
   if (!force && plan.stopped.length > 0) {
     throw new CommandError('--stopped can be used only with --force', 2);
   }
+  if (force) await warnOfSteps(target);
   if (force && options.yes !== true) await confirmForce(plan.stoppedNames);
   const { promoted } = await callAdmin(target, {
     ...adminRequest('promote', {

@@ -4,6 +4,7 @@ import { adminRequest } from '@tonearm/runtime/contract';
 import {
   type ExportedKey,
   exportedKeySchema,
+  type IntentList,
   type KeyCopy,
   withMissingValues,
 } from '@tonearm/runtime/internal';
@@ -18,6 +19,7 @@ import { save } from '../../transfer/export.ts';
 import { type Field, SPACE_KEY } from '../../transfer/fields.ts';
 import { jsonLine } from '../../transfer/formats/json-text.ts';
 import { countRows } from '../../transfer/progress.ts';
+import { ageOf } from '../intent/intent-lines.ts';
 import { zonedTime } from '../zoned-time.ts';
 import { jobLines } from './job-lines.ts';
 
@@ -48,11 +50,18 @@ export async function showKey(key: string, options: KeyOptions, console: Console
       printable(
         `Key ${match.key} is in bucket ${match.bucketId} of group ${match.group}, on ${match.replicaSet}.`,
       ),
+      ...(match.lock === undefined ? [] : [printable(lockLine(match.lock))]),
       ...columns(['SPACE', 'SHARDING KEY', 'ROWS', 'BYTES'], rows),
       ...(lasts.has(match) ? jobLines(match).map((line) => printable(line)) : []),
     ].join('\n');
   });
   console.line(options.output === 'json' ? JSON.stringify(overview, null, 2) : blocks.join('\n\n'));
+}
+
+function lockLine(
+  lock: Pick<IntentList['intents'][number], 'function' | 'homeBucket' | 'ageMs'>,
+): string {
+  return `The bucket has been locked for ${ageOf(lock)} by ${lock.function}, whose home is bucket ${lock.homeBucket}.`;
 }
 
 export async function exportKey(

@@ -3,6 +3,7 @@ import { adminRequest } from '@tonearm/runtime/contract';
 import { callAdmin } from '../../connection/admin-client.ts';
 import { findTarget, type TargetOptions } from '../../connection/admin-target.ts';
 import type { Console } from '../../console.ts';
+import { warnOfSteps } from '../intent/loss-warning.ts';
 import { renderGroups, renderLargest, renderPreview } from './rebalance-table.ts';
 
 export interface GroupOptions extends TargetOptions {
@@ -83,11 +84,10 @@ export async function pinBuckets(
 }
 
 export async function remakeBuckets(options: GroupOptions, console: Console): Promise<void> {
-  const answer = await callAdmin(
-    await findTarget(options, process.env),
-    adminRequest('remakeBuckets', { group: options.group }),
-  );
+  const target = await findTarget(options, process.env);
+  const answer = await callAdmin(target, adminRequest('remakeBuckets', { group: options.group }));
   const { group, buckets } = answer;
+  if (buckets > 0) await warnOfSteps(target);
   const line =
     buckets === 0
       ? `Every bucket of ${group} is on a replica set, so nothing was changed.`

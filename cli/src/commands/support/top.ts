@@ -1,10 +1,11 @@
 /** Implements `tonearm top`. */
 import { adminRequest } from '@tonearm/runtime/contract';
 import type { BusiestKeys, ClusterFunctions, LargestKeys } from '@tonearm/runtime/internal';
-import { callAdmin } from '../../connection/admin-client.ts';
+import { callAdmin, isRefusal } from '../../connection/admin-client.ts';
 import { findTarget, type TargetOptions } from '../../connection/admin-target.ts';
 import { type Console, notify } from '../../console.ts';
 import { columns } from '../../terminal/columns.ts';
+import { intentLines } from '../intent/intent-lines.ts';
 
 export interface TopOptions extends TargetOptions {
   readonly output: 'table' | 'json';
@@ -18,9 +19,10 @@ const TIMEOUT_MS = 180_000;
 export async function showTop(options: TopOptions, console: Console): Promise<void> {
   const { limit, seconds } = options;
   const target = await findTarget(options, process.env);
-  const [busiest, stats] = await Promise.all([
+  const [busiest, stats, intents] = await Promise.all([
     callAdmin(target, adminRequest('getBusiestKeys', { limit })),
     callAdmin(target, adminRequest('getFunctionStats')),
+    callAdmin(target, adminRequest('listIntents', {})).catch(unlessOlder),
   ]);
   let largest: LargestKeys | null = null;
   if (seconds > 0) {
@@ -33,19 +35,29 @@ export async function showTop(options: TopOptions, console: Console): Promise<vo
   }
   const [functions, slow] = [stats.functions.slice(0, limit), stats.slow.slice(0, limit)];
   const missing = [...new Set([...busiest.missing, ...stats.missing])];
+  const locks = (intents?.intents ?? []).toSorted((a, b) => b.ageMs - a.ageMs).slice(0, limit);
   console.line(
     options.output === 'json'
-      ? JSON.stringify({ busiest, largest, functions, slow, missing }, undefined, 2)
+      ? JSON.stringify({ busiest, largest, functions, slow, locks, missing }, undefined, 2)
       : [
           busiestTable(busiest),
           largest && largestTable(largest),
           functionTable(functions),
           slowTable(slow),
+          locks.length > 0 && ['Oldest locks:', ...intentLines(locks)].join('\n'),
         ]
           .filter(Boolean)
           .join('\n\n'),
   );
   for (const gap of gapsOf(missing, largest)) console.problem(gap);
+  if (intents?.hasSteps === true && intents.missed.length > 0)
+    console.problem(`the locks of ${intents.missed.join(', ')} are left out: no leader responded`);
+}
+
+/** An instance of 0.5.0 has no locks. */
+function unlessOlder(error: unknown): undefined {
+  if (isRefusal(error, 'NOT_SUPPORTED')) return undefined;
+  throw error;
 }
 
 function* gapsOf(missing: readonly string[], largest: LargestKeys | null): Generator<string> {

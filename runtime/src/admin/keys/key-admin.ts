@@ -267,7 +267,7 @@ export class KeyAdmin {
   #measure({ key }: KeyRequest, candidates: readonly Candidate[]): Promise<KeyOverview['matches']> {
     const { router } = this.#options;
     const matches = byMeaning(candidates).map(async (spaces) => {
-      const { sizes, pendingJobs } = await this.#retry(() =>
+      const { sizes, pendingJobs, lock } = await this.#retry(() =>
         this.#askOwner(spaces, keyMethods.measure, this.#placeOf(key, spaces)),
       );
       const [first] = spaces;
@@ -278,6 +278,7 @@ export class KeyAdmin {
         bucketId,
         replicaSet: router.nameOf(router.ownerOf(bucketId, group) ?? ''),
         pendingJobs,
+        ...(lock && { lock }),
         shardingKey: keyFieldsOf(first),
         spaces: sizes.map((size, at) => ({
           ...size,

@@ -7,7 +7,7 @@ import { JOB_SPACE } from '../../jobs/core/job-row.ts';
 import { decode } from '../../net/core/msgpack/decode.ts';
 import { encode } from '../../net/core/msgpack/encode.ts';
 import type { Tuple } from '../../net/core/values/values.ts';
-import { type PeerRequest, serve } from '../../net/peer-method.ts';
+import { type PeerReply, type PeerRequest, serve } from '../../net/peer-method.ts';
 import type { InternalHandlers } from '../../net/peers.ts';
 import type { BucketStorage } from '../../sharding/buckets/bucket-storage.ts';
 import { readRecords } from '../../sharding/core/migration-record.ts';
@@ -49,11 +49,19 @@ export class KeyStorage {
       serve(keyMethods.measure, async (place) => ({
         sizes: await this.#measure(place),
         pendingJobs: await this.#countPendingJobs(place),
+        ...this.#lockOn(place),
       })),
       serve(keyMethods.jobs, (request) => this.#findJobs(request)),
       serve(keyMethods.read, (place) => this.#copy(place)),
       serve(keyMethods.restore, (request) => this.#restore(request)),
     ]);
+  }
+
+  #lockOn({ bucketId }: KeyPlace): Pick<PeerReply<typeof keyMethods.measure>, 'lock'> {
+    const hold = this.#storage.buckets.locks.holdOf(bucketId);
+    if (hold === undefined) return {};
+    const ageMs = Math.max(0, this.#clock.wallMs() - hold.time);
+    return { lock: { function: hold.fn, homeBucket: hold.homeBucket, ageMs } };
   }
 
   async #copy(place: KeyPlace): Promise<KeyCopy> {

@@ -1,5 +1,6 @@
 /** The calls to the leader that stores a key. Instances of version 0.4.0 lack them. */
 import { z } from 'zod';
+import { lockHolderSchema } from '../../contract/admin/intents.ts';
 import { keyCopySchema, keyRestoreSchema } from '../../contract/admin/keys.ts';
 import type { CrudSpace } from '../../crud/core/crud-space.ts';
 import { EMPTY, type PeerMethods, unchecked } from '../../net/peer-method.ts';
@@ -20,6 +21,7 @@ export const keyMethods = {
     output: z.object({
       sizes: z.array(z.object({ name: z.string(), rows: z.int(), bytes: z.int() })),
       pendingJobs: z.array(z.object({ name: z.string(), count: z.int() })),
+      lock: lockHolderSchema.optional(),
     }),
   },
   /** Every leader is asked, because a mutation job is stored with the key that has enqueued it. Version 0.5.0 lacks this. */

@@ -22,6 +22,7 @@ import type { ClusterAdmin } from '../cluster/cluster-admin.ts';
 import type { ClusterRuns } from '../cluster/cluster-runs.ts';
 import type { DataAdmin } from '../data/data-admin.ts';
 import type { JobAdmin } from '../data/job-admin.ts';
+import type { IntentAdmin } from '../intents/intent-admin.ts';
 import type { KeyAdmin } from '../keys/key-admin.ts';
 import type { CpuProfiles } from '../support/cpu-profiles.ts';
 import type { LargestKeysFinder } from '../support/largest-keys.ts';
@@ -40,6 +41,7 @@ export interface AdminServices {
   readonly data: DataAdmin;
   readonly jobs: JobAdmin;
   readonly keys: KeyAdmin;
+  readonly intents: IntentAdmin;
   readonly activity: ClusterActivity;
   readonly runs: ClusterRuns;
   readonly calls: ManualCalls;

@@ -8,6 +8,7 @@ import { dataImplementations } from './data.ts';
 import { failoverImplementations } from './failover.ts';
 import type { Implementations } from './implementation.ts';
 import { instanceImplementations } from './instance.ts';
+import { intentImplementations } from './intents.ts';
 import { jobImplementations } from './jobs.ts';
 import { keyImplementations } from './keys.ts';
 import { mergeImplementations } from './merge.ts';
@@ -24,6 +25,7 @@ export const implementations: Implementations<AdminOperations> = {
   ...dataImplementations,
   ...failoverImplementations,
   ...instanceImplementations,
+  ...intentImplementations,
   ...jobImplementations,
   ...keyImplementations,
   ...mergeImplementations,

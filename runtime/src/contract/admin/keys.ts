@@ -1,5 +1,6 @@
 /** The requests and responses of `tonearm key`, which works on the rows that share one sharding key. */
 import { z } from 'zod';
+import { lockHolderSchema } from './intents.ts';
 
 export const keyRequestSchema = z.strictObject({
   /** The key as a person types it: `7`, `acme`, `"7"` for only the string, or `["eu", 7]`. */
@@ -35,6 +36,8 @@ export const keyOverviewSchema = z.object({
       /** The pending jobs that the key has enqueued. */
       pendingJobs: jobCountsSchema,
       ...otherJobsSchema.partial().shape,
+      /** Present while a mutation with steps has locked the bucket. */
+      lock: lockHolderSchema.optional(),
       /** The sharding key of the first space. */
       shardingKey: z.array(z.string()),
       spaces: z.array(

@@ -5,7 +5,7 @@
 
 /** Matches the commands that act on a running cluster, and not those that read or edit local files. */
 const CLUSTER_COMMAND =
-  /(?<!kubectl )\btonearm (?:verify|(?:backup|failover|job|rebalance|repair|stream) (?!verify|tail|list-topology|remove-instance|set-)[a-z][a-z-]*)(?![\w-]| --kubernetes )/g;
+  /(?<!kubectl )\btonearm (?:verify|(?:backup|failover|intent|job|rebalance|repair|stream) (?!verify|tail|list-topology|remove-instance|set-)[a-z][a-z-]*)(?![\w-]| --kubernetes )/g;
 
 export function withPluginCommands(message: string, namespace: string, cluster: string): string {
   return message.replace(CLUSTER_COMMAND, `kubectl $& -n ${namespace} --cluster ${cluster}`);

@@ -66,6 +66,13 @@ export const ISSUE_CODES = {
   stalled: ['instance-stalled'],
   standby: ['standby-failed', 'standby-stale', 'standby-unnoticed'],
   'state-provider': ['provider-unhealthy'],
+  steps: [
+    'decision-orphaned',
+    'intent-failed',
+    'intent-orphaned',
+    'intent-waiting',
+    'steps-unsupported',
+  ],
   streams: ['stream-failing', 'streams-paused', 'streams-unsupported'],
   superseded: ['superseded'],
   'synchronous-spaces': ['synchronous-unsafe', 'synchronous-waiting'],

@@ -12,6 +12,7 @@ import { dataOperations } from './data.ts';
 import type { ArgumentsOf, Declaration, OutputOf } from './declaration.ts';
 import { failoverOperations } from './failover.ts';
 import { instanceOperations } from './instance.ts';
+import { intentOperations } from './intents.ts';
 import { jobOperations } from './jobs.ts';
 import { keyOperations } from './keys.ts';
 import { mergeOperations } from './merge.ts';
@@ -32,6 +33,7 @@ export type AdminOperations = typeof instanceOperations &
   typeof dataOperations &
   typeof jobOperations &
   typeof keyOperations &
+  typeof intentOperations &
   typeof backupOperations &
   typeof monitoringOperations &
   typeof supportOperations &
@@ -50,6 +52,7 @@ export const adminOperations: AdminOperations = {
   ...dataOperations,
   ...jobOperations,
   ...keyOperations,
+  ...intentOperations,
   ...backupOperations,
   ...monitoringOperations,
   ...supportOperations,

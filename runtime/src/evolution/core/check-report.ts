@@ -19,7 +19,7 @@ export type CheckVerdict = (typeof checkVerdicts)[number];
 export type Note = readonly [verdict: CheckVerdict, reason: string];
 
 const findingSchema = z.object({
-  /** `space`, `function`, `job`, `stream`, `migration` or `role`. */
+  /** `space`, `function`, `step`, `job`, `stream`, `migration` or `role`. */
   kind: z.string(),
   name: z.string(),
   verdict: z.enum(checkVerdicts),

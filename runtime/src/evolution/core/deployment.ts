@@ -37,6 +37,8 @@ const roleSchema = z.object({
   isPermanent: z.boolean(),
   spaces: z.array(declarationSchema).readonly(),
   functions: z.record(z.string(), z.custom<FunctionDescription>()),
+  /** Version 0.5.0 does not send it. */
+  steps: z.record(z.string(), z.custom<FunctionDescription>()).optional(),
   /** The functions that browsers may call. Version 0.4.0 does not send it. */
   exposed: z.record(z.string(), exposedSchema).optional(),
   jobs: z.array(z.custom<JobDescription>()).readonly(),
@@ -54,6 +56,8 @@ export const deploymentSchema = z.object({
   asked: z.array(z.string()).readonly(),
   /** Whether an instance of the cluster is known to run 0.3.0 or earlier. */
   hasOlderRuntime: z.boolean(),
+  /** Whether the failover mode is `eventual`. Version 0.5.0 does not send it. */
+  isEventual: z.boolean().optional(),
   schema: schemaStateSchema.omit({ sequences: true }),
   memory: memoryFiguresSchema,
   /** What limits new indexes of disk spaces. Version 0.4.0 does not send it. */

@@ -94,6 +94,7 @@ export class DisabledLeadership implements LeadershipEngine {
   #announced = '';
   #isLeaving = false;
   #lossyTerm = 0;
+  #takeoverTerm = 0;
 
   constructor(options: DisabledLeadershipOptions) {
     this.#options = options;
@@ -193,6 +194,10 @@ export class DisabledLeadership implements LeadershipEngine {
 
   lossyTerm(): number {
     return this.#lossyTerm;
+  }
+
+  takeoverTerm(): number {
+    return this.#takeoverTerm;
   }
 
   issues(): readonly RaisedIssue[] {
@@ -336,6 +341,7 @@ export class DisabledLeadership implements LeadershipEngine {
     const inSync = [ownEntry, ...others];
     // Without a switchover, only the last leader knows that it has every acknowledged row, and only with its WAL intact.
     if (reason === 'configured' && !this.#view.ledLast) this.#lossyTerm = term;
+    if (reason === 'configured' && !this.#view.wasLast) this.#takeoverTerm = term;
     logger.info({ term, reason }, 'this instance takes leadership');
     await this.#own.begin({ term, inSync }, reason, () => !this.#isLeaving);
     this.#followed = undefined;

@@ -61,6 +61,10 @@ export class LossWarning {
     this.#wakeUp.wake();
   }
 
+  get lossTerm(): number {
+    return this.#terms.lossTerm;
+  }
+
   /** Durably records that `term` may have begun without some acknowledged writes. */
   async raise(term: number): Promise<void> {
     if (term > this.#terms.lossTerm && this.#storesData)

@@ -40,6 +40,7 @@ import { callsDiffer, type Divergence } from './core/rules.ts';
 import { Transcript } from './core/transcript.ts';
 import { errorWithoutStep, precedesCommit } from './core/verdicts.ts';
 import type { Deliveries } from './deliveries.ts';
+import { newId } from './losses.ts';
 import { SentStep } from './sent-step.ts';
 import { RUN_AGAIN, type StepCalls, type SuspendedCall } from './step-calls.ts';
 import type { LocatedCall } from './step-catalog.ts';
@@ -120,7 +121,7 @@ class CoordinatedCall<T> {
     this.#host = host;
     this.#call = call;
     this.#write = write;
-    this.#id = host.random.uuid();
+    this.#id = newId(host);
     this.#term = host.storage().promisedTerm;
     this.#code = host.roles().definitions;
     // The router must learn of a rollback before it stops waiting, or the call's outcome would count as unknown.

@@ -3,13 +3,15 @@
  * goes to each replica set in one call. Nothing here is repeated: `settlement.ts` finds whatever is left.
  */
 import { afterPromises } from '../../foundation/async/after-tick.ts';
+import { ClusterError } from '../../foundation/errors.ts';
 import type { PeerRequest } from '../../net/peer-method.ts';
 import { DECISION_SPACE, type Decision } from '../../storage/core/buckets/lock-spaces.ts';
 import type { MemoryTransaction } from '../../storage/core/memory/memory-transaction.ts';
 import { APPLY_MS } from './core/limits.ts';
 import type { Cause } from './core/messages.ts';
+import type { OrphanedDecision } from './core/step-issues.ts';
 import { type Settled, stepMethods } from './peer-methods.ts';
-import { ownerOf, type StepHost } from './step-host.ts';
+import { ownerOf, requireOwnBucket, requireSettling, type StepHost } from './step-host.ts';
 
 type SettleRequest = PeerRequest<typeof stepMethods.settle>;
 
@@ -18,6 +20,8 @@ interface Delivery {
   readonly decision: Decision;
   /** One for each confirmation. */
   readonly causes: Cause[];
+  /** The buckets whose holds are orphaned. */
+  readonly lost: number[];
   /** The number of holds whose participant has not replied yet. */
   awaited: number;
   readonly ended: () => void;
@@ -37,6 +41,8 @@ export class Deliveries {
   readonly #batches = new Map<string, Batch>();
   /** The attempts whose decisions are being delivered or deleted. */
   readonly #busy = new Set<string>();
+  /** The decisions that wait for a person, by attempt, and the term in which they were found. */
+  readonly #orphaned = new Map<string, OrphanedDecision & { readonly term: number }>();
   #confirmed: Delivery[] = [];
 
   constructor(host: StepHost, settleHere: (request: SettleRequest) => Promise<Settled>) {
@@ -44,8 +50,37 @@ export class Deliveries {
     this.#settleHere = settleHere;
   }
 
-  isBusyWith(attemptId: string): boolean {
-    return this.#busy.has(attemptId);
+  /** Whether a stored decision must be delivered again. */
+  isDue(attemptId: string): boolean {
+    const orphan = this.#orphaned.get(attemptId);
+    return !this.#busy.has(attemptId) && (orphan === undefined || !this.#isStillHere(orphan));
+  }
+
+  orphaned(): readonly OrphanedDecision[] {
+    for (const [attemptId, orphan] of this.#orphaned)
+      if (!this.#isStillHere(orphan)) this.#orphaned.delete(attemptId);
+    return [...this.#orphaned.values()];
+  }
+
+  #isStillHere({ decision, term }: OrphanedDecision & { readonly term: number }): boolean {
+    const { isWritable, promisedTerm, buckets } = this.#host.storage();
+    return isWritable && promisedTerm === term && buckets.isReadable(decision.bucketId);
+  }
+
+  /** Deletes an orphaned decision on a person's word. None of its intents is left, so that changes no row of the application. */
+  async forgetOrphan(bucketId: number, attemptId: string): Promise<void> {
+    const storage = this.#host.storage();
+    requireSettling(this.#host, storage.replicaSetUuid);
+    if (this.#orphaned.get(attemptId)?.decision.bucketId !== bucketId) {
+      const message = `Bucket ${bucketId} has no orphaned decision with the ID ${attemptId} here.`;
+      throw new ClusterError('NOT_FOUND', { message });
+    }
+    const forget = (rows: MemoryTransaction): void => {
+      requireOwnBucket(this.#host, bucketId);
+      rows.delete(DECISION_SPACE, [bucketId, attemptId]);
+    };
+    await storage.write(forget, { isEssential: true });
+    this.#orphaned.delete(attemptId);
   }
 
   /** The decision must be acknowledged. Resolves when every participant has replied or has had its time, and never rejects. */
@@ -53,7 +88,7 @@ export class Deliveries {
     const cause = this.#host.ownCause();
     this.#busy.add(decision.attemptId);
     return new Promise((ended) => {
-      const delivery = { decision, causes: [], awaited: decision.holds.length, ended };
+      const delivery = { decision, causes: [], lost: [], awaited: decision.holds.length, ended };
       for (const [bucketId, holdId] of decision.holds) {
         const batch = this.#batchFor(bucketId);
         batch?.applies.push([bucketId, holdId, cause]);
@@ -92,15 +127,22 @@ export class Deliveries {
         : router.ask(replicaSetUuid, stepMethods.settle, request, APPLY_MS);
     const reply = await sent.catch(() => undefined);
     if (reply === undefined || reply.confirmed.includes(false)) router.routes.doubt(group());
-    for (const [at, delivery] of deliveries.entries())
-      this.#replied(delivery, reply?.confirmed[at] === true ? reply.cause : undefined);
+    for (const [at, delivery] of deliveries.entries()) {
+      const [confirmation, [bucketId = 0] = []] = [reply?.confirmed[at], request.applies[at]];
+      if (confirmation === 'orphaned') delivery.lost.push(bucketId);
+      this.#replied(delivery, confirmation === true ? reply?.cause : undefined);
+    }
   }
 
   #replied(delivery: Delivery, confirmation: Cause | undefined): void {
-    const { decision, causes } = delivery;
+    const { decision, causes, lost } = delivery;
     if (confirmation !== undefined) causes.push(confirmation);
     if (--delivery.awaited > 0) return;
     delivery.ended();
+    if (lost.length > 0 && causes.length + lost.length === decision.holds.length) {
+      const term = this.#host.storage().promisedTerm;
+      this.#orphaned.set(decision.attemptId, { decision, lost, term });
+    }
     if (causes.length < decision.holds.length) this.#busy.delete(decision.attemptId);
     else if (this.#confirmed.push(delivery) === 1) void this.#forgetSoon();
   }

@@ -7,7 +7,9 @@ import type { MemoryTransaction } from '../../storage/core/memory/memory-transac
 import { isOfTheStorage } from '../storage/storage-errors.ts';
 import { APPLY_MS } from './core/limits.ts';
 import type { Cause } from './core/messages.ts';
-import type { Settled, stepMethods } from './peer-methods.ts';
+import type { UnsettledIntent } from './core/step-issues.ts';
+import { precedesLoss, precedesOwnLoss } from './losses.ts';
+import type { Confirmation, Settled, stepMethods } from './peer-methods.ts';
 import { proveLeadership } from './prove-leadership.ts';
 import {
   requireOwnBucket,
@@ -16,24 +18,14 @@ import {
   type StepHost,
 } from './step-host.ts';
 
-export interface UnsettledIntent {
-  readonly hold: Hold;
-  /**
-   * With `no-verdict`, the home has not answered, which ends when it has a leader again. With `not-applicable`, the mutation
-   * has committed, but its writes no longer fit the rows, so a person must decide.
-   */
-  readonly kind: 'no-verdict' | 'not-applicable';
-  readonly reason: string;
-  /** When settling first failed in this way, on the monotonic clock. */
-  readonly sinceMs: number;
-}
-
 const OPTIONS = { isEssential: true, timeoutMs: APPLY_MS } as const;
 
 export class Intents {
   readonly #host: StepHost;
   readonly #counters: StepCounters;
   readonly #unsettled = new Map<number, UnsettledIntent>();
+  /** The holds that have outlived a loss here, and have then ended. Their absence is no sign of that loss. */
+  readonly #endedSinceLoss = new Set<string>();
 
   constructor(host: StepHost, counters: StepCounters) {
     this.#host = host;
@@ -48,6 +40,12 @@ export class Intents {
       if (!isWritable || buckets.locks.holdOf(bucketId)?.holdId !== hold.holdId)
         this.#unsettled.delete(bucketId);
     return [...this.#unsettled.values()];
+  }
+
+  /** No decision can appear for an orphaned intent, so its home need not be asked again. */
+  isOrphaned({ bucketId, holdId }: Hold): boolean {
+    const known = this.#unsettled.get(bucketId);
+    return known?.kind === 'orphaned' && known.hold.holdId === holdId;
   }
 
   /** Records why an intent stays. Without a reason, it is no longer in trouble. */
@@ -75,9 +73,9 @@ export class Intents {
   };
 
   /** Resolves with whether the hold has certainly ended, now or before. It never rejects. */
-  apply(bucketId: number, holdId: string, cause: Cause): Promise<boolean> {
+  apply(bucketId: number, holdId: string, cause: Cause): Promise<Confirmation> {
     const host = this.#host;
-    const apply = (rows: MemoryTransaction): true => {
+    const apply = (rows: MemoryTransaction): boolean => {
       requireOwnBucket(host, bucketId);
       const intent = readIntent(rows, bucketId);
       if (intent?.holdId !== holdId) proveLeadership(host, rows, bucketId);
@@ -85,12 +83,24 @@ export class Intents {
         this.#applyOrReport(rows, intent);
         host.recordCause(rows, bucketId, cause);
       }
-      return true;
+      return intent?.holdId === holdId;
     };
     return host
       .storage()
       .write(apply, OPTIONS)
+      .then((wasHere) => (wasHere ? this.#ended(holdId) : this.#explainAbsence(bucketId, holdId)))
       .catch(() => false);
+  }
+
+  #ended(holdId: string): true {
+    if (this.#host.lossTerm() > 0 && precedesOwnLoss(this.#host, holdId))
+      this.#endedSinceLoss.add(holdId);
+    return true;
+  }
+
+  async #explainAbsence(bucketId: number, holdId: string): Promise<Confirmation> {
+    const mayBeLost = await precedesLoss(this.#host, holdId, bucketId);
+    return mayBeLost && !this.#endedSinceLoss.has(holdId) ? 'orphaned' : true;
   }
 
   /** It never rejects. An intent that stays is asked about later. */
@@ -105,7 +115,10 @@ export class Intents {
       .catch(() => undefined);
   }
 
-  /** Applies or discards an intent on a person's word, without asking its home. A wrong choice splits the mutation. */
+  /**
+   * Applies or discards an intent on a person's word, without asking its home. A wrong choice splits the mutation. Applying
+   * overwrites rows that have changed since the step ran.
+   */
   async resolve(bucketId: number, holdId: string, how: 'apply' | 'discard'): Promise<Hold> {
     const storage = this.#host.storage();
     requireSettling(this.#host, storage.replicaSetUuid);
@@ -115,10 +128,14 @@ export class Intents {
         const message = `Bucket ${bucketId} has no intent with the hold ID ${holdId} here.`;
         throw new ClusterError('NOT_FOUND', { message });
       }
-      this.#count((how === 'apply' ? applyIntent : discardIntent)(rows, bucketId));
+      const intent = discardIntent(rows, bucketId);
+      if (how === 'apply' && intent !== undefined) rows.held.apply(intent.writes, 'overwrite');
+      this.#count(intent);
       return hold;
     };
-    return storage.write(end, { isEssential: true });
+    const ended = await storage.write(end, { isEssential: true });
+    this.#ended(holdId);
+    return ended;
   }
 
   #applyOrReport(rows: MemoryTransaction, hold: Hold): void {

@@ -17,6 +17,7 @@ import { TIMEOUT_SHARE } from './core/limits.ts';
 import type { StepReply, StepRequest, StepResult } from './core/messages.ts';
 import { eventualMode } from './core/rules.ts';
 import { Transcript } from './core/transcript.ts';
+import { newId } from './losses.ts';
 import type { StepCalls } from './step-calls.ts';
 import type { LocatedCall } from './step-catalog.ts';
 import { lacksLockSpaces, requireOwnBucket, type StepHost } from './step-host.ts';
@@ -91,7 +92,7 @@ export class Participant {
     const { result: outcome, writes, hasWritten } = runHeld(rows, bucketId, run);
     const { keys = [], time = host.clock.wallMs(), writes: before } = earlier ?? {};
     const isNewKey = hasWritten && !keys.some((held) => isSameKey(held, key));
-    const holdId = host.random.uuid();
+    const holdId = newId(host);
     const hold = { bucketId, holdId, attemptId, homeBucket, deadline, time, fn };
     storeIntent(rows, { ...hold, keys: isNewKey ? [...keys, key] : keys, writes });
     onOvertake(bucketId);

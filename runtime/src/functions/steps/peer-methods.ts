@@ -23,18 +23,27 @@ const askSchema = z.object({
   ),
 });
 
+/** Whether a hold has ended. An orphaned one is gone, but may have been lost instead of applied (see `losses.ts`). */
+export type Confirmation = boolean | 'orphaned';
+
 export interface Settled {
-  /** For each apply, whether its hold has ended. */
-  readonly confirmed: readonly boolean[];
+  /** One for each apply. */
+  readonly confirmed: readonly Confirmation[];
   readonly cause: Cause;
 }
 
 /** A home that cannot decide now says why. */
 export type Answer =
   | { readonly verdict: Verdict; readonly cause: Cause }
+  | { readonly verdict: 'orphaned' }
   | { readonly verdict: 'unknown'; readonly reason: string };
 
 export const stepMethods = {
   settle: { name: 'steps.settle', input: z.compile(settleSchema), output: unchecked<Settled>() },
   ask: { name: 'steps.ask', input: askSchema, output: unchecked<readonly Answer[]>() },
+  lossTerm: {
+    name: 'steps.loss-term',
+    input: z.object({ replicaSetUuid: z.string() }),
+    output: z.number(),
+  },
 } satisfies PeerMethods;

@@ -13,6 +13,7 @@ import type { MemoryTransaction } from '../../storage/core/memory/memory-transac
 import { type Verdict, verdictOn } from './core/verdicts.ts';
 import type { Deliveries } from './deliveries.ts';
 import type { Intents } from './intents.ts';
+import { precedesLoss, precedesOwnLoss } from './losses.ts';
 import { type Answer, stepMethods } from './peer-methods.ts';
 import { proveLeadership } from './prove-leadership.ts';
 import { hasSteps } from './step-catalog.ts';
@@ -91,7 +92,13 @@ export class Settlement {
       host
         .storage()
         .write((rows) => this.#verdictOn(rows, hold), options)
-        .then((verdict) => ({ verdict, cause: host.ownCause() }), unknown);
+        .then(async (verdict): Promise<Answer> => {
+          const { attemptId, homeBucket } = hold;
+          if (verdict === 'discard' && (await precedesLoss(host, attemptId, homeBucket)))
+            return { verdict: 'orphaned' };
+          return { verdict, cause: host.ownCause() };
+        })
+        .catch(unknown);
     return Promise.all(holds.map(answer));
   };
 
@@ -121,11 +128,14 @@ export class Settlement {
   }
 
   #askHomes(): void {
-    const { host } = this.#options;
+    const { host, intents } = this.#options;
     const [nowMs, term] = [host.clock.monotonicMs(), host.storage().promisedTerm];
     const isNewLeader = term !== this.#term;
     if (!isNewLeader && nowMs - this.#seenMs < ROUND_MS / 2) return;
-    const holds = host.locks().holds();
+    const holds = host
+      .locks()
+      .holds()
+      .filter((hold) => !intents.isOrphaned(hold));
     const due = holds.filter(
       ({ holdId }) => (isNewLeader || this.#seen.has(holdId)) && !this.#asking.has(holdId),
     );
@@ -156,6 +166,16 @@ export class Settlement {
 
   async #follow(hold: Hold, answer: Answer | undefined): Promise<void> {
     const { host, intents } = this.#options;
+    // After a loss here, the intent may have been applied once already, and its decision forgotten.
+    const isLostHere = answer?.verdict === 'discard' && precedesOwnLoss(host, hold.holdId);
+    if (isLostHere || answer?.verdict === 'orphaned') {
+      const reason = `Its home has no decision, but ${isLostHere ? 'its own' : "the home's"} replica set may have lost writes.`;
+      intents.report(hold, 'orphaned', reason);
+    } else await this.#obey(hold, answer);
+  }
+
+  async #obey(hold: Hold, answer: Answer | undefined): Promise<void> {
+    const { host, intents } = this.#options;
     const { bucketId, holdId } = hold;
     intents.report(hold, 'no-verdict', answer?.verdict === 'unknown' ? answer.reason : undefined);
     if (answer?.verdict === 'unknown') host.router.routes.doubt(host.group());
@@ -175,7 +195,7 @@ export class Settlement {
       });
     this.#after = rows.length < DECISIONS_PER_ROUND ? undefined : rows.at(-1);
     for (const decision of rows.map(decisionOf))
-      if (!deliveries.isBusyWith(decision.attemptId)) void deliveries.apply(decision);
+      if (deliveries.isDue(decision.attemptId)) void deliveries.apply(decision);
   }
 }
 

@@ -37,6 +37,11 @@ export interface StepHost {
   readonly isStandby: () => boolean;
   /** Whether the storage rejects even the runtime's own writes, as it does once it is sealed. */
   readonly isUnchangeable: () => boolean;
+  /** Returns the last term of this replica set that may have begun without some acknowledged writes, or 0. */
+  readonly lossTerm: () => number;
+  /** Whether this replica set has created a lost bucket again, empty, and has kept it since. */
+  readonly isRemade: (bucketId: number) => boolean;
+  readonly hasReplicaSet: (uuid: string) => boolean;
   /** Returns a cause that covers every write that this replica set has acknowledged. */
   readonly ownCause: () => Cause;
   readonly recordCause: (rows: MemoryTransaction, bucketId: number, cause: Cause) => void;

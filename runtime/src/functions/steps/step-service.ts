@@ -4,17 +4,20 @@ import type { InternalHandlers } from '../../net/peers.ts';
 import { Coordinator } from './coordinator.ts';
 import { Deliveries } from './deliveries.ts';
 import { Intents } from './intents.ts';
+import { answerLossTerm } from './losses.ts';
 import { Participant, type ParticipantOptions } from './participant.ts';
 import { stepMethods } from './peer-methods.ts';
 import { Settlement } from './settlement.ts';
-import { StepCounters } from './step-host.ts';
+import { StepCounters, type StepHost } from './step-host.ts';
 
 export class StepService {
   readonly counters: StepCounters = new StepCounters();
   readonly coordinator: Coordinator;
   readonly participant: Participant;
   readonly intents: Intents;
+  readonly deliveries: Deliveries;
   readonly settlement: Settlement;
+  readonly host: StepHost;
 
   constructor(options: Pick<ParticipantOptions, 'host' | 'calls' | 'runner' | 'jobs'>) {
     const { host, calls } = options;
@@ -24,7 +27,9 @@ export class StepService {
     const coordinator = new Coordinator({ host, calls, deliveries, counters });
     const onOvertake = (bucketId: number): void => coordinator.overtaken(bucketId);
     const isRunning = (attemptId: string): boolean => coordinator.isRunning(attemptId);
+    this.host = host;
     this.intents = intents;
+    this.deliveries = deliveries;
     this.coordinator = coordinator;
     this.participant = new Participant({ ...options, onOvertake });
     this.settlement = new Settlement({ host, intents, deliveries, isRunning });
@@ -34,6 +39,7 @@ export class StepService {
     return new Map([
       serve(stepMethods.settle, this.intents.settle),
       serve(stepMethods.ask, this.settlement.answer),
+      serve(stepMethods.lossTerm, (question) => answerLossTerm(this.host, question)),
     ]);
   }
 }

@@ -21,6 +21,8 @@ import type { LongWork } from '../../contract/recovery/long-work.ts';
 import type { RebalancerView } from '../../contract/sharding.ts';
 import type { FailoverService } from '../../failover/failover-service.ts';
 import type { Keyring } from '../../foundation/keyring.ts';
+import { reportsLostWrites, withLostHalves } from '../../functions/steps/core/step-issues.ts';
+import { hasSteps } from '../../functions/steps/step-catalog.ts';
 import type { ClusterCapabilities } from '../../membership/cluster-capabilities.ts';
 import type { Tls } from '../../net/tls.ts';
 import type { StorageService } from '../../replication/storage-service.ts';
@@ -203,7 +205,11 @@ function issuesOf(
     ...roles.issues(),
     ...rotation.issues(),
     ...(tls?.issues() ?? []),
-    ...(replicaSet?.issues() ?? []),
+    ...(replicaSet?.issues() ?? []).map((issue) =>
+      reportsLostWrites(issue) && hasSteps(roles.definitions.values())
+        ? withLostHalves(issue)
+        : issue,
+    ),
     ...clusterIssues({ topology: topologyOf(config.active), membership, storage }),
     ...defaultCookieIssues(keyring.accepted, options.httpHost),
   ];

@@ -6,6 +6,7 @@ import type { Capacity } from '../../contract/capacity/capacity.ts';
 import type { InstanceStatus } from '../../contract/instance-status.ts';
 import type { RaisedIssue } from '../../contract/issues/issue-codes.ts';
 import type { AddressProof } from '../../failover/identity/address-proof.ts';
+import { issuesOfSteps } from '../../functions/steps/step-status.ts';
 import { volumeNeed } from '../../replication/store/volume-use.ts';
 import type { RoleHost } from '../../roles/role-host.ts';
 import type { IprotoServer } from '../../server/iproto/iproto-server.ts';
@@ -89,6 +90,7 @@ export class InstanceHealth {
   status(): Promise<InstanceStatus> {
     const { settings, identity, keyring, tls } = this.#context;
     const { lifecycle, config, roles, replicaSet, membership, peers, guards } = this.#instance;
+    const { functions } = this.#instance;
     replicaSet?.storage.copies.store.lost.refresh();
     this.#instance.held.refresh();
     const asideBytes = replicaSet?.repair.aside.bytes ?? 0;
@@ -109,6 +111,7 @@ export class InstanceHealth {
         ...this.#instance.proof.issues(),
         ...guards.issues(),
         ...(this.isStorage ? this.#instance.work.issues() : []),
+        ...(replicaSet ? issuesOfSteps(functions.steps, this.#context.topology().failover) : []),
       ],
     });
   }

@@ -14,12 +14,14 @@ import { refuseEventual } from '../../functions/steps/refuse-eventual.ts';
 import type { HeldLeadership } from '../../launcher/held-leadership.ts';
 import type { MetricsService } from '../../metrics/metrics-service.ts';
 import type { RoleHost } from '../../roles/role-host.ts';
+import { INTENT_SPACE } from '../../storage/core/buckets/lock-spaces.ts';
 import type { InstanceLifecycle } from '../lifecycle/instance-lifecycle.ts';
 import type { BackupServices } from './backup-services.ts';
 import { builtInSections } from './built-in-sections.ts';
 import type { InstanceContext } from './context.ts';
 import type { InstanceMembership } from './instance-membership.ts';
 import type { PeerServices } from './peer-services.ts';
+import type { ReplicaSetServices } from './replica-set/replica-set-services.ts';
 
 interface Needs {
   readonly membership: InstanceMembership;
@@ -32,6 +34,7 @@ interface Needs {
   readonly lifecycle: InstanceLifecycle;
   readonly config: ConfigService;
   readonly backups: BackupServices;
+  readonly replicaSet: ReplicaSetServices | undefined;
   status(): Promise<InstanceStatus>;
 }
 
@@ -53,13 +56,12 @@ export function buildConfigService(context: InstanceContext, instance: Needs): C
         const refusal =
           validateSections(builtInSections(instance.metrics.roles.length > 0), next, previous) ??
           (previous === undefined ? await instance.backups.restore.validate(sections) : undefined);
-        const enabled = roles.enabled(asked).flatMap((name) => roles.definitions.get(name) ?? []);
         const modes = [previous && topologyOf(previous), topologyOf(next)].map(
           (one) => one?.failover.mode,
         );
         return (
           refusal ??
-          refuseEventual(enabled, modes) ??
+          refuseEventual(roles.definitions.values(), modes, () => hasLockSpaces(instance)) ??
           roles.validate({ sections, asked }, previous?.sections)
         );
       },
@@ -78,6 +80,11 @@ export function buildConfigService(context: InstanceContext, instance: Needs): C
       storesBuckets,
     },
   });
+}
+
+function hasLockSpaces({ replicaSet }: Needs): boolean {
+  const store = replicaSet?.storage.copies.store;
+  return store?.isUsable === true && store.engine.catalog.find(INTENT_SPACE) !== undefined;
 }
 
 export function buildConfigAdmin(context: InstanceContext, instance: Needs): ConfigAdmin {

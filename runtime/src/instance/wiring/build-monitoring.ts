@@ -4,6 +4,7 @@ import type { InstanceStatus } from '../../contract/instance-status.ts';
 import { EventService } from '../../events/event-service.ts';
 import { watchMembers } from '../../events/failure-watch.ts';
 import { RunRecord } from '../../events/run-record.ts';
+import { figuresOfSteps } from '../../functions/steps/step-status.ts';
 import { describeStall } from '../../membership/stall-notices.ts';
 import { MetricsService } from '../../metrics/metrics-service.ts';
 import { Tracing } from '../../metrics/tracing.ts';
@@ -44,6 +45,7 @@ export function buildMetrics(context: InstanceContext, instance: Needs): Metrics
     binaryPort: () => instance.binaryPort,
     crud: () => instance.routers.crud.stats.published(),
     functions: () => instance.functions.stats.all,
+    steps: () => instance.replicaSet && figuresOfSteps(instance.functions.steps),
     failedLogins: () => instance.auth.failedLogins.totals,
     work: () => instance.work.figures(),
     capacities: () => instance.health.capacities(),

@@ -4,6 +4,7 @@ import { AdminFunctions } from '../../admin/admin-functions.ts';
 import { buildAdminApi } from '../../admin/admin-service.ts';
 import { ClusterAdmin } from '../../admin/cluster/cluster-admin.ts';
 import type { ConfigAdmin } from '../../admin/config/config-admin.ts';
+import { IntentAdmin } from '../../admin/intents/intent-admin.ts';
 import { KeyAdmin } from '../../admin/keys/key-admin.ts';
 import { Operations } from '../../admin/operations/operations.ts';
 import { lineageOf } from '../../backup/core/saved-config.ts';
@@ -12,6 +13,7 @@ import type { InstanceStatus } from '../../contract/instance-status.ts';
 import type { EventService } from '../../events/event-service.ts';
 import { collectDeployments } from '../../evolution/deployments.ts';
 import { overHttp } from '../../failover/ask-leader.ts';
+import { hasSteps } from '../../functions/steps/step-catalog.ts';
 import type { RoleHost } from '../../roles/role-host.ts';
 import { migrationsOverview } from '../../schema/migrations/migrations-overview.ts';
 import type { InstanceEnd } from '../lifecycle/instance-end.ts';
@@ -85,6 +87,11 @@ export function buildOperations(context: InstanceContext, instance: Needs): Oper
         clusterUuid: context.identity.clusterUuid,
         ...lineageOf(context.config()?.sections ?? {}),
       }),
+    }),
+    intents: new IntentAdmin({
+      ...context,
+      router: instance.routers.buckets,
+      hasSteps: () => hasSteps(roles.definitions.values()),
     }),
     activity: webUi.activity,
     runs: webUi.runs,

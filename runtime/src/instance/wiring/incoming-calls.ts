@@ -1,6 +1,7 @@
 /** Collects the methods that other instances can call, over HTTP or the binary protocol. */
 import { z } from 'zod';
 import type { ConfigAdmin } from '../../admin/config/config-admin.ts';
+import { intentHandlers } from '../../admin/intents/intent-storage.ts';
 import { KeyStorage } from '../../admin/keys/key-storage.ts';
 import { adminMethods } from '../../admin/peer-methods.ts';
 import type { ConfigService } from '../../config/config-service.ts';
@@ -112,6 +113,7 @@ export class IncomingCalls {
       ...(instance.replicaSet
         ? new KeyStorage(instance.replicaSet.storage, this.#context.clock).handlers()
         : []),
+      ...(instance.replicaSet ? intentHandlers(instance.functions.steps) : []),
       ...instance.configAdmin.handlers(),
       ...instance.events.handlers(),
       ...instance.backups.backups.handlers(),
@@ -129,6 +131,7 @@ export class IncomingCalls {
       roles: roles.definitions.values(),
       builtIn: this.#builtInRoles,
       asked: this.#context.topology().replicasets[replicaSetUuid]?.roles ?? [],
+      isEventual: this.#context.topology().failover.mode === 'eventual',
       capabilities: this.#context.capabilities,
       storage,
       countJobs: async () => (work.hasJobs ? work.jobs.survey.countStored(signal) : []),

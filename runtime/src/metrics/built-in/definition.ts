@@ -9,6 +9,7 @@ import type { Topology } from '../../contract/cluster-config.ts';
 import type { InstanceStatus } from '../../contract/instance-status.ts';
 import type { CrudFigures } from '../../crud/router/crud-stats.ts';
 import type { ProcessStats } from '../../foundation/machine-facts.ts';
+import type { StepFigures } from '../../functions/steps/step-status.ts';
 import type { JobFigures } from '../../jobs/job-service.ts';
 import type { StorageFigures } from '../../replication/storage-figures.ts';
 import type { FunctionCounters } from '../../roles/function-stats.ts';
@@ -49,6 +50,7 @@ export interface Snapshot {
   readonly backup?: BackupFigures | undefined;
   readonly standby?: StandbyFigures | undefined;
   readonly functions?: readonly FunctionCounters[] | undefined;
+  readonly steps?: StepFigures | undefined;
   readonly jobs?: JobFigures;
   readonly streams?: readonly StreamFigures[];
   readonly sent: Readonly<SentBuckets> | undefined;

@@ -1,7 +1,15 @@
 /** Metrics of the application's functions, reported by the instance that ran them. */
 import { type FunctionCounters, RUN_BOUNDS_MS } from '../../roles/function-stats.ts';
 import type { Sample } from '../core/metric-family.ts';
-import { type BuiltInMetric, counter, group, histogram, type Snapshot } from './definition.ts';
+import {
+  type BuiltInMetric,
+  counter,
+  gauge,
+  group,
+  histogram,
+  type Snapshot,
+  summary,
+} from './definition.ts';
 
 type Read = (snapshot: Snapshot, metric: string) => Sample[];
 
@@ -54,5 +62,34 @@ export const functionMetrics: readonly BuiltInMetric[] = group('functions', [
     'Rows that the scans of those runs looked at, whether or not they matched.',
     ofFunctions(({ scannedRows }) => [{ value: scannedRows }]),
     ['name', 'kind'],
+  ),
+  counter(
+    'tonearm_step_attempts_total',
+    'Attempts of mutations that called a step in another bucket.',
+    ({ steps }) => steps?.counters.attempts,
+  ),
+  counter(
+    'tonearm_step_commits_total',
+    'Attempts that committed.',
+    ({ steps }) => steps?.counters.commits,
+  ),
+  counter(
+    'tonearm_step_conflicts_total',
+    'Attempts that gave way to another.',
+    ({ steps }) => steps?.counters.conflicts,
+  ),
+  summary(
+    'tonearm_bucket_lock_seconds',
+    'How long steps locked buckets.',
+    ({ steps }, metric) =>
+      steps && [
+        { metricName: `${metric}_sum`, value: steps.counters.lockedMs / 1000 },
+        { metricName: `${metric}_count`, value: steps.counters.locks },
+      ],
+  ),
+  gauge(
+    'tonearm_bucket_lock_oldest_seconds',
+    'Age of the oldest lock.',
+    ({ steps }) => steps && steps.oldestLockMs / 1000,
   ),
 ]);

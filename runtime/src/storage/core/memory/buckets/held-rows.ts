@@ -92,15 +92,16 @@ export class HeldRows {
 
   /**
    * Makes the writes, regardless of locks, read-only mode, the memory limit and the limits of streams. It throws if a row
-   * has changed since they were captured, or a unique key has been taken.
+   * has changed since they were captured, unless it may overwrite that row, and if a unique key has been taken.
    */
-  apply(writes: Uint8Array): void {
+  apply(writes: Uint8Array, ifChanged: 'refuse' | 'overwrite' = 'refuse'): void {
     for (const { space: name, checksum, isDelete, row } of readWrites(writes)) {
       const space = this.#engine.catalog.byName(name);
       this.#touched.add(space.id);
       const old = isDelete ? findExactly(space, row, 0) : this.#find(space, row);
       // The lock does not protect a receipt, which may have expired meanwhile.
-      if (obeysLocks(name) && this.#checksumOf(old) !== checksum) refuseChanged(name);
+      if (ifChanged === 'refuse' && obeysLocks(name) && this.#checksumOf(old) !== checksum)
+        refuseChanged(name);
       if (!isDelete) this.#engine.storeHeld(space, row);
       else if (old !== 0) this.#engine.removeHeld(space, old);
     }
@@ -143,7 +144,7 @@ export function hasHeldWrites({ catalog, memory }: MemoryRows, space: string): b
   return false;
 }
 
-function* readWrites(writes: Uint8Array): Generator<HeldWrite, void> {
+export function* readWrites(writes: Uint8Array): Generator<HeldWrite, void> {
   for (let at = 0; at < writes.length; ) {
     const spaceAt = firstField(writes, at);
     const checksumAt = skip(writes, spaceAt);

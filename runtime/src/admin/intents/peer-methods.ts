@@ -1,0 +1,13 @@
+/** The calls to a leader about its intents and decisions. Instances of version 0.5.0 lack them. */
+import { z } from 'zod';
+import { ownIntentsSchema, settleIntentSchema } from '../../contract/admin/intents.ts';
+import type { PeerMethods } from '../../net/peer-method.ts';
+
+export const intentMethods = {
+  list: {
+    name: 'intents.list',
+    input: z.object({ replicaSetUuid: z.string(), bucketId: z.int().nullable() }),
+    output: ownIntentsSchema,
+  },
+  settle: { name: 'intents.settle', input: settleIntentSchema, output: z.null() },
+} satisfies PeerMethods;

@@ -1,0 +1,23 @@
+/** Operations on the intents and decisions of mutations with steps. */
+import { intentListSchema, listIntentsSchema, settleIntentSchema } from '../admin/intents.ts';
+import type { Declarations } from './declaration.ts';
+
+export const intentOperations = {
+  listIntents: {
+    summary: 'List locked buckets, and the decisions that are not confirmed',
+    route: 'GET /admin/_tonearm/intents',
+    since: '0.6.0',
+    right: 'read',
+    input: listIntentsSchema,
+    output: intentListSchema,
+  },
+  settleIntent: {
+    summary: 'Apply or discard an intent that is stuck, or forget an orphaned decision',
+    route: 'POST /admin/_tonearm/intents/settle',
+    since: '0.6.0',
+    right: 'admin',
+    input: settleIntentSchema,
+    output: settleIntentSchema,
+    audit: ['replicaSetUuid', 'bucketId', 'id', 'action'],
+  },
+} as const satisfies Declarations;

@@ -1,0 +1,65 @@
+/** Predicts what a rollout does to steps. They are compared for the whole cluster, because one storage calls another's. */
+import { compareFunctions } from '../../functions/core/versions/compare-functions.ts';
+import type { FunctionDescription } from '../../functions/core/versions/describe-function.ts';
+import type { Finding, Note } from './check-report.ts';
+import type { RoleChange } from './code-findings.ts';
+import type { Deployment } from './deployment.ts';
+
+type Sets = readonly (RoleChange & { readonly deployment: Pick<Deployment, 'isEventual'> })[];
+
+const NEW: Note = [
+  'waits',
+  'The step is new, so mutations that call it wait, without locks, while its storage lacks it.',
+];
+const REMOVED: Note = [
+  'waits',
+  'The step is removed, so mutations of the old code that call it wait, without locks, and then fail.',
+];
+const FIRST: Note = [
+  'waits',
+  'The application gets its first steps. They wait until every instance runs a Tonearm after 0.5.0, and a rollback to 0.5.0 then needs a deploy without steps first.',
+];
+const LAST: Note = [
+  'online',
+  'No step remains. Before a rollback to 0.5.0, wait until "tonearm intent list" shows nothing, and then take a snapshot on every instance.',
+];
+const EVENTUAL: Note = [
+  'unsafe',
+  'Mutations that call a step fail in failover mode "eventual". First switch to mode "stateful" or "raft".',
+];
+
+export function stepFindings(sets: Sets): Finding[] {
+  const has = (side: 'running' | 'next'): boolean =>
+    sets.some((set) => stepsOf(set[side]).size > 0);
+  const ofAll = [
+    ...(has('running') === has('next') ? [] : [has('next') ? FIRST : LAST]),
+    ...(has('next') && sets.some(({ deployment }) => deployment.isEventual) ? [EVENTUAL] : []),
+  ];
+  return [...sets.flatMap(compareSteps), ...ofAll.map((note) => findingOf('(all)', note))];
+}
+
+function compareSteps({ running, next }: RoleChange): Finding[] {
+  const [before, after] = [stepsOf(running), stepsOf(next)];
+  const spaces = {
+    running: running.flatMap((role) => role.spaces),
+    next: next.flatMap((role) => role.spaces),
+  };
+  return [...new Set([...after.keys(), ...before.keys()])].map((name) => {
+    if (!before.has(name)) return findingOf(name, NEW);
+    if (!after.has(name)) return findingOf(name, REMOVED);
+    const { verdict, reasons } = compareFunctions(before.get(name), after.get(name), spaces);
+    return { kind: 'step', name, verdict, reasons };
+  });
+}
+
+function stepsOf(roles: RoleChange['next']): ReadonlyMap<string, FunctionDescription> {
+  return new Map(
+    roles.flatMap(({ name: role, steps = {} }) =>
+      Object.entries(steps).map(([name, step]) => [`${role}.${name}`, step] as const),
+    ),
+  );
+}
+
+function findingOf(name: string, [verdict, reason]: Note): Finding {
+  return { kind: 'step', name, verdict, reasons: [reason] };
+}
