@@ -21,6 +21,8 @@ export const suiteNames = [
   'disk',
   'recovery',
   'jobs',
+  'payments',
+  'payment-faults',
 ] as const;
 export type SuiteName = (typeof suiteNames)[number];
 
@@ -86,6 +88,8 @@ Suites
   tls           crud.* with TLS between the instances, beside plaintext
   functions     CPU time of a mutation, queries, scans and YCSB E, beside the same logic in Lua on Tarantool
   shop          the shop's checkouts and reads over HTTP, from the Node client and one at a time, beside PostgreSQL and Redis
+  payments      a payment with tx.call on one replica set and on two, beside an awaited mutation job and PostgreSQL
+  payment-faults  minutes of payments among a few customers, through two leader kills and a scale-out: whether the books balance
   sustained     minutes of the shop's deposits at full speed: errors, the longest pause, and whether the rate lasts
   endurance     hours of the shop under the operator, with backups, config changes and switchovers: alarms and memory (needs etcd)
   report        the shop's report over many orders: its time, how long other calls wait, and its exactness in a rebalance
@@ -101,11 +105,11 @@ Suites
   develop       in a new project: tonearm --help, the start of a test cluster, and save to new response
 
 Options
-  --rounds=N       measure everything N times and show medians (5; start, rebalance, large-key, backup, transfer, ycsb, keys, disk, shop, memory: 3)
-  --seconds=N      of each measurement, after a warm-up (1; sustained: 180; shop: 5)
+  --rounds=N       measure everything N times and show medians (5; start, rebalance, large-key, backup, transfer, ycsb, keys, disk, shop, payments, memory: 3)
+  --seconds=N      of each measurement, after a warm-up (1; sustained: 180; payment-faults: 300; shop, payments: 5)
   --minutes=N      endurance: the length of the run (180)
   --speed=N        endurance: make N times as many calls and operations a minute (1)
-  --rows=N         in the space before it is measured (1000000; replication, sharding, release, tls: 100000; rebalance, ycsb, keys: 200000; large-key: 300000; disk: 330000; transfer: 500000; report: 1500000; scale, live: 10000; jobs, functions: 20000; shop, sustained: 2000 customers; endurance: 500)
+  --rows=N         in the space before it is measured (1000000; replication, sharding, release, tls: 100000; rebalance, ycsb, keys: 200000; large-key: 300000; disk: 330000; transfer: 500000; report: 1500000; scale, live: 10000; jobs, functions: 20000; shop, sustained: 2000 customers; payments: 10000; endurance: 500; payment-faults: 100)
   --sizes=N,N      growth, backup: numbers of rows (100000,1000000,10000000); fleet: of replica sets (50,500); shards: (1,5,10,20,40); failover: of idle instances (5,20,50)
   --instances=N    scale: the size of the cluster before it grows by a tenth; at least 6 (100)
   --keep=DIR       scale: keep all logs there, and CPU profiles of a router and a storage leader; size: keep the cluster there, and go on after the steps that it has finished
@@ -115,7 +119,7 @@ Options
   --engine=ENGINE  size: memory or disk (memory)
   --steps=A,B      size: the steps, in their order (${stepNames.join(',')})
   --targets=A,B    who is measured (tonearm,tarantool,redis,postgresql; who is not installed is left out)
-  --only=TEXT,…    storage, pauses, failover, admin, fleet, sharding, ycsb, keys, recovery, functions, shop: only what has one of the texts in its name
+  --only=TEXT,…    storage, pauses, failover, admin, fleet, sharding, ycsb, keys, recovery, functions, shop, payments: only what has one of the texts in its name
   --output=FORMAT  table or json (table)
   --json=FILE      write the results there as well
   --compare=FILE   show how the ratios have changed since an earlier --json
@@ -165,6 +169,8 @@ const ROWS: Readonly<Partial<Record<SuiteName, number>>> = {
   tls: 100_000,
   functions: 20_000,
   shop: 2000,
+  payments: 10_000,
+  'payment-faults': 100,
   sustained: 2000,
   endurance: 500,
   report: 1_500_000,
@@ -184,10 +190,16 @@ const ROUNDS: Readonly<Partial<Record<SuiteName, number>>> = {
   backup: 3,
   transfer: 3,
   shop: 3,
+  payments: 3,
   memory: 3,
 };
 const ROUNDS_USUAL = 5;
-const SECONDS: Readonly<Partial<Record<SuiteName, number>>> = { sustained: 180, shop: 5 };
+const SECONDS: Readonly<Partial<Record<SuiteName, number>>> = {
+  sustained: 180,
+  shop: 5,
+  payments: 5,
+  'payment-faults': 300,
+};
 
 class Refusal extends Error {}
 

@@ -13,6 +13,8 @@ const POLICY = '/usr/sbin/policy-rc.d';
 
 const PACKAGES: Readonly<Partial<Record<SuiteName, readonly string[]>>> = {
   endurance: [],
+  'payment-faults': [],
+  payments: ['postgresql'],
   sharding: ['wrk'],
   shards: ['wrk'],
   shop: ['wrk', 'postgresql', 'redis-server'],

@@ -9,6 +9,8 @@ import { runFunctions } from './application/functions.ts';
 import { runJobs } from './application/jobs.ts';
 import { runLive } from './application/live.ts';
 import { renderOverload, runOverload } from './application/overload.ts';
+import { runPaymentFaults } from './application/payment-faults.ts';
+import { runPayments } from './application/payments.ts';
 import { runReport } from './application/report.ts';
 import { runShop } from './application/shop.ts';
 import { runSustained } from './application/sustained.ts';
@@ -85,6 +87,8 @@ const suites = {
   tls: runTls,
   functions: runFunctions,
   shop: runShop,
+  payments: runPayments,
+  'payment-faults': runPaymentFaults,
   memory: runRowMemory,
   sustained: runSustained,
   report: runReport,

@@ -1,5 +1,6 @@
 /** Sends one workload to one shop, from wrk or from the shop's Node client in this process. A failed call rejects the run. */
 import { createHistogram } from 'node:perf_hooks';
+import { median } from '../statistics.ts';
 import { BASKET, ORDERS_PER_READ, type ShopStore } from '../targets/shop-store.ts';
 import type { Shop } from '../targets/shops.ts';
 import { runWrk, type WrkResult } from '../wrk.ts';
@@ -26,6 +27,12 @@ export interface Sample extends WrkResult {
   readonly cpuMicros: number;
 }
 
+/** The figures of a sample that suites compare. */
+export const RATE = { figure: 'opsPerSecond', unit: 'per-second', title: 'rate' } as const;
+export const TIME = { figure: 'p50Ms', unit: 'ms', title: 'median time' } as const;
+export const CPU = { figure: 'cpuMicros', unit: 'microseconds', title: 'CPU per call' } as const;
+export const P99 = { figure: 'p99Ms', unit: 'ms', title: 'p99' } as const;
+
 const NS_PER_MS = 1e6;
 
 /** Each call resolves with whether its result is complete. */
@@ -44,10 +51,20 @@ export async function runLoad(shop: Shop, prefix: string, load: Load): Promise<S
     ...shop.cpuSeconds(),
   });
   const script = ['shop.lua', call, prefix, customers, exponent, seed] as const;
+  return withCpu(cpuSeconds, () =>
+    via === 'http'
+      ? runWrk({ url: shop.url, script, callers, seconds })
+      : runClient(shop.store, load),
+  );
+}
+
+/** Adds the CPU time per call of each process to the result of a load. */
+export async function withCpu(
+  cpuSeconds: () => Readonly<Record<string, number>>,
+  run: () => Promise<WrkResult>,
+): Promise<Sample> {
   const before = cpuSeconds();
-  const result = await (via === 'http'
-    ? runWrk({ url: shop.url, script, callers, seconds })
-    : runClient(shop.store, load));
+  const result = await run();
   const micros = Object.entries(cpuSeconds()).map(
     ([name, after]) => [name, ((after - (before[name] ?? 0)) / result.requests) * 1e6] as const,
   );
@@ -55,18 +72,35 @@ export async function runLoad(shop: Shop, prefix: string, load: Load): Promise<S
   return { ...result, cpuMicrosOf: Object.fromEntries(micros), cpuMicros };
 }
 
-async function runClient(
+export function medianCpuOf(samples: readonly Sample[]): Readonly<Record<string, number>> {
+  const medians = Object.keys(samples[0]?.cpuMicrosOf ?? {}).map(
+    (name) => [name, median(samples.map(({ cpuMicrosOf }) => cpuMicrosOf[name] ?? 0))] as const,
+  );
+  return Object.fromEntries(medians);
+}
+
+function runClient(
   store: ShopStore,
   { call, callers, customers, seconds }: Load,
+): Promise<WrkResult> {
+  return runCallers(callers, seconds, async () => {
+    const customer = `customer-${1 + Math.floor(Math.random() * customers)}`;
+    if (!(await CALLS[call](store, customer)))
+      throw new Error(`A ${call} for ${customer} has returned a wrong result.`);
+  });
+}
+
+export async function runCallers(
+  callers: number,
+  seconds: number,
+  call: () => Promise<void>,
 ): Promise<WrkResult> {
   const latenciesNs = createHistogram();
   const startMs = performance.now();
   const endMs = startMs + 1000 * seconds;
   const caller = async (): Promise<void> => {
     for (let sentMs = performance.now(); sentMs < endMs; sentMs = performance.now()) {
-      const customer = `customer-${1 + Math.floor(Math.random() * customers)}`;
-      if (!(await CALLS[call](store, customer)))
-        throw new Error(`A ${call} for ${customer} has returned a wrong result.`);
+      await call();
       latenciesNs.record(Math.ceil((performance.now() - sentMs) * NS_PER_MS));
     }
   };
@@ -79,7 +113,7 @@ async function runClient(
   };
 }
 
-function ownCpuSeconds(): number {
+export function ownCpuSeconds(): number {
   const { user, system } = process.cpuUsage();
   return (user + system) / 1e6;
 }

@@ -12,7 +12,7 @@ import {
 } from '../comparison.ts';
 import { HTTP_CALLERS } from '../http-load.ts';
 import type { Session } from '../session.ts';
-import { median, orderOfRound } from '../statistics.ts';
+import { orderOfRound } from '../statistics.ts';
 import { ORDERS_PER_READ } from '../targets/shop-store.ts';
 import {
   type Shop,
@@ -22,7 +22,16 @@ import {
 } from '../targets/shops.ts';
 import { samplingMicros } from './key-sampling.ts';
 import { Ledger } from './shop-ledger.ts';
-import { runLoad, type Sample, type Workload } from './shop-load.ts';
+import {
+  CPU,
+  medianCpuOf,
+  P99,
+  RATE,
+  runLoad,
+  type Sample,
+  TIME,
+  type Workload,
+} from './shop-load.ts';
 
 interface Entrant {
   readonly name: string;
@@ -77,11 +86,6 @@ const MEASUREMENTS: readonly Measurement[] = [
   { name: 'lone checkout', base: clientCheckouts, variation: LONE },
   { name: 'lone read', base: clientReads, variation: LONE },
 ];
-
-const RATE = { figure: 'opsPerSecond', unit: 'per-second', title: 'rate' } as const;
-const TIME = { figure: 'p50Ms', unit: 'ms', title: 'median time' } as const;
-const CPU = { figure: 'cpuMicros', unit: 'microseconds', title: 'CPU per call' } as const;
-const P99 = { figure: 'p99Ms', unit: 'ms', title: 'p99' } as const;
 
 export async function runShop(session: Session): Promise<SuiteResult> {
   if (!isOnPath('wrk')) throw new Error('This suite needs wrk, which --install installs.');
@@ -171,10 +175,7 @@ async function runRound(session: Session, sides: readonly Side[], round: Round):
 }
 
 function processCpuOf(title: string, { entrant, samples }: Side): ProcessCpu {
-  const medians = Object.keys(samples[0]?.cpuMicrosOf ?? {}).map(
-    (name) => [name, median(samples.map(({ cpuMicrosOf }) => cpuMicrosOf[name] ?? 0))] as const,
-  );
-  return { title, server: entrant.name, micros: Object.fromEntries(medians) };
+  return { title, server: entrant.name, micros: medianCpuOf(samples) };
 }
 
 function samplingShare(

@@ -42,7 +42,7 @@ export interface Shop {
 }
 
 /** The orders of a long run would not fit into the default of 256 MiB. */
-const TONEARM_MEMORY_BYTES = 2 * 1024 ** 3;
+export const TONEARM_MEMORY_BYTES = 2 * 1024 ** 3;
 const POSTGRES_SETTINGS = [
   'synchronous_commit=remote_write',
   // Images of full pages protect against a machine crash, which a server without fsync does not survive anyway.
@@ -112,8 +112,11 @@ export async function startTonearmShop(session: Session): Promise<Shop> {
   };
 }
 
-export async function startPostgresShop(session: Session): Promise<Shop> {
-  const { resources, options } = session;
+/** Starts a leader with the shop's tables and wallets, and its synchronous follower. */
+export async function startPostgresPair({
+  resources,
+  options,
+}: Session): Promise<Readonly<Record<'leader' | 'follower', Postgres>>> {
   const leader = resources.use(await startPostgres({ settings: POSTGRES_SETTINGS }));
   await leader.execute(readFileSync(path.join(import.meta.dirname, 'shop.sql'), 'utf8'));
   await leader.execute(
@@ -123,7 +126,12 @@ export async function startPostgresShop(session: Session): Promise<Shop> {
   await leader.execute(`alter system set synchronous_standby_names = '*'`);
   await leader.execute('select pg_reload_conf()');
   await waitUntil('the follower is synchronous', () => hasSynchronousFollower(leader));
+  return { leader, follower };
+}
 
+export async function startPostgresShop(session: Session): Promise<Shop> {
+  const { resources } = session;
+  const { leader, follower } = await startPostgresPair(session);
   const socketFolder = leader.environment['PGHOST'] ?? '';
   const store = resources.use(connectPostgres(socketFolder)).storedFunction;
   const { url, pid } = await startFastify(session, 'postgresql', socketFolder);
@@ -224,7 +232,7 @@ async function placeFirstOrders(session: Session, store: ShopStore, url: string)
 }
 
 /** Calls `visit` for every customer, 32 at a time. The results are in no particular order. */
-async function mapCustomers<T>(
+export async function mapCustomers<T>(
   { options }: Session,
   visit: (customer: string) => Promise<T>,
 ): Promise<readonly T[]> {
@@ -237,12 +245,12 @@ async function mapCustomers<T>(
   return results;
 }
 
-async function hasSynchronousFollower(leader: Postgres): Promise<boolean> {
+export async function hasSynchronousFollower(leader: Postgres): Promise<boolean> {
   const rows = await leader.rows(`select pid from pg_stat_replication where sync_state = 'sync'`);
   return rows.length === 1;
 }
 
-function cpuOfFamily(parent: number): number {
+export function cpuOfFamily(parent: number): number {
   let seconds = cpuSecondsOf(parent);
   for (const child of childrenOf(parent)) {
     try {

@@ -82,7 +82,7 @@ export abstract class LaunchedCluster<Instance extends LocalInstance> extends Ba
   }
 
   /** Waits for an instance whose status matches. The others may be dead, frozen or starting. */
-  protected find(
+  find(
     what: string,
     instances: readonly Instance[],
     matches: (status: InstanceStatus) => boolean,
