@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { ClusterError } from '../../../foundation/errors.ts';
 import { isNotExecuted } from '../../../net/core/execution-proof.ts';
+import { overloaded, type Rejection } from '../../../sharding/queue/core/queued-call.ts';
 import { mustGiveWay, rankingDeadline } from './conflicts.ts';
 import { errorWithoutStep, verdictOn } from './verdicts.ts';
 
@@ -43,6 +44,17 @@ describe('a conflict', () => {
 });
 
 describe('a step without a result', () => {
+  it('lets the router try again if only its own deadline was too short for the queue', () => {
+    const call = { role: 'r', fn: 'step.s', bucketId: 1, args: [], timeoutMs: 1000 };
+    const codeAfter = (why: Rejection): string =>
+      errorWithoutStep('r.f', 'r.s', overloaded(call, { why, waitMs: 1500, replicaSet: 'a' })).code;
+    assert.deepEqual((['deadline', 'full', 'overload'] as const).map(codeAfter), [
+      'NOT_READY',
+      'OVERLOADED',
+      'OVERLOADED',
+    ]);
+  });
+
   it('never makes the outcome of its mutation unknown, or its home seem leaderless', () => {
     const codes = {
       OUTCOME_UNKNOWN: 'NOT_READY',

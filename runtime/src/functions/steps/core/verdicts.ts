@@ -46,7 +46,8 @@ export function errorWithoutStep(fn: string, step: string, thrown: unknown): Clu
   const { code, message, details } = thrown;
   if (code === 'ROLE_FUNCTION_UNKNOWN' || code === 'ROLE_UNKNOWN')
     return new RolledBack('SCHEMA_STALE', waitForCode(fn, `lacks the step ${step}`).message);
-  if (isOverloaded(thrown)) return new RolledBack(code, message, details);
+  if (isOverloaded(thrown) && details?.['isLate'] !== true)
+    return new RolledBack(code, message, details);
   if (code === 'SCHEMA_STALE' || code === 'BUCKET_MOVING') return new RolledBack(code, message);
   if (LASTING.has(code)) return thrown;
   return unavailable(code === 'OUTCOME_UNKNOWN' ? 'Its storage did not confirm it.' : message);

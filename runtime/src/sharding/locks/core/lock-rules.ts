@@ -13,7 +13,7 @@ const KEYED_QUERY = /^(guarded\.)?query\./;
 const IGNORING_LOCKS = /^jobs\.(forget|list|progress)$/;
 
 /** Whether a call belongs to the protocol that takes and frees buckets, which does its own waiting. */
-export function isStepCall({ fn }: NamedCall): boolean {
+export function isStepCall({ fn }: Pick<NamedCall, 'fn'>): boolean {
   return fn.startsWith('step.');
 }
 

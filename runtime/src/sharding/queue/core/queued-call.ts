@@ -1,9 +1,11 @@
 /** What a storage's queue needs to know about a call, and the error with which it rejects one. */
+
 import { AppError } from '../../../foundation/app-error.ts';
 import { ClusterError } from '../../../foundation/errors.ts';
 import type { Value } from '../../../net/core/values/values.ts';
 import { bucketIdStrCrc32, KEY_HASHES } from '../../core/bucket-id.ts';
 import { shardKeyPart } from '../../core/key-part.ts';
+import { isStepCall } from '../../locks/core/lock-rules.ts';
 import type { Ordered } from './key-order.ts';
 
 /** What a router says about a call of crud, so that it keeps its order. Routers up to version 0.4.0 do not send it. */
@@ -105,5 +107,10 @@ export function overloaded(
   // marked as not executed. It passes an application's error on unchanged.
   if (call.timeoutMs === undefined)
     return new AppError('OVERLOADED', { status: 503, message, details: { retryAfter } });
-  return new ClusterError('OVERLOADED', { message, details: { executed: false, retryAfter } });
+  // The deadline of a step is not that of its mutation, which may have time for another attempt.
+  const late = why === 'deadline' && isStepCall(call) ? { isLate: true } : {};
+  return new ClusterError('OVERLOADED', {
+    message,
+    details: { executed: false, retryAfter, ...late },
+  });
 }
