@@ -276,7 +276,7 @@ describe('tx.call', () => {
 
   it('is not available in failover mode eventual', async () => {
     const { body } = await role.request('PATCH', '/admin/failover', { mode: 'eventual' });
-    assert.match(JSON.stringify(body), /because role \\"game\\" has steps/);
+    assert.match(JSON.stringify(body), /because role \\"elsewhere\\" has steps/);
   });
 
   it('takes no queryAll as a step', () => {
