@@ -29,10 +29,11 @@ const STREAM_GRANT = 'tonearm.stream.';
 
 /**
  * The system spaces that hold the inputs of jobs, the tasks of tubes, the events of streams and conflicting rows. The read
- * grant `*` does not cover them, because it would bypass the grants for those.
+ * grant `*` does not cover them, because it would bypass the grants for those. An intent holds the jobs that a step enqueues.
  */
 function holdsPayloads(space: string): boolean {
-  return space === '_job' || space === '_merge_changes' || space.startsWith('_stream_log:');
+  if (space === '_job' || space === '_intent' || space === '_merge_changes') return true;
+  return space.startsWith('_stream_log:');
 }
 
 export class Grants {
