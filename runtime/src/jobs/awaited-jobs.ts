@@ -127,6 +127,9 @@ export class AwaitedJobs {
     const enqueued = this.#receipts.findJobEnd(rows, ref.bucketId, id);
     if (enqueued !== undefined) return { kind: 'done', id, enqueued };
     const job = new JobTable(rows, storage().buckets, clock.wallMs()).get(ref);
+    // The job of a committed step has no row until the held writes are applied, which can happen after the reply.
+    if (job === undefined && rows.isLocked(ref.bucketId))
+      return { kind: 'pending', id, name: null, state: null };
     if (job === undefined) return { kind: 'missing', id };
     const isPaused = pausedBy(sections(), 'jobs', this.#catalog.namesOf(job.name)) !== null;
     return jobProgressOf(id, { ...job, name: this.#catalog.currentName(job.name) }, isPaused);

@@ -210,12 +210,22 @@ describeSimulated('mutations across two replica sets', () => {
       code: 'BUCKET_MOVING',
       message: /bucket 11 is locked by store\.transfer/,
     });
+    await assert.rejects(role().open({ id: BOB, amount: 0 }, { timeoutMs: 20_000 }), {
+      code: 'BUCKET_MOVING',
+    });
     for (const one of cluster.replicaSet('a')) one.start();
     assert.equal(await transfer, START + 10);
     assert.deepEqual(await balances(), [START - 10, START, START + 10, START]);
     await cluster.waitUntilHealthy();
     await settled();
     assert.deepEqual(intents.unsettled(), []);
+  });
+
+  it('await the jobs of a step whose writes are applied after the reply', async (context) => {
+    context.mock.method(Intents.prototype, 'apply', async () => false, { times: 1 });
+    await role().transferThrough({ from: BOB, to: BEA, amount: 10 }, { waitFor: 'mutationJobs' });
+    assert.deepEqual(await balances(), [START, START, START - 10, START + 10]);
+    await settled();
   });
 
   it('are settled in read-only mode', async (context) => {

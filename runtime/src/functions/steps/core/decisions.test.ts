@@ -63,6 +63,7 @@ describe('a step without a result', () => {
       ROLE_FUNCTION_UNKNOWN: 'SCHEMA_STALE',
       BUCKET_MOVING: 'BUCKET_MOVING',
       OVERLOADED: 'OVERLOADED',
+      NO_ROUTE_TO_BUCKET: 'NOT_READY',
     } as const;
     for (const [code, expected] of Object.entries(codes)) {
       const error = errorWithoutStep('r.f', 'r.s', new ClusterError(code as keyof typeof codes));

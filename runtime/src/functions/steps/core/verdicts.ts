@@ -26,7 +26,6 @@ export function precedesCommit(error: unknown): boolean {
 const LASTING: ReadonlySet<ErrorCode> = new Set([
   'DISK_FULL',
   'MEMORY_FULL',
-  'NO_ROUTE_TO_BUCKET',
   'READ_ONLY',
   'SCHEMA_MISSING',
   'STREAM_FULL',
