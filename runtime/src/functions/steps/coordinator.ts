@@ -209,9 +209,9 @@ class CoordinatedCall<T> {
   }
 
   #reserve(): boolean {
-    const { bucketId, fn } = this.#call;
+    const { bucketId, fn, key } = this.#call;
     const { attemptId, deadline } = this.#attempt;
-    this.#release = this.#host.locks().reserve(bucketId, { attemptId, deadline, fn });
+    this.#release = this.#host.locks().reserve(bucketId, { attemptId, deadline, fn, key });
     if (this.#release !== undefined) this.#shared.homes.set(bucketId, this);
     return this.#release !== undefined;
   }

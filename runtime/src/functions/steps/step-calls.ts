@@ -36,6 +36,7 @@ import { lacksLockSpaces, type StepHost } from './step-host.ts';
 export interface SuspendedCall {
   readonly fn: string;
   readonly bucketId: number;
+  readonly key: QueryRequest['key'];
   readonly user: string;
   readonly deadline: number;
   readonly transcript: Transcript<LocatedCall>;
@@ -232,8 +233,8 @@ export class StepCalls implements RunHooks {
 
   #suspend({ fn }: RunPlan, transcript: Transcript<LocatedCall>): Suspension {
     if (this.#mode === 'rerun') return RUN_AGAIN;
-    const { bucketId, user, deadline = Infinity } = this.#request as Run['request'];
-    this.#suspended = { fn, bucketId, user, deadline, transcript };
+    const { bucketId, key, user, deadline = Infinity } = this.#request as Run['request'];
+    this.#suspended = { fn, bucketId, key, user, deadline, transcript };
     return this.#suspension;
   }
 

@@ -183,6 +183,12 @@ describe('tx.call', () => {
         for (const result of await Promise.all(calls)) assert.equal(result, ++order);
       });
 
+      it('shows a query the mutation for its key that was called before it', async () => {
+        const played = play((tx) => tx.call(deposit, { id }));
+        assert.equal(await role.functions.read({ id: home }), -1);
+        await played;
+      });
+
       it('fails with the error of a step, even if the mutation catches it', async () => {
         const refuse: Script = (tx) => {
           give(tx, id, 1);

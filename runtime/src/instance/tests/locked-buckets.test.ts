@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, it, mock } from 'node:test';
 import { z } from 'zod';
+import { Grants } from '../../auth/core/grants.ts';
 import { sweep } from '../../built-in-roles/expiration/sweep.ts';
 import { connect } from '../../client/connect.ts';
 import { mutation, query } from '../../roles/api/define-function.ts';
@@ -126,12 +127,34 @@ describe('a locked bucket', () => {
 
   it('makes a query wait only if its own key has held writes', async () => {
     const apply = await lock();
+    assert.equal((await context.crud.get('note', ['ann'], { mode: 'write' }))?.['text'], 'old');
     const own = context.call(app).read('ann', PATIENT);
     await waiting(1);
     assert.equal(await context.call(app).read(NEIGHBOUR), null);
-    assert.equal((await context.crud.get('note', ['ann'], { mode: 'write' }))?.['text'], 'old');
     await apply();
     assert.equal(await own, 'held');
+  });
+
+  it('keeps the reads of a key behind its waiting write, until that runs or gives up', async () => {
+    await context.space('note').replace(row('old'));
+    const apply = await lockBucket(storage(), { ...holdFor(BUCKET), homeBucket: NOWHERE });
+    const late = assert.rejects(context.call(app).append('?', { timeoutMs: 200 }), LOCKED);
+    assert.equal(await context.call(app).read('ann', PATIENT), 'old');
+    await late;
+    const calls = [
+      context.call(app).append('!', PATIENT),
+      context.call(app).read('ann', PATIENT),
+      context.crud.get('note', ['ann'], { ...PATIENT, mode: 'write' }).then((got) => got?.['text']),
+    ];
+    await context.call(app).read(NEIGHBOUR);
+    await eventually('a call waits', () => assert.ok(service().queue.length > 0), 10_000, 2);
+    await apply();
+    assert.deepEqual((await Promise.all(calls)).slice(1), ['old!', 'old!']);
+  });
+
+  it('shows its held writes only to a user whose grant names their space', () => {
+    assert.equal(new Grants({ read: ['*'] }).lacks('read', '_intent'), 'Read');
+    assert.equal(new Grants({ read: ['_intent'] }).lacks('read', '_intent'), undefined);
   });
 
   it('makes a mutation job wait', async () => {
@@ -184,9 +207,9 @@ describe('a locked bucket', () => {
 
   it('makes calls wait for a reservation too', async () => {
     const release = service().locks.reserve(BUCKET, holdFor(BUCKET))!;
+    assert.equal(await context.call(app).read('ann'), 'held');
     const call = context.call(app).append('!', PATIENT);
     await waiting(1);
-    assert.equal(await context.call(app).read('ann'), 'held');
     release();
     await call;
     assert.equal(await text(), 'held!');

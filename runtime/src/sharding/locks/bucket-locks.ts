@@ -5,11 +5,17 @@
  * makes the engine reject writes. A reservation exists only in this leader's memory, and only makes calls wait.
  */
 import type { Clock } from '../../foundation/clock.ts';
+import type { Value } from '../../net/core/values/values.ts';
 import type { Hold } from '../../storage/core/buckets/lock-spaces.ts';
 import type { LockTable } from '../../storage/core/memory/buckets/lock-table.ts';
 
 /** The attempt that has taken a bucket. */
 export type Holder = Pick<Hold, 'attemptId' | 'deadline' | 'fn'>;
+
+export interface Reserver extends Holder {
+  /** The sharding key of the mutation. */
+  readonly key?: readonly Value[];
+}
 
 export interface Waiter {
   readonly timeoutMs: number;
@@ -42,7 +48,7 @@ const SLICE_MS = 10;
 
 export class BucketLocks {
   readonly #options: BucketLocksOptions;
-  readonly #reserved = new Map<number, Holder>();
+  readonly #reserved = new Map<number, Reserver>();
   /** A set keeps the order of insertion. No line is empty. */
   readonly #lines = new Map<number, Set<Place>>();
   readonly #listeners = new Set<LockListener>();
@@ -68,6 +74,11 @@ export class BucketLocks {
     return this.#options.table().holdOf(bucketId) ?? this.#reserved.get(bucketId);
   }
 
+  /** Returns the key of the mutation that has started in this bucket, and has not committed yet. */
+  reservedKey(bucketId: number): Reserver['key'] {
+    return this.#reserved.get(bucketId)?.key;
+  }
+
   /** Returns the holds of all locked buckets. */
   holds(): readonly Hold[] {
     const table = this.#options.table();
@@ -78,7 +89,7 @@ export class BucketLocks {
    * Makes other calls for a home bucket wait, until the returned function is called. It returns undefined if the bucket
    * is taken, which can happen to a call that has waited for something else since it started.
    */
-  reserve(bucketId: number, holder: Holder): (() => void) | undefined {
+  reserve(bucketId: number, holder: Reserver): (() => void) | undefined {
     if (this.#isTaken(bucketId)) return undefined;
     const own = { ...holder };
     this.#reserved.set(bucketId, own);
@@ -99,7 +110,12 @@ export class BucketLocks {
     const line = this.#lines.get(bucketId) ?? new Set();
     this.#lines.set(bucketId, line.add(place));
     this.#options.clock.sleep(Math.max(0, waiter.timeoutMs), place.timer.signal).then(
-      () => this.#leave(bucketId, place) && waiter.giveUp(),
+      () => {
+        if (!this.#leave(bucketId, place)) return;
+        waiter.giveUp();
+        // A reader may have waited only for this call.
+        this.#schedule();
+      },
       () => undefined,
     );
   }

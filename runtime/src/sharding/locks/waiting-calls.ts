@@ -1,4 +1,9 @@
-/** Makes the calls of routers wait for a bucket that is taken. A call that gives up is reported as not executed. */
+/**
+ * Makes the calls of routers wait for a bucket that is taken. A call that gives up is reported as not executed.
+ *
+ * A read needs no lock, and passes the line. But the calls for one key keep their order, so it does not pass an earlier
+ * call of its key from the same router, or a mutation of its key that waits for its steps.
+ */
 import type { Completion } from '../../foundation/async/completion.ts';
 import { keepContext } from '../../foundation/async/keep-context.ts';
 import { thrownBefore } from '../../net/core/execution-proof.ts';
@@ -6,6 +11,8 @@ import { lockRefusal } from '../../storage/core/buckets/lock-spaces.ts';
 import type { LockTable } from '../../storage/core/memory/buckets/lock-table.ts';
 import type { BucketRequest } from '../peer-methods.ts';
 import type { CallQueue } from '../queue/call-queue.ts';
+import { KeyOrder } from '../queue/core/key-order.ts';
+import { keyHashOf, orderOf } from '../queue/core/queued-call.ts';
 import type { BucketLocks } from './bucket-locks.ts';
 import { queriedKey, waitsForBucket } from './core/lock-rules.ts';
 
@@ -24,6 +31,8 @@ export interface WaitingCallsOptions {
 
 export class WaitingCalls {
   readonly #options: WaitingCallsOptions;
+  /** The waiting calls that have a key. */
+  readonly #order = new KeyOrder();
 
   constructor(options: WaitingCallsOptions) {
     this.#options = options;
@@ -31,21 +40,38 @@ export class WaitingCalls {
 
   /** Takes over the call that the queue has just started, and returns true, unless it need not wait. */
   holdBack(call: Call, done: Completion<unknown>): boolean {
-    const { locks, queue, table, isStandby, refusalOf, start } = this.#options;
+    const { locks, queue, refusalOf, start } = this.#options;
     const { bucketId } = call;
-    const key = queriedKey(call);
-    const mayPass = (): boolean =>
-      key === undefined ? !waitsForBucket(call) : !table().holdsKey(bucketId, key) || isStandby();
-    if (mayPass() || refusalOf(call) !== undefined) return false;
+    const isWrite = waitsForBucket(call);
+    const { line, keyHash } = orderOf(call);
+    const ordered = { line: keyHash === undefined ? undefined : line, keyHash };
+    const mayRead = (): boolean => !isWrite && !this.#awaitsWrites(call, keyHash);
+    if ((mayRead() && !this.#order.blocks(ordered)) || refusalOf(call) !== undefined) return false;
     const run = keepContext(() => start(call, done));
     const aside = queue.setAside(call, run, done);
     if (aside === undefined) return true;
+    const place = this.#order.join(ordered);
     locks.wait(bucketId, {
       timeoutMs: aside.timeoutMs,
-      start: aside.resume,
-      giveUp: () => aside.reject(refusalOf(call) ?? thrownBefore(lockRefusal(bucketId))),
-      ...(key !== undefined && { mayPass }),
+      mayPass: () => mayRead() && place.isFirst(),
+      start: () => {
+        place.leave();
+        aside.resume();
+      },
+      giveUp: () => {
+        place.leave();
+        aside.reject(refusalOf(call) ?? thrownBefore(lockRefusal(bucketId)));
+      },
     });
     return true;
+  }
+
+  /** Whether a read would miss the writes of a mutation that has already started. */
+  #awaitsWrites(call: Call, keyHash: number | undefined): boolean {
+    const { locks, table, isStandby } = this.#options;
+    const reserved = keyHash === undefined ? undefined : locks.reservedKey(call.bucketId);
+    if (reserved !== undefined && keyHashOf(reserved) === keyHash) return true;
+    const key = queriedKey(call);
+    return key !== undefined && table().holdsKey(call.bucketId, key) && !isStandby();
   }
 }

@@ -73,9 +73,12 @@ export function orderOf({ bucketId, fn, args, sender, order }: QueuedCall): Orde
 
 function keyHashIn(request: unknown): number | undefined {
   const key = (request as { readonly key?: unknown } | null | undefined)?.key;
-  if (!Array.isArray(key)) return undefined;
+  return Array.isArray(key) ? keyHashOf(key as Value[]) : undefined;
+}
+
+export function keyHashOf(key: readonly Value[]): number {
   return bucketIdStrCrc32(
-    (key as Value[]).map((part) => shardKeyPart(part, 'key')),
+    key.map((part) => shardKeyPart(part, 'key')),
     KEY_HASHES,
   );
 }
