@@ -41,7 +41,7 @@ const REASONS = {
 export type Rejection = keyof typeof REASONS;
 
 const CRUD_STORAGE = 'crud-storage';
-const OF_FUNCTION = /^(mutation|query\w*)\./;
+const OF_FUNCTION = /^(guarded\.)?(mutation|query\w*)\./;
 /** Lines that coincide only make a call wait for one more. */
 const LINES_OF_SENDER = 2 ** 22;
 const RETRY_AFTER_MAX = 10;
