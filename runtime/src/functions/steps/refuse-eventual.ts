@@ -5,7 +5,7 @@ import { hasSteps } from './step-catalog.ts';
 const field = 'sections.topology.failover.mode';
 
 /**
- * Rejects a switch to failover mode `eventual` while the application has steps, or this instance still has the spaces of
+ * Rejects a switch to failover mode `eventual` while an enabled role has steps, or this instance still has the spaces of
  * locks, which it keeps until they are empty. A cluster that is in that mode still starts.
  */
 export function refuseEventual(

@@ -15,6 +15,7 @@ import {
   type Transaction,
 } from '../../roles/api/index.ts';
 import { checkDefinitions } from '../../roles/check-definitions.ts';
+import { startInstance } from '../../testing/start-instance.ts';
 import { startRole } from '../../testing/start-role.ts';
 import { bucketOfCallKey } from '../core/call-key.ts';
 
@@ -283,6 +284,13 @@ describe('tx.call', () => {
   it('is not available in failover mode eventual', async () => {
     const { body } = await role.request('PATCH', '/admin/failover', { mode: 'eventual' });
     assert.match(JSON.stringify(body), /because role \\"elsewhere\\" has steps/);
+  });
+
+  it('rules out no failover mode while its role is not enabled', async () => {
+    const plain = defineRole({ name: 'plain', dependencies: ['vshard-storage'] });
+    await using other = await startInstance({ roles: [plain, elsewhere], enabled: ['plain'] });
+    const { status, body } = await other.request('PATCH', '/admin/failover', { mode: 'eventual' });
+    assert.equal(status, 200, JSON.stringify(body));
   });
 
   it('takes no queryAll as a step', () => {

@@ -6,13 +6,14 @@ import { ConfigRepair } from '../../config/config-repair.ts';
 import { ConfigService } from '../../config/config-service.ts';
 import { rolesAskedOf, topologyOf } from '../../config/core/read-sections.ts';
 import { validateSections } from '../../config/core/validate-sections.ts';
-import type { ClusterConfig } from '../../contract/cluster-config.ts';
+import type { ClusterConfig, Topology } from '../../contract/cluster-config.ts';
 import type { InstanceStatus } from '../../contract/instance-status.ts';
 import type { EventService } from '../../events/event-service.ts';
 import type { AddressProof } from '../../failover/identity/address-proof.ts';
 import { refuseEventual } from '../../functions/steps/refuse-eventual.ts';
 import type { HeldLeadership } from '../../launcher/held-leadership.ts';
 import type { MetricsService } from '../../metrics/metrics-service.ts';
+import type { RoleDefinition } from '../../roles/api/define-role.ts';
 import type { RoleHost } from '../../roles/role-host.ts';
 import { INTENT_SPACE } from '../../storage/core/buckets/lock-spaces.ts';
 import type { InstanceLifecycle } from '../lifecycle/instance-lifecycle.ts';
@@ -61,7 +62,9 @@ export function buildConfigService(context: InstanceContext, instance: Needs): C
         );
         return (
           refusal ??
-          refuseEventual(roles.definitions.values(), modes, () => hasLockSpaces(instance)) ??
+          refuseEventual(enabledAnywhere(roles, topologyOf(next)), modes, () =>
+            hasLockSpaces(instance),
+          ) ??
           roles.validate({ sections, asked }, previous?.sections)
         );
       },
@@ -80,6 +83,12 @@ export function buildConfigService(context: InstanceContext, instance: Needs): C
       storesBuckets,
     },
   });
+}
+
+/** Yields the roles that any replica set runs. It does no work until it is read. */
+function* enabledAnywhere(roles: RoleHost, { replicasets }: Topology): Generator<RoleDefinition> {
+  for (const set of Object.values(replicasets))
+    yield* roles.enabled(set.roles).flatMap((name) => roles.definitions.get(name) ?? []);
 }
 
 function hasLockSpaces({ replicaSet }: Needs): boolean {
