@@ -26,7 +26,12 @@ export function mustGiveWay(own: Rank, hasLocks: boolean, holder: Rank): boolean
   return hasLocks && isOlder(holder, own);
 }
 
-/** A long timeout counts as the default one. Its call would otherwise lose every conflict until its time is nearly up. */
+/**
+ * A long timeout counts as a series of default ones. Its call would otherwise lose every conflict until its time is nearly
+ * up. The series is counted back from the deadline, so that a call keeps its rank when its router repeats it.
+ */
 export function rankingDeadline(deadline: number, now: number): number {
-  return Math.min(deadline, now + TIMEOUT_MS_DEFAULT);
+  if (!Number.isFinite(deadline)) return now + TIMEOUT_MS_DEFAULT;
+  const later = Math.max(0, Math.ceil((deadline - now) / TIMEOUT_MS_DEFAULT) - 1);
+  return deadline - later * TIMEOUT_MS_DEFAULT;
 }

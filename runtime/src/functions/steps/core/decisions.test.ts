@@ -40,6 +40,10 @@ describe('a conflict', () => {
 
   it('does not punish a long timeout', () => {
     assert.deepEqual([rankingDeadline(600_000, 0), rankingDeadline(3000, 0)], [10_000, 3000]);
+    assert.deepEqual(
+      [rankingDeadline(600_000, 4000), rankingDeadline(Infinity, 4000)],
+      [10_000, 14_000],
+    );
   });
 });
 
