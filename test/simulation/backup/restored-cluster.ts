@@ -6,6 +6,7 @@ import { silentLogger } from '../../../runtime/src/foundation/logger.ts';
 import type { Leadership } from '../../../runtime/src/replication/leadership.ts';
 import { StorageService } from '../../../runtime/src/replication/storage-service.ts';
 import { SimulatedDisk } from '../../../runtime/src/test-doubles/simulated/simulated-disk.ts';
+import { SimulatedRowDatabase } from '../../../runtime/src/test-doubles/simulated/simulated-row-database.ts';
 import { SeededRandom } from '../../../runtime/src/testing/seeded-random.ts';
 import { SimulatedClock } from '../../../runtime/src/testing/simulated-clock.ts';
 import { faultsIn } from '../../bank/bank.ts';
@@ -27,10 +28,21 @@ const LEADING: Leadership = {
   inSync: [{ uuid, incarnation: 1 }],
 };
 
-export async function restoreSet(archive: Archive, set: RestoredSet): Promise<RestoredRows> {
+export function restoreSet(archive: Archive, set: RestoredSet): Promise<RestoredRows> {
+  return withRestored(archive, set, (storage) => readRows(storage, set));
+}
+
+/** Recovers a replica set's data, and lets `use` work on it as its leader. */
+export async function withRestored<T>(
+  archive: Archive,
+  set: RestoredSet,
+  use: (storage: StorageService) => Promise<T>,
+): Promise<T> {
   const clock = new SimulatedClock({ isAlone: true });
   const state = { isDone: false };
-  const restoring = downloadAndRead(archive, set, clock);
+  const restoring = downloadAndOpen(archive, set, clock).then((storage) =>
+    use(storage).finally(() => storage.close()),
+  );
   const end = (): void => void Object.assign(state, { isDone: true });
   restoring.then(end, end);
   while (!state.isDone) {
@@ -40,11 +52,11 @@ export async function restoreSet(archive: Archive, set: RestoredSet): Promise<Re
   return restoring;
 }
 
-async function downloadAndRead(
+async function downloadAndOpen(
   archive: Archive,
   set: RestoredSet,
   clock: SimulatedClock,
-): Promise<RestoredRows> {
+): Promise<StorageService> {
   const disk = new SimulatedDisk({ clock, random: new SeededRandom(1) }).mount();
   await downloadSet({ archive, set, disk, onObject: () => undefined });
   const storage = new StorageService({
@@ -55,6 +67,7 @@ async function downloadAndRead(
       onChange: () => () => undefined,
       proposeInSync: async () => 'unknown',
     },
+    rowDatabase: new SimulatedRowDatabase(),
     defer: (flush) => void clock.sleep(0).then(flush),
     fatal: (error) => {
       throw error;
@@ -62,8 +75,12 @@ async function downloadAndRead(
   });
   await storage.open();
   while (!storage.isWritable) await clock.sleep(1);
+  return storage;
+}
+
+function readRows(storage: StorageService, set: RestoredSet): Promise<RestoredRows> {
   const { catalog } = storage.copies.store.engine;
-  const rows = await storage.read((reader): RestoredRows => {
+  return storage.read((reader): RestoredRows => {
     const owned = storage.buckets.idsOf('active', 'pinned');
     const all = { limit: Number.POSITIVE_INFINITY };
     const notes = catalog.find('notes') === undefined ? [] : reader.select('notes', [], all);
@@ -73,6 +90,4 @@ async function downloadAndRead(
       faults: owned.flatMap((bucket) => faultsIn(reader, bucket)),
     };
   });
-  await storage.close();
-  return rows;
 }

@@ -4,7 +4,9 @@ import { CoordinatorLockKeeper } from '../../../runtime/src/failover/coordinator
 import { CoordinatorSession } from '../../../runtime/src/failover/coordinator/coordinator-session.ts';
 import { Receipts } from '../../../runtime/src/functions/storage/receipts.ts';
 import { LeaderTerm } from '../../../runtime/src/replication/acknowledgement/leader-term.ts';
+import { stepBugs } from './bank/step-bugs.ts';
 import type { ProductBug, Run } from './run.ts';
+import { wrap } from './wrap.ts';
 
 function keepLocks({ world }: Run): void {
   const locked = new WeakSet<object>();
@@ -53,19 +55,6 @@ function hideTrouble({ replicaSet, ...status }: InstanceStatus): InstanceStatus 
 
 function keepIssues(status: InstanceStatus, { issues }: InstanceStatus): InstanceStatus {
   return issues.some(({ level }) => level === 'critical') ? { ...status, issues } : status;
-}
-
-/** Wraps a method for all objects of a class, and returns what restores it. */
-function wrap<Owner, Name extends keyof Owner>(
-  prototype: Owner,
-  name: Name,
-  wrapped: (original: Owner[Name]) => Owner[Name],
-): () => void {
-  const original = prototype[name];
-  prototype[name] = wrapped(original);
-  return () => {
-    prototype[name] = original;
-  };
 }
 
 function pinWalOfEndedTerms(): () => void {
@@ -163,4 +152,5 @@ export const bugs = {
     script:
       'replicas=2; idle 4s; lose-lock-renewal-and-leader 8s; lose-lock-renewal-and-leader 8s #1',
   },
+  ...stepBugs,
 } satisfies Record<string, ProductBug>;

@@ -3,11 +3,14 @@
  * episodes, each of which aims at a moment or a combination that single faults at random times would rarely meet.
  */
 import assert from 'node:assert/strict';
+import { crc32 } from 'node:zlib';
 import { SeededRandom } from '@tonearm/runtime/testing';
 import type { Shape } from '../../lifecycle/shape.ts';
 import type { Step } from '../../lifecycle/step.ts';
 import { type DrawOptions, UsageError } from '../scenario.ts';
+import { hasBank } from './checks/atomic.ts';
 import { type Author, EPISODES, type FaultOptions, type Purpose } from './episodes.ts';
+import type { EventName } from './events.ts';
 import {
   DARKENING,
   DEPOSING,
@@ -89,6 +92,7 @@ class Draft implements Author {
   readonly #faults: readonly Fault[];
   /** The kinds that a mishap may name. */
   readonly #staged: readonly Fault[];
+  readonly #hasBank: boolean;
   #palette = new Map<string, readonly Fault[]>();
   #shape: Shape;
 
@@ -101,6 +105,7 @@ class Draft implements Author {
     const isListed = kinds !== faults;
     this.#faults = suiting(settings).filter(({ name }) => isListed || !STAGED.has(name));
     this.#staged = isListed ? [] : suiting(settings);
+    this.#hasBank = hasBank(settings);
     this.#shape = shapeOf(settings);
     this.parts = [formatSettings({ ...settings, redraw: isListed ? 'listed' : 'any' })];
   }
@@ -174,7 +179,7 @@ class Draft implements Author {
     const words = [
       `${name} ${secondsOf(fromMs + (toMs - fromMs) * random.fraction())} #${random.integer(1000)}`,
       ...(isOnSameSet === true ? ['same'] : []),
-      ...(event === undefined ? [] : [`@${event}`]),
+      ...(event === undefined ? [] : [`@${this.#refine(event, purpose)}`]),
     ];
     this.add(`${words.join(' ')} +${this.#seconds(0, gapMs)}`);
   }
@@ -182,6 +187,20 @@ class Draft implements Author {
   edit(names: readonly string[], gapMs: readonly [number, number] = [0, 0]): void {
     const step = this.#step(edits.filter(({ name }) => names.includes(name)));
     this.add(`${step} +${this.#seconds(...gapMs)}`);
+  }
+
+  /** Some leaders are lost during a mutation across replica sets. The draw has its own stream, so it changes no other. */
+  #refine(event: EventName, purpose: Purpose): EventName {
+    if (event !== 'commit' || purpose !== 'depose' || this.#shape.sets === 1 || !this.#hasBank)
+      return event;
+    return new SeededRandom(crc32(this.parts.join())).pick([
+      'commit',
+      'commit',
+      'hold',
+      'apply',
+      'apply',
+      'apply',
+    ]);
   }
 
   #drawPalette(): void {

@@ -1,5 +1,6 @@
 /** The events on which a fault can start. Most last a few milliseconds, so a fault at a random time would miss them. */
 import type { BucketStatus } from '@tonearm/runtime/contract';
+import { holdsForOther } from './bank/commits.ts';
 import { beginsRebuild, isBeingReplaced } from './checks/repairs.ts';
 import {
   damageOf,
@@ -29,6 +30,8 @@ const PATIENCE_MS = 10_000;
 const OTHER_PATIENCE_MS: Readonly<Record<string, number>> = {
   // A leader without followers acknowledges each commit at once, so this event may never come.
   commit: 200,
+  hold: 70,
+  apply: 70,
   // These wait for the kubelet's backoff, or for `nodeGoneSeconds`.
   rebuild: 15_000,
   replace: 35_000,
@@ -58,6 +61,8 @@ export function isPrepared({ container }: Member): boolean {
 
 const EVENTS = {
   commit: onLeader(hasOpenCommit),
+  hold: ({ leader }, _, run) => leader !== undefined && holdsForOther(run, leader, false),
+  apply: ({ leader }, _, run) => leader !== undefined && holdsForOther(run, leader, true),
   lag: hasLaggard,
   promise: (set, before) => termsOf(set).promised > before.promised,
   appointment: (set, before) => termsOf(set).led > before.led,

@@ -15,12 +15,16 @@ interface InjectorOptions {
   readonly active: string[];
   /** Sends many requests at once. A request takes a few milliseconds, so a fault would rarely meet one by chance. */
   readonly burst: () => void;
+  /** Sends only the bank's part of a burst. */
+  readonly rush: () => void;
 }
 
 /** The mutations of a burst take about this long. */
 const BURST_MS = 14;
 /** Their jobs take about this long, and a fault that waits for a commit may meet any commit of those. */
 const JOBS_MS = 70;
+/** The bank's orders of one burst may all miss the replica set, so a fault that waits for one has this many more sent. */
+const RUSHES = 4;
 const REDRAWS = 12;
 /** The first draws keep the replica set, and the purpose of deposing its leader. */
 const CLOSE_REDRAWS = 3;
@@ -44,7 +48,12 @@ export class Injector {
     this.#options.burst();
     if (event === undefined) return sleep(BURST_MS * fraction, same);
     if (event === 'commit') await sleep(JOBS_MS * fraction ** 2);
-    const set = await awaitEvent(this.#run, event, same);
+    let set = await awaitEvent(this.#run, event, same);
+    const rushes = event === 'hold' || event === 'apply' ? RUSHES : 0;
+    for (let left = rushes; set === undefined && left > 0; left--) {
+      this.#options.rush();
+      set = await awaitEvent(this.#run, event, same);
+    }
     time.trace(set === undefined ? `@${event} has not come` : `@${event} has come in ${set}`);
     if (set === undefined) time.count('events that did not come');
     return set ?? same;

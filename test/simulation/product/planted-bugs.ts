@@ -18,6 +18,19 @@ const FINDINGS: Readonly<Record<keyof typeof bugs, RegExp>> = {
   'bounded: a former leader never trims its WAL': /Bounded: WAL files of/,
   'bounded: old snapshots are not removed': /Bounded: Snapshots of/,
   'failover: a lost lock renewal leaves the leases unwatched': /Unattended: The failover of/,
+  'atomic: a step always waits for a lock': /Atomic: .*wait for each other/,
+  'atomic: a rerun reuses results without comparing the calls': /Atomic: .*Money is not conserved/,
+  'atomic: a keyed query reads past held writes': /Atomic: .*not serializable: .*look/,
+  'atomic: a restore ignores causes': /Atomic: A restore to .*(Money|A name|not serializable)/,
+  'atomic: a decision expires': /Atomic: .*(Money|A name|not serializable)/,
+};
+
+/** These bugs have no script, so drawn seeds must find them. Each was found by this seed. */
+const FOUND_BY: Readonly<Partial<Record<keyof typeof bugs, number>>> = {
+  'atomic: a rerun reuses results without comparing the calls': 2,
+  'atomic: a keyed query reads past held writes': 14,
+  'atomic: a restore ignores causes': 14,
+  'atomic: a decision expires': 18,
 };
 
 export const productBugs: readonly {
@@ -27,7 +40,7 @@ export const productBugs: readonly {
   scenario: Scenario;
 }[] = Object.entries(FINDINGS).map(([name, finding]) => ({
   name: `product ${name}`,
-  from: 1,
+  from: FOUND_BY[name as keyof typeof bugs] ?? 1,
   finding,
   scenario: productScenario(
     async () => (await import('./bug-ports.ts')).bugs[name as keyof typeof bugs],

@@ -17,7 +17,7 @@ import { Atomic, hasBank } from './checks/atomic.ts';
 import { INSTANCE_ENVIRONMENT } from './checks/bounds.ts';
 import { Consistent } from './checks/consistent.ts';
 import { Identical } from './checks/identical.ts';
-import { membersOf } from './checks/truth.ts';
+import { hadWrongClock, membersOf } from './checks/truth.ts';
 import { FAULT_ERRORS } from './clients/calls.ts';
 import { MISSING_IMAGE } from './edits/edit.ts';
 import { awaitCopies } from './events.ts';
@@ -135,6 +135,7 @@ class ProductRun implements Run {
       observer,
       active: this.active,
       burst: () => this.#burst(),
+      rush: () => this.#atomic.rush(),
     });
     traceConditions(this);
   }
@@ -187,8 +188,7 @@ class ProductRun implements Run {
     if (step.name !== 'restore') this.#identical.disturb();
     await this.#blame('Consistent', () => this.#prepareClients(step));
     // The ledger cannot say what the cluster held at a time when writes may have been lost, or a clock was wrong.
-    const hadWrongClock = Object.keys(this.time.counts).some((name) => name.includes('clock-'));
-    const isUnsure = this.#hasAllowedLoss || hadWrongClock;
+    const isUnsure = this.#hasAllowedLoss || hadWrongClock(this);
     const argument = step.name === 'restore' && isUnsure ? 'latest' : item.argument;
     if (argument !== item.argument)
       this.time.trace('earlier times cannot be checked, so this restores the latest point instead');

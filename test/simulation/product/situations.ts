@@ -42,10 +42,12 @@ export const SITUATIONS = [
   'a repeat is answered from its receipt after a failover',
   'a repeat is answered from its receipt after a move',
   'a deposed leader is asked for a key that its successor has changed',
+  'a query races the apply of a committed mutation',
   'a watcher is compared under load',
   'a watcher recovers after it was stale',
   'a restore is compared row by row',
   'a restore goes to a time among faults',
+  'a restore has an intent',
   'the books of a restored cluster are audited',
 ] as const;
 

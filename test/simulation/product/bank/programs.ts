@@ -10,6 +10,7 @@ export const START = 100;
 export const orderSchema = z.object({
   id: z.int(),
   kind: z.enum(['pay', 'sweep', 'trade', 'audit', 'rename', 'look']),
+  home: z.string(),
   /** All wallets of a round, in any order. The first is the home. */
   wallets: z.array(z.string()).min(1),
   amount: z.int(),
@@ -50,8 +51,8 @@ export const PROGRAMS: Readonly<Record<Order['kind'], Program>> = {
     return [keys.post(from, -half), keys.post(to, half)];
   },
   /** The second key depends on the first result, and the first key is visited again. */
-  trade(keys, { wallets }) {
-    const [home = '', other = ''] = wallets;
+  trade(keys, { home, wallets }) {
+    const [, other = ''] = wallets;
     const first = keys.post(other, -3);
     const third = wallets[first.balance % wallets.length]!;
     return [first, keys.post(third, 1), keys.post(other, 1), keys.post(home, 1)];
@@ -64,7 +65,7 @@ export const PROGRAMS: Readonly<Record<Order['kind'], Program>> = {
       ...(name === null ? [] : [keys.claim(name)]),
     ];
   },
-  look: (keys, { wallets: [wallet = ''] }) => [keys.read(wallet)],
+  look: (keys, { home }) => [keys.read(home)],
 };
 
 export function isRead({ kind }: Order): boolean {

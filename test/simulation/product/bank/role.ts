@@ -66,12 +66,8 @@ const steps = {
   }),
 };
 
-function homeOf({ wallets: [home = ''] }: Order): string {
-  return home;
-}
-
 function execute(tx: Transaction, input: Order): readonly Seen[] {
-  const [home, order] = [homeOf(input), input.id];
+  const { home, id: order } = input;
   return PROGRAMS[input.kind](
     {
       read: (key) => tx.call(steps.read, key),
@@ -95,7 +91,7 @@ function execute(tx: Transaction, input: Order): readonly Seen[] {
 const later = mutationJob({
   name: 'execute',
   input: orderSchema,
-  by: homeOf,
+  by: 'home',
   backoff: { firstMs: 200, maxMs: 2000 },
   run: (tx, order) => void execute(tx, order),
 });
@@ -106,16 +102,16 @@ export const bank = defineRole({
   steps,
   jobs: [later],
   functions: {
-    execute: mutation({ input: orderSchema, by: homeOf, run: execute }),
+    execute: mutation({ input: orderSchema, by: 'home', run: execute }),
     enqueue: mutation({
       input: orderSchema,
-      by: homeOf,
+      by: 'home',
       run(tx, order): readonly Seen[] {
         tx.enqueue(later, order);
         return [];
       },
     }),
-    look: query({ input: orderSchema, by: homeOf, run: (tx, order) => [read(tx, homeOf(order))] }),
+    look: query({ input: orderSchema, by: 'home', run: (tx, order) => [read(tx, order.home)] }),
     books: queryAll({
       run: (tx) => ({
         wallets: tx(wallets).select(),

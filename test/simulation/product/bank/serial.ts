@@ -19,7 +19,7 @@ export interface Operation {
   readonly outcome: 'acknowledged' | 'refused' | 'unknown';
   /** A job has none. */
   readonly result?: readonly Seen[] | undefined;
-  /** These count the sends and replies of all clients. Without a result, an operation never ends. */
+  /** These count the sends and replies of all clients. An operation ends once it is known to have committed. */
   readonly sent: number;
   readonly ended?: number | undefined;
 }
@@ -133,7 +133,7 @@ class SerialBank {
   }
 
   execute(order: Order): readonly Seen[] {
-    const [home = ''] = order.wallets;
+    const { home } = order;
     const wallet = (key: string) => this.#wallets.get(key) ?? { key, balance: START, name: null };
     const record = (key: string, balance: number): Seen => {
       const version = (this.#versions.get(key) ?? 0) + 1;

@@ -3,11 +3,11 @@ import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ClusterError } from '@tonearm/runtime/client';
 import type { SeededRandom } from '@tonearm/runtime/testing';
-import { bucketIdStrCrc32 } from '../../../../runtime/src/sharding/core/bucket-id.ts';
 import { BUCKETS } from '../../../lifecycle/manifest.ts';
 import type { Outcome } from '../../../linearizability/history.ts';
 import { type Caller, outcomeOf } from '../clients/calls.ts';
 import type { Run } from '../run.ts';
+import { bucketOf, isCommitted } from './commits.ts';
 import { isRead, type Order, type Seen, START } from './programs.ts';
 import type { bank } from './role.ts';
 import { type Books, nameOf, type Operation, textOf } from './serial.ts';
@@ -49,6 +49,8 @@ const REPEATS = 2;
 
 export class Tellers {
   readonly sent: Sent[] = [];
+  /** When transfers between replica sets were seen to commit. */
+  readonly commitsMs: number[] = [];
   /** What an accepted loss of writes has left of the promises about this round's keys. */
   promised: 'everything' | 'balanced books' | 'nothing' = 'everything';
   readonly #run: Run;
@@ -90,7 +92,7 @@ export class Tellers {
   async stop(): Promise<void> {
     this.#callers = [];
     this.#stopped.resolve();
-    await Promise.all(this.#loops);
+    while (this.#loops.length > 0) await Promise.all(this.#loops.splice(0));
   }
 
   /** Repeats every order of unknown outcome that has an idempotency key, and a few acknowledged ones. */
@@ -131,8 +133,7 @@ export class Tellers {
   #walletIn(part: number): string {
     for (;;) {
       const key = `${this.#prefix}w${this.#random.integer(1000)}`;
-      if (Math.ceil((bucketIdStrCrc32([key], BUCKETS) * WALLETS) / BUCKETS) === part + 1)
-        return key;
+      if (Math.ceil((bucketOf(key) * WALLETS) / BUCKETS) === part + 1) return key;
     }
   }
 
@@ -146,7 +147,8 @@ export class Tellers {
   #order(kind: Order['kind'], wallets = this.#shuffled()): Order {
     const random = this.#random;
     const name = random.chance(0.75) ? `${this.#prefix}n${random.integer(NAMES)}` : null;
-    return { id: ++this.#orders, kind, wallets, amount: random.integer(START) - START / 2, name };
+    const amount = random.integer(START) - START / 2;
+    return { id: ++this.#orders, kind, home: wallets[0]!, wallets, amount, name };
   }
 
   #shuffled(): string[] {
@@ -162,7 +164,7 @@ export class Tellers {
     const isKeyed = !isRead(order) && random.chance(0.5);
     const one = await this.#send(random.pick(callers), order, { isJob, isKeyed });
     if (one.outcome === 'unknown' && isKeyed) await this.#repeat(random.pick(callers), one);
-    if (isRead(order) || (Date.now() - one.sentMs < SLOW_MS && random.chance(0.85))) return;
+    if (isRead(order) || (Date.now() - one.sentMs < SLOW_MS && random.chance(0.95))) return;
     // Once the home shows the order, or its reply has come, no other key may lack it.
     const caller = random.pick(callers);
     for (const wallet of order.wallets.slice(one.result === undefined ? 0 : 1, 2))
@@ -178,12 +180,25 @@ export class Tellers {
       sentMs: Date.now(),
     };
     this.sent.push(one);
-    const outcome = await this.#call(caller, one);
+    const [outcome] = await Promise.all([this.#call(caller, one), this.#pursue(one)]);
     if (outcome.kind === 'answered' && outcome.answer !== undefined)
       this.#acknowledge(one, outcome.answer);
     else if (outcome.kind !== 'unknown') one.outcome = 'refused';
     this.#run.time.count(`${one.outcome} orders`);
     return one;
+  }
+
+  /** Races a query against the apply of a transfer. No client could learn of the commit in time, so this looks inside. */
+  async #pursue(one: Sent): Promise<void> {
+    const { kind, wallets } = one.order;
+    const direct = this.#callers.find(({ name }) => name === 'direct');
+    if (direct === undefined || one.isJob === true || !['pay', 'sweep'].includes(kind)) return;
+    if (!(await isCommitted(this.#run, one.order))) return;
+    one.ended ??= ++this.#ticks;
+    this.commitsMs.push(Date.now());
+    this.#run.reach('a query races the apply of a committed mutation');
+    const look = this.#send(direct, this.#order('look', wallets.slice(1, 2)));
+    this.#loops.push(this.#guard(look));
   }
 
   async #repeat(caller: Caller, one: Sent): Promise<void> {
@@ -231,7 +246,7 @@ export class Tellers {
     one.acknowledgedMs = Date.now();
     if (one.isJob === true) return;
     one.result = result;
-    one.ended = ++this.#ticks;
+    one.ended ??= ++this.#ticks;
     if (one.order.kind !== 'audit' || this.promised === 'nothing') return;
     const sum = result.reduce((total, { balance }) => total + balance, 0);
     assert.ok(

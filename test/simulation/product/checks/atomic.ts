@@ -4,26 +4,42 @@
  */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { planRestore } from '@tonearm/runtime/data';
 import { STEP_MS, TIMEOUT_SHARE } from '../../../../runtime/src/functions/steps/core/limits.ts';
 import {
   DECISION_SPACE,
   INTENT_SPACE,
 } from '../../../../runtime/src/storage/core/buckets/lock-spaces.ts';
 import { awaitSettled } from '../../../lifecycle/checks/settled.ts';
-import { CLIENT_TIMEOUT_MS, STATUS_LAG_MS, untilPasses } from '../../../lifecycle/patience.ts';
+import { rangesOf } from '../../../lifecycle/destination.ts';
+import {
+  CLIENT_TIMEOUT_MS,
+  isoTime,
+  messageOf,
+  STATUS_LAG_MS,
+  untilPasses,
+} from '../../../lifecycle/patience.ts';
 import { PRECISION_MS } from '../../../lifecycle/steps/restore.ts';
+import { settleOrphans } from '../bank/orphans.ts';
 import { isRead } from '../bank/programs.ts';
+import { restoredBooks } from '../bank/restored-books.ts';
 import type { bank } from '../bank/role.ts';
 import { requireBalanced, requireSerial } from '../bank/serial.ts';
 import { type Sent, Tellers } from '../bank/tellers.ts';
 import type { Caller } from '../clients/calls.ts';
 import type { Check, Run, Settings } from '../run.ts';
-import { countOf, membersOf } from './truth.ts';
+import { countOf, hadWrongClock, membersOf } from './truth.ts';
 
 /** A deadlock would last until a step's wait times out. */
 const DEADLOCK_MS = TIMEOUT_SHARE * STEP_MS;
 /** A connection may still be slow after a fault, and a settled cluster may move a leader. */
 const CROSSINGS = 4;
+const PERSON_MS = 3000;
+
+/** Each round is restored to this many moments just after a commit across replica sets. */
+const RESTORES = 6;
+/** A replica set dates its WAL every 50 ms, so at such times one cut may have a commit that another lacks. */
+const AFTER_COMMIT_MS = [12, 25, 38];
 
 export function hasBank({ mode }: Settings): boolean {
   return mode !== 'eventual';
@@ -79,6 +95,14 @@ export class Atomic implements Check {
       sent.splice(0, Infinity, ...sent.flatMap((one) => afterRestore(one, atMs)));
   }
 
+  async watch(): Promise<void> {
+    const run = this.#run;
+    while (hasBank(run.settings) && !run.signal.aborted) {
+      await settleOrphans(run);
+      await run.time.root.clock.sleep(PERSON_MS);
+    }
+  }
+
   async interrupt(): Promise<void> {
     await this.#tellers?.stop();
     this.#tellers = undefined;
@@ -125,6 +149,41 @@ export class Atomic implements Check {
       requireSerial(own, round.sent);
       time.count('serial histories');
     }
+    await this.#restoreBusyMoments();
+  }
+
+  /** A script's own restores rarely meet a mutation halfway. The manual needs right clocks for cuts that fit together. */
+  async #restoreBusyMoments(): Promise<void> {
+    const run = this.#run;
+    const { destination, cluster } = run.lifecycle;
+    const [round, random] = [this.#rounds.at(-1), run.time.random('restores')];
+    const moments =
+      round?.commitsMs.splice(0).flatMap((atMs) => AFTER_COMMIT_MS.map((ms) => atMs + ms)) ?? [];
+    if (round?.promised !== 'everything' || moments.length === 0 || hadWrongClock(run)) return;
+    const ranges = rangesOf(await destination.list(), cluster.uuid);
+    const listed = moments.filter((atMs) =>
+      ranges.some(({ fromMs, toMs }) => fromMs <= atMs && atMs <= toMs),
+    );
+    while (listed.length > RESTORES) listed.splice(random.integer(listed.length), 1);
+    const archive = await destination.open();
+    for (const atMs of listed) {
+      const time = isoTime(atMs);
+      try {
+        const books = await restoredBooks(
+          archive,
+          await planRestore(archive, { time, cluster: cluster.uuid }),
+        );
+        if (books.intents > 0) run.reach('a restore has an intent');
+        requireBalanced(round.ownOf(books));
+        requireSerial(
+          round.ownOf(books),
+          round.sent.flatMap((one) => afterRestore(one, atMs)),
+        );
+      } catch (error) {
+        assert.fail(`A restore to ${time}: ${messageOf(error)}`);
+      }
+      run.time.count('restores of busy moments');
+    }
   }
 
   async #caller(): Promise<Caller> {
@@ -161,6 +220,10 @@ export class Atomic implements Check {
 function afterRestore(one: Sent, atMs: number | undefined): readonly Sent[] {
   if (isRead(one.order)) return [];
   if (atMs !== undefined && one.sentMs > atMs) return [{ ...one, outcome: 'refused' }];
-  const isKept = atMs !== undefined && (one.acknowledgedMs ?? Infinity) < atMs - PRECISION_MS;
+  // A job may not have run yet.
+  const isKept =
+    atMs !== undefined &&
+    one.isJob !== true &&
+    (one.acknowledgedMs ?? Infinity) < atMs - PRECISION_MS;
   return [isKept || one.outcome === 'refused' ? one : { ...one, outcome: 'unknown' }];
 }

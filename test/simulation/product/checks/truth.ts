@@ -75,6 +75,10 @@ export function countOf({ container, storage }: Member, space: string): number {
   );
 }
 
+export function hadWrongClock({ time }: Run): boolean {
+  return Object.keys(time.counts).some((name) => name.includes('clock-'));
+}
+
 export function isJoining({ storage }: Member): boolean {
   return !storage.isWritable && !storage.isInSync && storage.position.sequence === 0;
 }

@@ -13,6 +13,7 @@ import {
 } from '../../../lifecycle/agreement.ts';
 import { type Condition, describeCondition } from '../../../lifecycle/operated-cluster.ts';
 import { messageOf } from '../../../lifecycle/patience.ts';
+import { hasOrphans } from '../bank/orphans.ts';
 import { HARMLESS_FAULTS } from '../faults/all.ts';
 import type { Check, Run } from '../run.ts';
 import type { Acknowledged } from './acknowledged.ts';
@@ -165,6 +166,7 @@ async function observe(
       sets.some(hasDoubt),
       warnsOfPossibleLoss(run),
       hasDoubledBuckets(run),
+      hasOrphans(run),
       lifecycle.hasFault,
       isEtcdDown,
       hasLostWrites,

@@ -8,7 +8,7 @@ import { type Caller, outcomeOf } from './calls.ts';
 /** This outlasts a failover, so the client's own retries meet the new leader. */
 const PATIENT_MS = 8000;
 
-export interface View extends Pick<ConnectOptions, 'addresses' | 'direct'> {
+export interface View extends Pick<ConnectOptions, 'addresses' | 'direct' | 'directFunctions'> {
   readonly name: string;
   readonly timeoutMs: number;
 }
@@ -19,7 +19,13 @@ export function viewsOf(run: Run): readonly View[] {
   const routers = setsOf(run).flatMap(({ isStorage, members }) => (isStorage ? [] : members));
   return [
     { name: 'service', addresses: service, timeoutMs: PATIENT_MS },
-    { name: 'direct', addresses: service, direct: true, timeoutMs: SHORT_TIMEOUT_MS },
+    {
+      name: 'direct',
+      addresses: service,
+      direct: true,
+      directFunctions: true,
+      timeoutMs: SHORT_TIMEOUT_MS,
+    },
     ...routers.map((router) => ({ ...viewOf(router), timeoutMs: SHORT_TIMEOUT_MS / 2 })),
   ];
 }
