@@ -8,6 +8,7 @@
  */
 import type { Topology } from '../../contract/cluster-config.ts';
 import type { KnownLeader } from '../../failover/leadership-engine.ts';
+import type { Clock } from '../../foundation/clock.ts';
 import type { PeerConnection } from '../../net/connections/peer-connection.ts';
 import type { PeerConnectionPool } from '../../net/connections/peer-connection-pool.ts';
 import { addressOf } from '../../net/core/instance-address.ts';
@@ -24,6 +25,7 @@ import { isLeaderless } from './fast-path-reply.ts';
 export interface FastPathTargetsOptions {
   readonly links: PeerConnectionPool;
   readonly peers: Peers;
+  readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly inFlight: CallsInFlight;
   readonly topology: () => Topology;
   readonly gateOf: (replicaSetUuid: string) => ReplicaSetGate;
@@ -69,6 +71,8 @@ export class FastPathTarget {
   readonly spaces = new Map<CrudSpace, KnownSpace>();
   /** The indexes that this leader has confirmed, by space name and then by index name. */
   readonly indexes = new Map<string, Map<string, KnownIndex>>();
+  /** When this leader last declined to name the id of a space, by the name of the space. */
+  readonly declinedMs = new Map<string, number>();
   #isOver = false;
 
   constructor(
@@ -114,6 +118,8 @@ export class FastPathTarget {
 }
 
 const LEARN_TIMEOUT_MS = 1000;
+/** A storage whose buckets can be locked always declines, so it is not asked again with each call. */
+const ASK_AGAIN_MS = 100;
 
 export class FastPathTargets {
   readonly #options: FastPathTargetsOptions;
@@ -161,17 +167,20 @@ export class FastPathTargets {
   }
 
   #ask(
-    { leader, link }: FastPathTarget,
+    { leader, link, declinedMs }: FastPathTarget,
     body: PeerInput<typeof crudMethods.space>,
     keep: (found: Pick<KnownSpace, 'schemaVersion' | 'id'>) => void,
   ): void {
+    const { clock } = this.#options;
+    if (clock.monotonicMs() - (declinedMs.get(body.space) ?? -Infinity) < ASK_AGAIN_MS) return;
     const task = JSON.stringify([leader.uuid, body.space, body.index]);
     const address = addressOf(this.#options.topology(), leader.uuid);
     if (address === undefined || this.#learning.has(task)) return;
     this.#learning.add(task);
     callPeer(this.#options.peers, address, crudMethods.space, body, { timeoutMs: LEARN_TIMEOUT_MS })
       .then((found) => {
-        if (found !== null && !link.hasRetired) keep(found);
+        if (found === null) declinedMs.set(body.space, clock.monotonicMs());
+        else if (!link.hasRetired) keep(found);
       })
       // A failure can be ignored, because calls then take the general path, which reports errors.
       .catch(() => undefined)

@@ -166,7 +166,34 @@ describe('a locked bucket', () => {
     assert.equal(await text(), 'held job');
   });
 
-  it('lets the router retry batches and fast-path writes', async () => {
+  for (const direct of [false, true]) {
+    it(`keeps the order of pipelined crud calls, with direct: ${direct}`, async () => {
+      const addresses = `127.0.0.1:${one.port}`;
+      await using client = await connect({ addresses, password: COOKIE, direct });
+      const space = client.space(notes);
+      const byId = [['==', 'id', 'ann']] as const;
+      // These calls would open the fast path.
+      for (let round = 0; round < 5; round++)
+        await Promise.all([space.get('ann'), space.select(byId)]);
+      const apply = await lock();
+      const calls = Promise.all([
+        space.replace({ id: 'ann', text: 'first' }),
+        space.get('ann'),
+        context.crud.get('note', [NEIGHBOUR]).then(() => undefined),
+        space.update('ann', [['=', 'text', 'second']]),
+        space.get('ann'),
+      ]);
+      await waiting(4);
+      const selected = space.select(byId);
+      await waiting(5);
+      await apply();
+      const texts = (await calls).map((got) => got?.text);
+      assert.deepEqual(texts, ['first', 'first', undefined, 'second', 'second']);
+      assert.equal((await selected)[0]?.text, 'second');
+    });
+  }
+
+  it('lets the router retry batches, and makes single writes wait', async () => {
     await using client = await connect({ addresses: `127.0.0.1:${one.port}`, password: COOKIE });
     await client.space(notes).get('ann');
     const apply = await lock();

@@ -56,6 +56,7 @@ export class FastPathRouter {
     };
     const targets = new FastPathTargets({
       topology: common.topology,
+      clock: common.clock,
       links: { to } as PeerConnectionPool,
       peers: { call },
       inFlight: router.inFlight,
