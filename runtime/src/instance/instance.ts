@@ -93,9 +93,18 @@ export class Instance {
 
   /** Resolves when the instance responds on its HTTP port, whatever its state is. */
   static async start(options: InstanceStartOptions): Promise<Instance> {
-    const instance = new Instance(options, await openInstance(options));
-    await instance.#open();
-    return instance;
+    const opened = await openInstance(options);
+    let instance: Instance | undefined;
+    try {
+      instance = new Instance(options, opened);
+      await instance.#open();
+      return instance;
+    } catch (error) {
+      // A test's process would not end while a port is open. The caller needs the first error, not those of closing.
+      if (instance !== undefined) await instance.#abandon();
+      await Promise.allSettled([opened.membership.close(), opened.directory.release()]);
+      throw error;
+    }
   }
 
   private constructor(options: InstanceStartOptions, opened: OpenedInstance) {
@@ -157,6 +166,13 @@ export class Instance {
     // The lifecycle joins the replica set, recovers its data, opens the binary port, and then starts the roles.
     if (fault === undefined) tasks.run('start', () => this.lifecycle.start());
     else awaitConfig(this.#context, this, fault);
+  }
+
+  /** Ends what a failed `#open` has started. Unlike `stop`, it records no orderly end. */
+  async #abandon(): Promise<void> {
+    const { clock, tasks } = this.#context;
+    await Promise.allSettled([within(clock, GRACE_MS, tasks.close()), this.peers.close()]);
+    this.metrics.close();
   }
 
   #timeChanged(): void {

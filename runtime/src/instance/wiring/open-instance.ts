@@ -35,6 +35,20 @@ export async function openInstance(options: InstanceStartOptions): Promise<Opene
   const { platform, settings } = options;
   const tls = settings.tls && platform.network.loadTls(settings.tls, platform.clock);
   const directory = await platform.openDataDirectory(settings.workdir);
+  try {
+    return await openIn(directory, tls, options);
+  } catch (error) {
+    await Promise.allSettled([directory.release()]);
+    throw error;
+  }
+}
+
+async function openIn(
+  directory: DataDirectory,
+  tls: Tls | undefined,
+  options: InstanceStartOptions,
+): Promise<OpenedInstance> {
+  const { platform, settings } = options;
   await finishArchiving(directory.disk);
   const smallFiles = new SmallFiles(directory.disk, options.logger);
   await smallFiles.open();
