@@ -1,6 +1,6 @@
 /** Implements `tonearm key show` and `tonearm key export`. */
 import { pipeline } from 'node:stream/promises';
-import { adminRequest } from '@tonearm/runtime/contract';
+import { adminRequest, type OperationOutput } from '@tonearm/runtime/contract';
 import {
   type ExportedKey,
   exportedKeySchema,
@@ -35,27 +35,29 @@ export async function showKey(key: string, options: KeyOptions, console: Console
   const overview = await callAdmin(await findTarget(options, process.env), request);
   const used = overview.matches.filter(({ spaces }) => spaces.some(({ rows }) => rows > 0));
   if (used.length === 0) explainHex(key);
-  // Jobs belong to a key's value, so the meanings that share it show them once.
-  const shown = used.length > 0 ? used : overview.matches;
-  const byValue = Map.groupBy(shown, (one) => JSON.stringify([one.key, one.group, one.bucketId]));
-  const lasts = new Set([...byValue.values()].map((meanings) => meanings.at(-1)));
-  const blocks = shown.map((match) => {
-    const rows = match.spaces.map((one) => [
-      one.name,
-      one.shardingKey.join(', '),
-      `${one.rows}`,
-      `${one.bytes}`,
-    ]);
+  const blocks = keyBlocks(used.length > 0 ? used : overview.matches);
+  console.line(options.output === 'json' ? JSON.stringify(overview, null, 2) : blocks.join('\n\n'));
+}
+
+type KeyMatch = OperationOutput<'showKey'>['matches'][number];
+
+/** Returns a block of text for each value of the key. Meanings that share a value also share its bucket, lock and jobs. */
+export function keyBlocks(matches: readonly KeyMatch[]): string[] {
+  const byValue = Map.groupBy(matches, (one) => JSON.stringify([one.key, one.group, one.bucketId]));
+  return [...byValue.values()].map((meanings) => {
+    const match = meanings.at(-1) as KeyMatch;
+    const rows = meanings
+      .flatMap(({ spaces }) => spaces)
+      .map((one) => [one.name, one.shardingKey.join(', '), `${one.rows}`, `${one.bytes}`]);
     return [
       printable(
         `Key ${match.key} is in bucket ${match.bucketId} of group ${match.group}, on ${match.replicaSet}.`,
       ),
       ...(match.lock === undefined ? [] : [printable(lockLine(match.lock))]),
       ...columns(['SPACE', 'SHARDING KEY', 'ROWS', 'BYTES'], rows),
-      ...(lasts.has(match) ? jobLines(match).map((line) => printable(line)) : []),
+      ...jobLines(match).map((line) => printable(line)),
     ].join('\n');
   });
-  console.line(options.output === 'json' ? JSON.stringify(overview, null, 2) : blocks.join('\n\n'));
 }
 
 function lockLine(

@@ -207,7 +207,8 @@ describe('tx.call', () => {
       });
 
       it('rejects an input that cannot be repeated', async () => {
-        const advice = /gave the step game.deposit another input.*context\.now.*context\.uuid\(\)/;
+        const advice =
+          /gave the step game.deposit another input.*A step is run again too.*context\.now.*context\.uuid\(\)/;
         scripts.step = () => randomUUID();
         const sources: Script[] = [
           () => Math.random(),

@@ -16,7 +16,8 @@ export function callsDiffer(fn: string, { before, now }: Divergence): ClusterErr
       : `called ${now ?? 'no further step'} instead of ${before ?? 'no further step'}`;
   return broken(
     `${fn} ${what} when it was run again. A mutation is run again after each step, and must repeat its calls of tx.call. ` +
-      'Use context.now instead of Date.now(), and context.uuid() instead of a random value. ' +
+      'A step is run again too, and must return the same result. ' +
+      'In both, use context.now instead of Date.now(), and context.uuid() instead of a random value. ' +
       'Pass no ID of a new job to a step, and keep no state outside "run".',
   );
 }

@@ -42,6 +42,7 @@ export type Rejection = keyof typeof REASONS;
 
 const CRUD_STORAGE = 'crud-storage';
 const OF_FUNCTION = /^(guarded\.)?(mutation|query\w*)\./;
+const KIND = /^(guarded\.)?(mutation|query\w*|step)\./;
 /** Lines that coincide only make a call wait for one more. */
 const LINES_OF_SENDER = 2 ** 22;
 const RETRY_AFTER_MAX = 10;
@@ -93,7 +94,7 @@ export function isOpenEnded({ role, fn }: QueuedCall): boolean {
 
 /** Returns the function's name as its callers know it. */
 export function nameOf({ role, fn }: QueuedCall): string {
-  return `${role}.${fn.replace(OF_FUNCTION, '')}`;
+  return `${role}.${fn.replace(KIND, '')}`;
 }
 
 export function overloaded(
