@@ -284,7 +284,7 @@ describe('tx.call', () => {
 
   it('is not available in failover mode eventual', async () => {
     const { body } = await role.request('PATCH', '/admin/failover', { mode: 'eventual' });
-    assert.match(JSON.stringify(body), /because role \\"elsewhere\\" has steps/);
+    assert.match(JSON.stringify(body), /because role \\"game\\" has steps/);
   });
 
   it('rules out no failover mode while its role is not enabled', async () => {
