@@ -5,6 +5,7 @@ import { keyBlocks } from './key.ts';
 it('`tonearm key show` has one header and one table for each value of the key', () => {
   const match = (key: string, name: string) => ({
     key,
+    shardingKey: ['id'],
     group: 'default',
     bucketId: 9,
     replicaSet: 's-1',

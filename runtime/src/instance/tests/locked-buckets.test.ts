@@ -171,10 +171,9 @@ describe('a locked bucket', () => {
       const addresses = `127.0.0.1:${one.port}`;
       await using client = await connect({ addresses, password: COOKIE, direct });
       const space = client.space(notes);
-      const byId = [['==', 'id', 'ann']] as const;
+      const select = () => space.select([['=', 'id', 'ann']]);
       // These calls would open the fast path.
-      for (let round = 0; round < 5; round++)
-        await Promise.all([space.get('ann'), space.select(byId)]);
+      for (let round = 0; round < 5; round++) await Promise.all([space.get('ann'), select()]);
       const apply = await lock();
       const calls = Promise.all([
         space.replace({ id: 'ann', text: 'first' }),
@@ -184,7 +183,7 @@ describe('a locked bucket', () => {
         space.get('ann'),
       ]);
       await waiting(4);
-      const selected = space.select(byId);
+      const selected = select();
       await waiting(5);
       await apply();
       const texts = (await calls).map((got) => got?.text);
