@@ -23,6 +23,8 @@ const REPEATS = 20;
 const PAIRS = 2;
 /** A watch runs at most every 50 ms, and a run takes a few. */
 const SILENCE_MS = 300;
+/** After a set has had no leader, a router may take this long to ask it for its changes again. */
+const FEED_RETRY_MS = 1000;
 
 export class Consistent implements Check {
   readonly name = 'Consistent';
@@ -109,6 +111,8 @@ export class Consistent implements Check {
     if (contest.callers.length < 2) return;
     await untilPasses('the watchers of the lists', compare, STATUS_LAG_MS);
     for (let left = PAIRS; left > 0; left--) {
+      const steadyMs = this.#run.time.nowMs - this.#observer.steadySinceMs;
+      if (steadyMs < FEED_RETRY_MS) await sleep(FEED_RETRY_MS - steadyMs);
       const sinceMs = this.#run.time.nowMs;
       for (const id of contest.ids) await contest.appendPair(caller, id);
       await sleep(SILENCE_MS);

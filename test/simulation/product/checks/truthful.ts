@@ -30,6 +30,8 @@ import {
 import { wrongVolumesOf } from './wrong-volumes.ts';
 
 const SAMPLE_MS = 3000;
+/** The operator may see a recovery that lasts only this long, and then rightly counts the next outage from its start. */
+const RECOVERY_MS = 250;
 /** Instances warn of a difference above 5 s, which they can only estimate. */
 const SKEW_MS = 6000;
 const SLOW_DISK_MS = 250;
@@ -42,6 +44,8 @@ interface Observation extends Sample {
   readonly calmMs: number;
   readonly members: readonly Member[];
   readonly missingCopies: readonly string[];
+  /** Whether all copies were there, and the status said so, at some moment since the previous sample. */
+  readonly hasRecovered: boolean;
   /** Whether every replica set has a leader that has applied its roles, and is not stopping. */
   readonly hasLeaders: boolean;
   readonly isEtcdDown: boolean;
@@ -70,7 +74,7 @@ const RULES: Disagreements<Observation> = {
     !seen.hasFault &&
     !(seen.degradedReason === 'Flapping' && seen.calmMs < FLAPPING_MS),
   'Degraded is not True, but a copy is missing': (seen) =>
-    seen.missingCopies.length > 0 && !seen.isDegraded && !seen.isChanging,
+    seen.missingCopies.length > 0 && !seen.hasRecovered && !seen.isDegraded && !seen.isChanging,
   'Degraded is not True, but etcd is down': (seen) =>
     seen.isEtcdDown && seen.members.length > 0 && !seen.isDegraded,
   'an instance cannot read etcd, but only its DNS is down': (seen) =>
@@ -113,12 +117,14 @@ export function truthful(run: Run, acknowledged: Acknowledged): Check {
     name: 'Truthful',
     async watch() {
       let faultMs = 0;
+      let hasRecovered = false;
       while (!run.signal.aborted) {
         if (run.active.length > 0) faultMs = run.time.nowMs;
         const seen = await observe(run, acknowledged);
         if (seen === undefined) agreement.interrupt();
-        else judge({ ...seen, calmMs: seen.atMs - faultMs });
-        await pause();
+        else judge({ ...seen, hasRecovered, calmMs: seen.atMs - faultMs });
+        const wasMissing = seen !== undefined && seen.missingCopies.length > 0;
+        [hasRecovered] = await Promise.all([recovers(run, wasMissing), pause()]);
       }
     },
     // The next fault would excuse an alarm that never ends, so the round waits for the verdict.
@@ -130,11 +136,23 @@ export function truthful(run: Run, acknowledged: Acknowledged): Check {
   };
 }
 
+/** Returns whether the missing copies come back before the next sample, and the status is `Healthy` then. */
+async function recovers(run: Run, wasMissing: boolean): Promise<boolean> {
+  for (let ms = RECOVERY_MS; wasMissing && ms < SAMPLE_MS; ms += RECOVERY_MS) {
+    await run.time.root.clock.sleep(RECOVERY_MS);
+    if (!run.lifecycle.cluster.isRunning) return false;
+    const degraded = conditionsOf(run).find(({ type }) => type === 'Degraded');
+    const isWhole = setsOf(run).every((set) => missingCopiesOf(set).length === 0);
+    if (isWhole && degraded?.reason === 'Healthy') return true;
+  }
+  return false;
+}
+
 /** Returns undefined while there is no cluster, or no operator to keep its conditions up to date. */
 async function observe(
   run: Run,
   acknowledged: Acknowledged,
-): Promise<Omit<Observation, 'calmMs'> | undefined> {
+): Promise<Omit<Observation, 'calmMs' | 'hasRecovered'> | undefined> {
   const { lifecycle, kube, world, settings } = run;
   const isObservable = (): boolean =>
     lifecycle.cluster.isRunning &&
