@@ -201,7 +201,7 @@ describe('a peer connection', () => {
     world.last.greet();
     const asked = Array.from({ length: 200 }, () => world.ask(100));
     const sizes = world.last.writes.slice(1).map(({ length }) => length);
-    assert.deepEqual(sizes, [32, 32, 64]);
+    assert.deepEqual(sizes, [16, 16, 32, 64]);
     world.last.break();
     const outcomes = asked.map(({ outcome }) => outcome);
     assert.deepEqual([outcomes.lastIndexOf('unknown'), outcomes.indexOf('not-sent')], [127, 128]);

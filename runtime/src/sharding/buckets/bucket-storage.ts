@@ -19,6 +19,8 @@ export interface BucketStorage extends Pick<SpaceStorage, 'makeReady'> {
   readonly isWritable: boolean;
   /** A cheaper `isWritable`, if the storage has one. */
   readonly admitsCalls?: boolean;
+  /** True while writes wait for a follower. Default: false. */
+  readonly awaitsFollower?: boolean;
   /** The current bucket table, which may reflect unacknowledged writes. */
   readonly buckets: BucketTable;
   /**

@@ -25,6 +25,7 @@ class Storage implements Clock {
   cpuMs = 0;
   /** The next call is frozen for this long. */
   freezeMs = 0;
+  awaitsFollower = false;
   readonly queue: CallQueue;
   #sleepers: (() => void)[] = [];
   #buckets = 0;
@@ -34,6 +35,7 @@ class Storage implements Clock {
       clock: this,
       cpuMs: () => this.cpuMs,
       name: () => 'storage-1',
+      awaitsFollower: () => this.awaitsFollower,
       ...(limits && { limits }),
     });
   }
@@ -126,6 +128,29 @@ describe("a storage's queue", () => {
 
       assert.equal(ran([...burst, ...later]).length, 1000 + later.length);
       assert.ok(storage.longestTurnMs <= 15, `${storage.longestTurnMs} ms`);
+    });
+  }
+
+  for (const [awaitsFollower, otherMs, sliceMs] of [
+    [false, 0, 10],
+    [true, 0, 1],
+    [true, 1, 4],
+    [true, 20, 10],
+  ] as const) {
+    it(`runs ${sliceMs} ms of calls beside ${otherMs} ms of other work, if ${awaitsFollower ? 'a' : 'no'} follower is awaited`, async () => {
+      const storage = Object.assign(new Storage(), { awaitsFollower });
+      const burst = storage.burst(400, 0.25);
+      const ranBefore: number[] = [];
+      await storage.turns(
+        () => storage.queue.length === 0,
+        () => {
+          storage.nowMs += otherMs;
+          ranBefore.push(ran(burst).length);
+        },
+      );
+
+      assert.equal(ran(burst).length, 400);
+      assert.equal((ranBefore[5] - ranBefore[4]) * 0.25, sliceMs);
     });
   }
 
