@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { ClusterError } from '../../foundation/errors.ts';
 import { chapSha1 } from '../../net/core/iproto/greeting.ts';
-import { key, requestType } from '../../net/core/iproto/protocol.ts';
+import { key, PEER_CONNECTION_FEATURE, requestType } from '../../net/core/iproto/protocol.ts';
 import { encode } from '../../net/core/msgpack/encode.ts';
 import { EncodedValue } from '../../net/core/values/encoded-value.ts';
 import { type Fields, requestFrame, spoilText } from '../../test-doubles/protocol/iproto-frames.ts';
@@ -29,6 +29,31 @@ describe('the IPROTO server', () => {
       [2, [[1, 'one']]],
       [3, [[1, 'one']]],
     ]);
+  });
+
+  it('replies to a large read of another instance with two writes', async () => {
+    const { connection } = await world();
+    const writesFor = (count: number): number => {
+      const before = connection.writes;
+      const syncs = Array.from({ length: count }, (_, n) => n + 1);
+      connection.give(...syncs.map(ping));
+      assert.deepEqual(
+        connection.take().map(({ sync }) => sync),
+        syncs,
+      );
+      return connection.writes - before;
+    };
+    assert.equal(writesFor(100), 1);
+
+    connection.give(
+      requestFrame(requestType.AUTH, 1, [
+        [key.USER_NAME, 'admin'],
+        [key.TUPLE, ['chap-sha1', chapSha1('secret', new Uint8Array(32).fill(7))]],
+      ]),
+      requestFrame(requestType.ID, 2, [[key.FEATURES, [PEER_CONNECTION_FEATURE]]]),
+    );
+    connection.take();
+    assert.deepEqual([writesFor(7), writesFor(100)], [1, 2]);
   });
 
   it('names the nesting limit when a request exceeds it', async () => {
