@@ -3,6 +3,8 @@
  * a provider. No acknowledged write may be lost, except by the kill in mode `eventual`.
  */
 import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Etcd3 } from 'etcd3';
@@ -26,6 +28,9 @@ const DEPOSED = /\berror (7|78|116):/;
 const FAILOVER_SECONDS = 3;
 
 const userOf = (username: string): object => ({ username, password: 'secret' });
+
+const hasCaughtUp = ({ workdir }: { workdir: string }): boolean =>
+  /"soundIncarnation":[1-9]/.test(readFileSync(path.join(workdir, 'data/raft.json'), 'utf8'));
 
 describe('a running cluster', { skip }, () => {
   const running = new AsyncDisposableStack();
@@ -178,6 +183,8 @@ describe('a running cluster', { skip }, () => {
         'the first of the priority leads',
         async () => (await set.settled()) === set.instances[0],
       );
+    // Until a heartbeat has confirmed that the members have caught up, an election needs the vote of the leader too.
+    else await set.wait('all members have caught up', () => set.instances.every(hasCaughtUp));
     const load = await startLoad();
     const old = await set.leader();
     assert.deepEqual(load.refusals, []);
