@@ -150,7 +150,7 @@ describe("a storage's queue", () => {
       );
 
       assert.equal(ran(burst).length, 400);
-      assert.equal((ranBefore[5] - ranBefore[4]) * 0.25, sliceMs);
+      assert.equal((ranBefore[5]! - ranBefore[4]!) * 0.25, sliceMs);
     });
   }
 
