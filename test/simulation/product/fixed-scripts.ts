@@ -26,6 +26,8 @@ export const fixedScripts: readonly {
   {
     shows: 'prints the command that chooses between two members with different rows',
     script: 'sets=1 routers=1; alter-leader-row 1s',
+    // This seed alters a row that lasts. A job or an intent would be deleted before the members are compared.
+    seed: 3,
     counts: { 'alter-leader-row': 1, 'printed commands': 1 },
   },
   {
