@@ -7,7 +7,7 @@ import { runUntilSettled } from '../test-doubles/simulated/run-clock.ts';
 import { SimulatedNetwork } from '../test-doubles/simulated/simulated-peers.ts';
 import { SeededRandom } from '../testing/seeded-random.ts';
 import { SimulatedClock } from '../testing/simulated-clock.ts';
-import { PeerAbsence } from './peer-absence.ts';
+import { knownInSync, PeerAbsence } from './peer-absence.ts';
 
 const SET = uuidOf(9);
 const [A, B, C] = [uuidOf(1), uuidOf(2), uuidOf(3)] as const;
@@ -96,6 +96,21 @@ describe('issues about peers', () => {
     const [issue] = fixture.instance(A).issues();
     assert.deepEqual([issue?.topic, issue?.level], ['peer-not-in-sync', 'warning']);
     assert.match(issue?.message ?? '', /^row-1 is not in sync/);
+  });
+
+  it("do not judge a new leader by the in-sync set of its predecessor's term", () => {
+    const fixture = new Fixture();
+    const received = { term: 4, seats: fixture.inSync.slice(0, 1) };
+    const countWhile = (current: Parameters<typeof knownInSync>[0]): number => {
+      fixture.inSync = knownInSync(current, received);
+      return fixture.instance(A).issues().length;
+    };
+
+    assert.equal(countWhile({ kind: 'follower', term: 5, leader: B }), 0);
+    const none = { kind: 'none', term: 5, reason: '' } as const;
+    assert.equal(countWhile({ ...none, observed: { term: 5, leader: B } }), 0);
+    assert.equal(countWhile(none), 1);
+    assert.equal(countWhile({ kind: 'follower', term: 4, leader: C }), 1);
   });
 
   it('report a peer that has stopped pulling from this leader', async () => {

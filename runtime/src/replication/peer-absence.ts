@@ -14,6 +14,7 @@ import type { Clock } from '../foundation/clock.ts';
 import type { PeerInput, PeerMethod } from '../net/peer-method.ts';
 import { callPeer, serve } from '../net/peer-method.ts';
 import type { InternalHandlers, Peers } from '../net/peers.ts';
+import type { Leadership } from './leadership.ts';
 import { replicationMethods } from './peer-methods.ts';
 
 /** The timeout for telling the peers why this instance stops. It is short because it delays the exit and failover. */
@@ -35,6 +36,19 @@ export interface PeerAbsenceOptions {
   readonly topology: () => Topology;
   /** Returns the in-sync set as this instance knows it. */
   readonly inSync: () => readonly Seat[];
+}
+
+/**
+ * Returns the in-sync set that an instance may report on, or an empty list. A leader knows the current set, and others
+ * only the last one that they `received`. That set says nothing once there is a leader of a later term.
+ */
+export function knownInSync(
+  current: Leadership,
+  received: { readonly term: number; readonly seats: readonly Seat[] },
+): readonly Seat[] {
+  if (current.kind === 'leader') return current.inSync;
+  const leader = current.kind === 'follower' ? current : current.observed;
+  return leader !== undefined && leader.term > received.term ? [] : received.seats;
 }
 
 export class PeerAbsence {

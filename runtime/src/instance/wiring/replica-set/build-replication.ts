@@ -8,7 +8,7 @@ import type { FailoverService } from '../../../failover/failover-service.ts';
 import type { GiveWay } from '../../../failover/give-way/give-way.ts';
 import { borrowWal } from '../../../repair/scrub/borrow-wal.ts';
 import { MergeService } from '../../../replication/merge/merge-service.ts';
-import { PeerAbsence } from '../../../replication/peer-absence.ts';
+import { knownInSync, PeerAbsence } from '../../../replication/peer-absence.ts';
 import { walBufferLimits } from '../../../replication/storage-limits.ts';
 import type { StorageService } from '../../../replication/storage-service.ts';
 import type { BucketService } from '../../../sharding/buckets/bucket-service.ts';
@@ -105,10 +105,6 @@ export function buildAbsence(context: ReplicaSetContext, set: Needs): PeerAbsenc
     ...context,
     peers: context.peerServices.connections.control,
     selfUuid: context.uuid,
-    inSync: () => {
-      // A leader knows the current in-sync set. A follower knows only the last one that it received.
-      const current = set.failover.current();
-      return current.kind === 'leader' ? current.inSync : set.storage.report().inSync.seats;
-    },
+    inSync: () => knownInSync(set.failover.current(), set.storage.report().inSync),
   });
 }
