@@ -22,6 +22,8 @@ import {
 
 /** A restart and a small copy take about this long. */
 const REBUILD_MS = 500;
+/** The member of a lost node has a new pod within this time after its replacement has begun. */
+const NEW_POD_MS = 20_000;
 
 /** In the other modes, a person takes part in the repair itself, or in the failover. */
 function repairsItself({ mode, replicas }: Settings): boolean {
@@ -98,7 +100,7 @@ async function killRepaired({ set }: Target, run: Run, random: SeededRandom) {
   const [pod = ''] = podsInRepair(run, set);
   await run.time.root.clock.sleep(REBUILD_MS * random.fraction() ** 2);
   const isInRepair = (): boolean => setsOf(run).some((one) => podsInRepair(run, one).includes(pod));
-  await comesTrue(run, () => !isInRepair() || run.kube.processOf(pod) !== undefined);
+  await comesTrue(run, () => !isInRepair() || run.kube.processOf(pod) !== undefined, NEW_POD_MS);
   const container = isInRepair() ? run.kube.processOf(pod) : undefined;
   container?.kill();
   return container && healsItself;

@@ -136,8 +136,12 @@ export function isRedundant(_: Target, run: Run): boolean {
 }
 
 /** Waits for a state that a fault has set out to cause. Another fault may prevent it, and the result is then false. */
-export async function comesTrue({ time }: Run, isTrue: () => boolean): Promise<boolean> {
-  const endMs = time.nowMs + 5000;
+export async function comesTrue(
+  { time }: Run,
+  isTrue: () => boolean,
+  withinMs = 5000,
+): Promise<boolean> {
+  const endMs = time.nowMs + withinMs;
   while (!isTrue() && time.nowMs < endMs) await time.root.clock.sleep(20);
   return isTrue();
 }
