@@ -224,7 +224,13 @@ describe('a cluster of tonearm start', () => {
     project.write('instances.yml', project.read('instances.yml').replace(old, moved));
     await project.run('start -d --stateboard router s1-replica');
     await servesEmployee();
-    await project.run('replicasets set-weight --replicaset s-1 3');
+    await waitUntil('the stateboard records the repaired config', async () => {
+      const { exitCode, problems } = await project.attempt(
+        'replicasets set-weight --replicaset s-1 3',
+      );
+      if (exitCode !== 0) assert.match(problems, /still records version \d+\. Try again/);
+      return exitCode === 0;
+    });
   });
 
   it('stops everything, and cleans only what is stopped', async () => {

@@ -19,6 +19,21 @@ const head = (config: typeof V0, changeId: string): DecisionQuestion['head'] => 
 });
 
 describe('planDecision', () => {
+  it('tells a competing change from a record that is behind', () => {
+    const planOf = (base: typeof V0, recorded: typeof V0): string =>
+      JSON.stringify(
+        planDecision({
+          changeId: 'own',
+          wish: 'commit',
+          reason: '',
+          base,
+          head: head(recorded, 'x'),
+        }),
+      );
+    assert.match(planOf(V1, V2), /"abort".*version 2 was committed meanwhile/);
+    assert.match(planOf(V2, V1), /"abort".*still records version 1\. Try again/);
+  });
+
   const cases: readonly {
     readonly name: string;
     readonly question: Omit<DecisionQuestion, 'changeId' | 'reason'>;

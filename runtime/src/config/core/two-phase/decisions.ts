@@ -59,10 +59,15 @@ export function planDecision(question: DecisionQuestion): DecisionPlan {
   if (wish === 'abort') return { kind: 'write', decision: 'abort', reason };
   const present = head?.config ?? { version: 0, checksum: '' };
   if (sameVersion(present, base)) return { kind: 'write', decision: 'commit', reason };
+  // The record is behind after an offline repair, or if the provider has lost data, until an instance has renewed it.
+  const cause =
+    present.version < base.version
+      ? `the state provider still records version ${present.version}. Try again once all enabled instances have run for a few seconds`
+      : `version ${present.version} was committed meanwhile`;
   return {
     kind: 'write',
     decision: 'abort',
-    reason: `it is based on config version ${base.version}, and version ${present.version} was committed meanwhile`,
+    reason: `it is based on config version ${base.version}, and ${cause}`,
   };
 }
 
