@@ -45,8 +45,8 @@ export interface FunctionRunnerOptions {
   readonly jobs?: () => TransactionJobs;
   /** Serves `tx.erase`. */
   readonly eraser?: () => TransactionEraser;
-  /** Returns how long the caller of the running function still waits, or Infinity if that is not known. */
-  readonly leftMs?: () => number;
+  /** Returns how long the caller of the running function still waits, or Infinity if that is not known. `nowMs` is on the budgets' clock. */
+  readonly leftMs?: (nowMs?: number) => number;
 }
 
 /** Serves `tx.call`, and the values of the context that stay the same when a mutation is run again. */
@@ -136,9 +136,10 @@ export class FunctionRunner {
     if (definition.kind === 'mutation') requireUnlocked(engine, request as QueryRequest);
     const counters = plan.isReplay ? undefined : plan.counters;
     const key = this.#sampleKey(plan, request);
-    const leftMs = this.#leftMs();
-    const run = budgets.start(fn, budgets.limitsOf(definition, leftMs), engine);
-    const { meter, startedMs } = run;
+    const startedMs = budgets.clock.monotonicMs();
+    const leftMs = this.#leftMs(startedMs);
+    const run = budgets.start(fn, budgets.limitsOf(definition, leftMs), engine, startedMs);
+    const { meter } = run;
     this.#hooks.enter(plan, request, engine, meter);
     try {
       // The scope encloses the hard stop, which would skip its cleanup.
@@ -166,8 +167,8 @@ export class FunctionRunner {
     }
   }
 
-  #leftMs(): number | undefined {
-    return this.#hooks.waitsMs ?? this.#options.leftMs?.();
+  #leftMs(nowMs: number): number | undefined {
+    return this.#hooks.waitsMs ?? this.#options.leftMs?.(nowMs);
   }
 
   /** Counts a run for `tonearm top`, and returns its key. */

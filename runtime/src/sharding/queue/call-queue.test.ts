@@ -10,7 +10,7 @@ import { SeededRandom } from '../../testing/seeded-random.ts';
 import type { BacklogLimits } from './backlog.ts';
 import { CallQueue } from './call-queue.ts';
 import { isOpenEnded, type QueuedCall } from './core/queued-call.ts';
-import { senderOf } from './sender.ts';
+import { Sender } from './sender.ts';
 
 interface Sent {
   readonly sentMs: number;
@@ -131,26 +131,30 @@ describe("a storage's queue", () => {
     });
   }
 
-  for (const [awaitsFollower, otherMs, sliceMs] of [
-    [false, 0, 10],
-    [true, 0, 1],
-    [true, 1, 4],
-    [true, 20, 10],
+  for (const [awaitsFollower, otherMs, cause, costMs, calls] of [
+    [false, 0, 'other work', 1 / 4, 40],
+    [true, 0, 'other work', 1 / 4, 4],
+    [true, 0, 'other work', 1 / 32, 12],
+    [true, 0, 'other work', 1 / 64, 20],
+    [true, 2, 'other work', 1 / 4, 16],
+    [true, 20, 'other work', 1 / 4, 40],
+    [true, 2, 'another process', 1 / 4, 4],
   ] as const) {
-    it(`runs ${sliceMs} ms of calls beside ${otherMs} ms of other work, if ${awaitsFollower ? 'a' : 'no'} follower is awaited`, async () => {
+    it(`runs ${calls} calls of ${costMs} ms beside ${otherMs} ms of ${cause}, if ${awaitsFollower ? 'a' : 'no'} follower is awaited`, async () => {
       const storage = Object.assign(new Storage(), { awaitsFollower });
-      const burst = storage.burst(400, 0.25);
+      const burst = storage.burst(400, costMs);
       const ranBefore: number[] = [];
       await storage.turns(
         () => storage.queue.length === 0,
         () => {
           storage.nowMs += otherMs;
+          if (cause === 'other work') storage.cpuMs += otherMs;
           ranBefore.push(ran(burst).length);
         },
       );
 
       assert.equal(ran(burst).length, 400);
-      assert.equal((ranBefore[5]! - ranBefore[4]!) * 0.25, sliceMs);
+      assert.equal(ranBefore[5]! - ranBefore[4]!, calls);
     });
   }
 
@@ -337,12 +341,12 @@ describe("a storage's queue", () => {
 
   it('runs the calls of a router whose machine was suspended', () => {
     const storage = new Storage();
-    const sender = senderOf('router', {
+    const sender = new Sender('router', {
       wallMs: storage.wallMs,
       sleep: storage.sleep,
       monotonicMs: () => 7,
     });
-    const send = (): Sent => storage.send(0, { sender: sender(), sentMs: 7, timeoutMs: 1000 });
+    const send = (): Sent => storage.send(0, { sender: sender.at(7), sentMs: 7, timeoutMs: 1000 });
     const before = send();
     storage.nowMs += 60_000;
 

@@ -15,6 +15,7 @@ import { sendToPeer } from '../../net/peers.ts';
 import type { MapResponse } from '../../storage/core/buckets/bucket-cover.ts';
 import { type BucketCall, DEFAULT_GROUP } from '../buckets/bucket-call.ts';
 import { bucketMethods } from '../peer-methods.ts';
+import type { Sender } from '../queue/sender.ts';
 import { isWorthRepeating } from './core/call-timeout.ts';
 import { CallsInFlight } from './core/calls-in-flight.ts';
 import { estimateBytes } from './core/estimate-bytes.ts';
@@ -47,14 +48,14 @@ export interface RoutedCallsOptions {
   /** Returns true if the replica set is certainly not configured to have this role. Default: always false. */
   readonly lacksRole?: (replicaSetUuid: string, role: string) => boolean;
   /** Starts a call without the network if this instance can serve its bucket now, and returns whether it did. */
-  readonly startHere?: (call: BucketCall, done: Completion<unknown>) => boolean;
+  readonly startHere?: (call: BucketCall, done: Completion<unknown>, nowMs: number) => boolean;
 }
 
 /** The parts of the router service that a call uses. */
 interface Router {
   readonly routes: RouterRoutes;
   readonly inFlight: CallsInFlight;
-  readonly sender: () => number;
+  readonly sender: Sender;
   readonly nameOf: NameOf;
   gateOf(replicaSetUuid: string): ReplicaSetGate;
   ownerOf(bucketId: number, group?: string): string | undefined;
@@ -107,7 +108,7 @@ export class RoutedCalls {
   start(call: RoutedCall, done: Completion<unknown>, owner?: Owner): void {
     const nowMs = this.#options.clock.monotonicMs();
     const sending = { call, done, owner, deadlineMs: nowMs + call.timeoutMs, replicaSetUuid: '' };
-    if (call.mayRunHere === true && this.#startHere(sending)) return;
+    if (call.mayRunHere === true && this.#startHere(sending, nowMs)) return;
     this.#count(call, 1);
     this.#attempt(sending, nowMs, (attempt) => {
       if (attempt.kind !== 'answered') return void this.#retry(sending, attempt);
@@ -116,7 +117,7 @@ export class RoutedCalls {
     });
   }
 
-  #startHere(sending: Sending): boolean {
+  #startHere(sending: Sending, nowMs: number): boolean {
     const { call, done } = sending;
     const local: Completion<unknown> = {
       resolve: (value) => done.resolve(value),
@@ -125,7 +126,7 @@ export class RoutedCalls {
         void this.#retry(sending, { kind: 'failed', error: error as Error, isLocal: true });
       },
     };
-    return this.#options.startHere?.(call, local) === true;
+    return this.#options.startHere?.(call, local, nowMs) === true;
   }
 
   async #retry(sending: Sending, first: Attempt): Promise<void> {
@@ -258,7 +259,7 @@ export class RoutedCalls {
       fn,
       args,
       timeoutMs: Math.ceil(patienceMs),
-      sender: this.#router.sender(),
+      sender: this.#router.sender.at(sentMs),
       sentMs: Math.ceil(sentMs),
     };
     if (call.order !== undefined) Object.assign(body, { order: call.order });

@@ -15,6 +15,7 @@ import { callPeer } from '../../net/peer-method.ts';
 import { PeerError, type Peers } from '../../net/peers.ts';
 import { type BucketCall, DEFAULT_GROUP } from '../buckets/bucket-call.ts';
 import { bucketMethods } from '../peer-methods.ts';
+import type { Sender } from '../queue/sender.ts';
 import { orderReplicas, type ReplicaChoice } from './core/order-replicas.ts';
 import type { RouterRoutes } from './router-routes.ts';
 
@@ -25,7 +26,7 @@ export interface RouterReplicasOptions {
   readonly ownUuid: string;
   readonly leaderOf: (replicaSetUuid: string) => KnownLeader | undefined;
   readonly routes: RouterRoutes;
-  readonly sender: () => number;
+  readonly sender: Sender;
   /**
    * Runs the call on the leader. `owner` returns the replica set that owns the bucket, which may change between
    * retries.
@@ -97,7 +98,16 @@ export class RouterReplicas {
     const server = topology().servers[uuid];
     if (typeof server !== 'object' || replicaSetUuid === undefined) return undefined;
     const sentMs = Math.ceil(clock.monotonicMs());
-    const body = { replicaSetUuid, bucketId, role, fn, args, timeoutMs, sender: sender(), sentMs };
+    const body = {
+      replicaSetUuid,
+      bucketId,
+      role,
+      fn,
+      args,
+      timeoutMs,
+      sender: sender.at(sentMs),
+      sentMs,
+    };
     try {
       return { value: await callPeer(peers, server.uri, bucketMethods.read, body, { timeoutMs }) };
     } catch (error) {
