@@ -38,6 +38,9 @@ export function v8Arguments(
     '--no-memory-reducer',
     // An unrolled loop can lose its check for interrupts, and the watchdog could then not stop it.
     '--no-turboshaft-loop-unrolling',
+    // A minor collection takes about a millisecond. With few cores, waking a helper thread and waiting for it takes longer
+    // than that saves.
+    ...(cores <= 2 ? ['--no-parallel-scavenge'] : []),
     // The compiler and garbage collector threads leave one core to the event loop.
     `--v8-pool-size=${Math.max(1, Math.min(HELPER_THREADS_MAX, cores - 1))}`,
   ].filter((flag) => !given.includes(nameOf(flag)));

@@ -33,13 +33,19 @@ const EMPTY_TOPOLOGY: Topology = topologySchema.parse({});
  * parsing takes longer as the cluster grows.
  */
 const topologies = new WeakMap<object, Topology>();
+/** Each call reads the section several times, and a comparison is cheaper than a lookup. */
+let lastTopology = { section: {}, parsed: EMPTY_TOPOLOGY };
 
 /** Returns the topology of a validated config, or an empty topology if there is none. */
 export function topologyOf(config: { readonly sections: Sections } | undefined): Topology {
   const section = config?.sections['topology'];
   if (typeof section !== 'object' || section === null) return EMPTY_TOPOLOGY;
-  const known = topologies.get(section);
-  if (known !== undefined) return known;
+  if (section !== lastTopology.section)
+    lastTopology = { section, parsed: topologies.get(section) ?? parseTopology(section) };
+  return lastTopology.parsed;
+}
+
+function parseTopology(section: object): Topology {
   const parsed = topologySchema.safeParse(section);
   assert(parsed.success, 'the topology of a committed config is valid');
   topologies.set(section, parsed.data);
@@ -57,13 +63,18 @@ export function rolesAskedOf(topology: Topology, uuid: string): readonly string[
 const NO_GROUPS: VshardGroups = {};
 /** The parsed form of each `vshard_groups` section. It is cached because routers read it for every call. */
 const groups = new WeakMap<object, VshardGroups>();
+let lastGroups = { section: {}, parsed: NO_GROUPS };
 
 /** Returns the vshard groups of a validated config. */
 export function vshardGroupsOf(config: { readonly sections: Sections } | undefined): VshardGroups {
   const section = config?.sections['vshard_groups'];
   if (typeof section !== 'object' || section === null) return NO_GROUPS;
-  const known = groups.get(section);
-  if (known !== undefined) return known;
+  if (section !== lastGroups.section)
+    lastGroups = { section, parsed: groups.get(section) ?? parseGroups(section) };
+  return lastGroups.parsed;
+}
+
+function parseGroups(section: object): VshardGroups {
   const parsed = vshardGroupsSchema.safeParse(section);
   assert(parsed.success, 'the vshard groups of a committed config are valid');
   groups.set(section, parsed.data);

@@ -41,6 +41,7 @@ const operations: readonly FastPathOperation[] = [
   operation('upsert_object', 'UpsertError', UPSERT, { ...ofObject, hasChanges: true }),
 ];
 
+const FIRST_LETTER = 'crud.'.charCodeAt(0);
 const byName = new Map(operations.map((one) => [one.name.slice('crud.'.length), one]));
 
 function operation(
@@ -72,6 +73,8 @@ export function operationNamed(name: 'get' | Change): FastPathOperation {
 
 /** Returns the operation named by the MessagePack string at `at`, or undefined for any other function. */
 export function operationAt(bytes: Uint8Array, at: number): FastPathOperation | undefined {
+  // The calls of all other functions pass here too.
+  if (bytes[at + 1] !== FIRST_LETTER) return undefined;
   for (const one of operations) if (isSame(bytes, at, one.encodedName)) return one;
   return undefined;
 }

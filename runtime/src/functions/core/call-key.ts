@@ -26,6 +26,7 @@ function isTypedPart(part: unknown): part is TypedPart {
  * keys and ordered jobs are told apart by the bytes of their sharding key.
  */
 export function callKeyOf(given: unknown, fn: string): CallKey {
+  if (typeof given === 'string') return [given];
   const parts: readonly unknown[] = Array.isArray(given) ? given : [given];
   if (parts.length === 0) throw notAKey(given, fn);
   return parts.map((part) => {

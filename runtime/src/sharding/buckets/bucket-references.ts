@@ -24,7 +24,8 @@ export class BucketReferences {
   /** Decides when bucket transfers must pause for map calls (calls on all buckets), so that neither starves. */
   readonly #turns = new MoveTurns();
   readonly #clock: Clock;
-  readonly #writers = new Map<number, number>();
+  /** The number of write functions by bucket id. A `Map` would cost each mutation several cache misses. */
+  #writers = new Int32Array(0);
   readonly #readings = new Set<BucketReading>();
   /** The buckets that are about to be sent. No new write function may start for them. */
   readonly #closed = new Set<number>();
@@ -62,18 +63,24 @@ export class BucketReferences {
   }
 
   isWritten(id: number): boolean {
-    return (this.#writers.get(id) ?? 0) > 0;
+    return (this.#writers[id] ?? 0) > 0;
   }
 
   /** Registers a write function for the bucket, and returns a function that releases it. */
   write(id: number): () => void {
-    this.#writers.set(id, (this.#writers.get(id) ?? 0) + 1);
+    if (id >= this.#writers.length) this.#makeRoomFor(id);
+    (this.#writers[id] as number) += 1;
     return () => {
-      const left = (this.#writers.get(id) ?? 0) - 1;
-      // A count of 0 stays, because deleting it would make V8 rebuild the map every few calls.
-      this.#writers.set(id, Math.max(0, left));
+      const left = (this.#writers[id] as number) - 1;
+      this.#writers[id] = Math.max(0, left);
       if (left === 0) this.#tell();
     };
+  }
+
+  #makeRoomFor(id: number): void {
+    const writers = new Int32Array(2 * id + 1);
+    writers.set(this.#writers);
+    this.#writers = writers;
   }
 
   read(bucketId: number): BucketReading {

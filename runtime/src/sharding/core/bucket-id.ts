@@ -41,7 +41,11 @@ export function bucketOfCrc(crc: number, bucketCount: number): number {
 }
 
 export function strCrc32(parts: readonly ShardKeyPart[]): number {
-  return crcOf(parts, (part) => (part instanceof Uint8Array ? part : luaText(part)));
+  return crcOf(parts, asText);
+}
+
+function asText(part: ShardKeyPart): Uint8Array | string {
+  return typeof part === 'string' || part instanceof Uint8Array ? part : luaText(part);
 }
 
 export function mpCrc32(parts: readonly ShardKeyPart[]): number {

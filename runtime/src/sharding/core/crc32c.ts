@@ -1,3 +1,5 @@
+import { unitAt } from '../../net/core/msgpack/unit-at.ts';
+
 /** Updates the running CRC-32C `crc` with the bytes from `start` to `end`, without the initial and final inversion. */
 export function crc32c(crc: number, bytes: Uint8Array, start: number, end: number): number {
   let sum = crc;
@@ -12,9 +14,9 @@ const encoder = new TextEncoder();
  * bytes, so they are hashed without being copied to a buffer.
  */
 export function crc32cOfText(crc: number, text: string): number {
-  let sum = crc;
+  let sum = crc | 0;
   for (let at = 0; at < text.length; at++) {
-    const code = text.charCodeAt(at);
+    const code = unitAt(text, at);
     if (code >= 0x80) {
       const bytes = encoder.encode(text);
       return crc32c(crc, bytes, 0, bytes.length);

@@ -58,6 +58,8 @@ export class RouterRoutes {
   /** For each replica set, the earliest time at which it may be asked for its buckets again. */
   readonly #restsUntilMs = new Map<string, number>();
   readonly #wakeUp: WakeUp;
+  /** A group in `#wanted` that has been polled before. Every call wants its group, and most want the same. */
+  #lastWanted: string | undefined;
   #groups: VshardGroups | undefined;
   #topology: Topology | undefined;
 
@@ -79,10 +81,12 @@ export class RouterRoutes {
 
   /** Marks the group as in use, so that the next round polls its storages. */
   want(group: string): void {
+    if (group === this.#lastWanted) return;
     this.#wanted.add(group);
     // A group that has never been polled is polled at once, because its routes still come from the initial bucket
     // assignment, which may be long outdated.
-    if (!this.#lost.has(group)) this.#wakeUp.wake();
+    if (this.#lost.has(group)) this.#lastWanted = group;
+    else this.#wakeUp.wake();
   }
 
   /**
@@ -137,6 +141,7 @@ export class RouterRoutes {
     while (!signal.aborted) {
       const wanted = [...this.#wanted];
       this.#wanted.clear();
+      this.#lastWanted = undefined;
       await Promise.all(wanted.map((group) => this.discover(group)));
       const isSearching = wanted.some((group) => (this.of(group)?.unknownCount ?? 0) > 0);
       await clock.sleep(PAUSE_MS, signal).catch(() => undefined);

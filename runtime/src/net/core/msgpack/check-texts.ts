@@ -10,9 +10,10 @@ const strict = new TextDecoder('utf-8', { fatal: true });
 export function hasOnlyUtf8(bytes: Uint8Array, at: number, end: number): boolean {
   let position = at;
   while (position < end) {
-    const next = step(bytes, position);
-    if (isText(bytes[position] as number) && !isUtf8(bytes, contentAt(bytes, position), next))
-      return false;
+    const first = bytes[position] as number;
+    const isShortText = (first & 0xe0) === 0xa0;
+    const next = isShortText ? position + 1 + (first & 0x1f) : step(bytes, position);
+    if (isText(first) && !isUtf8(bytes, contentAt(bytes, position), next)) return false;
     position = next;
   }
   return true;

@@ -22,6 +22,8 @@ let used = 0;
 export function pooledCopy(bytes: Uint8Array, start: number, end: number): Uint8Array {
   const size = end - start;
   if (size <= IN_HEAP_BYTES) {
+    // The `slice` of a Buffer is a view.
+    if (bytes.constructor === Uint8Array) return bytes.slice(start, end);
     const copy = new Uint8Array(size);
     for (let at = 0; at < size; at++) copy[at] = bytes[start + at] as number;
     return copy;
