@@ -17,8 +17,18 @@ export interface SocketInside {
   _handle: { readonly fd: number } | null;
 }
 
+/** The sessions of dialed connections that have requests to send at the end of the tick. */
+const sending = new Set<ByteSession>();
+
+/** Sends the requests that wait for the end of the tick now, because the caller knows that its batch is complete. */
+export function sendWaitingRequests(): void {
+  for (const session of [...sending]) session.wake();
+}
+
 export class TcpConnection implements ByteConnection {
   socket: Socket;
+  /** Whether this process has dialed the connection, and so sends the requests. */
+  isDialed = false;
   #isLean: boolean;
   readonly #mayBePeer: ((socket: Socket) => boolean) | undefined;
   /** The error that broke the connection. */
@@ -105,8 +115,11 @@ export class TcpConnection implements ByteConnection {
   wakeSoon(): void {
     if (this.#isWaking) return;
     this.#isWaking = true;
+    const sender = this.isDialed ? this.#session : undefined;
+    if (sender !== undefined) sending.add(sender);
     setImmediate(() => {
       this.#isWaking = false;
+      if (sender !== undefined) sending.delete(sender);
       this.#session?.wake();
     });
   }

@@ -60,6 +60,7 @@ export class TcpDialer implements ByteDialer {
     // The cached address is dropped whenever a connection closes, because the name may now resolve to a different one.
     socket.on('close', () => this.#names.forget(host));
     const connection = new TcpConnection(socket, process.platform !== 'win32');
+    connection.isDialed = true;
     connection.start(session);
     return connection;
   }

@@ -39,6 +39,14 @@ describe('the HTTP listener', () => {
     assert.deepEqual((await text(socket)).match(/<.>/g), ['<a>', '<b>', '<c>']);
   });
 
+  it('keeps that order across batches', async (test) => {
+    const [, port] = await serve(test, await echoApp());
+    const bodies = Array.from({ length: 50 }, (_, at) => String(at));
+    const socket = connect(port, HOST);
+    socket.write(bodies.map((body) => post(body)).join('') + post('', 'connection: close\r\n'));
+    assert.deepEqual((await text(socket)).match(/(?<=<)\d+(?=>)/g), bodies);
+  });
+
   it('responds to a client that half-closes after its request', async (test) => {
     const [, port] = await serve(test, await echoApp());
     assert.match(await text(connect(port, HOST).end(post('a'))), /<a>$/);

@@ -8,9 +8,11 @@
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { Duplex } from 'node:stream';
 import type { FastifyInstance } from 'fastify';
+import { afterPromises } from '../../foundation/async/after-tick.ts';
 import type { Logger } from '../../foundation/logger.ts';
 import { nodeHttp } from '../../foundation/node/node-http.ts';
 import { timerMs } from '../../foundation/timer-delay.ts';
+import { sendWaitingRequests } from '../../net/adapters/tcp-connection.ts';
 import type { Tls } from '../../net/tls.ts';
 import { retirementOf } from '../http/app-retirement.ts';
 import { isForLender } from '../http/lent-routes.ts';
@@ -31,6 +33,8 @@ interface Arrived {
   readonly request: IncomingMessage;
   readonly response: ServerResponse;
 }
+
+const BATCH_REQUESTS = 16;
 
 export class HttpListener implements HttpPort {
   readonly #logger: Logger;
@@ -151,17 +155,22 @@ export class HttpListener implements HttpPort {
       served.requestCount--;
       this.#closeWhenIdle(served);
     });
-    if (this.#arrived.push({ served, request, response }) === 1) setImmediate(() => this.#route());
+    const count = this.#arrived.push({ served, request, response });
+    if (count === 1) setImmediate(() => this.#route());
+    else if (count === BATCH_REQUESTS) process.nextTick(() => this.#route());
   }
 
   /**
-   * Dispatches all requests that arrived in one event loop turn as a batch. Alternating between socket reads and route
+   * Dispatches the requests that arrived in one event loop turn in batches. Alternating between socket reads and route
    * handlers would keep evicting the handlers' code from the CPU caches. No request waits for later ones to arrive.
+   * The calls of a batch leave as soon as its handlers have made them, so that the storages work during the next batch.
    */
   #route(): void {
     const arrived = this.#arrived;
+    if (arrived.length === 0) return;
     this.#arrived = [];
     for (const { served, request, response } of arrived) served.app.routing(request, response);
+    void afterPromises().then(sendWaitingRequests);
   }
 
   #closeWhenIdle({ app, isRetired, requestCount }: Served): void {
