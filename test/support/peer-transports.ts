@@ -14,6 +14,7 @@ import { buildHttpApp } from '../../runtime/src/server/http/http-app.ts';
 import { internalRoutes } from '../../runtime/src/server/http/internal-routes.ts';
 import { IprotoServer } from '../../runtime/src/server/iproto/iproto-server.ts';
 import { usersOf } from '../../runtime/src/server/iproto/iproto-users.ts';
+import { servedBy } from '../../runtime/src/server/iproto/procedures.ts';
 import { failureLog } from '../../runtime/src/test-doubles/failure-log.ts';
 import { identifyByHeader } from '../../runtime/src/test-doubles/protocol/identify-by-header.ts';
 import { ReferenceIprotoStorage } from '../../runtime/src/test-doubles/reference-engine/reference-iproto-storage.ts';
@@ -59,7 +60,7 @@ export const overPeerConnections: PeersSetUp = {
       failures: failureLog(logger),
       storage: new ReferenceIprotoStorage(),
       listener: new IprotoListener({ host, port, logger }),
-      call: async () => undefined,
+      procedureOf: servedBy(async () => undefined),
       callInternally: calls(handlers).start,
       users: usersOf({ clusterCookie: 'same', guestAccess: 'none' }),
       instance: { uuid: 'i', replicaSetUuid: 'r', id: 1 },

@@ -4,7 +4,7 @@ import { afterEach, beforeEach, describe, it } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
 import { ClusterError, type ErrorCode } from '../foundation/errors.ts';
 import { ReturnedValues } from '../net/core/iproto/call-result.ts';
-import type { CallFunction } from '../server/iproto/iproto-context.ts';
+import type { CallFunction } from '../server/iproto/procedures.ts';
 import { ClientWorld } from '../test-doubles/protocol/client-world.ts';
 import { runUntil } from '../test-doubles/simulated/run-clock.ts';
 import type { CallKind } from './judge-outcome.ts';

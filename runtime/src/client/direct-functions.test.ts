@@ -1,10 +1,15 @@
 /** Tests where a client with `directFunctions` sends a call, and what it does if the leader cannot run it. */
 import assert from 'node:assert/strict';
 import { it, type TestContext } from 'node:test';
+import { completeWith } from '../foundation/async/completion.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import type { FunctionCall } from '../functions/router/function-call.ts';
 import { encode } from '../net/core/msgpack/encode.ts';
-import { withFunctionRoutes, withFunctions } from '../server/iproto/function-calls.ts';
+import {
+  type CallableFunctions,
+  withFunctionRoutes,
+  withFunctions,
+} from '../server/iproto/function-calls.ts';
 import { ClientWorld } from '../test-doubles/protocol/client-world.ts';
 import { SeededRandom } from '../testing/seeded-random.ts';
 import { ClientWatches } from './client-watches.ts';
@@ -36,8 +41,12 @@ async function start(t: TestContext) {
       return address === 'leader' ? state.atLeader() : encode(address);
     };
     const find = (role: string) => (role === 'r' ? { kind: 'mutation' } : undefined);
-    const router = { find, call, release: () => undefined };
-    await world.serve(address, withFunctions(router, clock, withRoutes));
+    const router: CallableFunctions = {
+      find,
+      start: (given, done) => completeWith(call(given), done),
+      release: () => undefined,
+    };
+    await world.serve(address, withRoutes, (others) => withFunctions(router, clock, others));
   }
   const routes = new DirectRoutes(calls, world.dialing, { rows: false, functions: true });
   t.after(() => {

@@ -9,7 +9,7 @@ import type { Capabilities } from '../contract/shared-capabilities.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import type { InternalHandler, InternalHandlers, Peers } from '../net/peers.ts';
 import { rpcMethods } from '../roles/peer-methods.ts';
-import type { CallFunction } from '../server/iproto/iproto-context.ts';
+import type { CallFunction } from '../server/iproto/procedures.ts';
 import { bucketMethods } from '../sharding/peer-methods.ts';
 import { openTelemetry } from './libraries.ts';
 

@@ -13,6 +13,7 @@ import { InternalCalls } from '../net/internal-calls.ts';
 import type { Peers } from '../net/peers.ts';
 import { IprotoServer } from '../server/iproto/iproto-server.ts';
 import { usersOf } from '../server/iproto/iproto-users.ts';
+import { servedBy } from '../server/iproto/procedures.ts';
 import type { Disk } from '../storage/disk.ts';
 import { capableWhile } from '../test-doubles/capabilities.ts';
 import { failureLog } from '../test-doubles/failure-log.ts';
@@ -144,7 +145,7 @@ class Pair implements AsyncDisposable {
       failures: failureLog(),
       listener: this.#network.host('leader'),
       storage: leader.requests,
-      call: () => assert.fail('a follower calls no function'),
+      procedureOf: servedBy(() => assert.fail('a follower calls no function')),
       callInternally: calls.start,
       ...(old !== 'leader' && { pulls: serveCompactPulls(leader.pulls, calls) }),
       ...(replyBytes !== undefined && { limits: { replyBytes } }),

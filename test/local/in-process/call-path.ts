@@ -130,10 +130,10 @@ function isSocket(descriptor: number): boolean {
 
 /**
  * The most that the client, the router and the leader may make together for a thousand calls. Each call has one promise
- * in the client, four in the router's handler of CALL, and none in the leader. One more of anything for each call exceeds
+ * in the client, and none in the router or the leader. One more of anything for each call exceeds
  * a ceiling, and the instances' background work does not.
  */
-const PIPELINED = { together: 100, promises: 5999, timers: 300, writes: 300 };
+const PIPELINED = { together: 100, promises: 1999, timers: 300, writes: 300 };
 const CEILINGS = [
   { name: 'read', where: 'another', ...PIPELINED },
   { name: 'add', where: 'another', ...PIPELINED },

@@ -40,3 +40,22 @@ export class Restating<T> implements Completion<T> {
     this.#done.reject(this.#restate(error));
   }
 }
+
+/** Passes an end on to `done`, and replaces a value with the result of `map`, which must not throw. */
+export class Mapping<From, To> implements Completion<From> {
+  readonly #done: Completion<To>;
+  readonly #map: (value: From) => To;
+
+  constructor(done: Completion<To>, map: (value: From) => To) {
+    this.#done = done;
+    this.#map = map;
+  }
+
+  resolve(value: From): void {
+    this.#done.resolve(this.#map(value));
+  }
+
+  reject(error: unknown): void {
+    this.#done.reject(error);
+  }
+}

@@ -5,7 +5,7 @@
 import type { Topology } from '../../contract/cluster-config.ts';
 import { rejectRounded } from '../../contract/parsing/rounded-numbers.ts';
 import { isOwnError } from '../../foundation/app-error.ts';
-import { promised } from '../../foundation/async/completion.ts';
+import { type Completion, completeWith, promised } from '../../foundation/async/completion.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import type { Random } from '../../foundation/random.ts';
@@ -64,11 +64,13 @@ export interface JobWaits {
 
 export class FunctionRouter {
   readonly #options: FunctionRouterOptions;
-  readonly #groups = new WeakMap<Topology, Map<string, readonly string[]>>();
+  /** The groups of each role, as of `#topology`. */
+  readonly #groups = new Map<string, readonly string[]>();
   readonly #plans = new WeakMap<AnyFunction, CallPlan>();
   readonly #budgets: FunctionBudgets;
   readonly #keyed: KeyedServices;
   readonly #spread: SpreadReads;
+  #topology: Topology | undefined;
 
   constructor(options: FunctionRouterOptions) {
     const { router, releases, clock, versions } = options;
@@ -102,18 +104,26 @@ export class FunctionRouter {
 
   /** Resolves with the result in MessagePack. `defined` is for a function of the runtime, which no role lists. */
   call(call: FunctionCall, defined?: AnyFunction): Promise<Uint8Array> {
+    return promised((done) => this.start(call, done, defined));
+  }
+
+  /** Like `call`, without a promise. It never throws. */
+  start(call: FunctionCall, done: Completion<Uint8Array>, defined?: AnyFunction): void {
     let definition = defined;
     try {
       definition ??= this.find(call.role, call.name) ?? this.#unknown(call);
       rejectRounded(definition.input, call.input);
       const planned = this.#planned(call, definition);
-      if (definition.kind === 'queryAll') return this.#spread.queryAll(planned);
+      if (definition.kind === 'queryAll') return completeWith(this.#spread.queryAll(planned), done);
       const keyed = new KeyedCall(planned, this.#keyed);
-      return definition.kind === 'mutation' ? this.#mutate(keyed) : this.#query(keyed);
+      const special =
+        definition.kind === 'mutation' ? this.#waiting(keyed) : this.#spreading(keyed);
+      if (special === undefined) keyed.send(done);
+      else completeWith(special, done);
     } catch (error) {
       const mayHaveRun = definition?.kind === 'mutation' && call.attempt?.isRepeat === true;
-      return this.#blame(call, definition, error).then((cause) =>
-        Promise.reject(failureOf(call, mayHaveRun, cause)),
+      void this.#blame(call, definition, error).then((cause) =>
+        done.reject(failureOf(call, mayHaveRun, cause)),
       );
     }
   }
@@ -170,18 +180,22 @@ export class FunctionRouter {
     });
   }
 
-  #query(keyed: KeyedCall): Promise<Uint8Array> {
+  /** Starts a query that may go to a follower, or whose result the router checks. Returns undefined for any other. */
+  #spreading(keyed: KeyedCall): Promise<Uint8Array> | undefined {
     const { definition } = keyed.plan;
     const prefersReplica = definition.preferReplica === true && keyed.call.needsLeader !== true;
     const checksResult = definition.output !== undefined && !this.#keyed.storagesCheck();
-    if (!prefersReplica && !checksResult) return send(keyed);
+    if (!prefersReplica && !checksResult) return undefined;
     return this.#spread.query(keyed, { prefersReplica, checksResult }) as Promise<Uint8Array>;
   }
 
-  /** A wait begins after the retries have ended, so none of its errors can send the mutation again. */
-  #mutate(keyed: KeyedCall): Promise<Uint8Array> {
+  /**
+   * Starts a mutation that has the option `waitFor`, and returns undefined for any other. A wait begins after the retries
+   * have ended, so none of its errors can send the mutation again.
+   */
+  #waiting(keyed: KeyedCall): Promise<Uint8Array> | undefined {
     const waitFor = keyed.call.options?.waitFor;
-    if (waitFor == null) return send(keyed);
+    if (waitFor == null) return undefined;
     return waitFor === 'copies' ? this.#sendAndCopy(keyed) : this.#sendAndWait(keyed);
   }
 
@@ -237,21 +251,14 @@ export class FunctionRouter {
 
   /** Returns the one vshard group whose replica sets run a role, and throws if there is not exactly one. */
   groupOf(role: string): string {
-    const topology = this.#options.topology();
-    let known = this.#groups.get(topology);
-    if (known === undefined) {
-      known = new Map<string, readonly string[]>();
-      this.#groups.set(topology, known);
-    }
-    const cached = known.get(role);
-    const groups = cached ?? this.#groupsWith(topology, role);
+    const groups = this.groupsOf(role);
     const group = groups[0];
     if (group === undefined) {
-      if (Object.keys(topology.replicasets).length === 0) throw new ClusterError('NOT_READY');
+      const { replicasets } = this.#options.topology();
+      if (Object.keys(replicasets).length === 0) throw new ClusterError('NOT_READY');
       const message = `No replica set runs the role "${role}". Enable it on the storages.`;
       throw new ClusterError('ROLE_UNKNOWN', { message });
     }
-    if (cached === undefined) known.set(role, groups);
     if (groups.length === 1) return group;
     throw new ClusterError('REQUEST_INVALID', {
       field: 'group',
@@ -262,9 +269,14 @@ export class FunctionRouter {
   /** Returns the vshard groups whose replica sets run a role. */
   groupsOf(role: string): readonly string[] {
     const topology = this.#options.topology();
-    const known = this.#groups.get(topology) ?? new Map<string, readonly string[]>();
-    const groups = known.get(role) ?? this.#groupsWith(topology, role);
-    if (groups.length > 0) this.#groups.set(topology, known.set(role, groups));
+    if (topology !== this.#topology) {
+      this.#groups.clear();
+      this.#topology = topology;
+    }
+    const known = this.#groups.get(role);
+    if (known !== undefined) return known;
+    const groups = this.#groupsWith(topology, role);
+    if (groups.length > 0) this.#groups.set(role, groups);
     return groups;
   }
 

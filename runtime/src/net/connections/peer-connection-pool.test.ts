@@ -7,6 +7,7 @@ import { silentLogger } from '../../foundation/logger.ts';
 import type { IprotoLimits } from '../../server/iproto/iproto-context.ts';
 import { IprotoServer } from '../../server/iproto/iproto-server.ts';
 import { usersOf } from '../../server/iproto/iproto-users.ts';
+import { servedBy } from '../../server/iproto/procedures.ts';
 import { failureLog } from '../../test-doubles/failure-log.ts';
 import { ReferenceIprotoStorage } from '../../test-doubles/reference-engine/reference-iproto-storage.ts';
 import { MemoryNetwork } from '../../test-doubles/simulated/memory-network.ts';
@@ -36,7 +37,7 @@ async function start(limits: Partial<IprotoLimits> = {}): Promise<World> {
     logger: silentLogger,
     listener: network.host('a'),
     storage: new ReferenceIprotoStorage(),
-    call: () => assert.fail('peers call no functions of clients'),
+    procedureOf: servedBy(() => assert.fail('peers call no functions of clients')),
     callInternally: (method, _body, responder) => {
       const answer = new EncodedValue(encodeInternal({ ok: true, value: 'answered' }).slice());
       if (method === 'slow') void clock.sleep(100).then(() => responder.respond(answer));

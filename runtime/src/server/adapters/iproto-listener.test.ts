@@ -19,6 +19,7 @@ import { ReferenceIprotoStorage } from '../../test-doubles/reference-engine/refe
 import { SeededRandom } from '../../testing/seeded-random.ts';
 import { IprotoServer } from '../iproto/iproto-server.ts';
 import { usersOf } from '../iproto/iproto-users.ts';
+import { servedBy } from '../iproto/procedures.ts';
 import { IprotoListener } from './iproto-listener.ts';
 
 const SPACE = 512;
@@ -39,7 +40,7 @@ async function start(lean: boolean, text = 'x'): Promise<Started> {
     failures: failureLog(),
     storage,
     listener: new IprotoListener({ host: '127.0.0.1', port: 0, logger: silentLogger, lean }),
-    call: async (_name, args) => args,
+    procedureOf: servedBy(async (_name, args) => args),
     users: usersOf({ clusterCookie: 'secret', guestAccess: 'write' }),
     instance: { uuid: 'i', replicaSetUuid: 'r', id: 1 },
     logger: silentLogger,

@@ -31,6 +31,7 @@ import { SeededRandom } from '../../testing/seeded-random.ts';
 import { SimulatedClock } from '../../testing/simulated-clock.ts';
 import { IprotoServer } from './iproto-server.ts';
 import { usersOf } from './iproto-users.ts';
+import { servedBy } from './procedures.ts';
 
 const SPACE = 512;
 const KEYS = 40;
@@ -115,7 +116,7 @@ async function connect(storage: IprotoStorage): Promise<MemoryConnection> {
     listener,
     clock: new SimulatedClock(),
     logger: silentLogger,
-    call: async () => undefined,
+    procedureOf: servedBy(async () => undefined),
     users: usersOf({ clusterCookie: 'secret', guestAccess: 'write' }),
     instance: { uuid: 'the-instance', replicaSetUuid: 'the-set', id: 1 },
   });

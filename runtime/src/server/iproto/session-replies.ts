@@ -16,7 +16,7 @@ export interface SessionReplies extends FastPathCaller {
   hasStack: boolean;
   /** True for a peer connection from another instance. */
   isLink: boolean;
-  /** True while the session executes the requests of a read from its socket. */
+  /** True while the session executes requests, so a reply may be half written. */
   readonly isWorking: boolean;
   readonly mayBePeer: boolean;
   readonly salt: Uint8Array;

@@ -3,7 +3,7 @@ import { it } from 'node:test';
 import { PeerError } from '../../net/peers.ts';
 import { STREAM_CALLS } from '../../streams/core/consumer-protocol.ts';
 import type { StreamRouter } from '../../streams/stream-router.ts';
-import type { Caller } from './iproto-context.ts';
+import type { Caller } from './procedures.ts';
 import { withStreams } from './stream-calls.ts';
 
 it('a stream call that cannot reach a leader fails with a code that says whether it was sent', async () => {

@@ -10,7 +10,7 @@ import {
 } from '../../streams/core/consumer-protocol.ts';
 import { readHandle, readStream } from '../../streams/stream-consumers.ts';
 import type { StreamRouter } from '../../streams/stream-router.ts';
-import type { Caller, CallFunction } from './iproto-context.ts';
+import type { Caller, CallFunction } from './procedures.ts';
 
 /** Returns a call handler that serves the stream functions, and delegates all other calls to `next`. */
 export function withStreams(router: StreamRouter, next: CallFunction): CallFunction {

@@ -13,7 +13,7 @@ import type { TubeRouter } from '../../jobs/tubes/tube-router.ts';
 import { decode } from '../../net/core/msgpack/decode.ts';
 import { encode } from '../../net/core/msgpack/encode.ts';
 import type { EncodedValue } from '../../net/core/values/encoded-value.ts';
-import type { Caller, CallFunction } from './iproto-context.ts';
+import type { Caller, CallFunction } from './procedures.ts';
 
 export interface TubeCallsOptions {
   readonly tubes: TubeRouter;

@@ -16,8 +16,8 @@ import type { Watch, Watches, WatchUpdate } from '../../live/watch.ts';
 import { errorToSend } from '../../net/core/internal-codec.ts';
 import { asClusterError } from '../../net/internal-calls.ts';
 import type { FailureLog } from '../../roles/failure-log.ts';
-import type { Caller, CallFunction } from './iproto-context.ts';
 import { splitProcedure } from './procedure-names.ts';
+import type { Caller, CallFunction } from './procedures.ts';
 import { publicError } from './public-error.ts';
 
 export interface WatchCallsOptions {

@@ -6,6 +6,7 @@ import type { Value } from '../../net/core/values/values.ts';
 import { RequestStorage } from '../../replication/access/request-storage.ts';
 import { IprotoServer } from '../../server/iproto/iproto-server.ts';
 import { usersOf } from '../../server/iproto/iproto-users.ts';
+import { servedBy } from '../../server/iproto/procedures.ts';
 import type { Transaction } from '../../storage/core/engine.ts';
 import { MemoryEngine } from '../../storage/core/memory/memory-engine.ts';
 import type { SeededRandom } from '../../testing/seeded-random.ts';
@@ -126,7 +127,7 @@ export class World {
       listener: this.#listener,
       clock: this.#clock,
       logger: silentLogger,
-      call: async () => [1],
+      procedureOf: servedBy(async () => [1]),
       users: usersOf({ clusterCookie: 'secret', guestAccess: 'write' }),
       instance: { uuid: 'the-instance', replicaSetUuid: 'the-set', id: 1 },
     });

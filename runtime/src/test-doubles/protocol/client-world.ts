@@ -8,9 +8,10 @@ import { ClusterError } from '../../foundation/errors.ts';
 import { silentLogger } from '../../foundation/logger.ts';
 import { ReturnedValues } from '../../net/core/iproto/call-result.ts';
 import { feature } from '../../net/core/iproto/protocol.ts';
-import type { CallFunction } from '../../server/iproto/iproto-context.ts';
 import { IprotoServer } from '../../server/iproto/iproto-server.ts';
 import { usersOf } from '../../server/iproto/iproto-users.ts';
+import type { CallFunction } from '../../server/iproto/procedures.ts';
+import { type ProcedureOf, servedBy } from '../../server/iproto/procedures.ts';
 import { SimulatedClock } from '../../testing/simulated-clock.ts';
 import { failureLog } from '../failure-log.ts';
 import { ReferenceIprotoStorage } from '../reference-engine/reference-iproto-storage.ts';
@@ -37,20 +38,22 @@ export class ClientWorld {
     this.calls = new Calls(this.endpoints, clock, 5000);
   }
 
-  /** Starts a server that runs `run` for every call, whatever the function name. */
+  /** Starts a server that runs `run` for every call, whatever the function name, unless `around` has a procedure for it. */
   async serve(
     address: string,
     run: CallFunction = async () => new ReturnedValues(address, null),
+    around = (others: ProcedureOf): ProcedureOf => others,
   ): Promise<IprotoServer> {
+    const served = around(servedBy(run));
     const server = new IprotoServer({
       failures: failureLog(),
       storage: new ReferenceIprotoStorage(),
       listener: this.network.host(address),
       clock: this.clock,
       logger: silentLogger,
-      call: (...args) => {
+      procedureOf: (name) => {
         this.called.push(address);
-        return run(...args);
+        return served(name);
       },
       queries: () => this.queries,
       users: usersOf({ clusterCookie: 'secret', guestAccess: 'write' }),

@@ -4,9 +4,10 @@ import type { FailedLogins } from '../../auth/failed-logins.ts';
 import { silentLogger } from '../../foundation/logger.ts';
 import { key, requestType } from '../../net/core/iproto/protocol.ts';
 import type { Value } from '../../net/core/values/values.ts';
-import type { CallFunction, IprotoLimits } from '../../server/iproto/iproto-context.ts';
+import type { IprotoLimits } from '../../server/iproto/iproto-context.ts';
 import { IprotoServer } from '../../server/iproto/iproto-server.ts';
 import { usersOf } from '../../server/iproto/iproto-users.ts';
+import { type CallFunction, type ProcedureOf, servedBy } from '../../server/iproto/procedures.ts';
 import { SimulatedClock } from '../../testing/simulated-clock.ts';
 import { failureLog } from '../failure-log.ts';
 import { ReferenceIprotoStorage } from '../reference-engine/reference-iproto-storage.ts';
@@ -23,6 +24,8 @@ interface World {
 
 interface WorldOptions {
   readonly call?: CallFunction;
+  /** Takes the place of `call`. */
+  readonly procedureOf?: ProcedureOf;
   readonly limits?: Partial<IprotoLimits>;
   readonly guestMay?: boolean;
   readonly failures?: FailedLogins;
@@ -50,7 +53,7 @@ export async function world(options: WorldOptions = {}): Promise<World> {
     listener,
     clock,
     logger: silentLogger,
-    call: options.call ?? (async () => undefined),
+    procedureOf: options.procedureOf ?? servedBy(options.call ?? (async () => undefined)),
     users: usersOf({ clusterCookie: 'secret', guestAccess, failures: options.failures }),
     instance: { uuid: 'the-instance', replicaSetUuid: 'the-set', id: 1 },
     ...(options.limits === undefined ? {} : { limits: options.limits }),

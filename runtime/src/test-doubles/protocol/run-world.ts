@@ -16,6 +16,7 @@ import { RequestStorage, type RowAccess } from '../../replication/access/request
 import type { IprotoLimits } from '../../server/iproto/iproto-context.ts';
 import { IprotoServer, type IprotoServerOptions } from '../../server/iproto/iproto-server.ts';
 import type { SessionUser } from '../../server/iproto/iproto-users.ts';
+import { servedBy } from '../../server/iproto/procedures.ts';
 import {
   BUCKET_SPACE,
   bucketFormat,
@@ -189,7 +190,7 @@ export function serve(
   const server = new IprotoServer({
     ...{ storage, listener, failures: failureLog(), logger: silentLogger },
     clock: new SimulatedClock(),
-    call: async () => undefined,
+    procedureOf: servedBy(async () => undefined),
     users: { guest: user, authenticate: () => undefined, failed: () => undefined },
     instance: { uuid: 'the-instance', replicaSetUuid: 'the-set', id: 1 },
     ...options,

@@ -25,6 +25,7 @@ export class OwnResult {
 /** Returns the list of values for a CALL reply. Throws if one of them cannot be encoded. */
 export function callResult(result: unknown): readonly Value[] {
   if (result instanceof OwnResult) return result.values;
+  if (result instanceof EncodedValue) return [result];
   if (result instanceof ReturnedValues)
     return result.values.map((value) => storable(value, 'result'));
   return result === undefined ? [] : [storable(result, 'result')];
