@@ -6,7 +6,12 @@
 import { randomBytes } from 'node:crypto';
 import { after, before, describe } from 'node:test';
 import { describeApply } from './kubernetes-api-apply.ts';
-import { buildContext, type ContractContext, eventually } from './kubernetes-api-context.ts';
+import {
+  buildContext,
+  type ContractContext,
+  eventually,
+  WIDGETS,
+} from './kubernetes-api-context.ts';
 import { describeCustomResources } from './kubernetes-api-custom-resources.ts';
 import { describeDeletion } from './kubernetes-api-deletion.ts';
 import { describeReads } from './kubernetes-api-reads.ts';
@@ -39,10 +44,13 @@ export function describeKubernetesApi(
       await context.ok('POST', '/api/v1/namespaces', { metadata: { name: namespace } });
       await removeDefinition(context);
       await context.ok('POST', DEFINITIONS, WIDGET_DEFINITION);
-      await eventually('the definition is served', async () => {
-        const { code } = await context.request('GET', context.widgets());
-        return code === 200;
-      });
+      // A real server starts to serve a resource, and to list it in discovery, in either order.
+      for (const path of [context.widgets(), WIDGETS]) {
+        await eventually(`${path} is served`, async () => {
+          const { code } = await context.request('GET', path);
+          return code === 200;
+        });
+      }
     });
     after(async () => {
       await removeDefinition(context);
