@@ -207,6 +207,28 @@ describe('a peer connection', () => {
     assert.deepEqual([outcomes.lastIndexOf('unknown'), outcomes.indexOf('not-sent')], [127, 128]);
   });
 
+  it('sends calls that come one at a time at once, and batches again after a burst', () => {
+    const world = new World();
+    world.links.to('peer');
+    world.last.greet();
+    /** Makes `count` calls in one tick, and returns the sizes of the writes before and at its end. */
+    const tick = (count: number): number[][] => {
+      const { writes } = world.last;
+      const taken = (): number[] => writes.splice(0).map(({ length }) => length);
+      taken();
+      for (let made = 0; made < count; made++) world.ask(100);
+      const before = taken();
+      world.last.turn();
+      world.last.answer(count);
+      return [before, taken()];
+    };
+    for (let made = 0; made < 7; made++) assert.deepEqual(tick(1), [[], [1]]);
+    assert.deepEqual(tick(1), [[1], []]);
+    assert.deepEqual(tick(5), [[1], [4]]);
+    assert.deepEqual(tick(5), [[], [5]]);
+    assert.deepEqual(tick(1), [[], [1]]);
+  });
+
   it('merges calls into a request until another request is made or a batch is full', () => {
     const world = new World();
     const connection = world.links.to('peer');
