@@ -27,7 +27,7 @@ async function calling() {
       if (name === 'throws late') throw new Error('It failed after its end.');
     },
   });
-  return { ...(await world({ procedureOf })), endAll };
+  return { ...(await world({ procedureOf })), open, endAll };
 }
 
 describe('a call', () => {
@@ -49,6 +49,22 @@ describe('a call', () => {
     connection.give(call(1, 'wait'));
     listener.connect().give(call(1, 'end'));
     assert.deepEqual(summary(connection.take()), [[1, ['waited']]]);
+  });
+
+  it('that ends later waits for the end of the tick only while another is in flight', async () => {
+    const { connection, open } = await calling();
+    connection.give(call(1, 'wait'), call(2, 'wait'), call(3, 'wait'));
+    open[0]!.resolve('first');
+    assert.equal(connection.writes, 0);
+    connection.turn();
+    assert.deepEqual(summary(connection.take()), [[1, ['first']]]);
+    open[1]!.resolve('second');
+    open[2]!.resolve('third');
+    assert.equal(connection.writes, 2);
+    assert.deepEqual(summary(connection.take()), [
+      [2, ['second']],
+      [3, ['third']],
+    ]);
   });
 
   for (const isQueued of [false, true])
