@@ -70,7 +70,7 @@ function callOf({ role, name, definition }: ServedFunction, request: FastifyRequ
   const fn = `${role}.${name}`;
   if (grants?.mayExecute(fn) === false)
     throw new ClusterError('FORBIDDEN', { message: executeDenied(fn, user).message });
-  const { timeout, group, waitFor } = parseBody(querySchema, request.query);
+  const { timeout, group, waitFor } = parseBody(querySchema, request.query, 'query string');
   // A query ignores `Idempotency-Key` instead of rejecting it, because some HTTP clients send it with every POST.
   const header = definition.kind === 'mutation' ? request.headers['idempotency-key'] : undefined;
   const options = {
