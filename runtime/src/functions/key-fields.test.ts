@@ -48,6 +48,8 @@ describe('a by that names fields', () => {
       [input, 'ID', /the field "ID", which the input lacks; did you mean "id"\?/],
       [input.strict(), ['id', 'constructor'], /"constructor", which the input lacks/],
       [input.partial(), 'id', /"id", which is optional/],
+      [z.object({ id: z.string().nullable() }), 'id', /"id", which is nullable/],
+      [z.object({ owner: input }), 'owner', /"owner", which is an object.* as a function/],
       [z.string(), 'id', /not an object.* "by: \(input\) => input"/],
       [undefined, 'id', /there is no "input"/],
       [input, [], /a list of field names/],

@@ -46,8 +46,9 @@ export class KeyScope {
     for (let at = 0; at < keyFields.length; at++) {
       const format = stored.definition.format[keyFields[at] as number];
       if (format === undefined || canHold(format, call.key[at])) continue;
+      const order = keyFields.length > 1 ? this.#orderAdvice() : '';
       throw this.#wrongKey(
-        `the field ${format.name} of "${name}" is of type ${format.type}. ${AS_STORED}`,
+        `the field ${format.name} of "${name}" is of type ${format.type}. ${order}${AS_STORED}`,
       );
     }
     // The call was routed to its bucket by the default sharding function. The other sharding function computes the same
@@ -117,7 +118,12 @@ export class KeyScope {
     const value = type === 'uuid' && typeof plain === 'string' ? plain.toLowerCase() : plain;
     if (isSamePart(value, own)) return;
     const row = `a row of "${this.#layout.name}" whose ${name} is ${showValue(value)}`;
-    throw this.#wrongKey(`touches ${row}. ${ONE_KEY}`);
+    const isOtherPart = this.call.key.some((part) => isSamePart(value, part));
+    throw this.#wrongKey(`touches ${row}. ${isOtherPart ? this.#orderAdvice() : ''}${ONE_KEY}`);
+  }
+
+  #orderAdvice(): string {
+    return `Check that "by" lists the key in the space's order (${this.#layout.stored.sharding.key.join(', ')}). `;
   }
 
   #wrongKey(what: string): ClusterError {

@@ -104,6 +104,22 @@ describe('the transaction of a function', () => {
     }
   });
 
+  it('names the order of a sharding key whose parts are swapped', async () => {
+    const seats = defineSpace({
+      name: 'seat',
+      fields: { hall: 'string', row: 'string', number: 'unsigned' },
+      primaryKey: ['hall', 'row', 'number'],
+      shardingKey: ['hall', 'row', 'number'],
+    });
+    await createSpace(storage, seats);
+    const book = (tx: Transaction) => tx(seats).insert({ hall: 'east', row: 'f', number: 1 });
+    const order = /the space's order \(hall, row, number\)/;
+    await assert.rejects(run(['f', 'east', 1], book), order);
+    await assert.rejects(run(['east', 1, 'f'], book), order);
+    await assert.rejects(run(['west', 'f', 1], book), /"east"\. That row may be/);
+    await run(['east', 'f', 1], book);
+  });
+
   it('keeps a row from moving to another key', async () => {
     await assert.rejects(
       run([ANN], (tx) => tx(tickets).update(1, [['=', 'owner', BEN]])),

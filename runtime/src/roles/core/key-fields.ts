@@ -10,6 +10,7 @@ type Fields = Readonly<Record<string, unknown>>;
 /** The symbol is registered, because a project's command-line tool and its application may each load this module. */
 const FIELDS = Symbol.for('tonearm.keyFields');
 const NO_OBJECTS = ['array', 'bigint', 'boolean', 'enum', 'literal', 'number', 'string', 'tuple'];
+const NO_KEYS = ['map', 'object', 'record', 'set'];
 
 export const NAMES_INSTEAD = 'or in its place a field name or a list of field names';
 
@@ -63,10 +64,16 @@ export function faultOfKeyFields({
 }
 
 function faultOfField(name: string, { shape, catchall }: z.core.$ZodObjectDef): string | undefined {
-  if (Object.hasOwn(shape, name))
-    return shape[name]?._zod.optout === 'optional'
-      ? 'which is optional, but every call needs a sharding key'
-      : undefined;
+  if (Object.hasOwn(shape, name)) return faultOfSchema(shape[name]?._zod);
   const keepsOthers = catchall !== undefined && catchall._zod.def.type !== 'never';
   return keepsOthers ? undefined : `which the input lacks${didYouMean(name, Object.keys(shape))}`;
+}
+
+function faultOfSchema(field: z.core.$ZodType['_zod'] | undefined): string | undefined {
+  const type = field?.def.type ?? '';
+  if (field?.optout === 'optional' || type === 'nullable')
+    return `which is ${type === 'nullable' ? type : 'optional'}, but every call needs a sharding key`;
+  return NO_KEYS.includes(type)
+    ? 'which is an object. To use a value inside it, write "by" as a function that returns that value'
+    : undefined;
 }
