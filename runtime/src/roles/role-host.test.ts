@@ -4,6 +4,7 @@ import { z } from 'zod';
 import { ClusterError } from '../foundation/errors.ts';
 import { silentLogger } from '../foundation/logger.ts';
 import { SimulatedClock } from '../testing/simulated-clock.ts';
+import { query } from './api/define-function.ts';
 import { type AnyRole, defineRole } from './api/define-role.ts';
 import type { RoleContext } from './api/role-context.ts';
 import { APPLIED_LIMIT_MS, appliedHere } from './applied-here.ts';
@@ -208,6 +209,17 @@ describe('RoleHost', () => {
     const one = validate(['three']);
     await clock.advance(5000);
     assert.equal(await one, undefined);
+  });
+
+  it('suggests the mutation or query that was meant, if its role runs elsewhere', () => {
+    const functions = { checkout: query({ input: z.string(), by: (id) => id, run: () => 1 }) };
+    const host = hostOf([recorder('vshard-storage', []), defineRole({ name: 'r', functions })]);
+    assert.throws(() => host.rpcFunction('r', 'chekout'), {
+      code: 'ROLE_UNKNOWN',
+      message: /Did you mean its function "checkout"\?$/,
+    });
+    for (const fn of ['checkout', 'query.checkout', 'other'])
+      assert.throws(() => host.rpcFunction('r', fn), { message: /on this instance\.$/ });
   });
 
   it('exposes the functions of running roles only', async () => {

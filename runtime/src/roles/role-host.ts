@@ -19,6 +19,7 @@ import type { Clock } from '../foundation/clock.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import { runNamed } from '../foundation/guards/running-code.ts';
 import type { Logger } from '../foundation/logger.ts';
+import { suggest } from '../foundation/suggest.ts';
 import { markOrigin } from '../net/core/remote-stack.ts';
 import { PeerError } from '../net/peers.ts';
 import type { AnyRole, RoleDefinition, RoleFunction, RoleOptions } from './api/define-role.ts';
@@ -275,8 +276,11 @@ export class RoleHost {
     const role = this.resolve(name);
     const running = this.#running.get(role);
     if (running === undefined) {
+      const meant = suggest(fn, Object.keys(this.#roles.get(role)?.functions ?? {}));
+      const hint =
+        meant === undefined || meant === fn ? '' : ` Did you mean its function "${meant}"?`;
       throw new ClusterError('ROLE_UNKNOWN', {
-        message: `Role "${role}" does not run on this instance.`,
+        message: `Role "${role}" does not run on this instance.${hint}`,
       });
     }
     const known = running.calls[mode].get(fn);
