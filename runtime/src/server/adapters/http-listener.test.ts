@@ -1,12 +1,13 @@
 /** Tests the listener over real sockets, with pipelined requests and clients that disconnect early. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { connect } from 'node:net';
+import { connect, Socket } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { describe, it, type TestContext } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import fastify, { type FastifyInstance } from 'fastify';
 import { silentLogger } from '../../foundation/logger.ts';
+import { TcpConnection } from '../../net/adapters/tcp-connection.ts';
 import { HttpListener } from './http-listener.ts';
 
 const HOST = '127.0.0.1';
@@ -45,6 +46,27 @@ describe('the HTTP listener', () => {
     const socket = connect(port, HOST);
     socket.write(bodies.map((body) => post(body)).join('') + post('', 'connection: close\r\n'));
     assert.deepEqual((await text(socket)).match(/(?<=<)\d+(?=>)/g), bodies);
+  });
+
+  it("sends the calls of a batch's handlers before the tick ends", async (test) => {
+    const events: string[] = [];
+    const toStorage = new TcpConnection(new Socket(), false);
+    toStorage.isDialed = true;
+    toStorage.start({ wake: () => events.push('sent') } as never);
+    const app = fastify();
+    app.post('/echo', async () => {
+      const ended = new Promise((resolve) => setImmediate(() => resolve(events.push('ended'))));
+      events.push('called');
+      toStorage.wakeSoon();
+      await ended;
+      return '';
+    });
+    await app.ready();
+    const [, port] = await serve(test, app);
+    const socket = connect(port, HOST);
+    socket.write(post('a') + post('b', 'connection: close\r\n'));
+    await text(socket);
+    assert.deepEqual(events.slice(0, 4), ['called', 'called', 'sent', 'ended']);
   });
 
   it('responds to a client that half-closes after its request', async (test) => {
