@@ -2,6 +2,7 @@
 
 import { ClusterError } from '../../foundation/errors.ts';
 import { exactItem, rememberFields } from '../../net/core/values/remembered.ts';
+import { setKey, type Value } from '../../net/core/values/values.ts';
 import type {
   AtomicRows,
   SelectRowsOptions,
@@ -157,9 +158,10 @@ export function toTuple(space: SpaceDefinition, row: SpaceRow): readonly unknown
 
 export function toRow(space: SpaceDefinition, tuple: readonly unknown[]): SpaceRow {
   const { format } = space;
-  const row = Object.fromEntries(
-    format.map(({ name, missingValue }, index) => [name, tuple[index] ?? valueOfNil(missingValue)]),
-  );
+  const row: Record<string, Value> = {};
+  let index = 0;
+  for (const { name, missingValue } of format)
+    setKey(row, name, (tuple[index++] ?? valueOfNil(missingValue)) as Value);
   rememberFields(tuple, row, format);
   return row;
 }

@@ -116,7 +116,9 @@ export function rememberFields(
   row: object,
   format: readonly { readonly name: string }[],
 ): void {
-  for (const [field, item] of itemsOf(tuple) ?? []) {
+  const items = itemsOf(tuple);
+  if (items === undefined) return;
+  for (const [field, item] of items) {
     const name = format[field as number]?.name;
     if (name !== undefined) rememberItem(row, name, item);
   }
