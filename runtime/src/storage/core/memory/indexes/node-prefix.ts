@@ -9,6 +9,7 @@
  * countdown decreases with each *tie*: a search that had to read tuples because their hints were equal.
  */
 import {
+  findHint,
   HEADER_BITS,
   HEADER_BYTES,
   hintIn,
@@ -72,6 +73,21 @@ export function sideOfPrefix(pool: NodePool, node: number, key: SortKey): number
   const at = sharedBytes(pool, node, key, end);
   if (at === end) return 0;
   return (key.bytes[at] as number) - (headersOf(pool, node)[headerAt(node) + at] as number);
+}
+
+/**
+ * Returns the first slot from `from` on whose entry is after the key by its prefix and hint alone, or else the node's entry
+ * count. The entries just before that slot may tie with the key.
+ */
+export function slotBehindTies(pool: NodePool, node: number, from: number, key: SortKey): number {
+  const count = pool.counts[node] as number;
+  const side = sideOfPrefix(pool, node, key);
+  if (side !== 0) return side < 0 ? from : count;
+  const offset = prefixLength(pool, node);
+  const hints = pool.hints[node >> SEGMENT_BITS] as Float64Array;
+  const base = (node & SEGMENT_MASK) << NODE_BITS;
+  const beyond = key.hintAt(offset) + key.slackAt(offset) + 1;
+  return findHint(hints, base + from, base + count, beyond) - base;
 }
 
 /**

@@ -54,6 +54,8 @@ const tags: Readonly<Record<string, (random: SeededRandom, n: number) => string>
   'ascending in each of several groups': (random, n) => `tenant-${random.integer(9)}-${padded(n)}`,
   'four at a time, with a late difference': (random, n) =>
     `${n >> 2}${'-'.repeat(random.pick([12, 70]))}${random.integer(3)}`,
+  'tied in each of many groups, which have older and newer halves': (random, n) =>
+    `${random.integer(20)}${'-'.repeat(70)}${random.chance(0.12) ? 'a' : 'b'}${padded(n)}`,
   'few different': (random) => padded(random.integer(5)),
 };
 
