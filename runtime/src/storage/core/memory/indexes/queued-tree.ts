@@ -15,6 +15,7 @@
  * memory budget, like the nodes of any write that has passed its check, so their insert cannot fail either.
  */
 import type { MemoryBudget } from '../allocation/memory-budget.ts';
+import { HandleQueue } from './handle-queue.ts';
 import type { KeyOrder } from './key-order.ts';
 import { BATCH_MAX, Tree } from './tree.ts';
 
@@ -26,7 +27,7 @@ export class QueuedTree {
   readonly #order: KeyOrder;
   readonly #queue = new Uint32Array(BATCH_MAX);
   /** The young tuples, oldest first, if the rows are short-lived. All tuples then wait here, and not in `#queue`. */
-  readonly #young: Set<number> | undefined;
+  readonly #young: HandleQueue | undefined;
   #waiting = 0;
   /** How many tuples may wait in `#queue` until it is next emptied. */
   #capacity = 0;
@@ -34,7 +35,7 @@ export class QueuedTree {
   constructor(order: KeyOrder, budget: MemoryBudget, isShortLived = false) {
     this.#tree = new Tree(order, budget);
     this.#order = order;
-    this.#young = isShortLived ? new Set() : undefined;
+    this.#young = isShortLived ? new HandleQueue(YOUNG_MAX) : undefined;
   }
 
   /** The tree with all its tuples. Reading this leaves the search key of the `KeyOrder` as it is. */
@@ -81,7 +82,7 @@ export class QueuedTree {
   flush(): void {
     const young = this.#young;
     if (young === undefined) this.#insertQueue(this.#waiting);
-    else while (young.size > 0) this.#insertOldest(young);
+    else while (this.#waiting > 0) this.#insertQueue(young.takeOldest(this.#queue));
   }
 
   /** The waiting tuples are not read, because they may have been freed since their index was dropped. */
@@ -91,20 +92,10 @@ export class QueuedTree {
     this.#tree.dispose();
   }
 
-  #insertYoung(young: Set<number>, handle: number): void {
+  #insertYoung(young: HandleQueue, handle: number): void {
     young.add(handle);
     this.#waiting += 1;
-    if (this.#waiting === YOUNG_MAX) this.#insertOldest(young);
-  }
-
-  #insertOldest(young: Set<number>): void {
-    let count = 0;
-    for (const handle of young) {
-      young.delete(handle);
-      this.#queue[count++] = handle;
-      if (count === BATCH_MAX) break;
-    }
-    this.#insertQueue(count);
+    if (this.#waiting === YOUNG_MAX) this.#insertQueue(young.takeOldest(this.#queue));
   }
 
   #insertQueue(count: number): void {
