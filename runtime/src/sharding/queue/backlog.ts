@@ -35,7 +35,7 @@ interface Flow<T> extends Usage {
 }
 
 interface Lane<T> extends Usage {
-  readonly flows: Map<number, Flow<T>>;
+  flows: Map<number, Flow<T>>;
   readonly isUrgent: boolean;
   /** The flows that are not parked, in the order of their turns. */
   readonly turns: LinkedList<Flow<T>>;
@@ -201,7 +201,10 @@ export class Backlog<T extends Waiting> implements Usage {
   /** Gives a flow its next turn, parks it, or forgets it if it is empty. */
   #schedule(flow: Flow<T>): void {
     const { lane, bucketId } = flow;
-    if (flow.calls === 0) lane.flows.delete(bucketId);
+    // V8 links each table that a map has outgrown to the next. In a map that lives long, all of them and their calls would
+    // therefore reach the old generation.
+    if (lane.calls === 0) lane.flows = new Map();
+    else if (flow.calls === 0) lane.flows.delete(bucketId);
     else if (mayStart(flow)) {
       lane.usedMs = Math.max(lane.usedMs, this.#servedMs);
       lane.turns.add(flow);
