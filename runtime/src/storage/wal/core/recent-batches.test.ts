@@ -1,5 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { SeededRandom } from '../../../testing/seeded-random.ts';
+import type { Batch } from './log-format.ts';
+import { PayloadChunks, type StoredPayload } from './payload-chunks.ts';
 import { RecentBatches } from './recent-batches.ts';
 
 function add(recent: RecentBatches, first: number, last: number, payloadBytes: number): void {
@@ -48,5 +51,45 @@ describe('RecentBatches', () => {
     assert.deepEqual(rowsAfter(recent, 97), [98]);
     add(recent, 99, 100, 10_000);
     assert.deepEqual(rowsAfter(recent, 97), [98, 99, 100]);
+  });
+
+  it('returns the bytes that it was given, which stay the same after their eviction', () => {
+    const random = new SeededRandom(1);
+    const recent = new RecentBatches(40_000);
+    const log: Batch[] = [];
+    const reads: (readonly [readonly Batch[], readonly Batch[]])[] = [];
+    for (let step = 0; step < 6000; step++) {
+      const length = 1 + random.integer(random.chance(0.003) ? 50_000 : 700);
+      const payload = Uint8Array.from({ length }, (_, at) => step + at * (step >> 8));
+      log.push({ term: 1, firstSequence: log.length + 1, rowCount: 1, payload });
+      recent.add(log.at(-1)!);
+      const sequence = Math.max(0, log.length - random.integer(70));
+      if (random.chance(0.01)) {
+        recent.truncate(sequence);
+        log.length = sequence;
+      }
+      if (!random.chance(0.05)) continue;
+      const found = recent.behind(sequence, 1e6);
+      if (found !== undefined) reads.push([found, log.slice(sequence)]);
+      const all = recent.allBehind(0);
+      reads.push([all, log.slice(log.length - all.length)]);
+    }
+    assert.ok(reads.flatMap(([found]) => found).length > 10_000);
+    for (const [found, expected] of reads) assert.deepEqual(found, expected);
+  });
+});
+
+describe('PayloadChunks', () => {
+  it('needs no new buffers while as much is released as is stored', () => {
+    const chunks = new PayloadChunks(64_000);
+    const kept: StoredPayload[] = [];
+    const buffers = new Set<ArrayBufferLike>();
+    for (let step = 0; step < 5000; step++) {
+      const stored = { payload: new Uint8Array(500), chunk: undefined };
+      chunks.store(stored);
+      buffers.add(stored.payload.buffer);
+      if (kept.push(stored) > 128) chunks.release(kept.shift()!);
+    }
+    assert.equal(buffers.size, 9);
   });
 });
