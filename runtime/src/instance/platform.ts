@@ -19,6 +19,7 @@ import type { StateProviderConfig } from '../contract/cluster-config.ts';
 import type { SsoSettings } from '../contract/security/sso.ts';
 import type { LeaseRenewals } from '../failover/lease/lease-renewals.ts';
 import type { Clock } from '../foundation/clock.ts';
+import type { EventPoller } from '../foundation/event-poller.ts';
 import type { Logger } from '../foundation/logger.ts';
 import type { MachineFacts } from '../foundation/machine-facts.ts';
 import type { MountedFiles } from '../foundation/mounted-files.ts';
@@ -39,6 +40,8 @@ export interface Platform {
   readonly clock: Clock;
   /** Calls `work` after the current event loop tick, including its promise callbacks, has finished. */
   readonly defer: (work: () => void) => void;
+  /** A platform on which polling cannot help has none, or returns undefined. */
+  readonly createPoller?: () => EventPoller | undefined;
   readonly random: Random;
   /** The source of secrets. Unlike `random`, nobody can predict it. */
   readonly randomBytes: CryptoPlatform['randomBytes'];

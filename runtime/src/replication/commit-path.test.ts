@@ -57,6 +57,9 @@ class Pair implements AsyncDisposable {
   /** The in-sync sets that the leader has proposed. */
   readonly proposals: (readonly Seat[])[] = [];
   sleeps = 0;
+  /** For how many acknowledgements the leader has polled. */
+  polls = 0;
+  isPolling = false;
   isDiskFull = false;
   isDiskBroken = false;
   inSync: readonly Seat[] = [seatOf(1), seatOf(2)];
@@ -82,6 +85,13 @@ class Pair implements AsyncDisposable {
         () => ({ kind: 'leader', term: 1, deadlineMs, inSync: this.inSync }),
         this.proposals,
       ),
+      poller: {
+        start: () => {
+          this.polls++;
+          this.isPolling = true;
+        },
+        stop: () => void (this.isPolling = false),
+      },
     });
     this.follower = this.#storage(2, {
       disk: this.#recorded(this.#disk()),
@@ -177,7 +187,7 @@ class Pair implements AsyncDisposable {
 
   #storage(
     number: number,
-    own: Pick<StorageServiceOptions, 'disk' | 'leadership' | 'isDiskFull'>,
+    own: Pick<StorageServiceOptions, 'disk' | 'leadership' | 'isDiskFull' | 'poller'>,
   ): StorageService {
     return new StorageService({
       ...own,
@@ -234,6 +244,29 @@ class Pair implements AsyncDisposable {
 
 const hasCode = (code: string) => (error: unknown) =>
   error instanceof ClusterError && error.code === code;
+
+describe('polling on a leader', () => {
+  const insert = async (pair: Pair, first: number, last: number): Promise<void> => {
+    for (let id = first; id <= last; id++) {
+      const written = pair.leader.write((tx) => tx.insert('rows', [id]));
+      await runUntilSettled(pair.clock, 'the write', written, 0.05);
+    }
+  };
+
+  it('awaits a follower that responds at once, and ends with the acknowledgement', async () => {
+    await using pair = await Pair.start();
+    await insert(pair, 1, 50);
+    pair.polls = 0;
+    await insert(pair, 51, 51);
+    assert.deepEqual([pair.polls, pair.isPolling], [1, false]);
+  });
+
+  it('does not await a follower that takes milliseconds to sync', async () => {
+    await using pair = await Pair.start({ logMode: 'fsync' });
+    await insert(pair, 1, 50);
+    assert.equal(pair.polls, 0);
+  });
+});
 
 describe('a follower', () => {
   it('appends, acknowledges and applies in one step', async (t) => {

@@ -4,6 +4,7 @@ import { getHeapStatistics } from 'node:v8';
 import type { MachineFacts, ProcessStats } from '../machine-facts.ts';
 import { coreWaitMs } from './core-wait.ts';
 import { readBootId } from './machine.ts';
+import { polledMs } from './node-event-poller.ts';
 import { residentBytes } from './resident-memory.ts';
 
 /** How often the event loop's lag is sampled. A shorter interval would keep waking an otherwise idle process. */
@@ -34,7 +35,7 @@ function stats(): ProcessStats {
     residentBytes: residentBytes(),
     virtualBytes: virtualBytes(),
     heapUsedBytes: heapUsed,
-    loopBusySeconds: performance.eventLoopUtilization().active / 1000,
+    loopBusySeconds: (performance.eventLoopUtilization().active - polledMs()) / 1000,
   };
 }
 

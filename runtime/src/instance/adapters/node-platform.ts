@@ -4,6 +4,7 @@ import { NodeStores } from '../../backup/adapters/node-stores.ts';
 import { ThreadRenewals } from '../../failover/lease/adapters/thread-renewals.ts';
 import { afterTick } from '../../foundation/async/after-tick.ts';
 import { systemClock } from '../../foundation/clock.ts';
+import { createEventPoller } from '../../foundation/node/node-event-poller.ts';
 import { nodeFiles } from '../../foundation/node/node-files.ts';
 import { nodeMachine } from '../../foundation/node/node-machine.ts';
 import { systemRandom } from '../../foundation/random.ts';
@@ -19,6 +20,7 @@ import { profileCpu } from './profile-cpu.ts';
 export const nodePlatform: Platform = {
   clock: systemClock,
   defer: afterTick,
+  createPoller: createEventPoller,
   random: systemRandom,
   randomBytes,
   machine: nodeMachine,

@@ -163,6 +163,12 @@ export const optionDefinitions = {
     default: 'write',
     description: 'WAL durability: `write` survives a process crash, `fsync` a machine crash.',
   },
+  ack_polling: {
+    type: 'boolean',
+    default: true,
+    description:
+      'Let a leader with at least two cores [poll](../internals/decisions/0059-polling.md) for followers that acknowledge within 0.2 ms. `false` saves CPU time, but slows lone writes.',
+  },
   memory_limit: {
     type: 'number',
     default: 0,
@@ -346,6 +352,7 @@ export interface InstanceOptions {
   readonly replicaSetUuid: string;
   readonly replicaSetName: string;
   readonly logMode: 'write' | 'fsync';
+  readonly ackPolling: boolean;
   /** The memory limit of the whole instance, or Infinity if there is none. */
   readonly memoryLimitBytes: number;
   readonly memoryBytes: number;
@@ -456,6 +463,7 @@ export function buildInstanceOptions(
     replicaSetUuid: readUuid('replica_set_uuid', read.text('replica_set_uuid')),
     replicaSetName: read.text('replica_set_name'),
     logMode: readOneOf('wal_mode', read.text('wal_mode'), ['write', 'fsync']),
+    ackPolling: read.flag('ack_polling'),
     memoryLimitBytes,
     memoryBytes: readRowMemory(given, memoryLimitBytes),
     guestAccess: readOneOf('guest_access', read.text('guest_access'), ['none', 'read', 'write']),

@@ -64,6 +64,7 @@ export function buildReplica(context: ReplicaSetContext, set: Needs): Replica {
         message: `The file ${file} was damaged: ${reason}. A new snapshot has replaced it.`,
       }),
     defer: platform.defer,
+    poller: settings.ackPolling ? platform.createPoller?.() : undefined,
     openRenewals: (provider) =>
       platform.threads.openRenewals(provider, settings.tls?.dir, context.providerAddresses.known),
     isConfigOld: (applied) => context.configAge.mayBeOld || applied !== topology(),
