@@ -5,10 +5,10 @@
  * Most receipts last for moments, and their tag is the key itself, which takes no time to compute. Those of idempotency
  * keys last for hours, so they have a short digest. Tags are stored, so they must never change.
  */
-import { sha256 } from '@noble/hashes/sha2.js';
 import { compareValues } from '../../net/core/values/values.ts';
 import { type CallKey, isSameKey } from './call-key.ts';
 import { encodeValue } from './function-values.ts';
+import { shortDigest } from './short-digest.ts';
 
 export type KeyTag = CallKey | Uint8Array;
 
@@ -16,7 +16,7 @@ const DIGEST_BYTES = 8;
 
 /** The key must come from `callKeyOf`, which gives equal values one spelling. */
 export function digestTagOf(key: CallKey): Uint8Array {
-  return sha256(encodeValue(key, 'input')).slice(0, DIGEST_BYTES);
+  return shortDigest(encodeValue(key, 'input'), DIGEST_BYTES);
 }
 
 /** Returns a function that says whether a tag is that of one of these keys. */

@@ -9,7 +9,6 @@
  * receipts reach their memory limit, new mutations are rejected instead.
  */
 
-import { sha256 } from '@noble/hashes/sha2.js';
 import type { Usage } from '../../contract/capacity/capacity.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import type { ClockTrust } from '../../foundation/clock-trust.ts';
@@ -37,6 +36,7 @@ import {
   type Receipt,
   UNRECORDED_JOBS,
 } from '../core/receipt-row.ts';
+import { shortDigest } from '../core/short-digest.ts';
 import type { NotedResult } from './returned-rows.ts';
 
 export interface ReceiptLimits {
@@ -359,5 +359,5 @@ function writeKey(writer: MsgpackWriter, bucketId: number, id: ReceiptSlot['id']
 }
 
 export function digest(value: unknown): Uint8Array {
-  return sha256(encodeValue(value, 'input', true)).slice(0, DIGEST_BYTES);
+  return shortDigest(encodeValue(value, 'input', true), DIGEST_BYTES);
 }

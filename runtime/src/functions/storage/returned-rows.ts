@@ -149,7 +149,8 @@ export class ReturnedRows {
     const isChanged = spaces.some((own) => changedFor(caller, own));
     if (!isChanged && !isNoted) return encoded;
     const result = decode(encoded);
-    const objects = findObjects(result, spaces, isPart ? null : caller.output);
+    // Only a translation needs the caller's types.
+    const objects = findObjects(result, spaces, isPart || !isChanged ? null : caller.output);
     const candidates = candidatesIn(objects).map(({ found, of }) => ({
       found,
       of,
@@ -223,10 +224,16 @@ export class ReturnedRows {
   }
 }
 
+const copying = new WeakMap<object, boolean>();
+
 /** Spares the parser for a function that has neither of the copies which `RowFlow` knows. */
 function mayCopy(run: object): boolean {
-  const source = sourceOf(run);
-  return source.includes('...') || source.includes('structuredClone');
+  let may = copying.get(run);
+  if (may === undefined) {
+    may = /\.\.\.|structuredClone/.test(sourceOf(run));
+    copying.set(run, may);
+  }
+  return may;
 }
 
 function noteOf(opened: readonly RowNames[], candidates: readonly FoundRow[]): Uint8Array {

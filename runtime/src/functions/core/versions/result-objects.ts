@@ -31,12 +31,12 @@ export function findObjects(
   const widestFirst = spaces.toSorted((one, other) => other.names.length - one.names.length);
   const visit = (
     value: unknown,
-    types: readonly InputDescription[],
+    types: readonly InputDescription[] | undefined,
     path: Path,
     parent?: FoundObject,
   ): void => {
     if (Array.isArray(value)) {
-      const inside = typesInside(types);
+      const inside = types && typesInside(types);
       for (const [at, item] of value.entries())
         if (typeof item === 'object') visit(item, inside, [...path, at], parent);
     }
@@ -44,13 +44,13 @@ export function findObjects(
     const shapes = widestFirst.filter((of) =>
       fieldsOf(of).every((name) => Object.hasOwn(value, name)),
     );
-    const found = { object: value, path, parent, shapes, stated: fieldsStatedBy(types) };
+    const found = { object: value, path, parent, shapes, stated: types && fieldsStatedBy(types) };
     all.push(found);
     for (const [key, item] of Object.entries(value))
       if (typeof item === 'object' && item !== null)
-        visit(item, typesInside(types, key), [...path, key], found);
+        visit(item, types && typesInside(types, key), [...path, key], found);
   };
-  visit(result, [output === null ? { type: 'any' } : resultType(output, false)], []);
+  visit(result, output === null ? undefined : [resultType(output, false)], []);
   return all;
 }
 
