@@ -37,7 +37,7 @@ export const processMetrics: readonly BuiltInMetric[] = [
     ),
     counter(
       'tonearm_event_loop_busy_seconds_total',
-      'Time that the event loop was not waiting for events',
+      'Time that the event loop was not waiting or polling for events',
       ({ process }) => process.loopBusySeconds,
     ),
   ]),
