@@ -9,6 +9,7 @@ for (const [options, pollers] of [
 ] as const)
   it(`an instance with the options ${JSON.stringify(options)} creates ${pollers} event pollers`, async (t) => {
     const { mock } = t.mock.method(nodePlatform as Required<typeof nodePlatform>, 'createPoller');
-    await using _one = await OneInstance.start([], [], options);
+    await using one = await OneInstance.start([], [], options);
+    await one.stop();
     assert.equal(mock.callCount(), pollers);
   });
