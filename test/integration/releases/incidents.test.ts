@@ -21,7 +21,8 @@ import { root } from './release.ts';
 
 const LOSS = /dismiss-loss/;
 const DIFFERENCE = /differ.*document/;
-const REBUILD = /is being rebuilt from its leader/;
+const REBUILD = /is being rebuilt/;
+const OLD_COPY = /is being rebuilt, but no member leads.*put-back trio-1 0001-rebuild/;
 
 function reports({ issues }: InstanceStatus, words: RegExp): boolean {
   return issues.some(({ message }) => words.test(message));
@@ -93,8 +94,9 @@ describe('the incidents that release 0.5.0 recorded', () => {
     const joining = [downloading, loading];
     const downloads = joining.map((member) => pin(member, 'join/*'));
     for (const member of joining) member.start();
-    for (const member of joining)
-      await cluster.reaches(member, 'reports its rebuild', (status) => reports(status, REBUILD));
+    // The leader is still down, so the member without a whole snapshot has nothing but its old copy.
+    await cluster.reaches(downloading, 'offers its old copy', (one) => reports(one, OLD_COPY));
+    await cluster.reaches(loading, 'reports its rebuild', (one) => reports(one, REBUILD));
     source.start();
     await settled('the trio', cluster.trio);
     for (const [at, member] of joining.entries()) {
