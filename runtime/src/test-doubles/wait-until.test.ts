@@ -44,6 +44,20 @@ describe('a wait', () => {
     const probe = despite([UNREACHABLE], () => Promise.reject(refused));
     await assert.rejects(waitUntil('it', probe, 1, 1), { message: /^not within/, cause: refused });
   });
+
+  it('does not blame an error that later attempts no longer had', async (context) => {
+    context.mock.timers.enable({ apis: ['Date'] });
+    const connect = failingWith(refused);
+    const probe = despite([UNREACHABLE], () => {
+      connect();
+      context.mock.timers.tick(2);
+      return false;
+    });
+    await assert.rejects(waitUntil('it', probe, 1, 1), {
+      message: /^not within/,
+      cause: undefined,
+    });
+  });
 });
 
 describe('isOneOf', () => {

@@ -103,6 +103,8 @@ export async function waitUntil<T>(
     try {
       const value = await within(timeoutMs + PROBE_GRACE_MS, probe);
       if (value !== undefined && value !== false) return value;
+      // An earlier attempt's error would point to the wrong cause.
+      last = undefined;
     } catch (error) {
       if (!(error instanceof Expected))
         throw new Error(`an unexpected error in the wait: ${what}`, { cause: error });
