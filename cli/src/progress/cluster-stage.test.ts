@@ -114,6 +114,13 @@ describe('openMattersOf', () => {
     });
     assert.deepEqual(openMattersOf(settled), []);
   });
+
+  it('leaves out a problem that the list of Degraded already has', () => {
+    const stopped = 'The rolling update has stopped.';
+    const list = `${stopped} Pod shop-a-1-1 keeps crashing.`;
+    const open = cluster({ UpToDate: ['False', stopped], Degraded: ['True', list] });
+    assert.deepEqual(openMattersOf(open), [list]);
+  });
 });
 
 describe('isOnlyChanging', () => {

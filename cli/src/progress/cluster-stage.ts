@@ -66,7 +66,10 @@ export function openMattersOf(cluster: unknown): readonly string[] {
   const messages = Object.entries(wanted)
     .filter(([type, status]) => ![status, ''].includes(conditionText(cluster, type, 'status')))
     .map(([type]) => conditionText(cluster, type, 'message'));
-  return [...new Set(messages)];
+  // `Degraded` lists several problems, and another condition may repeat one of them.
+  const isRepeated = (message: string): boolean =>
+    messages.some((other) => other !== message && other.includes(message));
+  return [...new Set(messages)].filter((message) => !isRepeated(message));
 }
 
 /** Whether the cluster serves, and nothing is open but a change that the operator is making. */

@@ -39,4 +39,11 @@ describe('lastWords', () => {
   ];
   for (const [log, wanted] of logs)
     it(`are ${String(wanted)}`, () => assert.equal(lastWords(log), wanted));
+
+  it('are the rejection of an option, but no other plain line', () => {
+    const rejection = 'option "ack_polling" must be true or false, not "no"';
+    const log = `loading\n${rejection}\n{"level":"info","msg":"the instance has ended"}\n`;
+    assert.equal(lastWords(log, 2), rejection);
+    assert.equal(lastWords(log, 137), undefined);
+  });
 });

@@ -23,6 +23,8 @@ export function failureOf(pod: unknown, nowMs: number): 'ended' | 'tried-again' 
   return undefined;
 }
 
+const BAD_OPTION_EXIT_CODE = 2;
+
 /** The messages that the runtime logs just before its process exits. */
 const FATAL_MESSAGES = [
   'unhandled rejection',
@@ -34,8 +36,11 @@ const FATAL_MESSAGES = [
 /**
  * Returns the error that ended the process, with its source line if Node printed one, or undefined if the log has none.
  */
-export function lastWords(log: string): string | undefined {
+export function lastWords(log: string, exitCode?: number): string | undefined {
   const error = fatalEntry(log) ?? log.match(/^\w*Error(?: \[\w+\])?: .*$/gm)?.at(-1);
+  // An instance rejects its options before it has a logger, so that line is not JSON.
+  if (error === undefined && exitCode === BAD_OPTION_EXIT_CODE)
+    return log.match(/^[^{\s].*$/gm)?.at(-1);
   const [, place] = [...log.matchAll(/^file:\/\/(.+:\d+)$/gm)].at(-1) ?? [];
   return place === undefined || error === undefined ? error : `${place}: ${error}`;
 }
@@ -70,7 +75,7 @@ export function describeCrash(pod: unknown, logs: string): Crash {
   const isRestarted = valueAt(status, 'state', 'waiting') === undefined;
   const file = logFileOf(pod, logs, isRestarted ? '.previous.log' : '.log');
   const exitCode = numberAt(status, 'lastState', 'terminated', 'exitCode') ?? 0;
-  const cause = (lastWords(readLog(file)) ?? `exit code ${exitCode}`).replace(/\.$/, '');
+  const cause = (lastWords(readLog(file), exitCode) ?? `exit code ${exitCode}`).replace(/\.$/, '');
   return {
     cause,
     text: `${textAt(pod, 'metadata', 'name')} has exited: ${cause}. Its log: ${relative(file)}.`,
