@@ -13,7 +13,7 @@ import { callAdmin, openAdminStream } from '../connection/admin-client.ts';
 import { type AdminTarget, findTarget, type TargetOptions } from '../connection/admin-target.ts';
 import { type Console, notify } from '../console.ts';
 import { columns, printable } from '../terminal/columns.ts';
-import { actorNotes, keyNotes } from './event-notes.ts';
+import { actorNotes, keyNotes, kindNotes } from './event-notes.ts';
 
 export interface EventsOptions extends TargetOptions {
   readonly output: 'table' | 'json';
@@ -38,6 +38,7 @@ export async function printEvents(options: EventsOptions, console: Console): Pro
   const { kind, actor, limit, key } = options;
   const query = { kind, actor, limit, since: timeOf(options.since) };
   const target = await findTarget(options, process.env);
+  for (const note of kindNotes(kind)) notify(printable(note));
   if (options.follow === true) return follow(target, query, options, console);
 
   const ofKey =

@@ -1,9 +1,10 @@
 /** Declares `tonearm config` and `tonearm events`. Their actions are imported when they run. */
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import type { Console } from '../../console.ts';
+import { type Console, renderTable } from '../../console.ts';
 import { addKubernetesOption, addTargetOptions } from '../../target-options.ts';
 import type { ApplyOptions, ChangeOptions, GetOptions, OutputOptions } from '../config/config.ts';
 import type { EventsOptions } from '../events.ts';
+import { EVENT_GROUPS } from './event-kinds.ts';
 
 const load = () => import('../config/config.ts');
 
@@ -134,23 +135,14 @@ Examples:
   tonearm config diff 6 7
   tonearm config rollback 6`;
 
+const KIND_LINES = renderTable([
+  ['CATEGORY', 'EVENTS', 'ABOUT'],
+  ...EVENT_GROUPS.map(([category, events, about]) => [category, events.join(', '), about]),
+]);
+
 const EVENTS_EXAMPLES = `
 Kinds of events, written as CATEGORY.EVENT:
-  CATEGORY   EVENTS                               ABOUT
-  admin      action, read, console                the audit log: changes, reads of rows, and console statements
-  auth       login, logout, login_failed          logins; only admins see this category
-  config     changed                              new versions of the cluster config
-  instance   joined, expelled, disabled, enabled  changes to the cluster's membership
-  instance   down, crashed, restarted, failed     the health of instances
-  leader     changed                              new leaders of replica sets
-  rebalance  started, finished                    moves of sharded data between replica sets
-  repair     started, finished, stalled           rebuilds of damaged copies
-  repair     copies-differ, copies-agree          comparisons of the members of a replica set
-  repair     rows-in-doubt                        differences that ended without a verdict
-  repair     file, file-restored                  damaged files that were replaced
-  role       failed, recovered                    application modules that fail to start or to apply the config
-  rollout    started, finished, rolled_back       rolling updates on Kubernetes
-  vshard     bootstrapped                         the first setup of sharding
+${KIND_LINES.map((line) => `  ${line}`).join('\n')}
 
 Examples:
   # Show the leader changes of the last 12 hours.

@@ -1,0 +1,39 @@
+/** The kinds of events, for the help of `tonearm events` and for spotting a misspelt `--kind`. */
+
+type Group = readonly [category: string, events: readonly string[], about: string];
+
+export const EVENT_GROUPS: readonly Group[] = [
+  [
+    'admin',
+    ['action', 'read', 'console'],
+    'the audit log: changes, reads of rows, and console statements',
+  ],
+  ['auth', ['login', 'logout', 'login_failed'], 'logins; only admins see this category'],
+  ['config', ['changed'], 'new versions of the cluster config'],
+  [
+    'instance',
+    ['joined', 'expelled', 'disabled', 'enabled'],
+    "changes to the cluster's membership",
+  ],
+  ['instance', ['down', 'crashed', 'restarted', 'failed'], 'the health of instances'],
+  ['leader', ['changed'], 'new leaders of replica sets'],
+  ['rebalance', ['started', 'finished'], 'moves of sharded data between replica sets'],
+  ['repair', ['started', 'finished', 'stalled'], 'rebuilds of damaged copies'],
+  ['repair', ['put-back', 'aside-deleted'], 'old copies that were put back or deleted'],
+  ['repair', ['copies-differ', 'copies-agree'], 'comparisons of the members of a replica set'],
+  ['repair', ['rows-in-doubt'], 'differences that ended without a verdict'],
+  ['repair', ['file', 'file-restored', 'promises'], 'damaged files that were replaced or lost'],
+  [
+    'role',
+    ['failed', 'recovered'],
+    'application modules that fail to start or to apply the config',
+  ],
+  ['rollout', ['started', 'finished', 'rolled_back'], 'rolling updates on Kubernetes'],
+  ['vshard', ['bootstrapped'], 'the first setup of sharding'],
+];
+
+/** Every category and every full kind. */
+export const EVENT_KINDS: readonly string[] = EVENT_GROUPS.flatMap(([category, events]) => [
+  category,
+  ...events.map((event) => `${category}.${event}`),
+]);
