@@ -1,22 +1,12 @@
 /** Finds the mistakes in `instances.yml` before anything is started. */
 import { createServer } from 'node:net';
-import {
-  normalizeOptionName,
-  optionDefinitions,
-  suggest,
-  WrittenScalar,
-} from '@tonearm/runtime/host';
+import { normalizeOptionName, suggest, WrittenScalar } from '@tonearm/runtime/host';
+import { OPTION_NAMES, optionMeantBy } from '@tonearm/runtime/internal';
 import type { CommandError } from '../command-error.ts';
 import type { Application } from './application.ts';
 import { type ConfiguredInstance, isLoopback, portOf, type Section } from './instances-file.ts';
 import type { PlannedStateboard } from './stateboard-launch.ts';
 
-/**
- * Only option names of at least this length are checked for typos. Applications may define their own options, and a
- * short name too easily resembles a built-in option by chance.
- */
-const SPELLING_LENGTH_MIN = 6;
-const OPTION_NAMES = [...Object.keys(optionDefinitions), 'bucket_count'];
 const ESCAPE = 'If this is intended, pass --allow-unknown';
 
 /** Validates the instances file, and returns every instance of the application by name. */
@@ -101,9 +91,7 @@ function checkValues(title: string, { file, values }: Section): void {
 
 function checkSpelling(title: string, { file, values }: Section): void {
   for (const key of Object.keys(values)) {
-    if (key.length < SPELLING_LENGTH_MIN || OPTION_NAMES.includes(normalizeOptionName(key)))
-      continue;
-    const meant = suggest(key, OPTION_NAMES);
+    const meant = optionMeantBy(key);
     if (meant !== undefined)
       throw file.mistake([title, key], `is not a known option; did you mean "${meant}"? ${ESCAPE}`);
   }

@@ -19,6 +19,7 @@ import { guardMemory } from './adapters/memory-guard.ts';
 import { nodePlatform } from './adapters/node-platform.ts';
 import { Instance } from './instance.ts';
 import { OptionError } from './options/core/cast-option.ts';
+import { optionMeantBy } from './options/core/misspelt-option.ts';
 import type { OptionValue } from './options/core/parse-options.ts';
 import { readSettings, type Settings } from './options/settings.ts';
 import type { EntryLoader } from './reload/adapters/entry-loader.ts';
@@ -95,10 +96,7 @@ export async function runCluster(options: ClusterOptions): Promise<void> {
     ...(options.migrations ?? []).flatMap(unknownMigrationKeys),
   ]);
   const { application } = settings;
-  if (application.size > 0) {
-    // Unknown options are passed to the application. Their names are logged, so that a user can spot a misspelled one.
-    logger.info({ options: [...application.keys()] }, 'options left to the application');
-  }
+  logApplicationOptions(logger, [...application.keys()]);
   if (settings.options.rolesReloadAllowed) loader = await openLoader();
   flushCompileCache();
   // The heap is shrunk again before the instance is ready. Only under a low limit does recovery need the room earlier.
@@ -148,6 +146,17 @@ function hasIpv6(): boolean {
   } catch {
     // Some sandboxes do not allow listing the network interfaces, so assume that there is no IPv6.
     return false;
+  }
+}
+
+/** Unknown options are passed to the application, so a misspelt one can only get a warning. */
+function logApplicationOptions(logger: Logger, options: readonly string[]): void {
+  if (options.length > 0) logger.info({ options }, 'options left to the application');
+  for (const option of options) {
+    const meant = optionMeantBy(option);
+    if (meant === undefined) continue;
+    const message = `the option "${option}" is unknown, and is left to the application; did you mean "${meant}"?`;
+    logger.warn({ option }, message);
   }
 }
 
