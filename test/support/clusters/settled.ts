@@ -2,7 +2,10 @@ import { isDeepStrictEqual } from 'node:util';
 import { despite, waitUntil } from '../wait-until.ts';
 import { type LocalInstance, NOT_SERVING } from './local-instance.ts';
 
-/** Waits until the replica set has one leader, and all members are in sync and have its rows. Returns the leader. */
+/** A member that has restarted can show the leader's position before it has opened its binary port or run its roles. */
+const STARTED = ['RolesConfigured', 'OperationError'];
+
+/** Waits until the replica set has one leader, and all members have started, are in sync and have its rows. Returns the leader. */
 export async function settled<Instance extends LocalInstance>(
   name: string,
   instances: readonly Instance[],
@@ -15,6 +18,7 @@ export async function settled<Instance extends LocalInstance>(
     const leaders = views.filter((view) => view?.writable === true);
     const leader = leaders[0];
     const isSettled =
+      statuses.every(({ state }) => STARTED.includes(state)) &&
       leaders.length === 1 &&
       leader?.inSync.length === instances.length &&
       views.every((view) => isDeepStrictEqual(view?.position, leader.position));
