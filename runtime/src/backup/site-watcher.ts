@@ -31,7 +31,7 @@ export interface SiteWatcherOptions {
   readonly clusterUuid: string;
   readonly storage: {
     readonly isWritable: boolean;
-    readonly wasWritable: boolean;
+    readonly term: { readonly wasWritable: boolean };
     readonly replicaSetUuid: string;
   };
   readonly clock: Clock;
@@ -134,7 +134,7 @@ export class SiteWatcher {
   /** Looks at the archive if that is this instance's job, and returns the pause before the next look. */
   async #turn(signal: AbortSignal): Promise<number> {
     const { config, storage, stores, logger } = this.#options;
-    if (storage.wasWritable && !storage.isWritable) return POLL_MS.sealed;
+    if (storage.term.wasWritable && !storage.isWritable) return POLL_MS.sealed;
     const configured = storage.isWritable ? configuredBackup(config().sections) : undefined;
     const { has_standby: hasStandby = false, successor } = siteOf(config().sections);
     if (configured === undefined || successor !== undefined || !(hasStandby || this.#isFirst)) {

@@ -48,7 +48,6 @@ import { serve } from '../net/peer-method.ts';
 import type { InternalHandler, InternalHandlers, Peers } from '../net/peers.ts';
 import { InSyncFile } from '../replication/acknowledgement/in-sync-file.ts';
 import { comparePositions } from '../replication/core/in-sync-entries.ts';
-import type { Succession } from '../replication/core/unacknowledged-rows.ts';
 import { ForcedPromotions } from '../replication/forced-promotions.ts';
 import type {
   InSyncOutcome,
@@ -236,8 +235,8 @@ export class FailoverService implements LeadershipPort {
     return this.#file?.lastOf(this.#options.identity.uuid);
   }
 
-  succession(): Succession | undefined {
-    return this.#running?.engine.succession?.();
+  intactSince(term: number): number | undefined {
+    return this.#running?.engine.intactSince?.(term);
   }
 
   leaderOf(replicaSetUuid: string): KnownLeader | undefined {

@@ -9,7 +9,6 @@ import type { RaisedIssue } from '../contract/issues/issue-codes.ts';
 import type { Appointment, Seat } from '../contract/provider-records.ts';
 import type { StopWindow } from '../foundation/guards/budget.ts';
 import type { InternalHandlers } from '../net/peers.ts';
-import type { Succession } from '../replication/core/unacknowledged-rows.ts';
 import type { InSyncOutcome, Leadership } from '../replication/leadership.ts';
 import type { ProviderPlace } from '../state-provider/state-provider.ts';
 import type { LeaderOrigin } from './core/leader-origin.ts';
@@ -84,8 +83,8 @@ export interface LeadershipEngine {
   issues(): readonly RaisedIssue[];
   /** Returns the last term that this engine knows to have possibly begun without some acknowledged rows, or 0. */
   lossyTerm(): number;
-  /** See `LeadershipPort`. Modes without a state provider omit this method. */
-  succession?(): Succession | undefined;
+  /** See `LeadershipPort`. Mode `eventual` omits this method. */
+  intactSince?(term: number): number | undefined;
   /** In mode `disabled`, returns the last term in which this process replaced another leader without a switchover, or 0. */
   takeoverTerm?(): number;
   /** Returns when stopping a starved run saves the lease. Modes without a state provider omit this method. */

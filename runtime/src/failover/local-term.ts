@@ -19,6 +19,8 @@ export interface LocalTermOptions {
 export interface Led {
   readonly term: number;
   readonly inSync: readonly Seat[];
+  /** As in an appointment. */
+  readonly intactSince?: number;
 }
 
 export class LocalTerm {
@@ -55,9 +57,9 @@ export class LocalTerm {
     if (led === undefined) return 'lost';
     this.#led = { ...led, inSync: unionOfInSyncSets(led.inSync, inSyncEntries) };
     this.#options.onChange();
-    await this.#store({ term: led.term, inSync: inSyncEntries }, reason);
+    await this.#store({ ...led, inSync: inSyncEntries }, reason);
     if (this.led?.term !== led.term) return 'lost';
-    this.#led = { term: led.term, inSync: inSyncEntries };
+    this.#led = { ...led, inSync: inSyncEntries };
     this.#options.onChange();
     return 'stored';
   }

@@ -200,10 +200,10 @@ describe('ReferenceService', () => {
       const [owner] = group.leaders;
       await Promise.all([
         owner.service.prepare(),
-        owner.storage.freeze(),
+        owner.storage.term.freeze(),
         group.clock.advance(3000),
       ]);
-      owner.storage.thaw();
+      owner.storage.term.thaw();
       await group.finish(owner.service.prepare());
       assert.equal(owner.value, 2);
     });

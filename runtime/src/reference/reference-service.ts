@@ -58,7 +58,7 @@ export class ReferenceService implements ReferenceCopies {
 
   constructor(host: ReferenceHost) {
     this.#host = host;
-    this.#local = new LocalCopy(() => host.storage.promisedTerm);
+    this.#local = new LocalCopy(() => host.storage.term.promisedTerm);
     this.#puller = new ReferencePuller(host, this.#local);
     this.#wakeUp = new WakeUp(host.clock);
   }
@@ -67,7 +67,7 @@ export class ReferenceService implements ReferenceCopies {
   async prepare(): Promise<void> {
     const { storage, clock, followsLoss, isOwner } = this.#host;
     if (!this.#isActive) return;
-    const term = storage.promisedTerm;
+    const term = storage.term.promisedTerm;
     if (this.#preparedTerm !== term) {
       // Another replica set can catch up later, but an owner that serves replaces the copies that it has missed.
       const retryForMs = followsLoss() && isOwner() ? RECOVERY_MS : 0;

@@ -22,10 +22,12 @@ import { SimulatedDisk } from '../test-doubles/simulated/simulated-disk.ts';
 import { SeededRandom } from '../testing/seeded-random.ts';
 import { SimulatedClock } from '../testing/simulated-clock.ts';
 import { COMPACT_PULL } from './core/compact-pulls.ts';
+import type { PullRequest } from './core/messages.ts';
 import type { Leadership, LeadershipPort } from './leadership.ts';
 import { ReplicationService } from './replication-service.ts';
 import { serveCompactPulls } from './serve-compact-pull.ts';
-import { StorageService, type StorageServiceOptions } from './storage-service.ts';
+import type { StorageServiceOptions } from './storage-options.ts';
+import { StorageService } from './storage-service.ts';
 
 const uuidOf = (number: number): string => `00000000-0000-4000-8000-00000000000${number}`;
 const seatOf = (number: number): Seat => ({ uuid: uuidOf(number), incarnation: 1 });
@@ -33,6 +35,10 @@ const GENERAL_PULL = 'replication.pull';
 
 interface Setup {
   readonly logMode?: 'write' | 'fsync';
+  /** Default: that of the leader. */
+  readonly followerMode?: 'write' | 'fsync';
+  /** Whether an instance of the cluster has the previous release. */
+  readonly isMixed?: boolean;
   readonly replyBytes?: number;
 }
 
@@ -51,6 +57,9 @@ class Pair implements AsyncDisposable {
   /** What the follower has done. A pull appears as its method. */
   readonly steps: string[] = [];
   readonly fatal: unknown[] = [];
+  readonly syncMs = { leader: 0, follower: 5 };
+  /** The requests that the leader has got. */
+  readonly pulls: PullRequest[] = [];
   /** The in-sync sets that the leader has proposed. */
   readonly proposals: (readonly Seat[])[] = [];
   sleeps = 0;
@@ -77,7 +86,8 @@ class Pair implements AsyncDisposable {
     this.#setup = setup;
     const deadlineMs = Number.POSITIVE_INFINITY;
     this.leader = this.#storage(1, {
-      disk: this.#disk(),
+      disk: this.#slowed(this.#disk()),
+      logMode: setup.logMode ?? 'write',
       leadership: fixed(
         () => ({ kind: 'leader', term: 1, deadlineMs, inSync: this.inSync }),
         this.proposals,
@@ -92,6 +102,7 @@ class Pair implements AsyncDisposable {
     });
     this.follower = this.#storage(2, {
       disk: this.#recorded(this.#disk()),
+      logMode: setup.followerMode ?? setup.logMode ?? 'write',
       leadership: this.#following,
       isDiskFull: () => this.isDiskFull,
     });
@@ -109,6 +120,7 @@ class Pair implements AsyncDisposable {
     await pair.settled(created);
     await pair.insert(0);
     pair.steps.length = 0;
+    pair.leader.pulls.onPull = (request) => pair.pulls.push(request);
     return pair;
   }
 
@@ -183,7 +195,7 @@ class Pair implements AsyncDisposable {
 
   #storage(
     number: number,
-    own: Pick<StorageServiceOptions, 'disk' | 'leadership' | 'isDiskFull' | 'poller'>,
+    own: Pick<StorageServiceOptions, 'disk' | 'logMode' | 'leadership' | 'isDiskFull' | 'poller'>,
   ): StorageService {
     return new StorageService({
       ...own,
@@ -191,7 +203,7 @@ class Pair implements AsyncDisposable {
       logger: silentLogger,
       identity: { uuid: uuidOf(number), logIncarnation: 1 },
       replicaSetUuid: uuidOf(0),
-      logMode: this.#setup.logMode ?? 'write',
+      capabilities: { has: () => this.#setup.isMixed !== true, isKnownToLack: () => false },
       fatal: (error) => this.fatal.push(error),
     });
   }
@@ -199,6 +211,18 @@ class Pair implements AsyncDisposable {
   #disk(): Disk {
     const random = new SeededRandom(1);
     return new SimulatedDisk({ clock: this.clock, random, latencyMs: 0 }).mount();
+  }
+
+  #slowed(disk: Disk): Disk {
+    const openAppend: Disk['openAppend'] = async (path) => {
+      const file = await disk.openAppend(path);
+      const sync = async (): Promise<void> => {
+        if (this.syncMs.leader > 0) await this.clock.sleep(this.syncMs.leader);
+        await file.sync();
+      };
+      return { ...file, sync };
+    };
+    return { ...disk, openAppend };
   }
 
   #recorded(disk: Disk): Disk {
@@ -211,7 +235,8 @@ class Pair implements AsyncDisposable {
           this.steps.push('append');
         },
         sync: async () => {
-          await this.clock.sleep(5);
+          await this.clock.sleep(this.syncMs.follower);
+          if (this.isDiskBroken) throw new Error('EIO');
           await file.sync();
           this.steps.push('sync');
         },
@@ -274,12 +299,6 @@ describe('a follower', () => {
     assert.equal(await pair.followerHas(1), true);
   });
 
-  it('acknowledges only after the sync in mode fsync', async () => {
-    await using pair = await Pair.start({ logMode: 'fsync' });
-    await pair.insert(1);
-    assert.deepEqual(pair.steps, ['append', 'sync', COMPACT_PULL, 'apply', 'yield']);
-  });
-
   it('stops without acknowledging or applying if the append fails', async () => {
     await using pair = await Pair.start();
     pair.isDiskBroken = true;
@@ -301,7 +320,7 @@ describe('a follower', () => {
 
   it('takes no rows of a term after it has promised a later one', async () => {
     await using pair = await Pair.start();
-    await pair.settled(pair.follower.promise(2));
+    await pair.settled(pair.follower.term.promise(2));
     await assert.rejects(pair.insert(1), hasCode('OUTCOME_UNKNOWN'));
     assert.equal(await pair.followerHas(1), false);
     assert.equal(pair.leader.isWritable, false);
@@ -311,8 +330,8 @@ describe('a follower', () => {
     await using pair = await Pair.start();
     pair.inSync = [seatOf(1)];
     await pair.insert(1);
-    await pair.until('the follower knows', () => !pair.follower.isInSync);
-    assert.deepEqual(pair.follower.report().inSync, { term: 1, seats: [seatOf(1)] });
+    await pair.until('the follower knows', () => !pair.follower.term.isInSync);
+    assert.deepEqual(pair.follower.term.report().inSync, { term: 1, seats: [seatOf(1)] });
   });
 
   it('fetches a batch over HTTP if it is too large for the peer connection', async () => {
@@ -326,6 +345,146 @@ describe('a follower', () => {
     const startedMs = pair.clock.monotonicMs();
     await pair.until('the next pull', () => pair.steps.includes(COMPACT_PULL));
     assert.ok(pair.clock.monotonicMs() - startedMs >= 990, 'the leader holds the pull');
+  });
+});
+
+describe('a commit in mode fsync', () => {
+  const write = (pair: Pair, id: number, ack?: 'local'): Promise<unknown> =>
+    pair.leader.write((tx) => tx.insert('rows', [id]), { ack });
+
+  async function timeOf(pair: Pair, work: Promise<unknown>): Promise<number> {
+    const startedMs = pair.clock.monotonicMs();
+    const endedMs = await pair.settled(work.then(() => pair.clock.monotonicMs()));
+    return Math.round((endedMs - startedMs) / 10) * 10;
+  }
+
+  for (const [leader, follower] of [
+    [100, 100],
+    [100, 10],
+    [10, 100],
+  ] as const) {
+    it(`waits for the longer of two syncs, of ${leader} and ${follower} ms`, async () => {
+      await using pair = await Pair.start({ logMode: 'fsync' });
+      Object.assign(pair.syncMs, { leader, follower });
+      assert.equal(await timeOf(pair, write(pair, 1)), 100);
+    });
+  }
+
+  for (const [logMode, followerMode, ms] of [
+    ['fsync', 'write', 50],
+    ['write', 'fsync', 100],
+  ] as const) {
+    it(`waits only for the members that sync, if the leader has mode ${logMode}`, async () => {
+      await using pair = await Pair.start({ logMode, followerMode });
+      Object.assign(pair.syncMs, { leader: 50, follower: 100 });
+      assert.equal(await timeOf(pair, write(pair, 1)), ms);
+    });
+  }
+
+  it("waits for the leader's sync with ack: local", async () => {
+    await using pair = await Pair.start({ logMode: 'fsync' });
+    Object.assign(pair.syncMs, { leader: 50, follower: 100 });
+    assert.equal(await timeOf(pair, write(pair, 1, 'local')), 50);
+  });
+
+  it('shows a row to no reader before that member has synced it', async () => {
+    await using pair = await Pair.start({ logMode: 'fsync' });
+    const { leader, follower } = pair;
+    const { sequence } = leader.position;
+    Object.assign(pair.syncMs, { leader: 100, follower: 50 });
+    const written = write(pair, 1);
+    const read = leader.read((reader) => reader.get('rows', [1]));
+    await pair.until('the follower has written it', () => pair.steps.includes('append'));
+    assert.equal(await pair.followerHas(1), false);
+    assert.deepEqual([leader.position.sequence, follower.position.sequence], [sequence, sequence]);
+    assert.deepEqual(await leader.copies.store.log.behind(sequence, 1000), []);
+    await pair.until('the follower has synced it', () => pair.steps.includes('apply'));
+    assert.equal(await pair.followerHas(1), true);
+    assert.equal(leader.copies.inSyncEnd, sequence);
+    assert.equal(await timeOf(pair, read), 50);
+    await written;
+  });
+
+  it('lets the follower take more rows during its sync, which share the next', async () => {
+    await using pair = await Pair.start({ logMode: 'fsync' });
+    const { sequence } = pair.leader.position;
+    pair.syncMs.follower = 100;
+    const writes: Promise<unknown>[] = [];
+    for (let id = 1; id <= 3; id++) {
+      writes.push(write(pair, id));
+      await pair.settled(pair.clock.sleep(10));
+    }
+    await pair.settled(Promise.all(writes));
+    const steps = pair.steps.filter((step) => step !== 'yield');
+    const [pull, report] = [COMPACT_PULL, COMPACT_PULL];
+    assert.deepEqual(steps, [
+      ...['append', pull, 'append', pull, 'append', pull],
+      ...['sync', report, 'apply', 'sync', report, 'apply', 'apply'],
+    ]);
+    const told = pair.pulls.map(({ position, received, isReport }) =>
+      [position.sequence - sequence, received!.sequence - sequence, isReport].join(),
+    );
+    assert.deepEqual(told, ['0,1,false', '0,2,false', '0,3,false', '1,3,true', '3,3,true']);
+  });
+
+  it('stops the intake at a limit while the follower cannot sync', async () => {
+    await using pair = await Pair.start({ logMode: 'fsync' });
+    pair.syncMs.follower = 1000;
+    for (let id = 1; id < 40; id++) {
+      const row = [id, 'x'.repeat(100_000)];
+      await pair.settled(pair.leader.write((tx) => tx.insert('rows', row), { ack: 'local' }));
+    }
+    const { tailBytes } = pair.follower.copies.store.log;
+    assert.ok(tailBytes > 1_000_000 && tailBytes < 1_200_000, `${tailBytes} bytes`);
+    pair.syncMs.follower = 5;
+    await pair.until(
+      'it catches up',
+      () => pair.follower.position.sequence === pair.leader.position.sequence,
+    );
+  });
+
+  it('tells a leader of the previous release only what is synced', async () => {
+    await using pair = await Pair.start({ logMode: 'fsync', isMixed: true });
+    await pair.insert(1);
+    assert.deepEqual(pair.steps, ['append', 'sync', COMPACT_PULL, 'apply', 'yield']);
+    assert.deepEqual(
+      pair.pulls.map(({ received }) => received),
+      [undefined],
+    );
+  });
+
+  it('includes the rows that are being synced in a promise', async () => {
+    await using pair = await Pair.start({ logMode: 'fsync' });
+    const { sequence } = pair.leader.position;
+    pair.syncMs.follower = 50;
+    const written = write(pair, 1).catch(() => undefined);
+    await pair.until('the follower has written it', () => pair.steps.includes('append'));
+    const { position } = await pair.settled(pair.follower.term.promise(2));
+    assert.equal(position.sequence, sequence + 1);
+    await pair.settled(written);
+  });
+
+  it('stops a follower whose sync fails, without acknowledging or applying the row', async () => {
+    await using pair = await Pair.start({ logMode: 'fsync' });
+    const written = pair.leader.write((tx) => tx.insert('rows', [1]), { timeoutMs: 300 });
+    await pair.until('the follower has written it', () => pair.steps.includes('append'));
+    pair.isDiskBroken = true;
+    await assert.rejects(pair.settled(written), hasCode('OUTCOME_UNKNOWN'));
+    assert.equal(pair.steps.includes('apply'), false);
+    assert.deepEqual(pair.fatal[0], new Error('EIO'));
+  });
+
+  it("does not drop a follower that is only waiting like its leader's disk", async () => {
+    await using pair = await Pair.start({ logMode: 'fsync' });
+    Object.assign(pair.syncMs, { leader: 900, follower: 1000 });
+    await pair.settled(write(pair, 1));
+    assert.deepEqual(pair.proposals, []);
+  });
+
+  it("names the leader's disk if a write times out on it", async () => {
+    await using pair = await Pair.start({ logMode: 'fsync' });
+    pair.syncMs.leader = 1000;
+    await assert.rejects(pair.insert(1), /the leader's disk did not sync it in time/);
   });
 });
 

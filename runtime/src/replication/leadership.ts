@@ -6,7 +6,6 @@
  */
 
 import type { Appointment, Seat } from '../contract/provider-records.ts';
-import type { Succession } from './core/unacknowledged-rows.ts';
 
 export interface LeaderInTerm {
   readonly term: number;
@@ -57,8 +56,11 @@ export type InSyncOutcome = 'stored' | 'lost' | 'unknown';
 
 export interface LeadershipPort {
   current(): Leadership;
-  /** Returns the replica set's appointment in the state provider, if there is one and it has been read. */
-  succession?(): Succession | undefined;
+  /**
+   * Returns the term from which on this instance, as the leader of `term`, is sure to have every row that waited for the
+   * replica set and was acknowledged. Returns undefined if there is no such term, as after a forced promotion.
+   */
+  intactSince?(term: number): number | undefined;
   /** Returns the last appointment of this instance that it has saved, if it still knows it. */
   lastLed?(): Appointment | undefined;
   /** Calls the listener after every change of `current()`, in the same tick. Returns a function that unsubscribes. */

@@ -1,11 +1,8 @@
 /**
- * Sends a follower's pulls to its leader, one at a time.
+ * Sends a follower's pulls to its leader, one at a time, and its reports beside them.
  *
- * A pull is compact if that encoding can hold it and a peer connection is ready. Its response is then handled in the
- * socket's read callback. Otherwise it is an ordinary peer call, which may go over HTTP.
- *
- * A follower uses its store's queue only if it must wait: for an fsync, a new segment, a truncation, a changed in-sync
- * set, an index or disk spaces. There too, nothing is awaited between acknowledging and applying.
+ * A request is compact if that encoding can hold it and a peer connection is ready. The response to a pull is then handled
+ * in the socket's read callback. Otherwise it is an ordinary peer call, which may go over HTTP.
  */
 import { ClusterError } from '../foundation/errors.ts';
 import type { PeerConnection } from '../net/connections/peer-connection.ts';
@@ -79,17 +76,38 @@ export class PullSender implements PeerRequest, Disposable {
     return this.#isPending;
   }
 
-  /** Writes the pull before it returns, because it acknowledges rows that the caller is about to apply. */
+  /** Writes the request before it returns, because it acknowledges rows that the caller is about to apply. */
   readonly send = (next: PullRequest): void => {
     const { peers, address, timeoutMs, signal, isObserver } = this.#options;
     if (signal.aborted) return;
     const request = isObserver === true ? { ...next, isIncomplete: true } : next;
+    const connection = isCompactRequest(request) ? peers.connectionTo?.(address) : undefined;
+    if (request.isReport === true) return this.#report(request, connection);
     this.#request = request;
     this.#isPending = true;
-    this.#connection = isCompactRequest(request) ? peers.connectionTo?.(address) : undefined;
-    if (this.#connection === undefined) this.#call(peers);
-    else this.#connection.sendNow(this, timeoutMs);
+    this.#connection = connection;
+    if (connection === undefined) this.#call(peers);
+    else connection.sendNow(this, timeoutMs);
   };
+
+  /** The response says nothing new. A lost report counts as a failed pull, so that the next pull repeats its position. */
+  #report(request: PullRequest, connection: PeerConnection | undefined): void {
+    const { peers, address, timeoutMs, signal } = this.#options;
+    if (connection === undefined) {
+      const options = { timeoutMs, signal, isUrgent: true };
+      callPeer(peers, address, replicationMethods.pull, request, options).catch((error: unknown) =>
+        this.#outcome.resolve({ error }),
+      );
+      return;
+    }
+    const report: PeerRequest = {
+      type: this.type,
+      writeBody: (out) => writePull(out, request),
+      answered: () => undefined,
+      lost: (loss, why) => this.lost(loss, why),
+    };
+    connection.sendNow(report, timeoutMs);
+  }
 
   /**
    * Resolves with the first outcome that `takeNow` does not take. A response that arrives while nobody waits here is
@@ -105,13 +123,7 @@ export class PullSender implements PeerRequest, Disposable {
   }
 
   writeBody(out: MsgpackWriter): void {
-    out.mapHeader(2);
-    out.uint(key.FUNCTION_NAME);
-    out.text(INTERNAL_FUNCTION);
-    out.uint(key.TUPLE);
-    out.arrayHeader(2);
-    out.text(COMPACT_PULL);
-    writeCompactRequest(out, this.#request);
+    writePull(out, this.#request);
   }
 
   answered(reply: PeerReply): void {
@@ -159,6 +171,16 @@ export class PullSender implements PeerRequest, Disposable {
   }
 
   readonly #giveUp = (): void => this.#connection?.giveUp(this, 'it was cancelled');
+}
+
+function writePull(out: MsgpackWriter, request: PullRequest): void {
+  out.mapHeader(2);
+  out.uint(key.FUNCTION_NAME);
+  out.text(INTERNAL_FUNCTION);
+  out.uint(key.TUPLE);
+  out.arrayHeader(2);
+  out.text(COMPACT_PULL);
+  writeCompactRequest(out, request);
 }
 
 /** Throws the leader's error, if the reply has one. */

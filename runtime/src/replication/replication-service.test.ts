@@ -19,11 +19,13 @@ async function follow(forMs: number, peers: Peers, http: Peers = peers): Promise
   const storage = {
     copies: { cancelJoin: () => undefined },
     position: { term: 0, sequence: 0 },
-    pullRequest: async () => ({ position }),
-    receive: async (_request: unknown, answer: unknown) => {
-      received.push(answer);
-      ended.abort();
-      return true;
+    intake: {
+      pullRequest: async () => ({ position }),
+      receive: async (_request: unknown, answer: unknown) => {
+        received.push(answer);
+        ended.abort();
+        return true;
+      },
     },
   } as unknown as StorageService;
   const service = new ReplicationService({

@@ -1,14 +1,14 @@
 /**
  * The leader's responses to its followers' pulls, in either encoding. A pull that finds no new rows waits, and the next
- * append responds to it synchronously.
+ * write to the WAL responds to it synchronously, before the leader has synced those rows.
  */
 
 import { ClusterError } from '../foundation/errors.ts';
 import { SCHEMA } from '../storage/iproto-storage.ts';
 import type { Batch } from '../storage/wal/core/log-format.ts';
-import { matchPosition } from '../storage/wal/core/log-matching.ts';
+import { hintFor } from '../storage/wal/core/log-matching.ts';
 import type { LeaderTerm } from './acknowledgement/leader-term.ts';
-import type { NewRows, PullAnswer, PullRequest } from './core/messages.ts';
+import { type PullAnswer, type PullRequest, receivedOf } from './core/messages.ts';
 import type { ReplicatedBuilds } from './indexes/replicated-builds.ts';
 import type { LeadershipPort } from './leadership.ts';
 import type { ReplicaStore } from './store/replica-store.ts';
@@ -65,17 +65,20 @@ export class PullServer {
     else this.#wait(request, responder, BEGIN_MS, () => this.#accept(request, responder));
   }
 
-  /** Counts the follower's position as its acknowledgement, and responds once there are rows after it. */
+  /** Counts the follower's position as its acknowledgement, and responds once there are rows after those that it has. */
   #accept(request: PullRequest, responder: PullResponder): void {
     const { store } = this.#options;
-    const { position } = request;
+    const received = receivedOf(request);
     const leader = requireLeader(request.term, { store, leader: this.#options.leader() });
-    const match = matchPosition(store.history, position);
-    if (match.kind === 'conflict')
-      return responder.resolve({ ...match, ...this.#stateOf(leader) }, false);
-    if (request.isIncomplete !== true)
-      leader.pulled(request.seat, position.sequence, request.session);
-    const waitMs = store.end.sequence === position.sequence ? LONGEST_WAIT_MS : 0;
+    if (!store.log.hasWritten(received)) {
+      const hint = hintFor(store.history, received);
+      return responder.resolve({ kind: 'conflict', hint, ...this.#stateOf(leader) }, false);
+    }
+    const synced = Math.min(request.position.sequence, received.sequence);
+    if (request.isIncomplete !== true) leader.pulled(request.seat, synced, request.session);
+    if (request.isReport === true)
+      return responder.resolve({ kind: 'rows', batches: [], ...this.#stateOf(leader) }, true);
+    const waitMs = store.log.written.sequence === received.sequence ? LONGEST_WAIT_MS : 0;
     this.#wait(request, responder, waitMs, () => this.#sendRows(request, responder, leader));
   }
 
@@ -91,24 +94,28 @@ export class PullServer {
   }
 
   #sendRows(request: PullRequest, responder: PullResponder, leader: LeaderTerm): void {
-    const { store, limits, builds } = this.#options;
-    const { seat, position } = request;
+    const { store, limits, builds, leadership } = this.#options;
+    const { seat } = request;
+    const position = receivedOf(request);
     const { term, acknowledged, inSync } = this.#stateOf(leader);
+    const intactSince = position.term < term ? leadership.intactSince?.(term) : undefined;
     const respond = (found: readonly Batch[] | undefined): void => {
-      if (found === undefined) {
-        return responder.resolve({ kind: 'join', term, acknowledged, inSync }, false);
-      }
-      const rows: NewRows = { kind: 'rows', term, acknowledged, inSync, batches: [...found] };
+      const answer: PullAnswer =
+        found === undefined
+          ? { kind: 'join', term, acknowledged, inSync }
+          : { kind: 'rows', term, acknowledged, inSync, batches: [...found] };
+      if (intactSince !== undefined) answer.intactSince = intactSince;
+      if (answer.kind === 'join') return responder.resolve(answer, false);
       const digest = store.digests.fieldsFor(seat.uuid);
       // `newest` knows only the rows that this instance has written in its current term.
       const isKnown = position.term === term && !leader.ended;
       responder.resolve(
-        builds.announce(request, digest === undefined ? rows : { ...rows, ...digest }),
+        builds.announce(request, digest === undefined ? answer : { ...answer, ...digest }),
         isKnown && store.newest.of(SCHEMA) <= position.sequence,
       );
     };
     if (position.sequence === 0 && isBetterJoined(leader, store, limits)) return respond(undefined);
-    const cached = store.log.cachedBehind(position.sequence, limits.pullBytes);
+    const cached = store.log.writtenBehind(position.sequence, limits.pullBytes);
     if (cached !== undefined) return respond(cached);
     store.log
       .behind(position.sequence, limits.pullBytes)

@@ -17,12 +17,13 @@ import type { ReseedDetails } from '../storage/snapshot/snapshot-switch.ts';
 import type { WorkProgress } from '../storage/work-progress.ts';
 import { awaitCopies } from './acknowledgement/await-copies.ts';
 import type { LeaderTerm } from './acknowledgement/leader-term.ts';
-import type {
-  LeaveAnswer,
-  LeaveRequest,
-  PullRequest,
-  SnapshotAnswer,
-  SnapshotRequest,
+import {
+  type LeaveAnswer,
+  type LeaveRequest,
+  type PullRequest,
+  receivedOf,
+  type SnapshotAnswer,
+  type SnapshotRequest,
 } from './core/messages.ts';
 import type { LeadershipPort } from './leadership.ts';
 import { replicationMethods } from './peer-methods.ts';
@@ -55,8 +56,6 @@ export interface StorageCopiesOptions extends Naming {
   /** Returns the sequence number of the last WAL row that is known to be on all in-sync members. */
   readonly acknowledged: () => number;
   readonly isDiskFull?: (when?: 'now') => boolean;
-  /** Called after the leader's snapshot has replaced all local data. */
-  readonly onJoined: () => void;
 }
 
 /** An interrupted download counts as running for this long. Without a leader, the old data may be all that is left. */
@@ -208,16 +207,15 @@ export class StorageCopies {
    * with `join`. Returns whether the data was replaced.
    */
   async join(request: PullRequest, fetchPiece: FetchPiece): Promise<boolean> {
-    const { store, clock, onJoined } = this.#options;
+    const { store, clock } = this.#options;
     const hasDiverged = (): boolean => store.divergence !== undefined;
     if (hasDiverged()) return false;
     this.#joiningUntilMs = Number.POSITIVE_INFINITY;
     const joined = await this.#download(fetchPiece);
     const hasJoined =
-      joined !== undefined && (await store.join(request.position, request.term, joined));
+      joined !== undefined && (await store.join(receivedOf(request), request.term, joined));
     this.#joiningUntilMs = clock.monotonicMs() + (hasJoined ? 0 : RESUME_MS);
-    if (hasJoined) onJoined();
-    else if (hasDiverged()) await this.#abandonDownload();
+    if (!hasJoined && hasDiverged()) await this.#abandonDownload();
     return hasJoined;
   }
 

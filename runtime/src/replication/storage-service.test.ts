@@ -138,7 +138,7 @@ describe("a leader's storage", () => {
     await fixture.start();
     await fixture.settle();
     assert.deepEqual([fixture.storage.isWritable, fixture.storage.position.sequence], [false, 1]);
-    await fixture.storage.promise(5);
+    await fixture.storage.term.promise(5);
     fixture.leadership.lead(4);
     await fixture.settle();
     assert.equal(fixture.storage.position.sequence, 1);
@@ -167,11 +167,11 @@ describe("a leader's storage", () => {
     });
     const read = fixture.storage.read(rows);
     await fixture.pull(1, 1);
-    assert.deepEqual([isAnswered, fixture.storage.acknowledged.sequence], [false, 1]);
+    assert.deepEqual([isAnswered, fixture.storage.term.acknowledged.sequence], [false, 1]);
     await fixture.pull(1, 4);
     await write;
     assert.deepEqual(await read, [[1]]);
-    assert.deepEqual(fixture.storage.acknowledged, { term: 1, sequence: 4 });
+    assert.deepEqual(fixture.storage.term.acknowledged, { term: 1, sequence: 4 });
   });
 
   it('gives the writes of one tick one WAL batch, one reply to a follower and one acknowledgement', async () => {
@@ -212,7 +212,7 @@ describe("a leader's storage", () => {
     fixture.leadership.outcome = 'lost';
     await fixture.clock.advance(700);
     fixture.leadership.lead(1);
-    assert.deepEqual([fixture.storage.isWritable, fixture.storage.seenTerm], [false, 2]);
+    assert.deepEqual([fixture.storage.isWritable, fixture.storage.term.seenTerm], [false, 2]);
     fixture.leadership.lead(3);
     await fixture.settle();
     assert.equal(fixture.storage.isWritable, true);
@@ -224,7 +224,7 @@ describe("a leader's storage", () => {
       'another is appointed',
       ({ leadership }) => leadership.set({ kind: 'follower', term: 2, leader: other.uuid }),
     ],
-    ['a higher term is promised', ({ storage }) => storage.promise(2)],
+    ['a higher term is promised', ({ storage }) => storage.term.promise(2)],
     [
       'it takes too long',
       ({ clock, leadership }) => {
@@ -268,13 +268,13 @@ describe("a leader's storage", () => {
   it('rejects writes while frozen, and accepts them again when thawed', async () => {
     const fixture = await new Fixture().start();
     const seen: boolean[] = [];
-    fixture.storage.onWritableChange((isWritable) => seen.push(isWritable));
+    fixture.storage.term.onWritableChange((isWritable) => seen.push(isWritable));
     fixture.leadership.lead(1);
     await fixture.settle();
     await fixture.storage.write(insert(1));
-    assert.deepEqual(await fixture.storage.freeze(), { term: 1, sequence: 4 });
+    assert.deepEqual(await fixture.storage.term.freeze(), { term: 1, sequence: 4 });
     await assert.rejects(fixture.storage.write(insert(2)), refused('NO_LEADER'));
-    fixture.storage.thaw();
+    fixture.storage.term.thaw();
     await fixture.storage.write(insert(2));
     assert.deepEqual(seen, [true, false, true]);
   });
@@ -286,7 +286,7 @@ describe("a leader's storage", () => {
     await fixture.pull(1, 1);
     const written = fixture.storage.write(insert(1));
     let isFrozen = false;
-    const freezing = fixture.storage.freeze().then(() => {
+    const freezing = fixture.storage.term.freeze().then(() => {
       isFrozen = true;
     });
     await fixture.settle();
@@ -529,10 +529,10 @@ describe("a follower's storage", () => {
 
     deposed.leadership.set({ kind: 'follower', term: 2, leader: other.uuid });
     for (let round = 0; round < 3; round++) {
-      const request = await deposed.storage.pullRequest(2, 0);
+      const request = await deposed.storage.intake.pullRequest(2, 0);
       const { sequence, term } = request!.position;
       const answer = await leader.pull(2, sequence, term);
-      assert.equal(await deposed.storage.receive(request!, answer), true);
+      assert.equal(await deposed.storage.intake.receive(request!, answer), true);
     }
     assert.deepEqual(await deposed.storage.read(rows), [[7]]);
     assert.deepEqual(deposed.storage.position, { term: 2, sequence: 4 });
@@ -564,7 +564,7 @@ describe("a follower's storage", () => {
     const { storage, leadership } = await new Fixture().start();
     leadership.set({ kind: 'follower', term: 1, leader: other.uuid });
     const seen = [storage.requests.isReadable];
-    const request = await storage.pullRequest(1, 0);
+    const request = await storage.intake.pullRequest(1, 0);
     const fetchPiece: FetchPiece = async (name, offset) => {
       const handler = leader.storage.handlers().get('replication.snapshot')!;
       const { position } = request!;
@@ -573,9 +573,9 @@ describe("a follower's storage", () => {
     };
     assert.equal(await storage.copies.join(request!, fetchPiece), true);
     seen.push(storage.requests.isReadable);
-    const next = await storage.pullRequest(1, 0);
+    const next = await storage.intake.pullRequest(1, 0);
     const { sequence, term } = next!.position;
-    assert.equal(await storage.receive(next!, await leader.pull(1, sequence, term)), true);
+    assert.equal(await storage.intake.receive(next!, await leader.pull(1, sequence, term)), true);
     seen.push(storage.requests.isReadable);
     assert.deepEqual(seen, [false, false, true]);
     assert.deepEqual(
@@ -589,15 +589,15 @@ describe("a follower's storage", () => {
     leader.leadership.lead(1);
     await leader.settle();
     const follower = await new Fixture().start();
-    const request = await follower.storage.pullRequest(1, 0);
+    const request = await follower.storage.intake.pullRequest(1, 0);
     const answer = await leader.pull(1, 0);
-    const promised = await follower.storage.promise(2);
+    const promised = await follower.storage.term.promise(2);
     assert.deepEqual(promised, {
       position: { term: 0, sequence: 0 },
       promisedTerm: 2,
       logIncarnation: 1,
     });
-    assert.equal(await follower.storage.receive(request!, answer), false);
+    assert.equal(await follower.storage.intake.receive(request!, answer), false);
     assert.equal(follower.storage.position.sequence, 0);
   });
 
@@ -606,7 +606,10 @@ describe("a follower's storage", () => {
     leader.leadership.lead(1);
     await leader.settle();
     await assert.rejects(leader.pull(2, 0), refused('NOT_LEADER'));
-    assert.deepEqual([leader.storage.isWritable, leader.storage.report().seenTerm], [false, 2]);
+    assert.deepEqual(
+      [leader.storage.isWritable, leader.storage.term.report().seenTerm],
+      [false, 2],
+    );
   });
 });
 
@@ -627,7 +630,7 @@ describe('a former leader', () => {
       ]);
     }
     assert.equal(storage.copies.store.log.first, 1);
-    await storage.promise(2);
+    await storage.term.promise(2);
     await clock.advance(2000);
     assert.equal(storage.copies.store.log.first, storage.position.sequence);
   });
@@ -668,7 +671,7 @@ describe('an idle leader', () => {
   it('reports the end of its lease at the deadline', async () => {
     const { clock, storage } = await idle([own], 12_345);
     const changes: unknown[] = [];
-    storage.onWritableChange((isWritable) => changes.push([isWritable, clock.monotonicMs()]));
+    storage.term.onWritableChange((isWritable) => changes.push([isWritable, clock.monotonicMs()]));
     await clock.advance(10_000);
     assert.deepEqual(changes, [[false, 12_345]]);
   });

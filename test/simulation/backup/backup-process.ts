@@ -64,14 +64,14 @@ export class BackupProcess implements MoreServices {
     });
     this.backups = services.backups;
     let ledMs = Number.NEGATIVE_INFINITY;
-    storage.onWritableChange((isWritable) => {
+    storage.term.onWritableChange((isWritable) => {
       if (!isWritable) ledMs = clock.monotonicMs();
     });
     this.#own = services.forStorage(storage, () =>
       whyNotInSync({
         isLeader: failover.current().kind === 'leader',
         confirmedAgoMs: Math.min(clock.monotonicMs() - ledMs, replication.inSyncAgoMs),
-        isListed: storage.isInSync,
+        isListed: storage.term.isInSync,
         hasLiveLeader: failover.leaderOf(machine.replicaSetUuid) !== undefined,
       }),
     );

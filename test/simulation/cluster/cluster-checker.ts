@@ -82,7 +82,7 @@ export class ReplicaSetChecker implements ClusterChecker {
   moment(writable: readonly Machine[]): void {
     if (writable.length <= 1) return;
     const names = writable.map(
-      ({ uuid, process }) => `${uuid.slice(-2)} in term ${process?.storage.promisedTerm}`,
+      ({ uuid, process }) => `${uuid.slice(-2)} in term ${process?.storage.term.promisedTerm}`,
     );
     this.#options.violate(`two are writable: ${names.join(' and ')}`);
   }
@@ -93,7 +93,7 @@ export class ReplicaSetChecker implements ClusterChecker {
    */
   leads(machine: Machine): void {
     const { violate, note, count } = this.#options;
-    const term = machine.process?.storage.promisedTerm ?? 0;
+    const term = machine.process?.storage.term.promisedTerm ?? 0;
     count('leaderships');
     note(`${machine.uuid.slice(-2)} leads term ${term}`);
     this.#onlyLeaderOf(term, machine);

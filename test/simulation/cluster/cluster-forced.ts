@@ -68,7 +68,7 @@ export class ForcedChecker implements ClusterChecker {
     }
     const [leader] = writable;
     if (leader?.process === undefined) return;
-    const { sequence } = leader.process.storage.acknowledged;
+    const { sequence } = leader.process.storage.term.acknowledged;
     this.#acknowledged.tell(this.#nowMs, sequence);
     if (this.#thereSince.has(leader)) this.#heard.tell(this.#nowMs, sequence);
   }

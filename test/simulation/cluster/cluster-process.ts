@@ -154,7 +154,7 @@ export class ClusterProcess {
     world.network.listen(uuid, gatedHandlers(handlers(this.#handlers()), this.gate));
     await this.failover.configure(world.configOf?.(this.#machine) ?? world.topology);
     await this.coordinator.configure(topology(world.topology));
-    this.storage.onWritableChange((isWritable) => {
+    this.storage.term.onWritableChange((isWritable) => {
       this.#more?.leadershipChanged();
       world.onWritable(this.#machine, isWritable);
     });
@@ -215,7 +215,7 @@ export class ClusterProcess {
 
   /** Builds the part of an instance's status that failover reads. In production, `describe-instance.ts` builds it. */
   #status(): unknown {
-    const { position, promisedTerm, acknowledged } = this.storage.report();
+    const { position, promisedTerm, acknowledged } = this.storage.term.report();
     const { uuid, state } = this.#machine;
     return {
       uuid,

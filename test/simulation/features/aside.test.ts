@@ -377,7 +377,7 @@ for (const fault of ['a damaged WAL', 'an empty volume']) {
       await kubectl(commandsIn(await stalled(/--force|accept-data-loss/))[0]!);
       await up.wait('both members have the rows', () =>
         pods.every(
-          (pod) => storageOf(pod)?.isInSync && storageOf(pod)?.copies.store.history.has(end),
+          (pod) => storageOf(pod)?.term.isInSync && storageOf(pod)?.copies.store.history.has(end),
         ),
       );
     });

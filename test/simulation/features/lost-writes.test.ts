@@ -149,7 +149,8 @@ describeSimulated('a write that waited for the in-sync set', () => {
     provider.store.transact({ compare: [], writes });
     next.start();
     await leads(set, next);
-    assert.ok(next.inside!.replicaSet!.failover.succession()?.intactSince);
+    const { failover } = next.inside!.replicaSet!;
+    assert.ok(failover.intactSince(failover.current().term));
     old.start();
     assert.deepEqual(await reportOf(set, old), WARNED);
   });

@@ -48,7 +48,7 @@ function hasBuckets(status: BucketStatus): Test {
 }
 
 export function hasOpenCommit({ storage }: Member): boolean {
-  return storage.position.sequence > storage.acknowledged.sequence;
+  return storage.position.sequence > storage.term.acknowledged.sequence;
 }
 
 export function hasLaggard(set: SetTruth): boolean {
@@ -86,7 +86,7 @@ function termsOf({ members }: SetTruth): Terms {
   const storages = members.map(({ storage }) => storage);
   const leaders = storages.filter(({ isWritable }) => isWritable);
   return {
-    promised: Math.max(0, ...storages.map(({ promisedTerm }) => promisedTerm)),
+    promised: Math.max(0, ...storages.map(({ term }) => term.promisedTerm)),
     led: Math.max(0, ...leaders.map(({ position }) => position.term)),
   };
 }

@@ -100,7 +100,7 @@ export class Observer {
     const storage = container.instance?.replicaSet?.storage;
     if (set?.leader === undefined || storage === undefined) return false;
     return (
-      set.leader.container !== container && storage.seenTerm < set.leader.storage.position.term
+      set.leader.container !== container && storage.term.seenTerm < set.leader.storage.position.term
     );
   }
 

@@ -73,7 +73,7 @@ export class ReplicationChecker {
     const { storage } = instance;
     const acknowledged = [...this.acknowledged];
     if (storage === undefined) return;
-    const term = storage.promisedTerm;
+    const term = storage.term.promisedTerm;
     storage.read(contentOf, { consistency: 'local' }).then(
       ([ids, , local]) => {
         this.#checkContent(`the new leader ${instance.uuid}`, new Set(ids), acknowledged);

@@ -111,15 +111,15 @@ export class SimulatedInstance {
       ...(required === undefined ? {} : { required }),
     });
     attachScrubber(storage.copies, common);
-    leadership.seenTerm = () => storage.report().seenTerm;
+    leadership.seenTerm = () => storage.term.report().seenTerm;
     await storage.open();
     this.storage = storage;
-    storage.onWritableChange((isWritable) => this.#world.onWritable(this, isWritable));
+    storage.term.onWritableChange((isWritable) => this.#world.onWritable(this, isWritable));
     this.#world.stream.follow(this.uuid, storage, clock);
     // With `leadership.promise`, the coordinator asks an instance to reject leaders of older terms. In production, the
     // failover service handles it. This scenario has no such service, so the request goes directly to the storage.
     const promise = async (body: unknown) =>
-      storage.promise((body as { readonly term: number }).term);
+      storage.term.promise((body as { readonly term: number }).term);
     const handlers = mergeHandlers(storage.handlers(), [['leadership.promise', promise]]);
     network.listen(this.uuid, gatedHandlers(handlers, gate));
     const replication = new ReplicationService({

@@ -60,8 +60,8 @@ export class StreamWatch {
 
   /** Observes the rows that a follower accepts. `clock` is the clock of the follower's process. */
   follow(uuid: string, storage: StorageService, clock: Clock): void {
-    const receive = storage.receive.bind(storage);
-    const receiveNow = storage.receiveNow.bind(storage);
+    const receive = storage.intake.receive.bind(storage.intake);
+    const receiveNow = storage.intake.receiveNow.bind(storage.intake);
     const recent: (readonly [PullRequest, PullAnswer])[] = [];
     const again = async (): Promise<void> => {
       const [request, answer] = this.#random.pick(recent);
@@ -75,13 +75,13 @@ export class StreamWatch {
       // The replay may fail because the process has exited, which is harmless.
       if (this.#random.chance(this.#again)) again().catch(() => undefined);
     };
-    storage.receive = async (request, answer, ask) => {
+    storage.intake.receive = async (request, answer, ask) => {
       remember(request, answer);
       const isReceived = await receive(request, answer, ask);
       this.#received(uuid, answer, isReceived);
       return isReceived;
     };
-    storage.receiveNow = (request, answer, ask) => {
+    storage.intake.receiveNow = (request, answer, ask) => {
       const isReceived = receiveNow(request, answer, ask);
       if (isReceived) remember(request, answer);
       this.#received(uuid, answer, isReceived);

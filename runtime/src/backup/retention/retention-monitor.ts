@@ -29,7 +29,7 @@ export class RetentionMonitor {
     const { storage, config, storesBuckets } = this.#options;
     const wasReporter = this.#isReporter;
     this.#isReporter =
-      storage.wasWritable && checkingSetOf(config(), storesBuckets) === storage.replicaSetUuid;
+      storage.term.wasWritable && checkingSetOf(config(), storesBuckets) === storage.replicaSetUuid;
     if (this.#isReporter && !wasReporter) this.#wakeUp.wake();
   }
 

@@ -91,7 +91,7 @@ export class SetMirror {
       if (standby === undefined || standby.without_volume.includes(name)) return;
       if (!storage.isWritable || standby.sets.some((set) => set.name === name)) return;
       const rows = this.#look((reader) => this.#clearing(reader));
-      if (rows.length > 0) await storage.replay(() => [this.#codec.encode(rows)]);
+      if (rows.length > 0) await storage.transactions.replay(() => [this.#codec.encode(rows)]);
     });
   }
 
@@ -161,7 +161,9 @@ export class SetMirror {
       storage.read((reader) => this.#progress(reader, of), { consistency: 'acknowledged' });
     let progress = await read();
     while (progress.position.sequence < until && clock.monotonicMs() < deadlineMs) {
-      const batches = await storage.prepareReplay(await this.#nextBatches(request, progress));
+      const batches = await storage.builds.readyForReplay(
+        await this.#nextBatches(request, progress),
+      );
       if (batches.length > 0) await this.#write(request, progress, batches);
       progress = await read();
     }
@@ -213,7 +215,7 @@ export class SetMirror {
     const untilMs = Math.max(now.untilMs, position.sequence >= request.until ? request.untilMs : 0);
     const encode = (rows: readonly Row[]): Uint8Array => this.#codec.encode(rows);
     const renamed = (): Row[] => this.#ownPeers(batches, now.isNew);
-    await this.#options.storage.replay(function* ({ catalog }: MemoryEngine) {
+    await this.#options.storage.transactions.replay(function* ({ catalog }: MemoryEngine) {
       yield encode(cleared);
       for (const { payload } of batches) yield payload;
       yield encode(renamed());

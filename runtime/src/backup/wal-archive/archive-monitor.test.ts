@@ -32,7 +32,7 @@ async function open() {
   };
   const monitor = new ArchiveMonitor({
     clusterUuid: written.uuid,
-    storage: { wasWritable: true, replicaSetUuid: setUuidOf('a') },
+    storage: { term: { wasWritable: true }, replicaSetUuid: setUuidOf('a') },
     clock: { wallMs: () => world.now * S, monotonicMs: () => world.now * S } as Clock,
     logger: silentLogger,
     stores: { codec: CODEC, open: async () => written.store },

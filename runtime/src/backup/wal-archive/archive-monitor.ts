@@ -46,7 +46,10 @@ import { readTimeline } from '../read-evidence.ts';
 
 export interface ArchiveMonitorOptions {
   readonly clusterUuid: string;
-  readonly storage: { readonly wasWritable: boolean; readonly replicaSetUuid: string };
+  readonly storage: {
+    readonly term: { readonly wasWritable: boolean };
+    readonly replicaSetUuid: string;
+  };
   readonly clock: Clock;
   readonly logger: Logger;
   readonly stores: Stores;
@@ -105,7 +108,7 @@ export class ArchiveMonitor {
   /** Starts, restarts or stops monitoring as needed. Call it after the config or the leadership has changed. */
   wake(): void {
     const { config, storage, storesBuckets } = this.#options;
-    const configured = storage.wasWritable ? configuredBackup(config().sections) : undefined;
+    const configured = storage.term.wasWritable ? configuredBackup(config().sections) : undefined;
     if (configured === undefined) {
       this.#watch = undefined;
       return;

@@ -100,7 +100,7 @@ async function open(t: TestContext, isStorage = true) {
       return read.map(({ header }) => header.undated ?? []);
     },
     lead(promisedTerm: number, historyKept = 20, clockTrust?: ClockTrust) {
-      const storage = { copies, promisedTerm, isWritable: true, replicaSetUuid: SET };
+      const storage = { copies, term: { promisedTerm }, isWritable: true, replicaSetUuid: SET };
       const archiver = new WalArchiver({
         ...{ clusterUuid: CLUSTER, clusterName: 'shop', clock, logger: silentLogger, stores },
         ...{

@@ -314,7 +314,7 @@ export class WalArchiver {
     const destination = this.#configured?.destination;
     if (destination === undefined || !storage.isWritable) return undefined;
     if (!this.#isStorage && !hasData(storage.copies.store)) return undefined;
-    const key = JSON.stringify([destination, storage.promisedTerm, this.#takeover?.number]);
+    const key = JSON.stringify([destination, storage.term.promisedTerm, this.#takeover?.number]);
     if (this.#session?.key === key) return this.#session;
     this.#session = {
       ...{ key, head: undefined, supersedes: undefined, archivedMs: clock.wallMs() },

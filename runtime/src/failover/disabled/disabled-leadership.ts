@@ -28,6 +28,7 @@ import {
   sameInSyncEntry,
   unionOfInSyncSets,
 } from '../../replication/core/in-sync-entries.ts';
+import { intactSinceAfter } from '../../replication/core/unacknowledged-rows.ts';
 import type { InSyncOutcome, Leadership } from '../../replication/leadership.ts';
 import { BEFORE_ALL } from '../../storage/wal/core/term-history.ts';
 import {
@@ -192,6 +193,11 @@ export class DisabledLeadership implements LeadershipEngine {
     });
   }
 
+  intactSince(term: number): number | undefined {
+    const { led } = this.#own;
+    return led?.term === term ? led.intactSince : undefined;
+  }
+
   lossyTerm(): number {
     return this.#lossyTerm;
   }
@@ -336,14 +342,16 @@ export class DisabledLeadership implements LeadershipEngine {
     const { ownEntry } = this.#own;
     // If this instance was the last leader, its previous in-sync members stay in the set, because they have every write
     // that it acknowledged.
-    const kept = this.#view.ledLast ? (last?.inSync ?? []) : [];
-    const others = unionOfInSyncSets(kept, equal).filter(({ uuid }) => uuid !== identity.uuid);
+    const resumed = this.#view.ledLast ? last : undefined;
+    const kept = unionOfInSyncSets(resumed?.inSync ?? [], equal);
+    const others = kept.filter(({ uuid }) => uuid !== identity.uuid);
     const inSync = [ownEntry, ...others];
     // Without a switchover, only the last leader knows that it has every acknowledged row, and only with its WAL intact.
     if (reason === 'configured' && !this.#view.ledLast) this.#lossyTerm = term;
     if (reason === 'configured' && !this.#view.wasLast) this.#takeoverTerm = term;
     logger.info({ term, reason }, 'this instance takes leadership');
-    await this.#own.begin({ term, inSync }, reason, () => !this.#isLeaving);
+    const origin = resumed && { intactSince: intactSinceAfter(resumed) };
+    await this.#own.begin({ term, inSync, ...origin }, reason, () => !this.#isLeaving);
     this.#followed = undefined;
     this.#tell();
     return term;

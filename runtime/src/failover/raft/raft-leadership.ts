@@ -95,6 +95,8 @@ export class RaftLeadership implements LeadershipEngine {
    * Rows may be lost if all instances had to vote, and some voter's WAL may have lost its tail.
    */
   #termAfterLoss: number | undefined;
+  /** The last term that this instance won by a majority of intact WALs, and the term in which its own WAL then ended. */
+  #intact: { readonly term: number; readonly since: number } | undefined;
   #leaving = false;
 
   constructor(options: RaftLeadershipOptions) {
@@ -178,6 +180,11 @@ export class RaftLeadership implements LeadershipEngine {
     this.#options.logger.info({ target, reason }, 'starting a switchover');
     const request = { target, isPlanned: isPlannedSwitchover(reason) };
     return this.#switchover.run(this.#topology, request, this.#closing.signal);
+  }
+
+  /** It goes back only to this WAL's last term, because an earlier election may have had to give up rows. */
+  intactSince(term: number): number | undefined {
+    return this.#intact?.term === term ? this.#intact.since : undefined;
   }
 
   lossyTerm(): number {
@@ -305,6 +312,8 @@ export class RaftLeadership implements LeadershipEngine {
     this.#election.lead(this.#options.clock.monotonicMs());
     const hasLostEnd = election.by === 'all' && election.hasLostEnd;
     this.#termAfterLoss = hasLostEnd ? term : undefined;
+    const since = Math.max(1, this.#options.storage.report().position.term);
+    this.#intact = election.by === 'majority' ? { term, since } : undefined;
     this.#options.logger.info({ term, by: election.by }, 'this instance was elected');
     this.#changed();
     this.#wakeUp.wake();

@@ -28,7 +28,6 @@ import type { Peers } from '../../net/peers.ts';
 import type { InSyncFile } from '../../replication/acknowledgement/in-sync-file.ts';
 import { InSyncKeeper } from '../../replication/acknowledgement/in-sync-keeper.ts';
 import { sameInSyncEntry } from '../../replication/core/in-sync-entries.ts';
-import type { Succession } from '../../replication/core/unacknowledged-rows.ts';
 import type { ForcedPromotions } from '../../replication/forced-promotions.ts';
 import type { InSyncOutcome, Leadership } from '../../replication/leadership.ts';
 import type { StateProvider } from '../../state-provider/state-provider.ts';
@@ -287,8 +286,9 @@ export class StatefulLeadership implements LeadershipEngine {
     return this.#lease.stopWindow();
   }
 
-  succession(): Succession | undefined {
-    return this.#leaders.get(this.#options.replicaSetUuid)?.appointment;
+  intactSince(term: number): number | undefined {
+    const appointment = this.#leaders.get(this.#options.replicaSetUuid)?.appointment;
+    return appointment?.term === term ? appointment.intactSince : undefined;
   }
 
   lossyTerm(): number {

@@ -122,7 +122,7 @@ class CoordinatedCall<T> {
     this.#call = call;
     this.#write = write;
     this.#id = newId(host);
-    this.#term = host.storage().promisedTerm;
+    this.#term = host.storage().term.promisedTerm;
     this.#code = host.roles().definitions;
     // The router must learn of a rollback before it stops waiting, or the call's outcome would count as unknown.
     const waitsMs = Math.min(transcript.waitsMs, write.options.timeoutMs ?? Infinity);
@@ -309,8 +309,9 @@ class CoordinatedCall<T> {
 
   #requireSameLeader(): void {
     const { storage, roles } = this.#host;
-    const { isWritable, promisedTerm } = storage();
-    if (isWritable && promisedTerm === this.#term && roles().definitions === this.#code) return;
+    const { isWritable, term } = storage();
+    if (isWritable && term.promisedTerm === this.#term && roles().definitions === this.#code)
+      return;
     const message = `${this.#call.fn} was rolled back, because the leader or the code of its storage has changed.`;
     throw new RolledBack('NOT_READY', message);
   }

@@ -63,8 +63,8 @@ export class Deliveries {
   }
 
   #isStillHere({ decision, term }: OrphanedDecision & { readonly term: number }): boolean {
-    const { isWritable, promisedTerm, buckets } = this.#host.storage();
-    return isWritable && promisedTerm === term && buckets.isReadable(decision.bucketId);
+    const { isWritable, term: current, buckets } = this.#host.storage();
+    return isWritable && current.promisedTerm === term && buckets.isReadable(decision.bucketId);
   }
 
   /** Deletes an orphaned decision on a person's word. None of its intents is left, so that changes no row of the application. */
@@ -140,7 +140,7 @@ export class Deliveries {
     if (--delivery.awaited > 0) return;
     delivery.ended();
     if (lost.length > 0 && causes.length + lost.length === decision.holds.length) {
-      const term = this.#host.storage().promisedTerm;
+      const term = this.#host.storage().term.promisedTerm;
       this.#orphaned.set(decision.attemptId, { decision, lost, term });
     }
     if (causes.length < decision.holds.length) this.#busy.delete(decision.attemptId);

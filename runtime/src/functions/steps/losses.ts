@@ -12,8 +12,8 @@ import { requireSettling, type StepHost } from './step-host.ts';
 const ASK_MS = 400;
 
 export function newId({ storage, random }: StepHost): string {
-  const { replicaSetUuid, promisedTerm } = storage();
-  return `${replicaSetUuid}:${promisedTerm}:${random.uuid()}`;
+  const { replicaSetUuid, term } = storage();
+  return `${replicaSetUuid}:${term.promisedTerm}:${random.uuid()}`;
 }
 
 /** Returns whether this replica set has made the ID before its last loss. */

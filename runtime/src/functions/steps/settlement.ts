@@ -129,7 +129,7 @@ export class Settlement {
 
   #askHomes(): void {
     const { host, intents } = this.#options;
-    const [nowMs, term] = [host.clock.monotonicMs(), host.storage().promisedTerm];
+    const [nowMs, term] = [host.clock.monotonicMs(), host.storage().term.promisedTerm];
     const isNewLeader = term !== this.#term;
     if (!isNewLeader && nowMs - this.#seenMs < ROUND_MS / 2) return;
     const holds = host

@@ -24,8 +24,8 @@ export interface StepHost {
   /** The storage of the replica set that the instance has joined. */
   readonly storage: () => Pick<
     StorageService,
-    'startWrite' | 'write' | 'read' | 'buckets' | 'isWritable' | 'promisedTerm' | 'replicaSetUuid'
-  >;
+    'startWrite' | 'write' | 'read' | 'buckets' | 'isWritable' | 'replicaSetUuid'
+  > & { readonly term: Pick<StorageService['term'], 'promisedTerm'> };
   readonly locks: () => BucketLocks;
   /** The vshard group of that replica set. */
   readonly group: () => string;

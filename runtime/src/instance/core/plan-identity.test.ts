@@ -47,6 +47,12 @@ describe('planIdentity', () => {
       logIncarnation: 2,
     },
     {
+      name: 'starts a new WAL incarnation after a reboot if the disk has lost synced rows',
+      over: { bootId: 'boot-b', logMode: 'fsync', hasLostSyncedRows: true },
+      before: 'fsync',
+      logIncarnation: 3,
+    },
+    {
       name: 'starts a new WAL incarnation after a reboot if earlier writes were not synced, whatever the new mode',
       over: { bootId: 'boot-b', logMode: 'fsync' },
       before: 'write',

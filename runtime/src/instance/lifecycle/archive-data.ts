@@ -58,7 +58,6 @@ const OWN_NAMES: ReadonlySet<string> = new Set([
   'snapshot-writing',
   'spare',
   'standing.json',
-  'strict-term.json',
   'wal-end.json',
 ]);
 

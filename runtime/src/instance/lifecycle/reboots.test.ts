@@ -3,6 +3,7 @@ import { describe, it } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
 import type { ReplicaStore } from '../../replication/store/replica-store.ts';
 import { markReseed } from '../../storage/snapshot/snapshot-switch.ts';
+import type { LogMode } from '../../storage/wal/replica-log.ts';
 import { verifyData } from '../../storage/wal/replica-log-verify.ts';
 import { readWalEnd } from '../../storage/wal/wal-end.ts';
 import { SimulatedDisk } from '../../test-doubles/simulated/simulated-disk.ts';
@@ -14,7 +15,6 @@ import { openIdentity } from './identity-service.ts';
 const FACTS = {
   clusterUuid: '11111111-1111-4111-a111-111111111111',
   newUuid: 'aaaaaaaa-aaaa-4aaa-aaaa-aaaaaaaaaaaa',
-  logMode: 'write',
 } as const;
 const SEGMENT = 'log/0000000000000001.xlog';
 const RECORD = 'wal-end.json';
@@ -26,15 +26,24 @@ class Machine {
     random: new SeededRandom(1),
     latencyMs: 0,
   });
+  readonly #logMode: LogMode;
   #boots = 0;
+
+  constructor(logMode: LogMode = 'write') {
+    this.#logMode = logMode;
+  }
 
   /** Starts the instance under a new boot ID, and appends one batch for each of `terms`. */
   async boot(...terms: readonly number[]): Promise<ReplicaStore> {
     this.disk.unmount();
-    const disk = this.disk.mount();
-    const opened = await openIdentity(disk, { ...FACTS, bootId: `boot-${this.#boots++}` });
+    const [disk, logMode] = [this.disk.mount(), this.#logMode];
+    const opened = await openIdentity(disk, { ...FACTS, logMode, bootId: `boot-${this.#boots++}` });
     assert.ok(opened.kind === 'opened');
-    const store = await openReplicaStore(disk, { identity: opened.identity, clock: this.clock });
+    const store = await openReplicaStore(disk, {
+      identity: opened.identity,
+      logMode,
+      clock: this.clock,
+    });
     for (const term of terms) await store.beginTerm(term, 'leader', () => true);
     return store;
   }
@@ -59,8 +68,8 @@ async function stoppedInOrder(): Promise<Machine> {
   return machine;
 }
 
-async function synced(): Promise<Machine> {
-  const machine = new Machine();
+async function synced(logMode?: LogMode): Promise<Machine> {
+  const machine = new Machine(logMode);
   await machine.boot(1, 2, 3);
   await machine.awaitSync();
   machine.disk.crash();
@@ -83,7 +92,7 @@ describe('a reboot', () => {
   });
 
   it('fails at every start, and cuts nothing, if a synced row is damaged', async () => {
-    for (const prepare of [stoppedInOrder, synced]) {
+    for (const prepare of [stoppedInOrder, synced, () => synced('fsync')]) {
       for (const offset of [3, 40, -2]) {
         const machine = await prepare();
         const bytes = machine.flip(SEGMENT, offset);
@@ -104,25 +113,56 @@ describe('a reboot', () => {
     assert.equal(stateOf(await machine.boot()), '0 rows, incarnation 2');
   });
 
-  it('starts out of sync if the disk has lost synced writes in a power cut', async () => {
-    const machine = await synced();
-    machine.disk.plant(SEGMENT, machine.disk.peek(SEGMENT)!.slice().fill(0, -5));
-    assert.equal(stateOf(await machine.boot()), '2 rows, incarnation 2');
+  it('keeps the WAL incarnation after every power cut in mode fsync', async () => {
+    const machine = await synced('fsync');
+    assert.equal(stateOf(await machine.boot(4)), '4 rows, incarnation 1');
+    machine.disk.crash();
+    assert.equal(stateOf(await machine.boot()), '4 rows, incarnation 1');
   });
 
-  it('moves a torn tail aside, with the segments after it', async () => {
-    const machine = new Machine();
-    const store = await machine.boot(1);
-    await machine.awaitSync();
-    const size = store.log.bytes;
-    for (let term = 2; term < 9; term++) await store.beginTerm(term, 'leader', () => true);
-    const [, later] = machine.disk.names('log');
-    const bytes = machine.flip(SEGMENT, size + 20);
-    assert.equal(stateOf(await machine.boot()), '1 rows, incarnation 2');
-    const aside = 'aside/0001-torn-wal';
-    assert.deepEqual(machine.disk.peek(`${aside}/${SEGMENT}.from-${size}`), bytes.slice(size));
-    assert.ok(machine.disk.peek(`${aside}/log/${later}`));
-  });
+  for (const mode of ['write', 'fsync'] as const) {
+    it(`starts out of sync if the disk has lost synced writes in a power cut, in mode ${mode}`, async () => {
+      const losses: [(bytes: Uint8Array) => Uint8Array | undefined, number][] = [
+        [(bytes) => bytes.fill(0, -5), 2],
+        [(bytes) => bytes.subarray(0, 90), 1],
+        [() => undefined, 0],
+      ];
+      for (const [lose, rows] of losses) {
+        const machine = await synced(mode);
+        const left = lose(machine.disk.peek(SEGMENT)!.slice());
+        if (left === undefined) machine.disk.remove(SEGMENT);
+        else machine.disk.plant(SEGMENT, left);
+        assert.equal(stateOf(await machine.boot()), `${rows} rows, incarnation 2`);
+      }
+    });
+
+    it(`moves a torn tail aside, with the segments after it, in mode ${mode}`, async () => {
+      const machine = new Machine(mode);
+      const { log } = await machine.boot(1);
+      await machine.awaitSync();
+      const size = log.bytes;
+      for (let firstSequence = 2; firstSequence < 9; firstSequence++) {
+        await log.makeRoom();
+        log.write([{ term: 1, firstSequence, rowCount: 1, payload: new Uint8Array(14) }]);
+      }
+      const [, later] = machine.disk.names('log');
+      const bytes = machine.flip(SEGMENT, size + 20);
+      assert.equal(
+        stateOf(await machine.boot()),
+        `1 rows, incarnation ${mode === 'fsync' ? 1 : 2}`,
+      );
+      const aside = 'aside/0001-torn-wal';
+      assert.deepEqual(machine.disk.peek(`${aside}/${SEGMENT}.from-${size}`), bytes.slice(size));
+      assert.ok(machine.disk.peek(`${aside}/log/${later}`));
+    });
+
+    it(`never begins a term twice, in mode ${mode}`, async () => {
+      const machine = new Machine(mode);
+      await machine.boot(1);
+      for (const file of machine.disk.files.values()) file.truncate(file.durable);
+      assert.equal(await (await machine.boot()).beginTerm(1, 'leader', () => true), undefined);
+    });
+  }
 
   it('does not miss the rows that a new leader had truncated', async () => {
     const machine = await stoppedInOrder();
@@ -131,6 +171,8 @@ describe('a reboot', () => {
     assert.deepEqual(await readWalEnd(machine.disk.mount(), writer), {
       sequence: 1,
       isFinal: false,
+      acknowledged: 0,
+      relaxedTerm: 0,
     });
   });
 
@@ -140,6 +182,13 @@ describe('a reboot', () => {
     await (await machine.boot()).log.truncate(1);
     machine.disk.plant(RECORD, record);
     assert.equal(stateOf(await machine.boot()), '1 rows, incarnation 2');
+  });
+
+  it('assumes that any term had ack: local if the record does not say', async () => {
+    const machine = await stoppedInOrder();
+    const text = `{"v":1,"writer":"${FACTS.newUuid}/1","sequence":3,"isFinal":true}\n`;
+    machine.disk.plant(RECORD, new TextEncoder().encode(text));
+    assert.equal((await machine.boot()).log.record.stored.relaxedTerm, 3);
   });
 
   it('reads version 1 of the record, and ignores an unreadable one', async () => {

@@ -255,7 +255,7 @@ function describeFailover(
 function inSyncEntriesOf({ failover, storage }: DescribedReplicaSet): readonly Seat[] {
   const current = failover.current();
   if (current.kind === 'leader') return current.storedInSync ?? current.inSync;
-  return storage.report().inSync.seats;
+  return storage.term.report().inSync.seats;
 }
 
 function describeIncarnations(
@@ -270,7 +270,7 @@ function describeIncarnations(
 
 function describeReplicaSet(replicaSet: DescribedReplicaSet): ReplicaSetView {
   const { replicaSetUuid, storage, failover, buckets } = replicaSet;
-  const report = storage.report();
+  const report = storage.term.report();
   const leader = failover.leaderOf(replicaSetUuid);
   const current = failover.current();
   return {

@@ -103,7 +103,7 @@ export class AsideService {
       await this.#wakeUp.sleep(hasCopies ? POLL_MS : Number.POSITIVE_INFINITY, signal);
       if (signal.aborted) return;
       await this.#inTurn(() => this.#read()).catch(this.#warn);
-      if (!isUnderRepair() && (storage.isWritable || storage.isInSync)) await this.compare();
+      if (!isUnderRepair() && (storage.isWritable || storage.term.isInSync)) await this.compare();
       await this.makeRoom(() => this.#isShort);
     }
   }

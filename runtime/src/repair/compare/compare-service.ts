@@ -121,7 +121,7 @@ export class CompareService {
 
   async run(signal: AbortSignal): Promise<void> {
     const { storage } = this.#options;
-    const stopListening = storage.onWritableChange(() => this.#changes.notify());
+    const stopListening = storage.term.onWritableChange(() => this.#changes.notify());
     while (!signal.aborted) {
       if (!storage.isWritable) {
         await this.#changes.until(() => storage.isWritable || this.#isWoken, signal);

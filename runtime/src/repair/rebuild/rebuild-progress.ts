@@ -53,7 +53,7 @@ export class RebuildProgress {
   async hasCaughtUp(): Promise<boolean> {
     const { storage, survey, isDisabled } = this.#options;
     const isFollowing = (): boolean =>
-      storage.copies.isComplete && (storage.isInSync || isDisabled());
+      storage.copies.isComplete && (storage.term.isInSync || isDisabled());
     const isThere = (): boolean =>
       storage.isWritable || (isFollowing() && storage.position.sequence >= this.#goal);
     if (isThere()) return true;

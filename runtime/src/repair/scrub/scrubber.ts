@@ -201,7 +201,7 @@ export class Scrubber implements FileChecker {
     const reason = await rereadSegment(disk, segment, pace);
     if (reason === undefined) return undefined;
     return store.exclusively(async () => {
-      const isCurrent = store.generation === generation && (await store.log.condemn(path, reason));
+      const isCurrent = store.generation === generation && store.log.condemn(path, reason);
       return isCurrent ? this.#found(path, reason) : undefined;
     });
   }

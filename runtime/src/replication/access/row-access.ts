@@ -6,6 +6,7 @@
  */
 
 import type { Clock } from '../../foundation/clock.ts';
+import { ClusterError } from '../../foundation/errors.ts';
 import type { AwaitedRow } from '../../net/core/iproto/awaited-row.ts';
 import { inOwnWal, NO_WAIT, onInSyncMembers } from '../../net/core/iproto/awaited-row.ts';
 import type { MemoryEngine } from '../../storage/core/memory/memory-engine.ts';
@@ -84,8 +85,20 @@ export class StorageRowAccess implements RowAccess {
   }
 
   readable(): MemoryEngine {
-    if (!this.#holds() && this.#options.leadership.current().kind === 'leader') this.#renew();
+    if (!this.#holds()) {
+      if (this.#options.leadership.current().kind === 'leader') this.#renew();
+      else this.requireCommitted();
+    }
     return this.#options.store.usableEngine();
+  }
+
+  /** Throws if a read that waits for nothing could show rows that a power cut would take from this instance. */
+  requireCommitted(): void {
+    if (!this.#options.store.isAheadOfLog) return;
+    throw new ClusterError('NO_LEADER', {
+      message:
+        'This instance has just stopped leading, and is still syncing its last writes. Nothing was done; repeat the request.',
+    });
   }
 
   writable(): MemoryEngine {

@@ -8,7 +8,7 @@ import { type LossFacts, wasNeverAcknowledged } from '../core/unacknowledged-row
 import { transactionsOf } from '../merge/core/wal-rows.ts';
 
 export interface CutRows {
-  /** The rows of the last term in the WAL. */
+  /** The rows of one term. */
   readonly rows: TermRun;
   readonly batches: readonly Batch[];
 }
@@ -24,7 +24,7 @@ export async function isUnacknowledged(
   let [next, hasLocalRows] = [0, false];
   const step = (): boolean => {
     const batch = batches[next++];
-    hasLocalRows = batch?.term === rows.term && changesLocalSpace(batch, engine);
+    hasLocalRows = batch !== undefined && changesLocalSpace(batch, engine);
     return !hasLocalRows && next < batches.length;
   };
   await inSlices(step, { clock, sliceMs: 10, pauseRatio: 0 });

@@ -42,6 +42,15 @@ describe('the compact encoding of pulls', () => {
     assert.deepEqual(readCompactRequest(bytes, 0), request);
   });
 
+  it('gives an early pull and a report a length that the previous release rejects', () => {
+    for (const isReport of [false, true]) {
+      const early = { ...request, received: { term: 7, sequence: 2 ** 40 + 9 }, isReport };
+      const bytes = encodeWith((out) => writeCompactRequest(out, early));
+      assert.deepEqual(readCompactRequest(bytes, 0), early);
+      assert.notEqual(bytes[0], 0x98);
+    }
+  });
+
   it('keeps every field of a response, and does not refer to its bytes', () => {
     const bytes = encodeWith((out) => writeCompactAnswer(out, rows)).slice();
     const read = readCompactAnswer(bytes, 0, bytes.length);

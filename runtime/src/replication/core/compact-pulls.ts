@@ -3,6 +3,7 @@
  * and has the same meaning as the general encoding. A seat is two fields: its UUID and its incarnation.
  *
  *   request:  [replica set, seat, term, session, position's term, position's sequence, waitMs]
+ *             and in an early pull or a report also [..., received term, received sequence, 1 for a report or else 0]
  *   response: [term, acknowledged term, acknowledged sequence, [seat, ...], [term, first sequence, row count, payload, ...]]
  *
  * It covers only what steady replication needs. Any other request uses the general method, and any other response, or an
@@ -15,12 +16,14 @@ import { MsgpackReader } from '../../net/core/msgpack/decode.ts';
 import type { MsgpackWriter } from '../../net/core/msgpack/encode.ts';
 import { copyPayload } from '../../storage/core/payload-slabs.ts';
 import type { Batch } from '../../storage/wal/core/log-format.ts';
-import type { NewRows, PullAnswer, PullRequest } from './messages.ts';
+import { type NewRows, type PullAnswer, type PullRequest, receivedOf } from './messages.ts';
 
 /** The method's name on the wire. An instance that does not know it responds with `NOT_FOUND`. */
 export const COMPACT_PULL = 'replication.rows';
 
 const REQUEST_FIELDS = 8;
+/** The previous release rejects a request of this length. */
+const EARLY_FIELDS = 11;
 const ANSWER_FIELDS = 5;
 const SEAT_FIELDS = 2;
 const BATCH_FIELDS = 4;
@@ -35,7 +38,8 @@ export function isCompactRequest({ isIncomplete, building, waitMs }: PullRequest
 }
 
 export function writeCompactRequest(out: MsgpackWriter, request: PullRequest): void {
-  out.arrayHeader(REQUEST_FIELDS);
+  const isEarly = request.received !== undefined || request.isReport === true;
+  out.arrayHeader(isEarly ? EARLY_FIELDS : REQUEST_FIELDS);
   out.text(request.replicaSetUuid);
   writeSeat(out, request.seat);
   out.uint(request.term);
@@ -43,13 +47,19 @@ export function writeCompactRequest(out: MsgpackWriter, request: PullRequest): v
   out.uint(request.position.term);
   out.uint(request.position.sequence);
   out.uint(request.waitMs);
+  if (!isEarly) return;
+  const { term, sequence } = receivedOf(request);
+  out.uint(term);
+  out.uint(sequence);
+  out.uint(request.isReport === true ? 1 : 0);
 }
 
 /** The bytes at `at` must be valid MessagePack. Throws `REQUEST_INVALID` if they are not a request. */
 export function readCompactRequest(bytes: Uint8Array, at: number): PullRequest {
-  if (bytes[at] !== FIXARRAY + REQUEST_FIELDS) throw malformed();
+  const isEarly = bytes[at] === FIXARRAY + EARLY_FIELDS;
+  if (!isEarly && bytes[at] !== FIXARRAY + REQUEST_FIELDS) throw malformed();
   reader.reset(bytes, at + 1);
-  return {
+  const request: PullRequest = {
     replicaSetUuid: readUuid(),
     seat: readSeat(),
     term: readInteger(1),
@@ -57,6 +67,10 @@ export function readCompactRequest(bytes: Uint8Array, at: number): PullRequest {
     position: { term: readInteger(0), sequence: readInteger(0) },
     waitMs: readInteger(0),
   };
+  if (!isEarly) return request;
+  request.received = { term: readInteger(0), sequence: readInteger(0) };
+  request.isReport = readInteger(0) === 1;
+  return request;
 }
 
 /** The encoding has no field for `keepsSchema`, so it is used only where that is true. */

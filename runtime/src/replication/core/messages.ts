@@ -1,7 +1,7 @@
 /** The peer messages `replication.pull`, `replication.snapshot`, `replication.leave` and `leadership.promise`. */
 import { z } from 'zod';
 import { uuidSchema } from '../../contract/cluster-config.ts';
-import { positionSchema } from '../../contract/instance-status.ts';
+import { type Position, positionSchema } from '../../contract/instance-status.ts';
 import { seatSchema } from '../../contract/provider-records.ts';
 import { digestRequestSchema } from '../digest/core/messages.ts';
 
@@ -15,8 +15,15 @@ export const pullRequestSchema = z.object({
    * only if it is the leader of this term.
    */
   term: z.int().min(1),
-  /** The follower has appended every row up to this position, and asks for the rows after it. */
+  /** The follower acknowledges every row up to this position, which is as durable as its WAL mode makes it. */
   position: positionSchema,
+  /**
+   * The follower has the rows up to here, and asks for those after it. Default: `position`. The rows in between are
+   * still being synced. This field and the next need the capability `early-pulls`.
+   */
+  received: positionSchema.optional(),
+  /** True if the request only acknowledges rows, because another pull is already waiting for the next ones. */
+  isReport: z.boolean().optional(),
   /** How long the leader may delay its response while it has no new rows to send. */
   waitMs: z.number().min(0).max(60_000),
   /**
@@ -36,6 +43,11 @@ export const pullRequestSchema = z.object({
 });
 export type PullRequest = z.infer<typeof pullRequestSchema>;
 
+/** Returns the position after which a pull asks for rows. */
+export function receivedOf({ position, received }: PullRequest): Position {
+  return received ?? position;
+}
+
 export const batchSchema = z.object({
   /** Rows that were restored into a new cluster have term 0, which no leader ever uses. */
   term: z.int().min(0),
@@ -48,6 +60,8 @@ const common = {
   term: z.int().min(1),
   acknowledged: positionSchema,
   inSync: z.array(seatSchema),
+  /** See `LeadershipPort`. It is sent only to a follower that is in an earlier term, and so may have to give up rows. */
+  intactSince: z.int().min(1).optional(),
 };
 
 export const pullAnswerSchema = z.discriminatedUnion('kind', [

@@ -6,25 +6,31 @@ const [OLD, NEXT] = [
   { uuid: 'old', incarnation: 1 },
   { uuid: 'next', incarnation: 1 },
 ];
-const SUCCESSION = { term: 6, leader: NEXT.uuid, intactSince: 2 };
+const SUCCESSOR = { term: 6, leader: NEXT.uuid, intactSince: 2 };
 const FAILOVER: LossFacts = {
   first: { term: 5, sequence: 100 },
-  strictTerm: 5,
+  relaxedTerm: 4,
   led: { term: 5, inSync: [OLD, NEXT] },
   acknowledged: 0,
-  followedTerm: 6,
-  succession: SUCCESSION,
+  successor: SUCCESSOR,
   hasLocalRows: false,
 };
 
-describe('the lost rows of a deposed leader', () => {
+describe('the rows that a member gives up', () => {
   const proven: Record<string, Partial<LossFacts>> = {
     'an ordinary failover': {},
     'a failover from a term that began with a loss': {
-      succession: { ...SUCCESSION, intactSince: 5 },
+      successor: { ...SUCCESSOR, intactSince: 5 },
     },
-    'several failovers': { succession: { ...SUCCESSION, term: 9 }, followedTerm: 9 },
+    'several failovers': { successor: { ...SUCCESSOR, term: 9 } },
     'a partition that the leader has outlived': { acknowledged: 99 },
+    'a power cut that left a follower ahead of its leader': {
+      led: undefined,
+      successor: { ...SUCCESSOR, leader: OLD.uuid },
+    },
+    'a failover that left a former leader ahead, as a follower': {
+      led: { term: 3, inSync: [OLD] },
+    },
   };
   for (const [what, facts] of Object.entries(proven)) {
     it(`were never acknowledged after ${what}`, () => {
@@ -33,20 +39,15 @@ describe('the lost rows of a deposed leader', () => {
   }
 
   const doubtful: Record<string, Partial<LossFacts>> = {
-    'nothing says how the term acknowledged': { strictTerm: 0 },
-    'another instance led the term': { strictTerm: 3, led: { term: 3, inSync: [OLD, NEXT] } },
+    'a request of their term had ack: local': { relaxedTerm: 5 },
+    'a request of a later term had it, which hides the earlier ones': { relaxedTerm: 6 },
     'they change a local space': { hasLocalRows: true },
-    'there is no state provider': { succession: undefined },
-    'the new leader was not intact and in sync': { succession: { term: 6, leader: NEXT.uuid } },
-    'an earlier successor was not': {
-      succession: { ...SUCCESSION, term: 7, intactSince: 6 },
-      followedTerm: 7,
-    },
-    'the appointment is not that of the followed leader': { followedTerm: 7 },
-    'the term was given out twice': { succession: { ...SUCCESSION, term: 5 }, followedTerm: 5 },
-    'this process has acknowledged one': { acknowledged: 100 },
+    'the leader has not been heard': { successor: undefined },
+    'the new leader was not intact and in sync': { successor: { term: 6, leader: NEXT.uuid } },
+    'an earlier successor was not': { successor: { ...SUCCESSOR, term: 7, intactSince: 6 } },
+    'the term was given out twice': { successor: { ...SUCCESSOR, term: 5 } },
+    'this instance knows that one was acknowledged': { acknowledged: 100 },
     'this instance had evicted the new leader': { led: { term: 5, inSync: [OLD] } },
-    'the last in-sync set of the term is forgotten': { led: undefined },
   };
   for (const [what, facts] of Object.entries(doubtful)) {
     it(`stay in doubt if ${what}`, () => {

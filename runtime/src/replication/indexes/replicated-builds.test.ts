@@ -268,11 +268,13 @@ describe('an index that a standby replays', () => {
     const index = indexDefinition(space.definition, byNumber);
     const payload = new RowCodec().encode([{ kind: 'create-index', space: space.id, index }]);
     const prepare = () =>
-      pair.finish(storage.prepareReplay([{ term: 1, firstSequence: 1, rowCount: 1, payload }]));
+      pair.finish(
+        storage.builds.readyForReplay([{ term: 1, firstSequence: 1, rowCount: 1, payload }]),
+      );
     assert.deepEqual(await prepare(), []);
     await pair.clock.advance(3000);
     assert.equal((await prepare()).length, 1);
-    await pair.finish(storage.replay(() => [payload]));
+    await pair.finish(storage.transactions.replay(() => [payload]));
     assert.deepEqual([pair.b.hasIndex, proposals], [true, []]);
   });
 });

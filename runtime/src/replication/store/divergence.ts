@@ -48,13 +48,16 @@ export async function saveRowsAfter(fork: number, sources: Sources): Promise<Sav
   const missing = without(wanted, rowsOf(batches));
   if (missing.length > 0)
     batches = [...(await salvageBatches(disk, LOG_FOLDER, missing)), ...batches];
-  await keep(batches, wanted.at(-1), sources);
+  for (const [term, ofTerm] of Map.groupBy(batches, (batch) => batch.term)) {
+    const rows = wanted.find((run) => run.term === term);
+    await keep(ofTerm, rows, sources);
+  }
   const unsavedRows = await lost.giveUp(wanted);
   const savedRows = countRows(wanted) - unsavedRows;
   return { savedRows, unsavedRows, isDamaged: retained === undefined };
 }
 
-/** `rows` are the lost rows of the last term, which is the only one that this instance can have just led. */
+/** Saves the batches of one term, whose lost rows are `rows`. */
 async function keep(
   batches: readonly Batch[],
   rows: TermRun | undefined,

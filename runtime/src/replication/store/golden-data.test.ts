@@ -81,7 +81,7 @@ async function open(disk: SimulatedDisk): Promise<ReplicaStore> {
     limits: { ...defaultIndexBuildLimits, segmentBytes: 700, recentBytes: 100 },
     createEngine: () => new MemoryEngine(),
     defer: setImmediate,
-    onAppended: () => undefined,
+    onLogged: () => undefined,
     fatal: (error) => assert.fail(String(error)),
   });
   await store.open();

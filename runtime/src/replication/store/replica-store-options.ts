@@ -32,8 +32,10 @@ export interface ReplicaStoreOptions {
   readonly rowDatabase?: RowDatabase | undefined;
   /** Schedules `flush` for after the work of the current tick. */
   readonly defer: (flush: () => void) => void;
-  /** Called after rows that this instance wrote as leader have been appended to the WAL. */
-  readonly onAppended: (end: Position) => void;
+  /** Called after rows that this instance wrote as leader have become as durable as the WAL mode makes them. */
+  readonly onLogged: (end: Position) => void;
+  /** Returns the last row that this instance has acknowledged as a leader. Default: 0. */
+  readonly lastAcknowledged?: () => number;
   /** Called with the ids of the spaces that a commit of this leader has read or written. */
   readonly onCommitted?: (spaces: Iterable<number>) => void;
   /** Returns whether rows that are being truncated were provably never acknowledged. Default: false. */

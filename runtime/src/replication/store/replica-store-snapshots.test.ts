@@ -304,7 +304,7 @@ describe('a store that joins', () => {
     const outcomes = new Set<string>();
     for (let operations = 0; operations < 30; operations++) {
       const copy = old.copy();
-      await copy.open((disk) => dyingAfter(operations + 3, disk)).catch(() => undefined);
+      await copy.open((disk) => dyingAfter(operations + 8, disk)).catch(() => undefined);
       await copy.store.promiseTerm(TERM + 1).catch(() => undefined);
       const disk = dyingAfter(operations, copy.disk.mount());
       const joined = await leader.download(disk).catch(() => undefined);

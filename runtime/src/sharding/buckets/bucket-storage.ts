@@ -17,10 +17,12 @@ import type { SpaceStorage } from '../spaces/space-access.ts';
 
 export interface BucketStorage extends Pick<SpaceStorage, 'makeReady'> {
   readonly isWritable: boolean;
-  /** A cheaper `isWritable`, if the storage has one. */
-  readonly admitsCalls?: boolean;
-  /** True while writes wait for a follower. Default: false. */
-  readonly awaitsFollower?: boolean;
+  readonly term?: {
+    /** A cheaper `isWritable`. */
+    readonly admitsCalls: boolean;
+    /** True while writes wait for a follower. */
+    readonly awaitsFollower: boolean;
+  };
   /** The current bucket table, which may reflect unacknowledged writes. */
   readonly buckets: BucketTable;
   /**

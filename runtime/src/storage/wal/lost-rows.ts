@@ -120,7 +120,7 @@ export class LostRows {
   describeHarmless(term: number): string | undefined {
     const kept = this.#kept.get(term);
     if (kept === undefined || kept.count === 0 || !isHarmless(kept.file)) return undefined;
-    return `The new leader did not get ${kept.count} rows that the former one wrote in term ${term}. No client was told that they were written, so nothing has to be done. They are kept in ${rowsPath(term)}.`;
+    return `The leader lacks ${kept.count} rows that were written in term ${term}. The replica set never acknowledged them, so nothing has to be done. They are kept in ${rowsPath(term)}.`;
   }
 
   /** Returns the files that have rows, and forgets those that a user has deleted. */

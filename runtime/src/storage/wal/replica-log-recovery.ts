@@ -85,13 +85,11 @@ export async function segmentNames(disk: Disk): Promise<readonly string[]> {
   return (await disk.list(LOG_FOLDER)).filter((name) => name.endsWith('.xlog')).toSorted();
 }
 
-/** Makes everything that earlier processes wrote to the WAL survive a machine crash. */
-export async function syncSegments(disk: Disk): Promise<void> {
-  for (const name of await segmentNames(disk)) {
-    const file = await disk.openAppend(`${LOG_FOLDER}/${name}`);
-    await file.sync();
-    await file.close();
-  }
+/** Makes everything that earlier processes wrote to a segment survive a power cut. */
+export async function syncSegment(disk: Disk, path: string): Promise<void> {
+  const file = await disk.openAppend(path);
+  await file.sync();
+  await file.close();
 }
 
 export async function recoverLog(options: RecoverLogOptions): Promise<RecoveredLog> {

@@ -1,4 +1,7 @@
-/** Syncs the WAL in the background, a few seconds after an append. An idle instance has no timer and does no I/O. */
+/**
+ * Records the WAL's end in the background, a few seconds after a write. In mode `write`, it first syncs the WAL. An idle
+ * instance has no timer and does no I/O.
+ */
 import { Alarm } from '../../foundation/async/alarm.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import type { Logger } from '../../foundation/logger.ts';
@@ -10,8 +13,8 @@ interface WalSyncerOptions {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly log: () => ReplicaLog;
-  /** Receives the error of a failed sync, after which the kernel may have dropped the rows. */
-  readonly onFailure: (error: unknown) => void;
+  /** Returns the last row that is known to be acknowledged. */
+  readonly acknowledged: () => number;
 }
 
 export class WalSyncer {
@@ -31,7 +34,7 @@ export class WalSyncer {
   }
 
   appended(): void {
-    if (this.#state !== 'idle' || this.#options.log().isEndRecorded) return;
+    if (this.#state !== 'idle' || this.#isRecorded) return;
     this.#state = 'due';
     this.#alarm.set(this.#options.clock.monotonicMs() + SYNC_DELAY_MS);
   }
@@ -48,23 +51,32 @@ export class WalSyncer {
     await this.#sync(true);
   }
 
+  get #isRecorded(): boolean {
+    const { record, written } = this.#options.log();
+    const { sequence, acknowledged = 0 } = record.stored;
+    return (
+      sequence >= written.sequence &&
+      acknowledged >= Math.min(sequence, this.#options.acknowledged())
+    );
+  }
+
   async #round(): Promise<void> {
     this.#options.log().ageCache();
     await this.#sync(false);
     if (this.#state === 'due') this.start();
   }
 
-  async #sync(isFinal: boolean): Promise<void> {
-    const { logger, onFailure } = this.#options;
+  async #sync(isLast: boolean): Promise<void> {
+    const { logger, acknowledged } = this.#options;
     const log = this.#options.log();
     try {
       await log.sync();
-    } catch (error) {
-      onFailure(error);
+    } catch {
+      // The WAL has reported the failure to its owner.
       return;
     }
     // The previous record stays true, so a full disk need not stop the instance.
-    await log.recordEnd(isFinal).catch((error: unknown) => {
+    await log.recordEnd(acknowledged(), isLast).catch((error: unknown) => {
       logger.warn({ error }, 'the end of the WAL could not be recorded');
     });
   }

@@ -30,7 +30,7 @@ export async function startSteps(
       rows.insert(BUCKET_SPACE, [id, 'active', 1, null, null]);
   });
   await keepLockSpaces(engine, { hasSteps: true });
-  const storage = Object.assign(engine, { promisedTerm: 1, replicaSetUuid: 'set' });
+  const storage = Object.assign(engine, { term: { promisedTerm: 1 }, replicaSetUuid: 'set' });
   const locks = new BucketLocks({ clock, table: () => engine.buckets.locks });
   const random = new SeededRandom(1);
   const context = { logger: silentLogger };

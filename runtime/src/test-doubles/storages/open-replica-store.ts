@@ -38,7 +38,7 @@ export async function openReplicaStore(
     limits: smallStoreLimits,
     createEngine: () => new MemoryEngine(),
     defer: setImmediate,
-    onAppended: () => undefined,
+    onLogged: () => undefined,
     fatal: () => undefined,
     ...changed,
   });

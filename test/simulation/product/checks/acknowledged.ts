@@ -13,13 +13,14 @@ export class Acknowledged {
       for (const member of members.filter(({ storage }) => !this.#watched.has(storage))) {
         this.#watched.add(member.storage);
         // A term's last writes, or the whole term, may fall between two samples.
-        member.storage.onWritableChange(() => this.#note(member));
+        member.storage.term.onWritableChange(() => this.#note(member));
       }
     }
   }
 
   #note(leader: Member): void {
-    const { replicaSetUuid, acknowledged } = leader.storage;
+    const { replicaSetUuid, term } = leader.storage;
+    const { acknowledged } = term;
     const isNews = acknowledged.sequence > (this.#positions.get(replicaSetUuid)?.sequence ?? 0);
     if (isNews && !this.isMissingOn(leader)) this.#positions.set(replicaSetUuid, acknowledged);
   }

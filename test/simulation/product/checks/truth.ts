@@ -80,7 +80,7 @@ export function hadWrongClock({ time }: Run): boolean {
 }
 
 export function isJoining({ storage }: Member): boolean {
-  return !storage.isWritable && !storage.isInSync && storage.position.sequence === 0;
+  return !storage.isWritable && !storage.term.isInSync && storage.position.sequence === 0;
 }
 
 /** Returns the followers that are in the in-sync set, and whose own WAL confirms it. */

@@ -123,7 +123,7 @@ async function loseLastInSync({ set, container, storage }: Target, run: Run): Pr
   const holds = followers.map(({ pod }) => run.kube.hold(pod));
   const end = Math.max(...followers.map((one) => one.storage.position.sequence));
   for (const follower of followers) follower.container.kill();
-  if (await comesTrue(run, () => storage.acknowledged.sequence > end + 10)) {
+  if (await comesTrue(run, () => storage.term.acknowledged.sequence > end + 10)) {
     await run.time.root.clock.sleep(1000);
     container.kill();
     container.volume.lose();

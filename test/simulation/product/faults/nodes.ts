@@ -111,7 +111,7 @@ export const nodeFaults: readonly Fault[] = [
       );
       const isAhead = await comesTrue(run, () =>
         followers.every(
-          (one) => one.storage.position.sequence + 10 < storage.acknowledged.sequence,
+          (one) => one.storage.position.sequence + 10 < storage.term.acknowledged.sequence,
         ),
       );
       await run.time.root.clock.sleep(1000);

@@ -64,7 +64,7 @@ function watchArchive(run: Run): () => Promise<boolean> {
   const { destination, cluster } = run.lifecycle;
   const ends = setsOf(run)
     .flatMap(({ isStorage, leader }) => (isStorage && leader) || [])
-    .map(({ storage }) => [storage.replicaSetUuid, storage.acknowledged.sequence] as const);
+    .map(({ storage }) => [storage.replicaSetUuid, storage.term.acknowledged.sequence] as const);
   return async () => {
     const archive = await destination.open();
     for (const [set, sequence] of ends) {

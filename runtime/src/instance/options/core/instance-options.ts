@@ -161,8 +161,9 @@ export const optionDefinitions = {
   },
   wal_mode: {
     type: 'string',
-    default: 'write',
-    description: 'WAL durability: `write` survives a process crash, `fsync` a machine crash.',
+    default: 'fsync',
+    description:
+      'With `fsync`, a write is on disk before it is acknowledged. With `write`, which suits caches, a power cut can lose the last three seconds.',
   },
   ack_polling: {
     type: 'boolean',

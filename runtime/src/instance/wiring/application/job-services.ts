@@ -198,7 +198,7 @@ export class JobServices implements StorageWork {
       replicaSetUuid: () => replicaSet().replicaSetUuid,
       storage: () => replicaSet().storage,
       locks: () => replicaSet().buckets.locks,
-      acknowledged: () => replicaSet().storage.acknowledged,
+      acknowledged: () => replicaSet().storage.term.acknowledged,
       terms: () => replicaSet().storage.copies.store.history.runs,
       lossyTerm: () => replicaSet().failover.lossyTerm(),
       group: () => topology().replicasets[replicaSet().replicaSetUuid]?.vshard_group ?? 'default',

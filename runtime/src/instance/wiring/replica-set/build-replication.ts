@@ -115,6 +115,6 @@ export function buildAbsence(context: ReplicaSetContext, set: Needs): PeerAbsenc
     ...context,
     peers: context.peerServices.connections.control,
     selfUuid: context.uuid,
-    inSync: () => knownInSync(set.failover.current(), set.storage.report().inSync),
+    inSync: () => knownInSync(set.failover.current(), set.storage.term.report().inSync),
   });
 }

@@ -110,7 +110,7 @@ export class ReplicaSetServices implements JoinedReplicaSet {
     this.replicaSetUuid = replicaSetUuid;
     this.configChanges = new Condition(clock);
     this.#absence = buildAbsence(context, this);
-    const writable = () => ({ writable: this.isWritable, term: this.storage.promisedTerm });
+    const writable = () => ({ writable: this.isWritable, term: this.storage.term.promisedTerm });
     this.#writable = new WritableSince(clock, writable);
     this.latency = buildDiskLatency(context, this);
     this.#replica = buildReplica(context, this);
@@ -164,7 +164,7 @@ export class ReplicaSetServices implements JoinedReplicaSet {
     return whyNotInSync({
       isLeader: this.failover.current().kind === 'leader',
       confirmedAgoMs: Math.min(ledAgoMs, this.replication.inSyncAgoMs),
-      isListed: this.storage.isInSync,
+      isListed: this.storage.term.isInSync,
       hasLiveLeader: this.isLed(this.replicaSetUuid),
     });
   }
@@ -244,7 +244,7 @@ export class ReplicaSetServices implements JoinedReplicaSet {
       this.rebalancer.leadersChanged();
       this.#context.onWritableChange();
     };
-    this.storage.onWritableChange(changed);
+    this.storage.term.onWritableChange(changed);
     this.failover.onLeadersChange(() => {
       this.buckets.leadershipChanged();
       this.rebalancer.leadersChanged();

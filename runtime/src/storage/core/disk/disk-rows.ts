@@ -215,8 +215,12 @@ export class DiskRows implements DiskContext {
    */
   moveExcess(acknowledged: number): boolean {
     this.#acknowledged = Math.max(this.#acknowledged, acknowledged);
-    const { waitingBytes } = this.#limits;
-    return this.#waitingBytes > waitingBytes && this.#moveSome(this.#acknowledged);
+    return this.hasExcess && this.#moveSome(this.#acknowledged);
+  }
+
+  /** Whether the rows that wait in memory exceed their limit. */
+  get hasExcess(): boolean {
+    return this.#waitingBytes > this.#limits.waitingBytes;
   }
 
   #isStored({ firstSequence }: Pick<Batch, 'firstSequence'>): boolean {

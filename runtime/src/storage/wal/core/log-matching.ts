@@ -10,16 +10,9 @@
 import type { Position } from '../../../contract/instance-status.ts';
 import type { TermHistory } from './term-history.ts';
 
-export type Match =
-  { readonly kind: 'shared' } | { readonly kind: 'conflict'; readonly hint: Position };
-
-/**
- * Runs on the leader, and checks whether its WAL contains the position that a follower proposes to resume from. If not,
- * the result has a `hint`: the leader's last position that the two WALs might still share.
- */
-export function matchPosition(leader: TermHistory, position: Position): Match {
-  if (leader.has(position)) return { kind: 'shared' };
-  return { kind: 'conflict', hint: leader.lastNotAbove(position) };
+/** Runs on a leader that lacks the position that a follower proposes. Returns its last one that the two WALs might share. */
+export function hintFor(leader: TermHistory, position: Position): Position {
+  return leader.lastNotAbove(position);
 }
 
 /**

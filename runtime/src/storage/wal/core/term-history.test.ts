@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import * as fc from 'fast-check';
 import type { Position } from '../../../contract/instance-status.ts';
-import { matchPosition, nextProbe } from './log-matching.ts';
+import { hintFor, nextProbe } from './log-matching.ts';
 import { BEFORE_ALL, TermHistory } from './term-history.ts';
 
 function historyOf(terms: readonly number[]): TermHistory {
@@ -67,9 +67,8 @@ describe('TermHistory', () => {
         let probe = followerHistory.end;
         for (let round = 0; ; round++) {
           assert.ok(round <= 2 * all.length, 'each round is lower');
-          const match = matchPosition(leaderHistory, probe);
-          if (match.kind === 'shared') break;
-          const next = nextProbe(followerHistory, match.hint);
+          if (leaderHistory.has(probe)) break;
+          const next = nextProbe(followerHistory, hintFor(leaderHistory, probe));
           assert.ok(next.sequence < probe.sequence);
           probe = next;
         }
