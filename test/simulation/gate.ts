@@ -75,6 +75,7 @@ export function gatedDisk(disk: Disk, gate: Gate): Disk {
       const file = await gated(disk.openAppend(path));
       return {
         write: (bytes) => file.write(bytes),
+        allocate: (size) => file.allocate?.(size),
         sync: () => gated(file.sync()),
         close: () => gated(file.close()),
       };

@@ -190,6 +190,7 @@ export class DiskLatency {
         file.write(bytes);
         record(this.totals.write, startedMs);
       },
+      allocate: (size) => file.allocate?.(size),
       sync: async () => {
         const startedMs = clock.monotonicMs();
         await this.#track(file.sync());

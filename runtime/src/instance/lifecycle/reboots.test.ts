@@ -120,6 +120,20 @@ describe('a reboot', () => {
     assert.equal(stateOf(await machine.boot()), '4 rows, incarnation 1');
   });
 
+  it('takes the zeros after the last row for no damage, and removes them', async () => {
+    const machine = await synced('fsync');
+    const disk = machine.disk.mount();
+    const { length } = machine.disk.peek(SEGMENT)!;
+    assert.ok((await disk.size(SEGMENT))! > length);
+    const { files, problems } = await verifyData(disk);
+    assert.deepEqual([files.map(({ fault }) => fault), problems], [[null], []]);
+    await machine.boot();
+    assert.deepEqual(
+      [await machine.disk.mount().size(SEGMENT), machine.disk.names('aside')],
+      [length, []],
+    );
+  });
+
   for (const mode of ['write', 'fsync'] as const) {
     it(`starts out of sync if the disk has lost synced writes in a power cut, in mode ${mode}`, async () => {
       const losses: [(bytes: Uint8Array) => Uint8Array | undefined, number][] = [

@@ -285,6 +285,9 @@ export class ReplicaSnapshots {
   async #clear(): Promise<void> {
     const { store, clock, limits, logger } = this.#options;
     const { snapshots } = store;
+    // This runs every second, and a task in the queue holds writes back for a sync.
+    this.#keepsFiles &&= this.#hasOldFiles;
+    if (!this.#hasOldFiles) return;
     await store.exclusively(async () => {
       for (const old of snapshots.all.slice(0, -limits.snapshotCount)) {
         const hasRoom = roomForSnapshots(this.#options.disk) >= this.#cost().snapshotBytes;
@@ -298,6 +301,15 @@ export class ReplicaSnapshots {
     let removed = 0;
     while (await store.exclusively(() => this.#trimSegment(waitsForFollowers))) removed += 1;
     if (removed > 0) logger.info({ removed, first: store.log.first }, 'the WAL was trimmed');
+  }
+
+  /** Whether there is a snapshot too many, or a WAL segment that every snapshot covers. */
+  get #hasOldFiles(): boolean {
+    const { store, limits } = this.#options;
+    const { all } = store.snapshots;
+    if (all.length !== limits.snapshotCount) return all.length > limits.snapshotCount;
+    const [, second] = store.log.segments;
+    return second !== undefined && second.first <= (all[0]?.start.sequence ?? 0) + 1;
   }
 
   /** Removes the oldest WAL segment, or returns false if it is still needed. */

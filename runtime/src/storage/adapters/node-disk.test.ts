@@ -43,6 +43,16 @@ function describeDisk(name: string, disk: () => Disk): void {
       assert.equal(text(await disk().read('log')), '123');
     });
 
+    it('allocates zeros that later writes replace, and removes the rest when it closes the file', async () => {
+      const file = await disk().openAppend('ahead');
+      file.write(bytes('12'));
+      file.allocate?.(6);
+      file.write(bytes('3'));
+      assert.equal(text(await disk().read('ahead')), '123\0\0\0');
+      await file.close();
+      assert.equal(text(await disk().read('ahead')), '123');
+    });
+
     it('reads part of a file, stops at its end, and reports sizes', async () => {
       await disk().writeAtomic('part', bytes('12345'));
       assert.equal(text(await disk().readPart('part', 1, 3)), '234');

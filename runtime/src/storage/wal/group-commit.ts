@@ -76,6 +76,11 @@ export class GroupCommit {
   async close(): Promise<void> {
     this.#isClosed = true;
     await this.sync().catch(() => undefined);
+    await this.closeFiles();
+  }
+
+  /** No row may be waiting for a sync. */
+  async closeFiles(): Promise<void> {
     this.use(undefined);
     for (const file of this.#retired.splice(0)) await file.close();
   }

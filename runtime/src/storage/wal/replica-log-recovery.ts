@@ -18,6 +18,7 @@ import {
   type FoundBatch,
   faultAt,
   HEADER,
+  isBlank,
   isCutShort,
   lastSequence,
   readHeader,
@@ -172,6 +173,10 @@ class Recovery {
     await this.#refuseDamage(path, fault, later);
     this.#refuseSynced(path, fault, isCutShort(bytes, fault.offset));
     const cut = content.batches.length > 0 ? content.end : 0;
+    if (cut > 0 && later.length === 0 && isBlank(bytes, cut)) {
+      await this.#options.disk.truncate(path, cut);
+      return 0;
+    }
     return bytes.length - cut + (await this.#cut(path, bytes, cut, later));
   }
 

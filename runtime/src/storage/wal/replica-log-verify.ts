@@ -15,6 +15,7 @@ import {
   type Batch,
   type Expected,
   HEADER,
+  isBlank,
   lastSequence,
   readHeader,
   readSegment,
@@ -179,15 +180,15 @@ class Verification {
       }
       const content = readSegment(bytes, next);
       const rows = content.batches.reduce((sum, batch) => sum + batch.rowCount, 0);
+      const isLast = index === names.length - 1;
+      const isAllocated = isLast && rows > 0 && isBlank(bytes, content.end);
       const fault =
-        content.fault === undefined
+        content.fault === undefined || isAllocated
           ? this.#wrongRows(content.batches)
           : {
               offset: content.fault.offset,
               reason: content.fault.reason,
-              isTornEnd:
-                index === names.length - 1 &&
-                this.#mayBeTorn(content.fault.validBehind, next.sequence + rows),
+              isTornEnd: isLast && this.#mayBeTorn(content.fault.validBehind, next.sequence + rows),
             };
       for (const batch of content.batches) this.#extend(batch);
       const last = content.batches.at(-1);

@@ -8,10 +8,10 @@ import { SimulatedClock } from '../../testing/simulated-clock.ts';
 import type { Batch } from './core/log-format.ts';
 import { type LogMode, ReplicaLog } from './replica-log.ts';
 
-function newDisk(): SimulatedDisk {
+function newDisk(seed = 1): SimulatedDisk {
   return new SimulatedDisk({
     clock: new SimulatedClock(),
-    random: new SeededRandom(1),
+    random: new SeededRandom(seed),
     latencyMs: 0,
   });
 }
@@ -116,6 +116,34 @@ describe('ReplicaLog', () => {
     assert.equal(mock.callCount(), 1);
     await log.behind(0, 1);
     assert.equal(mock.callCount(), 2);
+  });
+
+  it('leaves zeros only at the end of the last segment, also after a truncation', async () => {
+    const disk = newDisk();
+    const { log } = await openLog(disk);
+    const padded = (): string[] =>
+      [...disk.files].flatMap(([path, file]) => (file.size > file.bytes.length ? [path] : []));
+    for (const batch of batches(7)) await log.append([batch]);
+    assert.deepEqual(padded(), [log.segments.at(-1)!.path]);
+    await log.truncate(1);
+    assert.deepEqual(padded(), []);
+  });
+
+  it('keeps every synced batch, and invents none, however a power cut tears the rest', async () => {
+    const all = batches(12);
+    for (let seed = 1; seed <= 200; seed++) {
+      const disk = newDisk(seed);
+      const { log } = await openLog(disk);
+      const synced = seed % all.length;
+      for (const [at, batch] of all.entries()) {
+        await log.makeRoom();
+        log.write([batch]);
+        if (at < synced) await log.committed();
+      }
+      disk.crash();
+      const { found } = await openLog(disk, { sameBoot: false });
+      assert.deepEqual(found, all.slice(0, Math.max(synced, found.length)), `seed ${seed}`);
+    }
   });
 
   it('continues from the last complete batch if its last segment is cut at any byte', async () => {

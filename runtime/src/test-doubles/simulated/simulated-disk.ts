@@ -77,7 +77,7 @@ export class SimulatedDisk {
         run('change', name, (file) => this.#replace(file, bytes), bytes.length),
       readPart: (name, offset, length) =>
         run('read', name, (file) => this.files.get(file)?.read(offset, offset + length)),
-      size: (name) => run('lookup', name, (file) => this.files.get(file)?.bytes.length),
+      size: (name) => run('lookup', name, (file) => this.files.get(file)?.size),
       openAppend: (name) => run('change', name, (file) => this.#open(file, driver)),
       truncate: (name, size) => run('change', name, (file) => this.#existing(file).truncate(size)),
       rename: (name, to) => run('change', name, (file) => this.#rename(file, posix.join(root, to))),
@@ -92,11 +92,10 @@ export class SimulatedDisk {
     this.#generation += 1;
   }
 
-  /** Simulates a machine crash. Each file loses a random suffix of its unsynced data. */
+  /** Simulates a machine crash. Each file loses a random suffix of its unsynced data, and a WAL segment any part of it. */
   crash(): void {
     this.unmount();
-    for (const file of this.files.values())
-      file.truncate(file.durable + this.#random.integer(file.bytes.length - file.durable + 1));
+    for (const [path, file] of this.files) file.tear(this.#random, path.endsWith('.xlog'));
   }
 
   /** Sets the capacity so that only `bytes` more bytes can be written. */
@@ -174,7 +173,13 @@ export class SimulatedDisk {
         const { length } = stored.bytes;
         return driver.later({ kind: 'sync', file }, () => this.#sync(stored, length));
       },
-      close: () => driver.later({ kind: 'lookup', file }, () => undefined),
+      allocate: (size) => {
+        stored.allocated = size;
+      },
+      close: () =>
+        driver.later({ kind: 'lookup', file }, () => {
+          stored.allocated = 0;
+        }),
     };
   }
 

@@ -1,5 +1,10 @@
 /** One file of a simulated disk. It knows how much of it is synced, and where it is damaged. */
 
+import type { SeededRandom } from '../../testing/seeded-random.ts';
+
+/** Real sectors are larger, but small ones tear the small writes of a test too. */
+const SECTOR_BYTES = 64;
+
 export interface Flaw {
   readonly kind: 'flipped-bit' | 'unreadable';
   readonly offset: number;
@@ -11,6 +16,8 @@ export class SimulatedFile {
   /** The number of leading bytes that are guaranteed to survive a machine crash. */
   durable: number;
   flaws: readonly Flaw[];
+  /** A reader finds zeros between the end of `bytes` and this offset. They take no room. */
+  allocated = 0;
 
   constructor(bytes: Uint8Array = new Uint8Array(), flaws: readonly Flaw[] = []) {
     this.bytes = new Uint8Array(bytes);
@@ -18,12 +25,18 @@ export class SimulatedFile {
     this.flaws = flaws;
   }
 
-  read(from = 0, to = this.bytes.length): Uint8Array {
+  get size(): number {
+    return Math.max(this.bytes.length, this.allocated);
+  }
+
+  read(from = 0, to = this.size): Uint8Array {
     if (
       this.flaws.some(({ kind, offset }) => kind === 'unreadable' && from <= offset && offset < to)
     )
       throw Object.assign(new Error('EIO: i/o error, read'), { code: 'EIO', errno: -5 });
-    return this.bytes.slice(from, to);
+    const read = new Uint8Array(Math.max(0, Math.min(to, this.size) - from));
+    read.set(this.bytes.subarray(from, to));
+    return read;
   }
 
   append(added: Uint8Array): void {
@@ -46,7 +59,18 @@ export class SimulatedFile {
   truncate(size: number): void {
     this.bytes = this.bytes.slice(0, size);
     this.durable = this.bytes.length;
+    this.allocated = 0;
     this.flaws = this.flaws.filter(({ offset }) => offset < size);
+  }
+
+  /** Loses a random suffix of what is not synced. With `hasHoles`, any sector of the rest may be lost too. */
+  tear(random: SeededRandom, hasHoles: boolean): void {
+    const { durable, allocated } = this;
+    this.truncate(durable + random.integer(this.bytes.length - durable + 1));
+    this.allocated = allocated;
+    if (!hasHoles || this.bytes.length === durable || random.chance(0.5)) return;
+    for (let at = durable; at < this.bytes.length; at += SECTOR_BYTES)
+      if (random.chance(0.2)) this.bytes.fill(0, at, at + SECTOR_BYTES);
   }
 
   /** Damages the byte that has this bit, unless it is damaged already: a second flip could repair it. */
