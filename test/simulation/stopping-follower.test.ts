@@ -28,7 +28,7 @@ it('a follower that stops gracefully does not stall writes', async () => {
     random,
     store,
     replicaSetUuid: SET,
-    logMode: 'write' as const,
+    logMode: 'fsync' as const,
     limits: {},
     network: new SimulatedNetwork({ clock, random, onAnswer }),
     stream,

@@ -78,7 +78,7 @@ class ModesRun {
       network: new SimulatedNetwork({ clock, random, faults }),
       store: new SimulatedStore(),
       bug,
-      logMode: 'write',
+      logMode: 'fsync',
       seatsOf: () => this.#machines.map(({ seat }) => seat),
       randomOf: () => random,
       onTransaction: () => undefined,

@@ -77,7 +77,7 @@ class EventualRun {
       network: this.#network,
       store: new SimulatedStore(),
       bug: undefined,
-      logMode: 'write',
+      logMode: 'fsync',
       seatsOf: () => this.#machines.map(({ seat }) => seat),
       randomOf: () => random,
       onTransaction: () => undefined,

@@ -4,6 +4,7 @@ import { CoordinatorLockKeeper } from '../../../runtime/src/failover/coordinator
 import { CoordinatorSession } from '../../../runtime/src/failover/coordinator/coordinator-session.ts';
 import { Receipts } from '../../../runtime/src/functions/storage/receipts.ts';
 import { LeaderTerm } from '../../../runtime/src/replication/acknowledgement/leader-term.ts';
+import { ReplicaLog } from '../../../runtime/src/storage/wal/replica-log.ts';
 import { stepBugs } from './bank/step-bugs.ts';
 import type { ProductBug, Run } from './run.ts';
 import { wrap } from './wrap.ts';
@@ -109,7 +110,43 @@ function forgetLeases({ time }: Run): () => void {
   };
 }
 
+/** Commits rows as soon as their sync has begun. A leader writes with `writeOwn`, and a follower with `write`. */
+function commitBeforeSync(method: 'write' | 'writeOwn'): () => void {
+  const { prototype } = ReplicaLog;
+  const hasty = new WeakSet<ReplicaLog>();
+  const undo = [
+    wrap(
+      prototype,
+      method,
+      (write) =>
+        function (this: ReplicaLog, rows: never) {
+          hasty.add(this);
+          Reflect.apply(write, this, [rows]);
+        },
+    ),
+    wrap(
+      prototype,
+      'commit',
+      (commit) =>
+        function (this: ReplicaLog) {
+          commit.call(this);
+          if (!hasty.delete(this)) return;
+          Object.defineProperty(this, 'waitsForSync', { value: false, configurable: true });
+          commit.call(this);
+          Reflect.deleteProperty(this, 'waitsForSync');
+        },
+    ),
+  ];
+  return () => {
+    for (const restore of undo) restore();
+  };
+}
+
 export const bugs = {
+  'durable: a leader acknowledges before its own sync': {
+    plant: () => commitBeforeSync('writeOwn'),
+  },
+  'synced: a follower acknowledges before its sync': { plant: () => commitBeforeSync('write') },
   'safe: a leader does not wait for its followers': {
     plant: () =>
       wrap(

@@ -18,6 +18,7 @@ import {
   faults,
   HINDERING,
   OUTAGES,
+  POWER_CUTS,
   SILENCING,
   STAGED,
 } from './faults/all.ts';
@@ -47,6 +48,7 @@ const PALETTE: Readonly<Record<Purpose, readonly [number, ReadonlySet<string> | 
   hinder: [1, HINDERING],
   silence: [1, SILENCING],
   darken: [1, DARKENING],
+  cut: [2, POWER_CUTS],
   any: [2, undefined],
 };
 const FAULT_MS = [1000, 20_000] as const;
@@ -56,6 +58,7 @@ const LEAST_MS: Readonly<Record<Purpose, number>> = {
   hinder: 3500,
   darken: 11_000,
   silence: 0,
+  cut: 0,
   any: 0,
 };
 /** Waiting costs CPU time, so only this share of the faults may last longer than `SHORT_MS`. */

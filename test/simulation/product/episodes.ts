@@ -3,8 +3,8 @@ import type { SeededRandom } from '@tonearm/runtime/testing';
 import type { Shape } from '../../lifecycle/shape.ts';
 import type { EventName } from './events.ts';
 
-/** To depose a leader, to hinder a follower, to silence replies, to darken a whole replica set, or anything at all. */
-export type Purpose = 'depose' | 'hinder' | 'silence' | 'darken' | 'any';
+/** To depose a leader, to hinder a follower, to silence replies, to darken a whole replica set, to cut the power, or anything at all. */
+export type Purpose = 'depose' | 'hinder' | 'silence' | 'darken' | 'cut' | 'any';
 
 export interface FaultOptions {
   readonly isOnSameSet?: boolean;
@@ -41,6 +41,11 @@ function strike(author: Author): void {
   const { random } = author;
   for (let left = 1 + random.integer(2); left > 0; left--)
     author.fault(random.pick(['depose', 'silence', 'any']), { event: 'commit', gapMs: 3000 });
+}
+
+/** The power fails in the middle of a commit. */
+function cutPower(author: Author): void {
+  author.fault('cut', { event: 'commit', gapMs: 6000 });
 }
 
 /** A follower falls behind, and then its leader is lost, before or after it has left the in-sync set. */
@@ -94,6 +99,7 @@ function editInTrouble(author: Author): void {
 
 export const EPISODES: readonly Episode[] = [
   { weight: 5, write: strike },
+  { weight: 6, write: cutPower },
   { weight: 6, write: leaveBehind, suits: hasFollowers },
   { weight: 3, write: failTwice, suits: hasFollowers },
   { weight: 3, write: overlap },

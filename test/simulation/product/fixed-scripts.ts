@@ -64,10 +64,15 @@ export const fixedScripts: readonly {
   },
   {
     shows:
-      'loses nothing to reboots or an older volume, and warns of a power cut only for the storage',
+      'loses nothing to reboots, an older volume or a power cut of everything, and needs no person',
     script:
       'sets=1 routers=1; reboot-all-nodes 1s; rewind-leader-volume-while-alone 8s; power-cut-all-nodes 1s',
-    counts: { 'reboot-all-nodes': 1, 'rewind-leader-volume-while-alone': 1, 'printed commands': 1 },
+    counts: {
+      'reboot-all-nodes': 1,
+      'rewind-leader-volume-while-alone': 1,
+      'power-cut-all-nodes': 1,
+      'printed commands': 0,
+    },
   },
   {
     shows: 'deletes nothing by a wrong clock, and finds etcd without DNS',

@@ -4,7 +4,12 @@ import type { Scenario } from '../scenario.ts';
 import type { bugs } from './bug-ports.ts';
 import { productScenario } from './product-scenario.ts';
 
+/** A power cut that takes acknowledged writes may also show in the books, or in the WAL positions. */
+const LOST_POWER = /Safe: |Consistent: |Atomic: |acknowledged writes are lost/;
+
 const FINDINGS: Readonly<Record<keyof typeof bugs, RegExp>> = {
+  'durable: a leader acknowledges before its own sync': LOST_POWER,
+  'synced: a follower acknowledges before its sync': LOST_POWER,
   'safe: a leader does not wait for its followers':
     /(Safe|Consistent): .*(differs from the ledger|wrong sum|A read at|not linearizable|A repeat changed|A watcher of)/,
   'safe: a repeated mutation does not find its receipt':

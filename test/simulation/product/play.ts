@@ -104,7 +104,7 @@ class ProductRun implements Run {
   readonly #atomic = new Atomic(this, (work) => this.#blame('Atomic', () => work));
   readonly #identical = new Identical(this);
   #checks: readonly Check[] = [];
-  #hasAllowedLoss = false;
+  hasAllowedLoss = false;
   #loadTimer: NodeJS.Timeout | undefined;
 
   constructor(world: World, settings: Settings, items: readonly Item[]) {
@@ -152,7 +152,7 @@ class ProductRun implements Run {
     this.reach('a round may lose writes');
     workload.allowLoss(sinceMs);
     this.#atomic.allowLoss(sinceMs);
-    this.#hasAllowedLoss = true;
+    this.hasAllowedLoss = true;
   }
 
   async play(): Promise<void> {
@@ -188,7 +188,7 @@ class ProductRun implements Run {
     if (step.name !== 'restore') this.#identical.disturb();
     await this.#blame('Consistent', () => this.#prepareClients(step));
     // The ledger cannot say what the cluster held at a time when writes may have been lost, or a clock was wrong.
-    const isUnsure = this.#hasAllowedLoss || hadWrongClock(this);
+    const isUnsure = this.hasAllowedLoss || hadWrongClock(this);
     const argument = step.name === 'restore' && isUnsure ? 'latest' : item.argument;
     if (argument !== item.argument)
       this.time.trace('earlier times cannot be checked, so this restores the latest point instead');

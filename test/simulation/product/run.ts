@@ -36,6 +36,8 @@ export interface Run {
    * Call it when the loss becomes possible, because clients notice it as soon as they are served again.
    */
   allowLoss(reason: string, sinceMs?: number): void;
+  /** Whether `allowLoss` was called in any round. */
+  readonly hasAllowedLoss: boolean;
   reach(situation: Situation): void;
 }
 

@@ -10,6 +10,9 @@ const TIMEOUT_MS = 2000;
 /** The time for the calls that follow the decision, and for the sampling. */
 const SLACK_MS = 700;
 
+/** A reboot gives a pod a new address, which the coordinator may learn only after this time. */
+const NEW_ADDRESS_MS = 8000;
+
 /** The times of docs/reference/failover.md. */
 const LIMITS_MS: Readonly<Record<Run['settings']['mode'], number>> = {
   // A renewal of the coordinator's lock fails after a third of the TTL, and restarts the wait.
@@ -32,6 +35,7 @@ interface Led {
 export class FailoverTimes {
   readonly #run: Run;
   readonly #led = new Map<string, Led>();
+  readonly #boots = new Map<string, { readonly bootId: string; readonly sinceMs: number }>();
 
   constructor(run: Run) {
     this.#run = run;
@@ -40,6 +44,7 @@ export class FailoverTimes {
   observe(sets: readonly SetTruth[]): void {
     const { world, settings } = this.#run;
     const active = this.#run.active.filter((fault) => !UNRELATED_TO_FAILOVER.has(fault));
+    const rebooted = sets.flatMap(({ members }) => members).filter((one) => this.#hasRebooted(one));
     const routers = sets.find(({ isStorage }) => !isStorage);
     const isClear = active.length <= 1 && active.every((fault) => LEADER_LOSSES.has(fault));
     if (!isClear || world.etcd.outage !== undefined || routers?.leader === undefined) {
@@ -50,11 +55,20 @@ export class FailoverTimes {
       this.#judge(set);
       const { name, leader } = set;
       if (leader === undefined) continue;
-      const successors = successorsOf(set);
+      const successors = successorsOf(set).filter((one) => !rebooted.includes(one));
       const needed = [...successors, ...routers.members];
       if (successors.length < (settings.mode === 'raft' ? 2 : 1)) this.#led.delete(name);
       else this.#led.set(name, { leader, needed });
     }
+  }
+
+  #hasRebooted({ pod, container: { machine } }: Member): boolean {
+    const { nowMs } = this.#run.time;
+    const last = this.#boots.get(pod);
+    const sinceMs = last === undefined ? Number.NEGATIVE_INFINITY : nowMs;
+    const boot = last?.bootId === machine.bootId ? last : { bootId: machine.bootId, sinceMs };
+    this.#boots.set(pod, boot);
+    return nowMs - boot.sinceMs < NEW_ADDRESS_MS;
   }
 
   #judge({ name, leader }: SetTruth): void {

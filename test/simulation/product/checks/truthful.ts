@@ -53,6 +53,8 @@ interface Observation extends Sample {
   readonly lacksOnlyDns: boolean;
   readonly isDestinationDown: boolean;
   readonly hasLostWrites: boolean;
+  /** Whether a member may be unable to prove that the rows that it gave up were never acknowledged. */
+  readonly mayWarnOfRows: boolean;
   readonly degraded: string;
   readonly degradedReason: string | undefined;
   readonly hasWrongVolume: boolean;
@@ -204,6 +206,7 @@ async function observe(
     lacksOnlyDns: /^dns-down-for-[\w-]+$/.test(run.active.join(' ')),
     isDestinationDown: ['refused', 'silent'].includes(world.objectStores.outage ?? ''),
     hasLostWrites,
+    mayWarnOfRows: run.hasAllowedLoss || settings.mode !== 'stateful',
     degraded: describeCondition(degraded),
     degradedReason: degraded?.reason,
     hasWrongVolume: wrongVolumesOf(run).length > 0,
@@ -248,11 +251,13 @@ function skewOf(members: readonly Member[]): number {
 /** Whether an issue describes something that is still true after the faults. */
 function isStandingIssue(
   { topic, message, member }: Observation['issues'][number],
-  { calmMs }: Observation,
+  { calmMs, mayWarnOfRows }: Observation,
 ): boolean {
   if (message.startsWith('With failover mode eventual')) return true;
   if (topic === 'snapshot-failed') return calmMs < SNAPSHOT_RETRY_MS;
   const files = member.container.volume.files();
   if (topic === 'unsaved-rows') return files.some(({ path }) => path === 'lost/unsaved.json');
-  return topic === 'lost-rows' && files.some(({ path }) => path.startsWith('lost/'));
+  if (topic !== 'lost-rows' || !files.some(({ path }) => path.startsWith('lost/'))) return false;
+  // Nothing is known about the rows of a damaged copy.
+  return mayWarnOfRows || files.some(({ path }) => /^aside\/\d+-rebuild\//.test(path));
 }

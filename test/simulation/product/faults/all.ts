@@ -6,6 +6,7 @@ import { flappingFaults } from './flapping.ts';
 import { memoryFaults } from './memory.ts';
 import { networkFaults } from './network.ts';
 import { nodeFaults } from './nodes.ts';
+import { powerFaults } from './power.ts';
 import { processFaults } from './processes.ts';
 import { repairFaults } from './repairs.ts';
 import { tieFaults } from './ties.ts';
@@ -21,6 +22,7 @@ const kinds = [
   ...diskFaults,
   ...memoryFaults,
   ...nodeFaults,
+  ...powerFaults,
   ...clockFaults,
   ...staged,
 ];
@@ -52,6 +54,8 @@ export const DEPOSING = named(
 
 /** These faults leave a replica set without any member that could take over. */
 export const DARKENING = named(/-replica-set$|^reboot-only-copy/);
+
+export const POWER_CUTS = named(/^power-cut-/);
 
 /** These faults keep a follower from getting its leader's rows. */
 export const HINDERING = named(

@@ -1,7 +1,6 @@
-/** Faults of whole nodes: drains, reboots, power cuts, and nodes that never return. */
+/** Faults of whole nodes: drains, reboots, and nodes that never return. */
 import type { KubeNode } from '../../world/kubernetes/kube-node.ts';
-import { KILLED } from '../../world/machine/instance-process.ts';
-import { membersOf, successorsOf } from '../checks/truth.ts';
+import { successorsOf } from '../checks/truth.ts';
 import type { Fault, Run } from '../run.ts';
 import {
   type Aim,
@@ -22,18 +21,8 @@ async function reboot(nodes: readonly KubeNode[]): Promise<() => void> {
   return () => boot(nodes);
 }
 
-/** An instance that another fault keeps from stopping cleanly cannot tell the reboot from a power cut. */
-export async function rebootAll(run: Run): Promise<() => void> {
-  const containers = membersOf(run).map(({ container }) => container);
-  const bootAll = await reboot(running(run));
-  if (containers.some(({ exitCode }) => exitCode === KILLED))
-    run.allowLoss('an instance was killed before it had synced its WAL');
-  return bootAll;
-}
-
-function cutPower(nodes: readonly KubeNode[]): () => void {
-  for (const node of nodes) node.cutPower();
-  return () => boot(nodes);
+export function rebootAll(run: Run): Promise<() => void> {
+  return reboot(running(run));
 }
 
 function boot(nodes: readonly KubeNode[]): void {
@@ -58,7 +47,6 @@ const single: Aim = {
   suits: ({ replicas }) => replicas === 1,
   where: ({ set }) => set.pods.length === 1,
 };
-const UNSYNCED = 'a power cut of all copies loses what wal_mode write has not synced';
 
 export const nodeFaults: readonly Fault[] = [
   ...aimed('drain-*-node', STORAGES, { weight: 2, forMs: LASTING }, ({ node }) => {
@@ -69,7 +57,6 @@ export const nodeFaults: readonly Fault[] = [
     };
   }),
   ...aimed('reboot-*-node', STORAGES, spare, ({ node }) => reboot([node])),
-  ...aimed('power-cut-*-node', STORAGES, spare, ({ node }) => cutPower([node])),
   ...[false, true].flatMap((isRaft) =>
     aimed(
       isRaft ? 'reboot-all-raft-nodes' : 'reboot-all-nodes',
@@ -78,15 +65,7 @@ export const nodeFaults: readonly Fault[] = [
       (_, run) => rebootAll(run),
     ),
   ),
-  ...aimed('power-cut-all-nodes', ['leader'], whole, (_, run) => {
-    run.allowLoss(UNSYNCED);
-    return cutPower(running(run));
-  }),
   ...aimed('reboot-only-copy', ['leader'], single, ({ node }) => reboot([node])),
-  ...aimed('power-cut-only-copy', ['leader'], single, ({ node }, run) => {
-    run.allowLoss(UNSYNCED);
-    return cutPower([node]);
-  }),
   ...aimed('lose-*-node', STORAGES, permanent, lose),
   ...aimed('lose-and-delete-*-node', STORAGES, permanent, (target, run) => {
     const replace = lose(target, run);

@@ -1,6 +1,5 @@
 /** Mistakes with volumes: two pods get each other's, or one gets a clone of another's. */
 import type { SeededRandom } from '@tonearm/runtime/testing';
-import { KILLED } from '../../world/machine/instance-process.ts';
 import { setsOf } from '../checks/truth.ts';
 import {
   noteWrongVolumes,
@@ -39,8 +38,6 @@ async function swap(target: Target, run: Run, random: SeededRandom): Outcome {
     [other, target],
   ] as const;
   return whileStopped(run, [target.pod, other.pod], () => {
-    if (pairs.some(([{ container }]) => container.exitCode === KILLED))
-      run.allowLoss('the volume of a killed instance on another node counts as a power cut');
     const wrong = pairs.map(([one, owner]) => describe(one, owner, run));
     const copies = pairs.map(([one, owner]) => [one, owner.container.volume.copy()] as const);
     for (const [{ container }, copy] of copies) container.volume.restore(copy);
