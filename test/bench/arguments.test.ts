@@ -15,6 +15,7 @@ const defaults: BenchOptions = {
   size: { mib: 600, rowBytes: 1024, memory: '8Gi', engine: 'memory', steps: stepNames },
   competitors: ['tonearm', 'tarantool', 'redis', 'postgresql'],
   only: [],
+  syncMs: undefined,
   output: 'table',
   json: undefined,
   compare: undefined,
@@ -46,9 +47,18 @@ describe('the arguments of the benchmark', () => {
     });
   });
 
+  it('give the shop a slow disk, unless its syncs are turned off', () => {
+    const syncMsOf = (...argv: string[]): unknown => {
+      const parsed = parseArguments(argv);
+      return parsed.kind === 'run' && parsed.options.syncMs;
+    };
+    assert.deepEqual([syncMsOf('shop'), syncMsOf('shop', '--sync-ms=off')], [2, undefined]);
+    assert.match(refusal('shop', '--sync-ms=slow') ?? '', /--sync-ms must be off or a number/);
+  });
+
   it('are all parsed', () => {
     const given =
-      'growth --rounds=7 --seconds=0.5 --minutes=9 --speed=2 --rows=10 --sizes=5,6 --instances=30 --keep=logs --targets=tarantool --only=get,mix ' +
+      'growth --rounds=7 --seconds=0.5 --sync-ms=0 --minutes=9 --speed=2 --rows=10 --sizes=5,6 --instances=30 --keep=logs --targets=tarantool --only=get,mix ' +
       '--output=json --json=a.json --compare=b.json --folder=/data --install --sources ' +
       '--mib=9 --row-bytes=50 --memory=1Gi --engine=disk --steps=load,index';
     assert.deepEqual(parseArguments(given.split(' ')), {
@@ -57,6 +67,7 @@ describe('the arguments of the benchmark', () => {
         suite: 'growth',
         rounds: 7,
         seconds: 0.5,
+        syncMs: 0,
         rows: 10,
         sizes: [5, 6],
         instances: 30,

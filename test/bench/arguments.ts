@@ -34,6 +34,8 @@ export interface BenchOptions {
   readonly suite: SuiteName;
   readonly rounds: number;
   readonly seconds: number;
+  /** What each sync takes longer in the suites that use the shop. If it is undefined, no server syncs a commit. */
+  readonly syncMs: number | undefined;
   /** The length of the suite `endurance`, and the factor by which it multiplies its calls and operations. */
   readonly minutes: number;
   readonly speed: number;
@@ -109,6 +111,7 @@ Suites
 Options
   --rounds=N       measure everything N times and show medians (5; start, rebalance, large-key, backup, transfer, ycsb, keys, disk, shop, payments, memory: 3)
   --seconds=N      of each measurement, after a warm-up (1; sustained: 180; payment-faults: 300; shop, payments: 5)
+  --sync-ms=N      shop, payments, sustained: every server syncs each commit, on a disk whose syncs take N ms longer; with off, none does (shop: 2; others: off)
   --minutes=N      endurance: the length of the run (180)
   --speed=N        endurance: make N times as many calls and operations a minute (1)
   --rows=N         in the space before it is measured (1000000; replication, sharding, tls: 100000; rebalance, ycsb, keys: 200000; large-key: 300000; disk: 330000; transfer: 500000; report: 1500000; scale, live: 10000; jobs, functions: 20000; shop, sustained: 2000 customers; payments: 10000; endurance: 500; payment-faults: 100)
@@ -136,6 +139,7 @@ const flag = { type: 'boolean', default: false } as const;
 const definitions = {
   rounds: text,
   seconds: text,
+  'sync-ms': text,
   minutes: text,
   speed: text,
   rows: text,
@@ -233,6 +237,7 @@ function build(
     suite,
     rounds: whole('--rounds', given('rounds') ?? String(rounds)),
     seconds: positive('--seconds', given('seconds') ?? usualSeconds(suite)),
+    syncMs: syncMsOf(suite, given('sync-ms')),
     ...paceOf(given('minutes'), given('speed')),
     rows: whole('--rows', given('rows') ?? String(rows)),
     sizes: list(given('sizes') ?? usualSizes(suite)).map((size) => whole('--sizes', size)),
@@ -285,6 +290,13 @@ function clusterSize(given = '100'): number {
 
 function paceOf(minutes = '180', speed = '1'): Pick<BenchOptions, 'minutes' | 'speed'> {
   return { minutes: whole('--minutes', minutes), speed: whole('--speed', speed) };
+}
+
+function syncMsOf(suite: SuiteName, given = suite === 'shop' ? '2' : 'off'): number | undefined {
+  if (given === 'off') return undefined;
+  if (!/^\d+(\.\d+)?$/.test(given))
+    throw new Refusal(`--sync-ms must be off or a number from 0 on, not "${given}"`);
+  return Number(given);
 }
 
 function usualSeconds(suite: SuiteName): string {

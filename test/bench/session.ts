@@ -6,6 +6,7 @@ import path from 'node:path';
 import { findPostgres } from '../support/servers/postgres.ts';
 import type { BenchOptions, Competitor } from './arguments.ts';
 import { Client, type KeyKind, type Operation } from './client.ts';
+import { SlowDisk } from './slow-disk.ts';
 import { Subject } from './subject.ts';
 import type { Target } from './targets/target.ts';
 
@@ -24,6 +25,8 @@ export class Session implements AsyncDisposable {
   readonly versions: Machine;
   /** The resources to release when the session ends, even if a signal ends it. */
   readonly resources = new AsyncDisposableStack();
+  /** It is undefined if no server syncs its commits. */
+  readonly disk: SlowDisk | undefined;
   readonly #folder: string;
   readonly #open = new Set<Subject>();
   readonly #notes = new Set<string>();
@@ -37,6 +40,7 @@ export class Session implements AsyncDisposable {
       redis: versionOf('redis-server'),
       postgresql: versionOf(path.join(findPostgres() ?? '', 'postgres')),
     };
+    if (options.syncMs !== undefined) this.disk = this.resources.use(new SlowDisk(options.syncMs));
     const parent = options.folder ?? tmpdir();
     mkdirSync(parent, { recursive: true });
     this.#folder = mkdtempSync(path.join(parent, 'tonearm-bench-'));

@@ -111,6 +111,7 @@ const LOCAL = [
   'runtime/src/server/iproto/session-runs.test.ts',
   'runtime/src/instance/tests/{config-guard,job-services,json-numbers,outside-workers,route-paths,route-rights,standby,user-grants,users}.test.ts',
   'test/bench/client.test.ts',
+  'test/bench/slow-disk.test.ts',
   'examples/*/test/*.test.ts',
   // This one needs the TypeScript compiler, which `npm test` does not install.
   'test/repo/api-report.test.ts',

@@ -14,11 +14,13 @@ import type { Session } from '../session.ts';
 import { poolOf } from './shop-postgres.ts';
 import { type Account, BALANCE } from './shop-store.ts';
 import {
+  connectionsOf,
   cpuOfFamily,
   hasSynchronousFollower,
   mapCustomers,
   startPostgresPair,
   TONEARM_MEMORY_BYTES,
+  tonearmDiskOf,
 } from './shops.ts';
 
 export interface Payment {
@@ -50,7 +52,7 @@ export async function startTonearmBank(
       application: path.join(import.meta.dirname, 'payments-application.ts'),
       environment: {
         TONEARM_LOG_LEVEL: 'info',
-        TONEARM_WAL_MODE: 'write',
+        ...tonearmDiskOf(session),
         TONEARM_MEMTX_MEMORY: String(TONEARM_MEMORY_BYTES),
       },
     }),
@@ -107,7 +109,7 @@ export async function startPostgresBank(
   const { leader, follower } = await startPostgresPair(session);
   await leader.execute(readFileSync(path.join(import.meta.dirname, 'payments.sql'), 'utf8'));
   await leader.execute('vacuum analyze');
-  const pool = poolOf(leader.environment['PGHOST'] ?? '');
+  const pool = poolOf(leader.environment['PGHOST'] ?? '', connectionsOf(session, 'postgresql'));
   session.resources.defer(() => pool.end());
   return {
     ways: {

@@ -9,6 +9,7 @@ export interface RedisOptions {
   readonly folder: string;
   /** The fsync policy of the append-only file. With `no`, Redis still writes the file before it responds. */
   readonly appendFile: 'everysec' | 'always' | 'no';
+  readonly variables?: Readonly<Record<string, string>> | undefined;
   /** Makes the server a replica of the one on this port. */
   readonly leaderPort?: number;
 }
@@ -27,7 +28,7 @@ export class Redis implements Target {
   }
 
   async start(): Promise<void> {
-    const { port, folder, appendFile, leaderPort } = this.#options;
+    const { port, folder, appendFile, variables, leaderPort } = this.#options;
     const settings: Readonly<Record<string, string>> = {
       port: String(port),
       bind: '127.0.0.1',
@@ -46,6 +47,7 @@ export class Redis implements Target {
     this.#process = ServerProcess.start({
       file: 'redis-server',
       arguments: flags,
+      environment: { ...process.env, ...variables },
       folder,
       logFile: `${folder}.log`,
     });
@@ -65,6 +67,10 @@ export class Redis implements Target {
 
   async snapshot(): Promise<void> {
     throw new Error('Redis is not measured for its recovery');
+  }
+
+  get pid(): number {
+    return this.#running.pid;
   }
 
   cpuSeconds(): number {

@@ -1,5 +1,5 @@
 /**
- * The shop's routes on Fastify: `node shop-fastify.ts PORT postgresql SOCKET_FOLDER`, or `PORT redis REDIS_PORT`.
+ * The shop's routes on Fastify: `node shop-fastify.ts PORT postgresql SOCKET_FOLDER CONNECTIONS`, or `PORT redis REDIS_PORT CONNECTIONS`.
  * PostgreSQL has them twice, under `/transaction` and under `/function`. Unlike a mutation, no checkout stores a receipt.
  */
 import Fastify from 'fastify';
@@ -34,7 +34,8 @@ const basket = {
   properties: { items: { type: 'array', minItems: 1, items: item } },
 };
 
-const [port, database, address = ''] = process.argv.slice(2);
+const [port, database, address = '', count] = process.argv.slice(2);
+const connections = Number(count);
 const app = Fastify();
 
 function addRoutes(prefix: string, store: ShopStore<unknown, unknown>): void {
@@ -50,9 +51,9 @@ function addRoutes(prefix: string, store: ShopStore<unknown, unknown>): void {
   });
 }
 
-if (database === 'redis') addRoutes('', await RedisStore.connect(Number(address)));
+if (database === 'redis') addRoutes('', await RedisStore.connect(Number(address), connections));
 else {
-  const { transaction, storedFunction } = connectPostgres(address);
+  const { transaction, storedFunction } = connectPostgres(address, connections);
   addRoutes('/transaction', transaction);
   addRoutes('/function', storedFunction);
 }

@@ -23,17 +23,17 @@ const CALL = 'select checkout($1, $2, $3, $4) as number';
 const LAST = `select customer_id, number, lines, total, placed_at::float8 from "order"
   where customer_id = $1 order by number desc limit ${ORDERS_PER_READ}`;
 
-export function poolOf(socketFolder: string): pg.Pool {
+export function poolOf(socketFolder: string, connections: number): pg.Pool {
   const server = { host: socketFolder, port: 5432, user: 'postgres', database: 'postgres' };
   // Idle connections stay open, so that they keep their prepared statements between rounds.
-  const pool = new pg.Pool({ ...server, max: 16, idleTimeoutMillis: 0 });
+  const pool = new pg.Pool({ ...server, max: connections, idleTimeoutMillis: 0 });
   // Ctrl-C also stops the server, and the error of an idle connection would end this process before it has cleaned up.
   pool.on('error', () => undefined);
   return pool;
 }
 
-export function connectPostgres(socketFolder: string): PostgresStores {
-  const pool = poolOf(socketFolder);
+export function connectPostgres(socketFolder: string, connections: number): PostgresStores {
+  const pool = poolOf(socketFolder, connections);
   return {
     transaction: storeOf(pool, inTransaction),
     storedFunction: storeOf(pool, inFunction),

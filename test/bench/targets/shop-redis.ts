@@ -1,5 +1,5 @@
 /**
- * The shop's calls on Redis through ioredis, on one connection with automatic pipelining. A wallet is a counter, and a
+ * The shop's calls on Redis through ioredis, with automatic pipelining. A wallet is a counter, and a
  * customer's orders are a list of JSON strings. A checkout runs `shop-redis.lua`, and then waits for the replica.
  */
 import { readFileSync } from 'node:fs';
@@ -47,27 +47,33 @@ export class RedisStore implements ShopStore<string, string>, Disposable {
       JSON.parse((await this.checkout(customer, items)) ?? 'null') as Order | null,
     lastOrders: async (customer) => JSON.parse(await this.lastOrders(customer)) as Order[],
   };
+  /** The connection for everything but checkouts. */
   readonly #redis: Connection;
+  readonly #connections: readonly Connection[];
   readonly #checkoutDigest: string;
-  #nextWait: Promise<void> | undefined;
+  #turns = 0;
+  /** What the checkouts of this turn of the event loop share. */
+  #turn: { readonly connection: Connection; readonly wait: Promise<void> } | undefined;
 
-  private constructor(redis: Connection, checkoutDigest: string) {
-    this.#redis = redis;
+  private constructor(connections: readonly Connection[], checkoutDigest: string) {
+    this.#redis = connections[0]!;
+    this.#connections = connections;
     this.#checkoutDigest = checkoutDigest;
   }
 
-  static async connect(port: number): Promise<RedisStore> {
+  static async connect(port: number, count: number): Promise<RedisStore> {
     const folder = installFromNpm('ioredis', IOREDIS_VERSION);
     const { Redis } = createRequire(path.join(folder, 'package.json'))('ioredis') as IoRedis;
-    const redis = new Redis({
+    const options = {
       host: '127.0.0.1',
       port,
       enableAutoPipelining: true,
       // After reconnecting, ioredis would send checkouts again, and WAIT would not cover those of the old connection.
       retryStrategy: () => null,
-    });
+    };
+    const connections = Array.from({ length: count }, () => new Redis(options));
     const source = readFileSync(path.join(import.meta.dirname, 'shop-redis.lua'), 'utf8');
-    return new RedisStore(redis, await redis.script('load', source));
+    return new RedisStore(connections, await connections[0]!.script('load', source));
   }
 
   async checkout(customer: string, items: readonly Item[]): Promise<string | null> {
@@ -76,10 +82,10 @@ export class RedisStore implements ShopStore<string, string>, Disposable {
     for (const { sku, quantity } of items) args.push(sku, quantity);
     // WAIT blocks its connection and covers all earlier writes on it, so the checkouts of one turn of the event loop share
     // one. It is scheduled before the script, so that it still joins the pipeline that ioredis sends after this turn.
-    this.#nextWait ??= this.#waitForReplica();
+    const { connection, wait } = this.#turn ?? this.#beginTurn();
     const [, order] = await Promise.all([
-      this.#nextWait,
-      this.#redis.evalsha(this.#checkoutDigest, keys.length, ...args),
+      wait,
+      connection.evalsha(this.#checkoutDigest, keys.length, ...args),
     ]);
     return order;
   }
@@ -105,13 +111,19 @@ export class RedisStore implements ShopStore<string, string>, Disposable {
   }
 
   [Symbol.dispose](): void {
-    this.#redis.disconnect();
+    for (const connection of this.#connections) connection.disconnect();
   }
 
-  async #waitForReplica(): Promise<void> {
+  #beginTurn(): { readonly connection: Connection; readonly wait: Promise<void> } {
+    const connection = this.#connections[this.#turns++ % this.#connections.length]!;
+    this.#turn = { connection, wait: this.#waitForReplica(connection) };
+    return this.#turn;
+  }
+
+  async #waitForReplica(connection: Connection): Promise<void> {
     await nextTurn();
-    this.#nextWait = undefined;
-    const replicas = await this.#redis.wait(1, REPLICA_PATIENCE_MS);
+    this.#turn = undefined;
+    const replicas = await connection.wait(1, REPLICA_PATIENCE_MS);
     if (replicas < 1) throw new Error('The Redis replica has not acknowledged a checkout.');
   }
 }

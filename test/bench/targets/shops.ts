@@ -1,6 +1,7 @@
 /**
  * Starts the shop on Tonearm, on PostgreSQL and on Redis. Each has one HTTP process, a leader and one synchronous follower.
- * A commit waits until both have written their WAL or append-only file, and neither calls fsync.
+ * A commit waits until both have synced their WAL or append-only file on the session's disk. Without one, it waits only
+ * until they have written it.
  */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
@@ -43,13 +44,23 @@ export interface Shop {
 
 /** The orders of a long run would not fit into the default of 256 MiB. */
 export const TONEARM_MEMORY_BYTES = 2 * 1024 ** 3;
-const POSTGRES_SETTINGS = [
+const POSTGRES_SETTINGS = ['shared_buffers=256MB', 'max_wal_size=4GB', 'max_connections=200'];
+const POSTGRES_SYNCING = ['fsync=on', 'synchronous_commit=on'];
+const POSTGRES_WRITING = [
   'synchronous_commit=remote_write',
   // Images of full pages protect against a machine crash, which a server without fsync does not survive anyway.
   'full_page_writes=off',
-  'shared_buffers=256MB',
-  'max_wal_size=4GB',
 ];
+
+/** A connection waits for its own commit, so the slower the disk, the more connections it takes to keep it busy. */
+export function connectionsOf({ disk }: Session, database: 'postgresql' | 'redis'): number {
+  if (database === 'redis') return disk === undefined ? 1 : 16;
+  return disk === undefined ? 16 : 64;
+}
+
+export function tonearmDiskOf({ disk }: Session): Readonly<Record<string, string>> {
+  return disk?.environment ?? { TONEARM_WAL_MODE: 'write' };
+}
 
 interface ShopCluster {
   readonly cluster: LocalCluster;
@@ -69,7 +80,7 @@ export async function startShopCluster(
       storages: [2],
       bucketCount: 3000,
       application: path.join(import.meta.dirname, 'shop-application.ts'),
-      environment: { TONEARM_LOG_LEVEL: 'info', TONEARM_WAL_MODE: 'write', ...environment },
+      environment: { TONEARM_LOG_LEVEL: 'info', ...tonearmDiskOf(session), ...environment },
     }),
   );
   await cluster.settled(0);
@@ -89,6 +100,7 @@ export async function startTonearmShop(session: Session): Promise<Shop> {
   const { cluster, role } = await startShopCluster(session, memory);
   const leader = await cluster.settled(0);
   const follower = cluster.storages.flat().find((instance) => instance !== leader)!;
+  session.disk?.requireIn(leader.dataPid, follower.dataPid);
   const { router } = cluster;
   const store: ShopStore = {
     checkout: (customer_id, items) => role.checkout({ customer_id, items: [...items] }),
@@ -116,13 +128,17 @@ export async function startTonearmShop(session: Session): Promise<Shop> {
 export async function startPostgresPair({
   resources,
   options,
+  disk,
 }: Session): Promise<Readonly<Record<'leader' | 'follower', Postgres>>> {
-  const leader = resources.use(await startPostgres({ settings: POSTGRES_SETTINGS }));
+  const settings = [...POSTGRES_SETTINGS, ...(disk ? POSTGRES_SYNCING : POSTGRES_WRITING)];
+  const server = { settings, variables: disk?.environment };
+  const leader = resources.use(await startPostgres(server));
   await leader.execute(readFileSync(path.join(import.meta.dirname, 'shop.sql'), 'utf8'));
   await leader.execute(
     `insert into wallet select 'customer-' || n, ${BALANCE} from generate_series(1, ${options.rows}) n`,
   );
-  const follower = resources.use(await startPostgres({ settings: POSTGRES_SETTINGS, leader }));
+  const follower = resources.use(await startPostgres({ ...server, leader }));
+  disk?.requireIn(leader.pid, follower.pid);
   await leader.execute(`alter system set synchronous_standby_names = '*'`);
   await leader.execute('select pg_reload_conf()');
   await waitUntil('the follower is synchronous', () => hasSynchronousFollower(leader));
@@ -133,7 +149,9 @@ export async function startPostgresShop(session: Session): Promise<Shop> {
   const { resources } = session;
   const { leader, follower } = await startPostgresPair(session);
   const socketFolder = leader.environment['PGHOST'] ?? '';
-  const store = resources.use(connectPostgres(socketFolder)).storedFunction;
+  const store = resources.use(
+    connectPostgres(socketFolder, connectionsOf(session, 'postgresql')),
+  ).storedFunction;
   const { url, pid } = await startFastify(session, 'postgresql', socketFolder);
   await placeFirstOrders(session, store, `${url}/function`);
   return {
@@ -158,25 +176,27 @@ export async function startPostgresShop(session: Session): Promise<Shop> {
 }
 
 export async function startRedisShop(session: Session): Promise<Shop> {
-  const { resources } = session;
+  const { resources, disk } = session;
+  const server = { appendFile: disk ? 'always' : 'no', variables: disk?.environment } as const;
   const [port = 0, followerPort = 0] = await freePorts(2);
-  const leader = new Redis({ name: 'Redis', port, folder: session.newFolder(), appendFile: 'no' });
+  const leader = new Redis({ name: 'Redis', port, folder: session.newFolder(), ...server });
   assert.ok(await session.open(leader), 'Redis has not started.');
   const follower = new Redis({
     name: 'Redis replica',
     port: followerPort,
     folder: session.newFolder(),
-    appendFile: 'no',
+    ...server,
     leaderPort: port,
   });
   resources.defer(() => follower.kill());
   await follower.start();
 
-  const redis = resources.use(await RedisStore.connect(port));
+  const redis = resources.use(await RedisStore.connect(port, connectionsOf(session, 'redis')));
   await redis.addPrices();
   await mapCustomers(session, (customer) => redis.register(customer));
   const { url, pid } = await startFastify(session, 'redis', String(port));
   await placeFirstOrders(session, redis.parsed, url);
+  disk?.requireIn(leader.pid, follower.pid);
   return {
     url,
     store: redis.parsed,
@@ -199,7 +219,13 @@ async function startFastify(
   const folder = session.newFolder();
   const http = ServerProcess.start({
     file: process.execPath,
-    arguments: [path.join(import.meta.dirname, 'shop-fastify.ts'), String(port), database, address],
+    arguments: [
+      path.join(import.meta.dirname, 'shop-fastify.ts'),
+      String(port),
+      database,
+      address,
+      String(connectionsOf(session, database)),
+    ],
     folder,
     logFile: `${folder}.log`,
   });

@@ -21,6 +21,8 @@ export interface Postgres extends AsyncDisposable {
 export interface PostgresOptions {
   /** Server settings, as `name=value`. */
   readonly settings?: readonly string[];
+  /** More environment variables for the server. */
+  readonly variables?: Readonly<Record<string, string>> | undefined;
   /** Makes the server a streaming replica of this one. */
   readonly leader?: Postgres;
 }
@@ -45,6 +47,7 @@ export function hasPostgres(): boolean {
 
 export async function startPostgres({
   settings = [],
+  variables,
   leader,
 }: PostgresOptions = {}): Promise<Postgres> {
   const programs = findPostgres() ?? '';
@@ -70,7 +73,11 @@ export async function startPostgres({
   }
   const all = ['listen_addresses=', 'fsync=off', ...settings];
   const flags = [...data, '-k', folder, ...all.flatMap((setting) => ['-c', setting])];
-  const server = spawn('postgres', flags, { ...options, stdio: 'ignore' });
+  const server = spawn('postgres', flags, {
+    ...options,
+    env: { ...environment, ...variables },
+    stdio: 'ignore',
+  });
   killAtExit(server);
   const exited = once(server, 'exit');
   const postgres: Postgres = {
