@@ -15,7 +15,15 @@ export class SlowDisk implements Disposable {
     // PostgreSQL runs under another account.
     chmodSync(this.#folder.path, 0o755);
     const source = path.join(import.meta.dirname, 'slow-disk.c');
-    execFileSync(process.env['CC'] ?? 'cc', ['-std=gnu23', '-O2', '-shared', '-fPIC', '-o', this.#library, source]);
+    execFileSync(process.env['CC'] ?? 'cc', [
+      '-std=gnu23',
+      '-O2',
+      '-shared',
+      '-fPIC',
+      '-o',
+      this.#library,
+      source,
+    ]);
     this.environment = {
       LD_PRELOAD: this.#library,
       SLOW_DISK_NS: String(Math.round(syncMs * 1e6)),

@@ -285,6 +285,10 @@ export const FEATURE_TESTS: FeatureTests = {
     'test/local/router.test.ts',
     'lists the old copy, does not put it back under a leader, and deletes it',
   ],
+  'A power cut of everything': [
+    'test/local/power-cut.test.ts',
+    'keeps every acknowledged write of two replica sets, and comes back without an issue',
+  ],
   'A node that loses power': [
     'test/kubernetes/production.test.ts',
     "resumes writes automatically after losing the operator's node, or any node in a soak",
