@@ -32,6 +32,8 @@ const FINDINGS: Readonly<Record<keyof typeof bugs, RegExp>> = {
 
 /** These bugs have no script, so drawn seeds must find them. Each was found by this seed. */
 const FOUND_BY: Readonly<Partial<Record<keyof typeof bugs, number>>> = {
+  'durable: a leader acknowledges before its own sync': 16,
+  'synced: a follower acknowledges before its sync': 8,
   'atomic: a rerun reuses results without comparing the calls': 5,
   'atomic: a keyed query reads past held writes': 14,
   'atomic: a restore ignores causes': 14,

@@ -26,7 +26,7 @@ function said(...answers: readonly (readonly [string, readonly string[]])[]): Vi
   return new Map(
     answers.map(([uuid, inSyncEntries]) => [
       uuid,
-      { term: 2, leader: A, inSync: [...inSyncEntries] },
+      { term: 2, leader: A, inSync: [...inSyncEntries], position: { term: 2, sequence: 9 } },
     ]),
   );
 }
@@ -48,6 +48,12 @@ const table: readonly [string, Topology, Views, boolean][] = [
     true,
   ],
   ['allows expelling the last in-sync member if it is lost', withoutA, said([B, [A]]), false],
+  [
+    'allows replacing a listed member that has set its data aside',
+    topologyOf([C], [A, B]),
+    new Map([[B, { term: 2, leader: A, inSync: [A, B], position: { term: 0, sequence: 0 } }]]),
+    false,
+  ],
   ['allows expelling a whole replica set', topologyOf([], [A, B]), said([A, [A, B]]), false],
   [
     'allows expelling any instance of a set that has never had a leader',

@@ -20,8 +20,11 @@ export interface ShrinkingSet {
   }[];
 }
 
-/** The term, leader and in-sync set that each responding member reports, by the member's UUID. */
-export type Views = ReadonlyMap<string, Pick<ReplicaSetView, 'term' | 'leader' | 'inSync'>>;
+/** What each responding member reports, by the member's UUID. */
+export type Views = ReadonlyMap<
+  string,
+  Pick<ReplicaSetView, 'term' | 'leader' | 'inSync' | 'position'>
+>;
 
 /** Returns the replica sets that lose an instance but continue to exist. */
 export function shrinkingSets(present: Topology, wanted: Topology): readonly ShrinkingSet[] {
@@ -47,7 +50,8 @@ export function checkExpulsion({ alias, members }: ShrinkingSet, views: Views): 
     .map(([uuid, view]) => ({ ...view, leads: Number(view.leader === uuid) }))
     .toSorted((a, b) => b.term - a.term || b.leads - a.leads);
   const inSync = members.filter(({ uuid }) => newest?.inSync.includes(uuid));
-  const answering = inSync.filter(({ uuid }) => views.has(uuid));
+  // A member that has set its data aside is still listed until it hears from a leader, but has no rows to lose.
+  const answering = inSync.filter(({ uuid }) => (views.get(uuid)?.position.sequence ?? 0) > 0);
   if (answering.length === 0 || inSync.some(({ stays }) => stays)) return;
   const names = answering.map((member) => member.alias).join(', ');
   throw new ClusterError('NOT_IN_SYNC', {
