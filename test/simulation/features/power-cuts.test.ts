@@ -155,6 +155,24 @@ describeSimulated('a power cut of all members', () => {
     });
   }
 
+  it('does not let a leader resume once it has asked a follower that is ahead to lead', async () => {
+    await using cluster = await Cluster.start('disabled', 2);
+    const [leader, ahead] = await cluster.members();
+    await cluster.cutPower(leader, [leader]);
+    // The former leader dies before it hears that its request was granted.
+    ahead!.start();
+    leader.start();
+    while (!ahead!.inside?.replicaSet?.storage.isWritable) await sleep(1);
+    await leader.crash();
+    await cluster.write(ahead!);
+    await ahead!.crash();
+    leader.start();
+    await sleep(60_000);
+    assert.equal(leader.inside?.replicaSet?.storage.isWritable, false);
+    ahead!.start();
+    await cluster.requireWhole();
+  });
+
   it('warns of a write with ack: local if a follower that lacks it returns first', async () => {
     await using cluster = await Cluster.start('stateful', 2);
     const [leader, follower] = await cluster.members();
@@ -217,6 +235,25 @@ describeSimulated('a power cut of all members', () => {
       await eventually('the warning', async () =>
         assert.match((await cluster.warnings()).join(), /dismiss-loss/),
       );
+    });
+  }
+});
+
+describeSimulated("a follower that is ahead of its leader's hung disk", () => {
+  for (const [mode, instances] of [
+    ['eventual', 2],
+    ['raft', 3],
+  ] as const) {
+    it(`takes over, in mode ${mode}`, async () => {
+      await using cluster = await Cluster.start(mode, instances);
+      const [leader, ...followers] = await cluster.members();
+      leader.volume.hang('syncs');
+      cluster.write(leader).catch(() => undefined);
+      await sleep(60_000);
+      const successor = followers.find((one) => one.inside!.replicaSet!.storage.isWritable);
+      leader.volume.heal();
+      await cluster.write(successor ?? assert.fail('Nobody has taken over.'));
+      assert.deepEqual(await cluster.missing(), []);
     });
   }
 });

@@ -118,6 +118,16 @@ describe('planConfigured', () => {
     assert.deepEqual(plan(view), { kind: 'lead', above: 4 });
   });
 
+  it('does not wait for a third member if it led last and a follower is ahead in its term', () => {
+    const ahead = (term: number) =>
+      plan({
+        own: own(report(4, 9, { ledLast: true })),
+        others: [other(B, report(term, 10)), other(C)],
+      });
+    assert.deepEqual(ahead(4), { kind: 'ask', uuid: B, above: 4 });
+    assert.deepEqual(ahead(5), { kind: 'wait', missing: [C] });
+  });
+
   it('yields to a higher term, and begins a new one if a higher term was promised', () => {
     const leads = own(report(4, 9, { leads: 4 }));
     const higher = [other(B, report(5, 9, { leads: 5 }))];

@@ -81,6 +81,17 @@ export function hasLedLast(
   return last.inSync.some((entry) => sameInSyncEntry(entry, own));
 }
 
+/**
+ * Returns whether a member has every acknowledged row of the WAL that ends at `longest`. The last leader has them even
+ * if a follower is ahead of it, because a leader acknowledges only rows that it has synced itself.
+ */
+export function hasAcknowledgedRows(
+  { position, ledLast }: MemberReport,
+  longest: Position,
+): boolean {
+  return ledLast ? position.term === longest.term : comparePositions(position, longest) === 0;
+}
+
 type Heard = MemberReport & Pick<OtherMember, 'uuid' | 'isEnabled'>;
 type Leader = Heard & { readonly term: number };
 
@@ -138,7 +149,7 @@ function begin(
     comparePositions(b.position, a.position),
   );
   const knowsLast = [own, ...heard].some(
-    ({ ledLast, position }) => ledLast && comparePositions(position, longest.position) === 0,
+    (report) => report.ledLast && hasAcknowledgedRows(report, longest.position),
   );
   const missing = others.filter(({ report }) => report === undefined);
   // Disabled members normally need not respond. But if no responding member has any rows, a disabled member may have

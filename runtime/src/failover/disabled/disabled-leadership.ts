@@ -25,6 +25,7 @@ import type { Peers } from '../../net/peers.ts';
 import type { InSyncFile } from '../../replication/acknowledgement/in-sync-file.ts';
 import {
   comparePositions,
+  isReached,
   sameInSyncEntry,
   unionOfInSyncSets,
 } from '../../replication/core/in-sync-entries.ts';
@@ -33,6 +34,7 @@ import type { InSyncOutcome, Leadership } from '../../replication/leadership.ts'
 import { BEFORE_ALL } from '../../storage/wal/core/term-history.ts';
 import {
   type ConfiguredStep,
+  hasAcknowledgedRows,
   hasLedLast,
   type OtherMember,
   type OwnView,
@@ -177,9 +179,8 @@ export class DisabledLeadership implements LeadershipEngine {
     return this.#work.run(async () => {
       const { identity, storage } = this.#options;
       const own = storage.report();
-      const isMore = comparePositions(own.position, position);
-      const isGiven = this.#wanted === identity.uuid && isMore === 0;
-      const isAsked = this.#wanted === from && isMore > 0;
+      const isGiven = this.#wanted === identity.uuid && isReached(own.position, position);
+      const isAsked = this.#wanted === from && comparePositions(own.position, position) > 0;
       const isFree = this.#own.led === undefined && own.promisedTerm <= term && !this.#isLeaving;
       if (!isFree || !(isGiven || isAsked) || !storage.progress().isComplete) {
         throw new ClusterError('STATE_FORBIDS', {
@@ -242,13 +243,18 @@ export class DisabledLeadership implements LeadershipEngine {
   /**
    * Stops this instance from counting as the most recent leader, if it no longer leads and the config names another
    * leader. That other instance may start to lead without this one ever hearing of it.
-   *
+   */
+  async #forgetLeading(): Promise<void> {
+    if (this.#wanted === undefined || this.#wanted === this.#options.identity.uuid) return;
+    await this.#stopCountingAsLast();
+  }
+
+  /**
    * An instance counts as the most recent leader only while its promised term (below which it rejects rows) is no
    * higher than the term that it led. So this method saves a higher promised term on disk.
    */
-  async #forgetLeading(): Promise<void> {
-    const { identity, storage, file } = this.#options;
-    if (this.#wanted === undefined || this.#wanted === identity.uuid) return;
+  async #stopCountingAsLast(): Promise<void> {
+    const { storage, file } = this.#options;
     const { leads, ledLast } = this.#view;
     if (ledLast && leads === undefined) await storage.promise((file.last?.term ?? 0) + 1);
   }
@@ -318,12 +324,12 @@ export class DisabledLeadership implements LeadershipEngine {
   }
 
   #lead(above: number, others: readonly AskedMember[]): Promise<void> {
-    // A member at the same WAL position may believe that it was the most recent leader, and so has every acknowledged
-    // write. It keeps that belief until it follows this leader. Such members therefore start in the in-sync set: no
-    // write is then acknowledged without them, so they cannot miss one.
+    // A member may believe that it was the most recent leader, and so has every acknowledged write. It keeps that belief
+    // until it follows this leader. Such members therefore start in the in-sync set: no write is then acknowledged
+    // without them, so they cannot miss one.
     const { position } = this.#view;
     const equal = others.flatMap(({ isEnabled, report }) =>
-      isEnabled && report !== undefined && comparePositions(report.position, position) === 0
+      isEnabled && report !== undefined && hasAcknowledgedRows(report, position)
         ? [report.seat]
         : [],
     );
@@ -370,6 +376,8 @@ export class DisabledLeadership implements LeadershipEngine {
     const { peers, logger, identity, replicaSetUuid } = this.#options;
     const address = this.#topology && addressOf(this.#topology, uuid);
     if (address === undefined) return;
+    // The other instance may acknowledge writes before this one hears of its term.
+    await this.#stopCountingAsLast();
     const { position } = this.#view;
     const body = { replicaSetUuid, from: identity.uuid, term: above, position, isBacked: true };
     try {

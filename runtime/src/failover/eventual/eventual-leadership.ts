@@ -24,7 +24,7 @@ import type { Logger } from '../../foundation/logger.ts';
 import type { Membership } from '../../membership/membership.ts';
 import type { Peers } from '../../net/peers.ts';
 import type { InSyncFile } from '../../replication/acknowledgement/in-sync-file.ts';
-import { comparePositions, sameInSyncEntry } from '../../replication/core/in-sync-entries.ts';
+import { isReached, sameInSyncEntry } from '../../replication/core/in-sync-entries.ts';
 import type { InSyncOutcome, Leadership } from '../../replication/leadership.ts';
 import { BEFORE_ALL } from '../../storage/wal/core/term-history.ts';
 import type { AutomaticChanges } from '../automatic-changes.ts';
@@ -188,7 +188,7 @@ export class EventualLeadership implements LeadershipEngine {
     const followed = this.#view.followed;
     const isFollower = followed?.uuid === from && followed.term === term;
     const may = isFollower && !this.#isLeaving && this.#seesEnough();
-    if (!may || comparePositions(own, position) !== 0) {
+    if (!may || !isReached(own, position)) {
       throw new ClusterError('STATE_FORBIDS', {
         message: `Instance ${nameIn(this.#topology)(uuid)} cannot take over from ${nameIn(this.#topology)(from)} in term ${term} now: it is not its follower, or lacks rows.`,
       });

@@ -13,7 +13,7 @@ import type { Clock } from '../../foundation/clock.ts';
 import type { Logger } from '../../foundation/logger.ts';
 import { callPeer } from '../../net/peer-method.ts';
 import { PeerError, type Peers } from '../../net/peers.ts';
-import { comparePositions } from '../../replication/core/in-sync-entries.ts';
+import { isReached } from '../../replication/core/in-sync-entries.ts';
 import type { KnownLeader, TakeRequest } from '../leadership-engine.ts';
 import { leadershipMethods } from '../peer-methods.ts';
 import type { ReplicaSetStorage } from '../replica-set-storage.ts';
@@ -97,7 +97,7 @@ export class EventualSwitchover {
     const untilMs = clock.monotonicMs() + CATCH_UP_MS;
     for (;;) {
       const report = await this.#report(successor);
-      if (comparePositions(report.position, position) === 0) return;
+      if (isReached(report.position, position)) return;
       if (clock.monotonicMs() >= untilMs)
         throw new Error('it did not receive the last rows in time');
       await clock.sleep(LOOK_MS);

@@ -8,12 +8,15 @@
  * 4. It saves the vote on disk.
  */
 import type { InstanceIdentity } from '../../contract/identity.ts';
-import type { Position } from '../../contract/instance-status.ts';
 import type { Seat } from '../../contract/provider-records.ts';
 import { Exclusive } from '../../foundation/async/exclusive.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import type { Random } from '../../foundation/random.ts';
-import { comparePositions, sameInSyncEntry } from '../../replication/core/in-sync-entries.ts';
+import {
+  comparePositions,
+  isReached,
+  sameInSyncEntry,
+} from '../../replication/core/in-sync-entries.ts';
 import { BEFORE_ALL } from '../../storage/wal/core/term-history.ts';
 import { isBehind } from '../core/intact-members.ts';
 import type { Moment } from '../core/lease/local-lease.ts';
@@ -167,12 +170,4 @@ export class RaftMember {
       acknowledged.term === term
     );
   }
-}
-
-/**
- * Returns whether `position` is at or past `goal`. The terms must be equal, because only then are both positions in the
- * same leader's WAL.
- */
-function isReached(position: Position, goal: Position): boolean {
-  return position.term === goal.term && position.sequence >= goal.sequence;
 }

@@ -25,3 +25,11 @@ export function unionOfInSyncSets(...lists: readonly (readonly Seat[])[]): reado
 export function comparePositions(a: Position, b: Position): number {
   return a.term - b.term || a.sequence - b.sequence;
 }
+
+/**
+ * Returns whether `position` is at or past `goal`. The terms must be equal, because only then are both positions in the
+ * same leader's WAL. A follower can be past its own leader's position, which counts only the rows that are synced.
+ */
+export function isReached(position: Position, goal: Position): boolean {
+  return position.term === goal.term && position.sequence >= goal.sequence;
+}
