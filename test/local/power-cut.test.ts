@@ -42,7 +42,7 @@ it('keeps every acknowledged write of two replica sets, and comes back without a
   {
     await using client = await connect(login);
     const staff = client.space(employees);
-    const enough = Promise.withResolvers<void>();
+    const enough = Promise.withResolvers<undefined>();
     let [next, isOn] = [0, true];
     const write = async (): Promise<void> => {
       while (isOn) {
@@ -57,7 +57,7 @@ it('keeps every acknowledged write of two replica sets, and comes back without a
           () => acknowledged.add(row.employee_id),
           () => undefined,
         );
-        if (acknowledged.size >= ROWS) enough.resolve();
+        if (acknowledged.size >= ROWS) enough.resolve(undefined);
       }
     };
     const writers = Promise.all(Array.from({ length: WRITERS }, write));

@@ -45,8 +45,9 @@ function release(space: typeof plain | typeof indexed = plain): Release {
 async function advertise(cluster: ReleaseCluster, level: number): Promise<void> {
   cluster.instance(0).inside!.membership.service.setPayload(LEVEL_KEY, String(level));
   await eventually('the level spreads', async () => {
-    for (const set of [0, 1, 2])
-      assert.equal(cluster.instance(set).inside!.membership.capabilities.shared.length, level);
+    const storages = [1, 2].flatMap((set) => [cluster.instance(set), cluster.instance(set, 1)]);
+    for (const { inside } of [cluster.instance(0), ...storages])
+      assert.equal(inside!.membership.capabilities.shared.length, level);
   });
 }
 

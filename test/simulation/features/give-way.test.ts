@@ -44,7 +44,6 @@ describeSimulated('a leader that cannot do its job', () => {
       routers: 2,
       storages: [2],
       fencingTtlSeconds: 2,
-      environment: { TONEARM_WAL_MODE: 'fsync' },
     });
   });
   after(() => cluster.stop());

@@ -267,7 +267,7 @@ describeSimulated('a cluster with etcd', () => {
     assert.deepEqual(lost, []);
     const { body } = await leader.request('GET', '/admin/events?kind=leader.rows-dropped');
     const message = eventPageSchema.parse(body).events[0]?.message ?? '';
-    assert.match(message, /^The new leader did not get 1 rows/);
+    assert.match(message, /^The leader lacks 1 rows.* never acknowledged them/);
     assert.ok(message.endsWith(`That file is on ${leader.name}.`), message);
     const file = /kept in (lost\/\d+\.xlog)/.exec(message)?.[1] ?? '';
     assert.ok(Buffer.from(leader.volume.read(file) ?? []).includes(employee.employee_id));

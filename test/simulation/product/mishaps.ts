@@ -46,5 +46,5 @@ export const MISHAPS: readonly Mishap[] = [
     second: duringRepair,
   },
   { weight: 0.15, displaces: 3, first: /^flap-/ },
-  { weight: 0.15, displaces: 1, first: /clock-tie-/, second: duringTie },
+  { weight: 0.18, displaces: 1, first: /clock-tie-/, second: duringTie },
 ];

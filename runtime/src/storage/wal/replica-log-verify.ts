@@ -19,6 +19,7 @@ import {
   lastSequence,
   readHeader,
   readSegment,
+  type SegmentContent,
 } from './core/log-format.ts';
 import { TermHistory } from './core/term-history.ts';
 import { firstOf, LOG_FOLDER, segmentNames } from './replica-log-recovery.ts';
@@ -180,16 +181,10 @@ class Verification {
       }
       const content = readSegment(bytes, next);
       const rows = content.batches.reduce((sum, batch) => sum + batch.rowCount, 0);
-      const isLast = index === names.length - 1;
-      const isAllocated = isLast && rows > 0 && isBlank(bytes, content.end);
       const fault =
-        content.fault === undefined || isAllocated
-          ? this.#wrongRows(content.batches)
-          : {
-              offset: content.fault.offset,
-              reason: content.fault.reason,
-              isTornEnd: isLast && this.#mayBeTorn(content.fault.validBehind, next.sequence + rows),
-            };
+        index === names.length - 1
+          ? this.#faultOfLast(content, bytes, next.sequence + rows)
+          : this.#faultOf(content, false);
       for (const batch of content.batches) this.#extend(batch);
       const last = content.batches.at(-1);
       if (last !== undefined) {
@@ -224,8 +219,21 @@ class Verification {
     }
   }
 
-  #mayBeTorn(validBehind: number, missingSequence: number): boolean {
-    return validBehind === 0 && missingSequence > this.#syncedSequence;
+  /** The last segment may end in zeros that were allocated ahead, or in a write that was torn before its sync. */
+  #faultOfLast(
+    content: SegmentContent,
+    bytes: Uint8Array,
+    missingSequence: number,
+  ): VerifiedFault | null {
+    if (content.batches.length > 0 && isBlank(bytes, content.end))
+      return this.#wrongRows(content.batches);
+    const mayBeTorn = content.fault?.validBehind === 0 && missingSequence > this.#syncedSequence;
+    return this.#faultOf(content, mayBeTorn);
+  }
+
+  #faultOf({ fault, batches }: SegmentContent, isTornEnd: boolean): VerifiedFault | null {
+    if (fault === undefined) return this.#wrongRows(batches);
+    return { offset: fault.offset, reason: fault.reason, isTornEnd };
   }
 
   #extend(batch: Batch): void {

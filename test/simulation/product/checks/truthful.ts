@@ -150,6 +150,13 @@ async function recovers(run: Run, wasMissing: boolean): Promise<boolean> {
   return false;
 }
 
+function lacksAcknowledged(run: Run, acknowledged: Acknowledged): boolean {
+  return (
+    run.settings.mode !== 'eventual' &&
+    setsOf(run).some(({ leader }) => leader !== undefined && acknowledged.isMissingOn(leader))
+  );
+}
+
 /** Returns undefined while there is no cluster, or no operator to keep its conditions up to date. */
 async function observe(
   run: Run,
@@ -173,9 +180,7 @@ async function observe(
   const conditions = new Map(conditionsOf(run).map((one) => [one.type, one]));
   const [ready, degraded] = [conditions.get('Ready'), conditions.get('Degraded')];
   const isEtcdDown = world.etcd.outage !== undefined;
-  const hasLostWrites =
-    settings.mode !== 'eventual' &&
-    sets.some(({ leader }) => leader !== undefined && acknowledged.isMissingOn(leader));
+  const hasLostWrites = lacksAcknowledged(run, acknowledged);
   const isHarmed = run.active.some((fault) => !HARMLESS_FAULTS.has(fault));
   return {
     atMs: run.time.nowMs,
