@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
-import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import fs, { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { syncBuiltinESMExports } from 'node:module';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
@@ -19,6 +20,24 @@ describe('StateDirectory', () => {
     assert.equal(new StateDirectory(root).apiSecret(), secret);
     assert.equal(statSync(path.join(root, 'api-secret')).mode & 0o777, 0o600);
     assert.notEqual(new StateDirectory(folder(test)).apiSecret(), secret);
+  });
+
+  it('reports no owner if the owner exits just before its PID file is read', (test) => {
+    const state = new StateDirectory(folder(test));
+    state.lock();
+    assert.equal(state.runningPid(), process.pid);
+    const read = fs.readFileSync;
+    const reading = test.mock.method(fs, 'readFileSync', (file: string) => {
+      state.unlock();
+      return read(file, 'utf8');
+    });
+    syncBuiltinESMExports();
+    try {
+      assert.equal(state.runningPid(), undefined);
+    } finally {
+      reading.mock.restore();
+      syncBuiltinESMExports();
+    }
   });
 
   it('creates a new secret when the file does not have one', (test) => {

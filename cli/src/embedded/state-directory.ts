@@ -17,6 +17,7 @@ import {
 } from 'node:fs';
 import path from 'node:path';
 import { z } from 'zod';
+import { readIfPresent } from '../read-if-present.ts';
 import { newApiSecret } from './api/http/api-secret.ts';
 import { processStartTime } from './node/processes/start-time.ts';
 
@@ -55,7 +56,7 @@ export class StateDirectory {
    */
   apiSecret(): string {
     const file = path.join(this.root, 'api-secret');
-    const known = existsSync(file) ? readFileSync(file, 'utf8').trim() : '';
+    const known = readIfPresent(file).trim();
     if (/^[0-9a-f]{32}$/.test(known)) return known;
     const secret = newApiSecret();
     writeFileSync(file, `${secret}\n`, { mode: 0o600 });
@@ -114,8 +115,7 @@ export class StateDirectory {
 
   /** Returns the PID of the process that owns the directory, if one is running. */
   runningPid(): number | undefined {
-    if (!existsSync(this.#pidFile)) return undefined;
-    const owner = ownerSchema.safeParse(parseJson(readFileSync(this.#pidFile, 'utf8')));
+    const owner = ownerSchema.safeParse(parseJson(readIfPresent(this.#pidFile)));
     if (!owner.success) return undefined;
     const { pid, startTime } = owner.data;
     return processStartTime(pid) === startTime ? pid : undefined;

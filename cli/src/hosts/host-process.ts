@@ -3,18 +3,11 @@
  * Later commands, such as `tonearm stop`, find the process through its PID file and its Unix socket.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
-import {
-  closeSync,
-  existsSync,
-  mkdirSync,
-  openSync,
-  readFileSync,
-  rmSync,
-  writeFileSync,
-} from 'node:fs';
+import { closeSync, existsSync, mkdirSync, openSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { readBootId } from '@tonearm/runtime/internal/host';
 import { processStartTime } from '../embedded/node/processes/start-time.ts';
+import { readIfPresent } from '../read-if-present.ts';
 import type { Project } from './project.ts';
 
 export interface Launch {
@@ -50,9 +43,9 @@ export class HostProcess {
 
   /** The PID of the running process, or undefined if it is not running. */
   get pid(): number | undefined {
-    const pid = Number(readOrEmpty(this.#pidFile));
+    const pid = Number(readIfPresent(this.#pidFile));
     const birth = pid > 1 ? birthOf(pid) : undefined;
-    return birth === readOrEmpty(this.#startFile) ? pid : undefined;
+    return birth === readIfPresent(this.#startFile) ? pid : undefined;
   }
 
   get state(): ProcessState {
@@ -107,8 +100,4 @@ function birthOf(pid: number): string | undefined {
   const time = processStartTime(pid);
   bootId ??= readBootId();
   return time === undefined ? undefined : `${bootId} ${time}`;
-}
-
-function readOrEmpty(file: string): string {
-  return existsSync(file) ? readFileSync(file, 'utf8') : '';
 }
