@@ -95,8 +95,8 @@ export function loggedError({ error, stack }: Failure): Error {
  * bucket is moving, or any bucket was locked. The error alone is not enough: a storage elsewhere may stay unavailable, and attempts must then run out.
  */
 export function wasInterrupted(host: WorkHost, thrown: unknown, bucketId?: number): boolean {
-  if (!isUnavailability(thrown)) return false;
   if (wasLockedOut(thrown)) return true;
+  if (!isUnavailability(thrown)) return false;
   const storage = host.storage();
   if (!storage.isWritable || isReadOnly(host.sections())) return true;
   return bucketId !== undefined && !storage.buckets.isWritable(bucketId);

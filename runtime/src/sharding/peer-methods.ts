@@ -36,6 +36,8 @@ const callSchema = z.object({
   args: z.array(z.unknown()),
   /** The id of a bucket reservation that `bucket.hold` returned. The reservation is released when this call ends. */
   hold: z.string().optional(),
+  /** Whether a running `callrw` of the same bucket has made this call. Version 0.6.0 neither sends nor reads it. */
+  isNested: z.boolean().optional(),
   order: z
     .object({
       keyHash: z

@@ -207,11 +207,11 @@ describeSimulated('mutations across two replica sets', () => {
     assert.deepEqual([hold.bucketId, hold.fn, kind], [11, 'store.transfer', 'no-verdict']);
     await assert.rejects(intents.resolve(11, 'another', 'discard'), { code: 'NOT_FOUND' });
     await assert.rejects(role().transfer({ from: BEA, to: BOB, amount: 1 }, { timeoutMs: 3000 }), {
-      code: 'BUCKET_MOVING',
+      code: 'OVERLOADED',
       message: /bucket 11 is locked by store\.transfer/,
     });
     await assert.rejects(role().open({ id: BOB, amount: 0 }, { timeoutMs: 20_000 }), {
-      code: 'BUCKET_MOVING',
+      code: 'OVERLOADED',
     });
     for (const one of cluster.replicaSet('a')) one.start();
     assert.equal(await transfer, START + 10);

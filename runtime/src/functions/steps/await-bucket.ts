@@ -7,6 +7,7 @@ import type { StepHost } from './step-host.ts';
 
 export interface BucketWait {
   readonly bucketId: number;
+  readonly fn: string;
   readonly rank: Rank;
   readonly hasLocks: boolean;
   readonly timeoutMs: number;
@@ -14,11 +15,11 @@ export interface BucketWait {
   readonly mayPass: () => boolean;
   /** One of the two is called, once. Neither may throw. */
   readonly start: () => void;
-  readonly giveUp: (holder: Holder | undefined) => void;
+  readonly giveUp: () => void;
 }
 
 export function awaitBucket(host: StepHost, wait: BucketWait): void {
-  const { bucketId, rank, hasLocks, timeoutMs, mayPass } = wait;
+  const { bucketId, fn, rank, hasLocks, timeoutMs, mayPass } = wait;
   const locks = host.locks();
   if (locks.isFree(bucketId) || mayPass()) return wait.start();
   let state: 'waiting' | 'in grace' | 'over' = 'waiting';
@@ -27,7 +28,7 @@ export function awaitBucket(host: StepHost, wait: BucketWait): void {
     state = 'over';
     then();
   };
-  const giveUp = (): void => end(() => wait.giveUp(locks.holderOf(bucketId)));
+  const giveUp = (): void => end(wait.giveUp);
   const endGrace = (): void => {
     const holder = locks.holderOf(bucketId);
     if (holder !== undefined && mustGiveWay(rank, hasLocks, holder) && !mayPass()) giveUp();
@@ -41,5 +42,5 @@ export function awaitBucket(host: StepHost, wait: BucketWait): void {
     return state !== 'over';
   };
   const start = keepContext(() => end(wait.start));
-  locks.wait(bucketId, { timeoutMs, mayPass, mayWaitFor, giveUp, start });
+  locks.wait(bucketId, { fn, timeoutMs, mayPass, mayWaitFor, giveUp, start });
 }

@@ -21,21 +21,29 @@
  * It takes effect once, because every run begins by looking for the call's receipt. An attempt that ends without a commit
  * has had no effect, and says so, which lets the router repeat the call. Clocks decide only who gives way and when to stop
  * waiting. The commit, the apply and the forget each record their cause, so a restore never keeps one without the former.
+ *
+ * A call does not wait long here. If a step's replica set is unavailable, or its turn at a busy bucket is far off, the call
+ * releases its locks and its home, and tells its router what to wait for (`RetryAdvice`).
  */
 import { completeWith, promised } from '../../foundation/async/completion.ts';
 import { RolledBack } from '../../net/core/execution-proof.ts';
 import type { SuspendedWrite } from '../../replication/access/suspension.ts';
+import { SHORT_WAIT_MS } from '../../sharding/locks/core/line-load.ts';
+import { noTurn } from '../../sharding/locks/core/lock-rules.ts';
+import type { RetryAdvice } from '../../sharding/router/core/retry-advice.ts';
 import {
   DECISION_SPACE,
   type Decision,
   decisionTuple,
 } from '../../storage/core/buckets/lock-spaces.ts';
 import type { MemoryTransaction } from '../../storage/core/memory/memory-transaction.ts';
+import { TIMEOUT_MS_MAX } from '../core/attempt-times.ts';
 import { errorOfOutcome } from '../core/messages.ts';
 import { awaitBucket } from './await-bucket.ts';
+import { BookedCalls } from './core/booked-calls.ts';
 import { type Rank, rankingDeadline } from './core/conflicts.ts';
 import { ATTEMPTS_MS, DIVERGENCES_MAX, STEP_MS, TIMEOUT_SHARE } from './core/limits.ts';
-import type { Cause, StepReply, StepRequest } from './core/messages.ts';
+import type { BusyReply, Cause, StepReply, StepRequest } from './core/messages.ts';
 import { callsDiffer, type Divergence } from './core/rules.ts';
 import { Transcript } from './core/transcript.ts';
 import { errorWithoutStep, precedesCommit } from './core/verdicts.ts';
@@ -59,13 +67,14 @@ interface Shared extends CoordinatorOptions {
   readonly running: Set<string>;
   /** The call that has reserved each home. */
   readonly homes: Map<number, { wasOvertaken: boolean }>;
+  readonly booked: BookedCalls;
 }
 
 export class Coordinator {
   readonly #shared: Shared;
 
   constructor(options: CoordinatorOptions) {
-    this.#shared = { ...options, running: new Set(), homes: new Map() };
+    this.#shared = { ...options, running: new Set(), homes: new Map(), booked: new BookedCalls() };
   }
 
   /** Takes over the write of a mutation whose first run was rolled back. It reserves the home before it returns. */
@@ -109,6 +118,8 @@ class CoordinatedCall<T> {
   readonly #term: number;
   readonly #code: unknown;
   readonly #untilMs: number;
+  /** When the caller stops waiting. */
+  readonly #callerUntilMs: number;
   #attempt: Attempt;
   #attempts = 0;
   #divergences = 0;
@@ -126,7 +137,9 @@ class CoordinatedCall<T> {
     this.#code = host.roles().definitions;
     // The router must learn of a rollback before it stops waiting, or the call's outcome would count as unknown.
     const waitsMs = Math.min(transcript.waitsMs, write.options.timeoutMs ?? Infinity);
-    this.#untilMs = host.clock.monotonicMs() + Math.min(ATTEMPTS_MS, TIMEOUT_SHARE * waitsMs);
+    const nowMs = host.clock.monotonicMs();
+    this.#untilMs = nowMs + Math.min(ATTEMPTS_MS, TIMEOUT_SHARE * waitsMs);
+    this.#callerUntilMs = nowMs + Math.min(transcript.waitsMs, TIMEOUT_MS_MAX);
     this.#attempt = this.#newAttempt(transcript, rankingDeadline(call.deadline, transcript.now));
   }
 
@@ -191,6 +204,23 @@ class CoordinatedCall<T> {
     this.#startAgain();
   }
 
+  /** Does what the line of a step's bucket has decided. A short wait keeps the home, and so the order of its key's calls. */
+  async #yieldTo(bucketId: number, { holder, admission }: BusyReply): Promise<void> {
+    const { clock } = this.#host;
+    const why = `bucket ${bucketId} is locked by ${holder}`;
+    if (admission?.kind === 'reject')
+      throw noTurn(
+        `${this.#call.fn} cannot get its turn in time, because ${why}.`,
+        admission.waitMs,
+      );
+    const afterMs = admission?.afterMs ?? 0;
+    if (admission !== undefined)
+      this.#shared.booked.add(this.#call, this.#callerUntilMs, clock.monotonicMs());
+    if (afterMs > Math.min(SHORT_WAIT_MS, this.#leftMs())) throw this.#retryIn(afterMs, why);
+    this.#giveWay(bucketId, holder);
+    if (afterMs > 0) await clock.sleep(afterMs);
+  }
+
   #diverged(divergence: Divergence): void {
     this.#shared.counters.divergences++;
     // An older mutation has changed the home's rows, which explains the difference.
@@ -204,8 +234,13 @@ class CoordinatedCall<T> {
   }
 
   #requireTime(why: string): void {
-    if (this.#leftMs() >= 1) return;
-    throw new RolledBack('BUCKET_MOVING', `${this.#call.fn} was rolled back, because ${why}.`);
+    if (this.#leftMs() < 1) throw this.#retryIn(0, why);
+  }
+
+  /** The code is one that every router retries. */
+  #retryIn(retryInMs: number, why: string): RolledBack {
+    const message = `${this.#call.fn} was rolled back, because ${why}.`;
+    return new RolledBack('BUCKET_MOVING', message, { retryInMs } satisfies RetryAdvice);
   }
 
   #reserve(): boolean {
@@ -245,6 +280,7 @@ class CoordinatedCall<T> {
     return new Promise((resolve) => {
       awaitBucket(this.#host, {
         bucketId: this.#call.bucketId,
+        fn: this.#call.fn,
         rank: this.#attempt,
         hasLocks: this.#attempt.holds.size > 0,
         timeoutMs: Math.min(STEP_MS, this.#leftMs()),
@@ -253,7 +289,8 @@ class CoordinatedCall<T> {
           take?.();
           resolve(undefined);
         },
-        giveUp: (holder) => resolve(holder?.fn ?? 'another mutation'),
+        giveUp: () =>
+          resolve(this.#host.locks().holderOf(this.#call.bucketId)?.fn ?? 'another mutation'),
       });
     });
   }
@@ -273,12 +310,15 @@ class CoordinatedCall<T> {
       const sent = new SentStep(step.plan, this.#host.group(), request);
       reply = await promised<StepReply>((done) => this.#host.router.start(sent, done));
     } catch (error) {
-      throw errorWithoutStep(fn, name, error);
+      const failure = errorWithoutStep(fn, name, error);
+      if (failure.code !== 'NOT_READY') throw failure;
+      const advice: RetryAdvice = { awaitedBucket: bucketId };
+      throw new RolledBack('NOT_READY', failure.message, advice);
     }
     if (reply.kind === 'refused') throw errorWithoutStep(fn, name, errorOfOutcome(reply.error));
     if (reply.kind !== 'held' && request.holdId === null) holds.delete(bucketId);
-    if (reply.kind === 'busy') this.#giveWay(bucketId, reply.holder);
-    else transcript.answer(call, reply);
+    if (reply.kind === 'busy') return this.#yieldTo(bucketId, reply);
+    transcript.answer(call, reply);
     if (reply.kind !== 'held') return;
     holds.set(bucketId, reply.holdId);
     causes.set(reply.cause[0], reply.cause);
@@ -304,6 +344,8 @@ class CoordinatedCall<T> {
       callerWaitsMs: Number.isFinite(transcript.waitsMs) ? transcript.waitsMs : null,
       awaitedUntil,
       wantsRowNote,
+      leftMs: Math.floor(this.#callerUntilMs - this.#host.clock.monotonicMs()),
+      isBooked: this.#shared.booked.has(this.#call),
     };
   }
 

@@ -2,6 +2,7 @@
 import type { Completion } from '../../foundation/async/completion.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import { errorForPeer } from '../../net/core/internal-codec.ts';
+import type { Admission } from '../../sharding/locks/core/line-load.ts';
 import { readIntent, runHeld, storeIntent } from '../../sharding/locks/intents.ts';
 import { hasLockSpaces } from '../../sharding/locks/lock-spaces.ts';
 import type { Intent } from '../../storage/core/buckets/lock-spaces.ts';
@@ -13,8 +14,8 @@ import { asRoleError, isOfTheStorage } from '../storage/storage-errors.ts';
 import type { TransactionJobs } from '../transaction/local-space.ts';
 import { awaitBucket } from './await-bucket.ts';
 import { isOlder } from './core/conflicts.ts';
-import { TIMEOUT_SHARE } from './core/limits.ts';
-import type { StepReply, StepRequest, StepResult } from './core/messages.ts';
+import { ATTEMPTS_MS, STALLED_RETRY_MS, TIMEOUT_SHARE } from './core/limits.ts';
+import type { BusyReply, StepReply, StepRequest, StepResult } from './core/messages.ts';
 import { eventualMode } from './core/rules.ts';
 import { Transcript } from './core/transcript.ts';
 import { newId } from './losses.ts';
@@ -31,6 +32,8 @@ export interface ParticipantOptions {
   readonly onOvertake: (bucketId: number) => void;
 }
 
+const ANOTHER = 'another mutation';
+
 type Held = StepResult & { readonly holdId: string };
 
 export class Participant {
@@ -43,18 +46,40 @@ export class Participant {
   /** It never rejects `done`, because the layers below would report a rejected write as an unknown outcome. */
   start(plan: RunPlan, request: StepRequest, done: Completion<StepReply>): void {
     const { host } = this.#options;
-    const { bucketId, hasLocks, holdId, waitMs } = request;
-    const start = (): void => this.#write(plan, request, done);
-    if (holdId !== null) return start();
+    const { bucketId, fn, hasLocks, holdId, waitMs } = request;
+    if (holdId !== null) return this.#write(plan, request, done);
+    const locks = host.locks();
+    const timeoutMs = TIMEOUT_SHARE * waitMs;
+    const mayPass = (): boolean => this.#mayOvertake(request);
+    const refuse = (admission?: Admission): void => {
+      const busy: BusyReply = { kind: 'busy', holder: locks.holderOf(bucketId)?.fn ?? ANOTHER };
+      done.resolve(admission && admission.kind !== 'wait' ? { ...busy, admission } : busy);
+    };
+    if (!locks.isFree(bucketId) && !mayPass()) {
+      const admission = this.#admission(request, timeoutMs);
+      if (admission !== undefined && admission.kind !== 'wait') return refuse(admission);
+    }
     awaitBucket(host, {
       bucketId,
+      fn: `step of ${fn}`,
       rank: request,
       hasLocks,
-      timeoutMs: TIMEOUT_SHARE * waitMs,
-      mayPass: () => this.#mayOvertake(request),
-      start,
-      giveUp: (holder) => done.resolve({ kind: 'busy', holder: holder?.fn ?? 'another mutation' }),
+      timeoutMs,
+      mayPass,
+      // A move that has arrived meanwhile goes first, because it keeps all other writes waiting.
+      start: () => (locks.isClosed(bucketId) ? refuse() : this.#write(plan, request, done)),
+      giveUp: () => refuse(this.#admission(request, 0)),
     });
+  }
+
+  #admission(request: StepRequest, stayMs: number): Admission | undefined {
+    const { storage, locks, clock } = this.#options.host;
+    const { bucketId, leftMs, isBooked = false } = request;
+    if (leftMs === undefined) return undefined;
+    const hold = storage().buckets.locks.holdOf(bucketId);
+    if (hold !== undefined && clock.wallMs() - hold.time > ATTEMPTS_MS)
+      return { kind: 'return', afterMs: STALLED_RETRY_MS };
+    return locks().admit(bucketId, { leftMs: TIMEOUT_SHARE * leftMs, stayMs, isBooked });
   }
 
   #mayOvertake(request: StepRequest): boolean {

@@ -15,6 +15,7 @@ export class SentStep implements RoutedCall {
   readonly fn: string;
   readonly timeoutMs: number;
   readonly mayRunHere = true;
+  readonly holdsLocks = true;
   args: readonly [StepRequest];
   readonly #plan: CallPlan;
 

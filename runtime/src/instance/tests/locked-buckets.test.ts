@@ -28,6 +28,7 @@ const NEIGHBOUR = Array.from({ length: 500 }, (_, at) => `n${at}`).find(
 const NOWHERE = 999;
 const PATIENT = { timeoutMs: 30_000 };
 const LOCKED = { code: 'BUCKET_MOVING', message: /is locked by a mutation/ };
+const NO_TURN = { code: 'OVERLOADED', message: /cannot get its turn in time, because bucket/ };
 
 const notes = defineSpace({
   name: 'note',
@@ -49,6 +50,7 @@ const appendLater = mutationJob({
   run: (tx, more) => void tx(notes).replace({ id: 'ann', text: tx(notes).get('ann')!.text + more }),
 });
 let context: RoleContext;
+let meanwhile: () => Promise<unknown>;
 const app = defineRole({
   name: 'app',
   dependencies: ['crud-storage', 'crud-router'],
@@ -57,7 +59,17 @@ const app = defineRole({
   jobs: [appendLater],
   // Without a step, the leader would drop the spaces of locks whenever they are empty.
   steps: { unused: mutation({ by: () => 'ann', run: () => null }) },
-  rpc: { peek: async (own) => (await own.space('note').get(['ann']))?.['text'] },
+  rpc: {
+    peek: async (own) => (await own.space('note').get(['ann']))?.['text'],
+    /** Lets the test lock the bucket after the call has started. */
+    async twice(own, through: string) {
+      await meanwhile();
+      const note = (through === 'shared' ? context : own).space('note');
+      if (through === 'call') await own.vshard.callrw(BUCKET, 'app.mark', []);
+      else await note.update(['ann'], [['=', 'text', 'callrw']]);
+    },
+    mark: (own) => own.space('note').update(['ann'], [['=', 'text', 'callrw']]),
+  },
   functions: {
     append: mutation({
       ...appending,
@@ -118,9 +130,30 @@ describe('a locked bucket', () => {
     assert.equal(service().queue.length, 0);
   });
 
+  for (const through of ['own', 'shared', 'call']) {
+    it(`lets a running callrw go on ahead of the line, through: ${through}`, async () => {
+      const isWaiting = Promise.withResolvers();
+      const started = Promise.withResolvers();
+      meanwhile = () => {
+        started.resolve(null);
+        return isWaiting.promise;
+      };
+      const running = context.vshard.callrw(BUCKET, 'app.twice', [through], PATIENT);
+      await started.promise;
+      const apply = await lock();
+      const later = context.call(app).append(' later', PATIENT);
+      await waiting(1);
+      isWaiting.resolve(null);
+      await waiting(through === 'call' ? 2 : 1);
+      await apply();
+      await Promise.all([running, later]);
+      assert.equal(await text(), 'callrw later');
+    });
+  }
+
   it('rejects a call whose deadline passes as not executed', async () => {
     const apply = await lock();
-    await assert.rejects(context.call(app).append('!', { timeoutMs: 100 }), LOCKED);
+    await assert.rejects(context.call(app).append('!', { timeoutMs: 100 }), NO_TURN);
     await apply();
     assert.equal(await text(), 'held');
   });
@@ -138,7 +171,7 @@ describe('a locked bucket', () => {
   it('keeps the reads of a key behind its waiting write, until that runs or gives up', async () => {
     await context.space('note').replace(row('old'));
     const apply = await lockBucket(storage(), { ...holdFor(BUCKET), homeBucket: NOWHERE });
-    const late = assert.rejects(context.call(app).append('?', { timeoutMs: 200 }), LOCKED);
+    const late = assert.rejects(context.call(app).append('?', { timeoutMs: 200 }), NO_TURN);
     assert.equal(await context.call(app).read('ann', PATIENT), 'old');
     await late;
     const calls = [

@@ -1,5 +1,6 @@
 /**
- * Lets calls wait for a bucket in the order of their arrival, and reports when buckets are locked and unlocked.
+ * Keeps one line for each bucket, in which calls, steps and jobs wait in the order of their arrival, and reports when buckets
+ * are locked and unlocked. `core/line-load.ts` decides whom a line admits.
  *
  * A bucket is *taken* while it has an intent, or while an attempt has reserved it as its home. An intent is a row, and
  * makes the engine reject writes. A reservation exists only in this leader's memory, and only makes calls wait.
@@ -8,6 +9,7 @@ import type { Clock } from '../../foundation/clock.ts';
 import type { Value } from '../../net/core/values/values.ts';
 import type { Hold } from '../../storage/core/buckets/lock-spaces.ts';
 import type { LockTable } from '../../storage/core/memory/buckets/lock-table.ts';
+import { type Admission, type Applicant, LineLoad } from './core/line-load.ts';
 
 /** The attempt that has taken a bucket. */
 export type Holder = Pick<Hold, 'attemptId' | 'deadline' | 'fn'>;
@@ -18,6 +20,10 @@ export interface Reserver extends Holder {
 }
 
 export interface Waiter {
+  /** The function that waits. The line learns which functions take the bucket, to estimate its length. */
+  readonly fn?: string;
+  /** Puts the waiter ahead of all who are not, because it continues a call that has had its turn. */
+  readonly isAhead?: boolean;
   readonly timeoutMs: number;
   /** Runs when the waiter's turn comes. It must not throw, and must take the bucket before it returns if it wants it. */
   start(): void;
@@ -33,12 +39,17 @@ export interface BucketLocksOptions {
   readonly clock: Clock;
   /** Returns the current table, which a reload of the data replaces. */
   readonly table: () => LockTable;
+  /** Returns whether a move waits for the bucket, which is then not locked again. Default: false. */
+  readonly isClosed?: (bucketId: number) => boolean;
 }
 
 interface Place {
   readonly waiter: Waiter;
   readonly timer: AbortController;
 }
+
+/** A set keeps the order of insertion. */
+type Line = readonly [ahead: Set<Place>, others: Set<Place>];
 
 /** Receives the bucket's hold, or undefined if the bucket has been unlocked. */
 type LockListener = (bucketId: number, hold: Hold | undefined) => void;
@@ -49,8 +60,10 @@ const SLICE_MS = 10;
 export class BucketLocks {
   readonly #options: BucketLocksOptions;
   readonly #reserved = new Map<number, Reserver>();
-  /** A set keeps the order of insertion. No line is empty. */
-  readonly #lines = new Map<number, Set<Place>>();
+  /** No line is empty. */
+  readonly #lines = new Map<number, Line>();
+  /** An estimate outlives its line while the bucket is taken, and while calls are booked. */
+  readonly #loads = new Map<number, LineLoad>();
   readonly #listeners = new Set<LockListener>();
   /** The hold IDs that the listeners have been told of. */
   readonly #reported = new Map<number, string>();
@@ -68,6 +81,15 @@ export class BucketLocks {
   /** Whether a call that arrives now may start: nobody has taken the bucket, and nobody waits for it. */
   isFree(bucketId: number): boolean {
     return !this.#isInUse || !(this.#isTaken(bucketId) || this.#lines.has(bucketId));
+  }
+
+  isClosed(bucketId: number): boolean {
+    return this.#options.isClosed?.(bucketId) === true;
+  }
+
+  /** Decides whether a call that has found its bucket taken should wait in the line. */
+  admit(bucketId: number, applicant: Applicant): Admission {
+    return this.#loadOf(bucketId).admit(applicant, this.#options.clock.monotonicMs());
   }
 
   holderOf(bucketId: number): Holder | undefined {
@@ -107,8 +129,11 @@ export class BucketLocks {
     const holder = this.holderOf(bucketId);
     if (holder !== undefined && waiter.mayWaitFor?.(holder) === false) return waiter.giveUp();
     const place = { waiter, timer: new AbortController() };
-    const line = this.#lines.get(bucketId) ?? new Set();
-    this.#lines.set(bucketId, line.add(place));
+    if (!this.#lines.has(bucketId)) this.#loadOf(bucketId).formed();
+    const line = this.#lines.get(bucketId) ?? [new Set(), new Set()];
+    this.#lines.set(bucketId, line);
+    line[waiter.isAhead === true ? 0 : 1].add(place);
+    this.#loadOf(bucketId).count(waiter.fn ?? '', 1);
     this.#options.clock.sleep(Math.max(0, waiter.timeoutMs), place.timer.signal).then(
       () => {
         if (!this.#leave(bucketId, place)) return;
@@ -123,7 +148,8 @@ export class BucketLocks {
   /** Makes every waiter give up, because this instance no longer serves calls. */
   dismiss(): void {
     for (const [bucketId, line] of [...this.#lines])
-      for (const place of [...line]) if (this.#leave(bucketId, place)) place.waiter.giveUp();
+      for (const place of [...line[0], ...line[1]])
+        if (this.#leave(bucketId, place)) place.waiter.giveUp();
   }
 
   /**
@@ -140,6 +166,12 @@ export class BucketLocks {
     return this.#options.table().has(bucketId) || this.#reserved.has(bucketId);
   }
 
+  #loadOf(bucketId: number): LineLoad {
+    const load = this.#loads.get(bucketId) ?? new LineLoad();
+    this.#loads.set(bucketId, load);
+    return load;
+  }
+
   readonly #schedule = (): void => {
     this.#isInUse = true;
     if (this.#isDue) return;
@@ -151,9 +183,11 @@ export class BucketLocks {
     this.#isDue = false;
     this.#report();
     this.#isInUse = this.#options.table().count + this.#reserved.size + this.#lines.size > 0;
+    for (const [bucketId, load] of this.#loads)
+      if (this.isFree(bucketId) && load.isIdle(this.#options.clock.monotonicMs()))
+        this.#loads.delete(bucketId);
     if (this.#lines.size === 0 || this.#isServingDue) return;
     this.#isServingDue = true;
-    // The listeners get to use a bucket before the next waiter locks it, or a busy bucket would never run its jobs.
     void this.#options.clock.sleep(0).then(this.#serveAll);
   };
 
@@ -161,7 +195,7 @@ export class BucketLocks {
     this.#isServingDue = false;
     const untilMs = this.#options.clock.monotonicMs() + SLICE_MS;
     for (const [bucketId, line] of [...this.#lines]) {
-      if (!this.#serve(bucketId, line, untilMs)) continue;
+      if (!line.some((places) => this.#serve(bucketId, places, untilMs))) continue;
       // The other lines go first in the next turn.
       this.#lines.delete(bucketId);
       this.#lines.set(bucketId, line);
@@ -181,15 +215,18 @@ export class BucketLocks {
   }
 
   /** Starts the waiters that may start, and returns whether it has stopped for lack of time. */
-  #serve(bucketId: number, line: Set<Place>, untilMs: number): boolean {
+  #serve(bucketId: number, places: Set<Place>, untilMs: number): boolean {
     let holder = this.holderOf(bucketId);
-    for (const place of line) {
+    for (const place of places) {
       const { waiter } = place;
       if (holder === undefined || waiter.mayPass?.() === true) {
-        if (this.#options.clock.monotonicMs() > untilMs) return true;
+        const nowMs = this.#options.clock.monotonicMs();
+        if (nowMs > untilMs) return true;
         this.#leave(bucketId, place);
         waiter.start();
-        holder ??= this.holderOf(bucketId);
+        if (holder !== undefined) continue;
+        holder = this.holderOf(bucketId);
+        this.#loadOf(bucketId).served(waiter.fn ?? '', holder !== undefined, nowMs);
       } else if (waiter.mayWaitFor?.(holder) === false) {
         this.#leave(bucketId, place);
         waiter.giveUp();
@@ -201,8 +238,9 @@ export class BucketLocks {
   /** Returns false if the waiter has left before. */
   #leave(bucketId: number, place: Place): boolean {
     const line = this.#lines.get(bucketId);
-    if (line?.delete(place) !== true) return false;
-    if (line.size === 0) this.#lines.delete(bucketId);
+    if (line?.some((places) => places.delete(place)) !== true) return false;
+    if (line[0].size + line[1].size === 0) this.#lines.delete(bucketId);
+    this.#loadOf(bucketId).count(place.waiter.fn ?? '', -1);
     place.timer.abort('the wait has ended');
     return true;
   }

@@ -1,20 +1,20 @@
 /**
- * Makes the calls of routers wait for a bucket that is taken. A call that gives up is reported as not executed.
+ * Makes the calls of routers wait for a bucket that is taken. A call that cannot get its turn in time gets OVERLOADED.
  *
  * A read needs no lock, and passes the line. But the calls for one key keep their order, so it does not pass an earlier
  * call of its key from the same router, or a mutation of its key that waits for its steps.
  */
 import type { Completion } from '../../foundation/async/completion.ts';
 import { keepContext } from '../../foundation/async/keep-context.ts';
-import { thrownBefore } from '../../net/core/execution-proof.ts';
-import { lockRefusal } from '../../storage/core/buckets/lock-spaces.ts';
 import type { LockTable } from '../../storage/core/memory/buckets/lock-table.ts';
+import { nameOf } from '../core/call-kinds.ts';
 import type { BucketRequest } from '../peer-methods.ts';
 import type { CallQueue } from '../queue/call-queue.ts';
 import { KeyOrder } from '../queue/core/key-order.ts';
 import { keyHashOf, orderOf } from '../queue/core/queued-call.ts';
 import type { BucketLocks } from './bucket-locks.ts';
-import { queriedKey, waitsForBucket } from './core/lock-rules.ts';
+import { noTurn, queriedKey, waitsForBucket } from './core/lock-rules.ts';
+import { isWritingTo } from './writing-calls.ts';
 
 type Call = BucketRequest<'call'>;
 
@@ -50,9 +50,18 @@ export class WaitingCalls {
     const run = keepContext(() => start(call, done));
     const aside = queue.setAside(call, run, done);
     if (aside === undefined) return true;
+    const { timeoutMs } = aside;
+    const isAhead = call.isNested === true || isWritingTo(bucketId);
+    const admission = isWrite && !isAhead && locks.admit(bucketId, { leftMs: timeoutMs });
+    if (admission && admission.kind === 'reject') {
+      aside.reject(this.#noTurn(call, admission.waitMs));
+      return true;
+    }
     const place = this.#order.join(ordered);
     locks.wait(bucketId, {
-      timeoutMs: aside.timeoutMs,
+      fn: call.fn,
+      isAhead,
+      timeoutMs,
       mayPass: () => mayRead() && place.isFirst(),
       start: () => {
         place.leave();
@@ -60,10 +69,17 @@ export class WaitingCalls {
       },
       giveUp: () => {
         place.leave();
-        aside.reject(refusalOf(call) ?? thrownBefore(lockRefusal(bucketId)));
+        aside.reject(refusalOf(call) ?? this.#noTurn(call, 0));
       },
     });
     return true;
+  }
+
+  #noTurn(call: Call, waitMs: number): Error {
+    const { bucketId } = call;
+    const holder = this.#options.locks.holderOf(bucketId)?.fn ?? 'another mutation';
+    const why = `${nameOf(call)} cannot get its turn in time, because bucket ${bucketId} is locked by ${holder}.`;
+    return noTurn(why, waitMs);
   }
 
   /** Whether a read would miss the writes of a mutation that has already started. */

@@ -5,9 +5,10 @@ import type { Clock } from '../../foundation/clock.ts';
 import type { ClusterError } from '../../foundation/errors.ts';
 import { isNotExecuted, thrownWithin } from '../../net/core/execution-proof.ts';
 import { SeededRandom } from '../../testing/seeded-random.ts';
+import { rulesOf } from '../core/call-kinds.ts';
 import type { BacklogLimits } from './backlog.ts';
 import { CallQueue } from './call-queue.ts';
-import { isOpenEnded, type QueuedCall } from './core/queued-call.ts';
+import type { QueuedCall } from './core/queued-call.ts';
 import { Sender } from './sender.ts';
 
 interface Sent {
@@ -54,7 +55,7 @@ class Storage implements Clock {
       ...fields,
     };
     const start = async (): Promise<void> => {
-      if (isOpenEnded(call)) await Promise.resolve();
+      if (rulesOf(call).isOpenEnded) await Promise.resolve();
       sent.ranMs = this.nowMs += costMs + this.freezeMs;
       this.cpuMs += costMs;
       this.freezeMs = 0;

@@ -79,6 +79,12 @@ const RELEASED_AT_FIRST = 256;
  * can take three quarters of the budget.
  */
 const TIMES_WHAT_IS_FREE = 3;
+/**
+ * A call that holds locks waits for the leader only until the gate has been polling it for this long. The polling then goes
+ * on for `WATCH_MS`, so that the next such call need not wait at all.
+ */
+const PATIENCE_MS = 250;
+const WATCH_MS = 10_000;
 const POLL = { firstMs: 25, maxMs: 250 };
 const ASK_WAIT_MS = 1000;
 const ASK_TIMEOUT_MS = 1500;
@@ -94,7 +100,9 @@ export class ReplicaSetGate {
   readonly #never = new AbortController().signal;
   #isOpen = true;
   #hadTrouble = false;
-  #isAsking = false;
+  /** It is set while the leader is being polled. */
+  #askingSinceMs: number | undefined;
+  #watchedUntilMs = Number.NEGATIVE_INFINITY;
   /** The number of calls that had to wait for a leader, have since been sent, and have not completed yet. */
   #released = 0;
   #releasedMax = RELEASED_AT_FIRST;
@@ -181,6 +189,19 @@ export class ReplicaSetGate {
   refused(by: KnownLeader, reason: string): void {
     const { leader } = this;
     if (leader?.uuid === by.uuid && leader.term === by.term) this.#close(reason);
+  }
+
+  /** Closes the gate on the word of another instance, unless the leader has just responded to this one. */
+  doubt(reason: string): void {
+    if (this.#isOpen && this.#options.clock.monotonicMs() - this.#heardMs > SILENCE_MS)
+      this.#close(reason);
+  }
+
+  /** Returns until when a call that holds locks may wait at this gate. */
+  briefWaitUntilMs(): number {
+    const nowMs = this.#options.clock.monotonicMs();
+    this.#watchedUntilMs = nowMs + WATCH_MS;
+    return (this.#askingSinceMs ?? nowMs) + PATIENCE_MS;
   }
 
   #close(reason: string): void {
@@ -308,18 +329,23 @@ export class ReplicaSetGate {
   }
 
   #startAsking(): void {
-    if (this.#isAsking || this.#isOpen || this.#held.size === 0) return;
-    this.#isAsking = true;
+    if (this.#askingSinceMs !== undefined || !this.#isAwaited()) return;
+    this.#askingSinceMs = this.#options.clock.monotonicMs();
     void this.#askUntilOpen().finally(() => {
-      this.#isAsking = false;
+      this.#askingSinceMs = undefined;
       this.#releaseSome();
     });
+  }
+
+  #isAwaited(): boolean {
+    if (this.#isOpen) return false;
+    return this.#held.size > 0 || this.#options.clock.monotonicMs() < this.#watchedUntilMs;
   }
 
   /** Polls the leader until it accepts calls, or until no call is waiting for it. */
   async #askUntilOpen(): Promise<void> {
     this.#failedPolls = 0;
-    while (this.#held.size > 0 && !this.#isOpen) {
+    while (this.#isAwaited()) {
       const asked = this.leader;
       if (asked !== undefined && (await this.#takesCalls(asked))) {
         this.#isOpen = true;

@@ -14,6 +14,7 @@ import type { Peers } from '../../net/peers.ts';
 import { sendToPeer } from '../../net/peers.ts';
 import type { MapResponse } from '../../storage/core/buckets/bucket-cover.ts';
 import { type BucketCall, DEFAULT_GROUP } from '../buckets/bucket-call.ts';
+import { isWritingTo } from '../locks/writing-calls.ts';
 import { bucketMethods } from '../peer-methods.ts';
 import type { Sender } from '../queue/sender.ts';
 import { isWorthRepeating } from './core/call-timeout.ts';
@@ -21,10 +22,13 @@ import { CallsInFlight } from './core/calls-in-flight.ts';
 import { estimateBytes } from './core/estimate-bytes.ts';
 import { ReplicaSetGate } from './replica-set-gate.ts';
 import {
+  type Advised,
   type Attempt,
+  advisedBy,
   lackingRole,
   notDone,
   throwIfBucketsLost,
+  waitedInVain,
   wasUnanswered,
 } from './router-attempt.ts';
 import { RouterRoutes } from './router-routes.ts';
@@ -34,6 +38,8 @@ import { SentAttempt } from './sent-attempt.ts';
 export interface RoutedCall extends BucketCall {
   /** Whether the first attempt skips the connection if this instance leads the bucket. */
   readonly mayRunHere?: boolean;
+  /** Whether the sender keeps buckets locked or reserved meanwhile. The call then waits only briefly for a leader. */
+  readonly holdsLocks?: boolean;
   /**
    * Judges an error after which the router would not send the call again by itself, such as any error of a local attempt.
    * It may change the call's `args` and `requestTimeoutMs` for the next attempt.
@@ -159,12 +165,39 @@ export class RoutedCalls {
       if (attempt.kind === 'again') continue;
       if (attempt.kind === 'moved' && this.#follow(call, attempt.to) && moves++ < MOVES_AT_ONCE)
         continue;
+      const advised = advisedBy(attempt);
       const leftMs = deadlineMs - clock.monotonicMs() - delayMs;
-      if (attempt.kind === 'late' || !isWorthRepeating(leftMs, call.timeoutMs))
+      if (advised !== undefined) await this.#waitAsAdvised(sending, advised, delayMs);
+      else if (attempt.kind === 'late' || !isWorthRepeating(leftMs, call.timeoutMs))
         this.#giveUp(call, attempt, isUnanswered);
-      await clock.sleep(delayMs);
+      else await clock.sleep(delayMs);
       delayMs = Math.min(delayMs * RETRY_GROWTH, RETRY_DELAY_MS_MAX);
     }
+  }
+
+  /** Throws if too little time is left for another attempt after the wait. */
+  async #waitAsAdvised(sending: Sending, advised: Advised, leastMs: number): Promise<void> {
+    const { clock } = this.#options;
+    const { call, deadlineMs } = sending;
+    const { advice, reason } = advised;
+    const requireTime = (afterMs: number): void => {
+      if (!isWorthRepeating(deadlineMs - clock.monotonicMs() - afterMs, call.timeoutMs))
+        throw waitedInVain(advised);
+    };
+    const delayMs = Math.max(leastMs, 'retryInMs' in advice ? advice.retryInMs : 0);
+    requireTime(delayMs);
+    await clock.sleep(delayMs);
+    if ('retryInMs' in advice) return;
+    const ownerOf = (): string | undefined =>
+      this.#router.ownerOf(advice.awaitedBucket, call.group);
+    const owner = ownerOf();
+    if (owner === undefined) return;
+    const gate = this.#router.gateOf(owner);
+    gate.doubt(reason);
+    if (gate.letsPass()) return;
+    const over = await gate.hold(deadlineMs, estimateBytes(call.args), () => ownerOf() !== owner);
+    if (typeof over === 'function') over();
+    requireTime(0);
   }
 
   #judged({ call, replicaSetUuid }: Sending, attempt: Attempt): Attempt {
@@ -229,7 +262,8 @@ export class RoutedCalls {
       ? () => !routes.hasBuckets(replicaSetUuid)
       : () => routes.of(group)?.ownerOf(bucketId) !== replicaSetUuid;
     if (isWhole && isElsewhere()) return { kind: 'answered', value: DRAINED };
-    const over = await gate.hold(deadlineMs, estimateBytes(call.args), isElsewhere);
+    const untilMs = call.holdsLocks ? Math.min(deadlineMs, gate.briefWaitUntilMs()) : deadlineMs;
+    const over = await gate.hold(untilMs, estimateBytes(call.args), isElsewhere);
     if (over === 'late') return { kind: 'late', reason: gate.reason };
     if (over === 'rerouted')
       return isWhole
@@ -263,6 +297,7 @@ export class RoutedCalls {
       sentMs: Math.ceil(sentMs),
     };
     if (call.order !== undefined) Object.assign(body, { order: call.order });
+    if (isWritingTo(bucketId)) Object.assign(body, { isNested: true });
     const { busyAgoMs } = gate.queue;
     const message = {
       address,

@@ -10,10 +10,13 @@ import {
   leaderInRefusal,
   maySucceedSoon,
   outcomeUnknown,
+  RolledBack,
 } from '../../net/core/execution-proof.ts';
 import { PeerError } from '../../net/peers.ts';
 import { isLockRefusal } from '../../storage/core/buckets/lock-spaces.ts';
 import { type BucketCall, DEFAULT_GROUP } from '../buckets/bucket-call.ts';
+import { noTurn } from '../locks/core/lock-rules.ts';
+import { adviceIn, type RetryAdvice } from './core/retry-advice.ts';
 import type { ReplicaSetGate } from './replica-set-gate.ts';
 import type { RouterRoutes } from './router-routes.ts';
 
@@ -28,6 +31,7 @@ interface Cause {
   readonly code?: ErrorCode;
   readonly field?: string | undefined;
   readonly isLocked?: boolean;
+  readonly advice?: RetryAdvice | undefined;
 }
 
 export type Attempt =
@@ -60,7 +64,7 @@ export function judge(
   if (!isNotExecuted(error)) return { kind: 'later', reason, code, field };
   if (code === 'WRONG_BUCKET') return { kind: 'moved', to: destinationInRefusal(error), reason };
   if (code !== 'NOT_LEADER' && code !== 'NO_LEADER')
-    return { kind: 'later', reason, code, field, ...lockedIn(error) };
+    return { kind: 'later', reason, code, field, advice: adviceIn(error), ...lockedIn(error) };
   const successor = leaderInRefusal(error);
   if (successor !== undefined) gate.learn(successor);
   gate.refused(leader, reason);
@@ -122,6 +126,26 @@ export function notDone(
     ...(field === undefined || !OWN_CODES.has(code) ? {} : { field }),
     ...(isLocked === true && { details: { locked: true } }),
   });
+}
+
+/** A failure after which the storage has told the router what to wait for. */
+export interface Advised {
+  readonly advice: RetryAdvice;
+  readonly reason: string;
+}
+
+export function advisedBy(attempt: Attempt): Advised | undefined {
+  if (attempt.kind === 'later')
+    return attempt.advice && { advice: attempt.advice, reason: attempt.reason };
+  if (attempt.kind !== 'repeat') return undefined;
+  const advice = adviceIn(attempt.error);
+  return advice && { advice, reason: attempt.error.message };
+}
+
+/** Returns the error of a call whose time is over before what it was told to wait for. */
+export function waitedInVain({ advice, reason }: Advised): ClusterError {
+  if ('retryInMs' in advice) return noTurn(reason, advice.retryInMs);
+  return new RolledBack('NOT_READY', reason);
 }
 
 export function wasUnanswered(attempt: Attempt): boolean {

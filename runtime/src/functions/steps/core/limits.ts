@@ -18,5 +18,7 @@ export const STEP_MS = 1000;
 export const TIMEOUT_SHARE = 0.9;
 /** How long an attempt that holds locks waits for an older one, before it releases them. */
 export const GRACE_MS = 20;
+/** A step does not wait for a lock that is older than `ATTEMPTS_MS`, whose home must be unavailable. It returns after this time. */
+export const STALLED_RETRY_MS = 500;
 /** How long the reply to a committed mutation waits for its steps to be applied. */
 export const APPLY_MS = 500;

@@ -1,5 +1,6 @@
 /** What a home sends to the storage of a step, and the reply. Both travel in `bucket.call`. */
 import { z } from 'zod';
+import type { Admission } from '../../../sharding/locks/core/line-load.ts';
 import { callKeySchema } from '../../core/call-key.ts';
 import { type Outcome, queryAllRequestSchema, storageName } from '../../core/messages.ts';
 
@@ -35,6 +36,12 @@ export const stepRequestSchema = z.compile(
     awaitedUntil: z.number().nullable(),
     /** Whether the home must know which objects in the result are rows. Version 0.6.0 neither sends nor reads it. */
     wantsRowNote: z.boolean().optional(),
+    /**
+     * How long the mutation's caller can still wait, and whether a line has booked the call before. Version 0.6.0 sends
+     * neither, so its steps wait in the line however long that is.
+     */
+    leftMs: z.number().optional(),
+    isBooked: z.boolean().optional(),
   }),
 );
 
@@ -50,11 +57,18 @@ export interface StepResult {
   readonly rehearsed?: Uint8Array | null;
 }
 
+/** Another attempt has the bucket. */
+export interface BusyReply {
+  readonly kind: 'busy';
+  readonly holder: string;
+  /** What the bucket's line has decided. Without it, the home may try again at once. */
+  readonly admission?: Exclude<Admission, { readonly kind: 'wait' }>;
+}
+
 export type StepReply =
   | ({ readonly kind: 'held'; readonly holdId: string; readonly cause: Cause } & StepResult)
   /** The step has thrown an error of its own, and holds nothing new. */
   | ({ readonly kind: 'failed' } & StepResult)
-  /** Another attempt has the bucket. */
-  | { readonly kind: 'busy'; readonly holder: string }
+  | BusyReply
   /** The storage could not run or hold the step. `error` is encoded like that of an outcome. */
   | { readonly kind: 'refused'; readonly error: Uint8Array };

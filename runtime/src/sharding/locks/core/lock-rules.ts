@@ -1,33 +1,38 @@
-/** Decides from its name what a call does when its bucket is taken. Only the runtime's own functions have a dot in theirs. */
+/** Decides what a call does when its bucket is taken, and words the errors of calls that get no turn. */
+import { RolledBack } from '../../../net/core/execution-proof.ts';
 import type { Value } from '../../../net/core/values/values.ts';
+import { type NamedCall, rulesOf } from '../../core/call-kinds.ts';
 
-interface NamedCall {
+interface LockedCall extends NamedCall {
   readonly mode: 'read' | 'write';
-  readonly role: string;
-  readonly fn: string;
   readonly args: readonly unknown[];
 }
 
-const KEYED_QUERY = /^(guarded\.)?query\./;
-/** These write at most receipts. */
-const IGNORING_LOCKS = /^jobs\.(forget|list|progress)$/;
-
-/** Whether a call belongs to the protocol that takes and frees buckets, which does its own waiting. */
-export function isStepCall({ fn }: Pick<NamedCall, 'fn'>): boolean {
-  return fn.startsWith('step.');
-}
+const RETRY_AFTER_MAX = 10;
 
 /** Whether a call starts only when its bucket is free. */
-export function waitsForBucket(call: NamedCall): boolean {
-  const { mode, role, fn } = call;
-  // A read of crud has the mode `write` if it must reach the leader.
-  if (role === 'crud-storage') return fn === 'write';
-  return mode === 'write' && !isStepCall(call) && !IGNORING_LOCKS.test(fn);
+export function waitsForBucket(call: LockedCall): boolean {
+  return call.mode === 'write' && rulesOf(call).lock === 'waits';
+}
+
+/** Whether a call is a further step of the attempt that has locked the bucket. */
+export function continuesLock(call: LockedCall): boolean {
+  return rulesOf(call).lock === 'locks' && typeof requestOf(call)?.['holdId'] === 'string';
 }
 
 /** Returns the sharding key of a keyed query, and undefined for any other call. */
-export function queriedKey({ fn, args }: NamedCall): readonly Value[] | undefined {
-  if (!KEYED_QUERY.test(fn)) return undefined;
-  const key = (args[0] as { readonly key?: unknown } | null | undefined)?.key;
+export function queriedKey(call: LockedCall): readonly Value[] | undefined {
+  const key = rulesOf(call).lock === 'reads' ? requestOf(call)?.['key'] : undefined;
   return Array.isArray(key) ? (key as Value[]) : undefined;
+}
+
+function requestOf({ args }: LockedCall): Readonly<Record<string, unknown>> | null | undefined {
+  return args[0] as Readonly<Record<string, unknown>> | null | undefined;
+}
+
+/** Returns the error of a call that cannot get its turn at a bucket before its deadline. `why` is a sentence. */
+export function noTurn(why: string, waitMs: number): RolledBack {
+  const retryAfter = Math.min(Math.max(1, Math.ceil(waitMs / 1000)), RETRY_AFTER_MAX);
+  const message = `${why} Nothing was applied. Try again in ${retryAfter} s.`;
+  return new RolledBack('OVERLOADED', message, { retryAfter, locked: true });
 }

@@ -3,8 +3,8 @@
 import { ClusterError } from '../../../foundation/errors.ts';
 import type { Value } from '../../../net/core/values/values.ts';
 import { bucketIdStrCrc32, KEY_HASHES } from '../../core/bucket-id.ts';
+import { nameOf, rulesOf } from '../../core/call-kinds.ts';
 import { shardKeyPart } from '../../core/key-part.ts';
-import { isStepCall } from '../../locks/core/lock-rules.ts';
 import type { Ordered } from './key-order.ts';
 
 /** What a router says about a call of crud, so that it keeps its order. */
@@ -39,17 +39,15 @@ const REASONS = {
 
 export type Rejection = keyof typeof REASONS;
 
-const CRUD_STORAGE = 'crud-storage';
-const OF_FUNCTION = /^(guarded\.)?(mutation|query\w*)\./;
-const KIND = /^(guarded\.)?(mutation|query\w*|step)\./;
 /** Lines that coincide only make a call wait for one more. */
 const LINES_OF_SENDER = 2 ** 22;
 const RETRY_AFTER_MAX = 10;
 
-/** All of crud's functions share a lane, except that each router has one for its diverted calls. */
-export function laneOf({ role, fn, order, sender }: QueuedCall): string {
+/** Each router has a lane of its own for its diverted calls. */
+export function laneOf(call: QueuedCall): string {
+  const { role, fn, order, sender } = call;
   if (order?.isDiverted === true) return `${role} ${sender}`;
-  return role === CRUD_STORAGE ? role : laneOfFunction(role, fn);
+  return rulesOf(call).lane === 'role' ? role : laneOfFunction(role, fn);
 }
 
 let lastLane = { role: '', fn: '', lane: '.' };
@@ -61,13 +59,13 @@ function laneOfFunction(role: string, fn: string): string {
 }
 
 /** Map calls and the runtime's own calls for jobs keep their order only within their lanes. */
-export function orderOf({ bucketId, fn, args, sender, order }: QueuedCall): Ordered {
-  const isFunction = OF_FUNCTION.test(fn);
-  if (bucketId === 0 || (!isFunction && fn.includes('.')))
-    return { line: undefined, keyHash: undefined };
+export function orderOf(call: QueuedCall): Ordered {
+  const { bucketId, args, sender } = call;
+  const { order } = rulesOf(call);
+  if (bucketId === 0 || order === 'none') return { line: undefined, keyHash: undefined };
   return {
     line: (sender ?? -1) * LINES_OF_SENDER + bucketId,
-    keyHash: isFunction ? keyHashIn(args[0]) : order?.keyHash,
+    keyHash: order === 'request' ? keyHashIn(args[0]) : call.order?.keyHash,
   };
 }
 
@@ -83,19 +81,6 @@ export function keyHashOf(key: readonly Value[]): number {
   );
 }
 
-/**
- * Returns whether a call may do its work after an `await`, as a role's `rpc` function can. The names under which a
- * storage serves mutations and queries contain a dot.
- */
-export function isOpenEnded({ role, fn }: QueuedCall): boolean {
-  return !fn.includes('.') && role !== CRUD_STORAGE;
-}
-
-/** Returns the function's name as its callers know it. */
-export function nameOf({ role, fn }: QueuedCall): string {
-  return `${role}.${fn.replace(KIND, '')}`;
-}
-
 export function overloaded(
   call: QueuedCall,
   {
@@ -106,8 +91,7 @@ export function overloaded(
 ): Error {
   const retryAfter = Math.min(Math.max(1, Math.ceil(waitMs / 1000)), RETRY_AFTER_MAX);
   const message = `Replica set ${replicaSet} is overloaded: ${REASONS[why]}. It did not run ${nameOf(call)}. Try again in ${retryAfter} s.`;
-  // The deadline of a step is not that of its mutation, which may have time for another attempt.
-  const late = why === 'deadline' && isStepCall(call) ? { isLate: true } : {};
+  const late = why === 'deadline' && rulesOf(call).isRetriedWhenLate ? { isLate: true } : {};
   return new ClusterError('OVERLOADED', {
     message,
     details: { executed: false, retryAfter, ...late },

@@ -119,6 +119,8 @@ export function lockRefusal(bucketId: number): ClusterError {
   });
 }
 
+/** Returns whether a write was rejected by a lock, or has waited for one in vain. */
 export function isLockRefusal(error: unknown): error is ClusterError {
-  return isOwnError(error, 'BUCKET_MOVING') && error.details?.['locked'] === true;
+  const isRefusal = isOwnError(error, 'BUCKET_MOVING') || isOwnError(error, 'OVERLOADED');
+  return isRefusal && error.details?.['locked'] === true;
 }
