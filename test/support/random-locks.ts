@@ -3,9 +3,11 @@
  *
  *     node --conditions=source --import ./test/support/random-locks.ts --test FILE
  *
- * A lock is taken just before a call reaches its bucket, or after some other write, so that an idle cluster stays idle.
- * It holds no writes, and ends within 30 ms. A test that counts WAL rows or lists system spaces will notice it.
+ * A lock is taken just before a call or a router's plain request reaches its bucket, or after some other write, so that
+ * an idle cluster stays idle. It holds no writes, and ends within 30 ms. A test that counts WAL rows or lists system spaces will notice it.
  */
+import { WaitingRequests } from '../../runtime/src/crud/fast-path/waiting-requests.ts';
+import { waitTermsIn } from '../../runtime/src/net/core/iproto/peer-frames.ts';
 import { StorageService } from '../../runtime/src/replication/storage-service.ts';
 import { BucketService } from '../../runtime/src/sharding/buckets/bucket-service.ts';
 import type { BucketStorage } from '../../runtime/src/sharding/buckets/bucket-storage.ts';
@@ -99,6 +101,16 @@ prototype.leadershipChanged = function (this: BucketService): void {
     .read(remember, { consistency: 'local' })
     .catch(() => undefined);
   unlockSoon(this);
+};
+
+const take = Reflect.get(WaitingRequests.prototype, 'take');
+
+WaitingRequests.prototype.take = function (this: WaitingRequests, request, end, session): boolean {
+  const { bucketId, bytes, frameAt } = request;
+  // A request without terms may be older than the spaces of locks, and has passed the check of its schema version.
+  const mayWait = waitTermsIn(bytes, frameAt) !== undefined;
+  if (mayWait && random.fraction() < SHARE) lock(this.buckets, bucketId);
+  return take.call(this, request, end, session);
 };
 
 const startWrite = Reflect.get(StorageService.prototype, 'startWrite');

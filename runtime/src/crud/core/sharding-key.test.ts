@@ -7,10 +7,11 @@ import {
   DEFAULT_SHARDING_FUNCTION,
   shardingFunctionNames,
 } from '../../sharding/core/sharding-functions.ts';
+import { keyHashOf } from '../../sharding/queue/core/queued-call.ts';
 import type { SpaceDefinition } from '../../storage/core/spaces/space-definition.ts';
 import { ReferenceEngine } from '../../test-doubles/reference-engine/reference-engine.ts';
 import type { CrudSpace } from './crud-space.ts';
-import { bucketOfKey, placeKey, placeTuple } from './sharding-key.ts';
+import { bucketOfKey, keyHashIn, placeKey, placeTuple } from './sharding-key.ts';
 
 const bucketCount = 3000;
 
@@ -35,6 +36,16 @@ function space(
 }
 
 const plain = space(['id']);
+
+describe('keyHashIn', () => {
+  it("returns the hash of a function's call for the key, under every sharding function", () => {
+    for (const func of shardingFunctionNames) {
+      const goods = space(['name', 'id'], ['name'], func);
+      assert.equal(keyHashIn(goods, [1, 5, 'tea'], false), keyHashOf(['tea']));
+      assert.equal(keyHashIn(goods, ['tea', 1], true), keyHashOf(['tea']));
+    }
+  });
+});
 
 describe('placeTuple', () => {
   it('fills in the bucket of the primary key', () => {

@@ -10,7 +10,7 @@ import { ClusterError } from '../../foundation/errors.ts';
 import { plainScalar } from '../../net/core/msgpack/decode-exact.ts';
 import type { Value } from '../../net/core/values/values.ts';
 import { KEY_HASHES } from '../../sharding/core/bucket-id.ts';
-import { keyBucket } from '../../sharding/core/key-bucket.ts';
+import { type KeyLayout, keyBucket } from '../../sharding/core/key-bucket.ts';
 import { DEFAULT_SHARDING_FUNCTION } from '../../sharding/core/sharding-functions.ts';
 import { showValue } from '../../storage/core/spaces/show-value.ts';
 import { bucketFieldOf, type CrudSpace, fieldNumberOf, primaryOf } from './crud-space.ts';
@@ -179,9 +179,17 @@ export function bucketOfKey(space: Sharded, key: readonly Value[], bucketCount: 
 
 /** Returns the hash that a function's call for the same sharding key has, or undefined if that is not known. */
 export function keyHashOf(space: Sharded, key: readonly Value[] | undefined): number | undefined {
-  if (key === undefined || key.includes(null) || space.sharding.func !== DEFAULT_SHARDING_FUNCTION)
-    return undefined;
-  return bucketOfKey(space, key, KEY_HASHES);
+  return hashOfKey(space.definition.format, shardingFieldsOf(space), key);
+}
+
+/** Like `keyHashOf`, given the numbers of the key's fields. The hash does not depend on the space's sharding function. */
+export function hashOfKey(
+  format: KeyLayout['format'],
+  fields: readonly number[],
+  key: readonly Value[] | undefined,
+): number | undefined {
+  if (key === undefined || key.includes(null)) return undefined;
+  return keyBucket({ format, fields, func: DEFAULT_SHARDING_FUNCTION }, key, KEY_HASHES);
 }
 
 /** Like `keyHashOf`, for a tuple or a primary key. */

@@ -60,9 +60,10 @@ class World {
       isGathering: (request: PeerRequest) => this.#gathering === request,
       joined: () => undefined,
     } as Partial<PeerConnection> as PeerConnection,
-    new CallsInFlight(),
+    { inFlight: new CallsInFlight(), sender: { last: 77 } },
   );
   isServed = true;
+  hasLocks = false;
   /** The body of the last request that the storage received. */
   body: unknown;
   readonly #out = new MsgpackWriter();
@@ -81,7 +82,12 @@ class World {
       targets: {
         of: () => this.target,
         learn: (target, one) =>
-          target.spaces.set(one, { id: 600, schemaVersion: VERSION, heads: new Map() }),
+          target.spaces.set(one, {
+            id: 600,
+            schemaVersion: VERSION,
+            hasLocks: this.hasLocks,
+            heads: new Map(),
+          }),
       } as Partial<FastPathTargets> as FastPathTargets,
       isServed: () => this.isServed,
     });
@@ -301,6 +307,43 @@ describe('the fast path', () => {
       world.sent.map(({ type }) => type),
       [SELECT, DELETE, SELECT, SELECT],
     );
+  });
+
+  it('lets no request wait on a storage without locks', () => {
+    const world = new World();
+    world.call('crud.delete', 'goods', 1);
+    world.call('crud.get', 'goods', 1);
+    world.leave();
+    assert.deepEqual(
+      world.sent.map(({ wait }) => wait),
+      [undefined, undefined],
+    );
+  });
+
+  it('sends a get alone only while an earlier request for its bucket may be waiting for a lock', () => {
+    const world = new World();
+    world.hasLocks = true;
+    world.call('crud.delete', 'goods', 1);
+    for (const id of [2, 3, 1]) world.call('crud.get', 'goods', id);
+    const [write, batch, lone] = world.sent;
+    const terms = { sender: 77, timeoutMs: 2000, isNested: false };
+    assert.deepEqual([write?.wait, batch?.wait, lone?.wait], [terms, undefined, terms]);
+    write?.lost('not-sent', 'x');
+    assert.ok(world.target.mayBeWaiting(lone?.bucketId ?? 0));
+    lone?.lost('unknown', 'x');
+    assert.deepEqual(world.told.at(-1), again('crud.get', 'goods', 1));
+    for (const id of [1, 2]) world.call('crud.get', 'goods', id);
+    assert.deepEqual([world.leave()?.wait, world.sent.length], [undefined, 4]);
+  });
+
+  it('does not repeat a request that has waited for its bucket in vain', () => {
+    const world = new World();
+    world.hasLocks = true;
+    for (const name of ['crud.delete', 'crud.get']) world.call(name, 'goods', 1);
+    world.refuse(errorNumber.PROC_LUA, 'OVERLOADED');
+    world.call('crud.delete', 'goods', 1);
+    world.refuse(errorNumber.PROC_LUA, 'OVERLOADED');
+    assert.deepEqual(world.told, Array(2).fill([null, 'OVERLOADED', 'x']));
   });
 
   it('keeps the arguments of concurrent calls separate', () => {

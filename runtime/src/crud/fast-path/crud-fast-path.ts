@@ -5,6 +5,9 @@
  * The fast path accepts a call only in the common case: the space and its storage are known, the leader is accepting
  * calls, no earlier call for the bucket may be in its queue, and there are no options. All other calls, and those
  * that were misdirected, take the general path, which decodes the call and runs it through `CrudRouter` with the same results.
+ *
+ * A request for a locked bucket waits on the storage (`waiting-requests.ts`). A get that may have to wait is sent alone,
+ * so that it does not delay the gets for other buckets.
  */
 
 import type { IprotoRequest } from '../../net/core/iproto/request.ts';
@@ -35,9 +38,9 @@ export interface CrudFastPathOptions {
   readonly notNullFields: () => NotNullFields;
 }
 
-/** Reads have a shorter timeout than writes, because a read that times out can safely be retried. */
-const READ_TIMEOUT_MS = 1000;
-const WRITE_TIMEOUT_MS = 2000;
+/** A batch of gets has a shorter timeout, because it never waits, and can safely be retried if it times out. */
+const GETS_TIMEOUT_MS = 1000;
+const TIMEOUT_MS = 2000;
 
 interface NamedSpace {
   readonly name: Uint8Array;
@@ -94,7 +97,7 @@ export class CrudFastPath implements FastPath {
     const owner = bucketId === 0 ? undefined : routes.ownerOf(bucketId);
     if (owner === undefined) return false;
     const gets = operation.isWrite ? undefined : this.#gets.get(owner);
-    if (gets?.space !== space || !gets.isOpen) {
+    if (gets?.space !== space || !gets.admits(bucketId)) {
       return this.#carry(request, caller, { operation, space, owner, bucketId });
     }
     return this.#join(gets, request, caller, bucketId);
@@ -135,11 +138,12 @@ export class CrudFastPath implements FastPath {
     if (!target.spaces.has(space.source)) targets.learn(target, space.source);
     const known = target.spaces.get(space.source);
     if (known === undefined) return false;
-    if (!operation.isWrite) {
+    const wait = target.waitTerms(known, { bucketId, isWrite: operation.isWrite }, TIMEOUT_MS);
+    if (!operation.isWrite && wait === undefined) {
       const gets = new FastPathGets({ target, space, known, bucketId }, this.#buffers);
       this.#gets.set(owner, (this.#lastGets = gets));
       gets.add(request, caller, bucketId, this.#body);
-      target.link.gather(gets, READ_TIMEOUT_MS);
+      target.link.gather(gets, GETS_TIMEOUT_MS);
       return true;
     }
     const requestContext: FastPathContext = {
@@ -151,11 +155,12 @@ export class CrudFastPath implements FastPath {
       known,
       target,
       bucketId,
+      wait,
       body: this.#body,
       args: this.#keep(request),
     };
     caller.callBegan();
-    target.link.send(new FastPathCall(requestContext, this.#buffers), WRITE_TIMEOUT_MS);
+    target.link.send(new FastPathCall(requestContext, this.#buffers), TIMEOUT_MS);
     return true;
   }
 

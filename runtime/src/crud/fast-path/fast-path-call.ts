@@ -1,5 +1,5 @@
 /**
- * One write on the fast path: a request to a storage, whose reply is relayed to the client.
+ * One write on the fast path, or a get that may have to wait: a request to a storage, whose reply is relayed to the client.
  *
  * A storage's refusal of the write is final. If the request was not sent, or went to the wrong leader, bucket or schema
  * version, the call is repeated on the general path. The arguments are therefore kept until the reply arrives.
@@ -8,7 +8,7 @@
 import type { ClusterError } from '../../foundation/errors.ts';
 import type { Loss, PeerRequest } from '../../net/connections/peer-request.ts';
 import { outcomeUnknown } from '../../net/core/execution-proof.ts';
-import type { PeerReply } from '../../net/core/iproto/peer-frames.ts';
+import type { PeerReply, WaitTerms } from '../../net/core/iproto/peer-frames.ts';
 import type { ReplyHead } from '../../net/core/iproto/reply.ts';
 import type { MsgpackWriter } from '../../net/core/msgpack/encode.ts';
 import { isArrayAt } from '../../net/core/msgpack/skip.ts';
@@ -39,6 +39,7 @@ export interface FastPathContext extends ReplyHead {
   readonly known: KnownSpace;
   readonly target: FastPathTarget;
   readonly bucketId: number;
+  readonly wait: WaitTerms | undefined;
   readonly body: FastPathBody;
   /** The arguments of the original call, as a MessagePack array. */
   readonly args: MsgpackWriter;
@@ -48,6 +49,7 @@ export class FastPathCall implements PeerRequest {
   readonly type: number;
   readonly bucketId: number;
   readonly schemaVersion: number;
+  readonly wait: WaitTerms | undefined;
   readonly #requestContext: FastPathContext;
   readonly #buffers: ArgumentBuffers;
 
@@ -55,9 +57,10 @@ export class FastPathCall implements PeerRequest {
     this.type = requestContext.operation.type;
     this.bucketId = requestContext.bucketId;
     this.schemaVersion = requestContext.known.schemaVersion;
+    this.wait = requestContext.wait;
     this.#requestContext = requestContext;
     this.#buffers = buffers;
-    requestContext.target.inFlight.sent.add(this.bucketId, 1);
+    requestContext.target.count(this, 1);
   }
 
   writeBody(out: MsgpackWriter): void {
@@ -79,8 +82,8 @@ export class FastPathCall implements PeerRequest {
   }
 
   answered(reply: PeerReply): void {
-    const { target, space, caller } = this.#requestContext;
-    target.inFlight.sent.add(this.bucketId, -1);
+    const { target, space, caller, operation } = this.#requestContext;
+    target.count(this, -1);
     target.hear(reply, space.source, this.schemaVersion);
     if (reply.code === 0) {
       const out = caller.callOver();
@@ -88,17 +91,18 @@ export class FastPathCall implements PeerRequest {
       const row = { bytes: reply.bytes, start: reply.bodyAt + ROWS_AT, end: reply.end };
       if (out !== undefined) template.write(out, this.#requestContext, caller.schemaVersion, row);
       this.#buffers.giveBack(this.#requestContext.args);
-    } else if (isUnclear(reply)) this.#giveUp(reasonIn(reply));
+    } else if (operation.isWrite && isUnclear(reply)) this.#giveUp(reasonIn(reply));
     else {
-      const refusal = refusalIn(reply);
+      const refusal = refusalIn(reply, operation.isWrite);
       if (refusal === undefined) this.#callAgain();
       else this.#fail(refusal);
     }
   }
 
   lost(loss: Loss, why: string): void {
-    this.#requestContext.target.inFlight.sent.add(this.bucketId, -1);
-    if (loss === 'unknown') this.#giveUp(why);
+    const { target, operation } = this.#requestContext;
+    target.count(this, -1);
+    if (operation.isWrite && loss === 'unknown') this.#giveUp(why);
     else this.#callAgain();
   }
 

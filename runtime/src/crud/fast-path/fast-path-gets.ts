@@ -66,6 +66,11 @@ export class FastPathGets implements PeerRequest {
     return hasRoom && this.target.link.isGathering(this);
   }
 
+  /** A batch never waits for a bucket, so it does not admit a get that may have to. */
+  admits(bucketId: number): boolean {
+    return this.isOpen && !this.target.mayBeWaiting(bucketId);
+  }
+
   add(
     head: ReplyHead,
     caller: FastPathCaller,

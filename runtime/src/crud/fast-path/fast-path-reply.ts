@@ -37,6 +37,7 @@ const misdirected: ReadonlySet<ErrorCode> = new Set([
   'SCHEMA_MISSING',
   'SCHEMA_STALE',
   'UNAUTHORIZED',
+  'ROLE_UNKNOWN',
 ]);
 
 /** Returns the number of rows in a reply, which must be a successful one. */
@@ -60,14 +61,22 @@ export function reasonIn({ bytes, bodyAt }: PeerReply): string {
 }
 
 /**
- * Returns the error of a write that the storage has refused for good. Such a write must not be repeated, because it
+ * Returns the error of a request that the storage has refused for good. Such a request must not be repeated, because it
  * would run behind later calls for its key, and might then succeed. Returns undefined if the request was misdirected.
+ * A read is refused for good only if it has waited for its bucket in vain.
  */
-export function refusalIn({ code, bytes, bodyAt }: PeerReply): ClusterError | undefined {
+export function refusalIn(reply: PeerReply, isWrite: boolean): ClusterError | undefined {
+  const error = errorIn(reply);
+  if (error === undefined) return undefined;
+  const isFinal = isWrite ? !misdirected.has(error.code) : error.code === 'OVERLOADED';
+  return isFinal ? error : undefined;
+}
+
+function errorIn({ code, bytes, bodyAt }: PeerReply): ClusterError | undefined {
   if ((code & ~ERROR_FLAG) === errorNumber.WRONG_SCHEMA_VERSION) return undefined;
   const body = decode(bytes, bodyAt) as Readonly<Record<string, Value>>;
   const { name, field, details } = errorFieldsIn(body[key.ERROR]);
-  if (typeof name !== 'string' || !isErrorCode(name) || misdirected.has(name)) return undefined;
+  if (typeof name !== 'string' || !isErrorCode(name)) return undefined;
   return new ClusterError(name, {
     message: body[key.ERROR_24] as string,
     ...(typeof field === 'string' && { field }),

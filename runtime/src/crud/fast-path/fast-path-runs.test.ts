@@ -62,7 +62,10 @@ function routerOf(storage: RunWorld, link: Partial<PeerConnection>): CrudFastPat
   const routes = new BucketRoutes({ bucket_count: BUCKETS, bootstrapped: true, assignment });
   const gate = { isCalm: true } as ReplicaSetGate;
   const leader = { uuid: 'u', term: 1 };
-  const target = new FastPathTarget(gate, leader, link as PeerConnection, new CallsInFlight());
+  const target = new FastPathTarget(gate, leader, link as PeerConnection, {
+    inFlight: new CallsInFlight(),
+    sender: { last: 77 },
+  });
   return new CrudFastPath({
     notNullFields: () => noNotNullFields,
     routes: { of: () => routes } as Partial<RouterRoutes> as RouterRoutes,

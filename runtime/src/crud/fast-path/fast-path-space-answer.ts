@@ -10,9 +10,9 @@ import { openCrudSpace } from '../storage/storage-spaces.ts';
  * Creates the handler that returns a space's id and the storage's `schemaVersion`, which increases with every schema
  * change. The handler returns null if the space is missing here, or does not match the hash that the router sent.
  *
- * It also returns null where buckets can be locked, which keeps every router on the general path. A plain request cannot
- * wait for a lock, so it would overtake a call of its key that does, or be rejected and then overtaken. Creating the
- * spaces of locks changes `schemaVersion`, which voids all earlier answers.
+ * Where buckets can be locked, it also returns null to a router whose requests cannot wait, such as one of the previous
+ * release. They would overtake the calls that do wait. Creating the spaces of locks changes `schemaVersion`, which voids
+ * all earlier answers.
  */
 export function answerFastPathSpace(
   storage: Pick<SpaceStorage, 'read'>,
@@ -23,7 +23,8 @@ export function answerFastPathSpace(
   return async (request) =>
     storage.read((reader) => {
       const space = openCrudSpace(reader, request);
-      if ('kind' in space || hasLockSpaces(reader)) return null;
-      return { id: space.definition.id, schemaVersion: schemaVersion() };
+      const hasLocks = hasLockSpaces(reader);
+      if ('kind' in space || (hasLocks && request.canWait !== true)) return null;
+      return { id: space.definition.id, schemaVersion: schemaVersion(), hasLocks };
     });
 }

@@ -7,14 +7,16 @@
  * the functions of the `crud-storage` role.
  */
 import type { Topology } from '../../contract/cluster-config.ts';
+import type { Capabilities } from '../../contract/shared-capabilities.ts';
 import type { KnownLeader } from '../../failover/leadership-engine.ts';
-import type { Clock } from '../../foundation/clock.ts';
 import type { PeerConnection } from '../../net/connections/peer-connection.ts';
 import type { PeerConnectionPool } from '../../net/connections/peer-connection-pool.ts';
 import { addressOf } from '../../net/core/instance-address.ts';
-import type { PeerReply } from '../../net/core/iproto/peer-frames.ts';
+import type { PeerReply, WaitTerms } from '../../net/core/iproto/peer-frames.ts';
 import { callPeer, type PeerInput } from '../../net/peer-method.ts';
 import type { Peers } from '../../net/peers.ts';
+import { isWritingTo } from '../../sharding/locks/writing-calls.ts';
+import type { Sender } from '../../sharding/queue/sender.ts';
 import type { CallsInFlight } from '../../sharding/router/core/calls-in-flight.ts';
 import type { ReplicaSetGate } from '../../sharding/router/replica-set-gate.ts';
 import { type CrudSpace, schemaHash } from '../core/crud-space.ts';
@@ -25,16 +27,28 @@ import { isLeaderless } from './fast-path-reply.ts';
 export interface FastPathTargetsOptions {
   readonly links: PeerConnectionPool;
   readonly peers: Peers;
-  readonly clock: Pick<Clock, 'monotonicMs'>;
-  readonly inFlight: CallsInFlight;
+  readonly capabilities: Pick<Capabilities, 'has'>;
+  readonly router: Sending;
   readonly topology: () => Topology;
   readonly gateOf: (replicaSetUuid: string) => ReplicaSetGate;
 }
 
-export interface KnownSpace {
+/** What plain requests share with the router's calls, so that both keep one order. */
+interface Sending {
+  readonly inFlight: CallsInFlight;
+  readonly sender: Pick<Sender, 'last'>;
+}
+
+/** A storage's answer about a space. */
+interface Confirmed {
   /** The storage's schema version at the time when it reported `id`, its own id for the space. */
   readonly schemaVersion: number;
   readonly id: number;
+  /** Whether buckets can be locked there, so that requests may have to wait. */
+  readonly hasLocks?: boolean | undefined;
+}
+
+export interface KnownSpace extends Confirmed {
   /** The cached start of the request body for each operation. */
   readonly heads: Map<FastPathOperation, Uint8Array>;
 }
@@ -47,7 +61,7 @@ export interface IndexVersion {
 }
 
 /** A storage's confirmation that it has the index with this hash. It is valid until `schemaVersion` changes. */
-export interface KnownIndex extends Pick<KnownSpace, 'schemaVersion' | 'id'> {
+export interface KnownIndex extends Confirmed {
   readonly hash: number;
   /**
    * The topology under which the index was confirmed. A later topology could remove the role `crud-storage` from the
@@ -57,7 +71,7 @@ export interface KnownIndex extends Pick<KnownSpace, 'schemaVersion' | 'id'> {
 }
 
 /**
- * A plain request has no deadline and bypasses the storage's queue. Once this many requests are unanswered, calls take
+ * A plain request for a free bucket has no deadline and bypasses the storage's queue. Once this many requests are unanswered, calls take
  * the general path, on which the storage can shed them.
  */
 const IN_FLIGHT_MAX = 32_768;
@@ -71,17 +85,22 @@ export class FastPathTarget {
   readonly spaces = new Map<CrudSpace, KnownSpace>();
   /** The indexes that this leader has confirmed, by space name and then by index name. */
   readonly indexes = new Map<string, Map<string, KnownIndex>>();
-  /** When this leader last declined to name the id of a space, by the name of the space. */
-  readonly declinedMs = new Map<string, number>();
+  readonly #sender: Sending['sender'];
+  /**
+   * How many unanswered requests and diverted calls may be waiting for each bucket. `inFlight.queued` leaves them out,
+   * because later requests need not leave the fast path. They only need to wait too.
+   */
+  readonly #waiting = new Map<number, number>();
   #isOver = false;
 
   constructor(
     gate: ReplicaSetGate,
     leader: KnownLeader,
     link: PeerConnection,
-    inFlight: CallsInFlight,
+    { inFlight, sender }: Sending,
   ) {
     this.inFlight = inFlight;
+    this.#sender = sender;
     this.gate = gate;
     this.leader = leader;
     this.link = link;
@@ -101,6 +120,47 @@ export class FastPathTarget {
     return this.gate.letsPass() && this.gate.leader?.term === this.leader.term;
   }
 
+  /** Whether an earlier request of this router may be waiting for the bucket, so that a read could overtake it. */
+  mayBeWaiting(bucketId: number): boolean {
+    return this.#waiting.size > 0 && this.#waiting.has(bucketId);
+  }
+
+  /** Returns the terms for a request, or undefined if it has nothing to wait for. */
+  waitTerms(
+    { hasLocks }: Confirmed,
+    { bucketId, isWrite }: { readonly bucketId: number; readonly isWrite: boolean },
+    timeoutMs: number,
+  ): WaitTerms | undefined {
+    if (hasLocks !== true || !(isWrite || this.mayBeWaiting(bucketId))) return undefined;
+    return { sender: this.#sender.last, timeoutMs, isNested: isWritingTo(bucketId) };
+  }
+
+  /** Counts a request when it is sent, and again when it ends. */
+  count(
+    { bucketId, wait }: { readonly bucketId: number; readonly wait: WaitTerms | undefined },
+    change: 1 | -1,
+  ): void {
+    this.inFlight.sent.add(bucketId, change);
+    if (wait !== undefined) this.#countWaiting(bucketId, change);
+  }
+
+  /** Counts a diverted call until it ends. A lock can make it wait for longer than the calls that it follows. */
+  diverted<Result>(
+    { hasLocks }: Confirmed,
+    bucketId: number,
+    call: Promise<Result>,
+  ): Promise<Result> {
+    if (hasLocks !== true) return call;
+    this.#countWaiting(bucketId, 1);
+    return call.finally(() => this.#countWaiting(bucketId, -1));
+  }
+
+  #countWaiting(bucketId: number, change: 1 | -1): void {
+    const count = (this.#waiting.get(bucketId) ?? 0) + change;
+    if (count === 0) this.#waiting.delete(bucketId);
+    else this.#waiting.set(bucketId, count);
+  }
+
   /**
    * Updates the cache from a storage's reply. It forgets the space if the storage's schema version is no longer
    * `schemaVersion`, for which the request was built. It retires this target if the instance no longer leads.
@@ -118,8 +178,6 @@ export class FastPathTarget {
 }
 
 const LEARN_TIMEOUT_MS = 1000;
-/** A storage whose buckets can be locked always declines, so it is not asked again with each call. */
-const ASK_AGAIN_MS = 100;
 
 export class FastPathTargets {
   readonly #options: FastPathTargetsOptions;
@@ -167,20 +225,19 @@ export class FastPathTargets {
   }
 
   #ask(
-    { leader, link, declinedMs }: FastPathTarget,
-    body: PeerInput<typeof crudMethods.space>,
-    keep: (found: Pick<KnownSpace, 'schemaVersion' | 'id'>) => void,
+    { leader, link }: FastPathTarget,
+    asked: PeerInput<typeof crudMethods.space>,
+    keep: (found: Confirmed) => void,
   ): void {
-    const { clock } = this.#options;
-    if (clock.monotonicMs() - (declinedMs.get(body.space) ?? -Infinity) < ASK_AGAIN_MS) return;
-    const task = JSON.stringify([leader.uuid, body.space, body.index]);
+    const task = JSON.stringify([leader.uuid, asked.space, asked.index]);
     const address = addressOf(this.#options.topology(), leader.uuid);
     if (address === undefined || this.#learning.has(task)) return;
     this.#learning.add(task);
+    const canWait = this.#options.capabilities.has('waiting-requests');
+    const body = canWait ? { ...asked, canWait } : asked;
     callPeer(this.#options.peers, address, crudMethods.space, body, { timeoutMs: LEARN_TIMEOUT_MS })
       .then((found) => {
-        if (found === null) declinedMs.set(body.space, clock.monotonicMs());
-        else if (!link.hasRetired) keep(found);
+        if (found !== null && !link.hasRetired) keep(found);
       })
       // A failure can be ignored, because calls then take the general path, which reports errors.
       .catch(() => undefined)
@@ -196,7 +253,7 @@ export class FastPathTargets {
       gate,
       leader,
       this.#options.links.to(address),
-      this.#options.inFlight,
+      this.#options.router,
     );
     this.#targets.set(replicaSetUuid, target);
     return target;

@@ -9,7 +9,7 @@
 import type { KnownLeader } from '../../failover/leadership-engine.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import type { Loss, PeerRequest } from '../../net/connections/peer-request.ts';
-import type { PeerReply } from '../../net/core/iproto/peer-frames.ts';
+import type { PeerReply, WaitTerms } from '../../net/core/iproto/peer-frames.ts';
 import { requestType } from '../../net/core/iproto/protocol.ts';
 import type { MsgpackWriter } from '../../net/core/msgpack/encode.ts';
 import { PeerError } from '../../net/peers.ts';
@@ -26,6 +26,7 @@ export interface PlainCallContext<Result> {
   readonly type: number;
   readonly bucketId: number;
   readonly schemaVersion: number;
+  readonly wait: WaitTerms | undefined;
   readonly target: FastPathTarget;
   readonly clock: Clock;
   readonly timeoutMs: number;
@@ -38,6 +39,7 @@ export abstract class PlainCall<Result> implements PeerRequest, Flight {
   readonly type: number;
   readonly bucketId: number;
   readonly schemaVersion: number;
+  readonly wait: WaitTerms | undefined;
   readonly leader: KnownLeader;
   readonly sentMs: number;
   readonly mode: 'read' | 'write';
@@ -50,11 +52,12 @@ export abstract class PlainCall<Result> implements PeerRequest, Flight {
     this.type = type;
     this.bucketId = context.bucketId;
     this.schemaVersion = context.schemaVersion;
+    this.wait = context.wait;
     this.leader = target.leader;
     this.sentMs = clock.monotonicMs();
     this.mode = type === requestType.SELECT ? 'read' : 'write';
     this.#leaveGate = target.gate.sent(this);
-    target.inFlight.sent.add(this.bucketId, 1);
+    target.count(this, 1);
   }
 
   abstract writeBody(out: MsgpackWriter): void;
@@ -73,7 +76,7 @@ export abstract class PlainCall<Result> implements PeerRequest, Flight {
     target.gate.heard();
     if (!this.#land()) return;
     if (reply.code === 0) return resolve(this.resultIn(reply));
-    const refusal = this.mode === 'write' ? refusalIn(reply) : undefined;
+    const refusal = refusalIn(reply, this.mode === 'write');
     if (refusal === undefined) this.#callAsUsual();
     else reject(refusal);
   }
@@ -99,7 +102,7 @@ export abstract class PlainCall<Result> implements PeerRequest, Flight {
    */
   #land(): boolean {
     if (!this.#leaveGate()) return false;
-    this.#context.target.inFlight.sent.add(this.bucketId, -1);
+    this.#context.target.count(this, -1);
     return true;
   }
 

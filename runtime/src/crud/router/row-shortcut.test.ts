@@ -87,12 +87,10 @@ class World {
       isReady: true,
       hasRetired: false,
     } as Partial<PeerConnection> as PeerConnection;
-    const target = new FastPathTarget(
-      this.gate,
-      { uuid: 'u', term: 1 },
-      connection,
-      new CallsInFlight(),
-    );
+    const target = new FastPathTarget(this.gate, { uuid: 'u', term: 1 }, connection, {
+      inFlight: new CallsInFlight(),
+      sender: { last: 77 },
+    });
     target.spaces.set(space, { id: 600, schemaVersion: VERSION, heads: new Map() });
     const targets = { of: () => target } as Partial<FastPathTargets> as FastPathTargets;
     const router = { ownerOf: () => 'set' };

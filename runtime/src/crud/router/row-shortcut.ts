@@ -79,16 +79,18 @@ export class RowShortcut {
       targets.learn(target, request.space);
       return undefined;
     }
-    if (target.inFlight.queued.has(request.bucketId)) return usual(timeoutMs, true);
+    const { bucketId } = request;
+    if (target.inFlight.queued.has(bucketId))
+      return target.diverted(known, bucketId, usual(timeoutMs, true));
     return new Promise((resolve, reject) => {
       const operation = operationNamed(request.change);
-      const { type } = operation;
-      const { bucketId } = request;
+      const { type, isWrite } = operation;
       const { schemaVersion } = known;
       const context = {
         type,
         bucketId,
         schemaVersion,
+        wait: target.waitTerms(known, { bucketId, isWrite }, timeoutMs),
         target,
         clock,
         timeoutMs,

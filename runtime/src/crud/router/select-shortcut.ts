@@ -63,7 +63,7 @@ export class SelectShortcut {
       });
     }
     if (batch.replicaSet === null && target.inFlight.queued.has(bucketId))
-      return usual(timeoutMs, true);
+      return target.diverted(known, bucketId, usual(timeoutMs, true));
     return new Promise((resolve, reject) => {
       const { schemaVersion, id } = known;
       const type = requestType.SELECT;
@@ -71,6 +71,7 @@ export class SelectShortcut {
         type,
         bucketId,
         schemaVersion,
+        wait: target.waitTerms(known, { bucketId, isWrite: false }, timeoutMs),
         target,
         clock,
         timeoutMs,

@@ -22,6 +22,7 @@ import type { CrudKeys } from '../top/crud-keys.ts';
 import { StorageReads } from './storage-reads.ts';
 import { shardedSpaces } from './storage-spaces.ts';
 import { StorageWrites } from './storage-writes.ts';
+import { WaitingRequest } from './waiting-request.ts';
 
 export interface CrudStorageOptions {
   readonly storage: () => SpaceStorage;
@@ -51,12 +52,12 @@ export function crudStorageFunctions({
     turns: new Turns(clock),
   });
   return {
-    get: answering((request) => reads.get(getRequestSchema.parse(request))),
+    get: orPlain(answering((request) => reads.get(getRequestSchema.parse(request)))),
     border: answering((request) => reads.border(borderRequestSchema.parse(request))),
-    select: answering((request) => reads.select(selectRequestSchema.parse(request))),
+    select: orPlain(answering((request) => reads.select(selectRequestSchema.parse(request)))),
     count: answering((request) => reads.count(countRequestSchema.parse(request))),
     length: answering((request) => reads.length(spaceRequestSchema.parse(request).space)),
-    write: answering((request) => writes.write(writeRequestSchema.parse(request))),
+    write: orPlain(answering((request) => writes.write(writeRequestSchema.parse(request)))),
     writeMany: answering((request) => writes.writeMany(writeManyRequestSchema.parse(request))),
     checkMany: answering((request) => writes.checkMany(writeManyRequestSchema.parse(request))),
     reserveKeys: answering((request) => writes.reserveKeys(writeManyRequestSchema.parse(request))),
@@ -95,6 +96,12 @@ function answering<Result>(
       throw error;
     }
   };
+}
+
+/** Lets a function also take a plain request that has waited for its bucket. Such a request sends its own reply. */
+function orPlain(fn: (context: unknown, request?: unknown) => unknown): RoleFunction {
+  return (context, request: unknown) =>
+    request instanceof WaitingRequest ? request.run() : fn(context, request);
 }
 
 function isStale(result: unknown): result is Stale {

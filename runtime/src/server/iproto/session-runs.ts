@@ -81,9 +81,19 @@ export class SessionRuns {
     shape.pattern.gather(run, at, end, runLimits);
     const { count } = run;
     if (count < RUN_MIN) return at;
-    const done = this.#mayRun(shape) ? this.#execute(limits) : 0;
+    if (run.hasBuckets && this.#session.isLink) this.#endAtTakenBucket();
+    const done = run.count > 0 && this.#mayRun(shape) ? this.#execute(limits) : 0;
     this.#adapt(count, done);
     return done === 0 ? at : (run.ends[done - 1] as number);
+  }
+
+  /** A router's request for a bucket that is not free may have to wait, which the session decides. */
+  #endAtTakenBucket(): void {
+    const { waitingRequests } = this.#context;
+    if (waitingRequests === undefined) return;
+    let free = 0;
+    while (free < run.count && waitingRequests.isFree(run.bucketIds[free] as number)) free++;
+    run.count = free;
   }
 
   #mayRun({ type, schemaVersion }: RequestShape): boolean {

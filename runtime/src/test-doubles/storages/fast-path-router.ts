@@ -54,10 +54,10 @@ export class FastPathRouter {
     };
     const targets = new FastPathTargets({
       topology: common.topology,
-      clock: common.clock,
+      capabilities: { has: () => true },
       links: { to } as PeerConnectionPool,
       peers: { call },
-      inFlight: router.inFlight,
+      router,
       gateOf: (uuid) => router.gateOf(uuid),
     });
     this.crud = new CrudRouter({

@@ -2,6 +2,7 @@
  * Writes requests and reads replies on binary protocol connections between instances. The frame headers have a fixed
  * layout, so that a request's type can be changed in place, and a reply's header can be read without parsing.
  */
+import { decode } from '../msgpack/decode.ts';
 import type { MsgpackWriter } from '../msgpack/encode.ts';
 import { key, requestType } from './protocol.ts';
 import { REPLY_HEADER_SIZE } from './reply.ts';
@@ -18,6 +19,8 @@ const OF_BUCKET_SIZE = 12;
 const TYPE_AT = 7;
 const SYNC_AT = 10;
 const FRAME = 5;
+/** The longest delay of a timer. */
+const WAIT_MS_MAX = 2 ** 31 - 1;
 
 /** A request's sync number: its slot in the table of open requests, and how often that slot has been used. */
 export interface Ticket {
@@ -32,12 +35,27 @@ export interface RequestHead {
   readonly bucketId?: number;
   /** The schema version that the request assumes. It is sent only together with a bucket id. */
   readonly schemaVersion?: number;
+  /** Lets the request wait for its bucket. It is sent only together with a bucket id. */
+  readonly wait?: WaitTerms | undefined;
+}
+
+/**
+ * What a storage must know to make a request wait in order. The terms rarely differ between requests, which can therefore
+ * still form runs.
+ */
+export interface WaitTerms {
+  /** The id under which the router also sends its calls. */
+  readonly sender: number;
+  /** How long the router waits for the reply. */
+  readonly timeoutMs: number;
+  /** Whether a running `callrw` of the same bucket has made the request. */
+  readonly isNested: boolean;
 }
 
 /** Appends a request header to `out`. Returns the position to pass to `closeRequest` after writing the body. */
 export function openRequest(
   out: MsgpackWriter,
-  { type, bucketId = 0, schemaVersion = 0 }: RequestHead,
+  { type, bucketId = 0, schemaVersion = 0, wait }: RequestHead,
   { place, turn }: Ticket,
 ): number {
   out.reserve(HEAD_SIZE + OF_BUCKET_SIZE);
@@ -59,7 +77,23 @@ export function openRequest(
   bytes[at + 25] = 0xce;
   writeUint32(bytes, at + 26, schemaVersion);
   out.length = at + HEAD_SIZE + OF_BUCKET_SIZE;
+  if (wait === undefined) return at;
+  bytes[at + 5] = 0x85;
+  out.uint(key.WAIT_TERMS);
+  out.arrayHeader(3);
+  out.uint(wait.sender);
+  out.uint(Math.min(Math.ceil(wait.timeoutMs), WAIT_MS_MAX));
+  out.value(wait.isNested);
   return at;
+}
+
+/** Reads the terms from the valid request header at `at`, if it has any. */
+export function waitTermsIn(bytes: Uint8Array, at: number): WaitTerms | undefined {
+  const terms = (decode(bytes, at) as Readonly<Record<string, unknown>>)[key.WAIT_TERMS];
+  const [sender, timeoutMs, isNested] = Array.isArray(terms) ? (terms as unknown[]) : [];
+  return typeof sender === 'number' && typeof timeoutMs === 'number'
+    ? { sender, timeoutMs, isNested: isNested === true }
+    : undefined;
 }
 
 export function closeRequest(out: MsgpackWriter, at: number): void {

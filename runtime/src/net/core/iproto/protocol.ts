@@ -69,6 +69,8 @@ export const key = {
   SPACE_NAME: 0x5e,
   INDEX_NAME: 0x5f,
   IS_SYNC: 0x61,
+  /** A Tonearm extension for peer connections only: the `WaitTerms` in the header of a request for a bucket. */
+  WAIT_TERMS: 0x7e,
   /** A Tonearm extension: the client may repeat this call, so its function must not write. */
   READ_CALL: 0x7f,
 } as const;
