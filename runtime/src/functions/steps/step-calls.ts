@@ -1,13 +1,15 @@
 /**
- * Implements `tx.call`, `context.now` and `context.uuid()` for the run in progress.
+ * Implements `tx.call` for the run in progress, and the values that stay the same when it is repeated.
  *
- * Runs are synchronous, so one object serves them all. A run that uses neither function allocates nothing here.
+ * Runs are synchronous, so one object serves them all. A run that generates no value and calls no step allocates nothing here.
  */
+import { compiledIfPlain } from '../../contract/parsing/plain-schemas.ts';
 import { isOwnError } from '../../foundation/app-error.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import { decodeShaped } from '../../net/core/msgpack/decode-shaped.ts';
 import { type SuspendedWrite, Suspension } from '../../replication/access/suspension.ts';
 import type { AnyFunction } from '../../roles/api/define-function.ts';
+import type { Repeat } from '../../roles/api/spaces/space-validator.ts';
 import type { Transaction } from '../../roles/api/transaction.ts';
 import { requireBuckets } from '../../sharding/buckets/bucket-call.ts';
 import { runInline } from '../../sharding/locks/intents.ts';
@@ -151,8 +153,26 @@ export class StepCalls implements RunHooks {
     const random = this.#options.steps?.random;
     if (random === undefined) throw new ClusterError('NOT_SUPPORTED');
     const draw = (): string => random.uuid();
-    return this.#engine === undefined ? draw() : this.#ownTranscript().uuid(draw);
+    return this.#engine === undefined ? draw() : this.#ownTranscript().repeat(random, draw);
   };
+
+  readonly repeat: Repeat = (source, generate) =>
+    this.#mayRunAgain() ? this.#ownTranscript().repeat(source, generate) : generate();
+
+  input({ definition }: RunPlan, bytes: Uint8Array, parse: () => unknown): unknown {
+    const { input: schema } = definition;
+    // A plain schema gives the same input each time.
+    if (schema === undefined || !this.#mayRunAgain() || compiledIfPlain(schema) !== undefined)
+      return parse();
+    // The transcript begins here, and takes the time with it.
+    this.now();
+    return this.#ownTranscript().input(definition, bytes, parse);
+  }
+
+  #mayRunAgain(): boolean {
+    const isInMutation = this.#plan?.definition.kind === 'mutation' || this.#isInStep();
+    return isInMutation && this.#catalog?.isEmpty === false;
+  }
 
   finish(): void {
     const transcript = this.#transcript;

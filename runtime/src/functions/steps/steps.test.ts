@@ -31,6 +31,12 @@ const logins = defineSpace({
   indexes: { email: { parts: ['email'], unique: 'per-replica-set' } },
   ...keyed,
 });
+const tickets = defineSpace({
+  name: 'ticket',
+  fields: { owner: 'string', code: { type: 'string', default: () => randomUUID() } },
+  primaryKey: ['owner', 'code'],
+  shardingKey: ['owner'],
+});
 const prices = defineSpace({
   name: 'price',
   fields: { id: 'string' },
@@ -62,6 +68,24 @@ const scripted = mutation({
   by: 'id',
   run: (tx, _, context) => scripts.step(tx, context) as string,
 });
+const stamped = z.object({
+  id: z.string(),
+  stamp: z.string().default(() => randomUUID()),
+  trail: z.array(z.string()).default(() => [randomUUID()]),
+  at: z.date().default(() => new Date()),
+  query: z.string().transform((text) => new URLSearchParams(text)),
+});
+
+/** Changes its input and inserts two rows. Returns all that was generated, and what the input has become. */
+function issueTickets(tx: Transaction, input: z.output<typeof stamped>): string {
+  const { id, stamp, trail, at, query: search } = input;
+  trail.push('seen');
+  search.append('seen', 'yes');
+  const codes = [1, 2].map(() => tx(tickets).insert({ owner: id }).code);
+  return [...codes, stamp, at.getTime(), ...trail, search.toString()].join();
+}
+
+const issue = mutation({ input: stamped, by: 'id', run: issueTickets });
 const unlisted = mutation({ input: entry, by: 'id', run: () => null });
 const faraway = mutation({ input: entry, by: 'id', run: () => null });
 const credit = mutationJob({
@@ -79,15 +103,35 @@ const later = mutationJob({
 
 const game = defineRole({
   name: 'game',
-  spaces: [wallets, logins, prices],
+  spaces: [wallets, logins, prices, tickets],
   jobs: [credit, later],
-  steps: { deposit, read, scripted },
+  steps: { deposit, read, scripted, issue },
   functions: {
     read,
     play: mutation({
       input: entry,
       by: 'id',
       run: (tx, _, context) => scripts.home(tx, context) as string,
+    }),
+    passOn: mutation({
+      input: stamped.extend({ to: z.string(), witness: z.string() }),
+      by: 'id',
+      run(tx, input) {
+        const theirs = () => tx.call(issue, { id: input.to, query: 'of=step' });
+        const note = [issueTickets(tx, input), theirs(), theirs()].join(' ');
+        tx.call(deposit, { id: input.witness, note });
+        return note;
+      },
+    }),
+    stored: query({
+      input: entry,
+      by: 'id',
+      run: (tx, { id }) => ({
+        note: tx(wallets).get(id)?.note,
+        codes: tx(tickets)
+          .select()
+          .map(({ code }) => code),
+      }),
     }),
     playLater: mutation({ input: entry, by: 'id', run: (tx, input) => tx.enqueue(later, input) }),
     look: query({
@@ -168,6 +212,28 @@ describe('tx.call', () => {
           ];
         };
         assert.deepEqual(await play(script), [true, 3]);
+      });
+
+      it('keeps the generated defaults of inputs and rows, but no change to an input', async () => {
+        const witness = keyIn(3);
+        const note = await role.functions.passOn(
+          { id: home, to: id, witness, query: 'of=home' },
+          { idempotencyKey: home },
+        );
+        assert.equal((await role.functions.stored({ id: witness })).note, note);
+        const runs = note.split(' ').map((run) => run.split(','));
+        assert.deepEqual(
+          runs.map((run) => run.slice(5).join()),
+          ['seen,of=home&seen=yes', 'seen,of=step&seen=yes', 'seen,of=step&seen=yes'],
+        );
+        assert.equal(new Set(runs.flatMap((run) => run.slice(0, 3))).size, 9);
+        const stored = await Promise.all(
+          [home, id].map((key) => role.functions.stored({ id: key })),
+        );
+        assert.deepEqual(
+          stored.flatMap(({ codes }) => codes).sort(),
+          runs.flatMap((run) => run.slice(0, 2)).sort(),
+        );
       });
 
       it('works in a mutation job, and awaits the jobs of a step', async () => {

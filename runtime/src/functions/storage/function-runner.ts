@@ -12,6 +12,7 @@ import { Suspension } from '../../replication/access/suspension.ts';
 import type { AnyFunction, FunctionContext } from '../../roles/api/define-function.ts';
 import type { RoleContext } from '../../roles/api/role-context.ts';
 import type { DefinedSpace } from '../../roles/api/spaces/defined-space.ts';
+import type { Repeat } from '../../roles/api/spaces/space-validator.ts';
 import type { Transaction } from '../../roles/api/transaction.ts';
 import type { FunctionCounters, FunctionStats } from '../../roles/function-stats.ts';
 import { lockRefusal } from '../../storage/core/buckets/lock-spaces.ts';
@@ -49,15 +50,18 @@ export interface FunctionRunnerOptions {
   readonly leftMs?: (nowMs?: number) => number;
 }
 
-/** Serves `tx.call`, and the values of the context that stay the same when a mutation is run again. */
+/** Serves `tx.call`, and the values that stay the same when a mutation is run again. */
 export interface RunHooks {
   readonly call: Transaction['call'];
   readonly uuid: () => string;
+  readonly repeat: Repeat;
   /** How long the caller waits, if the next run belongs to a call that has started earlier. */
   readonly waitsMs: number | undefined;
   /** Returns the `tx.call` of a query or a guard, or undefined if the application has no steps. */
   refusalFor(fn: string, isGuard: boolean): Transaction['call'] | undefined;
   enter(plan: RunPlan, request: QueryAllRequest, engine: MemoryTransaction, meter: CallMeter): void;
+  /** Returns what `parse` returns, or what it has returned for an earlier run. */
+  input(plan: RunPlan, bytes: Uint8Array, parse: () => unknown): unknown;
   now(): number;
   /** Throws unless a run that has returned may commit. */
   finish(): void;
@@ -189,10 +193,11 @@ export class FunctionRunner {
   #run(plan: RunPlan, request: RunRequest, metered: Metered): Uint8Array {
     const { fn, definition } = plan;
     const terms = termsOf(definition, request);
-    const input =
+    const input = this.#hooks.input(plan, request.input, () =>
       plan.job === undefined
         ? receiveInput(fn, definition, request.input, terms)
-        : takeInput(definition.input, request.input);
+        : takeInput(definition.input, request.input),
+    );
     if (!('key' in request)) return this.#runPart(plan, request, input, metered);
     const keyed = { fn, key: request.key, bucketId: request.bucketId, user: request.user };
     requireSameKey(plan, input, request);
@@ -225,7 +230,7 @@ export class FunctionRunner {
   ): Uint8Array {
     const { fn, definition, rows } = plan;
     const mayWrite = definition.kind === 'mutation';
-    const call = { fn, keyed, mayWrite, meter, buckets: undefined };
+    const call = { fn, keyed, mayWrite, meter, buckets: undefined, repeat: this.#hooks.repeat };
     const tx = rows?.open(engine, call) ?? openTransaction(engine, call);
     const jobs = mayWrite ? this.#options.jobs?.() : undefined;
     const recordSpaces = jobs && addJobs(tx, jobs, engine, { call: keyed, meter });

@@ -95,7 +95,7 @@ export class ReturnedRows {
 
   /** Starts a run, and returns the transaction that it must use. */
   open(engine: MemoryTransaction, call: RunningCall): Transaction {
-    const { fn, keyed, mayWrite, meter, buckets } = call;
+    const { fn, keyed, mayWrite, meter, buckets, repeat } = call;
     const opened = new Map<SpaceRows, UndeclaredFields>();
     this.#used.clear();
     this.#noted = undefined;
@@ -116,7 +116,7 @@ export class ReturnedRows {
         decode: (bytes, start, key) => stampRow(decoder.decode(bytes, start, key), source),
       };
     };
-    const tx = openTransaction(engine, { fn, keyed, mayWrite, meter, buckets, readerOf });
+    const tx = openTransaction(engine, { fn, keyed, mayWrite, meter, buckets, repeat, readerOf });
     const open = (space: DefinedSpace): Deleting => {
       const local = (tx as unknown as (space: DefinedSpace) => Deleting)(space);
       const of = this.#listed(space);

@@ -15,7 +15,7 @@ import {
   writeCursor,
 } from '../../roles/api/pages.ts';
 import { type DefinedSpace, isDeclaredSpace } from '../../roles/api/spaces/define-space.ts';
-import { checkUpdatedRow } from '../../roles/api/spaces/space-validator.ts';
+import { checkUpdatedRow, type Repeat } from '../../roles/api/spaces/space-validator.ts';
 import type { OrderOptions, ScanOptions, Transaction } from '../../roles/api/transaction.ts';
 import { type Condition, parseConditions } from '../../storage/core/conditions.ts';
 import type { UpdateOperation } from '../../storage/core/engine.ts';
@@ -45,6 +45,8 @@ export interface RunningCall {
   readonly buckets?: readonly number[] | undefined;
   /** Whether a query over all keys has asked for the whole copy of a reference space. */
   readonly scansCopy?: true;
+  /** Keeps the generated defaults of rows, if the call may be run again. */
+  readonly repeat?: Repeat | undefined;
   /** Replaces the decoders, if the call has to know which objects are rows. */
   readonly readerOf?: ((layout: SpaceLayout) => RowReader) | undefined;
 }
@@ -414,7 +416,7 @@ class LocalSpace {
     const { bucketField = 0 } = this.#layout;
     let tuple: unknown[];
     try {
-      tuple = this.#layout.toTuple(given);
+      tuple = this.#layout.toTuple(given, this.#call.repeat);
     } catch (error) {
       throw this.#failing(error);
     }

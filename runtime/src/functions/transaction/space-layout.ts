@@ -9,7 +9,7 @@ import { ClusterError } from '../../foundation/errors.ts';
 import { exactItem, isRemembered } from '../../net/core/values/remembered.ts';
 import { type DefinedSpace, isDeclaredSpace } from '../../roles/api/spaces/define-space.ts';
 import { RowView } from '../../roles/api/spaces/row-view.ts';
-import { withDefaults } from '../../roles/api/spaces/space-validator.ts';
+import { type Repeat, withDefaults } from '../../roles/api/spaces/space-validator.ts';
 import { readRecords } from '../../sharding/core/migration-record.ts';
 import { DEFAULT_SHARDING_FUNCTION } from '../../sharding/core/sharding-functions.ts';
 import { readSharding } from '../../sharding/core/space-sharding.ts';
@@ -146,10 +146,10 @@ export class SpaceLayout {
    * Validates a row against the declaration, and returns one value for each stored field. Values that are unchanged
    * since `given` was read keep their original MessagePack encoding.
    */
-  toTuple(given: Row): unknown[] {
+  toTuple(given: Row, repeat?: Repeat): unknown[] {
     const { declared } = this;
     const isDeclared = isDeclaredSpace(declared);
-    const row = isDeclared ? withDefaults(declared, given) : given;
+    const row = isDeclared ? withDefaults(declared, given, repeat) : given;
     const hasEncodings = isRemembered(given);
     const tuple: unknown[] = this.#nils.slice();
     for (const name of Object.keys(row)) {

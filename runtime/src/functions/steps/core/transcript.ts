@@ -1,11 +1,13 @@
 /**
- * What stays the same between the runs of one attempt: the time, the UUIDs, and the results of the steps in other buckets.
- * A run is accepted only if it repeats the calls that those results belong to.
+ * What stays the same between the runs of one attempt: the time, the UUIDs, the parsed inputs, the generated defaults of
+ * rows, and the results of the steps in other buckets. A run is accepted only if it repeats the calls that those results
+ * belong to.
  *
  * In unit tests, each run follows a *rehearsal* on the same rows, which is rolled back. The two must make the same calls,
  * including those in the home bucket. So a mutation that cannot be repeated fails at once, wherever its keys are.
  */
 import { isSameBytes } from '../../../foundation/node/native-bytes.ts';
+import { KeptInput } from './kept-input.ts';
 import type { StepResult } from './messages.ts';
 import type { Divergence } from './rules.ts';
 
@@ -22,6 +24,12 @@ export type Need<Call> =
   /** The run was a rehearsal. */
   | { readonly kind: 'real run' };
 
+/** The values that one source has generated, in order, and how many of them the current run has used. */
+interface Series {
+  readonly values: unknown[];
+  used: number;
+}
+
 const REAL_RUN = { kind: 'real run' } as const;
 
 export class Transcript<Call extends StepCall = StepCall> {
@@ -35,10 +43,9 @@ export class Transcript<Call extends StepCall = StepCall> {
   /** The number of calls in the current run, and the bytes that their steps have written. */
   calls = 0;
   heldBytes = 0;
-  readonly #uuids: string[] = [];
+  readonly #generated = new Map<object, Series>();
   readonly #answered: (readonly [StepCall, StepResult])[] = [];
   #rehearsed: StepCall[] | undefined;
-  #drawn = 0;
   #used = 0;
 
   /** The first run begins with this. */
@@ -54,13 +61,26 @@ export class Transcript<Call extends StepCall = StepCall> {
     this.isRehearsal = isRehearsal;
     this.need = undefined;
     this.isComplete = false;
-    this.calls = this.heldBytes = this.#drawn = this.#used = 0;
+    this.calls = this.heldBytes = this.#used = 0;
+    for (const series of this.#generated.values()) series.used = 0;
   }
 
-  uuid(draw: () => string): string {
-    const uuid = this.#uuids[this.#drawn] ?? draw();
-    this.#uuids[this.#drawn++] = uuid;
-    return uuid;
+  /** Returns the next value of a source, which only the first run that gets this far generates. */
+  repeat<T>(source: object, generate: () => T): T {
+    const series = this.#seriesOf(source);
+    if (series.used === series.values.length) series.values.push(generate());
+    return series.values[series.used++] as T;
+  }
+
+  /** Returns the input of a function's next run. It is parsed anew if its bytes differ from those of the earlier run. */
+  input(definition: object, bytes: Uint8Array, parse: () => unknown): unknown {
+    const series = this.#seriesOf(definition);
+    const at = series.used++;
+    const kept = series.values[at] as KeptInput | undefined;
+    if (kept?.isOf(bytes) === true) return kept.copy(parse);
+    const input = parse();
+    series.values[at] = new KeptInput(bytes, input);
+    return input;
   }
 
   /** Counts a call, and returns how it differs from the rehearsal, if it does. */
@@ -98,6 +118,12 @@ export class Transcript<Call extends StepCall = StepCall> {
 
   answer(call: StepCall, result: StepResult): void {
     this.#answered.push([call, result]);
+  }
+
+  #seriesOf(source: object): Series {
+    const series = this.#generated.get(source) ?? { values: [], used: 0 };
+    this.#generated.set(source, series);
+    return series;
   }
 
   #needAt(now: string | undefined): Need<Call> | undefined {

@@ -3,7 +3,7 @@
  * schemas and defaults are handled here.
  */
 import { z } from 'zod';
-import { compiledIfPlain } from '../../../contract/parsing/plain-schemas.ts';
+import { compiledIfPlain, isPlain } from '../../../contract/parsing/plain-schemas.ts';
 import { copyData } from '../../../foundation/copy-data.ts';
 import { ClusterError } from '../../../foundation/errors.ts';
 import { DateTime } from '../../../net/core/values/datetime.ts';
@@ -30,6 +30,9 @@ interface Declared {
 }
 
 type Row = Readonly<Record<string, unknown>>;
+
+/** Returns the next value of `source`: what `generate` returns, or what it has returned for an earlier run of the caller. */
+export type Repeat = <T>(source: object, generate: () => T) => T;
 
 const bytes = z.instanceof(Uint8Array);
 const decimal = z.custom((value) => value instanceof Decimal, 'Invalid input: expected a Decimal');
@@ -119,6 +122,8 @@ interface FieldCheck {
   readonly schema: z.ZodType;
   /** True if the field has an element type or a schema, which the engine cannot check. */
   readonly isNarrowed: boolean;
+  /** True if the value for a row that omits the field may differ each time. */
+  readonly isGenerated: boolean;
 }
 
 const checksByFields = new WeakMap<FieldSpecs, readonly FieldCheck[]>();
@@ -134,8 +139,10 @@ function checksOf({ fields }: Declared): readonly FieldCheck[] {
   for (const [name, given] of Object.entries(fields)) {
     const spec = fieldSpec(given);
     const isNarrowed = spec.of !== undefined || spec.schema !== undefined;
-    const hasDefault = spec.default !== undefined;
-    if (isNarrowed || hasDefault) checks.push({ name, schema: fieldSchema(spec), isNarrowed });
+    if (!isNarrowed && spec.default === undefined) continue;
+    const isGenerated =
+      typeof spec.default === 'function' || (isNarrowed && !isPlain(valueSchema(spec)));
+    checks.push({ name, schema: fieldSchema(spec), isNarrowed, isGenerated });
   }
   checksByFields.set(fields, checks);
   return checks;
@@ -153,19 +160,24 @@ export function rowToWrite(space: Declared, row: Row): Record<string, unknown> {
 }
 
 /** Validates a row. Returns the row itself, or a copy if a default has to be filled in. */
-export function withDefaults(space: Declared, row: Row): Row {
+export function withDefaults(space: Declared, row: Row, repeat?: Repeat): Row {
   let filled: Record<string, Value> | undefined;
-  for (const { name, schema, isNarrowed } of checksOf(space)) {
+  for (const { name, schema, isNarrowed, isGenerated } of checksOf(space)) {
     const value = Object.hasOwn(row, name) ? row[name] : undefined;
     // A value that the caller gave is validated, but the original is stored rather than zod's output. zod would strip
     // any nested keys that a newer version of the application has added.
     if (value === undefined) {
       filled ??= { ...(row as Record<string, Value>) };
-      setKey(filled, name, copyData(parseField(space, name, schema, undefined)) as Value);
+      setKey(filled, name, defaultOf(space, name, schema, isGenerated ? repeat : undefined));
     } else if (isNarrowed) parseField(space, name, schema, value);
   }
   if (filled !== undefined) rememberCopy(row, filled);
   return filled ?? row;
+}
+
+function defaultOf(space: Declared, name: string, schema: z.ZodType, repeat?: Repeat): Value {
+  const generate = (): Value => copyData(parseField(space, name, schema, undefined)) as Value;
+  return repeat === undefined ? generate() : repeat(schema, generate);
 }
 
 /** Checks a row that an update has produced. Its transaction must roll back if this throws. */
