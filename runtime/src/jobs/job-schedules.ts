@@ -5,6 +5,7 @@
  * stored in the transaction that enqueues the job. Times that pass while the cluster is down, or while the previous job is
  * still pending, are merged into one.
  */
+
 import type { JobRun } from '../contract/admin/function-stats.ts';
 import type { RoleDefinition } from '../roles/api/define-role.ts';
 import type { AnyJob } from '../roles/api/defined-job.ts';
@@ -13,6 +14,7 @@ import { storedNameOf } from '../roles/core/job-names.ts';
 import { BUCKET_ID } from '../storage/core/buckets/sharding-metadata.ts';
 import type { Reader, Transaction } from '../storage/core/engine.ts';
 import type { BucketTable } from '../storage/core/memory/buckets/bucket-table.ts';
+import type { OwnSpace } from '../storage/core/spaces/own-spaces.ts';
 import { readJobId } from './core/job-row.ts';
 import { checkInput } from './core/new-job.ts';
 import { isHarmful, scheduled } from './core/transitions.ts';
@@ -21,7 +23,7 @@ import type { JobTable } from './job-table.ts';
 export type NextCronTime = (cron: string, timeZone: string, afterMs: number) => number | undefined;
 
 export const scheduleSpace: SpaceDefinition = {
-  name: '_job_schedule',
+  name: '_job_schedule' satisfies OwnSpace,
   format: [
     { name: BUCKET_ID, type: 'unsigned' },
     { name: 'name', type: 'string' },

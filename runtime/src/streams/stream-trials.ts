@@ -114,10 +114,7 @@ export class StreamTrials {
       if (after !== before) storeTrial(rows, name, after);
       return after;
     };
-    const options = { isEssential: true };
-    const trial = await this.#host
-      .storage()
-      .write((rows) => rows.withReserve(() => write(rows)), options);
+    const trial = await this.#host.storage().write(write, { isEssential: true });
     this.#storage.changes.notify();
     return trial;
   }

@@ -4,6 +4,7 @@ import type { GrantLists } from '../../contract/security/database-users.ts';
 import { errorNumber } from '../../foundation/error-numbers.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import { requestType } from '../../net/core/iproto/protocol.ts';
+import { rulesOf } from '../../storage/core/spaces/own-spaces.ts';
 
 /**
  * The kind of access that a request needs to a space. `change` is for update and delete, which need both the read and
@@ -29,20 +30,19 @@ const STREAM_GRANT = 'tonearm.stream.';
 
 /**
  * The system spaces that hold what mutations have returned to their callers, which may be a secret that no row contains.
- * Only admins read them, and grants that name them. A conflicting transaction includes its receipt.
+ * Only admins read them, and grants that name them.
  */
 export function holdsResults(space: string): boolean {
-  return space === '_receipt' || space === '_idempotency_key' || space === '_merge_changes';
+  return rulesOf(space).reveals === 'results';
 }
 
 /**
  * The system spaces that hold results, the inputs of jobs, the tasks of tubes and the events of streams. The read grant `*`
- * does not cover them, because it would bypass the grants for those. An intent holds the jobs that a step enqueues.
+ * does not cover them, because it would bypass the grants for those.
  */
 function holdsPayloads(space: string): boolean {
-  if (!space.startsWith('_')) return false;
-  if (space === '_job' || space === '_intent' || holdsResults(space)) return true;
-  return space.startsWith('_stream_log:');
+  const { reveals } = rulesOf(space);
+  return reveals === 'payloads' || reveals === 'results';
 }
 
 export class Grants {

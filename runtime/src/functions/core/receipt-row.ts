@@ -1,12 +1,12 @@
 /** A receipt as its system space stores it, and what the erasure of its sharding key leaves of it. */
 import { ClusterError } from '../../foundation/errors.ts';
 import { errorToSend } from '../../net/core/internal-codec.ts';
-import { RECEIPT_SPACE } from '../../storage/core/spaces/own-spaces.ts';
+import { type OwnSpace, RECEIPT_SPACE } from '../../storage/core/spaces/own-spaces.ts';
 import type { KeyTag } from './key-tag.ts';
 import { failure, type Outcome } from './messages.ts';
 import { NO_SPACES, type SpaceMarks } from './space-marks.ts';
 
-export const KEY_RECEIPTS = '_idempotency_key';
+export const KEY_RECEIPTS = '_idempotency_key' satisfies OwnSpace;
 export const RECEIPT_SPACES = [RECEIPT_SPACE, KEY_RECEIPTS] as const;
 export const JOB_PREFIX = 'job:';
 

@@ -180,6 +180,7 @@ export class StepCalls implements RunHooks {
     const divergence = transcript.end();
     if (divergence !== undefined) throw rules.callsDiffer(this.#plan.fn, divergence);
     if (!transcript.isComplete) throw this.#suspend(this.#plan, transcript);
+    if (transcript.hasHeldWrites) this.#engine?.held.noteHeldElsewhere();
   }
 
   /** Calls `work`, in which a mutation runs again, or a step runs, with the values of `transcript`. */

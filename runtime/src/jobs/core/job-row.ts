@@ -1,14 +1,16 @@
 /** A job as the system space `_job` stores it, and its ID. */
+
 import type { JobState } from '../../contract/admin/jobs.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import type { CallKey } from '../../functions/core/call-key.ts';
 import type { SpaceMarks } from '../../functions/core/space-marks.ts';
 import type { Tuple } from '../../net/core/values/values.ts';
 import { BUCKET_ID } from '../../storage/core/buckets/sharding-metadata.ts';
+import type { OwnSpace } from '../../storage/core/spaces/own-spaces.ts';
 import { showValue } from '../../storage/core/spaces/show-value.ts';
 import type { FieldOptions, IndexOptions } from '../../storage/core/spaces/space-definition.ts';
 
-export const JOB_SPACE = '_job';
+export const JOB_SPACE = '_job' satisfies OwnSpace;
 export const QUEUE_INDEX = 'queue';
 export const TIMER_INDEX = 'timer';
 export const ORDER_INDEX = 'order';

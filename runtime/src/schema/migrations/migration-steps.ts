@@ -74,9 +74,7 @@ export class MigrationSteps {
         await storage.write((transaction) => {
           // On a busy replica set, some bucket of a batch would be locked at every try.
           if (hasMetLock) transaction.requireNoLocks();
-          const record = work(transaction, this.#record(transaction));
-          // A migration that has filled the memory must still be able to record that it failed.
-          transaction.withReserve(() => writeRecord(transaction, record));
+          writeRecord(transaction, work(transaction, this.#record(transaction)));
         });
         return;
       } catch (error) {

@@ -25,14 +25,14 @@ import {
 } from '../../sharding/spaces/atomic-rows.ts';
 import { refuseShardingWrite } from '../../storage/core/buckets/sharding-metadata.ts';
 import type { Reader, Transaction, TupleDecoder } from '../../storage/core/engine.ts';
-import { isOwnSpace } from '../../storage/core/spaces/own-spaces.ts';
+import { isOwnSpace, type OwnSpace } from '../../storage/core/spaces/own-spaces.ts';
 import type { SpaceDefinition } from '../../storage/core/spaces/space-definition.ts';
 import { findShape, readHistory, writeHistory } from '../spaces/core/space-history.ts';
 import { createShape, storedShape } from '../spaces/core/space-shape.ts';
 import { dropSpace } from './core/space-names.ts';
 import { keepUnchanged } from './keep-unchanged.ts';
 
-const SEEDED_SPACE = '_migration_rows';
+const SEEDED_SPACE = '_migration_rows' satisfies OwnSpace;
 
 /**
  * A migration's access to the rows of a transaction. Migration steps skip a space that was created in its latest

@@ -2,14 +2,16 @@
  * Reads and writes a replica set's record of each schema migration. A record is a row of the `_migrations` space. It is
  * updated in the same transaction as each step of the migration, so an interrupted migration resumes where it stopped.
  */
+
 import type { MigrationView } from '../../contract/admin/migrations.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import type { Tuple, Value } from '../../net/core/values/values.ts';
 import type { Reader, Transaction } from '../../storage/core/engine.ts';
+import type { OwnSpace } from '../../storage/core/spaces/own-spaces.ts';
 import type { FieldOptions, SpaceDefinition } from '../../storage/core/spaces/space-definition.ts';
 import { compareNames, inRunOrder } from './migration-order.ts';
 
-export const MIGRATION_SPACE = '_migrations';
+export const MIGRATION_SPACE = '_migrations' satisfies OwnSpace;
 
 const format: readonly FieldOptions[] = [
   { name: 'name', type: 'string' },

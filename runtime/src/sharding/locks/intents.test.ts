@@ -42,6 +42,40 @@ describe('held writes', () => {
     });
   }
 
+  it('are accepted with full memory unless they grow the rows', async () => {
+    const leader = await LockedEngine.open('memory', 4 * 2 ** 20);
+    const full = { code: 'MEMORY_FULL' };
+    const ids: string[] = [];
+    for (const length of [2000, 8]) {
+      assert.throws(() => {
+        for (;;) {
+          const id = String(ids.length).padStart(length, '0');
+          leader.now((rows) => rows.insert('wallets', [id, 1, 0]));
+          ids.push(id);
+        }
+      }, full);
+    }
+    const [first, second = ''] = ids;
+    const holdAndApply = (step: Parameters<typeof leader.hold>[1]): void => {
+      leader.hold(1, step);
+      leader.now((rows) => rows.insert('_decision', [2, String(ids.pop()), [], 0, 'f', null]));
+      leader.now((rows) => applyIntent(rows, 1));
+    };
+    assert.throws(() => holdAndApply((rows) => rows.insert('wallets', [`${second}x`, 1, 0])), full);
+    assert.throws(() => holdAndApply((rows) => rows.insert('wallets', ['new-user', 1, 0])), full);
+    holdAndApply((rows) => rows.get('wallets', [first]));
+    holdAndApply((rows) => rows.update('wallets', [second], [['+', 'balance', 1]]));
+    holdAndApply((rows) => {
+      rows.insert('wallets', ['new-user', 1, 2]);
+      rows.delete('wallets', [first]);
+    });
+    const balances = leader.balances();
+    assert.deepEqual(
+      [balances[first ?? ''], balances[second], balances['new-user']],
+      [undefined, 1, 2],
+    );
+  });
+
   it('keep their lock if a row has changed, or the transaction is rolled back', async () => {
     const leader = await LockedEngine.open();
     const { writes } = leader.now((rows) =>

@@ -7,6 +7,7 @@
  *
  * The functions do not compare hold IDs. A caller first checks with `readIntent` that the intent is the one it means.
  */
+import { isOwnError } from '../../foundation/app-error.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import {
   INTENT_SPACE,
@@ -44,9 +45,24 @@ export function readIntent(rows: MemoryTransaction, bucketId: number): Intent | 
 /**
  * Runs a step on top of the writes that its bucket holds, captures its writes, and undoes them, also if it throws. The
  * caller's earlier writes stay. A write that could not be applied later is rejected with NOT_SUPPORTED or REQUEST_INVALID.
- * The step's own writes meet the usual checks, such as those for read-only mode and for room in memory and in streams.
+ * The step's own writes meet the usual checks, such as those for read-only mode and for room in streams. When memory is full,
+ * it runs again with the reserve, and fails with MEMORY_FULL only if it grows the rows.
  */
 export function runHeld<T>(rows: MemoryTransaction, bucketId: number, step: () => T): HeldRun<T> {
+  try {
+    return tryHeld(rows, bucketId, step);
+  } catch (error) {
+    if (!isOwnError(error, 'MEMORY_FULL')) throw error;
+    return tryHeld(rows, bucketId, () => {
+      const first = rows.held.changeCount;
+      const result = rows.withReserve(step);
+      if (rows.held.grownBytes(first) > 0) throw error;
+      return result;
+    });
+  }
+}
+
+function tryHeld<T>(rows: MemoryTransaction, bucketId: number, step: () => T): HeldRun<T> {
   const earlier = readIntent(rows, bucketId)?.writes;
   const { held } = rows;
   return held.tryOut(bucketId, () => {
@@ -54,6 +70,7 @@ export function runHeld<T>(rows: MemoryTransaction, bucketId: number, step: () =
     const first = held.changeCount;
     const result = step();
     const own = requireHoldable(rows, held.capture(bucketId, first), earlier?.length ?? 0);
+    held.requireRoom(first);
     const writes = earlier === undefined ? own : joined(earlier, own);
     return { result, writes, hasWritten: own.length > 0 };
   });

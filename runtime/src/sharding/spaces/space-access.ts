@@ -12,6 +12,7 @@ import type {
 } from '../../roles/api/role-context.ts';
 import { BUCKET_ID } from '../../storage/core/buckets/sharding-metadata.ts';
 import type { Reader, Transaction } from '../../storage/core/engine.ts';
+import type { SpaceName } from '../../storage/core/spaces/own-spaces.ts';
 import type { SpacePlan } from '../../storage/index-builds.ts';
 import {
   readSharding,
@@ -96,7 +97,11 @@ export async function createSpace(
   }
 }
 
-export function createSpaceIn(transaction: Transaction, definition: SpaceDefinition): void {
+export function createSpaceIn<Name extends string>(
+  transaction: Transaction,
+  named: SpaceDefinition & { readonly name: SpaceName<Name> },
+): void {
+  const definition: SpaceDefinition = named;
   const { name, format, indexes, engine = 'memory', ack, isSync, shardingKey } = definition;
   const { isReference } = definition;
   const isNew = transaction.space(name) === undefined;

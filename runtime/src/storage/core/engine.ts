@@ -11,6 +11,7 @@
 
 import type { Tuple } from '../../net/core/values/values.ts';
 import type { RowWriter } from './row-writer.ts';
+import type { SpaceName } from './spaces/own-spaces.ts';
 import type { Integer, SequenceDefinition, SequenceOptions } from './spaces/sequences.ts';
 import type {
   AcknowledgementOptions,
@@ -143,7 +144,7 @@ export interface Transaction extends Reader {
   delete(space: string, key: readonly unknown[], decoder?: TupleDecoder): Tuple | undefined;
   /** Deletes all rows. */
   truncate(space: string): void;
-  createSpace(name: string, options: SpaceOptions): SpaceDefinition;
+  createSpace<Name extends string>(name: SpaceName<Name>, options: SpaceOptions): SpaceDefinition;
   /** Changes the format of a space. The new format must accept every row that the current one accepts. */
   alterSpace(name: string, format: readonly FieldOptions[]): SpaceDefinition;
   renameSpace(name: string, to: string): void;

@@ -35,13 +35,18 @@ export async function lockBucket(
 
 export class LockedEngine {
   isReadOnly = false;
-  readonly engine: MemoryEngine = new MemoryEngine({
-    store: new SimulatedRowDatabase(),
-    isClusterReadOnly: () => this.isReadOnly,
-  });
+  readonly engine: MemoryEngine;
 
-  static async open(engine: SpaceEngine = 'memory'): Promise<LockedEngine> {
-    const opened = new LockedEngine();
+  constructor(memoryBytes?: number) {
+    this.engine = new MemoryEngine({
+      store: new SimulatedRowDatabase(),
+      isClusterReadOnly: () => this.isReadOnly,
+      memoryBytes,
+    });
+  }
+
+  static async open(engine: SpaceEngine = 'memory', memoryBytes?: number): Promise<LockedEngine> {
+    const opened = new LockedEngine(memoryBytes);
     opened.now((rows) => {
       rows.createSpace(BUCKET_SPACE, { format: bucketFormat });
       for (const index of bucketIndexes) rows.createIndex(BUCKET_SPACE, index);

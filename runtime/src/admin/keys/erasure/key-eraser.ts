@@ -30,7 +30,7 @@ import { createSpaceIn } from '../../../sharding/spaces/space-access.ts';
 import type { Reader } from '../../../storage/core/engine.ts';
 import { readWrites } from '../../../storage/core/memory/buckets/held-rows.ts';
 import type { MemoryTransaction } from '../../../storage/core/memory/memory-transaction.ts';
-import { ERASURE_SPACE, isOwnSpace } from '../../../storage/core/spaces/own-spaces.ts';
+import { ERASURE_SPACE, rulesOf } from '../../../storage/core/spaces/own-spaces.ts';
 import { LIMITS } from '../core/key-rows.ts';
 import type { KeyedSpace } from '../core/keyed-space.ts';
 import { BlockingJobs, requireNoJobs } from './core/blocking-jobs.ts';
@@ -108,9 +108,7 @@ export class KeyEraser implements TransactionEraser {
   async #createSpace(): Promise<void> {
     const storage = this.#options.storage();
     if (await storage.read(hasSpace, { consistency: 'local' })) return;
-    await storage.write((rows) => rows.withReserve(() => createSpaceIn(rows, erasureSpace)), {
-      isEssential: true,
-    });
+    await storage.write((rows) => createSpaceIn(rows, erasureSpace), { isEssential: true });
   }
 
   /** Whether an instance is known to run version 0.6.0, which cannot take part in the command's erasure if it leads. */
@@ -181,8 +179,9 @@ export class KeyEraser implements TransactionEraser {
     const definition = hasSpace(reader) ? reader.space(name) : undefined;
     if (definition === undefined) return false;
     const tuple = decode(row) as Tuple;
-    if (name === JOB_SPACE) return this.#isErasedJob(reader, jobOf(tuple));
-    const sharding = isOwnSpace(name) ? undefined : readSharding(reader, definition);
+    const { onErase } = rulesOf(name);
+    if (onErase === 'deletes jobs') return this.#isErasedJob(reader, jobOf(tuple));
+    const sharding = onErase === 'deletes rows' ? readSharding(reader, definition) : undefined;
     if (sharding === undefined) return false;
     const bucketField = bucketFieldOf({ definition, sharding });
     const bucketId = tuple[bucketField];

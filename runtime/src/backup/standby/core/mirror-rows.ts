@@ -4,6 +4,7 @@
  * The space `_standby` has one row, with the position in the source's WAL. It is written in the same batch as the rows
  * up to that position, so restarts, failovers and snapshots keep the two together.
  */
+
 import type { Position } from '../../../contract/instance-status.ts';
 import { skip } from '../../../net/core/msgpack/skip.ts';
 import type { Tuple } from '../../../net/core/values/values.ts';
@@ -11,6 +12,7 @@ import { type BucketRow, toBucketTuple } from '../../../storage/core/buckets/buc
 import type { Reader } from '../../../storage/core/engine.ts';
 import { fieldCount, firstField } from '../../../storage/core/memory/tuples/raw-values.ts';
 import { type Row, RowCodec, rowKinds } from '../../../storage/core/rows.ts';
+import type { OwnSpace } from '../../../storage/core/spaces/own-spaces.ts';
 import {
   indexDefinition,
   type SpaceDefinition,
@@ -25,7 +27,7 @@ export interface Progress {
   readonly untilMs: number;
 }
 
-export const STANDBY_SPACE = '_standby';
+export const STANDBY_SPACE = '_standby' satisfies OwnSpace;
 /** The ids of all other spaces start at 512, so none of the source's can collide with this one. */
 const STANDBY_SPACE_ID = 511;
 const KEY = 1;

@@ -56,6 +56,11 @@ export class Transcript<Call extends StepCall = StepCall> {
     this.#rehearsed = isRehearsal ? [] : undefined;
   }
 
+  /** Whether a step in another bucket has written anything. */
+  get hasHeldWrites(): boolean {
+    return this.#answered.some(([, { heldBytes }]) => heldBytes > 0);
+  }
+
   beginRun(isRehearsal: boolean): void {
     if (isRehearsal) this.#rehearsed = [];
     this.isRehearsal = isRehearsal;

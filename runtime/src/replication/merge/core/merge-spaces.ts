@@ -4,19 +4,21 @@
  * `_merge` has one row for each lost term, which says how far the term has been merged. `_merge_conflict` has one row for
  * each transaction that was not applied, and `_merge_changes` has its changes, in parts because a tuple's size is limited.
  */
+
 import type { ConflictReason } from '../../../contract/admin/merge.ts';
 import { decode } from '../../../net/core/msgpack/decode.ts';
 import { encode } from '../../../net/core/msgpack/encode.ts';
 import type { Tuple } from '../../../net/core/values/values.ts';
 import type { Reader, Transaction } from '../../../storage/core/engine.ts';
+import type { OwnSpace } from '../../../storage/core/spaces/own-spaces.ts';
 import type { FieldOptions } from '../../../storage/core/spaces/space-definition.ts';
 import { joined } from '../../../storage/wal/core/log-format.ts';
 import type { LostFile } from '../../../storage/wal/core/lost-file.ts';
 import type { TermHistory } from '../../../storage/wal/core/term-history.ts';
 
-export const PROGRESS_SPACE = '_merge';
-const CONFLICT_SPACE = '_merge_conflict';
-const CHANGES_SPACE = '_merge_changes';
+export const PROGRESS_SPACE = '_merge' satisfies OwnSpace;
+const CONFLICT_SPACE = '_merge_conflict' satisfies OwnSpace;
+const CHANGES_SPACE = '_merge_changes' satisfies OwnSpace;
 const PART_BYTES = 256 * 1024;
 
 export interface Objection {

@@ -1,11 +1,7 @@
 /** Decides what a lost transaction contains that may be merged, without looking at the surviving side's rows. */
 import { decode } from '../../../net/core/msgpack/decode.ts';
 import type { Tuple } from '../../../net/core/values/values.ts';
-import { BUCKET_SPACE } from '../../../storage/core/buckets/bucket-row.ts';
-import { DECISION_SPACE, INTENT_SPACE } from '../../../storage/core/buckets/lock-spaces.ts';
-import { isStreamSpace } from '../../../storage/core/capture/stream-spaces.ts';
-import { ERASURE_SPACE, isOwnSpace } from '../../../storage/core/spaces/own-spaces.ts';
-import { VERSION_SPACE } from '../../../storage/core/spaces/reference-spaces.ts';
+import { isOwnSpace, rulesOf, type SpaceRules } from '../../../storage/core/spaces/own-spaces.ts';
 import type { Integer } from '../../../storage/core/spaces/sequences.ts';
 import {
   type BranchState,
@@ -35,26 +31,10 @@ export interface LostTransaction {
   readonly state: BranchState;
 }
 
-type SpaceUse = 'data' | 'job' | 'receipt' | 'migration' | 'bucket' | 'derived' | 'other';
+type SpaceUse = SpaceRules['onMerge'];
 
-const SYSTEM_SPACES: Readonly<Record<string, SpaceUse>> = {
-  _job: 'job',
-  _receipt: 'receipt',
-  _idempotency_key: 'receipt',
-  _once: 'receipt',
-  _migrations: 'migration',
-  _migration_rows: 'migration',
-  _space_history: 'derived',
-  [INTENT_SPACE]: 'derived',
-  [DECISION_SPACE]: 'derived',
-  [BUCKET_SPACE]: 'bucket',
-};
-
-/** The surviving side makes its own rows in a `derived` space: stream events, copies for a migration, conflicts and locks. */
 export function useOf(space: string): SpaceUse {
-  if (!isOwnSpace(space)) return 'data';
-  const isDerived = isStreamSpace(space) || /^_(merge|copy_of_)/.test(space);
-  return isDerived ? 'derived' : (SYSTEM_SPACES[space] ?? 'other');
+  return rulesOf(space).onMerge;
 }
 
 const BLOCKS: Readonly<Record<NonNullable<BranchState['blocked']>, Objection>> = {
@@ -138,17 +118,17 @@ class LostReader {
   data({ kind, space: spaceId, bytes }: DataRow): void {
     const space = this.#name(spaceId);
     const use = useOf(space);
-    this.spansKeys ||= [INTENT_SPACE, DECISION_SPACE].includes(space);
+    this.spansKeys ||= use === 'lock';
     if (space === PROGRESS_SPACE && kind === 'replace')
       this.copyOf = decodeMergeProgress(decode(bytes) as Tuple);
-    if (space === ERASURE_SPACE) this.objections.unshift(OF_ERASURE);
-    if (space === VERSION_SPACE) {
+    if (use === 'erasure') this.objections.unshift(OF_ERASURE);
+    if (use === 'reference') {
       this.isReferenceCopy = (decode(bytes) as Tuple)[2] === true;
       this.objections.push(OF_REFERENCE);
       return;
     }
     // A receipt expires on the surviving side by itself, and until then it keeps a retry from running again.
-    if (use === 'derived' || (use === 'receipt' && kind === 'delete')) return;
+    if (use === 'derived' || use === 'lock' || (use === 'receipt' && kind === 'delete')) return;
     // A cause tells a restore where to cut the WALs at the time of the lost write, which has passed.
     if (isCause({ space, kind, bytes })) return;
     this.changes.push({ space, spaceId, kind, bytes });
@@ -176,7 +156,7 @@ class LostReader {
   }
 
   #system(space: string, use: SpaceUse): void {
-    if (use === 'migration' || use === 'other')
+    if (use === 'migration' || use === 'local')
       this.#object(`The rows of "${space}" describe the lost side alone.`, false);
     if ((use === 'bucket' || use === 'migration') && this.state.blocked !== 'bucket')
       this.state = { ...this.state, blocked: use };

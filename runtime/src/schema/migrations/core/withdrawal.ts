@@ -10,12 +10,12 @@ import {
   readRecords,
 } from '../../../sharding/core/migration-record.ts';
 import type { Reader, Transaction } from '../../../storage/core/engine.ts';
-import { isOwnSpace } from '../../../storage/core/spaces/own-spaces.ts';
+import { isOwnSpace, type OwnSpace } from '../../../storage/core/spaces/own-spaces.ts';
 import type { SpaceDefinition } from '../../../storage/core/spaces/space-definition.ts';
 import { hasMark, writeMark } from '../../spaces/core/space-history.ts';
 import { dropSpace } from './space-names.ts';
 
-export const COPY_PREFIX = '_copy_of_';
+export const COPY_PREFIX = '_copy_of_' satisfies OwnSpace;
 
 /** The steps that `remakeSpace` records while it copies. They say nothing once the copy is dropped. */
 const COPY_STEP = /^remake-space .* (rows|copy)$/;

@@ -1,9 +1,11 @@
 /** Stores earlier definitions (shapes) of spaces, and their definitions in other replica sets, in `_space_history`. */
+
 import { z } from 'zod';
 import type { Reader, Transaction } from '../../../storage/core/engine.ts';
+import type { OwnSpace } from '../../../storage/core/spaces/own-spaces.ts';
 import { type SpaceShape, spaceShapeSchema } from './space-shape.ts';
 
-const HISTORY_SPACE = '_space_history';
+const HISTORY_SPACE = '_space_history' satisfies OwnSpace;
 
 export const historyEntrySchema = z.object({
   /**

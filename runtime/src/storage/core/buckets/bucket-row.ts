@@ -14,10 +14,12 @@
  * the generation also increases in the statuses `active` and `receiving`. A `gone` row remains after the bucket's
  * data is deleted. It records the generation, and the replica set to which the bucket went.
  */
+
 import { type BucketStatus, bucketStatuses } from '../../../contract/sharding.ts';
+import type { OwnSpace } from '../spaces/own-spaces.ts';
 import type { FieldOptions, IndexOptions } from '../spaces/space-definition.ts';
 
-export const BUCKET_SPACE = '_bucket';
+export const BUCKET_SPACE = '_bucket' satisfies OwnSpace;
 
 export interface BucketRow {
   readonly id: number;

@@ -8,11 +8,11 @@
 import { isOwnError } from '../../../foundation/app-error.ts';
 import { ClusterError } from '../../../foundation/errors.ts';
 import type { Tuple, Value } from '../../../net/core/values/values.ts';
-import { isOwnSpace } from '../spaces/own-spaces.ts';
+import { type OwnSpace, rulesOf } from '../spaces/own-spaces.ts';
 import { BUCKET_ID, type MetadataSpace } from './sharding-metadata.ts';
 
-export const INTENT_SPACE = '_intent';
-export const DECISION_SPACE = '_decision';
+export const INTENT_SPACE = '_intent' satisfies OwnSpace;
+export const DECISION_SPACE = '_decision' satisfies OwnSpace;
 
 /** What an intent says about the attempt that holds its bucket. */
 export interface Hold {
@@ -106,9 +106,8 @@ export function decisionOf([bucketId, attemptId, holds, time, fn, note = null]: 
   return { bucketId, attemptId, holds, time, fn, note } as Decision;
 }
 
-/** Whether a lock rejects writes to a space. Receipts, turns, stream cursors and decisions ignore it. */
 export function obeysLocks(space: string): boolean {
-  return !isOwnSpace(space) || space === '_job';
+  return rulesOf(space).whenLocked === 'rejected';
 }
 
 /** The code is the one that writers already retry during a bucket transfer. */

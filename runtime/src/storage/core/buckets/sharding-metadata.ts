@@ -3,14 +3,16 @@
  * Tarantool's ddl module uses, because clients read them directly. A sharded space that has no entry in them is sharded
  * by its primary key, with the default sharding function.
  */
+
 import { ClusterError } from '../../../foundation/errors.ts';
+import type { OwnSpace } from '../spaces/own-spaces.ts';
 import type { FieldOptions, IndexOptions, SpaceDefinition } from '../spaces/space-definition.ts';
 
 /** The name of the field that holds a row's bucket, and of the index on that field. */
 export const BUCKET_ID = 'bucket_id';
 
 export interface MetadataSpace {
-  readonly name: string;
+  readonly name: OwnSpace;
   readonly format: readonly FieldOptions[];
   readonly index: IndexOptions;
 }

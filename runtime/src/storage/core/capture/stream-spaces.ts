@@ -10,15 +10,16 @@ import { crc32 } from '../../../foundation/node/native-bytes.ts';
 import type { Tuple, Value } from '../../../net/core/values/values.ts';
 import { BUCKET_ID } from '../buckets/sharding-metadata.ts';
 import type { FieldType } from '../spaces/field-types.ts';
+import type { OwnSpace } from '../spaces/own-spaces.ts';
 import type { FieldOptions, IndexOptions, SpaceDefinition } from '../spaces/space-definition.ts';
 
-export const STREAM_SPACE = '_stream';
+export const STREAM_SPACE = '_stream' satisfies OwnSpace;
 export const COPYING_INDEX = 'is_copying';
 /** An estimate of the index entries and the block header of one event. */
 export const EVENT_OVERHEAD_BYTES = 48;
 
 interface SystemSpace {
-  readonly name: string;
+  readonly name: OwnSpace;
   readonly format: readonly FieldOptions[];
   readonly indexes: readonly IndexOptions[];
 }
@@ -63,11 +64,11 @@ export function isStreamSpace(name: string): boolean {
   return name.startsWith(STREAM_SPACE);
 }
 
-export function logName(stream: string): string {
+export function logName(stream: string): OwnSpace {
   return `_stream_log:${stream}`;
 }
 
-export function cursorName(stream: string): string {
+export function cursorName(stream: string): OwnSpace {
   return `_stream_cursor:${stream}`;
 }
 

@@ -20,6 +20,7 @@ import type {
   TupleDecoder,
   UpdateOperation,
 } from '../engine.ts';
+import type { SpaceName } from '../spaces/own-spaces.ts';
 import type { Integer, SequenceDefinition, SequenceOptions } from '../spaces/sequences.ts';
 import {
   type FieldOptions,
@@ -176,10 +177,9 @@ export class MemoryTransaction implements OpenTransaction {
     return this.#engine.memory.budget.hasRoomFor(bytes);
   }
 
-  /** Whether rows and indexes take more than the limit, which only `withReserve` and replication can cause. */
+  /** Whether rows and indexes take more than the limit, which only the reserve and replication can cause. */
   get isBeyondMemoryLimit(): boolean {
-    const { usedBytes, limitBytes } = this.#engine.memory.budget;
-    return usedBytes > limitBytes;
+    return this.#engine.memory.budget.isExceeded;
   }
 
   /** Records that a keyed query has read the touched spaces, so that later writes to them reach its watchers. */
@@ -423,7 +423,7 @@ export class MemoryTransaction implements OpenTransaction {
     return tuple;
   }
 
-  createSpace(name: string, options: SpaceOptions): SpaceDefinition {
+  createSpace<Name extends string>(name: SpaceName<Name>, options: SpaceOptions): SpaceDefinition {
     const space = this.#schema.createSpace(name, options);
     this.touched.add(space.id);
     return space;

@@ -94,11 +94,9 @@ export class ReferenceRows {
     return Math.max(version + 1, Math.floor(this.#engine.memory.references.wallMs()));
   }
 
-  /** The version may use the memory reserve, so that deletes still work when the memory is full. */
   #set(version: number, isDerived: boolean): void {
-    const { budget, references } = this.#engine.memory;
-    budget.withReserve(() => writeVersion(this.#transaction, version, isDerived));
-    references.versionWrites += 1;
+    writeVersion(this.#transaction, version, isDerived);
+    this.#engine.memory.references.versionWrites += 1;
   }
 
   #space(name: string): MemorySpace {

@@ -6,13 +6,13 @@
  * current time, or by 1 if that is higher. The writes of an owner that has lost rows therefore outrank the lost ones.
  */
 import type { Reader, Transaction } from '../engine.ts';
-import { isOwnSpace } from './own-spaces.ts';
+import { isOwnSpace, type OwnSpace } from './own-spaces.ts';
 import type { SpaceDefinition } from './space-definition.ts';
 
 /** The sharding key of the functions that may write to reference spaces. */
 export const REFERENCE_KEY = '$reference';
 /** The system space with the version. It has one row, and is absent until the first write. */
-export const VERSION_SPACE = '_reference';
+export const VERSION_SPACE = '_reference' satisfies OwnSpace;
 
 /** A changed space is sent whole, and all changed spaces are sent in one message and applied in one transaction. */
 export const REFERENCE_BYTES_MAX = 2 * 1024 * 1024;

@@ -6,13 +6,13 @@
  * The receipts themselves stay until they expire, so that a repeated call still does not run again. The work proceeds in
  * pages, and the caller decides after each whether its transaction may go on.
  */
+
 import { primaryOf } from '../../../../crud/core/crud-space.ts';
 import { type CallKey, isSameKey } from '../../../../functions/core/call-key.ts';
 import { tagMatcherOf } from '../../../../functions/core/key-tag.ts';
 import {
   erasedReceipt,
   isUntagged,
-  RECEIPT_SPACES,
   type Receipt,
   spacesOfReceipt,
   tagOfReceipt,
@@ -20,13 +20,14 @@ import {
 } from '../../../../functions/core/receipt-row.ts';
 import { type SpaceMarks, spaceMarkOf } from '../../../../functions/core/space-marks.ts';
 import { withoutErrorText } from '../../../../jobs/core/job-receipt.ts';
-import { JOB_SPACE, type Job, jobOf } from '../../../../jobs/core/job-row.ts';
+import { type Job, jobOf } from '../../../../jobs/core/job-row.ts';
 import { decode } from '../../../../net/core/msgpack/decode.ts';
 import { decodeAs, exactKeys } from '../../../../net/core/msgpack/decode-exact.ts';
 import { encode, encodeWith } from '../../../../net/core/msgpack/encode.ts';
 import type { Tuple } from '../../../../net/core/values/values.ts';
 import { BUCKET_ID } from '../../../../storage/core/buckets/sharding-metadata.ts';
 import type { RawVisitor, Reader, Transaction } from '../../../../storage/core/engine.ts';
+import { OWN_SPACES, type SpaceRules } from '../../../../storage/core/spaces/own-spaces.ts';
 import { scanKey } from '../../core/key-rows.ts';
 import { type KeyedSpace, spacesForValues } from '../../core/keyed-space.ts';
 import { writeKeyOf } from '../../core/restore-rows.ts';
@@ -116,8 +117,8 @@ export class KeyErasure {
   #runParts(): ErasureCursor | undefined {
     const { spaces, callKeys } = this.#key;
     const ofCalls = [
-      this.#eraseJobs.bind(this),
-      ...RECEIPT_SPACES.map((space) => this.#eraseResults.bind(this, space)),
+      ...erasedBy('deletes jobs').map((space) => this.#eraseJobs.bind(this, space)),
+      ...erasedBy('blanks results').map((space) => this.#eraseResults.bind(this, space)),
     ];
     const parts = [
       ...spaces.map((space, at) => this.#eraseRows.bind(this, space, at)),
@@ -147,8 +148,8 @@ export class KeyErasure {
     return { found: keys.length, bytes, examined: next ? PAGE_ROWS : keys.length, next };
   }
 
-  #eraseJobs(after: Uint8Array | undefined): Page {
-    return this.#eraseIn(JOB_SPACE, after, (tuple) => {
+  #eraseJobs(space: string, after: Uint8Array | undefined): Page {
+    return this.#eraseIn(space, after, (tuple) => {
       const job = jobOf(tuple);
       const isOwn = this.#key.callKeys.some((key) => isSameKey(key, job.key));
       // A mutation job that is done has lost its input, and is deleted as soon as its receipt may expire.
@@ -238,6 +239,12 @@ export class KeyErasure {
     const bytes = own.reduce((sum, [, size]) => sum + size, 0);
     return { found: own.length, bytes, examined: found.length, next };
   }
+}
+
+function erasedBy(rule: SpaceRules['onErase']): string[] {
+  return Object.entries(OWN_SPACES).flatMap(([name, { onErase }]) =>
+    onErase === rule ? name : [],
+  );
 }
 
 interface BucketRange {

@@ -49,6 +49,11 @@ export class MemoryBudget {
     return this.#usedBytes;
   }
 
+  /** Whether the reserve is used up too. */
+  get isExceeded(): boolean {
+    return this.#usedBytes > this.limitBytes;
+  }
+
   add(bytes: number): void {
     this.#usedBytes += bytes;
   }

@@ -7,7 +7,7 @@
  */
 
 import type { MsgpackWriter } from '../../../../net/core/msgpack/encode.ts';
-import { INTENT_SPACE } from '../../buckets/lock-spaces.ts';
+import { rulesOf } from '../../spaces/own-spaces.ts';
 import type { SpaceDefinition } from '../../spaces/space-definition.ts';
 import type { Catalog } from '../catalog.ts';
 import type { MemorySpace } from '../memory-space.ts';
@@ -120,11 +120,11 @@ export class ChangedKeys {
   }
 }
 
-/** Returns the spaces whose rows move with a bucket. A bucket may be locked while it is copied, but not when it leaves. */
+/** Returns the spaces whose rows move with a bucket. */
 export function shardedSpaces({ catalog }: WatchedEngine): readonly MemorySpace[] {
   return catalog
     .inOrder()
-    .filter(({ sharding, name }) => sharding !== undefined && name !== INTENT_SPACE);
+    .filter(({ sharding, name }) => sharding !== undefined && rulesOf(name).onMove === 'moves');
 }
 
 export function keyBytesOf(text: string): Uint8Array {

@@ -70,6 +70,29 @@ export class HeldRows {
     }
   }
 
+  /** Notes that the transaction commits writes that are held in other buckets, which may free memory. */
+  noteHeldElsewhere(): void {
+    this.#engine.noteHeldWrites();
+  }
+
+  /** Returns by how much the changes from the one with the number `first` on have grown the rows. */
+  grownBytes(first: number): number {
+    return this.#engine.grownBytes(first);
+  }
+
+  /**
+   * Throws MEMORY_FULL unless there will be room for the changes from the one with the number `first` on, which nothing checks
+   * when they are applied. Changes that leave the size of the rows as it is may use up the reserve.
+   */
+  requireRoom(first: number): void {
+    const { budget } = this.#engine.memory;
+    const bytes = this.grownBytes(first);
+    if (bytes < 0 || (bytes === 0 ? !budget.isExceeded : budget.hasRoomFor(bytes))) return;
+    for (const change of this.#engine.openChanges.slice(first))
+      if ('to' in change && change.to !== 0 && obeysLocks(change.space.name))
+        budget.refuse(change.space.name);
+  }
+
   /** Encodes the changes from the one with the number `first` on. */
   capture(bucketId: number, first: number): CapturedWrites {
     const spaces = new Set<SpaceDefinition>();
