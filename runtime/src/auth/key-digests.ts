@@ -3,12 +3,14 @@
  *
  * The cluster's secret is random, and is kept in the config section `users_acl`. The admin API masks that section, a
  * config rollback skips it, and backups and standbys copy it. Unlike the cluster
- * cookie, the secret is never rotated, because stored hashes depend on it. A cluster has none until it needs one.
+ * cookie, the secret is never rotated, because stored hashes depend on it. A cluster has none until it may need one.
  */
 import { createHmac } from 'node:crypto';
+import type { Sections } from '../contract/cluster-config.ts';
 import { canonicalKey, typedPartsOf } from '../net/core/values/key-text.ts';
 import type { AuthCrypto } from './auth-crypto.ts';
 import type { AuthStore } from './auth-store.ts';
+import { type Acl, aclToEdit } from './core/auth-sections.ts';
 import type { Identity } from './core/identity.ts';
 
 /** Each purpose has its own hashes, so that a reader of the audit log cannot match its entries with erasures. */
@@ -50,6 +52,11 @@ export class KeyDigests {
     return this.of(purpose, parts);
   }
 
+  /** Returns these sections of a config with a new secret, unless they have one. */
+  withSecret(sections: Sections): Sections {
+    return { ...sections, users_acl: this.#completed(aclToEdit(sections)) as Sections };
+  }
+
   /** Creates the secret unless it exists. That is a config commit, so it fails while the config cannot be changed. */
   ensureSecret(): Promise<void> {
     if (this.hasSecret) return Promise.resolve();
@@ -60,11 +67,15 @@ export class KeyDigests {
   }
 
   async #create(): Promise<void> {
-    const { store, crypto } = this.#options;
     // If another instance commits its secret first, the edit runs again and keeps that one.
-    await store.editAcl(AUTHOR, 'the secret for hashes of keys was created', (acl) => [
-      { ...acl, key_secret: acl.key_secret ?? crypto.random(SECRET_BYTES) },
-      undefined,
-    ]);
+    await this.#options.store.editAcl(
+      AUTHOR,
+      'the secret for hashes of keys was created',
+      (acl) => [this.#completed(acl), undefined],
+    );
+  }
+
+  #completed(acl: Acl): Acl {
+    return { ...acl, key_secret: acl.key_secret ?? this.#options.crypto.random(SECRET_BYTES) };
   }
 }

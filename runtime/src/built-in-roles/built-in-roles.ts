@@ -44,6 +44,8 @@ export interface BuiltInRolesOptions {
   readonly prepareReferences?: () => Promise<void>;
   /** Creates the space for the records of erased keys, if the cluster may have any. */
   readonly prepareErasures?: () => Promise<void>;
+  /** Creates the secret that those records need. */
+  readonly earlySecret?: { readonly intervalMs: number; check(): Promise<void> };
 }
 
 export const VSHARD_STORAGE = 'vshard-storage';
@@ -68,7 +70,11 @@ export function builtInRoles(options: BuiltInRolesOptions): readonly AnyRole[] {
         await options.prepareErasures?.();
       },
       stop: () => options.work?.stop(),
-      tasks: { ...receiptTasks(options.functions), ...options.work?.tasks },
+      tasks: {
+        ...receiptTasks(options.functions),
+        ...secretTasks(options.earlySecret),
+        ...options.work?.tasks,
+      },
     }),
     /**
      * Serves the crud requests of routers. Its dependency on `CRUD_ROUTER` makes every such storage a router too, so
@@ -85,6 +91,18 @@ export function builtInRoles(options: BuiltInRolesOptions): readonly AnyRole[] {
     /** Marks the instances that run `CoordinatorService`, which appoints the leaders of replica sets. */
     defineRole({ name: COORDINATOR_ROLE }),
   ];
+}
+
+function secretTasks(
+  secret: BuiltInRolesOptions['earlySecret'],
+): Readonly<Record<string, RoleTask>> {
+  if (secret === undefined) return {};
+  return {
+    'create the secret for erasures': {
+      everyMs: () => secret.intervalMs,
+      run: () => secret.check(),
+    },
+  };
 }
 
 function receiptTasks(

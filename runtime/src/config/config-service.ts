@@ -39,7 +39,7 @@ import type { StateProvider } from '../state-provider/state-provider.ts';
 import type { Disk } from '../storage/disk.ts';
 import type { AskPeers, ConfigRepair } from './config-repair.ts';
 import { ConfigStore } from './config-store.ts';
-import { patchSections, sameVersion, versionOf } from './core/apply-patch.ts';
+import { patchSections, patchTo, sameVersion, versionOf } from './core/apply-patch.ts';
 import { type PlannedChange, planChange } from './core/plan-change.ts';
 import { changesProvider } from './core/provider-change.ts';
 import {
@@ -90,6 +90,8 @@ export interface ConfigHooks {
    * refuses the patch.
    */
   amend?(patch: ConfigPatch, active: ClusterConfig): Promise<ConfigPatch>;
+  /** Adds what a new cluster gets by itself to the sections of its first config. */
+  completeFirst?(sections: Sections): Sections;
   /** Checks a config change before this instance starts to coordinate it, and rejects to prevent the change. */
   review?(change: ProposedChange): Promise<void>;
   /**
@@ -389,8 +391,10 @@ export class ConfigService {
     const asked = patchSections(before, wanted);
     if (asked.kind === 'refused' || !sameVersion(base, versionOf(active))) return wanted;
     authorize?.(before, asked.sections);
-    if (active === undefined) return wanted;
-    return this.#amendAndReview(wanted, active, { overridesOperator, acceptsDataLoss });
+    if (active !== undefined)
+      return this.#amendAndReview(wanted, active, { overridesOperator, acceptsDataLoss });
+    const completed = this.#options.hooks.completeFirst?.(asked.sections) ?? asked.sections;
+    return completed === asked.sections ? wanted : patchTo(before, completed);
   }
 
   async #amendAndReview(

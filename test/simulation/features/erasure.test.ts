@@ -15,6 +15,7 @@ import {
   type Transaction,
 } from '@tonearm/runtime/role';
 import { z } from 'zod';
+import { EarlySecret } from '../../../runtime/src/admin/keys/erasure/early-secret.ts';
 import { Intents } from '../../../runtime/src/functions/steps/intents.ts';
 import { bucketIdStrCrc32 } from '../../../runtime/src/sharding/core/bucket-id.ts';
 import { bodyOf } from '../../../runtime/src/testing/admin-request.ts';
@@ -166,7 +167,6 @@ describeSimulated('an erased key', () => {
 describeSimulated('a key', () => {
   it('is erased once by a mutation whose leader dies at any moment', async (t) => {
     const { cluster, role } = await openSite(t);
-    await role.erase(BOB);
     for (const delayMs of [0, 1, 2, 4]) {
       await role.visit(ANN);
       const [rows, leader] = [await role.count(ANN), await cluster.leader('a')];
@@ -180,6 +180,54 @@ describeSimulated('a key', () => {
   });
 });
 
+describeSimulated('the first erasure, where a change of the config needs every instance,', () => {
+  /** Without `isNew`, the cluster starts without the secret, as if an earlier release or the operator had created it. */
+  async function openPair(t: TestContext, isNew: boolean) {
+    if (!isNew) t.mock.method(EarlySecret.prototype, 'addTo', (sections: object) => sections);
+    const cluster = await startCluster(application, {
+      replicaSets: [{ name: 'a', roles: ['people'], instances: 2 }],
+      failover: 'disabled',
+      bucketCount: BUCKETS,
+    });
+    const [leader, follower] = [cluster.instance('a-0'), cluster.instance('a-1')];
+    const { password } = cluster;
+    const client = await connect({ addresses: `localhost:${leader.port}`, password });
+    t.after(async () => {
+      await client.close();
+      await cluster.stop();
+    });
+    const role = client.role<typeof people>('people');
+    const loseFollower = async (): Promise<void> => {
+      await follower.kill();
+      await role.visit(ANN, { timeoutMs: WAIT_MS });
+    };
+    return { role, follower, loseFollower };
+  }
+
+  it('works in a new cluster while a follower is down', async (t) => {
+    const { role, loseFollower } = await openPair(t, true);
+    await loseFollower();
+    assert.equal(await role.erase(ANN), 1);
+  });
+
+  it('works in an older cluster that has been complete for a while', async (t) => {
+    const { role, loseFollower } = await openPair(t, false);
+    await sleep(100_000);
+    await loseFollower();
+    assert.equal(await role.erase(ANN), 1);
+  });
+
+  it('otherwise names the instance that it waits for, and says that nothing was erased', async (t) => {
+    const { role, follower, loseFollower } = await openPair(t, false);
+    await loseFollower();
+    await assert.rejects(role.erase(ANN, { timeoutMs: WAIT_MS }), {
+      message: /^Nothing was written.*Nothing was erased.*a-1/,
+    });
+    follower.start();
+    assert.equal(await role.erase(ANN, { timeoutMs: WAIT_MS }), 1);
+  });
+});
+
 describeSimulated('a key with rows in a bucket of another replica set', () => {
   it('loses them although the leader there dies', async (t) => {
     const { cluster, role, tonearm } = await openSite(t);
@@ -189,8 +237,6 @@ describeSimulated('a key with rows in a bucket of another replica set', () => {
       );
     const opts = { bucket_id: BUCKETS };
     await crud('insert_object', { object: { user_id: ANN, number: 9 }, opts });
-    // The first erasure changes the config, which needs every instance.
-    await role.erase('nobody');
     const leader = await cluster.leader('b');
     const erasing = tonearm('key', 'erase', ANN, '--yes');
     await leader.kill();

@@ -22,17 +22,6 @@ export interface TransactionEraser {
   wasErased(engine: MemoryTransaction, call: Omit<KeyedCall, 'fn'>): boolean;
 }
 
-/** Ends a run that is a cluster's first erasure, which needs a secret. A transaction cannot wait, so it is sent again. */
-export class NotPrepared extends ClusterError {
-  /** Resolves when the preparation has succeeded or failed. */
-  readonly ended: Promise<void>;
-
-  constructor(ended: Promise<void>, obstacle: string) {
-    super('NOT_READY', { message: `The cluster is preparing for its first erasure.${obstacle}` });
-    this.ended = ended;
-  }
-}
-
 export function addErase(tx: Transaction, eraser: () => TransactionEraser, run: ErasingRun): void {
   tx.erase = (spaces) => {
     run.meter.beforeOperation();

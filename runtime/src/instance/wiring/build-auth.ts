@@ -30,6 +30,8 @@ export interface AuthServices extends Auth {
   readonly sso: SsoService;
   readonly keyDigests: KeyDigests;
   readonly audit: AuditLog;
+  /** Whether every enabled instance is up, so that the config can be changed in any failover mode. */
+  readonly mayCommit: () => boolean;
 }
 
 interface Needs {
@@ -78,6 +80,7 @@ export function buildAuth(
     ssoSessions,
     failedLogins,
     keyDigests,
+    mayCommit,
     audit: new AuditLog({ clock, logger, record, digests: keyDigests, mayCommit, hashesKeys }),
     databaseLogins,
     databaseUsers: new DatabaseUserService(parts),

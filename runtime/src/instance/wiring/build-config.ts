@@ -18,6 +18,7 @@ import type { RoleDefinition } from '../../roles/api/define-role.ts';
 import type { RoleHost } from '../../roles/role-host.ts';
 import { INTENT_SPACE } from '../../storage/core/buckets/lock-spaces.ts';
 import type { InstanceLifecycle } from '../lifecycle/instance-lifecycle.ts';
+import type { FunctionServices } from './application/function-services.ts';
 import type { BackupServices } from './backup-services.ts';
 import { builtInSections } from './built-in-sections.ts';
 import { checkChangedSpaces } from './check-changed-spaces.ts';
@@ -38,6 +39,7 @@ interface Needs {
   readonly lifecycle: InstanceLifecycle;
   readonly config: ConfigService;
   readonly backups: BackupServices;
+  readonly functions: Pick<FunctionServices, 'earlySecret'>;
   readonly replicaSet: ReplicaSetServices | undefined;
   status(): Promise<InstanceStatus>;
 }
@@ -82,6 +84,7 @@ export function buildConfigService(context: InstanceContext, instance: Needs): C
         held.report();
         return lifecycle.committed(next);
       },
+      completeFirst: (sections) => instance.functions.earlySecret.addTo(sections),
       amend: (patch, active) => roles.amend(patch, active.sections),
       review: (change) =>
         reviewChange(change, { isManaged, peers, storesBuckets, status: () => instance.status() }),

@@ -156,10 +156,9 @@ describe('the erasure of a key', () => {
     return found;
   }
 
-  it('adds nothing to a cluster until a mutation job first needs it, and two such jobs do not block each other', async () => {
+  it('erases a key in a mutation job, and two such jobs do not block each other', async () => {
     const ann = keyIn(1);
     await role.functions.signUp(ann);
-    await assert.rejects(async () => role.context.space('_erasure').select());
     await role.functions.eraseLater(ann);
     await role.runDueJobs();
     assert.equal(await role.functions.rowsOf(ann), 0);

@@ -2,7 +2,7 @@
  * Erases keys on the leader that stores them, for `tx.erase` and for `tonearm key erase`.
  *
  * The transaction that deletes also checks for jobs and locks, and records the erasure. The secret and the space for
- * those records are created before a cluster's first erasure, outside any transaction.
+ * those records are created beforehand, outside any transaction (see `early-secret.ts`).
  */
 import type { KeyDigests } from '../../../auth/key-digests.ts';
 import type { Capabilities } from '../../../contract/shared-capabilities.ts';
@@ -13,15 +13,12 @@ import { ClusterError } from '../../../foundation/errors.ts';
 import type { Logger } from '../../../foundation/logger.ts';
 import { type CallKey, callKeyOf, isSameKey } from '../../../functions/core/call-key.ts';
 import { asRoleError } from '../../../functions/storage/storage-errors.ts';
-import {
-  type ErasingRun,
-  NotPrepared,
-  type TransactionEraser,
-} from '../../../functions/transaction/erase.ts';
+import type { ErasingRun, TransactionEraser } from '../../../functions/transaction/erase.ts';
 import type { KeyedCall } from '../../../functions/transaction/key-scope.ts';
 import type { SpaceLayout } from '../../../functions/transaction/space-layout.ts';
 import { JOB_SPACE, type Job, jobId, jobOf } from '../../../jobs/core/job-row.ts';
 import type { JobStorage } from '../../../jobs/job-storage.ts';
+import { RolledBack } from '../../../net/core/execution-proof.ts';
 import { decode } from '../../../net/core/msgpack/decode.ts';
 import type { Tuple, Value } from '../../../net/core/values/values.ts';
 import type { BucketStorage } from '../../../sharding/buckets/bucket-storage.ts';
@@ -209,7 +206,7 @@ export class KeyEraser implements TransactionEraser {
     return erased.length > 0 && !new ErasureScope(erased, reader.spaces()).spares(job);
   }
 
-  /** The preparation starts after the running transaction has ended. */
+  /** A transaction cannot wait, so its call is sent again. The preparation starts after the transaction has ended. */
   #requirePrepared(reader: Reader): void {
     if (this.#options.digests().hasSecret && hasSpace(reader)) return;
     this.#preparation ??= Promise.resolve()
@@ -222,7 +219,8 @@ export class KeyEraser implements TransactionEraser {
         this.#obstacle = obstacle;
         this.#preparation = undefined;
       });
-    throw new NotPrepared(this.#preparation, this.#obstacle);
+    const message = `Nothing was erased, because the cluster is preparing for its first erasure.${this.#obstacle}`;
+    throw new RolledBack('NOT_READY', message);
   }
 
   #requireNoJobs(reader: Reader, key: ErasedKey, isExempt?: (job: Job) => boolean): void {

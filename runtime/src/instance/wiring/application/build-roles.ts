@@ -102,6 +102,7 @@ function allRoles(context: InstanceContext, instance: Needs): readonly AnyRole[]
       declaredSpaces: () => instance.roles.declaredSpaces(),
       functions: instance.functions.storage,
       work: instance.work,
+      earlySecret: instance.functions.earlySecret,
       prepareErasures: () => instance.functions.eraser.keepSpace(),
       prepareReferences: async () => instance.replicaSet?.reference.prepare(),
       clock,
