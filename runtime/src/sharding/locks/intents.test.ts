@@ -43,10 +43,10 @@ describe('held writes', () => {
   }
 
   it('are accepted with full memory unless they grow the rows', async () => {
-    const leader = await LockedEngine.open('memory', 4 * 2 ** 20);
+    const leader = await LockedEngine.open('memory', 32 * 2 ** 20);
     const full = { code: 'MEMORY_FULL' };
     const ids: string[] = [];
-    for (const length of [2000, 8]) {
+    for (const length of [50_000, 2000, 8]) {
       assert.throws(() => {
         for (;;) {
           const id = String(ids.length).padStart(length, '0');

@@ -179,7 +179,8 @@ export class MemoryTransaction implements OpenTransaction {
 
   /** Whether rows and indexes take more than the limit, which only the reserve and replication can cause. */
   get isBeyondMemoryLimit(): boolean {
-    return this.#engine.memory.budget.isExceeded;
+    const { usedBytes, limitBytes } = this.#engine.memory.budget;
+    return usedBytes > limitBytes;
   }
 
   /** Records that a keyed query has read the touched spaces, so that later writes to them reach its watchers. */

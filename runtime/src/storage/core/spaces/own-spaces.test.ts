@@ -17,7 +17,7 @@ describe("the rules of the runtime's spaces", () => {
 
   // The compiler cannot check a name whose type has been widened to a string.
   it('cover every name that the source gives a space', () => {
-    const naming = /(?:const \w+ =|\bname:|return) ['`](_[a-z][a-z_]*:?)(?:'|\$\{)/g;
+    const naming = /(?:const (?!\w+_SUFFIX)\w+ =|\bname:|return) ['`](_[a-z][a-z_]*:?)(?:'|\$\{)/g;
     const files = globSync('**/*.ts', { cwd: SOURCES, exclude: ['**/*.test.ts', 'test-doubles'] });
     const names = files.flatMap((file) => [...read(file).matchAll(naming)].map(([, name]) => name));
     assert.deepEqual(

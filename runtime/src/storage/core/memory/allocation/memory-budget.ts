@@ -8,6 +8,7 @@
 
 import { errorNumber } from '../../../../foundation/error-numbers.ts';
 import { ClusterError } from '../../../../foundation/errors.ts';
+import { PAGE_BYTES } from './size-classes.ts';
 
 /**
  * A tuple's handle has 32 bits and counts units of 16 bytes. No limit is higher than that, so the budget rejects a write
@@ -17,6 +18,7 @@ export const MEMORY_BYTES_MAX = 64 * 2 ** 30;
 
 /** 1/32 of the limit is reserved for allocations that do not check the budget. */
 const RESERVE_PART = 32;
+const TOLERATED_PAGES = 8;
 
 /** Returns how much of a limit writes may fill. */
 export function writableBytes(limitBytes: number): number {
@@ -49,9 +51,9 @@ export class MemoryBudget {
     return this.#usedBytes;
   }
 
-  /** Whether the reserve is used up too. */
-  get isExceeded(): boolean {
-    return this.#usedBytes > this.limitBytes;
+  /** Whether the reserve is used up too. A write of any size may need a whole page, so a few more pages are tolerated. */
+  get isReserveSpent(): boolean {
+    return this.#usedBytes > this.limitBytes + TOLERATED_PAGES * PAGE_BYTES;
   }
 
   add(bytes: number): void {

@@ -87,7 +87,7 @@ export class HeldRows {
   requireRoom(first: number): void {
     const { budget } = this.#engine.memory;
     const bytes = this.grownBytes(first);
-    if (bytes < 0 || (bytes === 0 ? !budget.isExceeded : budget.hasRoomFor(bytes))) return;
+    if (bytes < 0 || (bytes === 0 ? !budget.isReserveSpent : budget.hasRoomFor(bytes))) return;
     for (const change of this.#engine.openChanges.slice(first))
       if ('to' in change && change.to !== 0 && obeysLocks(change.space.name))
         budget.refuse(change.space.name);
