@@ -100,6 +100,11 @@ export function readLost(
   return { ...place, changes, objection };
 }
 
+function isSkipped(use: SpaceUse, kind: DataRow['kind']): boolean {
+  // A receipt expires on the surviving side by itself, and until then it keeps a retry from running again.
+  return use === 'derived' || use === 'lock' || (use === 'receipt' && kind === 'delete');
+}
+
 class LostReader {
   readonly changes: LostChange[] = [];
   readonly sequences: [string, Integer][] = [];
@@ -127,8 +132,7 @@ class LostReader {
       this.objections.push(OF_REFERENCE);
       return;
     }
-    // A receipt expires on the surviving side by itself, and until then it keeps a retry from running again.
-    if (use === 'derived' || use === 'lock' || (use === 'receipt' && kind === 'delete')) return;
+    if (isSkipped(use, kind)) return;
     // A cause tells a restore where to cut the WALs at the time of the lost write, which has passed.
     if (isCause({ space, kind, bytes })) return;
     this.changes.push({ space, spaceId, kind, bytes });
