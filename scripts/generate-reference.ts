@@ -42,17 +42,33 @@ function errorsPage(): string {
     .toSorted();
   return `# Errors
 
-A failed HTTP request returns JSON: \`{ "code", "message", "field"?, "details"? }\`. Codes are stable; messages are not.
-Each code is listed with its HTTP status. Status 503 guarantees that nothing was applied. Status 504 means that the request may have been applied.
+A failed HTTP request returns JSON: \`{ "code", "message", "effect", "field"?, "details"? }\`. Codes are stable; messages are not.
+
+## Effect
+
+The \`effect\` of an error says what its call has changed, over all attempts. Use it, and not the code, to decide whether to repeat a write.
+
+| \`effect\` | The call |
+|---|---|
+| \`none\` | Changed nothing, and cannot any more |
+| \`unknown\` | May have taken effect, or may still |
+| \`partial\` | Took effect in part |
+| \`applied\` | Took effect, and something failed afterwards |
+
+Errors in roles and in both clients have it too. With \`--output json\`, the CLI prints the body as the last line of stderr.
+GraphQL and a role's own routes state no effect, because they may make several calls.
+
+## Codes
+
+Each code is listed with its HTTP status. A mutation or a crud write that fails with status 503 has changed nothing.
 
 ${lines.join('\n')}
 
 ## Errors from role functions
 
 Unlike a [mutation](functions.md#retries), a call of an \`rpc\` function that writes is resent only if it has not started,
-which \`details.executed: false\` indicates. Errors that
-a function throws are passed on unchanged, with two exceptions. Both become \`OUTCOME_UNKNOWN\`, because the function may
-already have written:
+which \`details.executed: false\` indicates. Once it has started, it may have written, so the effect of what it throws is \`unknown\` or \`partial\`.
+The code is passed on, except for these, which become \`OUTCOME_UNKNOWN\`:
 
 - \`NOT_LEADER\`, \`WRONG_BUCKET\` or \`PEER_UNREACHABLE\` from another instance that the function called;
 - \`NO_LEADER\`, once a writing function has written or made a call through its context.

@@ -2,6 +2,8 @@
 export class CommandError extends Error {
   override readonly name = 'CommandError';
   readonly exitCode: number;
+  /** The response of the instance, if the error comes from one. */
+  readonly body: object | undefined;
 
   constructor(message: string, exitCode = 1) {
     super(message);

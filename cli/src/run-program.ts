@@ -2,7 +2,7 @@
 
 import { type Command, CommanderError } from 'commander';
 import { CommandError } from './command-error.ts';
-import type { Console } from './console.ts';
+import { type Console, notify } from './console.ts';
 import { rejectRepeatedOptions } from './repeated-options.ts';
 
 const USAGE = 2;
@@ -16,6 +16,10 @@ export async function exitCodeOf(
   console: Console,
   argv?: readonly string[],
 ): Promise<number> {
+  let output: unknown;
+  program.hook('preAction', (_program, command) => {
+    output = command.optsWithGlobals()['output'];
+  });
   try {
     rejectReplacedBytes(argv ?? process.argv);
     rejectRepeatedOptions(program);
@@ -26,7 +30,10 @@ export async function exitCodeOf(
     // error.
     if (error instanceof CommanderError) return error.exitCode === 0 ? 0 : USAGE;
     console.problem(error instanceof Error ? error.message : String(error));
-    return error instanceof CommandError ? error.exitCode : 1;
+    if (!(error instanceof CommandError)) return 1;
+    // It goes to stderr, because a script may be reading other JSON from stdout.
+    if (output === 'json' && error.body !== undefined) notify(JSON.stringify(error.body));
+    return error.exitCode;
   }
 }
 

@@ -108,7 +108,7 @@ export const wal: Target = (random) => {
   return () => {
     const { file, rows } = damage(samples, frame, random);
     const { batches, end, fault } = readSegment(file, START);
-    assert.ok(fault !== undefined || file.subarray(end).every((byte) => byte === 0));
+    assert.ok(fault !== undefined || end === file.length);
     for (const { payload } of batches) assert.equal(Buffer.compare(payload, rows), 0);
     return batches.length > 0 && reader.accepts(rows) && fault === undefined;
   };

@@ -72,7 +72,7 @@ class UnknownResponse extends CommandError {}
 
 /** The instance responded with an error. */
 export class Refusal extends CommandError {
-  readonly body: ErrorBody;
+  override readonly body: ErrorBody;
 
   constructor(message: string, body: ErrorBody) {
     super(message);

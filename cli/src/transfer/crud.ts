@@ -48,6 +48,7 @@ const describedSchema = z.object({
 const errorSchema = z.object({
   code: z.string(),
   err: z.string(),
+  effect: z.string().optional(),
   at: z.number().optional(),
   kind: z.string().optional(),
 });

@@ -2,6 +2,7 @@
 import type { Json } from '../contract/json.ts';
 import { valueToJson } from '../crud/json/crud-json-values.ts';
 import { AppError } from '../foundation/app-error.ts';
+import { effectOfSequence } from '../foundation/effect.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import { storable } from '../net/core/values/values.ts';
 import { asClusterError } from '../net/internal-calls.ts';
@@ -29,10 +30,10 @@ export async function runAdminFunction(
   try {
     return { output, result: toJson(await run(live ?? bounded(keep, () => length))) };
   } catch (error) {
-    const { code, status, message, field, details } = asClusterError(error);
+    const { code, status, message, effect, field, details } = asClusterError(error);
     const options = { message, details: { ...details, output }, ...(field && { field }) };
     if (error instanceof AppError) throw new AppError(code, { ...options, status });
-    throw new ClusterError(code, options);
+    throw new ClusterError(code, { ...options, effect: effectOfSequence(effect) });
   }
 }
 

@@ -1,4 +1,5 @@
 import type { BrowserFailure } from '../contract/browser-protocol.ts';
+import type { Effect } from '../foundation/effect.ts';
 
 /** The failure of a call or a watch. Its `code` is that of an `AppError`, one of Tonearm's, or `NETWORK_ERROR`. */
 export class ApiError extends Error {
@@ -6,13 +7,19 @@ export class ApiError extends Error {
   readonly code: string;
   /** The HTTP status, or 0 if there was no response. */
   readonly status: number;
+  /** What the failed call has changed, over all of its attempts. */
+  readonly effect: Effect;
   readonly field: string | undefined;
   readonly details: Readonly<Record<string, unknown>> | undefined;
 
-  constructor({ code, message, status, field, details }: BrowserFailure, cause?: unknown) {
+  constructor(
+    { code, message, status, effect = 'none', field, details }: BrowserFailure,
+    cause?: unknown,
+  ) {
     super(message, { cause });
     this.code = code;
     this.status = status;
+    this.effect = effect;
     this.field = field;
     this.details = details;
   }

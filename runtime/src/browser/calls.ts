@@ -10,6 +10,7 @@ import type {
   ListedQueries,
   Turn,
 } from '../contract/browser-protocol.ts';
+import type { Effect } from '../foundation/effect.ts';
 import { ApiError, asApiError, rejectOption } from './api-error.ts';
 import type { MutationOptionsFor } from './browser-client.ts';
 import { CallOrder, type OpenCall } from './call-order.ts';
@@ -209,16 +210,20 @@ export class Calls {
   }
 
   #errorOf({ call, mayHaveRun }: Sending, failure: FailedAttempt | undefined): ApiError {
-    if (failure?.verdict === 'final') return new ApiError(failure);
     const { name, lookupFailure } = call;
+    if (failure?.verdict === 'final')
+      return new ApiError({ ...failure, effect: this.#isQuery(name) ? 'none' : effectOf(failure) });
     // Until the queries are known, this call may be one, and a query fails with NETWORK_ERROR.
     const unsent = this.#needsQueries
       ? { ...NOT_SENT, code: 'NETWORK_ERROR', status: 0 }
       : NOT_SENT;
     const last = failure ?? lookupFailure ?? unsent;
-    if (!mayHaveRun || this.#isQuery(name)) return new ApiError(last);
+    if (!mayHaveRun || this.#isQuery(name)) return new ApiError({ ...last, effect: 'none' });
     const message = `${name} may or may not have been applied. Repeat a mutation only if it had an idempotency key, with the same key.`;
-    return new ApiError({ code: 'OUTCOME_UNKNOWN', status: 504, message }, new ApiError(last));
+    return new ApiError(
+      { code: 'OUTCOME_UNKNOWN', status: 504, message, effect: 'unknown' },
+      new ApiError(last),
+    );
   }
 
   #isQuery(name: string): boolean {
@@ -274,7 +279,14 @@ function timeoutError(): Error {
 
 /** The wait for a mutation's jobs or copies can fail after the mutation has been applied. */
 function isApplied(error: unknown): boolean {
-  return error instanceof ApiError && error.details?.['applied'] === true;
+  return error instanceof ApiError && error.effect === 'applied';
+}
+
+/** A router of 0.6.0 states no effect. The catalogue of errors is too large for a page, so any failure of a server is doubted. */
+function effectOf({ effect, status, details }: FailedAttempt): Effect {
+  if (effect !== undefined) return effect;
+  if (details?.['applied'] === true) return 'applied';
+  return status < 500 || status === 503 ? 'none' : 'unknown';
 }
 
 function requireTimeout(timeoutMs: number): void {

@@ -1,3 +1,4 @@
+export type { Effect } from '../foundation/effect.ts';
 export { ApiError } from './api-error.ts';
 export type {
   AsJson,

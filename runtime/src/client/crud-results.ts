@@ -2,6 +2,7 @@
 import { readMetadata } from '../crud/core/fields.ts';
 import { unflatten } from '../crud/core/flatten.ts';
 import { ClusterError, type ErrorCode, isErrorCode } from '../foundation/errors.ts';
+import { withSentEffect } from '../net/core/effects.ts';
 import type { Tuple, Value } from '../net/core/values/values.ts';
 import { BatchError } from '../roles/api/batch-error.ts';
 import type { CrudManyResult } from '../roles/api/crud.ts';
@@ -23,6 +24,7 @@ interface RowError {
 interface ErrorMap {
   readonly code?: Value;
   readonly err?: string;
+  readonly effect?: Value;
   readonly field?: Value;
   /** Present only in the error of a single row. */
   readonly operation_data?: Value;
@@ -53,10 +55,11 @@ export function crudErrorIn(returned: readonly Value[]): ClusterError | undefine
   const [error] = errorsIn(returned);
   if (error === undefined || error.operation_data !== undefined) return undefined;
   const { field } = error;
-  return new ClusterError(codeOf(error), {
+  const decoded = new ClusterError(codeOf(error), {
     message: error.err ?? '',
     ...(typeof field === 'string' ? { field } : {}),
   });
+  return withSentEffect(decoded, error.effect);
 }
 
 /** Returns the result of a batch, or throws a `BatchError` if some of the `given` rows were not written. */

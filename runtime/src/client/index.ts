@@ -1,4 +1,5 @@
 export { AppError } from '../foundation/app-error.ts';
+export type { Effect } from '../foundation/effect.ts';
 export { ClusterError, type ErrorCode } from '../foundation/errors.ts';
 export { DateTime } from '../net/core/values/datetime.ts';
 export { Decimal, decimal, type Rounding } from '../net/core/values/decimal.ts';

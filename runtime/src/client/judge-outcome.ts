@@ -5,6 +5,7 @@
  * caller's deadline: on another instance if this one cannot serve it, or later if the cluster is not ready for it.
  */
 import { ClusterError, type ErrorCode } from '../foundation/errors.ts';
+import { receivedFrom } from '../net/core/effects.ts';
 import { maySucceedSoon, outcomeUnknown } from '../net/core/execution-proof.ts';
 import type { Value } from '../net/core/values/values.ts';
 import { crudErrorIn } from './crud-results.ts';
@@ -15,8 +16,8 @@ export interface CallKind {
   /** Whether the call is safe to run twice. */
   readonly isRead: boolean;
   /**
-   * Whether the call is all-or-nothing, so that a retryable error proves that none of it was applied. A write is
-   * retried after such an error only if this is true.
+   * Whether the call is one operation of the runtime, and not a role's `rpc` function. A write is retried only if this is
+   * true.
    */
   readonly isWhole: boolean;
   /**
@@ -55,8 +56,9 @@ export function judgeOutcome(outcome: Outcome, call: CallKind): Verdict {
   }
 }
 
-function judgeRefusal(error: ClusterError, { isRead, isWhole }: CallKind): Verdict {
-  const mayRepeat = maySucceedSoon(error) && (isRead || isWhole);
+function judgeRefusal(received: ClusterError, { isRead, isWhole }: CallKind): Verdict {
+  const error = isWhole ? received : receivedFrom('rpc', received);
+  const mayRepeat = maySucceedSoon(error) && (isRead || (isWhole && error.effect === 'none'));
   return { kind: mayRepeat ? 'later' : 'failed', error };
 }
 
@@ -71,6 +73,9 @@ function judgeLoss(
       ? 'Nothing was written, but the call may still be running. For a slow call, raise "timeoutMs" or read in pages.'
       : 'It is safe to try again.';
   const message = `No instance has answered (${why}). ${advice}`;
-  const error = new ClusterError('PEER_UNREACHABLE', { message });
+  const error = new ClusterError('PEER_UNREACHABLE', {
+    message,
+    effect: loss === 'unknown' ? 'unknown' : 'none',
+  });
   return { kind: 'elsewhere', error, isUseless: false };
 }

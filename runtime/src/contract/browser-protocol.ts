@@ -2,6 +2,7 @@
  * The messages between the browser client and the routes of `context.http.expose`. Pages outlive rollouts, so fields
  * may only be added. This file has only types, so that the client's bundle stays free of the runtime's code.
  */
+import type { Effect } from '../foundation/effect.ts';
 
 /** The body of `POST <prefix>/call/<function>`. A success is answered with `{ result }`. */
 export interface BrowserCall {
@@ -68,6 +69,8 @@ export interface BrowserFailure {
   readonly code: string;
   readonly message: string;
   readonly status: number;
+  /** A router of 0.6.0 leaves it out, and so does a proxy. */
+  readonly effect?: Effect | undefined;
   readonly field?: string | undefined;
   readonly details?: Readonly<Record<string, unknown>> | undefined;
 }

@@ -5,6 +5,7 @@
  * that failed with an `AppError`: the constructor rejects the built-in error codes that trigger retries, and the retry
  * logic ignores the status and details of an application's error.
  */
+import type { Effect } from './effect.ts';
 import { ClusterError, type ClusterErrorOptions, type ErrorCode, isErrorCode } from './errors.ts';
 
 type Details = Readonly<Record<string, unknown>>;
@@ -61,7 +62,12 @@ export function isOwnError(error: unknown, code: ErrorCode): error is ClusterErr
 const WithAnyCode = ClusterError as unknown as new (
   code: ErrorCode,
   options: ClusterErrorOptions,
-) => Error & { readonly field: string | undefined; readonly details: Details | undefined };
+) => Error & {
+  /** A caller gets `none` if a mutation or query has thrown the error. Other code may have written before it. */
+  readonly effect: Effect;
+  readonly field: string | undefined;
+  readonly details: Details | undefined;
+};
 
 /**
  * An expected failure with the application's own error code. The caller receives the code, the status and the details,

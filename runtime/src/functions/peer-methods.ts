@@ -1,6 +1,9 @@
 /** The calls between instances that concern functions, but name no bucket. */
 import { z } from 'zod';
 import { NO_RESULT, type PeerMethods } from '../net/peer-method.ts';
+import { callKeySchema } from './core/call-key.ts';
+
+const bytesSchema = z.instanceof(Uint8Array) as z.ZodType<Uint8Array, Uint8Array>;
 
 export const functionMethods = {
   /** Deletes the receipts of calls. The two lists have one item for each receipt. */
@@ -8,6 +11,24 @@ export const functionMethods = {
     name: 'functions.release',
     input: z.compile(z.object({ bucketIds: z.array(z.int().min(1)), ids: z.array(z.string()) })),
     output: NO_RESULT,
+  },
+  /**
+   * Records `error` as the outcome of a mutation, so that none of its attempts can commit any more, and returns null. If the
+   * mutation has an outcome already, it returns that instead.
+   */
+  cancel: {
+    name: 'functions.cancel',
+    input: z.object({
+      bucketId: z.int().min(1),
+      key: callKeySchema,
+      id: z.string(),
+      deadline: z.number(),
+      error: bytesSchema,
+      waitMs: z.number(),
+    }),
+    output: z
+      .tuple([z.boolean(), bytesSchema, z.array(z.string()).readonly().nullable()])
+      .nullable(),
   },
   /** Returns the name and the fingerprint of each function of a role. */
   fingerprints: {
@@ -21,7 +42,7 @@ export const functionMethods = {
     input: z.object({
       role: z.string(),
       name: z.string(),
-      input: z.instanceof(Uint8Array) as z.ZodType<Uint8Array, Uint8Array>,
+      input: bytesSchema,
     }),
     output: z.boolean(),
   },

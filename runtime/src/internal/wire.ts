@@ -11,6 +11,7 @@ export {
   parseKeepingNumbers,
 } from '../crud/json/json-numbers.ts';
 export { didYouMean, suggest } from '../foundation/suggest.ts';
+export { effectOfRow } from '../net/core/effects.ts';
 export { chapSha1, GREETING_SIZE, saltOfGreeting } from '../net/core/iproto/greeting.ts';
 export { key as iprotoKey, requestType } from '../net/core/iproto/protocol.ts';
 export { hasOnlyUtf8 } from '../net/core/msgpack/check-texts.ts';

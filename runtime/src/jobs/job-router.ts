@@ -6,7 +6,6 @@ import { runGuarded } from '../foundation/guards/running-code.ts';
 import type { Random } from '../foundation/random.ts';
 import type { FunctionCall } from '../functions/router/function-call.ts';
 import type { FunctionRouter } from '../functions/router/function-router.ts';
-import { isNotExecuted } from '../net/core/execution-proof.ts';
 import { decode } from '../net/core/msgpack/decode.ts';
 import type { AnyFunction } from '../roles/api/define-function.ts';
 import type { AnyJob, Jobs, OutsideEnqueueOptions } from '../roles/api/defined-job.ts';
@@ -265,6 +264,5 @@ function pageOf(parts: readonly ListedPart[], first: number): Listed {
 }
 
 function mayHaveClaimed(error: unknown): boolean {
-  if (!(error instanceof ClusterError)) return true;
-  return !isNotExecuted(error) && error.code !== 'NO_LEADER' && error.code !== 'REQUEST_INVALID';
+  return !(error instanceof ClusterError) || error.effect !== 'none';
 }

@@ -4,7 +4,8 @@ import { within } from '../foundation/async/within.ts';
 import type { Clock } from '../foundation/clock.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import type { Random } from '../foundation/random.ts';
-import { isNotExecuted, thrownBefore, thrownWithin } from '../net/core/execution-proof.ts';
+import { receivedFrom, thrownByFunction, withEffect } from '../net/core/effects.ts';
+import { isNotExecuted, thrownBefore, withoutMark } from '../net/core/execution-proof.ts';
 import { addressOf } from '../net/core/instance-address.ts';
 import { callPeer } from '../net/peer-method.ts';
 import { PeerError, type Peers } from '../net/peers.ts';
@@ -45,7 +46,7 @@ export class RpcService {
     try {
       return await found.call(found.context, ...(args as never[]));
     } catch (error) {
-      throw thrownWithin(error, 'read');
+      throw thrownByFunction(withoutMark(error), mode ?? 'write');
     }
   };
 
@@ -80,11 +81,18 @@ export class RpcService {
   /** Runs the call locally, with no default timeout. As in a remote call, `undefined` is returned as null. */
   async #callHere({ role, fn, args, mode }: Call, timeoutMs: number | undefined): Promise<unknown> {
     const { call, context } = this.#options.roles().rpcFunction(role, fn, mode);
-    const given = call(context, ...(args as never[]));
-    const isLimited = timeoutMs !== undefined && given instanceof Promise;
-    if (isLimited && !(await within(this.#options.clock, timeoutMs, given)))
-      throw new PeerError('unknown', `${fn} of role "${role}" on this instance: no answer in time`);
-    return (await given) ?? null;
+    try {
+      const given = call(context, ...(args as never[]));
+      const isLimited = timeoutMs !== undefined && given instanceof Promise;
+      if (isLimited && !(await within(this.#options.clock, timeoutMs, given)))
+        throw new PeerError(
+          'unknown',
+          `${fn} of role "${role}" on this instance: no answer in time`,
+        );
+      return (await given) ?? null;
+    } catch (error) {
+      throw thrownByFunction(error, mode ?? 'write');
+    }
   }
 
   /** Tries the addresses in order, and moves on only if the failed call certainly had no effect. */
@@ -100,8 +108,8 @@ export class RpcService {
       });
     } catch (error) {
       const isOver = others.length === 0 || clock.monotonicMs() >= endMs;
-      if (isOver || !wasNotDone(error)) throw error;
-      return this.#callAny(others, body, endMs);
+      if (!isOver && wasNotDone(error)) return this.#callAny(others, body, endMs);
+      throw body.mode === 'read' ? withEffect(error, 'none') : receivedFrom('rpc', error);
     }
   }
 

@@ -69,8 +69,9 @@ export async function callFunction(
     console.line(JSON.stringify(result, undefined, 2));
   } catch (error) {
     if (error instanceof Refusal && error.body.details !== undefined)
-      throw new CommandError(
+      throw new Refusal(
         `${error.message}\n${JSON.stringify(error.body.details, undefined, 2)}`,
+        error.body,
       );
     if (!(error instanceof NoResponse)) throw error;
     throw new CommandError(

@@ -9,7 +9,13 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { timerMs } from '@tonearm/runtime/internal';
-import { decode, encode, type Tuple, type Value } from '@tonearm/runtime/internal/wire';
+import {
+  decode,
+  effectOfRow,
+  encode,
+  type Tuple,
+  type Value,
+} from '@tonearm/runtime/internal/wire';
 import { CommandError } from '../../command-error.ts';
 import type { CrudError } from '../crud.ts';
 import { type Change, RemoteSpace } from '../remote-space.ts';
@@ -24,18 +30,6 @@ const OVERLOAD_PAUSE_MS = 2000;
 const PARALLEL_READS = 16;
 /** The error codes that reject a single row. Any other error is about the cluster. */
 const ROW_ERRORS = ['TUPLE_INVALID', 'DUPLICATE_KEY', 'REQUEST_INVALID'];
-/** These errors prove that the row was not written. */
-const NOT_WRITTEN = [
-  'NO_LEADER',
-  'NOT_READY',
-  'BUCKET_MOVING',
-  'WRONG_BUCKET',
-  'NO_ROUTE_TO_BUCKET',
-  'STREAM_FULL',
-  'DISK_FULL',
-  'READ_ONLY',
-  'OVERLOADED',
-];
 const MAY_BE_STORED =
   'the outcome of its write is unknown, and it has no key with which to repeat the write safely. Check whether the row is stored before you import it again.';
 
@@ -202,6 +196,6 @@ function isOfRow({ at, code, kind }: CrudError): boolean {
   return at !== undefined && kind === 'failed' && ROW_ERRORS.includes(code);
 }
 
-function mayBeWritten({ code, kind }: CrudError): boolean {
-  return kind !== 'left-out' && !NOT_WRITTEN.includes(code);
+function mayBeWritten(error: CrudError): boolean {
+  return (error.effect ?? effectOfRow(error)) !== 'none';
 }

@@ -1,19 +1,13 @@
 /** Tells from the error of a call to a key's leader whether the call may have been applied. */
-import { ClusterError } from '../../foundation/errors.ts';
+import { ClusterError, obstacleOf } from '../../foundation/errors.ts';
 import { PeerError } from '../../net/peers.ts';
 
-/** These errors prove that nothing was written. */
-const PASSING: readonly string[] = [
-  'WRONG_BUCKET',
-  'BUCKET_MOVING',
-  'NOT_LEADER',
-  'NO_LEADER',
-  'NOT_READY',
-];
-
+/** Returns whether nothing was written, and the call may soon find its leader. */
 export function isNotApplied(error: unknown): boolean {
   if (error instanceof PeerError) return error.kind === 'not-sent';
-  return error instanceof ClusterError && PASSING.includes(error.code);
+  return (
+    error instanceof ClusterError && error.effect === 'none' && obstacleOf(error) === 'routing'
+  );
 }
 
 export function isUnknown(error: unknown): boolean {

@@ -17,7 +17,8 @@ import {
   operationNames,
 } from '../../contract/operations/table.ts';
 import { parseBody } from '../../contract/parsing/parse-body.ts';
-import { ClusterError } from '../../foundation/errors.ts';
+import { ClusterError, obstacleOf } from '../../foundation/errors.ts';
+import { afterOtherWrites, withEffect } from '../../net/core/effects.ts';
 import { asClusterError, errorOfRead } from '../../net/internal-calls.ts';
 import type { AdminClient } from '../../roles/api/admin-client.ts';
 import { currentReadCall } from '../../roles/read-call.ts';
@@ -140,7 +141,8 @@ export class Operations {
     } catch (error) {
       noteAudit({ outcome: asClusterError(error).code });
       audit();
-      throw declaration.route.startsWith('GET ') ? errorOfRead(error) : error;
+      const isRead = declaration.route.startsWith('GET ');
+      throw isRead ? withEffect(errorOfRead(error), 'none') : errorOfChange(name, error);
     }
   }
 
@@ -186,4 +188,14 @@ function requireText(field: string, value: unknown): string {
 /** An operation that changes something lists what the audit log records of it. */
 function changesState({ audit, right }: Declaration): boolean {
   return Array.isArray(audit) && right !== 'read';
+}
+
+/**
+ * An operation checks its request before it changes anything. But it may take several steps, so an obstacle that one of
+ * them has met says nothing about the earlier ones. A call of a mutation is one step.
+ */
+function errorOfChange(name: OperationName, error: unknown): unknown {
+  return obstacleOf(error) === undefined || name === 'runFunction'
+    ? error
+    : afterOtherWrites(error);
 }

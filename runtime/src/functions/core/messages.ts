@@ -2,8 +2,9 @@
 import { z } from 'zod';
 import type { Turn } from '../../contract/browser-protocol.ts';
 import type { ClusterError } from '../../foundation/errors.ts';
-import { decodeInternal, encodeInternal, openAnswer } from '../../net/core/internal-codec.ts';
-import { errorReceived } from '../../net/core/received-errors.ts';
+import { receivedFrom } from '../../net/core/effects.ts';
+import { decodeInternal, encodeInternal } from '../../net/core/internal-codec.ts';
+import { errorReceived, type InternalError } from '../../net/core/received-errors.ts';
 import { callKeySchema } from './call-key.ts';
 import { originSchema } from './versions/part-origins.ts';
 
@@ -129,20 +130,18 @@ export type Outcome = readonly [
   needsNoCopies?: boolean,
 ];
 
-type SentError = Extract<Parameters<typeof openAnswer>[0], { readonly ok: false }>['error'];
-
-export function failure(error: SentError): Outcome {
+export function failure(error: InternalError): Outcome {
   return [false, Uint8Array.from(encodeInternal(error))];
 }
 
 /** Returns the error that `failure` has encoded. */
 export function errorOfOutcome(bytes: Uint8Array): ClusterError {
-  return errorReceived(decodeInternal(bytes) as SentError);
+  return receivedFrom('mutation', errorReceived(decodeInternal(bytes) as InternalError));
 }
 
 /** Returns the encoded result, or throws the recorded error. */
 export function openOutcome([isSuccess, bytes]: Outcome): Uint8Array {
-  if (!isSuccess) openAnswer({ ok: false, error: decodeInternal(bytes) as SentError });
+  if (!isSuccess) throw errorOfOutcome(bytes);
   return bytes;
 }
 

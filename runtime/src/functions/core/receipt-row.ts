@@ -67,7 +67,8 @@ export function erasedOutcome(wasApplied: boolean): Outcome {
     ? 'The call was applied earlier, and its result has been erased with its key.'
     : 'The call has failed earlier, and its error has been erased with its key.';
   const details = { applied: wasApplied };
-  return failure(errorToSend(new ClusterError('KEY_ERASED', { message, details })));
+  const effect = wasApplied ? 'applied' : 'none';
+  return failure(errorToSend(new ClusterError('KEY_ERASED', { message, effect, details })));
 }
 
 /** `ofJob` rewrites the outcome of a mutation job's failed attempt, which has a format of its own. */

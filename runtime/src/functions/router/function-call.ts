@@ -1,4 +1,5 @@
 /** A call of a mutation or query, as a caller gives it to the router. */
+import { withEffect } from '../../net/core/effects.ts';
 import { EncodedValue } from '../../net/core/values/encoded-value.ts';
 import type { MutationCallOptions } from '../../roles/api/function-client.ts';
 import type { CallKey } from '../core/call-key.ts';
@@ -42,10 +43,13 @@ export function encodedInput({ input }: FunctionCall): Uint8Array {
   return input instanceof EncodedValue ? input.bytes : encodeValue(input, 'input');
 }
 
+/** Returns the error of a call. `mayHaveRun` is false only if every attempt has certainly had no effect. */
 export function failureOf(
   { role, name }: FunctionCall,
   mayHaveRun: boolean,
   error: unknown,
 ): Error {
-  return mayHaveRun ? mutationUnknown(`${role}.${name}`, error) : (error as Error);
+  return mayHaveRun
+    ? mutationUnknown(`${role}.${name}`, error)
+    : withEffect(error as Error, 'none');
 }

@@ -4,7 +4,9 @@
  *
  * A mutation is sent again until it has an outcome or its deadline has passed. That is safe because the storage records
  * the outcome, and returns it instead of running the mutation twice. Once an attempt may have run, only a recorded
- * outcome is final, and every other failure is reported as OUTCOME_UNKNOWN.
+ * outcome is final. That a later attempt was rolled back proves nothing, because the unanswered one may still arrive. So
+ * before the call gives up, it asks the storage to record its failure (see `../storage/cancel-call.ts`). Only if that fails
+ * too does it report OUTCOME_UNKNOWN.
  *
  * A call that the storage's version of the application would misread is also sent again until its deadline (see
  * `core/versions/other-version.ts`).
@@ -12,7 +14,14 @@
 import type { Completion } from '../../foundation/async/completion.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import { ClusterError } from '../../foundation/errors.ts';
-import { isNotExecuted, isOverloaded, maySucceedSoon } from '../../net/core/execution-proof.ts';
+import { receivedFrom, withEffect } from '../../net/core/effects.ts';
+import {
+  isNotExecuted,
+  isOverloaded,
+  maySucceedSoon,
+  withoutMark,
+} from '../../net/core/execution-proof.ts';
+import { errorForPeer } from '../../net/core/internal-codec.ts';
 import { requireBuckets } from '../../sharding/buckets/bucket-call.ts';
 import type { RoutedCall } from '../../sharding/router/routed-calls.ts';
 import type { Attempt } from '../../sharding/router/router-attempt.ts';
@@ -20,18 +29,20 @@ import type { RouterService } from '../../sharding/router/router-service.ts';
 import { bucketOfCallKey, callKeyOf } from '../core/call-key.ts';
 import type { SpentReceipt } from '../core/client-protocol.ts';
 import {
+  failure,
   type MutationRequest,
   type Outcome,
   openOutcome,
   type QueryRequest,
 } from '../core/messages.ts';
 import { isWaitForCode, requireCommittedFit } from '../core/versions/other-version.ts';
+import { functionMethods } from '../peer-methods.ts';
 import type { CallPlan, PlannedCall } from './call-plan.ts';
 import { encodedInput, type FunctionCall, failureOf } from './function-call.ts';
 import type { ReceiptReleases } from './receipt-releases.ts';
 
 export interface KeyedServices {
-  readonly router: Pick<RouterService, 'start' | 'bucketCount'>;
+  readonly router: Pick<RouterService, 'start' | 'bucketCount' | 'ownerOf' | 'gateOf' | 'ask'>;
   readonly releases: Pick<ReceiptReleases, 'add'>;
   readonly clock: Clock;
   readonly newId: () => string;
@@ -42,6 +53,12 @@ export interface KeyedServices {
  * open, so an attempt that waited for the call's whole timeout would leave no time for a retry.
  */
 const ATTEMPT_MS = 2000;
+/**
+ * A call whose time is over gets this share of its timeout to be cancelled, up to `CANCEL_MS`. Clients wait longer than that
+ * for their router.
+ */
+const CANCEL_SHARE = 0.05;
+const CANCEL_MS = 500;
 
 export class KeyedCall implements PlannedCall, RoutedCall, Completion<unknown> {
   readonly call: FunctionCall;
@@ -93,14 +110,14 @@ export class KeyedCall implements PlannedCall, RoutedCall, Completion<unknown> {
   judge(thrown: Error, isLocal: boolean): Attempt {
     // An earlier attempt may still hold its request.
     const request = { ...this.args[0] };
-    const error = this.plan.asWait(this, request, thrown);
+    const error = this.plan.asWait(this, request, receivedFrom('mutation', thrown));
     this.args = [request];
     if (!('id' in request)) {
       // Only the router can wait for a leader and follow a bucket that has moved.
       const mayPass = isWaitForCode(this.plan.full, error) || (isLocal && isPassing(error));
       return { kind: mayPass ? 'repeat' : 'failed', error };
     }
-    request.isRepeat ||= error instanceof ClusterError && error.code === 'OUTCOME_UNKNOWN';
+    request.isRepeat ||= !(error instanceof ClusterError) || error.effect !== 'none';
     const { clock } = this.#services;
     const leftMs = Math.min(Math.max(1, request.deadline - clock.wallMs()), this.timeoutMs);
     this.requestTimeoutMs = ATTEMPT_MS + this.timeoutMs - leftMs;
@@ -121,7 +138,39 @@ export class KeyedCall implements PlannedCall, RoutedCall, Completion<unknown> {
 
   reject(error: unknown): void {
     const [request] = this.args;
-    this.#done?.reject(failureOf(this.call, 'id' in request && request.isRepeat, error));
+    const mayHaveRun = 'id' in request && request.isRepeat;
+    const fail = (): void => this.#done?.reject(failureOf(this.call, mayHaveRun, error));
+    if (!mayHaveRun || !this.#isCancellable(request)) return fail();
+    this.#cancel(request, error).then(
+      (outcome) => (outcome === undefined ? fail() : this.resolve(outcome)),
+      fail,
+    );
+  }
+
+  /**
+   * The recorded failure would use up an idempotency key, whose caller wants to try again. A client that has lost an attempt
+   * itself could not tell that failure from the rejection of one attempt. The runtime's own writes are left to their callers.
+   */
+  #isCancellable({ isIdempotencyKey }: MutationRequest): boolean {
+    const { attempt, key } = this.call;
+    return !isIdempotencyKey && attempt?.isRepeat !== true && key === undefined;
+  }
+
+  /** Resolves with the outcome that the storage has recorded, or with undefined if the caller cannot be told one. */
+  async #cancel(request: MutationRequest, last: unknown): Promise<Outcome | undefined> {
+    const { router, clock } = this.#services;
+    const { bucketId, key, id, deadline } = request;
+    const owner = router.ownerOf(bucketId, this.group);
+    if (owner === undefined || !router.gateOf(owner).letsPass()) return undefined;
+    const leastMs = Math.min(CANCEL_MS, CANCEL_SHARE * this.timeoutMs);
+    const waitMs = Math.max(leastMs, Math.min(deadline - clock.wallMs(), ATTEMPT_MS));
+    const cancelled = failure(errorForPeer(errorOfCancelled(this.plan.full, last)));
+    const body = { bucketId, key, id, deadline, error: cancelled[1], waitMs };
+    const earlier = await router.ask(owner, functionMethods.cancel, body, waitMs);
+    if (earlier === null) return cancelled;
+    // Only an attempt runs the guard that decides whether its user may still see the outcome.
+    if (this.call.rule?.guard !== undefined) return undefined;
+    return [earlier[0], earlier[1], earlier[2] ?? undefined];
   }
 
   #query(input: Uint8Array, key: QueryRequest['key']): QueryRequest {
@@ -171,6 +220,18 @@ export class KeyedCall implements PlannedCall, RoutedCall, Completion<unknown> {
     this.needsNoCopies = outcome[3] === true;
     return openOutcome(outcome);
   }
+}
+
+/** Returns the error of a cancelled call. It is that of the last attempt, unless that went unanswered. */
+function errorOfCancelled(fn: string, last: unknown): ClusterError {
+  if (last instanceof ClusterError && last.effect === 'none')
+    return withoutMark(last) as ClusterError;
+  if (last instanceof ClusterError && last.code !== 'OUTCOME_UNKNOWN')
+    return withEffect(last, 'none');
+  return new ClusterError('OVERLOADED', {
+    message: `${fn} was cancelled, because its storage did not run it in time. Nothing was applied. Try again in 1 s.`,
+    details: { retryAfter: 1 },
+  });
 }
 
 /**

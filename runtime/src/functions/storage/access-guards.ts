@@ -6,7 +6,6 @@
  * - A storage also applies its guards to the calls of routers that know of none, because its version of the function may
  *   no longer check anything itself.
  */
-import { isOwnError } from '../../foundation/app-error.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import type { Logger } from '../../foundation/logger.ts';
 import type { AnyFunction } from '../../roles/api/define-function.ts';
@@ -125,11 +124,8 @@ function refusal(fn: string): ClusterError {
 export function withheldOutcome(fn: string): ClusterError {
   return new ClusterError('OUTCOME_UNKNOWN', {
     field: GUARD,
+    effect: 'applied',
     details: { applied: true },
     message: `An earlier attempt of ${fn} was applied, but its guard no longer admits the user. Do not repeat it as a new call.`,
   });
-}
-
-export function isWithheld(error: unknown): boolean {
-  return isOwnError(error, 'OUTCOME_UNKNOWN') && error.field === GUARD;
 }

@@ -44,6 +44,7 @@ import type { StepHost } from '../steps/step-host.ts';
 import { StepService } from '../steps/step-service.ts';
 import { type AccessCheck, accessCheckOf } from './access-guards.ts';
 import { CallerVersions } from './caller-versions.ts';
+import { cancelCall } from './cancel-call.ts';
 import {
   FunctionRunner,
   type FunctionRunnerOptions,
@@ -182,6 +183,10 @@ export class FunctionStorage {
       serve(functionMethods.release, ({ bucketIds, ids }) =>
         this.#options.storage().write((rows) => Receipts.release(rows, bucketIds, ids)),
       ),
+      serve(functionMethods.cancel, (request) => {
+        const { storage, clock } = this.#options;
+        return cancelCall({ storage: storage(), receipts: this.receipts, clock }, request);
+      }),
       serve(functionMethods.fingerprints, async ({ role }) =>
         this.#functionsOf(role).map(([name, fn]) => [name, ownVersionOf(fn).fingerprint] as const),
       ),

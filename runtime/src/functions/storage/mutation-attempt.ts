@@ -4,12 +4,16 @@
  *
  * An attempt that succeeds makes no promise: it runs before `start` returns, and its outcome is held until the commit is
  * acknowledged. Only a failure, or a page's call that is ahead of its turn, goes on later.
+ *
+ * The effect of a mutation's error is decided here. A transaction whose work has thrown is rolled back, whatever the error.
+ * Once the work has returned, only the storage can say that the commit was not written.
  */
 
 import { isOwnError } from '../../foundation/app-error.ts';
 import { type Completion, completeWith, promised } from '../../foundation/async/completion.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import { ClusterError } from '../../foundation/errors.ts';
+import { outcomeUnknown } from '../../net/core/execution-proof.ts';
 import { errorForPeer, errorToSend } from '../../net/core/internal-codec.ts';
 import type { StorageService } from '../../replication/storage-service.ts';
 import type { FailureLog } from '../../roles/failure-log.ts';
@@ -28,7 +32,7 @@ import { withheldOutcome } from './access-guards.ts';
 import type { FunctionRunner, RunPlan } from './function-runner.ts';
 import { type ReceiptSlot, Receipts } from './receipts.ts';
 import { replaceFailure, replayResult } from './returned-rows.ts';
-import { asRoleError, isOfTheStorage } from './storage-errors.ts';
+import { asRolledBack, isOfTheStorage } from './storage-errors.ts';
 import type { OwnedTurn } from './turns.ts';
 import { ownedTurnOf, type Turns } from './turns.ts';
 
@@ -61,6 +65,10 @@ export class MutationAttempt implements Completion<Outcome> {
   readonly #turn: OwnedTurn | undefined;
   /** Whether the last transaction has recorded the call's turn. */
   #hasTakenTurn = false;
+  /** Whether the work of the last transaction has returned, so that its commit may have been written. */
+  #hasReturned = false;
+  /** Whether a transaction has failed without proof that its commit was not written. */
+  #mayHaveCommitted = false;
   /** The spaces of the last run. A failure is recorded in a later transaction. */
   #spaces: SpaceMarks = NO_SPACES;
 
@@ -96,10 +104,23 @@ export class MutationAttempt implements Completion<Outcome> {
   }
 
   reject(thrown: unknown): void {
+    this.#noteFailure(thrown);
     this.#recover(thrown).then(
       (outcome) => this.resolve(outcome),
-      (error: unknown) => this.#done.reject(error),
+      (error: unknown) => this.#done.reject(this.#errorOf(error)),
     );
+  }
+
+  #noteFailure(thrown: unknown): void {
+    const isRefused = thrown instanceof ClusterError && thrown.effect === 'none';
+    this.#mayHaveCommitted ||= this.#hasReturned && !isRefused;
+  }
+
+  #errorOf(thrown: unknown): unknown {
+    this.#services.failures?.recordOnce(this.#plan.fn, thrown);
+    if (!this.#mayHaveCommitted) return asRolledBack(thrown);
+    const isRefusal = thrown instanceof ClusterError && thrown.effect === 'none';
+    return isRefusal ? outcomeUnknown(thrown) : thrown;
   }
 
   readonly #mutate: Work = (transaction) => {
@@ -134,17 +155,29 @@ export class MutationAttempt implements Completion<Outcome> {
       // Another attempt of this call may still arrive, and could succeed after the caller was told that the call had
       // failed. To prevent that, the failure is recorded as the call's outcome.
       this.#services.failures?.recordOnce(this.#plan.fn, thrown);
-      const outcome = failure(errorForPeer(asRoleError(thrown)));
+      // It is recorded only if no attempt has a receipt, so the call had no effect.
+      const outcome = failure(errorForPeer(asRolledBack(thrown)));
       return this.#write(() => outcome);
     }
   }
 
   #write(work: Work, mayUseReserve = false): Promise<Outcome> {
-    return promised((done) => this.#startWrite(work, mayUseReserve, done));
+    const written = promised<Outcome>((done) => this.#startWrite(work, mayUseReserve, done));
+    return written.catch((thrown: unknown) => {
+      this.#noteFailure(thrown);
+      throw thrown;
+    });
   }
 
   #startWrite(work: Work, mayUseReserve: boolean, done: Completion<Outcome>): void {
-    const once: Work = (transaction) => this.#once(transaction, work);
+    this.#hasReturned = false;
+    const once: Work = (transaction) => {
+      // A mutation with steps runs several times.
+      this.#hasReturned = false;
+      const outcome = this.#once(transaction, work);
+      this.#hasReturned = true;
+      return outcome;
+    };
     const write: Work = mayUseReserve ? (rows) => rows.withReserve(() => once(rows)) : once;
     this.#services.storage().startWrite(write, { timeoutMs: this.#request.waitMs }, done);
   }
@@ -201,7 +234,7 @@ export class MutationAttempt implements Completion<Outcome> {
   }
 
   /** Runs the guard of a call that has a receipt, and returns what a refused user gets instead. The receipt stays. */
-  #refuseReplay(transaction: MemoryTransaction, [isApplied]: Outcome): Outcome | undefined {
+  #refuseReplay(transaction: MemoryTransaction, earlier: Outcome): Outcome | undefined {
     const plan = this.#plan;
     const request = this.#request;
     if ('run' in plan || plan.guard === undefined) return undefined;
@@ -211,8 +244,8 @@ export class MutationAttempt implements Completion<Outcome> {
     } catch (thrown) {
       if (isOfTheStorage(thrown)) throw thrown;
       this.#services.failures?.recordOnce(plan.fn, thrown);
-      const isOfThisCall = isApplied && (request.isRepeat || !request.isIdempotencyKey);
-      return failure(errorForPeer(isOfThisCall ? withheldOutcome(plan.fn) : asRoleError(thrown)));
+      const isOfThisCall = isApplied(earlier) && (request.isRepeat || !request.isIdempotencyKey);
+      return failure(errorForPeer(isOfThisCall ? withheldOutcome(plan.fn) : asRolledBack(thrown)));
     }
   }
 }
@@ -225,6 +258,11 @@ export function earlierOutcome(
   const earlier = receipts.find(transaction, slot);
   if (earlier !== 'reused') return earlier;
   return failure(errorToSend(new ClusterError('IDEMPOTENCY_KEY_REUSED')));
+}
+
+/** The receipt of an applied call holds an error once its result has been erased. */
+function isApplied([isSuccess, bytes]: Outcome): boolean {
+  return isSuccess || errorOfOutcome(bytes).effect === 'applied';
 }
 
 /** Returns a recorded outcome with the rows that the caller declares. */

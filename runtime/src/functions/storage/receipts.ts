@@ -115,6 +115,23 @@ interface RunNotes {
 
 const NO_NOTES: RunNotes = { noted: undefined, spaces: NO_SPACES };
 
+/** The receipt of a call without an idempotency key. */
+export function callReceiptSlot({
+  bucketId,
+  id,
+  deadline,
+  key,
+}: Pick<MutationRequest, 'bucketId' | 'id' | 'deadline' | 'key'>): ReceiptSlot {
+  return {
+    space: CALL_RECEIPTS,
+    bucketId,
+    id,
+    expires: receiptExpiry(deadline),
+    requestHash: null,
+    key,
+  };
+}
+
 /** The receipt of a mutation job. The prefix keeps it apart from those of calls. */
 export function jobReceiptSlot(bucketId: number, jobId: string, expires: number): ReceiptSlot {
   return { space: CALL_RECEIPTS, bucketId, id: JOB_PREFIX + jobId, expires, requestHash: null };
@@ -183,9 +200,8 @@ export class Receipts {
    */
   slotOf(fn: string, request: MutationRequest): ReceiptSlot {
     const { bucketId, id, user, key } = request;
+    if (!request.isIdempotencyKey) return callReceiptSlot(request);
     const expires = receiptExpiry(request.deadline);
-    if (!request.isIdempotencyKey)
-      return { space: CALL_RECEIPTS, bucketId, id, expires, requestHash: null, key };
     return {
       space: KEY_RECEIPTS,
       bucketId,

@@ -285,6 +285,7 @@ export function replayResult(
   } catch (error) {
     if (!(error instanceof Untranslatable)) throw error;
     return new ClusterError('OUTCOME_UNKNOWN', {
+      effect: 'applied',
       field: error.field,
       message: `${fn} was applied by another version of the code, which returned ${error.message}. Do not repeat it as a new call.`,
     });
@@ -305,6 +306,7 @@ export function replaceFailure(
   } catch (error) {
     if (!(error instanceof Untranslatable)) throw error;
     return new ClusterError('SCHEMA_CONFLICT', {
+      effect: recorded.effect,
       field: error.field,
       message: `${fn} has failed under another version of the code with ${recorded.code}, which has ${error.message}. Nothing was applied. Repeat the call with a new idempotency key.`,
     });

@@ -1,30 +1,24 @@
 /** Tells the errors of a storage from those of the function that it runs. */
-import { AppError } from '../../foundation/app-error.ts';
-import { ClusterError, type ErrorCode, mayPassOnRetry } from '../../foundation/errors.ts';
+import { ClusterError, obstacleOf } from '../../foundation/errors.ts';
+import { withEffect } from '../../net/core/effects.ts';
 
 /**
- * These errors mean that the storage could not run or commit the mutation now. They are not the mutation's own outcome,
- * so they are not recorded as such.
+ * Returns whether the storage could not run or commit the function now. Such an error is not the function's own outcome,
+ * so it is not recorded as such.
  */
-const OF_THE_STORAGE: ReadonlySet<ErrorCode> = new Set([
-  'DISK_FULL',
-  'MEMORY_FULL',
-  'OUTCOME_UNKNOWN',
-  'OUT_OF_ORDER',
-  'READ_ONLY',
-  'REQUEST_EXPIRED',
-  'STATE_FORBIDS',
-  'STORAGE_FAILED',
-  'STREAM_FULL',
-]);
-
 export function isOfTheStorage(error: unknown): boolean {
-  if (error instanceof AppError) return false;
-  return error instanceof ClusterError && (OF_THE_STORAGE.has(error.code) || mayPassOnRetry(error));
+  return obstacleOf(error) !== undefined;
 }
 
 export function asRoleError(error: unknown): ClusterError {
   if (error instanceof ClusterError) return error;
   const message = error instanceof Error ? error.message : String(error);
   return new ClusterError('ROLE_FAILED', { message, cause: error });
+}
+
+/** Returns the error of a transaction that was certainly rolled back. It keeps the stack of what was thrown. */
+export function asRolledBack(thrown: unknown): ClusterError {
+  const error = asRoleError(thrown);
+  if (error !== thrown && thrown instanceof Error) Object.assign(error, { stack: thrown.stack });
+  return error.code === 'OUTCOME_UNKNOWN' ? error : withEffect(error, 'none');
 }

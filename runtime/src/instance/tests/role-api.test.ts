@@ -191,6 +191,7 @@ describe('the role API of an instance', () => {
     assert.deepEqual(await call({ word: 'no' }), {
       code: 'ROLE_FAILED',
       message: 'not that word',
+      effect: 'unknown',
       details: { output: ['for admin'] },
     });
   });

@@ -1,6 +1,6 @@
 /** Describes whatever a handler has thrown, in a bounded size. */
 import { AppError, isOwnError } from '../../foundation/app-error.ts';
-import type { ErrorCode } from '../../foundation/errors.ts';
+import { obstacleOf } from '../../foundation/errors.ts';
 import { isStarved } from '../../foundation/guards/budget.ts';
 import { isLockRefusal } from '../../storage/core/buckets/lock-spaces.ts';
 
@@ -18,18 +18,6 @@ const CAUSES_MAX = 5;
 /** A text is scrubbed before it gets its final length, because the cut could leave a part of a secret. */
 const SCRUBBED_LENGTH_MAX = 65_536;
 const TOO_MANY_REQUESTS = 429;
-const UNAVAILABLE: readonly ErrorCode[] = [
-  'BUCKET_MOVING',
-  'NO_LEADER',
-  'NOT_LEADER',
-  'NOT_READY',
-  'OUTCOME_UNKNOWN',
-  'PEER_UNREACHABLE',
-  'READ_ONLY',
-  'STATE_FORBIDS',
-  'STORAGE_FAILED',
-  'WRONG_BUCKET',
-];
 
 /** It never throws. An application's own rejection would only be repeated, so it ends the job's attempts. */
 export function failureOf(thrown: unknown, scrub = (text: string): string => text): Failure {
@@ -66,7 +54,7 @@ export function wasStopped(thrown: unknown, name: string): boolean {
 /** Returns whether the error, or one of its causes, says that a storage was unavailable. It never throws. */
 export function isUnavailability(thrown: unknown): boolean {
   try {
-    return withCauses(thrown).some((one) => UNAVAILABLE.some((code) => isOwnError(one, code)));
+    return withCauses(thrown).some(isUnavailable);
   } catch {
     return false;
   }
@@ -87,6 +75,11 @@ export const STARVED_BACKOFF = { firstMs: 5000, maxMs: 60_000 } as const;
 /** Returns whether the code of that name was stopped within its budget, to save the lease. That counts as no failure. */
 export function wasStarved(thrown: unknown, name: string): boolean {
   return isStarved(thrown) && thrown.details?.['fn'] === name;
+}
+
+function isUnavailable(error: unknown): boolean {
+  const obstacle = obstacleOf(error);
+  return obstacle === 'routing' || obstacle === 'instance' || isOwnError(error, 'READ_ONLY');
 }
 
 function isRejection({ status }: AppError): boolean {

@@ -1,8 +1,7 @@
 /** The limits of live queries, and which errors a watch survives. */
-import { AppError } from '../../foundation/app-error.ts';
-import { ClusterError, type ErrorCode, mayPassOnRetry } from '../../foundation/errors.ts';
+import { ClusterError, obstacleOf } from '../../foundation/errors.ts';
 import { didYouMean } from '../../foundation/suggest.ts';
-import { isNotExecuted, maySucceedSoon } from '../../net/core/execution-proof.ts';
+import { isNotExecuted } from '../../net/core/execution-proof.ts';
 
 export interface WatchLimits {
   readonly watches: number;
@@ -14,19 +13,9 @@ const INPUT_BYTES_MAX = 16 * 1024;
 const RESULT_BYTES_MAX = 1024 * 1024;
 const OPTIONS = ['signal', 'onStale', 'group'];
 
-/** These errors describe an instance or the way to it, and not the query. */
-const OF_THE_CLUSTER: ReadonlySet<ErrorCode> = new Set([
-  'OUTCOME_UNKNOWN',
-  'ROLE_UNKNOWN',
-  'STATE_FORBIDS',
-  'STORAGE_FAILED',
-]);
-
 /** Returns whether a watch goes on after this error, because the same query may succeed later. */
 export function isSurvivable(error: ClusterError): boolean {
-  if (error instanceof AppError) return false;
-  const isPassing = maySucceedSoon(error) || isNotExecuted(error) || OF_THE_CLUSTER.has(error.code);
-  return isPassing || mayPassOnRetry(error);
+  return obstacleOf(error) !== undefined || isNotExecuted(error);
 }
 
 export function checkWatchOptions(options: object): void {

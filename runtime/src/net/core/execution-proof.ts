@@ -1,64 +1,33 @@
 /**
- * An error can carry proof that its call was not executed, as `executed: false` in its details. A write may be resent
- * only with that proof.
+ * An error can invite the router to send its call again, with `executed: false` in its details. That is a stronger
+ * statement than the effect `none` (see `effects.ts`): the call has also met an obstacle that a retry may overcome.
  *
- * An error code alone proves nothing, because a role's function that calls another instance can throw the same codes
- * after it has written. The proof is therefore added when a call is rejected before its function starts, and is
- * stripped from any error that leaves a function.
+ * The mark is added when a call is rejected before its function starts, and is stripped from any error that leaves a
+ * function. A role's function that calls another instance can receive a marked error after it has written.
  */
 import { AppError, isOwnError } from '../../foundation/app-error.ts';
-import { ClusterError, type ErrorCode } from '../../foundation/errors.ts';
+import { ClusterError, type ErrorCode, obstacleOf } from '../../foundation/errors.ts';
+import { thrownByFunction, withEffect } from './effects.ts';
 
 const PROOF = 'executed';
 const LEADER = 'leader';
 
-/** Rejections that a retry may overcome, because their cause is temporary or specific to this instance. */
-const PASSING: ReadonlySet<ErrorCode> = new Set([
-  'NOT_LEADER',
-  'NO_LEADER',
-  'WRONG_BUCKET',
-  'BUCKET_MOVING',
-  'ROLE_UNKNOWN',
-  'STATE_FORBIDS',
-]);
-
-/**
- * When a role's function throws one of these codes, it means that a call which the function made to another instance
- * was rejected and did nothing. The function itself may still have written before making that call.
- */
-const OF_OTHERS: ReadonlySet<ErrorCode> = new Set([
-  'NOT_LEADER',
-  'WRONG_BUCKET',
-  'NO_ROUTE_TO_BUCKET',
-  'BUCKET_MOVING',
-  'NOT_READY',
-  'PEER_UNREACHABLE',
-]);
-
-/** These codes describe cluster states that normally end by themselves. */
-const SOON: ReadonlySet<ErrorCode> = new Set([
-  'NO_LEADER',
-  'NOT_LEADER',
-  'WRONG_BUCKET',
-  'BUCKET_MOVING',
-  'SCHEMA_STALE',
-  'NOT_READY',
-  'PEER_UNREACHABLE',
-]);
-
-/** Returns whether an idempotent call that failed with this error may succeed if it is retried soon. */
-export function maySucceedSoon({ code }: ClusterError): boolean {
-  return SOON.has(code);
+/** Returns whether the error's obstacle normally ends by itself. A write may be repeated only if it also had no effect. */
+export function maySucceedSoon(error: ClusterError): boolean {
+  const obstacle = obstacleOf(error);
+  return obstacle === 'routing' || obstacle === 'rollout';
 }
 
 export function isNotExecuted(error: ClusterError): boolean {
-  return error.details?.[PROOF] === false && !(error instanceof AppError);
+  return (
+    error.effect === 'none' && error.details?.[PROOF] === false && !(error instanceof AppError)
+  );
 }
 
 /** The error of a mutation that has started, but was certainly rolled back as a whole. It keeps its proof. */
 export class RolledBack extends ClusterError {
   constructor(code: ErrorCode, message: string, details?: ClusterError['details']) {
-    super(code, { message, details: { ...details, [PROOF]: false } });
+    super(code, { message, effect: 'none', details: { ...details, [PROOF]: false } });
   }
 }
 
@@ -83,22 +52,31 @@ export function destinationInRefusal(error: ClusterError): string | undefined {
   return typeof destination === 'string' ? destination : undefined;
 }
 
-/** Marks a retryable error with `executed: false`. Use it only for errors thrown before the called function started. */
+/** Restates an error that was thrown before the called function started, and marks it if a retry may succeed. */
 export function thrownBefore(error: unknown): unknown {
-  if (!(error instanceof ClusterError) || !PASSING.has(error.code)) return error;
+  if (!(error instanceof ClusterError)) return error;
+  const obstacle = obstacleOf(error);
+  const mayPass = obstacle === 'routing' || (obstacle === 'instance' && error.effect === 'none');
+  if (!mayPass) return withEffect(error, 'none');
   return rebuilt(error, { ...error.details, [PROOF]: false });
 }
 
 /**
- * Converts an error that a function threw, so that it no longer claims that nothing was executed. That claim holds only
- * for the nested call that failed, and the function may have written before it.
+ * Restates an error that has left a role's function which was called by bucket. Connectors see only the code of an error,
+ * and repeat a write after one that says that it has not reached a leader. Such a code therefore becomes OUTCOME_UNKNOWN.
  */
 export function thrownWithin(error: unknown, mode: 'read' | 'write'): unknown {
-  if (!(error instanceof ClusterError)) return error;
-  if (mode === 'write' && error.code === 'NO_LEADER') return stoppedHalfWay(error);
-  if (mode === 'write' && OF_OTHERS.has(error.code)) return outcomeUnknown(error);
-  if (mode === 'write' && isOverloaded(error)) return outcomeUnknown(error);
-  if (!isNotExecuted(error)) return error;
+  if (mode === 'write' && error instanceof ClusterError) {
+    if (error.code === 'NO_LEADER') return stoppedHalfWay(error);
+    const isUnrouted = obstacleOf(error) === 'routing' || error.code === 'NO_ROUTE_TO_BUCKET';
+    if (isUnrouted || isOverloaded(error)) return outcomeUnknown(error);
+  }
+  return thrownByFunction(withoutMark(error), mode);
+}
+
+/** Removes the mark, which holds only for the call that was rejected, and not for a function that has made that call. */
+export function withoutMark(error: unknown): unknown {
+  if (!(error instanceof ClusterError) || !isNotExecuted(error)) return error;
   const { [PROOF]: _proof, ...details } = error.details ?? {};
   return rebuilt(error, Object.keys(details).length === 0 ? undefined : details);
 }
@@ -123,12 +101,14 @@ function stoppedHalfWay(error: ClusterError): ClusterError {
   });
 }
 
+/** Returns the error of a call that had no effect, with other details. */
 function rebuilt(
   { code, message, field, cause }: ClusterError,
   details: Readonly<Record<string, unknown>> | undefined,
 ): ClusterError {
   return new ClusterError(code, {
     message,
+    effect: 'none',
     cause,
     ...(field === undefined ? {} : { field }),
     ...(details === undefined ? {} : { details }),

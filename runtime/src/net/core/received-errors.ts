@@ -1,6 +1,7 @@
 /** Reads the errors that instances send. The client uses this file too, so it must not import msgpackr. */
 import { receivedAppError } from '../../foundation/app-error.ts';
 import { ClusterError, isErrorCode } from '../../foundation/errors.ts';
+import { withSentEffect } from './effects.ts';
 import { markLogged } from './log-references.ts';
 import { decode } from './msgpack/decode.ts';
 import { Extension } from './msgpack/extension.ts';
@@ -9,6 +10,8 @@ import { markDecoded } from './remote-stack.ts';
 export interface InternalError {
   readonly code: string;
   readonly message: string;
+  /** An instance of 0.6.0 neither sends nor reads it. */
+  readonly effect?: string | null;
   readonly field?: string | null;
   /** The stack of an error in a role's function. */
   readonly stack?: string | null;
@@ -31,7 +34,7 @@ export function errorReceived(sent: InternalError): ClusterError {
       }),
   );
   if (typeof reference === 'string') markLogged(error, reference);
-  return error;
+  return withSentEffect(error, sent.effect);
 }
 
 /** Reads an error from the bytes of `encodeInternal`. */

@@ -1,5 +1,8 @@
 /** The error of `insertMany`, `replaceMany` and `upsertMany`, for roles and clients alike. */
+
+import { effectOfAttempts } from '../../foundation/effect.ts';
 import { ClusterError, type ErrorCode, isErrorCode } from '../../foundation/errors.ts';
+import { effectOfRow } from '../../net/core/effects.ts';
 import type { CrudManyResult, CrudRow } from './crud.ts';
 
 type RowErrors = CrudManyResult<unknown>['errors'];
@@ -22,6 +25,7 @@ export class BatchError extends ClusterError {
       : `No row of the batch for space "${space}" is known to be written`;
     super(isPartlyDone ? 'PARTLY_DONE' : codeOf(errors, first?.code), {
       message: `${failed}. The error's "errors" has the reason for each row. The first is: ${first?.message ?? ''}`,
+      effect: isPartlyDone ? 'partial' : errors.map(effectOfRow).reduce(effectOfAttempts, 'none'),
     });
     // The rows are not enumerable, so that logging the error does not log them.
     Object.defineProperties(this, { rows: { value: rows }, errors: { value: errors } });

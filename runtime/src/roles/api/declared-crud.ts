@@ -261,7 +261,7 @@ class DeclaredCalls {
       return this.shown(stored, options);
     } catch (cause) {
       const message = `The write to "${this.view.name}" was applied, but its row is not as this code declares it. Do not repeat the write.`;
-      throw new ClusterError('OUTCOME_UNKNOWN', { message, cause });
+      throw new ClusterError('OUTCOME_UNKNOWN', { message, effect: 'applied', cause });
     }
   }
 

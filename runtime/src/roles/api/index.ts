@@ -3,6 +3,7 @@ export { type NeededGrants, requireGrants } from '../../auth/core/needed-grants.
 export { callerOf, needs } from '../../auth/route-rights.ts';
 export type { MergeConflict, MergeResolution } from '../../contract/admin/merge.ts';
 export { AppError, type AppErrorOptions } from '../../foundation/app-error.ts';
+export type { Effect } from '../../foundation/effect.ts';
 export { ClusterError, type ErrorCode } from '../../foundation/errors.ts';
 export type { Budget } from '../../foundation/guards/budget.ts';
 export { DateTime } from '../../net/core/values/datetime.ts';

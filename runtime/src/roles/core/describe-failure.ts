@@ -21,11 +21,12 @@ export function isServerError(error: ClusterError): boolean {
 /** Replaces the message with a reference to the log. An `AppError` is meant for the caller, and stays as it is. */
 export function withReference(error: ClusterError, reference: string): ClusterError {
   if (error instanceof AppError) return error;
-  const { code, protocolNumber } = error;
+  const { code, effect, protocolNumber } = error;
   // The error of a dead job is a part of the message.
   const { jobError: _hidden, ...details } = error.details ?? {};
   return new ClusterError(code, {
     message: referenceMessage(errorCatalog[code].message, reference),
+    effect,
     details: { ...details, reference },
     ...(protocolNumber !== undefined && { protocolNumber }),
   });

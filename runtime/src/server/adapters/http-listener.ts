@@ -146,7 +146,9 @@ export class HttpListener implements HttpPort {
     const served = app !== undefined && isForLender(app, request) ? this.#lender : this.#served;
     if (served === undefined) {
       response.writeHead(503, { 'content-type': 'application/json' });
-      response.end('{"code":"STATE_FORBIDS","message":"The instance is starting."}');
+      response.end(
+        '{"code":"STATE_FORBIDS","message":"The instance is starting.","effect":"none"}',
+      );
       return;
     }
     served.requestCount++;

@@ -45,6 +45,7 @@ import { requireFewOperations } from '../../storage/core/tuple-update-operations
 import { audited, named } from './audit-routes.ts';
 import { crudOpenApi } from './crud-openapi.ts';
 import { EXACT_NUMBERS, scanLargeJson } from './json-bodies.ts';
+import { STATES_EFFECT } from './public-error.ts';
 
 export interface CrudRoutesOptions {
   readonly crud: () => CrudRouter;
@@ -87,7 +88,13 @@ export function crudRoutes({ crud }: CrudRoutesOptions): FastifyPluginAsync {
       const options: RouteShorthandOptions = {
         bodyLimit: LARGE_BODY_BYTES,
         preParsing: scanLargeJson,
-        config: { ...EXACT_NUMBERS, ...CHECKS_GRANTS, ...config, ...auditOf(crud, name) } as object,
+        config: {
+          ...EXACT_NUMBERS,
+          ...CHECKS_GRANTS,
+          ...STATES_EFFECT,
+          ...config,
+          ...auditOf(crud, name),
+        } as object,
       };
       app.post(`/crud/${name}`, options, async (request, reply) => {
         const caller = callerOf(request);

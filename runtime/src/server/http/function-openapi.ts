@@ -1,4 +1,6 @@
 /** Generates the OpenAPI 3.1 description of `/functions/…` from the schemas that validate inputs and results. */
+
+import { EFFECTS } from '../../foundation/effect.ts';
 import type { AnyFunction } from '../../roles/api/define-function.ts';
 import { openApiComponents } from './openapi-components.ts';
 
@@ -51,6 +53,7 @@ const errorSchema = {
   properties: {
     code: { type: 'string' },
     message: { type: 'string' },
+    effect: { enum: EFFECTS, description: 'What the call has changed, over all of its attempts.' },
     field: { type: 'string' },
     details: { type: 'object', additionalProperties: true },
   },
@@ -95,8 +98,7 @@ function operationOf({ role, name, definition }: ServedFunction): object {
     responses: {
       200: { description: 'The result of the function.', content: jsonOf(result ?? {}) },
       default: {
-        description:
-          'The call failed. Nothing was written unless the code is OUTCOME_UNKNOWN, or details.applied is true.',
+        description: 'The call failed. Nothing was written if the effect is "none".',
         content: jsonOf({ $ref: '#/components/schemas/Error' }),
       },
     },

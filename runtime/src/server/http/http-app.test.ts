@@ -122,6 +122,7 @@ describe('buildHttpApp', () => {
     assert.equal(answer.statusCode, 503);
     assert.deepEqual(answer.json(), {
       code: 'NOT_READY',
+      effect: 'none',
       message:
         'There is no POST /employee here yet: the state is ConfiguringRoles. Nothing was done; try again.',
     });
@@ -151,7 +152,12 @@ describe('buildHttpApp', () => {
       payload: 'x: 1',
     });
     assert.equal(answer.statusCode, 400);
-    assert.deepEqual(answer.json(), { code: 'CONFIG_INVALID', message: 'no', field: 'sections.x' });
+    assert.deepEqual(answer.json(), {
+      code: 'CONFIG_INVALID',
+      message: 'no',
+      effect: 'none',
+      field: 'sections.x',
+    });
   });
 
   it('accepts YAML and JSON bodies as text for PUT /admin/config', async () => {

@@ -57,6 +57,12 @@ export interface HttpAppOptions {
   readonly missing?: () => string;
 }
 
+/**
+ * Whether the handler of a role's own route has started. It may have written before the call whose error it throws, so its
+ * response states no effect.
+ */
+const IN_ROLE_HANDLER = Symbol('inRoleHandler');
+
 const guardedRoutes = new WeakMap<FastifyInstance, readonly DeclaredRoute[]>();
 
 /** Rejects with ROLE_FAILED if a role's routes are invalid or conflict with others. */
@@ -87,6 +93,7 @@ async function assemble(
     checksHeaders ||= schema?.headers !== undefined;
   });
   if (trustedProxies.length > 0) app.addHook('onRequest', dropForwardedPorts);
+  app.decorateRequest(IN_ROLE_HANDLER, false);
   useZodSchemas(app);
   readJsonBodies(app);
   answerErrors(app, options, failures);
@@ -167,7 +174,10 @@ async function registerRoles(
     route.preSerialization = [route.preSerialization ?? [], writeValuesAsJson].flat();
     const { handler } = route;
     const name = `route ${String(route.method)} ${route.url}`;
+    const mayWriteOften = !('statesEffect' in route.config);
     route.handler = function named(request, reply) {
+      // The handler of a WebSocket gets its socket here, which has no `setDecorator`.
+      if (mayWriteOften) Reflect.set(request, IN_ROLE_HANDLER, true);
       return runNamed(name, () => handler.call(this, request, reply));
     };
   });
@@ -225,7 +235,13 @@ async function answerError(
   const status = isOfFastify ? (error.statusCode ?? answer.status) : answer.status;
   const retryAfter = answer.code === 'OVERLOADED' ? answer.details?.['retryAfter'] : undefined;
   if (typeof retryAfter === 'number') void reply.header('retry-after', retryAfter);
-  await reply.code(status).send(renderError(answer));
+  const effect = isInRoleHandler(reply.request) ? undefined : answer.effect;
+  await reply.code(status).send({ ...renderError(answer), effect });
+}
+
+/** The request of a malformed URL has no decorators, so `getDecorator` would throw. */
+function isInRoleHandler(request: FastifyRequest): boolean {
+  return Reflect.get(request, IN_ROLE_HANDLER) === true;
 }
 
 /**

@@ -8,8 +8,11 @@ import { hideInternals } from './browser/hide-internals.ts';
 /** Returns the error that the caller of an HTTP request may see. `thrown` is the original, which is what gets logged. */
 export type PublicError = (error: ClusterError, thrown: unknown) => ClusterError;
 
+/** The `config` of a built-in role's route whose handler is one call, so that the effect of its error is the request's. */
+export const STATES_EFFECT: object = { statesEffect: true };
+
 /** The `config` of the routes of a browser API. */
-export const FOR_BROWSERS: object = { isForBrowsers: true };
+export const FOR_BROWSERS: object = { isForBrowsers: true, ...STATES_EFFECT };
 
 /** A route that changes the config can get these, which quote the error of a failed role. */
 const QUOTE_STATE: ReadonlySet<ErrorCode> = new Set(['STATE_FORBIDS', 'CONFIG_ABORTED']);

@@ -333,7 +333,7 @@ describe('the IPROTO server', () => {
       (stacked?.body[String(key.ERROR)] as { '0': { '5': number; '6': unknown }[] })['0'].map(
         (error) => [error['5'], error['6']],
       ),
-      [[5, { name: 'NOT_SUPPORTED' }]],
+      [[5, { name: 'NOT_SUPPORTED', effect: 'none' }]],
     );
   });
 

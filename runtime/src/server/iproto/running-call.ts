@@ -1,6 +1,7 @@
 /** One CALL of a client, from its start to its reply. A call that ends at once is answered in the same write as its neighbors. */
 import type { Grants } from '../../auth/core/grants.ts';
 import type { Completion } from '../../foundation/async/completion.ts';
+import { afterOtherWrites } from '../../net/core/effects.ts';
 import { call16Result, callResult } from '../../net/core/iproto/call-result.ts';
 import { describeCallError } from '../../net/core/iproto/describe-error.ts';
 import { requestType } from '../../net/core/iproto/protocol.ts';
@@ -94,7 +95,7 @@ export class RunningCall implements Caller, Completion<unknown>, ReplyHead {
     try {
       values = this.#isCall16 ? call16Result(result) : callResult(result);
     } catch (error) {
-      return this.reject(error);
+      return this.reject(afterOtherWrites(error));
     }
     this.#hasEnded = true;
     const { session } = this.#host;

@@ -12,7 +12,7 @@
  * transactions get the same value.
  */
 
-import { ClusterError } from '../../foundation/errors.ts';
+import { ClusterError, obstacleOf } from '../../foundation/errors.ts';
 import { isSameBytes } from '../../foundation/node/native-bytes.ts';
 import type { AwaitedRow } from '../../net/core/iproto/awaited-row.ts';
 import { later, NO_WAIT } from '../../net/core/iproto/awaited-row.ts';
@@ -66,23 +66,12 @@ export interface TransactionOptions {
 }
 
 /**
- * These errors concern the state of the instance rather than the rows. When one occurs during a replay, it is passed to
+ * Returns whether an error concerns the state of the instance rather than the data. When one occurs during a replay, it is passed to
  * the client unchanged instead of being reported as a transaction conflict.
  */
-const OF_INSTANCE: ReadonlySet<string> = new Set([
-  'NO_LEADER',
-  'NOT_LEADER',
-  'STALE_TERM',
-  'OUTCOME_UNKNOWN',
-  'STORAGE_FAILED',
-  'STATE_FORBIDS',
-  'NOT_READY',
-  'MEMORY_FULL',
-  'DISK_FULL',
-  'READ_ONLY',
-  'WRONG_BUCKET',
-  'BUCKET_MOVING',
-]);
+function isOfInstance(error: ClusterError): boolean {
+  return obstacleOf(error) !== undefined && error.code !== 'SCHEMA_MISSING';
+}
 
 const NOBODY = { syncHigh: 0, syncLow: 0 };
 
@@ -250,7 +239,7 @@ export class StreamTransaction {
       // For example, this transaction may have moved a unique value from row A to row B. Applying only B then fails,
       // because the stored A still has the value.
       const isFinal = rows === written.all || !written.hasUniqueSecondary;
-      if (!isFinal || !(error instanceof ClusterError) || OF_INSTANCE.has(error.code)) throw error;
+      if (!isFinal || !(error instanceof ClusterError) || isOfInstance(error)) throw error;
       throw this.#conflict();
     }
   }
@@ -335,7 +324,7 @@ export class StreamTransaction {
     try {
       data.run(this.#request, this.#reply, user);
     } catch (error) {
-      if (!(error instanceof ClusterError) || OF_INSTANCE.has(error.code)) throw error;
+      if (!(error instanceof ClusterError) || isOfInstance(error)) throw error;
       return false;
     }
     this.#reply.close();

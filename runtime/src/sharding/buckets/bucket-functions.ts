@@ -8,12 +8,12 @@
 
 import { type Completion, completeWith } from '../../foundation/async/completion.ts';
 import { ClusterError } from '../../foundation/errors.ts';
-import { isStarved } from '../../foundation/guards/budget.ts';
 import {
   outcomeUnknown,
   RolledBack,
   thrownBefore,
   thrownWithin,
+  withoutMark,
 } from '../../net/core/execution-proof.ts';
 import { PeerError } from '../../net/peers.ts';
 import type { RoleContext } from '../../roles/api/role-context.ts';
@@ -22,6 +22,7 @@ import type { MapResponse } from '../../storage/core/buckets/bucket-cover.ts';
 import { bucketRefusal } from '../../storage/core/buckets/bucket-refusal.ts';
 import { isLockRefusal } from '../../storage/core/buckets/lock-spaces.ts';
 import type { MemoryTransaction } from '../../storage/core/memory/memory-transaction.ts';
+import { kindOf } from '../core/call-kinds.ts';
 import type { RowGuard } from '../spaces/atomic-rows.ts';
 import type { BucketGuards } from '../spaces/bucket-guards.ts';
 import { atomic, openSpace, type SpaceStorage } from '../spaces/space-access.ts';
@@ -118,7 +119,8 @@ export class BucketFunctions {
     const { references, requireWritable } = this.#options;
     const run = (own: RoleContext): Promise<unknown> =>
       references.begin(async () => fn(own, ...(call.args as never[])));
-    if (start !== undefined && call.mode === 'write') return run(context).catch(throwAsWrite);
+    if (call.mode === 'write' && (start !== undefined || kindOf(call) !== 'rpc'))
+      return run(context).catch(throwAsTransaction);
     if (call.mode === 'write') return this.#write(call, run, context);
     const result = await run(context).catch(throwAsRead);
     // Leadership is checked again after the read. If another instance became leader during the call, it may have
@@ -144,7 +146,7 @@ export class BucketFunctions {
         throw writeRejected(call, error, sideEffects.hasActed);
       if (sideEffects.isWrongKey(error) && sideEffects.hasActed) throw partlyDone(error);
       if (sideEffects.isNothingDone(error)) throw error;
-      return throwAsWrite(error);
+      throw error instanceof PeerError ? outcomeUnknown(error) : thrownWithin(error, 'write');
     }
   }
 }
@@ -168,9 +170,7 @@ class MutationEnd implements Completion<unknown> {
     this.#release();
     // The bucket was locked while the mutation waited for something else, such as its turn.
     if (isLockRefusal(error)) return this.#done.reject(thrownBefore(error));
-    // A mutation is one transaction, so its stop has rolled back all of it.
-    const isUndone = isStarved(error) || error instanceof RolledBack;
-    this.#done.reject(isUndone ? error : errorOfWrite(error));
+    this.#done.reject(errorOfTransaction(error));
   }
 }
 
@@ -208,12 +208,14 @@ function throwAsRead(error: unknown): never {
   throw thrownWithin(error, 'read');
 }
 
-function throwAsWrite(error: unknown): never {
-  throw errorOfWrite(error);
+function throwAsTransaction(error: unknown): never {
+  throw errorOfTransaction(error);
 }
 
-function errorOfWrite(error: unknown): unknown {
-  return error instanceof PeerError ? outcomeUnknown(error) : thrownWithin(error, 'write');
+/** The runtime's own functions write in one transaction, so the effect of their error is that of the whole call. */
+function errorOfTransaction(error: unknown): unknown {
+  if (error instanceof PeerError) return outcomeUnknown(error);
+  return error instanceof RolledBack ? error : withoutMark(error);
 }
 
 /**

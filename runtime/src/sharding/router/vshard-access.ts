@@ -1,6 +1,7 @@
 /** The router API for roles, with the names and defaults of vshard's calls. */
 import { checkOptions, keysOf } from '../../foundation/check-options.ts';
 import { ClusterError } from '../../foundation/errors.ts';
+import { receivedFrom } from '../../net/core/effects.ts';
 import { traced } from '../../net/core/remote-stack.ts';
 import {
   type BucketKey,
@@ -34,7 +35,9 @@ export function makeVshard(router: RouterService, group = DEFAULT_GROUP): Vshard
       return traced(
         mode === 'read' && (preferReplica || balance)
           ? router.readReplica(request, { preferReplica, balance })
-          : router.call({ ...request, mode }),
+          : mode === 'read'
+            ? router.call({ ...request, mode })
+            : router.call({ ...request, mode }).catch(throwAsRpc),
       );
     };
   const call: Vshard['call'] = async (bucketId, mode, ...rest) =>
@@ -63,19 +66,25 @@ export function makeVshard(router: RouterService, group = DEFAULT_GROUP): Vshard
       traced(router.whole.read({ group, args, ...named(fn), timeoutMs: timeoutOf(options) })),
     mapCallrw: async (fn, args, options) =>
       traced(
-        router.wholeWrites.write({
-          group,
-          args,
-          ...bucketsOf(options?.bucketIds),
-          ...named(fn),
-          timeoutMs: timeoutOf(options, MAP_WRITE_OPTIONS),
-        }),
+        router.wholeWrites
+          .write({
+            group,
+            args,
+            ...bucketsOf(options?.bucketIds),
+            ...named(fn),
+            timeoutMs: timeoutOf(options, MAP_WRITE_OPTIONS),
+          })
+          .catch(throwAsRpc),
       ),
     route: (bucketId) => routes()?.ownerOf(bucketId),
     routeAll: () => routes()?.owners() ?? new Map<string, number>(),
     info: () => describeRouter(router, group),
     group: (name) => makeVshard(router, name),
   };
+}
+
+function throwAsRpc(error: unknown): never {
+  throw receivedFrom('rpc', error);
 }
 
 function bucketsOf(given: MapWriteOptions['bucketIds']): Pick<MapWrite, 'bucketIds' | 'byBucket'> {

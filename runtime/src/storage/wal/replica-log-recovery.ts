@@ -18,6 +18,7 @@ import {
   type FoundBatch,
   faultAt,
   HEADER,
+  isBlank,
   isCutShort,
   lastSequence,
   readHeader,
@@ -100,8 +101,6 @@ class Recovery {
   readonly #options: RecoverLogOptions;
   readonly #segments: Segment[] = [];
   readonly #base: number;
-  /** The segments that end in zeros, which are removed once the whole WAL has proved intact. */
-  readonly #padded: Segment[] = [];
   #next: Expected = { sequence: 1, checksum: 0 };
   #readBytes = 0;
   /** The pending read of the next segment, which is started while the current one is being replayed. */
@@ -123,9 +122,8 @@ class Recovery {
     return this.#recovered(0);
   }
 
-  async #recovered(cutBytes: number): Promise<RecoveredLog> {
+  #recovered(cutBytes: number): RecoveredLog {
     this.#refuseShort();
-    for (const { path, bytes } of this.#padded) await this.#options.disk.truncate(path, bytes);
     const segments = this.#segments;
     return { segments, checksum: this.#next.checksum, cutBytes, readBytes: this.#readBytes };
   }
@@ -165,9 +163,7 @@ class Recovery {
     const { sequence: first, checksum } = this.#next;
     const content = readSegment(bytes, this.#next);
     if (content.batches.length > 0) {
-      const segment = { path, first, checksum, bytes: content.end };
-      this.#segments.push(segment);
-      if (content.fault === undefined && content.end < bytes.length) this.#padded.push(segment);
+      this.#segments.push({ path, first, checksum, bytes: content.end });
     }
     this.#readBytes += content.end;
     await this.#use(content.batches);
@@ -177,6 +173,10 @@ class Recovery {
     await this.#refuseDamage(path, fault, later);
     this.#refuseSynced(path, fault, isCutShort(bytes, fault.offset));
     const cut = content.batches.length > 0 ? content.end : 0;
+    if (cut > 0 && later.length === 0 && isBlank(bytes, cut)) {
+      await this.#options.disk.truncate(path, cut);
+      return 0;
+    }
     return bytes.length - cut + (await this.#cut(path, bytes, cut, later));
   }
 

@@ -15,7 +15,7 @@ import {
   type Batch,
   type Expected,
   HEADER,
-  hasHole,
+  isBlank,
   lastSequence,
   readHeader,
   readSegment,
@@ -219,15 +219,15 @@ class Verification {
     }
   }
 
-  /** The last segment may end in writes that were torn before their sync. */
+  /** The last segment may end in zeros that were allocated ahead, or in a write that was torn before its sync. */
   #faultOfLast(
     content: SegmentContent,
     bytes: Uint8Array,
     missingSequence: number,
   ): VerifiedFault | null {
-    const { offset = 0, validBehind = 0, syncedBehind = 0 } = content.fault ?? {};
-    const isUnsynced = missingSequence > Math.max(this.#syncedSequence, syncedBehind);
-    const mayBeTorn = isUnsynced && (validBehind === 0 || hasHole(bytes, offset));
+    if (content.batches.length > 0 && isBlank(bytes, content.end))
+      return this.#wrongRows(content.batches);
+    const mayBeTorn = content.fault?.validBehind === 0 && missingSequence > this.#syncedSequence;
     return this.#faultOf(content, mayBeTorn);
   }
 

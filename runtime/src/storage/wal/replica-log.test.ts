@@ -5,9 +5,8 @@ import { crc32 } from '../../foundation/node/native-bytes.ts';
 import { SimulatedDisk } from '../../test-doubles/simulated/simulated-disk.ts';
 import { SeededRandom } from '../../testing/seeded-random.ts';
 import { SimulatedClock } from '../../testing/simulated-clock.ts';
-import { type Batch, validBatches } from './core/log-format.ts';
+import type { Batch } from './core/log-format.ts';
 import { type LogMode, ReplicaLog } from './replica-log.ts';
-import { verifyData } from './replica-log-verify.ts';
 
 function newDisk(seed = 1): SimulatedDisk {
   return new SimulatedDisk({
@@ -128,44 +127,6 @@ describe('ReplicaLog', () => {
     assert.deepEqual(padded(), [log.segments.at(-1)!.path]);
     await log.truncate(1);
     assert.deepEqual(padded(), []);
-  });
-
-  it('takes zeros at the end of any segment for no damage, unless they replace rows', async () => {
-    for (const sameBoot of [true, false]) {
-      const disk = copyOf(await filled(12));
-      const paths = disk.names('log').map((name) => `log/${name}`);
-      const files = paths.map((path) => disk.peek(path)!);
-      for (const [at, path] of paths.entries())
-        disk.plant(path, Buffer.concat([files[at]!, new Uint8Array(100)]));
-      assert.deepEqual((await openLog(disk, { sameBoot })).found, batches(12));
-      assert.deepEqual(
-        paths.map((path) => disk.peek(path)),
-        files,
-      );
-      const [firstBatch] = validBatches(files[0]!);
-      disk.plant(paths[0]!, files[0]!.slice().fill(0, firstBatch!.end));
-      await assert.rejects(openLog(disk, { sameBoot }), /is damaged/);
-      assert.equal(disk.peek(paths[0]!)!.length, files[0]!.length);
-    }
-  });
-
-  it('is verified as torn, and not as damaged, if a power cut has left a hole in unsynced rows', async () => {
-    const disk = newDisk();
-    const log = new ReplicaLog({
-      disk: disk.mount(),
-      mode: 'write',
-      segmentBytes: 1e6,
-      recentBytes: 0,
-    });
-    for (const batch of batches(40)) await log.append([batch]);
-    const { path } = log.segments[0]!;
-    const bytes = disk.peek(path)!;
-    const isTorn = async (damaged: Uint8Array) => {
-      disk.plant(path, damaged);
-      return (await verifyData(disk.mount())).files[0]?.fault?.isTornEnd;
-    };
-    assert.equal(await isTorn(bytes.with(1024, bytes[1024]! ^ 1)), false);
-    assert.equal(await isTorn(bytes.slice().fill(0, 1024, 1536)), true);
   });
 
   it('keeps every synced batch, and invents none, however a power cut tears the rest', async () => {

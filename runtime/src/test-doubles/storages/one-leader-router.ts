@@ -2,6 +2,7 @@
 import type { Topology } from '../../contract/cluster-config.ts';
 import { leadershipMethods } from '../../failover/peer-methods.ts';
 import type { Clock } from '../../foundation/clock.ts';
+import { unknownMethod } from '../../net/peer-method.ts';
 import type { BucketCall } from '../../sharding/buckets/bucket-call.ts';
 import type { RoutedCallsOptions } from '../../sharding/router/routed-calls.ts';
 import { RouterService } from '../../sharding/router/router-service.ts';
@@ -16,7 +17,7 @@ export function oneLeaderRouter(
   clock: Clock,
   serve: (call: BucketCall) => Promise<unknown>,
   more: Pick<RoutedCallsOptions, 'startHere'> & { readonly bucketCount?: number } = {},
-): Pick<RouterService, 'start' | 'call' | 'bucketCount'> {
+): Pick<RouterService, 'start' | 'call' | 'bucketCount' | 'ownerOf' | 'gateOf' | 'ask'> {
   const { bucketCount = 1 } = more;
   const call = async (_address: string, method: string, body: unknown): Promise<unknown> =>
     method === leadershipMethods.news.name
@@ -37,5 +38,8 @@ export function oneLeaderRouter(
     start: (routed, done) => router.start(routed, done),
     call: (routed) => router.call(routed),
     bucketCount: () => bucketCount,
+    ownerOf: () => 'set',
+    gateOf: (uuid) => router.gateOf(uuid),
+    ask: (_uuid, { name }) => Promise.reject(unknownMethod(name)),
   };
 }

@@ -38,6 +38,8 @@ export class Appends {
   /** The appends of this round that may have taken effect, and whose first call has ended. */
   #ended: Append[] = [];
   #repeatable: Append[] = [];
+  /** The appends whose error had the effect `none`. They are kept for good, because a delayed attempt may arrive in a later round. */
+  readonly #withoutEffect: Entry[] = [];
 
   constructor(run: Run, options: AppendsOptions) {
     this.#run = run;
@@ -54,6 +56,7 @@ export class Appends {
     const outcome = await sendAppend(caller, entry, isKeyed);
     if (outcome.kind === 'refused') {
       end(outcome);
+      this.#withoutEffect.push(entry);
       return;
     }
     if (outcome.kind === 'answered') this.#acknowledge(append, outcome.answer);
@@ -82,8 +85,13 @@ export class Appends {
     for (const append of chosen) await this.#repeat(caller, append);
   }
 
-  /** Requires that each result names the place of its value in the final list, and ends the round. */
+  /** Requires that the final lists agree with each result and each error, and ends the round. */
   conclude(lists: ReadonlyMap<number, readonly number[]>): void {
+    for (const { id, value } of this.#withoutEffect)
+      assert.ok(
+        lists.get(id)?.includes(value) !== true,
+        `Appending ${value} to list ${id} failed with the effect "none", but the list has that value.`,
+      );
     for (const { id, value, length } of this.#ended.splice(0)) {
       const list = lists.get(id) ?? [];
       if (length === undefined)

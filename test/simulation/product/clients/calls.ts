@@ -31,13 +31,13 @@ export interface Entry {
   readonly value: number;
 }
 
-/** Turns a call's result into what the manual says about it: any error but `OUTCOME_UNKNOWN` changed nothing. */
+/** Turns a call's result into what the manual says about it: an error whose effect is `none` changed nothing. */
 export async function outcomeOf<Answer>(call: Promise<Answer>): Promise<Outcome<Answer>> {
   try {
     return { kind: 'answered', answer: await call };
   } catch (error) {
     if (!(error instanceof ClusterError) || !isOneOf(EXPECTED, error)) throw error;
-    return { kind: error.code === 'OUTCOME_UNKNOWN' ? 'unknown' : 'refused' };
+    return { kind: error.effect === 'none' ? 'refused' : 'unknown' };
   }
 }
 

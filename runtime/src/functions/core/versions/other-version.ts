@@ -145,6 +145,7 @@ export function requireCommittedFit(
   const field = output === null ? undefined : misfitOf(output, decode(result));
   if (field === undefined) return;
   throw new ClusterError('OUTCOME_UNKNOWN', {
+    effect: 'applied',
     field,
     message: `${fn} was applied by another version of the code, whose "${field}" does not fit the caller's output. Do not repeat it as a new call.`,
   });

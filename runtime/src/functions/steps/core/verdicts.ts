@@ -1,6 +1,5 @@
 /** Decides what becomes of an intent, and of an attempt whose step got no result. */
-import { isOwnError } from '../../../foundation/app-error.ts';
-import { ClusterError, type ErrorCode } from '../../../foundation/errors.ts';
+import { ClusterError, obstacleOf } from '../../../foundation/errors.ts';
 import { isOverloaded, RolledBack } from '../../../net/core/execution-proof.ts';
 import type { Decision, Hold } from '../../../storage/core/buckets/lock-spaces.ts';
 import { waitForCode } from '../../core/versions/other-version.ts';
@@ -19,17 +18,10 @@ export function verdictOn(
 
 /** Returns whether a transaction whose work has returned is certainly rolled back, if it then fails with this error. */
 export function precedesCommit(error: unknown): boolean {
-  return isOwnError(error, 'READ_ONLY') || isOwnError(error, 'DISK_FULL');
+  return (
+    error instanceof ClusterError && error.effect === 'none' && obstacleOf(error) === 'lasting'
+  );
 }
-
-/** A mutation fails with these as it would in its own bucket. Its router does not repeat it. */
-const LASTING: ReadonlySet<ErrorCode> = new Set([
-  'DISK_FULL',
-  'MEMORY_FULL',
-  'READ_ONLY',
-  'SCHEMA_MISSING',
-  'STREAM_FULL',
-]);
 
 /**
  * Returns the error for a mutation whose step got no result. Whatever has happened to the step, the mutation has had no
@@ -48,6 +40,7 @@ export function errorWithoutStep(fn: string, step: string, thrown: unknown): Clu
   if (isOverloaded(thrown) && details?.['isLate'] !== true)
     return new RolledBack(code, message, details);
   if (code === 'SCHEMA_STALE' || code === 'BUCKET_MOVING') return new RolledBack(code, message);
-  if (LASTING.has(code)) return thrown;
+  // The mutation fails as it would in its own bucket, and its router does not repeat it. A lost bucket is not its own.
+  if (obstacleOf(thrown) === 'lasting' && code !== 'NO_ROUTE_TO_BUCKET') return thrown;
   return unavailable(code === 'OUTCOME_UNKNOWN' ? 'Its storage did not confirm it.' : message);
 }

@@ -6,6 +6,7 @@
  */
 
 import { AppError } from '../../../foundation/app-error.ts';
+import type { Effect } from '../../../foundation/effect.ts';
 import { type ErrorNumber, errorNumber } from '../../../foundation/error-numbers.ts';
 import { ClusterError, type ErrorCode } from '../../../foundation/errors.ts';
 
@@ -14,6 +15,8 @@ export interface ProtocolError {
   readonly message: string;
   /** Tonearm's error code, for clients that read more than the number. */
   readonly code: ErrorCode | undefined;
+  /** Default: `unknown`. */
+  readonly effect?: Effect;
   /** The field of the request that is invalid. */
   readonly field?: string | undefined;
   /** The extra fields of an `AppError`, whose own code is then in `code`, or of an error that follows an applied mutation. */
@@ -56,16 +59,17 @@ export function describeError(error: unknown): ProtocolError {
     };
   }
   if (error instanceof AppError) {
-    const { message, code, field, status, details } = error;
+    const { message, code, effect, field, status, details } = error;
     const application = { status, ...(details && { details }) };
-    return { number: errorNumber.PROC_LUA, message, code, field, application };
+    return { number: errorNumber.PROC_LUA, message, code, effect, field, application };
   }
   const number = error.protocolNumber ?? numbers[error.code] ?? errorNumber.PROC_LUA;
-  const { message, code, field, details } = error;
+  const { message, code, effect, field, details } = error;
   return {
     number,
     message,
     code,
+    effect,
     field,
     ...(details?.['applied'] === true && { application: { details } }),
   };

@@ -176,8 +176,12 @@ export function writeError(out: MsgpackWriter, head: ErrorHead, error: ProtocolE
 }
 
 function writeStack(out: MsgpackWriter, error: ProtocolError): void {
-  const { code, field } = error;
-  const name = code === undefined ? {} : { name: code, ...(error.application as object) };
+  const { code, effect = 'unknown', field } = error;
+  const name = {
+    ...(code !== undefined && { name: code }),
+    effect,
+    ...(error.application as object),
+  };
   out.uint(key.ERROR);
   out.mapHeader(1);
   out.uint(0);

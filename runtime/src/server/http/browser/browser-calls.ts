@@ -11,15 +11,14 @@ import { parseBody } from '../../../contract/parsing/parse-body.ts';
 import { WAIT_FOR } from '../../../contract/wait-for.ts';
 import { isOwnError } from '../../../foundation/app-error.ts';
 import type { Clock } from '../../../foundation/clock.ts';
-import { ClusterError } from '../../../foundation/errors.ts';
+import { ClusterError, obstacleOf } from '../../../foundation/errors.ts';
 import { BROWSER_TIMEOUT_MS_MAX, isFresh } from '../../../functions/core/attempt-times.ts';
 import { readCallOptions } from '../../../functions/core/call-options.ts';
 import { turnSchema } from '../../../functions/core/messages.ts';
 import type { FunctionCall } from '../../../functions/router/function-call.ts';
 import type { FunctionRouter } from '../../../functions/router/function-router.ts';
-import { isWithheld } from '../../../functions/storage/access-guards.ts';
 import { requireKeyedQuery } from '../../../live/core/watch-rules.ts';
-import { isOverloaded, maySucceedSoon } from '../../../net/core/execution-proof.ts';
+import { maySucceedSoon } from '../../../net/core/execution-proof.ts';
 import { asClusterError } from '../../../net/internal-calls.ts';
 import type { BrowserApi } from '../../../roles/api/define-browser-api.ts';
 import type { Admit, Admitted } from './admission.ts';
@@ -171,10 +170,10 @@ function hashOf(...parts: readonly string[]): string {
  * browsers and proxies resend requests by themselves, so an unmarked copy of this attempt may have run.
  */
 function verdictOf(error: ClusterError, isMutation: boolean): Verdict {
-  if (isWithheld(error)) return 'final';
+  if (error.effect === 'applied') return 'final';
   if (isOwnError(error, 'OUTCOME_UNKNOWN') || maySucceedSoon(error))
     return isMutation ? 'unknown' : 'again';
   if (isOwnError(error, 'OUT_OF_ORDER')) return 'again';
-  // A call that was shed has not looked for a receipt, so it says nothing about earlier attempts.
-  return isOverloaded(error) ? 'refused' : 'final';
+  // A call that has met another obstacle has no receipt, so it says nothing about the other attempts.
+  return obstacleOf(error) === undefined ? 'final' : 'refused';
 }

@@ -68,7 +68,11 @@ export function addBrowserRoutes(app: FastifyInstance, options: BrowserRoutesOpt
 
   app.post('/watch', route, async (request, reply) => {
     const userOf = () => authenticate(api, request, clock);
-    const stream = await watches.open(userOf, request.body, (thrown) => describe(request, thrown));
+    // A watch only reads, so its failures need no effect.
+    const stream = await watches.open(userOf, request.body, (thrown) => ({
+      ...describe(request, thrown),
+      effect: undefined,
+    }));
     if (request.raw.socket.destroyed) stream.finish();
     reply.raw.once('close', () => stream.destroy());
     return reply.headers(STREAM_HEADERS).send(stream);

@@ -35,7 +35,7 @@ const PUBLIC_DETAILS = [
 
 /** `log` records the error, and returns the reference to its entry. */
 export function hideInternals(error: ClusterError, log: () => string): ClusterError {
-  const { code, field } = error;
+  const { code, effect, field } = error;
   const isOfRequest =
     OF_THE_REQUEST.has(code) && !isOfCallee(error) && !NAMES_A_SPACE.test(error.message);
   if (isOfRequest || error instanceof AppError) return error;
@@ -46,6 +46,7 @@ export function hideInternals(error: ClusterError, log: () => string): ClusterEr
   const message = code === 'SCHEMA_STALE' ? STALE : errorCatalog[code].message;
   return new ClusterError(code, {
     message: typeof reference === 'string' ? referenceMessage(message, reference) : message,
+    effect,
     ...(code === 'TUPLE_INVALID' && field !== undefined && { field }),
     ...(kept.length > 0 && { details }),
   });

@@ -14,6 +14,7 @@ export interface GraphqlResponse {
 }
 
 export function renderGraphqlError(error: ClusterError): GraphqlError {
-  const { message, ...rest } = renderError(error);
+  // A resolver may make several changes, so the effect of the one that failed would mislead.
+  const { message, effect: _effect, ...rest } = renderError(error);
   return { message, extensions: { ...rest, 'io.tarantool.errors.class_name': error.code } };
 }
