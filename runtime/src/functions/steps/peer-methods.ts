@@ -1,9 +1,10 @@
 /**
- * The calls that end locks. They do not go through `bucket.call`, which needs running roles, because a role can wait for a
- * schema change that waits for the locks. Each carries a batch.
+ * The calls that end locks, and those with which a `queryAll` pauses commits. The former do not go through `bucket.call`,
+ * which needs running roles, because a role can wait for a schema change that waits for the locks. Each carries a batch.
  */
 import { z } from 'zod';
 import { type PeerMethods, unchecked } from '../../net/peer-method.ts';
+import { markSchema, markVersionSchema, PAUSE_MS_MAX } from './core/marks.ts';
 import { type Cause, causeSchema } from './core/messages.ts';
 import type { Verdict } from './core/verdicts.ts';
 
@@ -21,6 +22,14 @@ const askSchema = z.object({
   holds: z.array(
     z.object({ bucketId, holdId: z.string(), attemptId: z.string(), homeBucket: bucketId }),
   ),
+});
+
+const resumeSchema = z.object({ replicaSetUuid: z.string(), readId: z.string() });
+
+const pauseSchema = resumeSchema.extend({
+  forMs: z.number().min(1).max(PAUSE_MS_MAX),
+  /** How long the read may wait for its turn, or null if another replica set has given it one. */
+  turnWaitMs: z.number().min(0).max(PAUSE_MS_MAX).nullable(),
 });
 
 /** Whether a hold has ended. An orphaned one is gone, but may have been lost instead of applied (see `losses.ts`). */
@@ -46,4 +55,7 @@ export const stepMethods = {
     input: z.object({ replicaSetUuid: z.string() }),
     output: z.number(),
   },
+  /** The reply is null if the read's turn has not come in time. */
+  pause: { name: 'steps.pause', input: pauseSchema, output: markSchema.nullable() },
+  resume: { name: 'steps.resume', input: resumeSchema, output: markVersionSchema },
 } satisfies PeerMethods;
