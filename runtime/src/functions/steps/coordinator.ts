@@ -49,6 +49,7 @@ import { Transcript } from './core/transcript.ts';
 import { errorWithoutStep, precedesCommit } from './core/verdicts.ts';
 import type { Deliveries } from './deliveries.ts';
 import { newId } from './losses.ts';
+import type { ReadMarks } from './read-marks.ts';
 import { SentStep } from './sent-step.ts';
 import { RUN_AGAIN, type StepCalls, type SuspendedCall } from './step-calls.ts';
 import type { LocatedCall } from './step-catalog.ts';
@@ -59,6 +60,7 @@ export interface CoordinatorOptions {
   readonly calls: StepCalls;
   readonly deliveries: Deliveries;
   readonly counters: StepCounters;
+  readonly marks: Pick<ReadMarks, 'pauses' | 'noteCommit'>;
 }
 
 /** What the calls that are being coordinated share. */
@@ -151,7 +153,7 @@ class CoordinatedCall<T> {
         const { need } = this.#attempt.transcript;
         if (need?.kind === 'step') await this.#send(need.call);
         else if (need?.kind === 'diverged') this.#diverged(need.divergence);
-        while (this.#isHomeLocked()) await this.#awaitHome();
+        while (this.#isHomeLocked() || this.#isPaused()) await this.#awaitHomeOrReads();
         ending = this.#runAgain();
       }
     } finally {
@@ -267,6 +269,16 @@ class CoordinatedCall<T> {
 
   #isHomeLocked(): boolean {
     return this.#host.storage().buckets.locks.has(this.#call.bucketId);
+  }
+
+  #isPaused(): boolean {
+    return this.#attempt.holds.size > 0 && this.#shared.marks.pauses.isPaused;
+  }
+
+  #awaitHomeOrReads(): Promise<void> {
+    if (this.#isHomeLocked()) return this.#awaitHome();
+    this.#requireTime('a queryAll has paused the commits of mutations across keys');
+    return this.#shared.marks.pauses.resumed(this.#leftMs());
   }
 
   async #awaitHome(): Promise<void> {
@@ -389,6 +401,7 @@ class CoordinatedCall<T> {
     const holds = [...this.#attempt.holds] as Decision['holds'];
     const decision = { bucketId, attemptId, holds, time: clock.wallMs(), fn };
     rows.replace(DECISION_SPACE, decisionTuple(decision));
+    this.#shared.marks.noteCommit();
     for (const cause of causes.values()) recordCause(rows, bucketId, cause);
     this.#attempt.decision = decision;
   }

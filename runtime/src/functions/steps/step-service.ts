@@ -7,6 +7,7 @@ import { Intents } from './intents.ts';
 import { answerLossTerm } from './losses.ts';
 import { Participant, type ParticipantOptions } from './participant.ts';
 import { stepMethods } from './peer-methods.ts';
+import { ReadMarks } from './read-marks.ts';
 import { Settlement } from './settlement.ts';
 import { StepCounters, type StepHost } from './step-host.ts';
 
@@ -17,6 +18,7 @@ export class StepService {
   readonly intents: Intents;
   readonly deliveries: Deliveries;
   readonly settlement: Settlement;
+  readonly marks: ReadMarks;
   readonly host: StepHost;
 
   constructor(options: Pick<ParticipantOptions, 'host' | 'calls' | 'runner' | 'jobs'>) {
@@ -24,11 +26,13 @@ export class StepService {
     const { counters } = this;
     const intents = new Intents(host, counters);
     const deliveries = new Deliveries(host, intents.settle);
-    const coordinator = new Coordinator({ host, calls, deliveries, counters });
+    const marks = new ReadMarks(host, intents);
+    const coordinator = new Coordinator({ host, calls, deliveries, counters, marks });
     const onOvertake = (bucketId: number): void => coordinator.overtaken(bucketId);
     const isRunning = (attemptId: string): boolean => coordinator.isRunning(attemptId);
     this.host = host;
     this.intents = intents;
+    this.marks = marks;
     this.deliveries = deliveries;
     this.coordinator = coordinator;
     this.participant = new Participant({ ...options, onOvertake });
@@ -40,6 +44,8 @@ export class StepService {
       serve(stepMethods.settle, this.intents.settle),
       serve(stepMethods.ask, this.settlement.answer),
       serve(stepMethods.lossTerm, (question) => answerLossTerm(this.host, question)),
+      serve(stepMethods.pause, this.marks.pause),
+      serve(stepMethods.resume, this.marks.resume),
     ]);
   }
 }
