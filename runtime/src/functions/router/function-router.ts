@@ -31,7 +31,7 @@ import type { ReceiptReleases } from './receipt-releases.ts';
 import { SpreadReads, type SpreadReadsOptions } from './spread-reads.ts';
 import type { StorageVersions } from './storage-versions.ts';
 
-export interface FunctionRouterOptions {
+export interface FunctionRouterOptions extends Pick<SpreadReadsOptions, 'capabilities'> {
   readonly router: KeyedServices['router'] & SpreadReadsOptions['router'];
   readonly releases: Pick<ReceiptReleases, 'add'>;
   readonly roles: () => Pick<RoleHost, 'definitions' | 'enabled'>;
@@ -81,15 +81,11 @@ export class FunctionRouter {
     const { router, releases, clock } = options;
     const idPrefix = options.random.uuid().replaceAll('-', '').slice(-20);
     let idCount = 0;
+    const newId = (): string => idPrefix + (idCount++).toString(36);
     this.#options = options;
     this.#budgets = options.budgets ?? new FunctionBudgets({ clock });
-    this.#spread = new SpreadReads(options);
-    this.#keyed = {
-      router,
-      releases,
-      clock,
-      newId: () => idPrefix + (idCount++).toString(36),
-    };
+    this.#spread = new SpreadReads({ ...options, newId });
+    this.#keyed = { router, releases, clock, newId };
   }
 
   find(role: string, name: string): AnyFunction | undefined {

@@ -2,6 +2,7 @@
  * The reads that may ask several instances: a `queryAll`, and a query that prefers followers. Each is repeated as a whole
  * for as long as it waits for matching code.
  */
+import type { Capabilities } from '../../contract/shared-capabilities.ts';
 import { isOwnError } from '../../foundation/app-error.ts';
 import { backoffMs } from '../../foundation/backoff.ts';
 import type { Clock } from '../../foundation/clock.ts';
@@ -13,7 +14,8 @@ import { encodeResult, readInput } from '../core/function-values.ts';
 import { type Part, partSchema, type QueryAllRequest } from '../core/messages.ts';
 import { isWaitForCode, waitForCode } from '../core/versions/other-version.ts';
 import { firstUnlike, isSameCode, originOf } from '../core/versions/part-origins.ts';
-import type { PlannedCall } from './call-plan.ts';
+import type { CallPlan, PlannedCall } from './call-plan.ts';
+import { ConsistentRead, type ConsistentReadOptions } from './consistent-read.ts';
 import { encodedInput } from './function-call.ts';
 import type { KeyedCall } from './keyed-call.ts';
 import { SlicedRead } from './sliced-read.ts';
@@ -21,10 +23,13 @@ import { SlicedRead } from './sliced-read.ts';
 export interface SpreadReadsOptions {
   readonly router: Pick<
     RouterService,
-    'call' | 'readReplica' | 'whole' | 'bucketCount' | 'ownerOf'
+    'call' | 'readReplica' | 'whole' | 'ask' | 'bucketCount' | 'ownerOf'
   >;
   readonly roles: () => Pick<RoleHost, 'definitions'>;
   readonly clock: Clock;
+  readonly newId: () => string;
+  /** Default: every instance runs this release. */
+  readonly capabilities?: Pick<Capabilities, 'isKnownToLack'>;
 }
 
 const RETRY = { firstMs: 5, maxMs: 200 };
@@ -32,6 +37,7 @@ const FOLLOWERS_FIRST = { preferReplica: true, balance: true } as const;
 
 export class SpreadReads {
   readonly #options: SpreadReadsOptions;
+  readonly #paces = new WeakMap<CallPlan, ConsistentReadOptions['pace']>();
 
   constructor(options: SpreadReadsOptions) {
     this.#options = options;
@@ -87,15 +93,25 @@ export class SpreadReads {
     request: QueryAllRequest,
     timeoutMs: number,
   ): Promise<readonly Part[]> {
-    const { router, clock } = this.#options;
+    const { router, clock, newId } = this.#options;
     const { definition, role, full } = plan;
     const route = { role, fn, timeoutMs, group };
     const choice = definition.preferReplica === true ? FOLLOWERS_FIRST : undefined;
     if (definition.sliced === true)
       return new SlicedRead({ router, clock, fn: full, route, request, choice }).parts();
+    if (choice === undefined) {
+      const pace = this.#paces.get(plan) ?? { readMs: 0 };
+      this.#paces.set(plan, pace);
+      const shared = { router, clock, newId, lacksMarks: this.#lacksMarks };
+      return new ConsistentRead({ ...shared, fn: full, route, request, pace }).parts();
+    }
     const replies = await router.whole.read({ ...route, args: [request] }, choice);
     return Array.from(replies.values(), (reply) => partSchema.parse(reply));
   }
+
+  /** An instance that has not reported its release yet must not turn the marks off, or a new cluster would read without them. */
+  readonly #lacksMarks = (): boolean =>
+    this.#options.capabilities?.isKnownToLack('consistent-reads') === true;
 
   #merge({ plan, timeoutMs }: PlannedCall, encoded: readonly Part[], input: unknown): Uint8Array {
     const { full: fn, definition } = plan;

@@ -37,6 +37,7 @@ import { requireTerms } from '../core/versions/other-version.ts';
 import { originOf } from '../core/versions/part-origins.ts';
 import { callFingerprintOf, describeRows } from '../describe-rows.ts';
 import { functionMethods } from '../peer-methods.ts';
+import { markedRequestSchema } from '../steps/core/marks.ts';
 import { stepName, stepRequestSchema } from '../steps/core/messages.ts';
 import { StepCalls } from '../steps/step-calls.ts';
 import { hasSteps } from '../steps/step-catalog.ts';
@@ -300,7 +301,14 @@ export class FunctionStorage {
   #startPart(served: Served, given: unknown, done: Completion<unknown>): void {
     const request = queryAllRequestSchema.parse(given);
     const plan = planOfCall(served, given, request, undefined);
-    this.#startRead((reader) => this.#readPart(plan, request, reader), undefined, done);
+    const { wantsMark, awaitedHolds } = markedRequestSchema.parse(given);
+    const read = (reader: MemoryTransaction): unknown => {
+      const mark = wantsMark === true ? this.steps?.marks.markIfNeeded(reader) : undefined;
+      if (mark !== undefined) return { mark };
+      if (awaitedHolds !== undefined) this.steps?.marks.requireApplied(awaitedHolds);
+      return this.#readPart(plan, request, reader);
+    };
+    this.#startRead(read, undefined, done);
   }
 
   #startRead(

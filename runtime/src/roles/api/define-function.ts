@@ -181,7 +181,7 @@ export function query<
 
 /**
  * Defines a function that reads on every replica set and merges the results. It sees each row exactly once, even while
- * buckets move.
+ * buckets move. Without `sliced` or `preferReplica`, it also sees all or nothing of each transaction across keys.
  */
 export function queryAll<
   Part extends Synchronous,
