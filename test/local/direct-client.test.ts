@@ -12,6 +12,7 @@ import { COOKIE, type LocalInstance } from '../support/clusters/local-instance.t
 import { shareCluster } from '../support/clusters/shared-cluster.ts';
 import { ignoring, waitUntil } from '../support/wait-until.ts';
 import type { raises as role } from './fixtures/raises-application.ts';
+import { consistentTotals } from './steps/consistent-totals.ts';
 import { readiness } from './steps/readiness.ts';
 import { serving } from './steps/serving-and-stopping.ts';
 import { stuckIntent } from './steps/stuck-intent.ts';
@@ -28,6 +29,7 @@ const shared = shareCluster({
 const DIRECT = { password: COOKIE, direct: true, directFunctions: true, timeoutMs: 20_000 };
 readiness(shared);
 stuckIntent(shared);
+consistentTotals(shared);
 serving(shared);
 
 async function whileFrozen<T>(

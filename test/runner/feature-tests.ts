@@ -72,6 +72,10 @@ export const FEATURE_TESTS: FeatureTests = {
     'test/local/documented-roles.test.ts',
     'across keys: a gift is never seen half done, and a donation is credited or refunded',
   ],
+  'A queryAll beside mutations across keys': [
+    'test/local/direct-client.test.ts',
+    'a queryAll sees each transfer between two replica sets whole',
+  ],
   'Globally unique values': [
     'test/local/documented-roles.test.ts',
     'unique values: an address has one owner, also while users race for it',

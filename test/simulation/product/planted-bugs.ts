@@ -26,6 +26,8 @@ const FINDINGS: Readonly<Record<keyof typeof bugs, RegExp>> = {
   'atomic: a step always waits for a lock': /Atomic: .*wait for each other/,
   'atomic: a rerun reuses results without comparing the calls': /Atomic: .*Money is not conserved/,
   'atomic: a keyed query reads past held writes': /Atomic: .*not serializable: .*look/,
+  'atomic: a queryAll reads without marks': /Atomic: A queryAll/,
+  'atomic: a queryAll does not notice commits': /Atomic: A queryAll/,
   'atomic: a restore ignores causes': /Atomic: A restore to .*(Money|A name|not serializable)/,
   'atomic: a decision expires': /Atomic: .*(Money|A name|not serializable)/,
 };

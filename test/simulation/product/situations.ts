@@ -48,6 +48,7 @@ export const SITUATIONS = [
   'a repeat is answered from its receipt after a move',
   'a deposed leader is asked for a key that its successor has changed',
   'a query races the apply of a committed mutation',
+  'a queryAll outlasts a fault',
   'a watcher is compared under load',
   'a watcher recovers after it was stale',
   'a restore is compared row by row',

@@ -4,6 +4,7 @@ import {
   type StepCall,
   Transcript,
 } from '../../../../runtime/src/functions/steps/core/transcript.ts';
+import { ReadMarks } from '../../../../runtime/src/functions/steps/read-marks.ts';
 import { decode } from '../../../../runtime/src/net/core/msgpack/decode.ts';
 import { BucketLocks } from '../../../../runtime/src/sharding/locks/bucket-locks.ts';
 import {
@@ -102,6 +103,12 @@ export const stepBugs = {
   'atomic: a rerun reuses results without comparing the calls': { plant: ignoreInputs },
   'atomic: a keyed query reads past held writes': {
     plant: () => wrap(LockTable.prototype, 'holdsKey', () => () => false),
+  },
+  'atomic: a queryAll reads without marks': {
+    plant: () => wrap(ReadMarks.prototype, 'markIfNeeded', () => () => undefined),
+  },
+  'atomic: a queryAll does not notice commits': {
+    plant: () => wrap(ReadMarks.prototype, 'noteCommit', () => () => undefined),
   },
   'atomic: a restore ignores causes': { plant: ignoreCauses },
   'atomic: a decision expires': { plant: expireDecisions },

@@ -11,6 +11,7 @@ import { bucketOf, isCommitted } from './commits.ts';
 import { isRead, type Order, type Seen, START } from './programs.ts';
 import type { bank } from './role.ts';
 import { type Books, nameOf, type Operation, textOf } from './serial.ts';
+import { Surveys } from './surveys.ts';
 
 interface Way {
   readonly isKeyed?: boolean;
@@ -46,11 +47,14 @@ const RUSH = { clients: 3, forMs: 45 };
 /** An order that takes this long has met a fault, so its steps may not be applied yet. */
 const SLOW_MS = 300;
 const REPEATS = 2;
+/** This share of the orders is followed by a `queryAll`, at some moment of the time that an order takes. */
+const SURVEYS = { share: 0.75, withinMs: 60 };
 
 export class Tellers {
   readonly sent: Sent[] = [];
   /** When transfers between replica sets were seen to commit. */
   readonly commitsMs: number[] = [];
+  readonly surveys: Surveys;
   /** What an accepted loss of writes has left of the promises about this round's keys. */
   promised: 'everything' | 'balanced books' | 'nothing' = 'everything';
   readonly #run: Run;
@@ -69,6 +73,7 @@ export class Tellers {
     this.#guard = guard;
     this.#random = run.time.random('bank');
     this.#prefix = `r${round}-`;
+    this.surveys = new Surveys(run, (books) => this.ownOf(books));
     this.#wallets = Array.from({ length: WALLETS }, (_, at) => this.#walletIn(at));
   }
 
@@ -162,6 +167,10 @@ export class Tellers {
     // A dead job would need a person, and nothing rejects a sweep.
     const isJob = order.kind === 'sweep' && random.chance(0.25);
     const isKeyed = !isRead(order) && random.chance(0.5);
+    if (random.chance(SURVEYS.share)) {
+      const [reader, delayMs] = [random.pick(callers), SURVEYS.withinMs * random.fraction()];
+      this.#loops.push(this.#guard(sleep(delayMs).then(() => this.#survey(reader))));
+    }
     const one = await this.#send(random.pick(callers), order, { isJob, isKeyed });
     if (one.outcome === 'unknown' && isKeyed) await this.#repeat(random.pick(callers), one);
     if (isRead(order) || (Date.now() - one.sentMs < SLOW_MS && random.chance(0.95))) return;
@@ -188,7 +197,7 @@ export class Tellers {
     return one;
   }
 
-  /** Races a query against the apply of a transfer. No client could learn of the commit in time, so this looks inside. */
+  /** Races both kinds of query against the apply of a transfer. No client could learn of the commit in time, so this looks inside. */
   async #pursue(one: Sent): Promise<void> {
     const { kind, wallets } = one.order;
     const direct = this.#callers.find(({ name }) => name === 'direct');
@@ -198,7 +207,15 @@ export class Tellers {
     this.commitsMs.push(Date.now());
     this.#run.reach('a query races the apply of a committed mutation');
     const look = this.#send(direct, this.#order('look', wallets.slice(1, 2)));
-    this.#loops.push(this.#guard(look));
+    this.#loops.push(this.#guard(look), this.#guard(this.#survey(direct)));
+  }
+
+  #survey(caller: Caller): Promise<void> {
+    const committed = this.sent.filter(({ order, ended }) => ended !== undefined && !isRead(order));
+    return this.surveys.take(
+      caller,
+      committed.map(({ order }) => order),
+    );
   }
 
   async #repeat(caller: Caller, one: Sent): Promise<void> {

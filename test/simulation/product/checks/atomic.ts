@@ -1,6 +1,6 @@
 /**
  * Atomic: mutations across keys conserve money, keep names unique, are serializable, take effect once, and leave no lock,
- * also in a restored cluster. Mode `eventual` rejects steps, so it runs without the bank.
+ * also in a restored cluster. Every `queryAll` sees each of them whole. Mode `eventual` rejects steps, so it runs without the bank.
  */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -130,6 +130,8 @@ export class Atomic implements Check {
     if (this.#rounds.length === 0 || lifecycle.shape.isStalled) return;
     const caller = await this.#caller();
     const rounds = this.#rounds.filter(({ promised }) => promised !== 'nothing');
+    for (const { surveys, promised } of rounds)
+      surveys.verify({ mayLackOrders: promised !== 'everything' });
     for (const round of this.#isRestored ? rounds : []) {
       assert.ok(
         await round.send(caller, 'audit'),
