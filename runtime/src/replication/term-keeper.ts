@@ -103,6 +103,12 @@ export class TermKeeper {
     return isOver ? this.#store.knownAcknowledged : this.#store.history.at(leader.acknowledged);
   }
 
+  /** The position that the first row of the leader's open transaction will have. */
+  get next(): Position {
+    const { term, sequence } = this.#store.applied;
+    return { term, sequence: sequence + 1 };
+  }
+
   /** The sequence number of the last WAL row that is known to be on all in-sync members. */
   get inSyncEnd(): number {
     const leader = this.#leader;

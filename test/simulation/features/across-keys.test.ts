@@ -8,6 +8,7 @@ import { READ_ONLY_SECTION, type RebalancerOverview } from '@tonearm/runtime/int
 import { defineRole } from '@tonearm/runtime/role';
 import { Intents } from '../../../runtime/src/functions/steps/intents.ts';
 import { Participant } from '../../../runtime/src/functions/steps/participant.ts';
+import { causeIn, causeKey, isBeyond } from '../../../runtime/src/jobs/core/causes.ts';
 import { bucketIdStrCrc32 } from '../../../runtime/src/sharding/core/bucket-id.ts';
 import { bodyOf } from '../../../runtime/src/testing/admin-request.ts';
 import { eventually, waitUntil } from '../../support/wait-until.ts';
@@ -136,8 +137,32 @@ describeSimulated('mutations across two replica sets', () => {
     assert.equal(await role().audit([...ALL, BOB]), 5 * START + 10);
     await settled();
     const [home, other] = await Promise.all(['a', 'b'].map((name) => cluster.leader(name)));
-    assert.equal(home?.inside?.functions.steps.counters.commits, 3);
+    // The transfer within one replica set was a single transaction.
+    assert.equal(home?.inside?.functions.steps.counters.commits, 2);
     assert.equal(other?.inside?.functions.steps.counters.locks, 3);
+  });
+
+  it('share one transaction on one replica set, which a restore cannot split', async () => {
+    const { inside } = await cluster.leader('a');
+    const { storage } = inside!.replicaSet!;
+    const { locks } = inside!.functions.steps.counters;
+    const before = storage.term.acknowledged;
+    await role().transfer({ from: ANN, to: AL, amount: 1 });
+    const after = storage.term.acknowledged;
+    assert.equal(inside!.functions.steps.counters.locks, locks);
+    for (const bucketId of [1, 2]) {
+      const key = causeKey(bucketId, [storage.replicaSetUuid, 0, 0]);
+      const cause = causeIn(await storage.read((rows) => rows.get('_receipt', key)))!;
+      assert.ok(isBeyond(cause, before.term, before.sequence));
+      assert.ok(!isBeyond(cause, after.term, after.sequence));
+    }
+  });
+
+  it('take effect once if a step on another replica set follows a shared one', async () => {
+    const paid = await role().scatter({ from: ANN, to: [AL, BOB, AL] });
+    assert.deepEqual(paid, [START + 1, START + 1, START + 2]);
+    assert.deepEqual(await balances(), [START - 3, START + 2, START + 1, START]);
+    await settled();
   });
 
   it('fail after three attempts whose calls differ', async () => {

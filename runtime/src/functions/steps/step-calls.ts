@@ -28,7 +28,7 @@ import type {
 import { asRoleError, isOfTheStorage } from '../storage/storage-errors.ts';
 import type { CallMeter } from '../transaction/call-meter.ts';
 import { HELD_BYTES_MAX, STEPS_MAX } from './core/limits.ts';
-import type { StepResult } from './core/messages.ts';
+import type { Cause, StepResult } from './core/messages.ts';
 import * as rules from './core/rules.ts';
 import { type StepCall, Transcript } from './core/transcript.ts';
 import { errorWithoutStep } from './core/verdicts.ts';
@@ -237,7 +237,7 @@ export class StepCalls implements RunHooks {
     return { plan, request, engine, meter, transcript: this.#ownTranscript(), host };
   }
 
-  /** Runs a step of the home bucket, or suspends the run. */
+  /** Runs a step in the mutation's transaction, or suspends the run. */
   #firstCall(run: Run, step: Step, { name, input }: StepCall): Returned {
     const { plan, request, meter, transcript, host } = run;
     const group = host.group();
@@ -251,8 +251,32 @@ export class StepCalls implements RunHooks {
     const call = { name, input, step, key, bucketId, awaitedUntil };
     if (bucketId === request.bucketId) return this.#runInline(run, call);
     if (!hasLockSpaces(run.engine)) throw meter.fail(lacksLockSpaces(host, plan.fn));
+    const cause = this.#mayShare(run, bucketId) ? host.openCause?.() : undefined;
+    if (cause !== undefined) return this.#share(run, call, cause);
     transcript.stopAt(call);
     throw meter.fail(this.#suspend(plan, transcript));
+  }
+
+  /**
+   * The buckets of one replica set share a WAL, so a step for a free one needs no intent. Once a mutation has sent a step,
+   * it sends all others too, because an unlocked bucket could change between its runs.
+   */
+  #mayShare({ host }: Run, bucketId: number): boolean {
+    if (this.#mode !== 'first run') return false;
+    const locks = host.locks();
+    const isHere = host.storage().buckets.isWritable(bucketId);
+    return isHere && locks.isFree(bucketId) && !locks.isClosed(bucketId);
+  }
+
+  /** Either bucket may move away. Its cause then keeps a restore from taking it without the other's half. */
+  #share(run: Run, call: LocatedCall, cause: Cause): Returned {
+    const { host, engine, request, transcript } = run;
+    transcript.share(call);
+    const returned = this.#runInline(run, call);
+    const [, heldBytes] = returned;
+    if (heldBytes > 0) host.recordCause(engine, call.bucketId, cause);
+    host.recordCause(engine, request.bucketId, cause);
+    return returned;
   }
 
   #suspend({ fn, rows }: RunPlan, transcript: Transcript<LocatedCall>): Suspension {

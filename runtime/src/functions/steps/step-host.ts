@@ -42,6 +42,11 @@ export interface StepHost {
   readonly hasReplicaSet: (uuid: string) => boolean;
   /** Returns a cause that covers every write that this replica set has acknowledged. */
   readonly ownCause: () => Cause;
+  /**
+   * Returns a cause that covers the open transaction, which the steps of this replica set may then share. Unit tests leave
+   * it out, so that a mutation runs as often as it would on several replica sets.
+   */
+  readonly openCause?: (() => Cause) | undefined;
   readonly recordCause: (rows: MemoryTransaction, bucketId: number, cause: Cause) => void;
   /**
    * Turns rehearsals on (see `core/transcript.ts`). It blocks until `Date.now()` has advanced, so only unit tests set it.

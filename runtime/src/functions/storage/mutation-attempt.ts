@@ -19,6 +19,7 @@ import type { StorageService } from '../../replication/storage-service.ts';
 import type { FailureLog } from '../../roles/failure-log.ts';
 import { isStreamSpace } from '../../storage/core/capture/stream-spaces.ts';
 import type { MemoryTransaction } from '../../storage/core/memory/memory-transaction.ts';
+import { RECEIPT_SPACE } from '../../storage/core/spaces/own-spaces.ts';
 import { isTooLate } from '../core/attempt-times.ts';
 import { isReferenceKey } from '../core/call-key.ts';
 import { errorOfOutcome, failure, type MutationRequest, type Outcome } from '../core/messages.ts';
@@ -296,14 +297,14 @@ function isOnlyAttempt(
 
 /**
  * Wraps `work` so that it throws `refusal` unless it reduces the total size of the rows. The change events that its
- * deletes produce do not count.
+ * deletes produce do not count, and neither do the causes that its steps record.
  */
 function ifShrinking(work: Work, refusal: ClusterError): Work {
   return (transaction) => {
     const rowBytes = (): number =>
       transaction
         .spaces()
-        .filter(({ name }) => !isStreamSpace(name))
+        .filter(({ name }) => !isStreamSpace(name) && name !== RECEIPT_SPACE)
         .reduce((sum, { name }) => sum + transaction.bytesOf(name, 0), 0);
     const before = rowBytes();
     const outcome = work(transaction);

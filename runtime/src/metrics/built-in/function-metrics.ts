@@ -65,7 +65,7 @@ export const functionMetrics: readonly BuiltInMetric[] = group('functions', [
   ),
   counter(
     'tonearm_step_attempts_total',
-    'Attempts of mutations that called a step in another bucket.',
+    'Attempts of mutations that sent a step to lock another bucket.',
     ({ steps }) => steps?.counters.attempts,
   ),
   counter(

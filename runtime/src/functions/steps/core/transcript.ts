@@ -47,6 +47,8 @@ export class Transcript<Call extends StepCall = StepCall> {
   readonly #answered: (readonly [StepCall, StepResult])[] = [];
   #rehearsed: StepCall[] | undefined;
   #used = 0;
+  /** The first step that the current run has run itself, although it belongs to another bucket. */
+  #firstShared: Call | undefined;
 
   /** The first run begins with this. */
   constructor(now: number, waitsMs: number, isRehearsal: boolean) {
@@ -64,7 +66,7 @@ export class Transcript<Call extends StepCall = StepCall> {
   beginRun(isRehearsal: boolean): void {
     if (isRehearsal) this.#rehearsed = [];
     this.isRehearsal = isRehearsal;
-    this.need = undefined;
+    this.need = this.#firstShared = undefined;
     this.isComplete = false;
     this.calls = this.heldBytes = this.#used = 0;
     for (const series of this.#generated.values()) series.used = 0;
@@ -106,9 +108,14 @@ export class Transcript<Call extends StepCall = StepCall> {
     return result;
   }
 
-  /** Ends the run at a call for another bucket that has no result. */
+  /** Notes that a step of another bucket runs in the mutation's own transaction. */
+  share(call: Call): void {
+    this.#firstShared ??= call;
+  }
+
+  /** Ends the run at a call for another bucket that has no result. The rollback undoes shared steps, so they are sent first. */
   stopAt(call: Call): void {
-    this.need = this.#needAt(call.name) ?? { kind: 'step', call };
+    this.need = this.#needAt(call.name) ?? { kind: 'step', call: this.#firstShared ?? call };
   }
 
   /** Ends a run that has returned, and returns how it differs from the rehearsal, if it does. */
