@@ -83,6 +83,11 @@ describeSimulated('a queryAll beside mutations across keys', () => {
     await cluster.stop();
   });
 
+  /** Makes the steps within replica set `a` lock their buckets, as they do when they find one busy. */
+  async function sendAllSteps({ mock }: TestContext): Promise<void> {
+    mock.property((await cluster.leader('a')).inside!.functions.steps.host, 'openCause', undefined);
+  }
+
   /** Transfers money and reads the total until `work` ends. Each loop rests for `restMs` between its calls. */
   async function underLoad(
     { readers, restMs }: { readonly readers: number; readonly restMs: number },
@@ -167,6 +172,7 @@ describeSimulated('a queryAll beside mutations across keys', () => {
   }
 
   it('reports an error of run only if it has not seen half of a transaction', async (context) => {
+    await sendAllSteps(context);
     const gate: PromiseWithResolvers<void> = Promise.withResolvers();
     const sent: string[] = [];
     delayParts(context, (set) => (sent.push(set), gate.promise));
@@ -182,6 +188,7 @@ describeSimulated('a queryAll beside mutations across keys', () => {
   });
 
   it('pauses nothing while it waits for an unavailable replica set', async (context) => {
+    await sendAllSteps(context);
     await role().transfer({ from: ANN, to: AL, amount: 1 });
     await Promise.all(cluster.replicaSet('b').map((one) => one.kill()));
     const pauses = countPauses(context);
