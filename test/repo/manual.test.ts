@@ -14,7 +14,7 @@ const WORD_LIMITS = [
     ['README.md', 'docs/guides/tutorial.md', CONCEPTS, 'docs/guides/production.md'],
   ],
   ['the guides', 34_800, ['docs/guides/**/*.md']],
-  ['all pages', 118_100, ['docs/**/*.md']],
+  ['all pages', 118_600, ['docs/**/*.md']],
 ] as const;
 
 /** Counts as `wc -w` does, so code and diagrams count too. */

@@ -32,6 +32,25 @@ describe("the rules of the runtime's spaces", () => {
     assert.equal(rulesOf('order').onMerge, 'data');
   });
 
+  it('give a receipt the memory reserve only if its transaction frees memory', async () => {
+    const memoryBytes = 32 * 2 ** 20;
+    const storage = await LockedEngine.open('memory', memoryBytes);
+    storage.now((rows) => {
+      rows.createSpace('_receipt', { format: [{ name: 'id', type: 'string' }] });
+      rows.createIndex('_receipt', { name: 'id', parts: ['id'] });
+      rows.insert('wallets', ['ann', 1, 0]);
+    });
+    const { budget } = storage.engine.memory;
+    budget.add(memoryBytes - budget.usedBytes);
+    const receipt = ['r'.repeat(1000)];
+    assert.throws(() => storage.now((rows) => rows.insert('_receipt', receipt)), { code: 'MEMORY_FULL' });
+    storage.now((rows) => {
+      rows.delete('wallets', ['ann']);
+      rows.insert('_receipt', receipt);
+    });
+    assert.deepEqual(storage.balances(), {});
+  });
+
   it('agree with the guide on what an erasure leaves', () => {
     const [, remains = ''] = read('../../docs/guides/erasing-a-person.md').split('## What remains');
     for (const [name, { remainsAs }] of Object.entries(OWN_SPACES))
