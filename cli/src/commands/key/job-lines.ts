@@ -25,7 +25,7 @@ export function jobLines(jobs: Jobs, isWithheld = false): readonly string[] {
     lines.push('Run `tonearm job list NAME` to see why they died.');
   if (unsearched.length > 0)
     lines.push(
-      `Dead jobs and jobs from other keys may be missing: ${unsearched.join(', ')} did not respond in time.`,
+      `Dead jobs and jobs from other keys may be missing: ${unsearched.join(', ')} did not respond in time, or had buckets in transit.`,
     );
   return lines;
 }

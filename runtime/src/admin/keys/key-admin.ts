@@ -36,7 +36,6 @@ import type { RouterService } from '../../sharding/router/router-service.ts';
 import { isOwnSpace } from '../../storage/core/spaces/own-spaces.ts';
 import { type Lineage, ownerIn, planOwnPast, replaySet } from './archived-key.ts';
 import { isNotApplied, isUnknown } from './call-outcomes.ts';
-import { type JobCount, totalsOf } from './core/key-jobs.ts';
 import { KeyReplay, type PastRows } from './core/key-replay.ts';
 import { type SpaceRows, toCopy } from './core/key-rows.ts';
 import { keyedSpace } from './core/keyed-space.ts';
@@ -56,6 +55,7 @@ import {
   type Some,
 } from './meanings.ts';
 import { type KeyPlace, keyMethods } from './peer-methods.ts';
+import { searchJobs } from './search-jobs.ts';
 
 interface Options {
   readonly router: RouterService;
@@ -305,30 +305,23 @@ export class KeyAdmin {
     );
   }
 
-  /** Asks every leader once, so that the outage of an unrelated replica set only leaves a gap, which the result names. */
-  async #findJobs({ group, bucketId, values }: Candidate): Promise<OtherJobs> {
-    const { router } = this.#options;
-    const wanted = { group, bucketId, values: encode(values), timeoutMs: JOBS_MS };
-    const counts: JobCount[] = [];
-    const unsearched: string[] = [];
-    await Promise.all(
-      this.#storages().map(async ({ uuid, group: askedGroup }) => {
-        try {
-          counts.push(
-            ...(await router.ask(uuid, keyMethods.jobs, { ...wanted, askedGroup }, JOBS_MS)),
-          );
-        } catch (error) {
-          if (!(error instanceof PeerError || error instanceof ClusterError)) throw error;
-          unsearched.push(router.nameOf(uuid));
-        }
-      }),
-    );
-    return {
-      deadJobs: totalsOf(counts, { isIncoming: false, isDead: true }),
-      incomingJobs: totalsOf(counts, { isIncoming: true, isDead: false }),
-      deadIncomingJobs: totalsOf(counts, { isIncoming: true, isDead: true }),
-      unsearched: unsearched.sort(),
+  #findJobs({ group, bucketId, values }: Candidate): Promise<OtherJobs> {
+    const { router, clock } = this.#options;
+    const wanted = {
+      group,
+      bucketId,
+      values: encode(values),
+      timeoutMs: JOBS_MS,
+      wantsCover: true,
     };
+    return searchJobs({
+      storages: this.#storages(),
+      bucketCount: (of) => router.bucketCount(of),
+      nameOf: (uuid) => router.nameOf(uuid),
+      ask: ({ uuid, group: askedGroup }) =>
+        router.ask(uuid, keyMethods.jobs, { ...wanted, askedGroup }, JOBS_MS),
+      pause: () => clock.sleep(RETRY_MS),
+    });
   }
 
   #measure({ key }: KeyRequest, candidates: readonly Candidate[]): Promise<Measured[]> {

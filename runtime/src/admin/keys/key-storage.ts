@@ -15,7 +15,7 @@ import { bucketRefusal } from '../../storage/core/buckets/bucket-refusal.ts';
 import type { RawVisitor, Reader, Transaction } from '../../storage/core/engine.ts';
 import type { MemoryTransaction } from '../../storage/core/memory/memory-transaction.ts';
 import { checkSchema } from './core/check-schema.ts';
-import { type JobCount, KeyJobs, totalsOf } from './core/key-jobs.ts';
+import { KeyJobs, totalsOf } from './core/key-jobs.ts';
 import {
   checksumOf,
   doneMigrations,
@@ -212,11 +212,12 @@ export class KeyStorage {
     askedGroup,
     values,
     timeoutMs,
+    wantsCover,
     ...place
-  }: PeerRequest<typeof keyMethods.jobs>): Promise<JobCount[]> {
+  }: PeerRequest<typeof keyMethods.jobs>): Promise<PeerReply<typeof keyMethods.jobs>> {
     const jobs = new KeyJobs({ ...place, values: decode(values) as Tuple }, askedGroup);
-    await this.#addAllJobs(jobs, timeoutMs);
-    return jobs.counts;
+    const searched = await this.#searchJobs(jobs, timeoutMs);
+    return wantsCover === true ? { counts: jobs.counts, ...searched } : jobs.counts;
   }
 
   async #findBlockingJobs({
@@ -236,12 +237,18 @@ export class KeyStorage {
         stored,
       );
     const jobs = new BlockingJobs({ ...place, values: decode(values) as Tuple }, askedGroup, scope);
+    const searched = await this.#searchJobs(jobs, timeoutMs);
+    return { count: jobs.count, first: jobs.first, ...searched };
+  }
+
+  async #searchJobs(
+    jobs: Pick<KeyJobs, 'add'>,
+    timeoutMs: number,
+  ): Promise<Pick<PeerReply<typeof keyMethods.blockingJobs>, 'hasJobs' | 'cover'>> {
     const { version, cover } = this.#storage.buckets;
     await this.#addAllJobs(jobs, timeoutMs);
     return this.#storage.read(
       (reader) => ({
-        count: jobs.count,
-        first: jobs.first,
         hasJobs: reader.space(JOB_SPACE) !== undefined,
         cover: this.#storage.buckets.version === version ? cover : null,
       }),

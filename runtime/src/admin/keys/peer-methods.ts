@@ -30,6 +30,17 @@ const jobSearchSchema = z.object({
   timeoutMs: z.number(),
 });
 
+const jobCountsSchema = z.array(
+  z.object({ name: z.string(), isIncoming: z.boolean(), isDead: z.boolean(), count: z.int() }),
+);
+
+const searched = {
+  /** Whether the replica set has the space for jobs. */
+  hasJobs: z.boolean(),
+  /** The buckets that were searched, or null if one has arrived or left meanwhile. */
+  cover: bucketCoverSchema.nullable(),
+};
+
 const bytesSchema = z.custom<Uint8Array>((value) => value instanceof Uint8Array);
 
 const cursorSchema = z.object({
@@ -77,10 +88,9 @@ export const keyMethods = {
   /** Every leader is asked, because a mutation job is stored with the key that has enqueued it. */
   jobs: {
     name: 'keys.jobs',
-    input: jobSearchSchema,
-    output: z.array(
-      z.object({ name: z.string(), isIncoming: z.boolean(), isDead: z.boolean(), count: z.int() }),
-    ),
+    /** Version 0.6.0 neither sends nor reads `wantsCover`, without which the reply has only the counts. */
+    input: jobSearchSchema.extend({ wantsCover: z.boolean().optional() }),
+    output: z.union([jobCountsSchema, z.object({ counts: jobCountsSchema, ...searched })]),
   },
   read: { name: 'keys.read', input: placeSchema, output: keyCopySchema },
   restore: {
@@ -99,10 +109,7 @@ export const keyMethods = {
     output: z.object({
       count: z.int(),
       first: z.array(z.object({ name: z.string(), state: z.string(), id: z.string() })),
-      /** Whether the replica set has the space for jobs. */
-      hasJobs: z.boolean(),
-      /** The buckets that were searched, or null if one has arrived or left meanwhile. */
-      cover: bucketCoverSchema.nullable(),
+      ...searched,
     }),
   },
   /** It has a name of its own, because version 0.6.0 would also delete the key's jobs and results of other spaces. */

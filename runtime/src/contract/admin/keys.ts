@@ -21,7 +21,7 @@ const otherJobsSchema = z.object({
   /** The pending mutation jobs that other keys have enqueued for this one. */
   incomingJobs: jobCountsSchema,
   deadIncomingJobs: jobCountsSchema,
-  /** The replica sets whose jobs are missing from these three lists. */
+  /** The replica sets whose jobs may be missing from these three lists, or be counted twice. */
   unsearched: z.array(z.string()),
 });
 export type OtherJobs = z.infer<typeof otherJobsSchema>;

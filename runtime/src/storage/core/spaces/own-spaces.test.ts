@@ -43,7 +43,9 @@ describe("the rules of the runtime's spaces", () => {
     const { budget } = storage.engine.memory;
     budget.add(memoryBytes - budget.usedBytes);
     const receipt = ['r'.repeat(1000)];
-    assert.throws(() => storage.now((rows) => rows.insert('_receipt', receipt)), { code: 'MEMORY_FULL' });
+    assert.throws(() => storage.now((rows) => rows.insert('_receipt', receipt)), {
+      code: 'MEMORY_FULL',
+    });
     storage.now((rows) => {
       rows.delete('wallets', ['ann']);
       rows.insert('_receipt', receipt);
