@@ -51,6 +51,16 @@ describe("the rules of the runtime's spaces", () => {
       rows.insert('_receipt', receipt);
     });
     assert.deepEqual(storage.balances(), {});
+
+    // The steps of a mutation may free memory elsewhere, but that counts only until the reserve is used up.
+    const commitSteps = (length: number): unknown =>
+      storage.now((rows) => {
+        rows.held.noteHeldElsewhere();
+        return rows.insert('_receipt', ['r'.repeat(length)]);
+      });
+    commitSteps(3000);
+    budget.add(memoryBytes / 4);
+    assert.throws(() => commitSteps(9000), { code: 'MEMORY_FULL' });
   });
 
   it('agree with the guide on what an erasure leaves', () => {
