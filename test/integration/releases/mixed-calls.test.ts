@@ -135,6 +135,15 @@ it('serves routed and direct clients beside the last release, through failovers 
     const waits = callAll(client, { waitFor: 'mutationJobs' });
     await Promise.all(waits.map((call) => assert.rejects(call, { code: 'JOB_OUTCOME_UNKNOWN' })));
   }
+  // Every third client is of the last release, and knows no effects.
+  for (const client of clients.filter((_, at) => at % 3 !== 2)) {
+    const waits = callAll(client, { waitFor: 'mutationJobs' });
+    await Promise.all(waits.map((call) => assert.rejects(call, { effect: 'applied' })));
+    for (let id = 1000; id < 1010; id++) {
+      const duplicate = client.space(tallies).insert({ id, value: 0 });
+      await assert.rejects(duplicate, { code: 'DUPLICATE_KEY', effect: 'none' });
+    }
+  }
   await cluster.weigh(1, 0);
   await cluster.holds(30, 0);
   await advance();

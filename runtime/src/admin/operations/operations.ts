@@ -17,7 +17,7 @@ import {
   operationNames,
 } from '../../contract/operations/table.ts';
 import { parseBody } from '../../contract/parsing/parse-body.ts';
-import { ClusterError, obstacleOf } from '../../foundation/errors.ts';
+import { ClusterError } from '../../foundation/errors.ts';
 import { afterOtherWrites, withEffect } from '../../net/core/effects.ts';
 import { asClusterError, errorOfRead } from '../../net/internal-calls.ts';
 import type { AdminClient } from '../../roles/api/admin-client.ts';
@@ -122,10 +122,12 @@ export class Operations {
       note = { ...note, ...more };
     };
     const audit = (): void => audited && this.#audit({ name, origin, given: audited, ...note });
+    const progress = { hasStarted: false };
     const execute: Run = async (given) => {
       audited = given;
       const services = { ...this.#services, admin: this.#services.admin.as(origin.caller) };
       const call = { ...origin, ...parse(declaration, given), skipAudit, noteAudit };
+      progress.hasStarted = true;
       const { grants } = origin.caller;
       const guard = GUARDS[name];
       if (grants === undefined || guard === undefined) return implementation(call, services);
@@ -141,8 +143,9 @@ export class Operations {
     } catch (error) {
       noteAudit({ outcome: asClusterError(error).code });
       audit();
-      const isRead = declaration.route.startsWith('GET ');
-      throw isRead ? withEffect(errorOfRead(error), 'none') : errorOfChange(name, error);
+      if (declaration.route.startsWith('GET ')) throw withEffect(errorOfRead(error), 'none');
+      // The error of one step says nothing about the earlier ones.
+      throw progress.hasStarted && declaration.isAtomic !== true ? afterOtherWrites(error) : error;
     }
   }
 
@@ -188,14 +191,4 @@ function requireText(field: string, value: unknown): string {
 /** An operation that changes something lists what the audit log records of it. */
 function changesState({ audit, right }: Declaration): boolean {
   return Array.isArray(audit) && right !== 'read';
-}
-
-/**
- * An operation checks its request before it changes anything. But it may take several steps, so an obstacle that one of
- * them has met says nothing about the earlier ones. A call of a mutation is one step.
- */
-function errorOfChange(name: OperationName, error: unknown): unknown {
-  return obstacleOf(error) === undefined || name === 'runFunction'
-    ? error
-    : afterOtherWrites(error);
 }

@@ -48,6 +48,7 @@ export const authOperations = {
   logIn: {
     summary: 'Start a session',
     route: 'POST /admin/auth/login',
+    isAtomic: true,
     right: 'public',
     grants: 'ignored',
     input: z.union([

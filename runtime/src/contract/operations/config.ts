@@ -52,6 +52,7 @@ export const configOperations = {
   replaceConfig: {
     summary: "Replace all of the application's sections",
     route: 'PUT /admin/config',
+    isAtomic: true,
     right: 'write',
     grants: 'denied',
     input: YAML,
@@ -62,6 +63,7 @@ export const configOperations = {
   patchConfig: {
     summary: 'Replace or remove some sections',
     route: 'PATCH /admin/config',
+    isAtomic: true,
     right: 'write',
     grants: 'denied',
     input: z.strictObject({
@@ -89,6 +91,7 @@ export const configOperations = {
   applyConfigFiles: {
     summary: 'Write or remove config files',
     route: 'POST /admin/config/files',
+    isAtomic: true,
     right: 'write',
     grants: 'denied',
     input: changeSchema.extend({
@@ -120,6 +123,7 @@ export const configOperations = {
   rollBackConfig: {
     summary: 'Restore the files of an earlier version',
     route: 'POST /admin/config/rollback',
+    isAtomic: true,
     right: 'write',
     grants: 'denied',
     input: changeSchema.extend({ version: z.int().min(1) }),

@@ -40,6 +40,8 @@ interface Common {
    * `RESERVED_PREFIX` does that too.
    */
   readonly yieldsToRoles?: true;
+  /** The operation makes at most one change, which is its last step, so the effect of its error is that of the whole call. */
+  readonly isAtomic?: true;
   /** The first release with this route, if the previous release lacks it. */
   readonly since?: `${number}.${number}.0`;
   readonly right: Right;

@@ -24,6 +24,7 @@ export const supportOperations = {
   runFunction: {
     summary: 'Run the query ROLE.FUNCTION, or with the write right a mutation',
     route: 'POST /admin/call/:function',
+    isAtomic: true,
     yieldsToRoles: true,
     right: 'read',
     grants: 'checked',
