@@ -2,6 +2,9 @@
 import type { InstanceStatus } from '@tonearm/runtime/internal/contract';
 import { CoordinatorLockKeeper } from '../../../runtime/src/failover/coordinator/coordinator-lock.ts';
 import { CoordinatorSession } from '../../../runtime/src/failover/coordinator/coordinator-session.ts';
+import { isOwnError } from '../../../runtime/src/foundation/app-error.ts';
+import { ClusterError } from '../../../runtime/src/foundation/errors.ts';
+import { KeyedCall } from '../../../runtime/src/functions/router/keyed-call.ts';
 import { Receipts } from '../../../runtime/src/functions/storage/receipts.ts';
 import { LeaderTerm } from '../../../runtime/src/replication/acknowledgement/leader-term.ts';
 import { ReplicaLog } from '../../../runtime/src/storage/wal/replica-log.ts';
@@ -166,6 +169,20 @@ export const bugs = {
   'consistent: a repeated idempotency key runs again': {
     plant: () => wrap(Receipts.prototype, 'find', () => () => undefined),
     script: 'sets=1 replicas=1; setting +3s; regain',
+  },
+  'consistent: an unanswered mutation reports no effect': {
+    plant: () =>
+      wrap(
+        KeyedCall.prototype,
+        'judge',
+        (judge) =>
+          function (this: KeyedCall, error, isLocal) {
+            const isUnanswered = this.mode === 'write' && isOwnError(error, 'OUTCOME_UNKNOWN');
+            return judge.call(this, isUnanswered ? new ClusterError('OVERLOADED') : error, isLocal);
+          },
+      ),
+    script:
+      'replicas=2; crash-leader 1s #1; reset-leader-connections 1s #2; reset-router-connections 1s #3',
   },
   'unattended: a dead process keeps its data directory locked': {
     plant: keepLocks,

@@ -15,6 +15,8 @@ const FINDINGS: Readonly<Record<keyof typeof bugs, RegExp>> = {
   'safe: a repeated mutation does not find its receipt':
     /wrong sum|A repeat changed|differs from the ledger|not linearizable/,
   'consistent: a repeated idempotency key runs again': /Consistent: A repeat changed list/,
+  'consistent: an unanswered mutation reports no effect':
+    /(Safe|Consistent): .*(differs from the ledger|the effect "none"|not linearizable)/,
   'unattended: a dead process keeps its data directory locked': /Unattended: .*does not recover/,
   'truthful: the operator misses what instances report':
     /Truthful: .*Degraded is not True, but etcd is down/,
