@@ -220,8 +220,21 @@ describe('a map write', () => {
     if (b !== undefined) b.fails = new ClusterError('DUPLICATE_KEY');
     await assert.rejects(world.write(), {
       code: 'PARTLY_DONE',
+      effect: 'partial',
       details: { done: ['a'], failed: ['b'] },
     });
+  });
+
+  it('has no effect only if it had none on any replica set', async () => {
+    for (const [effect, code] of [
+      ['none', 'DUPLICATE_KEY'],
+      ['unknown', 'PARTLY_DONE'],
+    ] as const) {
+      const world = new World({ a: [1, 2], b: [3, 4] });
+      world.sets['a']!.fails = new ClusterError('DUPLICATE_KEY');
+      world.sets['b']!.fails = new ClusterError('DUPLICATE_KEY', { effect });
+      await assert.rejects(world.write(), { code, effect });
+    }
   });
 });
 

@@ -8,8 +8,10 @@ import type { Naming } from '../../config/core/topology/names.ts';
 import { within } from '../../foundation/async/within.ts';
 import { backoffMs } from '../../foundation/backoff.ts';
 import type { Clock } from '../../foundation/clock.ts';
+import { effectOfAttempts } from '../../foundation/effect.ts';
 import { ClusterError, mayPassOnRetry } from '../../foundation/errors.ts';
-import { isNotExecuted, outcomeUnknown } from '../../net/core/execution-proof.ts';
+import { receivedFrom, withEffect } from '../../net/core/effects.ts';
+import { outcomeUnknown } from '../../net/core/execution-proof.ts';
 import type { PeerInput, PeerMethod, PeerReply } from '../../net/peer-method.ts';
 import { PeerError } from '../../net/peers.ts';
 import { isServerError } from '../../roles/core/describe-failure.ts';
@@ -191,7 +193,7 @@ function reasonOf(failure: unknown): ClusterError {
 }
 
 function failureOf(error: unknown): ClusterError {
-  if (error instanceof ClusterError) return error;
+  if (error instanceof ClusterError) return receivedFrom('rpc', error);
   if (error instanceof PeerError && error.kind === 'not-sent')
     return new ClusterError('NO_LEADER', { message: error.message, details: { executed: false } });
   return outcomeUnknown(error instanceof Error ? error : new Error(String(error)));
@@ -203,22 +205,26 @@ function partlyDone(
   { nameOf = String }: Naming,
 ): ClusterError {
   const errors = [...failures.values()];
-  // PARTLY_DONE warns that the function may have written on some replica sets. If none succeeded, the first error
-  // is more precise in three cases: it is the only error, the whole cluster is read-only, or every error proves that the
-  // function never ran.
+  const effect =
+    done.length > 0
+      ? 'partial'
+      : errors.map((error) => error.effect).reduce(effectOfAttempts, 'none');
+  // PARTLY_DONE warns that the function may have written on some replica sets. If none succeeded, the first error is more
+  // precise if it is the only one, if no replica set has written, or if all have refused for a reason that they share.
   const [first] = errors;
   if (first !== undefined && done.length === 0) {
     const isOne =
       errors.length === 1 ||
       errors.every(({ code }) => code === 'READ_ONLY') ||
-      errors.every((error) => isNotExecuted(error) || error.code === 'ROLE_FUNCTION_UNKNOWN');
-    if (isOne) return first;
+      errors.every((error) => error.effect === 'none' || error.code === 'ROLE_FUNCTION_UNKNOWN');
+    if (isOne) return withEffect(first, effect);
   }
   const reasons = [...failures].map(([uuid, { message }]) => `${nameOf(uuid)}: ${message}`);
   return new ClusterError('PARTLY_DONE', {
     message:
       `The function succeeded on ${done.length} replica sets and failed on ${failures.size}, ` +
       `where it may have written: ${reasons.join('; ')}`,
+    effect,
     details: { done, failed: [...failures.keys()] },
     cause: errors.find(isServerError),
   });

@@ -66,15 +66,13 @@ export function makeVshard(router: RouterService, group = DEFAULT_GROUP): Vshard
       traced(router.whole.read({ group, args, ...named(fn), timeoutMs: timeoutOf(options) })),
     mapCallrw: async (fn, args, options) =>
       traced(
-        router.wholeWrites
-          .write({
-            group,
-            args,
-            ...bucketsOf(options?.bucketIds),
-            ...named(fn),
-            timeoutMs: timeoutOf(options, MAP_WRITE_OPTIONS),
-          })
-          .catch(throwAsRpc),
+        router.wholeWrites.write({
+          group,
+          args,
+          ...bucketsOf(options?.bucketIds),
+          ...named(fn),
+          timeoutMs: timeoutOf(options, MAP_WRITE_OPTIONS),
+        }),
       ),
     route: (bucketId) => routes()?.ownerOf(bucketId),
     routeAll: () => routes()?.owners() ?? new Map<string, number>(),
