@@ -1,8 +1,9 @@
 /** Parses the two values that a `crud.*` function returns: a result, and an error or a list of row errors. */
 import { readMetadata } from '../crud/core/fields.ts';
 import { unflatten } from '../crud/core/flatten.ts';
+import { type Effect, isEffect } from '../foundation/effect.ts';
 import { ClusterError, type ErrorCode, isErrorCode } from '../foundation/errors.ts';
-import { withSentEffect } from '../net/core/effects.ts';
+import { effectOfRow, withSentEffect } from '../net/core/effects.ts';
 import type { Tuple, Value } from '../net/core/values/values.ts';
 import { BatchError } from '../roles/api/batch-error.ts';
 import type { CrudManyResult } from '../roles/api/crud.ts';
@@ -19,6 +20,7 @@ interface RowError {
   readonly kind: 'failed' | 'left-out' | 'taken-back';
   readonly code: ErrorCode;
   readonly message: string;
+  readonly effect: Effect;
 }
 
 interface ErrorMap {
@@ -80,6 +82,9 @@ function rowErrorsIn(returned: readonly Value[], given: readonly unknown[]): rea
     kind: error.kind ?? 'failed',
     code: codeOf(error),
     message: error.err ?? '',
+    effect: isEffect(error.effect)
+      ? error.effect
+      : effectOfRow({ kind: error.kind, code: codeOf(error) }),
   }));
 }
 

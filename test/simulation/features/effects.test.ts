@@ -222,6 +222,9 @@ describeSimulated('the effect of an error', () => {
       assert.deepEqual(await failureOf(rows.insertMany([taken])), ['DUPLICATE_KEY', 'none']);
       assert.deepEqual(await failureOf(rows.insertMany([taken, free])), ['PARTLY_DONE', 'partial']);
     }
+    const batch = { space: 'mark', objects: [{ id: 'taken-0' }] };
+    const { body } = await cluster.request('POST', '/crud/insert_object_many', batch);
+    assert.partialDeepStrictEqual(body, { errors: [{ code: 'DUPLICATE_KEY', effect: 'none' }] });
     const overHttp = post('/crud/insert_object', { space: 'mark', object: { id: 'taken-0' } });
     assert.deepEqual(await failureOf(overHttp), ['DUPLICATE_KEY', 'none']);
   });

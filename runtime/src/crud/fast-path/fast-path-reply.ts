@@ -1,6 +1,8 @@
 /** Reads a storage's replies to single-row requests. */
 import { errorNumber } from '../../foundation/error-numbers.ts';
-import { ClusterError, type ErrorCode, isErrorCode } from '../../foundation/errors.ts';
+import { ClusterError, isErrorCode, obstacleOf } from '../../foundation/errors.ts';
+import { withSentEffect } from '../../net/core/effects.ts';
+import { maySucceedSoon } from '../../net/core/execution-proof.ts';
 import { errorFieldsIn } from '../../net/core/iproto/error-fields.ts';
 import type { PeerReply } from '../../net/core/iproto/peer-frames.ts';
 import { ERROR_FLAG, key } from '../../net/core/iproto/protocol.ts';
@@ -15,7 +17,7 @@ import type { Value } from '../../net/core/values/values.ts';
 const COUNT_AT = 3;
 export const ROWS_AT = 7;
 
-/** The error numbers that leave the outcome of a write unknown. */
+/** The error numbers that leave the outcome of a write unknown. A reply need not have more than a number. */
 const unclear: ReadonlySet<number> = new Set([
   errorNumber.TIMEOUT,
   errorNumber.WAL_IO,
@@ -24,21 +26,6 @@ const unclear: ReadonlySet<number> = new Set([
 
 /** The error numbers that show that the instance is not the leader. */
 const leaderless: ReadonlySet<number> = new Set([errorNumber.READONLY, errorNumber.LOADING]);
-
-/** The error codes that are about the leader, the bucket, the schema or the connection, and not about the write. */
-const misdirected: ReadonlySet<ErrorCode> = new Set([
-  'NO_LEADER',
-  'NOT_LEADER',
-  'STALE_TERM',
-  'NOT_READY',
-  'STATE_FORBIDS',
-  'WRONG_BUCKET',
-  'BUCKET_MOVING',
-  'SCHEMA_MISSING',
-  'SCHEMA_STALE',
-  'UNAUTHORIZED',
-  'ROLE_UNKNOWN',
-]);
 
 /** Returns the number of rows in a reply, which must be a successful one. */
 export function rowCount({ bytes, bodyAt }: PeerReply): number {
@@ -68,20 +55,28 @@ export function reasonIn({ bytes, bodyAt }: PeerReply): string {
 export function refusalIn(reply: PeerReply, isWrite: boolean): ClusterError | undefined {
   const error = errorIn(reply);
   if (error === undefined) return undefined;
-  const isFinal = isWrite ? !misdirected.has(error.code) : error.code === 'OVERLOADED';
+  const isFinal = isWrite ? !isMisdirected(error) : error.code === 'OVERLOADED';
   return isFinal ? error : undefined;
+}
+
+/** Returns whether the error is about the leader, the bucket, the schema or the connection, and not about the write. */
+function isMisdirected(error: ClusterError): boolean {
+  if (error.effect !== 'none') return false;
+  if (maySucceedSoon(error) || obstacleOf(error) === 'instance') return true;
+  return error.code === 'SCHEMA_MISSING' || error.code === 'UNAUTHORIZED';
 }
 
 function errorIn({ code, bytes, bodyAt }: PeerReply): ClusterError | undefined {
   if ((code & ~ERROR_FLAG) === errorNumber.WRONG_SCHEMA_VERSION) return undefined;
   const body = decode(bytes, bodyAt) as Readonly<Record<string, Value>>;
-  const { name, field, details } = errorFieldsIn(body[key.ERROR]);
+  const { name, effect, field, details } = errorFieldsIn(body[key.ERROR]);
   if (typeof name !== 'string' || !isErrorCode(name)) return undefined;
-  return new ClusterError(name, {
+  const decoded = new ClusterError(name, {
     message: body[key.ERROR_24] as string,
     ...(typeof field === 'string' && { field }),
     ...(details != null && { details: details as Readonly<Record<string, Value>> }),
   });
+  return withSentEffect(decoded, effect);
 }
 
 export function isLeaderless({ code }: PeerReply): boolean {

@@ -1,7 +1,9 @@
 /** Converts results to the shapes of Tarantool's crud: `{ rows, metadata }`, and errors as maps. */
 
 import type { Turns } from '../../foundation/async/turns.ts';
+import type { Effect } from '../../foundation/effect.ts';
 import { ClusterError } from '../../foundation/errors.ts';
+import { effectOfRow } from '../../net/core/effects.ts';
 import { MsgpackWriter } from '../../net/core/msgpack/encode.ts';
 import { skip } from '../../net/core/msgpack/skip.ts';
 import { EncodedValue } from '../../net/core/values/encoded-value.ts';
@@ -109,9 +111,9 @@ function encodedRows(found: CrudRows, notNull: NotNullFields, count: number): En
 
 /** Builds an error with the fields that clients of Tarantool's crud read, plus our error code. */
 export function errorMap(errorClass: string, error: ClusterError): ErrorMap {
-  const { code, message, field, details } = error;
+  const { code, message, effect, field, details } = error;
   const own = details?.['class'];
-  return describe(typeof own === 'string' ? own : errorClass, { code, message, field });
+  return describe(typeof own === 'string' ? own : errorClass, { code, message, field }, effect);
 }
 
 /**
@@ -135,7 +137,7 @@ export function batchErrorMaps(
 function manyErrorMap(errorClass: string, error: ManyError): ErrorMap {
   const { at, row, tuple = asValue(row), kind } = error;
   const name = kind === 'failed' ? errorClass : 'NotPerformedError';
-  return { ...describe(name, error), at, kind, operation_data: tuple };
+  return { ...describe(name, error, effectOfRow(error)), at, kind, operation_data: tuple };
 }
 
 /**
@@ -154,6 +156,7 @@ function asValue(row: GivenRow): Value {
 function describe(
   className: string,
   { code, message, field }: Pick<ManyError, 'code' | 'message' | 'field'>,
+  effect: Effect,
 ): ErrorMap {
   return {
     class_name: className,
@@ -162,6 +165,7 @@ function describe(
     file: 'crud',
     line: 0,
     code,
+    effect,
     ...(field === undefined ? {} : { field }),
   };
 }

@@ -1,5 +1,6 @@
 /** Builds `context.crud` for roles, which works with rows as objects. */
 
+import { effectOfRow } from '../../net/core/effects.ts';
 import { BatchError } from '../../roles/api/batch-error.ts';
 import type {
   Crud,
@@ -33,6 +34,7 @@ export function crudContext({ rows, many, selects, whole }: CrudRouter): Crud {
       kind,
       code,
       message,
+      effect: effectOfRow({ kind, code }),
     }));
     const result = { rows: objectsOf(written) as readonly Row[], errors: encodedErrors };
     if (errors.length > 0) throw new BatchError(space, result, count > 0);

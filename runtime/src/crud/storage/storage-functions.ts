@@ -2,7 +2,7 @@
 
 import { Turns } from '../../foundation/async/turns.ts';
 import type { Clock } from '../../foundation/clock.ts';
-import { ClusterError, type ErrorCode } from '../../foundation/errors.ts';
+import { ClusterError, obstacleOf } from '../../foundation/errors.ts';
 import type { RoleFunction } from '../../roles/api/define-role.ts';
 import type { DeclaredSpace } from '../../roles/api/spaces/define-space.ts';
 import type { SpaceStorage } from '../../sharding/spaces/space-access.ts';
@@ -73,17 +73,7 @@ export function crudStorageFunctions({
   };
 }
 
-/**
- * The error codes that are returned to the router as safe to retry. Each storage function writes at most one
- * transaction, so an error with one of these codes proves that nothing was written.
- */
-const harmless: ReadonlySet<ErrorCode> = new Set([
-  'WRONG_BUCKET',
-  'BUCKET_MOVING',
-  'NO_LEADER',
-  'NOT_READY',
-]);
-
+/** Returns a misrouted request as a result, which the router retries. Each function writes at most one transaction. */
 function answering<Result>(
   work: (request: unknown) => Promise<Result | Stale>,
 ): (context: unknown, request?: unknown) => Promise<StorageAnswer<Result>> {
@@ -92,7 +82,8 @@ function answering<Result>(
       const result = await work(request);
       return isStale(result) ? result : { kind: 'done', result };
     } catch (error) {
-      if (error instanceof ClusterError && harmless.has(error.code)) return refused(error);
+      if (!(error instanceof ClusterError) || error.effect !== 'none') throw error;
+      if (obstacleOf(error) === 'routing') return refused(error);
       throw error;
     }
   };

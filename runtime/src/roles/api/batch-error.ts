@@ -2,7 +2,6 @@
 
 import { effectOfAttempts } from '../../foundation/effect.ts';
 import { ClusterError, type ErrorCode, isErrorCode } from '../../foundation/errors.ts';
-import { effectOfRow } from '../../net/core/effects.ts';
 import type { CrudManyResult, CrudRow } from './crud.ts';
 
 type RowErrors = CrudManyResult<unknown>['errors'];
@@ -25,7 +24,9 @@ export class BatchError extends ClusterError {
       : `No row of the batch for space "${space}" is known to be written`;
     super(isPartlyDone ? 'PARTLY_DONE' : codeOf(errors, first?.code), {
       message: `${failed}. The error's "errors" has the reason for each row. The first is: ${first?.message ?? ''}`,
-      effect: isPartlyDone ? 'partial' : errors.map(effectOfRow).reduce(effectOfAttempts, 'none'),
+      effect: isPartlyDone
+        ? 'partial'
+        : errors.map(({ effect }) => effect).reduce(effectOfAttempts, 'none'),
     });
     // The rows are not enumerable, so that logging the error does not log them.
     Object.defineProperties(this, { rows: { value: rows }, errors: { value: errors } });

@@ -2,6 +2,8 @@
  * The types of `context.crud`, which reads and writes sharded spaces from any instance. Rows are objects keyed by field
  * name.
  */
+
+import type { Effect } from '../../foundation/effect.ts';
 import type { Condition, ConditionOperator } from '../../storage/core/conditions.ts';
 import type { UpdateOperation } from '../../storage/core/engine.ts';
 
@@ -99,6 +101,8 @@ export interface CrudManyResult<Row, Given = unknown> {
     readonly kind: 'failed' | 'left-out' | 'taken-back';
     readonly code: string;
     readonly message: string;
+    /** It is `unknown` if the row may have been written after all, and otherwise `none`. */
+    readonly effect: Effect;
   }[];
 }
 

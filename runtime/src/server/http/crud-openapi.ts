@@ -4,6 +4,7 @@ import { z } from 'zod';
 import type { Json } from '../../contract/json.ts';
 import type { CrudFunction } from '../../crud/functions/crud-function.ts';
 import { integerStyles } from '../../crud/json/crud-json-values.ts';
+import { EFFECTS } from '../../foundation/effect.ts';
 
 const row = z.record(z.string(), z.unknown()).describe('Field values, keyed by field name.');
 const rows = z.strictObject({
@@ -26,6 +27,7 @@ const many = rows.omit({ index: true }).extend({
           ),
         code: z.string(),
         message: z.string(),
+        effect: z.enum(EFFECTS),
         field: z.string().nullable(),
       }),
     )
@@ -34,6 +36,7 @@ const many = rows.omit({ index: true }).extend({
 const error = z.looseObject({
   code: z.string(),
   message: z.string(),
+  effect: z.enum(EFFECTS).optional(),
   field: z.string().optional(),
 });
 

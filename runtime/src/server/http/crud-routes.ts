@@ -36,6 +36,7 @@ import { isBatchArgument } from '../../crud/router/encoded-arguments.ts';
 import type { ManyOutcome } from '../../crud/router/many-operations.ts';
 import type { Turns } from '../../foundation/async/turns.ts';
 import { ClusterError } from '../../foundation/errors.ts';
+import { effectOfRow } from '../../net/core/effects.ts';
 import { MsgpackReader } from '../../net/core/msgpack/decode.ts';
 import { exactTuple } from '../../net/core/msgpack/decode-exact.ts';
 import { DEEPEST } from '../../net/core/msgpack/skip.ts';
@@ -263,7 +264,14 @@ function* rowsAsJson({ rows, format }: CrudRows, integers: IntegerStyle): Genera
 
 function* errorsAsJson(errors: ManyOutcome['errors'], integers: IntegerStyle): Generator<Json> {
   for (const { row, kind, code, message, field = null } of errors)
-    yield { row: valueToJson(row as Value, integers), kind, code, message, field };
+    yield {
+      row: valueToJson(row as Value, integers),
+      kind,
+      code,
+      message,
+      effect: effectOfRow({ kind, code }),
+      field,
+    };
 }
 
 function rowsToJson(found: CrudRows, { integers, notNull }: JsonStyle): Json {

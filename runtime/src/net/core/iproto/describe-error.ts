@@ -15,7 +15,6 @@ export interface ProtocolError {
   readonly message: string;
   /** Tonearm's error code, for clients that read more than the number. */
   readonly code: ErrorCode | undefined;
-  /** Default: `unknown`. */
   readonly effect?: Effect;
   /** The field of the request that is invalid. */
   readonly field?: string | undefined;
@@ -56,6 +55,7 @@ export function describeError(error: unknown): ProtocolError {
       number: errorNumber.UNKNOWN,
       message: 'An unexpected error occurred; see the log of the instance.',
       code: 'INTERNAL',
+      effect: 'unknown',
     };
   }
   if (error instanceof AppError) {
@@ -82,5 +82,5 @@ export function describeError(error: unknown): ProtocolError {
 export function describeCallError(error: unknown): ProtocolError {
   if (error instanceof ClusterError) return describeError(error);
   const message = error instanceof Error ? error.message : String(error);
-  return { number: errorNumber.PROC_LUA, message, code: undefined };
+  return { number: errorNumber.PROC_LUA, message, code: undefined, effect: 'unknown' };
 }

@@ -176,10 +176,10 @@ export function writeError(out: MsgpackWriter, head: ErrorHead, error: ProtocolE
 }
 
 function writeStack(out: MsgpackWriter, error: ProtocolError): void {
-  const { code, effect = 'unknown', field } = error;
+  const { code, effect, field } = error;
   const name = {
     ...(code !== undefined && { name: code }),
-    effect,
+    ...(effect !== undefined && { effect }),
     ...(error.application as object),
   };
   out.uint(key.ERROR);
