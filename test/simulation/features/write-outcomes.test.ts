@@ -20,7 +20,6 @@ import {
 } from '@tonearm/runtime/role';
 import { z } from 'zod';
 import { Crud } from '../../../cli/src/transfer/crud.ts';
-import { ATTEMPTS_MS } from '../../../runtime/src/functions/steps/core/limits.ts';
 import { Intents } from '../../../runtime/src/functions/steps/intents.ts';
 import { ChunkStream } from '../../../runtime/src/sharding/buckets/chunk-stream.ts';
 import { bucketIdStrCrc32 } from '../../../runtime/src/sharding/core/bucket-id.ts';
@@ -226,8 +225,6 @@ const STATES: Readonly<Record<string, State>> = {
     async enter() {
       const unsettled = mock.method(Intents.prototype, 'apply', async () => false);
       await role().writeInStep({ id: keyOnA(), text: OLD, other: keyOnB() });
-      // The lock is then older than any that ends normally.
-      await sleep(ATTEMPTS_MS);
       return () => unsettled.mock.restore();
     },
   },

@@ -229,7 +229,9 @@ function notDone(answer: Refused | Stale, timeoutMs: number): ClusterError {
   const within = `Nothing was done within ${Math.round(timeoutMs)} ms`;
   if (answer.kind === 'refused') {
     const locked = answer.details?.['locked'] === true && { details: { locked: true } };
-    return new ClusterError(answer.code, { message: `${within}: ${answer.message}`, ...locked });
+    // A storage refuses a batch with WRONG_BUCKET in either case, because that is what routers of 0.6.0 retry.
+    const code = answer.details?.['isHere'] === true ? 'BUCKET_MOVING' : answer.code;
+    return new ClusterError(code, { message: `${within}: ${answer.message}`, ...locked });
   }
   const message = `${within}: the schema of the space is being changed. Try again.`;
   return new ClusterError('SCHEMA_STALE', { message });

@@ -196,7 +196,7 @@ export class StorageWrites {
         const tuple = change(transaction, space, one);
         if (tuple !== undefined) addRow(rows, space, tuple, request.fields);
       } catch (error) {
-        if (isElsewhere(error)) moved.push({ at, destination: error.details?.['destination'] });
+        if (isElsewhere(error)) moved.push(movedBy(at, error));
         else errors.push(failed(at, error));
       }
     }
@@ -290,6 +290,12 @@ function addRow(
 export interface Moved {
   readonly at: number;
   readonly destination: unknown;
+  /** Whether the bucket is still here, but moving or locked. */
+  readonly isHere: boolean;
+}
+
+function movedBy(at: number, { code, details }: ClusterError): Moved {
+  return { at, destination: details?.['destination'], isHere: code === 'BUCKET_MOVING' };
 }
 
 function isElsewhere(error: unknown): error is ClusterError {
@@ -299,8 +305,8 @@ function isElsewhere(error: unknown): error is ClusterError {
 
 function notHere(moved: readonly Moved[]): ClusterError {
   return new ClusterError('WRONG_BUCKET', {
-    message: `The buckets of ${moved.length} rows are not on this replica set, or are moving.`,
-    details: { moved },
+    message: `The buckets of ${moved.length} rows are moving, locked, or not on this replica set.`,
+    details: { moved, isHere: moved.every(({ isHere }) => isHere) },
   });
 }
 

@@ -30,6 +30,7 @@ import { RolledBack } from '../../net/core/execution-proof.ts';
 import type { SuspendedWrite } from '../../replication/access/suspension.ts';
 import { SHORT_WAIT_MS } from '../../sharding/locks/core/line-load.ts';
 import { noTurn } from '../../sharding/locks/core/lock-rules.ts';
+import { isWorthRepeating } from '../../sharding/router/core/call-timeout.ts';
 import type { RetryAdvice } from '../../sharding/router/core/retry-advice.ts';
 import {
   DECISION_SPACE,
@@ -119,6 +120,7 @@ class CoordinatedCall<T> {
   readonly #id: string;
   readonly #term: number;
   readonly #code: unknown;
+  readonly #allowedMs: number;
   readonly #untilMs: number;
   /** When the caller stops waiting. */
   readonly #callerUntilMs: number;
@@ -140,7 +142,8 @@ class CoordinatedCall<T> {
     // The router must learn of a rollback before it stops waiting, or the call's outcome would count as unknown.
     const waitsMs = Math.min(transcript.waitsMs, write.options.timeoutMs ?? Infinity);
     const nowMs = host.clock.monotonicMs();
-    this.#untilMs = nowMs + Math.min(ATTEMPTS_MS, TIMEOUT_SHARE * waitsMs);
+    this.#allowedMs = Math.min(ATTEMPTS_MS, TIMEOUT_SHARE * waitsMs);
+    this.#untilMs = nowMs + this.#allowedMs;
     this.#callerUntilMs = nowMs + Math.min(transcript.waitsMs, TIMEOUT_MS_MAX);
     this.#attempt = this.#newAttempt(transcript, rankingDeadline(call.deadline, transcript.now));
   }
@@ -235,8 +238,9 @@ class CoordinatedCall<T> {
     return this.#untilMs - this.#host.clock.monotonicMs();
   }
 
+  /** A step that is sent with next to no time would fail as if its storage did not respond. */
   #requireTime(why: string): void {
-    if (this.#leftMs() < 1) throw this.#retryIn(0, why);
+    if (!isWorthRepeating(this.#leftMs(), this.#allowedMs / 2)) throw this.#retryIn(0, why);
   }
 
   /** The code is one that every router retries. */
