@@ -17,6 +17,7 @@ import { z } from 'zod';
 import { interceptBucketCalls } from './support/bucket-calls.ts';
 import { type SimulatedCluster, startCluster } from './support/clusters.ts';
 import { describeSimulated } from './support/simulated-suite.ts';
+import { runTonearm } from './support/tonearm-command.ts';
 
 const marks = defineSpace({
   name: 'mark',
@@ -127,6 +128,12 @@ describeSimulated('the effect of an error', () => {
     throw Object.assign(new Error(), response.body);
   }
 
+  async function callWithCli(name: string, id: string): Promise<never> {
+    const call = ['call', `store/${name}`, JSON.stringify(id), '--wait-for', 'mutationJobs'];
+    const { problems } = await runTonearm(cluster, [...call, '--output', 'json'], cluster.password);
+    throw Object.assign(new Error(), JSON.parse(problems.trimEnd().split('\n').at(-1)!) as object);
+  }
+
   before(async () => {
     interceptBucketCalls(async ({ role, mode }, deliver) => {
       if (fault === undefined || role !== 'store' || mode !== 'write') return deliver();
@@ -176,8 +183,7 @@ describeSimulated('the effect of an error', () => {
       client: (name, id) => client.role<typeof store>('store')[name](id, options),
       connector: (name, id) => client.call(`store.${name}`, [id, { wait_for: options.waitFor }]),
       http: (name, id) => post(`/functions/store/${name}?waitFor=mutationJobs`, id),
-      cli: (name, id) =>
-        post(`/admin/call/store.${name}`, { input: JSON.stringify(id), ...options }),
+      cli: callWithCli,
       browser: (name, id) => browser[name](id, options),
     };
     for (const [caller, call] of Object.entries(callers)) {
