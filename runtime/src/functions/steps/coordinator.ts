@@ -316,7 +316,9 @@ class CoordinatedCall<T> {
     const { attemptId, holds, causes, transcript } = this.#attempt;
     const { name, bucketId, step } = call;
     const { fn } = this.#call;
-    this.#requireTime(`its steps have taken too long, up to ${name}`);
+    this.#requireTime(
+      `its steps up to ${name} have used up the ${Math.round(this.#allowedMs)} ms that all of them may take`,
+    );
     const request = this.#requestOf(call);
     if (holds.size === 0) counters.attempts++;
     running.add(attemptId);

@@ -13,14 +13,16 @@ type RowErrors = CrudManyResult<unknown>['errors'];
 export class BatchError extends ClusterError {
   /** The rows that were written. It is empty for `upsertMany`, which returns no rows. */
   declare readonly rows: readonly CrudRow[];
-  /** The rows that were not written, each with the reason. */
+  /** The rows that have failed, each with the reason. One whose `effect` is `unknown` may have been written. */
   declare readonly errors: RowErrors;
 
   /** `isPartlyDone` says that other rows of the batch were written. */
   constructor(space: string, { rows, errors }: CrudManyResult<unknown>, isPartlyDone: boolean) {
     const first = errors.find(({ kind }) => kind === 'failed') ?? errors[0];
+    const unknown = errors.filter(({ effect }) => effect === 'unknown').length;
+    const doubt = unknown === 0 ? '' : `, of which ${unknown} may have been written too`;
     const failed = isPartlyDone
-      ? `The batch for space "${space}" was written except for ${errors.length} of its rows`
+      ? `The batch for space "${space}" was written except for ${errors.length} of its rows${doubt}`
       : `No row of the batch for space "${space}" is known to be written`;
     super(isPartlyDone ? 'PARTLY_DONE' : codeOf(errors, first?.code), {
       message: `${failed}. The error's "errors" has the reason for each row. The first is: ${first?.message ?? ''}`,
