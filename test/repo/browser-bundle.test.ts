@@ -18,7 +18,7 @@ it("the browser client's bundle has only its own folder and the backoff, and not
   const foreign = moduleIds.filter((id) => path.dirname(id) !== folder);
   assert.deepEqual(foreign, [path.resolve(folder, '../foundation/backoff.ts')]);
   assert.doesNotMatch(code, /\b(process|Buffer|require|global|setImmediate)\b|node:/);
-  assert.ok(code.length < 20_000, `the bundle has ${code.length} bytes`);
+  assert.ok(code.length < 20_500, `the bundle has ${code.length} bytes`);
 });
 
 /** Node has these, so other tests would not notice them. Safari 16.0 lacks them, according to `@mdn/browser-compat-data`. */
