@@ -11,6 +11,7 @@ import {
   mutation,
   mutationJob,
   query,
+  queryAll,
   type RoleContext,
 } from '@tonearm/runtime/role';
 import { z } from 'zod';
@@ -56,6 +57,12 @@ const functions = {
     run(tx, id) {
       tx(marks).insert({ id });
       tx.enqueue(doomed, id);
+    },
+  }),
+  survey: queryAll({
+    run: () => 0,
+    merge() {
+      throw POOR;
     },
   }),
   peek: query({
@@ -214,6 +221,7 @@ describeSimulated('the effect of an error', () => {
 
   it('is none for a read', async () => {
     assert.deepEqual(await failureOf(router.call(store).peek('a')), ['POOR', 'none']);
+    assert.deepEqual(await failureOf(router.call(store).survey()), ['POOR', 'none']);
     assert.deepEqual(await failureOf(router.vshard.callro(1, 'scripts.refuse', [])), [
       'POOR',
       'none',

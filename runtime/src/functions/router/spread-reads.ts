@@ -6,6 +6,7 @@ import type { Capabilities } from '../../contract/shared-capabilities.ts';
 import { isOwnError } from '../../foundation/app-error.ts';
 import { backoffMs } from '../../foundation/backoff.ts';
 import type { Clock } from '../../foundation/clock.ts';
+import { withEffect } from '../../net/core/effects.ts';
 import { decode } from '../../net/core/msgpack/decode.ts';
 import type { RoleHost } from '../../roles/role-host.ts';
 import { isWorthRepeating } from '../../sharding/router/core/call-timeout.ts';
@@ -62,7 +63,9 @@ export class SpreadReads {
     plan.addTermsIfAsked(request, planned.timeoutMs);
     return this.#repeating(planned, request, async (timeoutMs) =>
       this.#merge(planned, await this.#readParts(planned, request, timeoutMs), parsed),
-    );
+    ).catch((error: unknown) => {
+      throw withEffect(error, 'none');
+    });
   }
 
   async #repeating<T>(
