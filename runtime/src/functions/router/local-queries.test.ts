@@ -51,7 +51,10 @@ describe('a query that fails locally', () => {
   });
 
   it('is not repeated after its own error, or after its timeout', async () => {
-    const [own, late] = [new ClusterError('ROLE_FAILED', { effect: 'none' }), new ClusterError('NO_LEADER')];
+    const [own, late] = [
+      new ClusterError('ROLE_FAILED', { effect: 'none' }),
+      new ClusterError('NO_LEADER'),
+    ];
     assert.deepEqual(await failLocally(own, 300), { outcome: own, routedMs: [] });
     assert.deepEqual(await failLocally(late, 1000), { outcome: late, routedMs: [] });
   });
