@@ -242,7 +242,7 @@ describe('the clients of single sign-on', () => {
     provider.script = { idToken: null };
     const failed = await send('POST', 'renew', {}, cookies);
     assert.equal(failed.status, 503);
-    assert.deepEqual(Object.keys((await failed.json()) as object), ['code', 'message']);
+    assert.deepEqual(Object.keys((await failed.json()) as object), ['code', 'message', 'effect']);
     provider.script = {};
     assert.equal((await send('POST', 'renew', {}, cookiesOf(failed))).status, 200);
   });

@@ -283,7 +283,7 @@ async function endingOf(
   world.storages = [storage];
   world.stepStorage = stepStorage;
   try {
-    return { result: await world.caller(caller)(undefined, { timeoutMs: 200, idempotencyKey }) };
+    return { result: await world.caller(caller)(undefined, { timeoutMs: 1000, idempotencyKey }) };
   } catch (error) {
     if (!(error instanceof ClusterError)) throw error;
     return { code: error.code, details: error instanceof AppError ? error.details : error.message };

@@ -91,16 +91,26 @@ export class World {
   ): (input?: unknown, options?: object) => Promise<unknown> {
     const [role, clock] = [roleOf(version), this.#clock];
     const bucketCount = this.#stepHostOf === undefined ? 1 : BUCKET_COUNT;
+    const setAt = (at: number): string => (this.#stepHostOf === undefined ? String(at) : 'set');
+    const part = async (f: Version, at: number, call: BucketCall): Promise<[string, unknown]> => [
+      setAt(at),
+      await this.#serve(f, call),
+    ];
     const router = {
       ...oneLeaderRouter(clock, (call) => this.#serve(this.storages[0], call), { bucketCount }),
       owners: () => this.storages.map((_, at) => String(at)),
       whole: {
         read: async (call: BucketCall) =>
-          new Map((await Promise.all(this.storages.map((f) => this.#serve(f, call)))).entries()),
+          new Map(await Promise.all(this.storages.map((f, at) => part(f, at, call)))),
       },
       ask: (set: string, method: PeerMethod, body: unknown) => {
         this.asked.push(method.name);
-        return callOwn(this.#storageOf(this.storages[Number(set)])[0].handlers(), method, body);
+        const [storage] = this.#storageOf(this.storages[set === 'set' ? 0 : Number(set)]);
+        return callOwn(
+          new Map([...storage.handlers(), ...(storage.steps?.handlers() ?? [])]),
+          method,
+          body,
+        );
       },
     } as never;
     const functions = new FunctionRouter({
