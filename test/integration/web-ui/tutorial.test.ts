@@ -175,10 +175,12 @@ describe('the tutorial in the Web UI', { skip: !prepareBrowser() && 'needs chrom
     await tab.sees('Leader', row('s1-master'));
     await tab.page.keyboard.press('/');
     await tab.page.keyboard.type('is:follower !s2');
-    await row('s2-replica').waitFor({ state: 'detached' });
-    assert.deepEqual(await tab.page.getByRole('table').getByRole('link').allInnerTexts(), [
-      's1-replica',
-    ]);
+    // The list may still show what an earlier keystroke has left.
+    const listed = tab.page.getByRole('table').getByRole('link');
+    await waitUntil(
+      'only s1-replica is listed',
+      async () => (await listed.allInnerTexts()).join() === 's1-replica',
+    );
     await tab.follow('s1-replica');
     await tab.page.reload();
     await tab.sees('Stored buckets', tab.dialog);
@@ -213,7 +215,7 @@ describe('the tutorial in the Web UI', { skip: !prepareBrowser() && 'needs chrom
       'the map follows',
       async () => (await tab.page.getByTitle(/: s-2$/).count()) >= 238,
     );
-    assert.equal(await tab.page.getByRole('progressbar').count(), 0);
+    await tab.page.getByRole('progressbar').waitFor({ state: 'detached' });
     await tab.assertFitsPhone();
   });
 
@@ -235,12 +237,10 @@ describe('the tutorial in the Web UI', { skip: !prepareBrowser() && 'needs chrom
   step('shows a config error at its line, completes keys, applies and rolls back', async () => {
     await createFile(STORAGE_FILE, '# Limits\n\nmaxSalary: many\n');
     await tab.sees('Line 3 maxSalary: Expected integer, found string.', problems());
-    assert.equal(
-      await tab.page
-        .locator('.cm-lintRange-error')
-        .allInnerTexts()
-        .then((parts) => parts.join('')),
-      'maxSalary: many',
+    const underlined = tab.page.locator('.cm-lintRange-error');
+    await waitUntil(
+      'the line is underlined',
+      async () => (await underlined.allInnerTexts()).join('') === 'maxSalary: many',
     );
     await tab.audit('config', ['light', 'dark']);
     await tab.assertFitsPhone();
