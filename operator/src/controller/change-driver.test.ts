@@ -131,6 +131,7 @@ function requestFor(sections: Readonly<Record<string, never>> = {}): ChangeReque
         { uuid: B, name: 'b', address: 'b:1' },
       ],
       missing: [],
+      locks: [],
       message: 'test',
     },
   };
@@ -220,6 +221,18 @@ describe('ChangeDriver', () => {
     assert.deepEqual(await drive(world), { kind: 'committed', wish: 'wish' });
     assert.deepEqual([...world.instances.decisions.values()], ['aborted', 'committed']);
     assert.deepEqual(versions(world), [1, 1]);
+  });
+
+  it('ends its backoff as soon as the lock that blocked a change is released', async () => {
+    const world = build();
+    const request = requestFor();
+    const driveBeside = async (...locks: string[]): Promise<string> =>
+      (await drive(world, { ...request, action: { ...request.action, locks } })).kind;
+    world.instances.refusal = { code: 'CONFIG_LOCKED', message: 'Another change is prepared.' };
+    assert.equal(await driveBeside('another'), 'aborted');
+    world.instances.refusal = undefined;
+    assert.equal(await driveBeside('another'), 'aborted');
+    assert.equal(await driveBeside(), 'committed');
   });
 
   it('locks no instance while one is unresponsive and there is no state provider', async () => {

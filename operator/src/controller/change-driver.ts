@@ -50,6 +50,8 @@ interface Remembered {
   readonly wish: string;
   readonly aborts: number;
   readonly notBeforeMs: number;
+  /** The config locks at the time of the attempt. Once one of them is released, the backoff has lost its reason. */
+  readonly locks: readonly string[];
 }
 
 /** The operator's name as coordinator of a two-phase commit. It is the same across restarts and operator replicas. */
@@ -116,10 +118,11 @@ export class ChangeDriver {
 
   async drive(request: ChangeRequest, signal: AbortSignal): Promise<LastChange> {
     const { clock, logger } = this.#options;
-    const { wish } = request.action;
+    const { wish, locks } = request.action;
     const known = this.#remembered.get(request.key);
     const before = known?.wish === wish ? known : undefined;
-    if (before !== undefined && clock.monotonicMs() < before.notBeforeMs) return before.outcome;
+    const isUnchanged = before?.locks.every((lock) => locks.includes(lock)) === true;
+    if (isUnchanged && clock.monotonicMs() < before.notBeforeMs) return before.outcome;
     const outcome = await this.#attempt(request, signal);
     const aborts = outcome.kind === 'aborted' ? (before?.aborts ?? 0) + 1 : 0;
     const delayMs = backoffMs(RETRY, aborts);
@@ -127,6 +130,7 @@ export class ChangeDriver {
       outcome,
       wish,
       aborts,
+      locks,
       notBeforeMs: clock.monotonicMs() + (outcome.kind === 'aborted' ? delayMs : 0),
     });
     if (outcome.kind === 'committed') this.#refused.delete(request.key);

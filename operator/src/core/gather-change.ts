@@ -134,6 +134,7 @@ function drive(
     sections,
     targets: targetsOf(snapshot),
     missing: missingOf(snapshot),
+    locks: [...new Set(snapshot.instances.flatMap((one) => statusOf(one)?.preparedChangeId ?? []))],
     message,
   };
   return [act([action], 'ChangingConfig', message), ...explainDelay(snapshot, wish)];

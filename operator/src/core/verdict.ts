@@ -223,6 +223,8 @@ export interface ChangeAction {
   readonly targets: readonly ChangeTarget[];
   /** The UUIDs of instances that are known to be down. The change may commit without them. */
   readonly missing: readonly string[];
+  /** The IDs of the prepared changes that lock an instance's config now. */
+  readonly locks: readonly string[];
   readonly message: string;
 }
 

@@ -8,7 +8,7 @@ const evict = act([{ kind: 'evict-pod', ...pod }], 'RollingUpdate', '');
 const replace = act([{ kind: 'delete-pod', ...pod }], 'RollingUpdate', '');
 const release = act([{ kind: 'delete-pod', ...pod, isForced: true }], 'RollingUpdate', '');
 const commit = act(
-  [{ kind: 'change', wish: '', sections: {}, targets: [], missing: [], message: '' }],
+  [{ kind: 'change', wish: '', sections: {}, targets: [], missing: [], locks: [], message: '' }],
   'RollingUpdate',
   '',
 );
