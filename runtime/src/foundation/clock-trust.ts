@@ -15,7 +15,7 @@ export interface ClockTrust {
   /** True while receipts may outlive their time, so that they need more room. */
   readonly keepsReceiptsLonger: boolean;
   /**
-   * Returns the time that a task may go by, or undefined while it must wait. After a tie has ended with a step ahead,
+   * Returns the time that a task may go by, or undefined while it must wait. After a step ahead of the agreed time,
    * receipts go by the former time for at least `lifetimeMs`, so that those from before the step last as long as promised.
    */
   timeFor(task: TimedTask, lifetimeMs?: number): number | undefined;

@@ -220,6 +220,15 @@ describe('the time of a cluster', () => {
     assert.equal(lagOfKeys(), 0);
   });
 
+  it('also keeps them when the time steps ahead without a tie', async (test) => {
+    const cluster = await start(test, 'abc', Array(3).fill(-3_600_000));
+    cluster.errors.fill(0);
+    await cluster.after(3000);
+    assert.deepEqual(errorsOf(cluster, 'receipts'), [-3600, -3600, -3600]);
+    await cluster.after(60_000);
+    assert.deepEqual(errorsOf(cluster, 'receipts'), [0, 0, 0]);
+  });
+
   it('resumes without peers after the delay that it announces', async (test) => {
     const { errors, after, issue } = await start(test, 'a');
     errors[0] = YEAR_MS;

@@ -80,7 +80,7 @@ export class ClusterTime implements ClockTrust {
   #readings: ReadonlyMap<string, ClockReading> = new Map();
   #isForced = false;
   #ruledOut = 0;
-  /** The last step ahead that a tie has caused. */
+  /** The last step ahead of the agreed time. */
   #step: { readonly byMs: number; readonly atMs: number } | undefined;
   #isQuestioned = false;
   #isLogged = false;
@@ -265,8 +265,7 @@ export class ClusterTime implements ClockTrust {
     const stepMs = Math.round((offsetMs ?? machineMs) - usedMs);
     // Readings scatter, and the time must not move back and forth with them.
     const isSame = Math.abs(stepMs) <= ROUND_MS;
-    if (this.#rivals.length > 0 && stepMs > CLOCK_DELTA_MAX_MS)
-      this.#step = { byMs: stepMs, atMs: this.clock.monotonicMs() };
+    if (stepMs > CLOCK_DELTA_MAX_MS) this.#step = { byMs: stepMs, atMs: this.clock.monotonicMs() };
     this.clock.use(isSame && offsetMs !== undefined ? usedMs : offsetMs);
     this.#isKnown = isKnown;
     this.#rivals = rivals;

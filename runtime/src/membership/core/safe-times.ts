@@ -24,7 +24,7 @@ export interface TimeStanding {
   /** False while the machine's clock is in doubt. */
   readonly isTrusted: boolean;
   readonly tie: Tie | undefined;
-  /** How far the agreed time has moved ahead because of a tie a short while ago (see `STEP_HOLD_MS`), or 0. */
+  /** How far the agreed time has moved ahead a short while ago (see `STEP_HOLD_MS`), or 0. */
   readonly stepMs: number;
 }
 
