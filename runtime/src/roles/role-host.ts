@@ -9,6 +9,7 @@
 import type { FastifyPluginAsync } from 'fastify';
 import type { z } from 'zod';
 import { scrubError, scrubSecrets } from '../config/core/secret-sections.ts';
+import { kindOf } from '../contract/call-kinds.ts';
 import type { Sections } from '../contract/cluster-config.ts';
 import type { RaisedIssue } from '../contract/issues/issue-codes.ts';
 import { resolveRole } from '../contract/role-aliases.ts';
@@ -298,7 +299,7 @@ export class RoleHost {
     const named: RoleFunction = (own, ...args) => runNamed(name, () => entry(own, ...args));
     const call = measureRpc(isRpc ? named : entry, counters, this.#options.clock);
     const restate = (error: unknown): unknown => this.#restated(`${role}.${fn}`, error);
-    if (!isRpc && (mode === 'write' || /^(guarded\.)?query\./.test(fn)))
+    if (!isRpc && (mode === 'write' || kindOf({ role, fn }) === 'query'))
       return { call: restating(call, restate), context, start: starter(entry, context, restate) };
     const writing: RoleFunction = (own, ...args) => runAsWriteCall(() => call(own, ...args));
     if (mode === 'write') return { call: restating(writing, restate), context };

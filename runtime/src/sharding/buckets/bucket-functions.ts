@@ -6,6 +6,7 @@
  * rows, its result is discarded and the router calls the bucket's new owner.
  */
 
+import { kindOf } from '../../contract/call-kinds.ts';
 import { type Completion, completeWith } from '../../foundation/async/completion.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import {
@@ -22,7 +23,6 @@ import type { MapResponse } from '../../storage/core/buckets/bucket-cover.ts';
 import { bucketRefusal } from '../../storage/core/buckets/bucket-refusal.ts';
 import { isLockRefusal } from '../../storage/core/buckets/lock-spaces.ts';
 import type { MemoryTransaction } from '../../storage/core/memory/memory-transaction.ts';
-import { kindOf } from '../core/call-kinds.ts';
 import type { RowGuard } from '../spaces/atomic-rows.ts';
 import type { BucketGuards } from '../spaces/bucket-guards.ts';
 import { atomic, openSpace, type SpaceStorage } from '../spaces/space-access.ts';

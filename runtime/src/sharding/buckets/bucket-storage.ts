@@ -40,8 +40,11 @@ export interface BucketStorage extends Pick<SpaceStorage, 'makeReady'> {
   ): Promise<T>;
 }
 
-/** Returns a view of the storage whose statements `pace` does not take for those of requests. */
-export function withoutLoad(storage: BucketStorage, pace: Pace): BucketStorage {
+/** Returns a view of the storage that writes, and perhaps reads, in its own way. */
+export function viewOf(
+  storage: BucketStorage,
+  own: Pick<BucketStorage, 'write'> & Partial<Pick<BucketStorage, 'read'>>,
+): BucketStorage {
   return {
     get isWritable() {
       return storage.isWritable;
@@ -51,9 +54,17 @@ export function withoutLoad(storage: BucketStorage, pace: Pace): BucketStorage {
     },
     makeReady: (space, plan) => storage.makeReady(space, plan),
     sync: async () => storage.sync?.(),
+    read: (work, options) => storage.read(work, options),
+    ...own,
+  };
+}
+
+/** Returns a view of the storage whose statements `pace` does not take for those of requests. */
+export function withoutLoad(storage: BucketStorage, pace: Pace): BucketStorage {
+  return viewOf(storage, {
     write: (work, options) => storage.write((changes) => pace.own(() => work(changes)), options),
     read: (work, options) => storage.read((reader) => pace.own(() => work(reader)), options),
-  };
+  });
 }
 
 /**

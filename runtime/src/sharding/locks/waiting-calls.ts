@@ -4,10 +4,11 @@
  * A read needs no lock, and passes the line. But the calls for one key keep their order, so it does not pass an earlier
  * call of its key from the same router, or a mutation of its key that waits for its steps.
  */
+
+import { nameOf } from '../../contract/call-kinds.ts';
 import type { Completion } from '../../foundation/async/completion.ts';
 import { keepContext } from '../../foundation/async/keep-context.ts';
 import type { LockTable } from '../../storage/core/memory/buckets/lock-table.ts';
-import { nameOf } from '../core/call-kinds.ts';
 import type { BucketRequest } from '../peer-methods.ts';
 import type { CallQueue } from '../queue/call-queue.ts';
 import { KeyOrder } from '../queue/core/key-order.ts';

@@ -9,7 +9,7 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import type { Completion } from '../../foundation/async/completion.ts';
 import { keepContext } from '../../foundation/async/keep-context.ts';
 import type { Clock } from '../../foundation/clock.ts';
-import type { BucketStorage } from '../buckets/bucket-storage.ts';
+import { type BucketStorage, viewOf } from '../buckets/bucket-storage.ts';
 import type { BucketLocks } from './bucket-locks.ts';
 
 interface WritingCall {
@@ -55,15 +55,7 @@ export function waitingForLocks(
   locks: BucketLocks,
   clock: Clock,
 ): BucketStorage {
-  return {
-    get isWritable() {
-      return storage.isWritable;
-    },
-    get buckets() {
-      return storage.buckets;
-    },
-    makeReady: (space, plan) => storage.makeReady(space, plan),
-    read: (work, options) => storage.read(work, options),
+  return viewOf(storage, {
     write(work, options) {
       const call = calls.getStore();
       if (call?.bucketId === undefined) return storage.write(work, options);
@@ -82,5 +74,5 @@ export function waitingForLocks(
         locks.wait(bucketId, { ...waiter, isAhead: true });
       });
     },
-  };
+  });
 }

@@ -1,11 +1,11 @@
 /** Tests a storage's queue on a clock that the calls advance by their cost. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { rulesOf } from '../../contract/call-kinds.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import type { ClusterError } from '../../foundation/errors.ts';
 import { isNotExecuted, thrownWithin } from '../../net/core/execution-proof.ts';
 import { SeededRandom } from '../../testing/seeded-random.ts';
-import { rulesOf } from '../core/call-kinds.ts';
 import type { BacklogLimits } from './backlog.ts';
 import { CallQueue } from './call-queue.ts';
 import type { QueuedCall } from './core/queued-call.ts';

@@ -1,7 +1,8 @@
 /** Decides what a call does when its bucket is taken, and words the errors of calls that get no turn. */
+
+import { type NamedCall, rulesOf } from '../../../contract/call-kinds.ts';
 import { RolledBack } from '../../../net/core/execution-proof.ts';
 import type { Value } from '../../../net/core/values/values.ts';
-import { type NamedCall, rulesOf } from '../../core/call-kinds.ts';
 
 interface LockedCall extends NamedCall {
   readonly mode: 'read' | 'write';

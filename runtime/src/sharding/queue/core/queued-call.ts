@@ -1,9 +1,9 @@
 /** What a storage's queue needs to know about a call, and the error with which it rejects one. */
 
+import { nameOf, rulesOf } from '../../../contract/call-kinds.ts';
 import { ClusterError } from '../../../foundation/errors.ts';
 import type { Value } from '../../../net/core/values/values.ts';
 import { bucketIdStrCrc32, KEY_HASHES } from '../../core/bucket-id.ts';
-import { nameOf, rulesOf } from '../../core/call-kinds.ts';
 import { shardKeyPart } from '../../core/key-part.ts';
 import type { Ordered } from './key-order.ts';
 
