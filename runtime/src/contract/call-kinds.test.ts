@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
-import { guardedName, storageName } from '../../functions/core/messages.ts';
-import { DELIVER, FORGET, LIST, PROGRESS } from '../../jobs/core/messages.ts';
+import { guardedName, storageName } from '../functions/core/messages.ts';
+import { DELIVER, FORGET, LIST, PROGRESS } from '../jobs/core/messages.ts';
 import { kindOf, nameOf } from './call-kinds.ts';
 
 it('reads the kind and the name from what a router sends', () => {
