@@ -11,6 +11,8 @@ import { keysIn, type RowFilter } from './filters/row-filters.ts';
 import type { ResolvedCondition } from './select/resolve-conditions.ts';
 import { bucketOfKey, givenBucket, shardingFieldsOf } from './sharding-key.ts';
 
+type Asked = Pick<ResolvedCondition, 'operator' | 'parts' | 'values'>;
+
 export interface BucketChoice {
   /** The bucket that holds all matching rows, or undefined if they may be in any bucket. */
   readonly bucketId: number | undefined;
@@ -35,7 +37,7 @@ export interface BucketQuery {
 export function chooseBucket(
   space: CrudSpace,
   query: BucketQuery,
-  conditions: readonly ResolvedCondition[],
+  conditions: readonly Asked[],
   bucketCount: number,
 ): BucketChoice {
   if (query.forceMapCall === true) return everywhere('force_map_call queries all replica sets');
@@ -66,7 +68,7 @@ const LISTED_KEYS_MAX = 1000;
 
 function listedBuckets(
   space: CrudSpace,
-  conditions: readonly ResolvedCondition[],
+  conditions: readonly Asked[],
   equal: ReadonlyMap<number, Value>,
   bucketCount: number,
 ): BucketChoice | undefined {
@@ -94,7 +96,7 @@ function inBuckets(listed: readonly number[]): BucketChoice {
 /** Returns all values that the fields can have together, or undefined if they are not known or too many. */
 function combinations(
   fields: readonly number[],
-  lists: readonly ResolvedCondition[],
+  lists: readonly Asked[],
   equal: ReadonlyMap<number, Value>,
 ): readonly (readonly Value[])[] | undefined {
   let rows: readonly ReadonlyMap<number, Value>[] = [equal];
@@ -128,7 +130,7 @@ function everywhere(reason: string): BucketChoice {
  * Conditions that use a collation are ignored. For example, "a" and "A" can be equal under a collation, and still hash
  * to different buckets.
  */
-function equalFields(conditions: readonly ResolvedCondition[]): ReadonlyMap<number, Value> {
+function equalFields(conditions: readonly Asked[]): ReadonlyMap<number, Value> {
   const equal = new Map<number, Value>();
   for (const { operator, parts, values } of conditions) {
     if (operator !== '=') continue;

@@ -14,7 +14,7 @@ import {
   isDownward,
   isSamePlace,
 } from '../../crud/core/select/narrow-range.ts';
-import { type IndexRange, SplitRange } from '../../crud/core/select/split-range.ts';
+import { type IndexRange, isSplit } from '../../crud/core/select/split-range.ts';
 import { isMultikey, isMultikeyPart } from '../../storage/core/spaces/index-paths.ts';
 import {
   type IndexDefinition,
@@ -89,21 +89,21 @@ function reachOf(space: KeyedSpace, range: IndexRange): Reach {
   const prefix = fixedPrefix(index, range);
   const equal = index.parts.slice(0, prefix.length);
   const next = index.parts[prefix.length];
-  const isSplit = SplitRange.of(range) !== undefined;
+  const isListed = isSplit(range);
   const isBounded =
     key.length > prefix.length ||
     filters.some(
       ({ along, parts }) => along !== null && parts.some((part) => isSamePlace(next, part)),
     );
-  const limited = isSplit || isBounded ? next : undefined;
+  const limited = isListed || isBounded ? next : undefined;
   const isOneRow = index.unique && next === undefined && !prefix.includes(null);
   const has = (field: number): boolean => equal.some((part) => part.field === field);
   // A bucket holds several keys, so it confines a scan a little less than the key does.
   const confined = space.keyFields.every(has) ? 5 : has(space.bucketField) ? 4 : 0;
   const equalities = equal.filter((part) => !isOfKey(space, part)).length;
-  const limit = limited === undefined ? 0 : isSplit ? 3 : 2;
+  const limit = limited === undefined ? 0 : isListed ? 3 : 2;
   const score = isOneRow ? Number.MAX_SAFE_INTEGER : confined + 4 * equalities + limit;
-  return { range, equal, limited, isSplit, isOneRow, score };
+  return { range, equal, limited, isSplit: isListed, isOneRow, score };
 }
 
 function isOfKey({ keyFields, bucketField }: KeyedSpace, { field }: IndexPart): boolean {

@@ -9,6 +9,7 @@ import {
   rangeFilters,
 } from '../../crud/core/select/narrow-range.ts';
 import { positionOfValues } from '../../crud/core/select/page-position.ts';
+import { isSameValue } from '../../crud/core/select/plan-cache.ts';
 import type { IndexRange } from '../../crud/core/select/split-range.ts';
 import { decodeAs, exactKeys } from '../../net/core/msgpack/decode-exact.ts';
 import type { Tuple } from '../../net/core/values/values.ts';
@@ -29,7 +30,9 @@ export function filtersOfRange(range: IndexRange): readonly RowFilter[] {
     const { operator, parts, values } = filter;
     // A bound repeats the prefix of its index, which another index need not share.
     const isRepeated = (at: number): boolean =>
-      values[at] === prefix[at] && isSamePlace(index.parts[at], parts[at] as IndexPart);
+      at < prefix.length &&
+      isSamePlace(index.parts[at], parts[at] as IndexPart) &&
+      isSameValue(values[at] ?? null, prefix[at] ?? null);
     let from = 0;
     if (/^[<>]/.test(operator)) while (from < values.length - 1 && isRepeated(from)) from++;
     return { ...filter, parts: parts.slice(from), values: values.slice(from), along: null };

@@ -1,72 +1,72 @@
-/** Plans a function's scan with crud's planner, and confines it to the call's sharding key. */
+/** Finds the plan for the shape of a function's scan, and binds the call's values, sharding key and cursor to it. */
 
-import { primaryOf } from '../../crud/core/crud-space.ts';
-import {
-  judgement,
-  type RowFilter,
-  type RowJudge,
-  rowJudge,
-} from '../../crud/core/filters/row-filters.ts';
+import type { SuggestedIndexes } from '../../contract/admin/function-stats.ts';
+import { type RowFilter, type RowJudge, rowJudge } from '../../crud/core/filters/row-filters.ts';
 import { rowComparison } from '../../crud/core/select/compare-rows.ts';
+import { bindRange, fixedPrefix } from '../../crud/core/select/narrow-range.ts';
+import { type Compared, PlanCache } from '../../crud/core/select/plan-cache.ts';
+import { positionOf, type SelectPlan } from '../../crud/core/select/plan-select.ts';
 import {
-  type FilteredRange,
-  fixedPrefix,
-  isDownward,
-  narrowRange,
-} from '../../crud/core/select/narrow-range.ts';
-import { planSelect, type SelectPlan } from '../../crud/core/select/plan-select.ts';
-import { givenKeys, resolveConditions } from '../../crud/core/select/resolve-conditions.ts';
+  addShapes,
+  type GivenCondition,
+  givenKeys,
+  resolveConditions,
+  withParameters,
+} from '../../crud/core/select/resolve-conditions.ts';
+import { perOwner } from '../../crud/core/select/shape-cache.ts';
 import type { IndexRange } from '../../crud/core/select/split-range.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import { pooledCopy } from '../../net/core/msgpack/pooled-copy.ts';
-import type { Value } from '../../net/core/values/values.ts';
 import type { OrderOptions } from '../../roles/api/transaction.ts';
 import type { Condition } from '../../storage/core/conditions.ts';
 import type { IteratorType } from '../../storage/core/engine.ts';
 import type { MemoryTransaction } from '../../storage/core/memory/memory-transaction.ts';
-import {
-  integerAt,
-  isNil,
-  locateField,
-  MISSING,
-} from '../../storage/core/memory/tuples/raw-values.ts';
+import { MISSING } from '../../storage/core/memory/tuples/raw-values.ts';
 import { isMultikey } from '../../storage/core/spaces/index-paths.ts';
-import type { IndexDefinition, IndexPart } from '../../storage/core/spaces/space-definition.ts';
-import { chooseIndex } from '../core/index-choice.ts';
 import { positionIn } from '../core/index-ranges.ts';
+import { planShape, type ScanPlan, type ScanUse } from '../core/scan-shape.ts';
 import type { KeyScope } from './key-scope.ts';
 import type { Row } from './row-decoder.ts';
 import type { SpaceLayout } from './space-layout.ts';
 
-export interface LocalPlan
+/** The range that a scan reads. */
+export interface LocalRange
   extends Pick<SelectPlan, 'index' | 'iterator' | 'key' | 'after' | 'order'> {
   /** Filters the rows of the range. It is undefined if they all match. */
   readonly judge: RowJudge | undefined;
   /**
-   * The filters of a plan with `in` or a multikey index, which has no `judge`. Such a range is not read in one pass, so
+   * The filters of a range with `in` or a multikey index, which has no `judge`. Such a range is not read in one pass, so
    * whoever supplies its rows applies them.
    */
-  readonly filters?: readonly RowFilter[];
-  /** The plan to read instead. It has the same rows in the same order, so cursors still refer to this one. */
-  readonly substitute?: LocalPlan | undefined;
-  /** The indexes that would narrow the scan further, if the caller named one. */
-  readonly suggested?: readonly IndexDefinition[] | undefined;
+  readonly filters: readonly RowFilter[] | undefined;
 }
 
-/** Lets the planner read another index than the one that orders the rows. */
-export interface IndexFreedom {
-  readonly engine: MemoryTransaction;
-  /** A count needs no order. A loop that may write would have to read a multikey index to its end before it begins. */
-  readonly use: 'rows' | 'count' | 'writing loop';
+/** Cursors refer to `index`, `order` and `after`, even if the range is one of another index. */
+export interface LocalPlan extends Pick<SelectPlan, 'index' | 'after' | 'order'> {
+  readonly range: LocalRange;
+  /** The indexes that would narrow the scan further, if the caller named one. */
+  readonly suggestion: SuggestedIndexes | undefined;
 }
 
 export interface LocalQuery extends OrderOptions {
   readonly after?: Row | undefined;
   /** Without it, the plan reads exactly the index that orders its rows. */
-  readonly freedom?: IndexFreedom | undefined;
+  readonly use?: ScanUse | undefined;
 }
 
-const ORDERS: readonly string[] = ['asc', 'desc'];
+export interface PlannedScope {
+  readonly engine: MemoryTransaction;
+  readonly layout: SpaceLayout;
+  readonly scope: KeyScope | undefined;
+}
+
+interface KnownPlan
+  extends Pick<ScanPlan, 'ordered' | 'substitute'>,
+    Pick<LocalPlan, 'suggestion'> {
+  readonly startsAtBound: boolean;
+  /** Whether the range to read has an `in` or a multikey index. */
+  readonly isRanged: boolean;
+}
 
 /** The iterator that finds the rows on the other side of a bound. */
 const OUTSIDE: Partial<Record<IteratorType, IteratorType>> = {
@@ -76,63 +76,86 @@ const OUTSIDE: Partial<Record<IteratorType, IteratorType>> = {
   LE: 'GT',
 };
 
+/** A schema change replaces the layout of a space, and so drops its plans. */
+const plansOf = perOwner((_: SpaceLayout) => new PlanCache<KnownPlan>());
+
 export function planScan(
-  layout: SpaceLayout,
-  scope: KeyScope | undefined,
-  given: readonly Condition[],
+  { engine, layout, scope }: PlannedScope,
+  asked: readonly Condition[],
   query: LocalQuery,
 ): LocalPlan {
-  const { order, freedom } = query;
-  if (order !== undefined && !ORDERS.includes(order))
-    throw invalid('order', `order must be "asc" or "desc", not "${order}".`);
-  const isWholeKey = scope !== undefined && given.length === 0 && query.after === undefined;
-  const own = isWholeKey ? wholeKey(layout, scope, query) : undefined;
-  if (own !== undefined) return own;
-  const plan = selectPlan(layout, scope, given, query);
-  if (scope === undefined) return localPlan(plan, plan);
-  const { index } = plan;
-  const range = { index, ...narrowRange(index, withOwnFilters(layout, scope, plan)) };
-  const planned = localPlan(range, plan);
-  return freedom === undefined ? planned : withBestIndex(layout, planned, range, freedom);
+  const { stored } = layout;
+  requireOrder(query.order);
+  const conditions = resolveConditions(stored.definition, asked, false);
+  const given: Compared[] = conditions.slice();
+  const bucketId = scope?.call.bucketId;
+  if (scope !== undefined) {
+    requireOwnKey(layout, scope, asked, conditions);
+    given.push(
+      { operator: '=', values: scope.call.key },
+      { operator: '=', values: [scope.call.bucketId] },
+    );
+  }
+  const plan = knownPlan(layout, conditions, given, query);
+  const { ordered, substitute, suggestion } = plan;
+  const { index, order } = ordered;
+  const after =
+    query.after &&
+    positionOf(
+      stored,
+      { ...ordered, ...bindRange(ordered, given) },
+      { after: query.after, bucketId, bucketCount: 0 },
+    );
+  const read = substitute ?? ordered;
+  const { iterator, key, filters } = bindRange(read, given);
+  let start = after;
+  if (substitute !== undefined) {
+    if (plan.startsAtBound)
+      start ??= rowBefore(engine, layout.name, { index, ...bindRange(ordered, given) });
+    start &&= positionIn(stored.definition, { index: read.index, iterator, key, filters }, start);
+  }
+  const range = {
+    index: read.index,
+    iterator,
+    key,
+    after: start,
+    order,
+    judge: plan.isRanged || filters.length === 0 ? undefined : rowJudge(filters),
+    filters: plan.isRanged ? filters : undefined,
+  };
+  return { index, order, after, range, suggestion };
 }
 
-function localPlan(
-  { index, iterator, key, filters }: IndexRange,
-  { after, order }: Pick<SelectPlan, 'after' | 'order'>,
-): LocalPlan {
-  if (isMultikey(index) || filters.some(({ operator }) => operator === 'in'))
-    return { index, iterator, key, after, order, judge: undefined, filters };
-  const judge = filters.length === 0 ? undefined : rowJudge(filters);
-  return { index, iterator, key, after, order, judge };
-}
-
-function withBestIndex(
+/** `given` has the conditions, and then the sharding key and the bucket if the call has them. */
+function knownPlan(
   layout: SpaceLayout,
-  planned: LocalPlan,
-  range: IndexRange,
-  { engine, use }: IndexFreedom,
-): LocalPlan {
-  const { keyFields, bucketField = 0, stored } = layout;
-  const { definition } = stored;
-  const isCompared = ({ field }: IndexPart): boolean =>
-    !layout.fixedFields.includes(field) &&
-    range.filters.some(({ parts }) => parts.some((part) => part.field === field));
-  // Most scans already read their key's range, and have no filter that another index could serve.
-  const isKeyed = layout.keyedIndex(range.index.name) !== undefined;
-  const others = definition.indexes.filter(
-    (index) =>
-      index !== range.index &&
-      (!isKeyed || index.parts.some(isCompared)) &&
-      (index.type !== 'hash' || planned.after === undefined) &&
-      (use !== 'writing loop' || !isMultikey(index)),
-  );
-  if (others.length === 0) return planned;
-  const space = { primary: primaryOf(stored), keyFields, bucketField };
-  const { substitute, isInOrder, suggested } = chooseIndex(space, range, others, use !== 'count');
-  if (substitute === undefined) return { ...planned, suggested };
-  const before = planned.after ?? (isInOrder ? rowBefore(engine, layout.name, range) : undefined);
-  const after = before && positionIn(definition, substitute, before);
-  return { ...planned, suggested, substitute: localPlan(substitute, { ...planned, after }) };
+  conditions: readonly GivenCondition[],
+  given: readonly Compared[],
+  { index, order, after, use }: LocalQuery,
+): KnownPlan {
+  const hasAfter = after !== undefined;
+  const steps = addShapes([index, order, hasAfter, use], conditions);
+  return plansOf(layout).get(steps, given, (parameters) => {
+    const [key, [bucketId = null] = []] = parameters.slice(conditions.length);
+    const resolved = withParameters(conditions, parameters);
+    const plan = planShape(layout, key && { key, bucketId }, resolved, {
+      index,
+      order,
+      hasAfter,
+      use,
+    });
+    const { ordered, substitute, startsAtBound = false, suggested = [] } = plan;
+    const read = substitute ?? ordered;
+    const isRanged =
+      isMultikey(read.index) || read.filters.some(({ operator }) => operator === 'in');
+    return {
+      ordered,
+      substitute,
+      startsAtBound,
+      isRanged,
+      suggestion: layout.suggestionOf(suggested),
+    };
+  });
 }
 
 /**
@@ -146,9 +169,8 @@ function rowBefore(
 ): Uint8Array | undefined {
   const { index, key } = range;
   const iterator = OUTSIDE[range.iterator];
-  const prefix = fixedPrefix(index, range);
-  if (iterator === undefined || key.length !== prefix.length + 1) return undefined;
-  const compare = rowComparison(index.parts, prefix);
+  if (iterator === undefined) return undefined;
+  const compare = rowComparison(index.parts, fixedPrefix(index, range));
   let row: Uint8Array | undefined;
   engine.openScan(space, { index, iterator, key }).read(1, {
     take: (bytes, start, size) => {
@@ -159,99 +181,29 @@ function rowBefore(
   return row;
 }
 
-/** Plans a scan of all rows of the sharding key without the planner, if they form one range of the index. */
-function wholeKey(layout: SpaceLayout, scope: KeyScope, query: LocalQuery): LocalPlan | undefined {
-  const keyed = layout.keyedIndex(query.index);
-  if (keyed === undefined) return undefined;
-  const { index, order } = keyed;
-  const iterator = query.order === 'desc' ? 'REQ' : 'EQ';
-  const judge = inBucket(layout.bucketField ?? 0, scope.call.bucketId);
-  return { index, iterator, key: ownPrefix(scope, index), after: undefined, order, judge };
-}
-
-/** A caller of crud can put a row in any bucket, whatever its sharding key. Scans do not return such rows. */
-function inBucket(field: number, bucketId: number): RowJudge {
-  return (bytes, start) => {
-    const at = locateField(bytes, start, field);
-    const isOwn = !isNil(bytes, at) && integerAt(bytes, at) === bucketId;
-    return isOwn ? judgement.taken : judgement.leftOut;
-  };
-}
-
-function selectPlan(
-  layout: SpaceLayout,
-  scope: KeyScope | undefined,
-  given: readonly Condition[],
-  { index, order, after }: LocalQuery,
-): SelectPlan {
-  const { definition } = layout.stored;
-  if (scope !== undefined) requireOwnKey(layout, scope, given);
-  const conditions = [...given, ...ownRange(scope, definition.indexes[0])];
-  const bucketId = scope?.call.bucketId;
-  // The last argument is the bucket count. The planner only checks that `bucketId` does not exceed it, so passing
-  // `bucketId` itself is enough.
-  const planFor = (query: LocalQuery): SelectPlan =>
-    planSelect(
-      layout.stored,
-      { conditions, ...query, bucketId, forceMapCall: bucketId === undefined },
-      bucketId ?? 0,
-    );
-  if (index === undefined || order !== undefined) return planFor({ index, order, after });
-  // Only the index that the conditions choose takes its default direction from them.
-  const chosen = planFor({});
-  if (chosen.index.name !== index) return planFor({ index, order: 'asc', after });
-  return after === undefined ? chosen : planFor({ after });
-}
-
 /** Throws if a condition gives the sharding key another value than the call's. */
-function requireOwnKey(layout: SpaceLayout, scope: KeyScope, given: readonly Condition[]): void {
-  const { definition } = layout.stored;
-  for (const [at, resolved] of resolveConditions(definition, given, false).entries()) {
-    const { operator, operand, parts, values } = resolved;
+function requireOwnKey(
+  layout: SpaceLayout,
+  scope: KeyScope,
+  asked: readonly Condition[],
+  resolved: readonly GivenCondition[],
+): void {
+  for (let at = 0; at < resolved.length; at++) {
+    const { operator, parts, values, shape } = resolved[at] as GivenCondition;
     if (operator !== 'in') scope.requireParts(parts, values);
     else if (parts.some(({ field }) => layout.keyFields.includes(field))) {
       // The resolved list lacks keys that differ from another only by collation, or that no row could have.
-      const keys = givenKeys(given[at] as Condition);
-      const each = keys.map((key): Condition => ({ operator: '=', operand, values: key }));
-      requireOwnKey(layout, scope, each);
+      const keys = givenKeys(asked[at] as Condition);
+      const each = keys.map(
+        (key): Condition => ({ operator: '=', operand: shape.operand, values: key }),
+      );
+      requireOwnKey(layout, scope, each, resolveConditions(layout.stored.definition, each, false));
     }
   }
 }
 
-function ownRange(scope: KeyScope | undefined, index: IndexDefinition | undefined): Condition[] {
-  if (scope === undefined || index === undefined) return [];
-  const values = ownPrefix(scope, index);
-  return values.length === 0 ? [] : [{ operator: '=', operand: index.name, values }];
-}
-
-/** Returns the values of the index's leading parts, as far as the call's sharding key and bucket id determine them. */
-function ownPrefix(scope: KeyScope, { parts }: IndexDefinition): Value[] {
-  const values: Value[] = [];
-  for (const { field } of parts) {
-    const value = scope.valueOf(field);
-    if (value === undefined) break;
-    values.push(value);
-  }
-  return values;
-}
-
-/**
- * Adds the filters that confine a scan to the call's sharding key. One is that key's range of the index. The other
- * excludes the rows of other keys, which the range can include, for example under a collation.
- */
-function withOwnFilters(layout: SpaceLayout, scope: KeyScope, plan: SelectPlan): FilteredRange {
-  const { index, iterator, key } = plan;
-  const filters: RowFilter[] = [...plan.filters];
-  const prefix = index.type === 'hash' ? [] : ownPrefix(scope, index);
-  if (prefix.length > 0) {
-    const parts = index.parts.slice(0, prefix.length);
-    const along = isDownward(iterator) ? 'down' : 'up';
-    filters.push({ operator: '=', parts, values: prefix, along });
-  }
-  filters.push({ operator: '=', parts: layout.keyParts, values: scope.call.key, along: null });
-  return { iterator, key, filters };
-}
-
-function invalid(field: string, message: string): ClusterError {
-  return new ClusterError('REQUEST_INVALID', { field, message });
+function requireOrder(order: string | undefined): void {
+  if (order === undefined || order === 'asc' || order === 'desc') return;
+  const message = `order must be "asc" or "desc", not "${order}".`;
+  throw new ClusterError('REQUEST_INVALID', { field: 'order', message });
 }

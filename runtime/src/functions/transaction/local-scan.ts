@@ -9,7 +9,7 @@ import type { Tuple, Value } from '../../net/core/values/values.ts';
 import type { RowSink, StableScan } from '../../storage/core/memory/stable-scan.ts';
 import { locateField, MISSING } from '../../storage/core/memory/tuples/raw-values.ts';
 import type { CallMeter, ScannedSpace } from './call-meter.ts';
-import type { LocalPlan } from './local-plan.ts';
+import type { LocalRange } from './local-plan.ts';
 import type { Row, RowReader } from './row-decoder.ts';
 
 /** Batches double up to this many rows. */
@@ -38,7 +38,7 @@ export class LocalScan implements RowSink {
   readonly #judge: RowJudge | undefined;
   readonly #first: number;
   readonly #index: string;
-  readonly #order: LocalPlan['order'];
+  readonly #order: LocalRange['order'];
   #rows: Row[] = [];
   #taken = 0;
   #bytes = 0;
@@ -48,7 +48,7 @@ export class LocalScan implements RowSink {
   #misfit: ClusterError | undefined;
 
   /** The scan ends after `first` matching rows. */
-  constructor(source: ScanSource, plan: LocalPlan, first = Number.POSITIVE_INFINITY) {
+  constructor(source: ScanSource, plan: LocalRange, first = Number.POSITIVE_INFINITY) {
     this.#source = source;
     this.#scan = source.batches;
     this.#judge = plan.judge;
@@ -118,7 +118,7 @@ export class LocalScan implements RowSink {
 }
 
 /** Returns a tuple that has only the fields by which the rows are ordered. */
-function sortFieldsOf(bytes: Uint8Array, start: number, order: LocalPlan['order']): Tuple {
+function sortFieldsOf(bytes: Uint8Array, start: number, order: LocalRange['order']): Tuple {
   const tuple: Value[] = [];
   for (const { field } of order) {
     const at = locateField(bytes, start, field);

@@ -23,10 +23,11 @@ import type { MemoryTransaction } from '../../storage/core/memory/memory-transac
 import { hasPaths } from '../../storage/core/spaces/index-paths.ts';
 import { REFERENCE_KEY } from '../../storage/core/spaces/reference-spaces.ts';
 import { isSameKey, showKey } from '../core/call-key.ts';
+import type { ScanUse } from '../core/scan-shape.ts';
 import type { SpaceMarks } from '../core/space-marks.ts';
 import type { CallMeter } from './call-meter.ts';
 import { type KeyedCall, KeyScope } from './key-scope.ts';
-import { type IndexFreedom, type LocalPlan, type LocalQuery, planScan } from './local-plan.ts';
+import { type LocalPlan, type LocalQuery, planScan } from './local-plan.ts';
 import { LocalScan } from './local-scan.ts';
 import { openRows } from './ranged-rows.ts';
 import type { Row, RowReader } from './row-decoder.ts';
@@ -192,7 +193,7 @@ class LocalSpace {
     const use = this.#call.mayWrite ? 'writing loop' : 'rows';
     const plan = this.#plan(this.#conditions(conditions), options, use);
     // A range is stable only once its scan has begun, so the loop's writes would show in the later ranges of an `in`.
-    if (plan.filters !== undefined && this.#call.mayWrite)
+    if (plan.range.filters !== undefined && this.#call.mayWrite)
       return { [Symbol.iterator]: () => this.#scan(plan, first).all().values() };
     return new ScannedRows(() => this.#scan(plan, first));
   }
@@ -210,7 +211,7 @@ class LocalSpace {
       index: start?.index ?? index,
       order,
       after: start?.after,
-      freedom: index === undefined ? { engine: this.#engine, use: 'rows' } : undefined,
+      use: index === undefined ? 'rows' : undefined,
     });
     const { rows, end } = this.#scan(plan, first + 1).page();
     if (end === undefined) return { rows, next: null };
@@ -359,14 +360,13 @@ class LocalSpace {
   #plan(
     conditions: readonly Condition[],
     { index, order }: OrderOptions,
-    use: IndexFreedom['use'] = 'rows',
+    use: ScanUse = 'rows',
   ): LocalPlan {
-    const freedom = index === undefined ? { engine: this.#engine, use } : undefined;
     return this.#storedPlan(conditions, {
       index: this.#index(index),
       order,
       after: undefined,
-      freedom,
+      use: index === undefined ? use : undefined,
     });
   }
 
@@ -378,21 +378,23 @@ class LocalSpace {
       if (stale !== undefined) throw this.#staleIndex(stale);
     }
     try {
-      return planScan(this.#layout, this.#scope, conditions, query);
+      return planScan(
+        { engine: this.#engine, layout: this.#layout, scope: this.#scope },
+        conditions,
+        query,
+      );
     } catch (error) {
       throw this.#restated(error);
     }
   }
 
-  #scan(planned: LocalPlan, first?: number): LocalScan {
-    const plan = planned.substitute ?? planned;
+  #scan({ range, suggestion }: LocalPlan, first?: number): LocalScan {
     const { name: space } = this.#layout;
     const key = this.#scope?.call.key[0];
-    const batches = this.#slice?.open(plan) ?? openRows(this.#engine, space, plan);
-    const suggestion = planned.suggested && this.#layout.suggestionOf(planned.suggested);
+    const batches = this.#slice?.open(range) ?? openRows(this.#engine, space, range);
     const { meter } = this.#call;
     const source = { batches, meter, space: this.#layout, decoder: this.#decoder, key, suggestion };
-    return new LocalScan(source, plan, first);
+    return new LocalScan(source, range, first);
   }
 
   /** Returns an index key as a list of values. Throws if it contains a different sharding key than the call's. */

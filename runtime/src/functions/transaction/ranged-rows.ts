@@ -1,47 +1,62 @@
 /** Reads the rows of a plan with `in` or a multikey index: one range after another, and each row once. */
-import { judgement, type RowFilter } from '../../crud/core/filters/row-filters.ts';
-import { type JudgedRange, scanRanges } from '../../crud/core/select/scan-ranges.ts';
+import { judgement } from '../../crud/core/filters/row-filters.ts';
+import { type JudgedRange, ScanRanges } from '../../crud/core/select/scan-ranges.ts';
 import type { MemoryTransaction } from '../../storage/core/memory/memory-transaction.ts';
-import type { RowSink } from '../../storage/core/memory/stable-scan.ts';
-import type { LocalPlan } from './local-plan.ts';
+import { BATCH_BYTES, type RowSink } from '../../storage/core/memory/stable-scan.ts';
+import type { LocalRange } from './local-plan.ts';
 import type { RowBatches } from './local-scan.ts';
 
-export function openRows(engine: MemoryTransaction, space: string, plan: LocalPlan): RowBatches {
-  const { filters } = plan;
+export function openRows(engine: MemoryTransaction, space: string, plan: LocalRange): RowBatches {
+  const { index, iterator, key, filters, after } = plan;
   if (filters === undefined) return engine.openScan(space, plan);
-  return new RangedRows(engine, space, { ...plan, filters });
+  const ranges = new ScanRanges({ index, iterator, key, filters });
+  ranges.seek(after);
+  return new RangedRows(ranges, (range) =>
+    engine.openScan(space, { index, iterator: range.iterator, key: range.key, after: range.after }),
+  );
 }
 
-class RangedRows implements RowBatches {
+class RangedRows implements RowBatches, RowSink {
   isOver = false;
-  readonly #ranges: Iterator<JudgedRange>;
+  readonly #ranges: ScanRanges;
   readonly #open: (range: JudgedRange) => RowBatches;
-  #current: { readonly scan: RowBatches; readonly judge: JudgedRange['judge'] } | undefined;
+  #scan: RowBatches | undefined;
+  #judge: JudgedRange['judge'] | undefined;
+  #sink: RowSink | undefined;
+  #bytes = 0;
 
-  constructor(
-    engine: MemoryTransaction,
-    space: string,
-    plan: LocalPlan & { readonly filters: readonly RowFilter[] },
-  ) {
-    this.#ranges = scanRanges(plan)(plan.after)[Symbol.iterator]();
-    this.#open = (range) => engine.openScan(space, { ...range, index: plan.index });
+  constructor(ranges: ScanRanges, open: (range: JudgedRange) => RowBatches) {
+    this.#ranges = ranges;
+    this.#open = open;
   }
 
   read(limit: number, sink: RowSink): number {
-    if (this.#current === undefined || this.#current.scan.isOver) {
-      const next = this.#ranges.next();
-      this.isOver = next.done === true;
-      if (next.done === true) return 0;
-      this.#current = { scan: this.#open(next.value), judge: next.value.judge };
+    this.#sink = sink;
+    this.#bytes = 0;
+    let looked = 0;
+    while (looked < limit && this.#bytes < BATCH_BYTES && !this.isOver) {
+      const scan = this.#scan ?? this.#next();
+      if (scan === undefined) break;
+      looked += scan.read(limit - looked, this);
+      if (!scan.isOver) break;
+      this.#scan = undefined;
     }
-    const { scan, judge } = this.#current;
-    return scan.read(limit, {
-      take: (bytes, start, size, item) => {
-        const judged = judge(bytes, start, item);
-        if (judged !== judgement.taken) return judged === judgement.leftOut;
-        this.isOver = !sink.take(bytes, start, size);
-        return !this.isOver;
-      },
-    });
+    return looked;
+  }
+
+  take(bytes: Uint8Array, start: number, size: number, item?: number): boolean {
+    this.#bytes += size;
+    const judged = this.#judge?.(bytes, start, item);
+    if (judged !== judgement.taken) return judged === judgement.leftOut;
+    this.isOver = this.#sink?.take(bytes, start, size) !== true;
+    return !this.isOver;
+  }
+
+  #next(): RowBatches | undefined {
+    const range = this.#ranges.next();
+    this.isOver = range === undefined;
+    this.#scan = range && this.#open(range);
+    this.#judge = range?.judge;
+    return this.#scan;
   }
 }

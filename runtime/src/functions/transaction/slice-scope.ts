@@ -20,7 +20,7 @@ import type { MemoryTransaction } from '../../storage/core/memory/memory-transac
 import type { RowSink } from '../../storage/core/memory/stable-scan.ts';
 import { integerAt, isNil, locateField } from '../../storage/core/memory/tuples/raw-values.ts';
 import type { CallMeter } from './call-meter.ts';
-import type { LocalPlan } from './local-plan.ts';
+import type { LocalRange } from './local-plan.ts';
 import type { RowBatches } from './local-scan.ts';
 import { openRows } from './ranged-rows.ts';
 import type { SpaceLayout } from './space-layout.ts';
@@ -57,12 +57,12 @@ export class SliceScope {
   }
 
   /** Returns the slice's rows in the range and the order of `plan`. */
-  open(plan: LocalPlan): RowBatches {
+  open(plan: LocalRange): RowBatches {
     return this.#isOfKeys(plan) ? this.#ofKeys(plan) : new SortedRows(this.#collect(plan));
   }
 
   /** A join looks up the rows of one key after another, and must not go through the whole slice each time. */
-  #isOfKeys(plan: LocalPlan): boolean {
+  #isOfKeys(plan: LocalRange): boolean {
     const { index, iterator, key, filters } = plan;
     const split = filters && SplitRange.of({ ...plan, filters });
     const keys = split?.keys ?? [iterator === 'EQ' || iterator === 'REQ' ? key : []];
@@ -72,7 +72,7 @@ export class SliceScope {
     );
   }
 
-  #ofKeys(plan: LocalPlan): RowBatches {
+  #ofKeys(plan: LocalRange): RowBatches {
     const scan = openRows(this.#source.engine, this.#source.layout.name, plan);
     return {
       get isOver() {
@@ -85,7 +85,7 @@ export class SliceScope {
     };
   }
 
-  #collect(plan: LocalPlan): readonly RowSlice[] {
+  #collect(plan: LocalRange): readonly RowSlice[] {
     const matches = matcher(plan);
     const copies = new MsgpackWriter();
     const ends: number[] = [];
@@ -138,7 +138,7 @@ class SortedRows implements RowBatches {
 }
 
 /** Returns whether a row is in the plan's range of its index, and passes its filters. */
-function matcher(plan: LocalPlan): (bytes: Uint8Array, at: number) => boolean {
+function matcher(plan: LocalRange): (bytes: Uint8Array, at: number) => boolean {
   const { index, judge, filters = [] } = plan;
   const inRange = rowJudge([
     ...index.parts.filter(({ excludeNull }) => excludeNull).map(notNil),
@@ -155,7 +155,7 @@ function matcher(plan: LocalPlan): (bytes: Uint8Array, at: number) => boolean {
 }
 
 /** Sorts concatenated tuples as the plan's index does, and drops those up to the position at which a page starts. */
-function sorted(plan: LocalPlan, bytes: Uint8Array, ends: readonly number[]): readonly RowSlice[] {
+function sorted(plan: LocalRange, bytes: Uint8Array, ends: readonly number[]): readonly RowSlice[] {
   const order = rowOrderOf({ ...plan, filters: plan.filters ?? [] });
   const rows = ends.map((end, at) => {
     const start = ends[at - 1] ?? 0;

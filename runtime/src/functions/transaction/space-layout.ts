@@ -15,21 +15,14 @@ import { DEFAULT_SHARDING_FUNCTION } from '../../sharding/core/sharding-function
 import { readSharding } from '../../sharding/core/space-sharding.ts';
 import { BUCKET_ID, bucketFieldIn } from '../../storage/core/buckets/sharding-metadata.ts';
 import type { Reader } from '../../storage/core/engine.ts';
-import { isMultikey } from '../../storage/core/spaces/index-paths.ts';
 import type { Access } from '../../storage/core/spaces/judge-access.ts';
-import {
-  type IndexDefinition,
-  type IndexPart,
-  orderParts,
-  type SpaceDefinition,
+import type {
+  IndexDefinition,
+  IndexPart,
+  SpaceDefinition,
 } from '../../storage/core/spaces/space-definition.ts';
 import { type SpaceMarks, spaceMarkOf } from '../core/space-marks.ts';
 import { type Row, RowDecoder } from './row-decoder.ts';
-
-interface KeyedIndex {
-  readonly index: IndexDefinition;
-  readonly order: readonly IndexPart[];
-}
 
 /** Caches layouts by the stored definition, which the engine replaces with a new object whenever a space changes. */
 const layouts = new WeakMap<SpaceDefinition, WeakMap<DefinedSpace, SpaceLayout>>();
@@ -59,7 +52,6 @@ export class SpaceLayout {
   readonly #positions: ReadonlyMap<string, number>;
   readonly #lacksField: boolean;
   readonly #nils: readonly null[];
-  readonly #keyedIndexes = new Map<string | undefined, KeyedIndex>();
 
   static of(reader: Reader, declared: DefinedSpace): SpaceLayout {
     const definition = reader.space(declared.name);
@@ -109,13 +101,6 @@ export class SpaceLayout {
       ...view.fields.map((field) => [field.name, stored.indexOf(field.stored)] as const),
     ]);
     this.#nils = stored.map(() => null);
-    const [primary] = definition.indexes;
-    for (const index of definition.indexes) {
-      if (primary === undefined || !this.#isKeyed(index)) continue;
-      const keyed = { index, order: orderParts(index, primary) };
-      this.#keyedIndexes.set(index.name, keyed);
-      if (index === primary) this.#keyedIndexes.set(undefined, keyed);
-    }
   }
 
   /** Returns the error for a space that this code cannot use at all now. */
@@ -125,11 +110,6 @@ export class SpaceLayout {
     // A field that is about to be added reads as null, unless a migration may be about to fill it.
     const isDue = this.#lacksField && readRecords(reader).some(({ state }) => state !== 'done');
     return kind === 'never' || isDue ? this.view.stale(reasons) : undefined;
-  }
-
-  /** Returns the named index, or else the primary one, if the rows of each sharding key are exactly one range of it. */
-  keyedIndex(name: string | undefined): KeyedIndex | undefined {
-    return this.#keyedIndexes.get(name);
   }
 
   /** Returns the names by which this code can ask for stored indexes. It must declare them as they are stored. */
@@ -170,19 +150,6 @@ export class SpaceLayout {
       const position = this.retiredFields[at] ?? -1;
       if (position >= 0) tuple[position] = this.view.defaultOf(field);
     }
-  }
-
-  #isKeyed({ type, parts }: IndexDefinition): boolean {
-    if (type === 'hash' || parts.some(({ excludeNull }) => excludeNull)) return false;
-    if (isMultikey({ parts })) return false;
-    const end = parts.findIndex(({ field }) => !this.fixedFields.includes(field));
-    const leading = end < 0 ? parts : parts.slice(0, end);
-    const { format } = this.stored.definition;
-    return (
-      leading.every(
-        (part) => part.collation === undefined && part.type === format[part.field]?.type,
-      ) && this.keyFields.every((key) => leading.some(({ field }) => field === key))
-    );
   }
 
   #refuseField(name: string): never {

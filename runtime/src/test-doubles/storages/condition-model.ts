@@ -153,6 +153,35 @@ export function randomQuery(random: SeededRandom, owner?: string): ModelQuery {
   return { conditions, options: { ...index, ...order } };
 }
 
+/** Values that most fields reject, or must convert. */
+const ODD_VALUES: readonly unknown[] = [
+  ...[null, null, undefined, -1, -0, 2.5, 2 ** 60, 3n, 2n ** 64n, Number.NaN, decimal('2')],
+  ...['', '3', 'BOB', '\ud800', true, {}, Uint8Array.of(1)],
+];
+
+/** Returns conditions with the same operators and operands. Their values are mostly of the usual types, and may be any. */
+export function withOtherValues(
+  random: SeededRandom,
+  conditions: readonly ModelCondition[],
+  owner?: string,
+): readonly ModelCondition[] {
+  const valueFor = (name: string): Value => {
+    if (random.integer(12) === 0) return ODD_VALUES[random.integer(ODD_VALUES.length)] as Value;
+    const { stored, asked = [] } = columnOf(name);
+    return name === 'owner' && owner !== undefined ? owner : random.pick([...stored, ...asked]);
+  };
+  return conditions.map(([operator, operand, value]) => {
+    const names = columnsOf(operand);
+    const like = (key: Value): Value =>
+      Array.isArray(key)
+        ? names.slice(0, random.integer(6) === 0 ? random.integer(4) : key.length).map(valueFor)
+        : valueFor(names[0] as string);
+    if (operator !== 'in') return [operator, operand, like(value)];
+    const [key = null] = value as readonly Value[];
+    return [operator, operand, some(random, 3, () => like(key))];
+  });
+}
+
 function keyOf(row: ModelRow, names: readonly string[], item: Value): readonly Value[] {
   return names.map((name) => {
     const { array, read } = columnOf(name);

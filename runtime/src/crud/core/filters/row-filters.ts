@@ -49,11 +49,14 @@ export function rowJudge(filters: readonly RowFilter[]): RowJudge {
 function storedJudge(filters: readonly RowFilter[]): RowJudge {
   // The first filter that rejects a row decides what happens next. So filters that can end the scan run first.
   // Otherwise another filter could merely skip a row that is past the end, and the scan would go on needlessly.
-  const inOrder = filters.toSorted((a, b) => Number(a.along === null) - Number(b.along === null));
-  if (!inOrder.some(isGrouped)) return allOf(inOrder.map(judgeOf));
-  const groups = Map.groupBy(inOrder.filter(isGrouped), ({ group }) => group);
-  const others = inOrder.filter((filter) => !isGrouped(filter));
-  return allOf([...others.map(judgeOf), ...Array.from(groups.values(), groupJudge)]);
+  const judges: RowJudge[] = [];
+  for (const filter of filters)
+    if (filter.along !== null && !isGrouped(filter)) judges.push(judgeOf(filter));
+  for (const filter of filters)
+    if (filter.along === null && !isGrouped(filter)) judges.push(judgeOf(filter));
+  if (judges.length === filters.length) return allOf(judges);
+  const groups = Map.groupBy(filters.filter(isGrouped), ({ group }) => group);
+  return allOf([...judges, ...Array.from(groups.values(), groupJudge)]);
 }
 
 export function keysIn({ operator, values }: Pick<RowFilter, 'operator' | 'values'>): Keys {
@@ -71,6 +74,7 @@ function isGrouped({ group }: RowFilter): boolean {
 }
 
 function allOf(judges: readonly RowJudge[]): RowJudge {
+  if (judges.length === 1) return judges[0] as RowJudge;
   return (bytes, at, itemAt) => {
     for (const judge of judges) {
       const judged = judge(bytes, at, itemAt);
@@ -114,10 +118,12 @@ function exactJudge(filter: RowFilter): RowJudge {
   if (operator === 'in') return listJudge(parts, keysIn(filter));
   const compare = rowComparison(parts, values);
   const sides = admitted[operator];
+  const ifLess = judgementOf(sides, -1, along);
+  const ifEqual = judgementOf(sides, 0, along);
+  const ifGreater = judgementOf(sides, 1, along);
   return (bytes, at, itemAt = MISSING) => {
-    const side = Math.sign(compare(bytes, at, itemAt));
-    if (sides[side + 1] === true) return judgement.taken;
-    return isPassed(sides, side, along) ? judgement.isOver : judgement.leftOut;
+    const side = compare(bytes, at, itemAt);
+    return side === 0 ? ifEqual : side < 0 ? ifLess : ifGreater;
   };
 }
 
@@ -134,10 +140,12 @@ function listJudge(parts: readonly IndexPart[], keys: Keys): RowJudge {
   };
 }
 
-/** Whether the scan has passed every row that the operator could accept. */
-function isPassed(sides: Sides, side: number, along: RowFilter['along']): boolean {
-  if (along === null) return false;
-  return along === 'up'
-    ? !sides.slice(side + 2).includes(true)
-    : !sides.slice(0, side + 1).includes(true);
+/** Judges a row on one side of the filter's values. The scan is over if the operator accepts no side further along. */
+function judgementOf(sides: Sides, side: number, along: RowFilter['along']): Judgement {
+  if (sides[side + 1] === true) return judgement.taken;
+  if (along === null) return judgement.leftOut;
+  const step = along === 'up' ? 1 : -1;
+  for (let later = side + step; Math.abs(later) <= 1; later += step)
+    if (sides[later + 1] === true) return judgement.leftOut;
+  return judgement.isOver;
 }

@@ -4,8 +4,9 @@
  * strings compare by their collation.
  */
 import { decode } from '../../../net/core/msgpack/decode.ts';
-import { MsgpackWriter } from '../../../net/core/msgpack/encode.ts';
+import { encodeWith } from '../../../net/core/msgpack/encode.ts';
 import { skip } from '../../../net/core/msgpack/skip.ts';
+import { EncodedValue } from '../../../net/core/values/encoded-value.ts';
 import { compareValues, type Value } from '../../../net/core/values/values.ts';
 import { locateValue } from '../../../storage/core/locate-value.ts';
 import { kindOf } from '../../../storage/core/memory/tuples/kind-of.ts';
@@ -15,6 +16,7 @@ import {
   compareScalars,
   fieldCount,
   firstField,
+  integerAt,
   isNil,
   kinds,
   locateField,
@@ -36,22 +38,35 @@ export function rowComparison(
   parts: readonly IndexPart[],
   values: readonly Value[],
 ): RowComparison {
-  const compares = encodedParts(parts, values).map((probe, position): RowComparison => {
-    const part = parts[position] as IndexPart;
-    const compare = valueComparison(part, probe);
-    if (part.path === undefined)
-      return (bytes, at) => compare(bytes, locateField(bytes, at, part.field));
-    return (bytes, at, itemAt) => {
-      const value = partAt(part, bytes, at, itemAt);
-      return compare(value.bytes, value.at);
-    };
-  });
+  if (values.length === 1) return partComparison(parts[0] as IndexPart, values[0] as Value);
+  const compares = values.map((value, at) => partComparison(parts[at] as IndexPart, value));
   return (bytes, at, itemAt) => {
     for (const compare of compares) {
       const side = compare(bytes, at, itemAt);
       if (side !== 0) return side;
     }
     return 0;
+  };
+}
+
+function partComparison(part: IndexPart, value: Value): RowComparison {
+  const { field, type, path } = part;
+  if (
+    path === undefined &&
+    (type === 'unsigned' || type === 'integer') &&
+    Number.isSafeInteger(value)
+  ) {
+    // A stored integer that a double cannot hold is rounded, but not into the safe range.
+    return (bytes, at) => {
+      const fieldAt = locateField(bytes, at, field);
+      return isNil(bytes, fieldAt) ? -1 : integerAt(bytes, fieldAt) - (value as number);
+    };
+  }
+  const compare = valueComparison(part, value);
+  if (path === undefined) return (bytes, at) => compare(bytes, locateField(bytes, at, field));
+  return (bytes, at, itemAt) => {
+    const nested = partAt(part, bytes, at, itemAt);
+    return compare(nested.bytes, nested.at);
   };
 }
 
@@ -81,7 +96,17 @@ export function compareKeyValues(
   a: readonly Value[],
   b: readonly Value[],
 ): number {
-  return compareEncoded(parts, encodedParts(parts, a), encodedParts(parts, b));
+  for (let at = 0; at < a.length && at < b.length; at++) {
+    const part = parts[at] as IndexPart;
+    const left = a[at] as Value;
+    const right = b[at] as Value;
+    const side =
+      left instanceof EncodedValue || right instanceof EncodedValue
+        ? valueComparison(part, right)(encoded(part, left), 0)
+        : compareValues(left, right, part.collation);
+    if (side !== 0) return side;
+  }
+  return 0;
 }
 
 /** Sorts keys in ascending order, and drops those that equal or extend another, so that no row matches two of them. */
@@ -89,16 +114,13 @@ export function distinctKeys(
   parts: readonly IndexPart[],
   keys: readonly (readonly Value[])[],
 ): readonly (readonly Value[])[] {
-  const sorted = keys
-    .map((key) => ({ key, encoded: encodedParts(parts, key) }))
-    .sort((a, b) => compareEncoded(parts, a.encoded, b.encoded) || a.key.length - b.key.length);
-  const kept: typeof sorted = [];
-  for (const one of sorted) {
+  const sorted = keys.toSorted((a, b) => compareKeyValues(parts, a, b) || a.length - b.length);
+  const kept: (readonly Value[])[] = [];
+  for (const key of sorted) {
     const last = kept.at(-1);
-    if (last === undefined || compareEncoded(parts, last.encoded, one.encoded) !== 0)
-      kept.push(one);
+    if (last === undefined || compareKeyValues(parts, last, key) !== 0) kept.push(key);
   }
-  return kept.map(({ key }) => key);
+  return kept;
 }
 
 /** Returns the first position below `count` that is not `isBefore`, or `count`. All positions that are must come first. */
@@ -112,44 +134,23 @@ export function firstNotBefore(count: number, isBefore: (at: number) => boolean)
   return low;
 }
 
-function compareEncoded(
-  parts: readonly IndexPart[],
-  a: readonly RawValue[],
-  b: readonly RawValue[],
-): number {
-  for (let position = 0; position < Math.min(a.length, b.length); position++) {
-    const { bytes, at } = a[position] as RawValue;
-    const side = valueComparison(parts[position] as IndexPart, b[position] as RawValue)(bytes, at);
-    if (side !== 0) return side;
-  }
-  return 0;
+function encoded({ type }: IndexPart, value: Value): Uint8Array {
+  return encodeWith((writer) => encodeField(type, value, writer));
 }
 
-function encodedParts(parts: readonly IndexPart[], values: readonly Value[]): readonly RawValue[] {
-  const writer = new MsgpackWriter();
-  const offsets = values.map((value, position) => {
-    const at = writer.length;
-    encodeField(parts[position]?.type, value, writer);
-    return at;
-  });
-  return offsets.map((at) => ({ bytes: writer.bytes, at }));
-}
-
-function valueComparison(
-  part: IndexPart,
-  { bytes: probe, at: probeAt }: RawValue,
-): (bytes: Uint8Array, at: number) => number {
+function valueComparison(part: IndexPart, given: Value): (bytes: Uint8Array, at: number) => number {
   const { collation, type, path } = part;
   // A nested value has its type only because of an index, which this storage may have dropped.
   const kind = type === 'any' ? undefined : path === undefined ? kindOf(part) : kinds.collated;
-  const isProbeNil = isNil(probe, probeAt);
-  const value = kind === undefined ? decode(probe, probeAt) : null;
+  const probe = encoded(part, given);
+  const isProbeNil = isNil(probe, 0);
+  const value = kind === undefined ? decode(probe, 0) : null;
   return (bytes, at) => {
     if (isProbeNil || isNil(bytes, at)) return Number(isProbeNil) - Number(isNil(bytes, at));
     // Raw bytes are compared in an index's order, but none is defined for type `any`, so the value is decoded. A stored
     // UUID then equals its string form, because a role's code can give a UUID in a condition only as a string.
     if (kind === undefined) return compareValues(decode(bytes, at), value, collation);
-    if (kind !== kinds.collated) return compareRaw(kind, bytes, at, probe, probeAt);
-    return compareScalars(bytes, at, probe, probeAt, collation);
+    if (kind !== kinds.collated) return compareRaw(kind, bytes, at, probe, 0);
+    return compareScalars(bytes, at, probe, 0, collation);
   };
 }

@@ -4,7 +4,8 @@
  * Equalities on the leading parts of the index form a key prefix, and a bound on the next part extends it. With an
  * index on (customer, number), `customer = "a"` and `10 < number < 20` start after ["a", 10] and end at ["a", 20].
  *
- * The result is an ordinary key with ordinary filters, which storages of every release can run.
+ * The result is an ordinary key with ordinary filters, which storages of every release can run. Values may be
+ * parameters (see `plan-cache.ts`), so only `about` and `isSameValue` compare them.
  */
 import { plainValue } from '../../../net/core/msgpack/decode-exact.ts';
 import { compareValues, type Value } from '../../../net/core/values/values.ts';
@@ -12,6 +13,7 @@ import type { Operator } from '../../../storage/core/conditions.ts';
 import type { IteratorType } from '../../../storage/core/engine.ts';
 import type { IndexDefinition, IndexPart } from '../../../storage/core/spaces/space-definition.ts';
 import type { RowFilter } from '../filters/row-filters.ts';
+import { about, bindFilters, bindKey, type Compared, isSameValue } from './plan-cache.ts';
 
 export interface FilteredRange {
   readonly iterator: IteratorType;
@@ -69,6 +71,12 @@ export function narrowRange(index: IndexDefinition, range: FilteredRange): Filte
       ...filters.filter((filter) => !isBound(filter)),
     ],
   };
+}
+
+/** Replaces the parameters of a planned range with the values of one call. */
+export function bindRange(range: FilteredRange, given: readonly Compared[]): FilteredRange {
+  const { iterator, key, filters } = range;
+  return { iterator, key: bindKey(key, given), filters: bindFilters(filters, given) };
 }
 
 /** Returns the iterator and key of a range as a filter, or nothing if the range is the whole index. */
@@ -147,7 +155,9 @@ function isImplied(index: IndexDefinition, prefix: readonly Value[], filter: Row
   const { operator, parts, values } = filter;
   if (operator === '<' || operator === '>') return false;
   return values.every((value, at) =>
-    prefix.some((own, part) => own === value && fits(index.parts[part], parts[at], value)),
+    prefix.some(
+      (own, part) => fits(index.parts[part], parts[at], value) && isSameValue(own, value),
+    ),
   );
 }
 
@@ -184,13 +194,19 @@ function tightestStart(
 function startsLater(a: RowFilter, b: RowFilter, along: Direction): boolean {
   const shared = Math.min(a.values.length, b.values.length);
   for (let at = 0; at < shared; at++) {
-    const [left, right] = [plainValue(a.values[at] ?? null), plainValue(b.values[at] ?? null)];
-    const side = compareValues(left, right, a.parts[at]?.collation);
+    const side = sideOf(a.values[at] ?? null, b.values[at] ?? null, a.parts[at]?.collation);
     if (side !== 0) return side > 0 === (along === 'up');
   }
   // A strict bound skips every key that begins with its values, and an inclusive bound skips none of them.
   if (a.values.length < b.values.length) return isStrict(a);
   return !isStrict(b) && (a.values.length > b.values.length || isStrict(a));
+}
+
+function sideOf(a: Value, b: Value, collation: IndexPart['collation']): number {
+  if (a === b) return 0;
+  return about(a, b, (left, right) =>
+    Math.sign(compareValues(plainValue(left), plainValue(right), collation)),
+  );
 }
 
 function isStrict({ operator }: RowFilter): boolean {

@@ -1,7 +1,7 @@
 /** Converts between the row after which a page starts and its position in the scanned index. */
 import { ClusterError } from '../../../foundation/errors.ts';
 import { decodeAs, exactKeys } from '../../../net/core/msgpack/decode-exact.ts';
-import { MsgpackWriter } from '../../../net/core/msgpack/encode.ts';
+import { encodeWith } from '../../../net/core/msgpack/encode.ts';
 import { exactPart } from '../../../net/core/values/remembered.ts';
 import type { Tuple, Value } from '../../../net/core/values/values.ts';
 import type { PathStep } from '../../../storage/core/field-path.ts';
@@ -31,15 +31,14 @@ export function positionAfter(
   bucket?: { readonly field: number; readonly id: Value },
 ): Uint8Array {
   const { order, fields } = range;
-  const length = Math.max(...order.map(({ field }) => field)) + 1;
-  const tuple: Value[] = Array.from({ length }, () => null);
+  const tuple: Value[] = [];
   for (const { field } of order) {
+    while (tuple.length <= field) tuple.push(null);
     if (field !== bucket?.field) tuple[field] = fieldOfRow(definition, { after, fields }, field);
   }
   if (bucket !== undefined) tuple[bucket.field] = bucket.id;
-  const writer = new MsgpackWriter();
-  encodeTuple(definition, tuple, writer);
-  return hasPaths(range.index) ? nestedPosition(definition, range, writer.take()) : writer.take();
+  const bytes = encodeWith((writer) => encodeTuple(definition, tuple, writer));
+  return hasPaths(range.index) ? nestedPosition(definition, range, bytes) : bytes;
 }
 
 /** Returns a field of the `after` row, checked against the format. */
@@ -110,9 +109,7 @@ export function positionOfValues(
     const path = [part.field, ...steps, ...(inItem === undefined ? [] : [0, ...inItem])];
     tuple = withValue(tuple, path, values[at] ?? null);
   }
-  const writer = new MsgpackWriter();
-  encodeTuple(definition, tuple as Tuple, writer);
-  return writer.take();
+  return encodeWith((writer) => encodeTuple(definition, tuple as Tuple, writer));
 }
 
 /** Returns a copy of `into` with the value at the path, unless it already has one there. */
@@ -120,10 +117,10 @@ function withValue(into: Value | undefined, path: readonly PathStep[], value: Va
   const [step, ...rest] = path;
   if (step === undefined) return into ?? value;
   if (typeof step === 'number') {
-    const items = (into ?? []) as readonly Value[];
-    return Array.from({ length: Math.max(items.length, step + 1) }, (_, at) =>
-      at === step ? withValue(items[at], rest, value) : (items[at] ?? null),
-    );
+    const items = ((into ?? []) as readonly Value[]).slice();
+    while (items.length <= step) items.push(null);
+    items[step] = withValue(items[step], rest, value);
+    return items;
   }
   const map = (into ?? {}) as Readonly<Record<string, Value>>;
   return { ...map, [step]: withValue(Object.hasOwn(map, step) ? map[step] : null, rest, value) };

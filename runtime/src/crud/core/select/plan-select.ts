@@ -9,6 +9,8 @@
  *
  * To return the page before a given row, the scan runs backwards from that row. A range condition then ends the scan
  * instead of starting it. For example, with `age > 30`, the scan goes down from the given row until it reaches age 30.
+ *
+ * `planRange` runs once for each shape of a query (see `plan-cache.ts`). `planSelect` adds what depends on the values.
  */
 
 import { ClusterError } from '../../../foundation/errors.ts';
@@ -20,7 +22,6 @@ import {
   type IndexDefinition,
   type IndexPart,
   orderParts,
-  storedKey,
 } from '../../../storage/core/spaces/space-definition.ts';
 import {
   type BucketChoice,
@@ -34,10 +35,23 @@ import { conditionFilters } from '../filters/condition-filters.ts';
 import { notingMissingValues } from '../filters/missing-filters.ts';
 import type { RowFilter } from '../filters/row-filters.ts';
 import { bucketOfKey, shardingFieldsOf } from '../sharding-key.ts';
-import { type FilteredRange, isDownward, iteratorOf, narrowRange } from './narrow-range.ts';
+import {
+  bindRange,
+  type FilteredRange,
+  isDownward,
+  iteratorOf,
+  narrowRange,
+} from './narrow-range.ts';
 import { fieldOfRow, type PagedRange, type PageRow, positionAfter } from './page-position.ts';
-import { type ResolvedCondition, resolveConditions } from './resolve-conditions.ts';
-import { SplitRange } from './split-range.ts';
+import { type Compared, PlanCache } from './plan-cache.ts';
+import {
+  addShapes,
+  type ResolvedCondition,
+  resolveConditions,
+  withParameters,
+} from './resolve-conditions.ts';
+import { perOwner } from './shape-cache.ts';
+import { type IndexRange, isSplit } from './split-range.ts';
 
 export interface SelectQuery extends BucketQuery {
   readonly conditions: readonly Condition[];
@@ -83,40 +97,105 @@ export interface SelectPlan {
   readonly reasons: readonly string[];
 }
 
+/** What a plan depends on besides the space, the conditions and the buckets. */
+export interface QueryShape extends Pick<SelectQuery, 'index' | 'order' | 'fields'> {
+  readonly isReversed?: boolean;
+  readonly hasAfter?: boolean;
+}
+
+/** The buckets of a query, as the planner sees them. */
+export interface PlannedBuckets {
+  readonly bucketId: Value | undefined;
+  readonly isBound: boolean;
+  /** The filter for `BucketChoice.bucketIds`. */
+  readonly listed?: RowFilter | undefined;
+}
+
+/** The plan of all queries of one shape. Its key and filters have parameters. */
+export interface RangePlan extends IndexRange, Pick<SelectPlan, 'order' | 'fields' | 'isNarrow'> {
+  /** Which buckets the scan reads through the bucket index, although no condition names it. */
+  readonly buckets: Scan['buckets'];
+  readonly reason: string;
+}
+
+/** A schema change replaces the space, and so drops its plans. */
+const plansOf = perOwner((_: CrudSpace) => new PlanCache<RangePlan>());
+
 export function planSelect(space: CrudSpace, query: SelectQuery, bucketCount: number): SelectPlan {
-  const { definition } = space;
-  const isReversed = (query.first ?? 0) < 0;
-  const resolved = resolveConditions(definition, query.conditions, isReversed);
-  const conditions = resolved.map((one) => (mayTake(query, one.index) ? one : withoutIndex(one)));
+  const { first, after, order, fields } = query;
+  const isReversed = (first ?? 0) < 0;
+  const conditions = resolveConditions(space.definition, query.conditions, isReversed);
   const bucket = chooseBucket(space, query, conditions, bucketCount);
+  const { bucketId, isBound } = bucket;
+  const listed = bucket.bucketIds && bucketFilter(space, bucket.bucketIds);
+  const ofBuckets: Compared = listed ?? { operator: '=', values: [bucketId ?? null] };
+  const given = [...conditions, ofBuckets];
+  const index = typeof query.index === 'string' ? query.index : undefined;
+  const hasAfter = after !== undefined;
+  const shape = [index, order, isReversed, hasAfter, isBound, ofBuckets.operator, fields?.length];
+  const plan = plansOf(space).get(
+    addShapes([...shape, ...(fields ?? [])], conditions),
+    given,
+    (parameters) => {
+      const values = parameters[conditions.length] ?? [];
+      const buckets = listed
+        ? { bucketId: undefined, isBound, listed: { ...listed, values } }
+        : { bucketId: values[0] ?? undefined, isBound };
+      const asked = { index, order, fields, isReversed, hasAfter };
+      return planRange(space, asked, withParameters(conditions, parameters), buckets);
+    },
+  );
+  const range = bindRange(plan, given);
+  return {
+    index: plan.index,
+    iterator: range.iterator,
+    key: range.key,
+    filters: range.filters,
+    after:
+      after &&
+      positionOf(space, { ...plan, ...range, isReversed }, { after, bucketId, bucketCount }),
+    limit: first === undefined ? undefined : Math.abs(first),
+    isReversed,
+    fields: plan.fields,
+    order: plan.order,
+    bucketId,
+    shardingKey: bucket.shardingKey,
+    bucketIds: bucket.bucketIds,
+    isNarrow: plan.isNarrow,
+    reasons: [plan.reason, bucket.reason],
+  };
+}
+
+export function planRange(
+  space: CrudSpace,
+  query: QueryShape,
+  resolved: readonly ResolvedCondition[],
+  bucket: PlannedBuckets,
+): RangePlan {
+  const { definition } = space;
+  const { isReversed = false } = query;
+  const conditions = resolved.map((one) => (mayTake(query, one.index) ? one : withoutIndex(one)));
   const chosen = chooseScan(space, query, conditions, bucket);
   const scan = mayTake(query, chosen.index) ? chosen : namedScan(space, query);
-  if (isReversed && query.after === undefined)
+  if (isReversed && query.hasAfter !== true)
     throw refusal(
       'first',
       'A negative "first" needs "after", because it selects the rows before that row.',
     );
   const range = isReversed === opposes(query, scan) ? forwards(scan) : backwards(scan);
-  const { index, order } = scan;
-  const { iterator, key, filters } = narrowedRange(space, scan, range, { conditions, bucket });
-  const helpers = scan.isOfListedBuckets === true ? withShardingKey(space, order) : order;
-  const fields = withHelpers(fieldNumbers(definition, query.fields), helpers);
-  const paged = { index, iterator, key, filters, isReversed, order, fields };
+  const { index, order, buckets, reason } = scan;
+  const narrowed = narrowedRange(space, scan, range, { conditions, bucket });
+  const helpers = buckets === 'listed' ? withShardingKey(space, order) : order;
   return {
     index,
-    iterator,
-    key,
-    filters: notingMissingValues(space.definition, filters),
-    after: query.after && behind(space, scan, paged, { after: query.after, bucketCount }),
-    limit: query.first === undefined ? undefined : Math.abs(query.first),
-    isReversed,
-    fields,
+    iterator: narrowed.iterator,
+    key: narrowed.key,
+    filters: notingMissingValues(definition, narrowed.filters),
     order,
-    bucketId: bucket.bucketId,
-    shardingKey: bucket.shardingKey,
-    bucketIds: bucket.bucketIds,
-    isNarrow: hasEqualPrefix(range) || hasEqualPrefix(paged) || SplitRange.of(paged) !== undefined,
-    reasons: [scan.reason, bucket.reason],
+    fields: withHelpers(fieldNumbers(definition, query.fields), helpers),
+    isNarrow: hasEqualPrefix(range) || hasEqualPrefix(narrowed) || isSplit({ index, ...narrowed }),
+    buckets,
+    reason,
   };
 }
 
@@ -124,7 +203,7 @@ function narrowedRange(
   space: CrudSpace,
   { index, lead, isExact = false }: Scan,
   { iterator, key, isOpen }: ScanRange,
-  query: { readonly conditions: readonly ResolvedCondition[]; readonly bucket: BucketChoice },
+  query: { readonly conditions: readonly ResolvedCondition[]; readonly bucket: PlannedBuckets },
 ): FilteredRange {
   const { conditions, bucket } = query;
   const along = isDownward(iterator) ? 'down' : 'up';
@@ -132,12 +211,12 @@ function narrowedRange(
   const filters = conditionFilters(all, { index, along, lead, isLeadServed: isExact && !isOpen });
   return narrowRange(index, {
     iterator,
-    key: storedKey(space.definition, index, key),
-    filters: bucket.bucketIds ? [...filters, bucketFilter(space, bucket.bucketIds)] : filters,
+    key,
+    filters: bucket.listed ? [...filters, bucket.listed] : filters,
   });
 }
 
-function mayTake({ index: wanted }: SelectQuery, index: IndexDefinition | undefined): boolean {
+function mayTake({ index: wanted }: QueryShape, index: IndexDefinition | undefined): boolean {
   return typeof wanted !== 'string' || index?.name === wanted;
 }
 
@@ -146,7 +225,7 @@ function withoutIndex(condition: ResolvedCondition): ResolvedCondition {
 }
 
 /** Whether `order` asks for the opposite direction of the scan. */
-function opposes({ order }: SelectQuery, { index, operator, lead }: Scan): boolean {
+function opposes({ order }: QueryShape, { index, operator, lead }: Scan): boolean {
   if (order === undefined) return false;
   if (!['asc', 'desc'].includes(order))
     throw refusal('order', `order must be "asc" or "desc", not "${order}".`);
@@ -163,8 +242,8 @@ interface Scan {
   readonly lead: ResolvedCondition | undefined;
   /** Whether `operator` and `key` are those of `lead`. */
   readonly isExact?: boolean;
-  /** Whether the scan reads the buckets of the sharding keys in an `in`, one after another. */
-  readonly isOfListedBuckets?: boolean;
+  /** Whether the scan reads the query's one bucket, or those of the sharding keys in an `in`, one after another. */
+  readonly buckets?: 'one' | 'listed' | undefined;
   readonly order: readonly IndexPart[];
   readonly reason: string;
 }
@@ -173,9 +252,9 @@ const WHOLE_INDEX = { operator: '>=', key: [], lead: undefined } as const;
 
 function chooseScan(
   space: CrudSpace,
-  query: SelectQuery,
+  query: QueryShape,
   conditions: readonly ResolvedCondition[],
-  bucket: BucketChoice,
+  bucket: PlannedBuckets,
 ): Scan {
   const primary = primaryOf(space);
   // A hash index is unordered, so it can serve only exact lookups of valid keys.
@@ -211,21 +290,29 @@ function conditionScan(
 function bucketScan(
   index: IndexDefinition,
   primary: IndexDefinition,
-  query: SelectQuery,
-  { bucketId, bucketIds }: BucketChoice,
+  query: QueryShape,
+  { bucketId, listed }: PlannedBuckets,
 ): Scan | undefined {
   if (bucketId !== undefined) {
     // The bucket index keeps the rows of one bucket together, in primary key order.
-    const reason = `no condition has an index: all rows of bucket ${bucketId} are scanned`;
+    const reason = 'no condition has an index: all rows of the bucket are scanned';
     const order = orderParts(primary, primary);
-    return { index, operator: '=', key: [bucketId], lead: undefined, order, reason };
+    return {
+      index,
+      operator: '=',
+      key: [bucketId],
+      lead: undefined,
+      buckets: 'one',
+      order,
+      reason,
+    };
   }
   const scan = { ...WHOLE_INDEX, index, order: orderParts(index, primary) };
   // A caller who asks for a direction cannot mean that of the bucket ids.
   const mayReorder = query.order === undefined || query.index === BUCKET_ID;
-  if (bucketIds !== undefined && (mayReorder || primary.type === 'hash')) {
+  if (listed !== undefined && (mayReorder || primary.type === 'hash')) {
     const reason = 'no condition has an index: the listed buckets are scanned in order';
-    return { ...scan, isOfListedBuckets: true, reason };
+    return { ...scan, buckets: 'listed', reason };
   }
   const reason =
     'no condition has an index, and the primary index is unordered: rows are read in bucket order';
@@ -233,7 +320,7 @@ function bucketScan(
 }
 
 /** Returns a scan of the index that the caller has named, although no condition chooses it. */
-function namedScan(space: CrudSpace, { index: name }: SelectQuery): Scan {
+function namedScan(space: CrudSpace, { index: name }: QueryShape): Scan {
   const index = space.definition.indexes.find((each) => each.name === name);
   if (index === undefined) {
     throw refusal(
@@ -282,7 +369,7 @@ function hasEqualPrefix({ iterator, key }: Pick<ScanRange, 'iterator' | 'key'>):
   return (iterator === 'EQ' || iterator === 'REQ') && key.length > 0;
 }
 
-function boundTo(space: CrudSpace, { bucketId }: BucketChoice): ResolvedCondition {
+function boundTo(space: CrudSpace, { bucketId }: PlannedBuckets): ResolvedCondition {
   const part = { field: bucketFieldOf(space), type: 'unsigned', isNullable: false } as const;
   const values = [bucketId ?? null];
   return { operator: '=', operand: BUCKET_ID, parts: [part], values, index: undefined };
@@ -296,17 +383,21 @@ function withShardingKey(
 }
 
 /** Returns the position of the `after` row. The rows of a declared space lack the bucket id, which a scan may need. */
-function behind(
+export function positionOf(
   space: CrudSpace,
-  scan: Scan,
-  range: PagedRange,
-  { after, bucketCount }: { readonly after: PageRow; readonly bucketCount: number },
+  range: PagedRange & Pick<RangePlan, 'buckets'>,
+  page: {
+    readonly after: PageRow;
+    readonly bucketId: number | undefined;
+    readonly bucketCount: number;
+  },
 ): Uint8Array {
   const { definition } = space;
-  const field = scan.index.parts[0]?.field ?? 0;
-  if (scan.lead === undefined && scan.key.length > 0)
-    return positionAfter(definition, range, after, { field, id: scan.key[0] ?? null });
-  if (scan.isOfListedBuckets !== true || Array.isArray(after) || Object.hasOwn(after, BUCKET_ID))
+  const { after, bucketId = null, bucketCount } = page;
+  const field = range.index.parts[0]?.field ?? 0;
+  if (range.buckets === 'one')
+    return positionAfter(definition, range, after, { field, id: bucketId });
+  if (range.buckets !== 'listed' || Array.isArray(after) || Object.hasOwn(after, BUCKET_ID))
     return positionAfter(definition, range, after);
   const row = { after, fields: range.fields };
   const key = shardingFieldsOf(space).map((each) => fieldOfRow(definition, row, each));

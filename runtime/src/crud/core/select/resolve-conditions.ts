@@ -1,6 +1,7 @@
 /**
  * Resolves the conditions of a crud query, such as `['>', 'age', 30]`, against a space. For each condition, it finds
  * the compared fields, converts the values to their types, and looks for an index that can serve the condition.
+ * Only the conversion is repeated for each call. The rest is remembered for the condition's shape.
  */
 
 import { ClusterError } from '../../../foundation/errors.ts';
@@ -37,14 +38,14 @@ import type { TextPart } from '../filters/text-filters.ts';
 import { valueOfText } from '../text-values.ts';
 import { distinctKeys } from './compare-rows.ts';
 import { isSamePlace } from './narrow-range.ts';
+import { perOwner, ShapeCache } from './shape-cache.ts';
 
-export interface ResolvedCondition {
+/** What the planner knows of a condition besides its values. */
+export interface ConditionShape {
   readonly operator: ConditionOperator;
   readonly operand: string;
   /** The fields that the condition compares, one for each value of a key. */
   readonly parts: readonly IndexPart[];
-  /** One key. For `in`, the distinct keys that a row could have, in ascending order. */
-  readonly values: readonly Value[];
   /**
    * An index that can serve the condition, or undefined if there is none. It contains all matching rows, ordered by
    * `parts`. A hash index is used only to look up single rows.
@@ -57,14 +58,35 @@ export interface ResolvedCondition {
   readonly required?: readonly IndexPart[];
 }
 
+export interface ResolvedCondition extends ConditionShape {
+  /** One key. For `in`, the distinct keys that a row could have, in ascending order. */
+  readonly values: readonly Value[];
+}
+
+/** The condition of one call. Conditions of the same shape share the object `shape`. */
+export interface GivenCondition extends Pick<ResolvedCondition, 'operator' | 'parts' | 'values'> {
+  readonly shape: ConditionShape;
+}
+
+/** All that the choice of an index depends on in the keys of a condition. */
+interface KeyTraits {
+  readonly shortest: number;
+  readonly longest: number;
+  /** Whether some key is empty or starts with nil. */
+  readonly startsWithNil: boolean;
+  readonly hasNil: boolean;
+}
+
 /** A condition with its operand looked up. */
-interface Asked {
+interface Asked extends KeyTraits {
   readonly operator: ConditionOperator;
   readonly operand: string;
   /** The first part that the operand compares, if it is a field or a path. */
   readonly part: IndexPart | undefined;
-  readonly keys: readonly (readonly unknown[])[];
 }
+
+/** A schema change replaces the definition of a space, and so drops its shapes. */
+const shapesOf = perOwner((_: SpaceDefinition) => new ShapeCache<ConditionShape>());
 
 /**
  * Resolves each condition against the space. `isReversed` means that rows will be read backwards. A hash index has no
@@ -74,34 +96,103 @@ export function resolveConditions(
   space: SpaceDefinition,
   conditions: readonly Condition[],
   isReversed: boolean,
-): readonly ResolvedCondition[] {
+): GivenCondition[] {
+  if (conditions.length === 0) return [];
+  const known = shapesOf(space);
   return conditions.map((condition, position) => {
-    const { operator, operand } = condition;
-    const field = `conditions[${position}]`;
+    const { operator, operand, textType } = condition;
     const keys = givenKeys(condition);
-    const part = withTextType(partNamed(space, operand), condition);
-    const asked = { operator, operand, keys, part };
-    const index = indexFor(space, asked, isReversed);
-    const length = keys.reduce((most, key) => Math.max(most, key.length), 0);
-    const parts = partsOf(space, asked, length > 1 ? index : undefined);
-    if (parts === undefined)
-      throw refusal(field, `Space "${space.name}" has no field and no index "${operand}".`);
-    if (length > parts.length) {
-      const count = `${parts.length} ${parts.length === 1 ? 'part' : 'parts'}`;
-      throw refusal(field, `"${operand}" has ${count}, and ${length} values were given.`);
-    }
-    const compared = comparedKeys(space, parts.slice(0, length), asked, field);
-    const served = operator === '!=' ? undefined : index;
-    return { operator, operand, index: served, ...compared, ...requiredBy(space, asked) };
+    const { shortest, longest, startsWithNil, hasNil } = traitsOf(keys);
+    const steps = [
+      operand,
+      operator,
+      textType,
+      isReversed,
+      shortest,
+      longest,
+      startsWithNil,
+      hasNil,
+    ];
+    const shape =
+      known.get(steps) ?? known.set(steps, shapeOf(space, condition, isReversed, position));
+    if (operator === 'in')
+      return {
+        operator,
+        parts: shape.parts,
+        values: listedKeys(space, shape, keys, position),
+        shape,
+      };
+    const { parts, values } = comparedKey(space, shape, condition.values, position);
+    if (parts === shape.parts) return { operator, parts, values, shape };
+    const retyped = [...steps, ...parts.map(({ type }) => type)];
+    const own = known.get(retyped) ?? known.set(retyped, { ...shape, parts });
+    return { operator, parts, values, shape: own };
   });
+}
+
+/** Adds the conditions to the shape of a query, for a `PlanCache`. */
+export function addShapes(steps: unknown[], conditions: readonly GivenCondition[]): unknown[] {
+  steps.push(conditions.length);
+  // The operand is added so that the cache sees how long it is.
+  for (const { shape } of conditions) steps.push(shape, shape.operand);
+  return steps;
+}
+
+/** Returns the conditions as the planner sees them. */
+export function withParameters(
+  conditions: readonly GivenCondition[],
+  parameters: readonly (readonly Value[])[],
+): readonly ResolvedCondition[] {
+  return conditions.map(({ shape }, at) => ({ ...shape, values: parameters[at] ?? [] }));
+}
+
+/** Returns the shape of a condition whose values have the types of its parts. `position` is for errors. */
+export function shapeOf(
+  space: SpaceDefinition,
+  condition: Condition,
+  isReversed: boolean,
+  position: number,
+): ConditionShape {
+  const { operator, operand } = condition;
+  const asked = askedBy(condition, withTextType(partNamed(space, operand), condition));
+  const { longest } = asked;
+  const index = indexFor(space, asked, isReversed);
+  const parts = partsOf(space, asked, longest > 1 ? index : undefined);
+  if (parts === undefined)
+    throw refusal(position, `Space "${space.name}" has no field and no index "${operand}".`);
+  if (longest > parts.length) {
+    const count = `${parts.length} ${parts.length === 1 ? 'part' : 'parts'}`;
+    throw refusal(position, `"${operand}" has ${count}, and ${longest} values were given.`);
+  }
+  const served = operator === '!=' ? undefined : index;
+  const compared = parts.slice(0, longest);
+  return { operator, operand, index: served, parts: compared, ...requiredBy(space, asked) };
 }
 
 /** Returns the parts that the keys of a condition are compared with. There are none if its operand is unknown. */
 export function partsCompared(space: SpaceDefinition, condition: Condition): readonly IndexPart[] {
+  const asked = askedBy(condition, partNamed(space, condition.operand));
+  return partsOf(space, asked, asked.longest > 1 ? indexFor(space, asked, false) : undefined) ?? [];
+}
+
+function askedBy(condition: Condition, part: IndexPart | undefined): Asked {
   const { operator, operand } = condition;
-  const asked = { operator, operand, keys: givenKeys(condition), part: partNamed(space, operand) };
-  const isComposite = asked.keys.some(({ length }) => length > 1);
-  return partsOf(space, asked, isComposite ? indexFor(space, asked, false) : undefined) ?? [];
+  return { operator, operand, part, ...traitsOf(givenKeys(condition)) };
+}
+
+/** Without keys, `shortest` is -1. */
+function traitsOf(keys: readonly (readonly unknown[])[]): KeyTraits {
+  let shortest = -1;
+  let longest = 0;
+  let startsWithNil = false;
+  let hasNil = false;
+  for (const key of keys) {
+    if (shortest < 0 || key.length < shortest) shortest = key.length;
+    longest = Math.max(longest, key.length);
+    startsWithNil ||= key[0] == null;
+    for (const value of key) hasNil ||= value == null;
+  }
+  return { shortest, longest, startsWithNil, hasNil };
 }
 
 export function isUntypedPath(part: IndexPart | undefined): boolean {
@@ -115,40 +206,67 @@ function withTextType(part: IndexPart | undefined, { textType }: Condition): Tex
 /** Returns the keys of a condition, each as a list of values. Only `in` has more or fewer than one. */
 export function givenKeys({ operator, values }: Condition): readonly (readonly unknown[])[] {
   if (operator !== 'in') return [values];
-  return Array.from(values, (key, at) =>
-    Array.isArray(key) ? (key as readonly unknown[]) : [exactPart(values, at, key)],
-  );
-}
-
-function comparedKeys(
-  space: SpaceDefinition,
-  parts: readonly IndexPart[],
-  { operator, keys }: Asked,
-  field: string,
-): Pick<ResolvedCondition, 'parts' | 'values'> {
-  const isBound = operator !== 'in' && operator !== '!=' && parts.length === 1;
-  const bounds = isBound ? operator : '=';
-  const compared = keys.map((key) =>
-    Array.from(key, (given, at) => {
-      const part = parts[at] as IndexPart;
-      const exact = exactPart(key, at, given);
-      const value = operator === 'in' ? asInteger(part, exact) : exact;
-      requireReadable(part, value, field);
-      return comparedPart(part, { value, bounds, field, name: partName(space.format, part) });
-    }),
-  );
-  if (operator !== 'in') {
-    const [key = []] = compared;
-    return { parts: key.map(({ part }) => part), values: key.map(({ value }) => value) };
+  const keys: (readonly unknown[])[] = [];
+  for (let at = 0; at < values.length; at++) {
+    const key = values[at];
+    keys.push(Array.isArray(key) ? (key as readonly unknown[]) : [exactPart(values, at, key)]);
   }
-  // A value that needed another type, such as 2.5 for an integer field, equals no stored value.
-  const possible = compared
-    .filter((key) => key.every(({ part }, at) => part === parts[at]))
-    .map((key) => key.map(({ value }) => value));
-  return { parts, values: distinctKeys(parts, possible) };
+  return keys;
 }
 
-function requireReadable({ textType }: TextPart, value: unknown, field: string): void {
+/** Converts a key to the types of the shape's parts. It returns other parts only if a value needs another type. */
+function comparedKey(
+  space: SpaceDefinition,
+  { operator, parts: own }: ConditionShape,
+  key: readonly unknown[],
+  position: number,
+): Pick<ResolvedCondition, 'parts' | 'values'> {
+  const bounds = operator !== 'in' && operator !== '!=' && own.length === 1 ? operator : '=';
+  let parts = own;
+  const values = key.slice() as Value[];
+  for (let at = 0; at < key.length; at++) {
+    const part = own[at] as IndexPart;
+    const exact = exactPart(key, at, key[at]);
+    if (isStoredAsIs(part.type, exact)) {
+      values[at] = exact;
+      continue;
+    }
+    const value = operator === 'in' ? asInteger(part, exact) : exact;
+    requireReadable(part, value, position);
+    const compared = comparedPart(part, {
+      value,
+      bounds,
+      position,
+      name: partName(space.format, part),
+    });
+    if (compared.part !== part) parts = parts.with(at, compared.part);
+    values[at] = compared.value;
+  }
+  return { parts, values };
+}
+
+function listedKeys(
+  space: SpaceDefinition,
+  shape: ConditionShape,
+  keys: readonly (readonly unknown[])[],
+  position: number,
+): readonly Value[] {
+  const possible: (readonly Value[])[] = [];
+  for (const key of keys) {
+    const { parts, values } = comparedKey(space, shape, key, position);
+    // A value that needed another type, such as 2.5 for an integer field, equals no stored value.
+    if (parts === shape.parts) possible.push(values);
+  }
+  return distinctKeys(shape.parts, possible);
+}
+
+function isStoredAsIs(type: FieldType, value: unknown): value is string | number {
+  if (type === 'string') return typeof value === 'string' && value.isWellFormed();
+  if (!Number.isSafeInteger(value) || Object.is(value, -0)) return false;
+  return type === 'integer' || (type === 'unsigned' && (value as number) >= 0);
+}
+
+function requireReadable({ textType }: TextPart, value: unknown, position: number): void {
   if (
     textType === undefined ||
     typeof value !== 'string' ||
@@ -156,8 +274,8 @@ function requireReadable({ textType }: TextPart, value: unknown, field: string):
   )
     return;
   throw refusal(
-    field,
-    `The path in ${field} is declared as ${textType}, and cannot be compared with ${showValue(value)}.`,
+    position,
+    `The path in conditions[${position}] is declared as ${textType}, and cannot be compared with ${showValue(value)}.`,
   );
 }
 
@@ -200,14 +318,14 @@ function indexFor(
  */
 function treeFor(
   space: SpaceDefinition,
-  { operator, operand, part, keys }: Asked,
+  { operator, operand, part, startsWithNil }: Asked,
 ): IndexDefinition | undefined {
   const trees = space.indexes.filter(({ type }) => type !== 'hash');
   const named = trees.find(({ name }) => name === operand);
   if (named !== undefined || part === undefined) return named;
   // Nil sorts before every other value, so rows with nil match `<` and `<=`, as well as a comparison with nil. An index
   // that omits such rows (`excludeNull`) cannot serve those conditions.
-  const fitsNil = operator.startsWith('<') || keys.some((key) => (key[0] ?? null) === null);
+  const fitsNil = operator.startsWith('<') || startsWithNil;
   return trees.find((index) => {
     const { parts } = index;
     if (!isSamePlace(parts[0], part) || isMultikey(index) !== isMultikeyPart(part)) return false;
@@ -218,13 +336,14 @@ function treeFor(
 /** Finds a hash index for the condition, which must be `=` or `in` with full keys. */
 function hashFor(
   space: SpaceDefinition,
-  { operator, operand, part, keys }: Asked,
+  { operator, operand, part, shortest, longest, hasNil }: Asked,
 ): IndexDefinition | undefined {
   if (operator !== '=' && operator !== 'in') return undefined;
-  if (operator === '=' && keys[0]?.some((value) => (value ?? null) === null)) return undefined;
+  if (operator === '=' && hasNil) return undefined;
   return space.indexes.find(({ type, name, parts }) => {
     const isNamed = name === operand || (part !== undefined && isSamePlace(parts[0], part));
-    return type === 'hash' && isNamed && keys.every(({ length }) => length === parts.length);
+    const isFull = shortest < 0 || (shortest === parts.length && longest === parts.length);
+    return type === 'hash' && isNamed && isFull;
   });
 }
 
@@ -291,18 +410,18 @@ function collationOf({ format, indexes }: SpaceDefinition, field: number): Colla
 interface Given {
   readonly value: unknown;
   readonly bounds: Operator;
-  /** The path of the condition in the request, for errors. */
-  readonly field: string;
+  /** The position of the condition in the request, for errors. */
+  readonly position: number;
   /** The name of the compared field, for errors. */
   readonly name: string;
 }
 
 function comparedPart(
   part: IndexPart,
-  { value: compared, bounds, field, name }: Given,
+  { value: compared, bounds, position, name }: Given,
 ): { readonly part: IndexPart; readonly value: Value } {
   if (part.type === 'array' || part.type === 'map')
-    throw refusal(field, `"${name}" is of type ${part.type}, which has no order.`);
+    throw refusal(position, `"${name}" is of type ${part.type}, which has no order.`);
   const isExact = part.type === 'scalar' || part.type === 'string';
   const { type, value } = typed(part.type, isExact ? compared : plainValue(compared), bounds);
   const isTime = type === 'datetime' && typeof value === 'string';
@@ -316,7 +435,7 @@ function comparedPart(
     };
   } catch (error) {
     if (!(error instanceof ClusterError)) throw error;
-    throw refusal(field, `"${name}" cannot be compared with this value: ${error.message}`);
+    throw refusal(position, `"${name}" cannot be compared with this value: ${error.message}`);
   }
 }
 
@@ -362,6 +481,6 @@ function isWhole(value: unknown, type: FieldType): boolean {
   return number >= (type === 'integer' ? -(2n ** 63n) : 0n) && number < 2n ** 64n;
 }
 
-function refusal(field: string, message: string): ClusterError {
-  return new ClusterError('REQUEST_INVALID', { field, message });
+function refusal(position: number, message: string): ClusterError {
+  return new ClusterError('REQUEST_INVALID', { field: `conditions[${position}]`, message });
 }

@@ -16,7 +16,7 @@ import type {
 import { encodeKey } from '../../../storage/core/spaces/tuple-bytes.ts';
 import { type Judgement, judgement, type RowFilter } from '../filters/row-filters.ts';
 import { joinRows, type RowSlice } from './merge-rows.ts';
-import { type JudgedRange, type ScanRanges, scanRanges } from './scan-ranges.ts';
+import { type JudgedRange, ScanRanges } from './scan-ranges.ts';
 
 export interface RowScanOptions {
   readonly space: SpaceDefinition;
@@ -52,7 +52,7 @@ export class RowScan {
 
   constructor(options: RowScanOptions) {
     this.#options = options;
-    this.#ranges = scanRanges(options);
+    this.#ranges = new ScanRanges(options);
     this.#place = options.after;
     this.isLast = options.rowsMax <= 0;
   }
@@ -82,7 +82,9 @@ export class RowScan {
   /** A step ends at a row or at the end of the last range, so that `place` is never behind a row that was taken. */
   #walk(reader: Reader, limit: number, rows: MsgpackWriter): void {
     let left = limit;
-    for (const range of this.#ranges(this.#place)) {
+    const ranges = this.#ranges;
+    ranges.seek(this.#place);
+    for (let range = ranges.next(); range !== undefined; range = ranges.next()) {
       left = this.#walkRange(reader, range, left, rows);
       if (left === 0) return;
     }

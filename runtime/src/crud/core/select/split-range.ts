@@ -9,6 +9,7 @@ import type { IndexDefinition } from '../../../storage/core/spaces/space-definit
 import { keysIn, type RowFilter } from '../filters/row-filters.ts';
 import { compareKeyValues, firstNotBefore, itemsOf, rowComparison } from './compare-rows.ts';
 import {
+  bindRange,
   type FilteredRange,
   fixedPrefix,
   isDownward,
@@ -16,61 +17,62 @@ import {
   narrowRange,
   rangeFilters,
 } from './narrow-range.ts';
+import { type Compared, PlanCache } from './plan-cache.ts';
 
 export interface IndexRange extends FilteredRange {
   readonly index: IndexDefinition;
 }
 
-export interface ResumedRange extends FilteredRange {
-  readonly after: Uint8Array | undefined;
+type Key = readonly Value[];
+
+/** The `in` by which a range is split. */
+interface Split {
+  readonly list: RowFilter;
+  /** The values that equalities give the leading parts of the index. */
+  readonly prefix: Key;
+  /** The part of the index at which the keys of the list begin. */
+  readonly offset: number;
 }
 
-type Key = readonly Value[];
+/** Whether an `in` compares the first part of the index that equalities leave open. The range may have parameters. */
+export function isSplit(range: IndexRange): boolean {
+  return splitOf(range) !== undefined;
+}
 
 export class SplitRange {
   /** The index keys to look up, in the order of the scan. */
   readonly keys: readonly Key[];
   readonly #index: IndexDefinition;
   readonly #isDownward: boolean;
-  readonly #filters: readonly RowFilter[];
+  /** The other filters may narrow the range of each key. That is planned once, with the key as the parameter. */
+  readonly #narrowed = new PlanCache<FilteredRange>();
+  readonly #narrow: (parameters: readonly Key[]) => FilteredRange;
 
-  /** Returns undefined if no `in` compares the first part of the index that equalities leave open. */
+  /** Returns undefined unless `isSplit`. */
   static of(range: IndexRange): SplitRange | undefined {
-    const lists = range.filters.filter(isList);
-    if (lists.length === 0) return undefined;
-    const empty = lists.find(({ values }) => values.length === 0);
-    if (empty !== undefined) return new SplitRange(range, empty, []);
-    const { index } = range;
-    if (index.type === 'hash' && range.key.length > 0) return undefined;
-    const prefix = index.type === 'hash' ? [] : fixedPrefix(index, range);
-    for (const list of lists) {
-      const keys = keysOf(index, prefix, list);
-      if (keys !== undefined) return new SplitRange(range, list, keys);
-    }
-    return undefined;
+    const split = splitOf(range);
+    return split && new SplitRange(range, split);
   }
 
-  private constructor(range: IndexRange, list: RowFilter, keys: readonly Key[]) {
+  private constructor(range: IndexRange, split: Split) {
     const { index, iterator, filters } = range;
+    const keys = keysOf(index, split);
     this.#index = index;
     this.#isDownward = isDownward(iterator);
-    this.#filters = [...rangeFilters(index, range), ...filters.filter((one) => one !== list)];
+    const others = [...rangeFilters(index, range), ...filters.filter((one) => one !== split.list)];
+    const equal = this.#isDownward && index.type !== 'hash' ? 'REQ' : 'EQ';
+    this.#narrow = ([key = []]) => narrowRange(index, { iterator: equal, key, filters: others });
     this.keys = this.#isDownward ? keys.toReversed() : keys;
   }
 
-  /** Returns the ranges that may have rows after the given position. */
-  *after(position: Uint8Array | undefined): Generator<ResumedRange, void> {
-    const index = this.#index;
-    const isHash = index.type === 'hash';
-    const iterator = this.#isDownward && !isHash ? 'REQ' : 'EQ';
-    const after = isHash ? undefined : position;
-    for (let at = this.#firstAfter(position); at < this.keys.length; at++) {
-      const key = this.keys[at] as Key;
-      yield { ...narrowRange(index, { iterator, key, filters: this.#filters }), after };
-    }
+  /** Returns the range of one of `keys`. Ranges share their `filters` unless those contain the key. */
+  rangeOf(at: number): FilteredRange {
+    const given: readonly Compared[] = [{ operator: '=', values: this.keys[at] as Key }];
+    return bindRange(this.#narrowed.get([], given, this.#narrow), given);
   }
 
-  #firstAfter(position: Uint8Array | undefined): number {
+  /** Returns the first of `keys` that may have rows after the position. */
+  firstAfter(position: Uint8Array | undefined): number {
     if (position === undefined) return 0;
     const { parts, type } = this.#index;
     const array = parts.find(isMultikeyPart);
@@ -87,23 +89,45 @@ function isList({ operator, group }: RowFilter): boolean {
   return operator === 'in' && group === undefined;
 }
 
-/** Joins the prefix with each key of the list. Returns undefined if the list does not continue the prefix. */
-function keysOf(index: IndexDefinition, prefix: Key, list: RowFilter): readonly Key[] | undefined {
-  const { parts } = list;
-  const offset = index.parts.findIndex((_, from) =>
+function splitOf(range: IndexRange): Split | undefined {
+  const lists = range.filters.filter(isList);
+  if (lists.length === 0) return undefined;
+  const empty = lists.find(({ values }) => values.length === 0);
+  if (empty !== undefined) return { list: empty, prefix: [], offset: 0 };
+  const { index } = range;
+  const isHash = index.type === 'hash';
+  if (isHash && range.key.length > 0) return undefined;
+  const prefix = isHash ? [] : fixedPrefix(index, range);
+  for (const list of lists) {
+    const offset = offsetOf(index, list);
+    const continuesPrefix =
+      offset >= 0 && offset <= prefix.length && offset + list.parts.length > prefix.length;
+    const isPartial = isHash && keysIn(list).some(({ length }) => length < index.parts.length);
+    if (continuesPrefix && !isPartial) return { list, prefix, offset };
+  }
+  return undefined;
+}
+
+function offsetOf(index: IndexDefinition, { parts }: RowFilter): number {
+  return index.parts.findIndex((_, from) =>
     parts.every((part, at) => {
       const own = index.parts[from + at];
       return isSamePlace(own, part) && own?.type === part.type;
     }),
   );
-  if (offset < 0 || offset > prefix.length || offset + parts.length <= prefix.length)
-    return undefined;
-  const keys = keysIn(list);
-  if (index.type === 'hash' && keys.some(({ length }) => length < index.parts.length))
-    return undefined;
+}
+
+/** Joins the prefix with each key of the list that a row of the range can have. */
+function keysOf(index: IndexDefinition, { list, prefix, offset }: Split): readonly Key[] {
   const shared = prefix.slice(offset);
-  return keys
-    .filter((key) => shared.length === 0 || compareKeyValues(parts, key, shared) === 0)
-    .map((key) => [...prefix, ...key.slice(shared.length)])
-    .filter((key) => key.every((value, at) => value !== null || index.parts[at]?.isNullable));
+  const isAllowed = (value: Value, at: number): boolean =>
+    value !== null || index.parts[at]?.isNullable === true;
+  const keys: Key[] = [];
+  for (const listed of keysIn(list)) {
+    if (compareKeyValues(list.parts, listed, shared) !== 0) continue;
+    const key = prefix.slice();
+    for (let at = shared.length; at < listed.length; at++) key.push(listed[at] as Value);
+    if (key.every(isAllowed)) keys.push(key);
+  }
+  return keys;
 }

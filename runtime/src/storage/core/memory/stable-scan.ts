@@ -95,12 +95,28 @@ export class StableScan {
   /** Returns true if the index has no more rows in the range. */
   #walk(range: Range, sink: RowSink): boolean {
     if (this.#space.overlay !== undefined) return this.#walkDisk(range, sink);
+    if (this.#isLookup(range)) return this.#lookUp(range, sink);
     const selection = new Selection();
     selection.start(this.#space, this.#index, range, this.#owner.seen);
     if (this.#rowsLeft > 2) selection.prefetch(this.#rowsLeft);
     for (let handle = selection.next(); handle !== 0; handle = selection.next()) {
       if (!this.#passRemoved(handle, range, sink) || !this.#pass(handle, sink)) return false;
     }
+    return true;
+  }
+
+  /** Whether the range is one full key, which the index's hash table finds faster than its tree. */
+  #isLookup({ iterator, keyParts, afterAt }: Range): boolean {
+    const { isHashed, order } = this.#index;
+    const isEqual = iterator === iterators.EQ || iterator === iterators.REQ;
+    return isHashed && isEqual && keyParts === order.ownParts && afterAt < 0;
+  }
+
+  /** The range has no `after`, so this is the first batch, and no tuple has been removed yet. */
+  #lookUp({ bytes, keyAt }: Range, sink: RowSink): boolean {
+    const handle = this.#index.findKey(bytes, keyAt);
+    if (handle !== 0 && this.#space.sharding?.isHidden(handle, this.#owner.seen) !== true)
+      this.#pass(handle, sink);
     return true;
   }
 
