@@ -4,6 +4,8 @@ import type { MsgpackWriter } from '../../net/core/msgpack/encode.ts';
 import type { MapWriter } from '../../net/core/msgpack/shape-code.ts';
 import type { Place, Shape, ShapeTree } from '../../net/core/msgpack/shapes.ts';
 import { DEEPEST } from '../../net/core/msgpack/skip.ts';
+import { DateTime } from '../../net/core/values/datetime.ts';
+import { Decimal } from '../../net/core/values/decimal.ts';
 import { storable } from '../../net/core/values/values.ts';
 
 export class ValueEncoder implements MapWriter<Shape> {
@@ -62,6 +64,8 @@ export class ValueEncoder implements MapWriter<Shape> {
       throw new ClusterError('REQUEST_INVALID', { message });
     }
     if (Array.isArray(value)) return this.#writeArray(value, place, depth);
+    if (value instanceof Decimal) return this.writer.decimal(value);
+    if (value instanceof DateTime) return this.writer.dateTime(value);
     if (typeof value === 'object' && value !== null && !ArrayBuffer.isView(value)) {
       if (!this.#isSorted && place.lastCode?.write(this, value, depth) === true) return;
       if (isPlainObject(value)) return this.#writeObject(value, place, depth);

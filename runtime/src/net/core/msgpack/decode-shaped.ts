@@ -55,7 +55,7 @@ export class ShapedDecoder implements MapReader<Shape> {
   }
 
   remember(map: Properties, lossyCount: number): Value {
-    rememberItems(map, new Map(this.#lossy.splice(lossyCount)));
+    rememberItems(map, this.#lossy.splice(lossyCount));
     this.lossyCount = lossyCount;
     return map;
   }

@@ -5,15 +5,14 @@
  */
 import { assert } from '../../../foundation/assert.ts';
 import { parseTimestamp, shownOffset } from '../../../foundation/timestamps.ts';
+import { bigintOf } from './digits.ts';
 
 /** The greatest distance from the Unix epoch, in seconds, that a JavaScript `Date` can represent. */
 const MAX_SECONDS = 8.64e12;
 const NANOSECONDS = 1_000_000_000;
 const DAY_MINUTES = 24 * 60;
 const INT16 = 0x7fff;
-/** A shared buffer. Creating a `DataView` of a new small array would move that array off the heap, which is slow. */
-const scratch = new Uint8Array(16);
-const scratchView = new DataView(scratch.buffer);
+const WORD = 0x1_0000_0000;
 
 export interface Zone {
   /** The offset from UTC in minutes, positive to the east. It must be less than 24 hours. */
@@ -86,20 +85,10 @@ export class DateTime {
     return this.toString();
   }
 
-  /**
-   * Makes `<`, `>`, `<=` and `>=` exact between timestamps. A number would lose the nanoseconds, so the operators get a
-   * string that sorts as the instants do: that of `Date.toISOString`, followed by any digits below a millisecond.
-   */
-  [Symbol.toPrimitive](hint: string): string {
+  /** Makes `<`, `>`, `<=` and `>=` exact between timestamps. They get the nanoseconds since the Unix epoch. */
+  [Symbol.toPrimitive](hint: string): string | bigint {
     if (hint !== 'number') return this.toString();
-    const iso = this.toDate().toISOString();
-    if (!/^[+-]/.test(iso)) {
-      const rest = this.nanoseconds % 1_000_000;
-      return rest === 0 ? iso : iso + String(rest).padStart(6, '0');
-    }
-    // Years with a sign do not sort as text. The characters `-` and `:` sort before and after all digits.
-    const seconds = String(this.seconds + MAX_SECONDS).padStart(14, '0');
-    return `${this.seconds < 0 ? '-' : ':'}${seconds}:${String(this.nanoseconds).padStart(9, '0')}`;
+    return bigintOf(this.seconds) * 1_000_000_000n + bigintOf(this.nanoseconds);
   }
 
   /** Returns a negative number, zero or a positive number as this instant is before, at or after `other`. */
@@ -162,14 +151,23 @@ function isOffset(minutes: number): boolean {
   return Math.abs(minutes) < DAY_MINUTES;
 }
 
-/** Encodes the content of extension 4. The last eight bytes are omitted if they are all zero. */
+/** Returns the size of the content of extension 4. The last eight bytes are omitted if they are all zero. */
+export function dateTimeSize({ nanoseconds, tzoffset, tzindex }: DateTime): number {
+  return nanoseconds === 0 && tzoffset === 0 && tzindex === 0 ? 8 : 16;
+}
+
+/** Writes 16 bytes, of which the first `dateTimeSize` are the content of extension 4. */
+export function writeDateTime(value: DateTime, bytes: Uint8Array, start: number): void {
+  writeInt32(value.seconds, bytes, start);
+  writeInt32(Math.floor(value.seconds / WORD), bytes, start + 4);
+  writeInt32(value.nanoseconds, bytes, start + 8);
+  writeInt32((value.tzindex << 16) | (value.tzoffset & 0xffff), bytes, start + 12);
+}
+
 export function dateTimeBytes(value: DateTime): Uint8Array {
-  const isShort = value.nanoseconds === 0 && value.tzoffset === 0 && value.tzindex === 0;
-  scratchView.setBigInt64(0, BigInt(value.seconds), true);
-  scratchView.setInt32(8, value.nanoseconds, true);
-  scratchView.setInt16(12, value.tzoffset, true);
-  scratchView.setUint16(14, value.tzindex, true);
-  return scratch.slice(0, isShort ? 8 : 16);
+  const bytes = new Uint8Array(16);
+  writeDateTime(value, bytes, 0);
+  return bytes.slice(0, dateTimeSize(value));
 }
 
 /**
@@ -197,12 +195,32 @@ export function dateTimeFromBytes(
 ): DateTime | undefined {
   const length = end - start;
   if (length !== 8 && length !== 16) return undefined;
-  for (let at = 0; at < length; at++) scratch[at] = bytes[start + at] ?? 0;
-  const view = scratchView;
-  const seconds = Number(view.getBigInt64(0, true));
-  if (length === 8) return DateTime.of(seconds);
-  return withAnyOffset(seconds, view.getInt32(8, true), {
-    tzoffset: view.getInt16(12, true),
-    tzindex: view.getUint16(14, true),
+  const seconds = readSeconds(bytes, start);
+  const zone = length === 8 ? 0 : readInt32(bytes, start + 12);
+  return withAnyOffset(seconds, length === 8 ? 0 : readInt32(bytes, start + 8), {
+    tzoffset: (zone << 16) >> 16,
+    tzindex: zone >>> 16,
   });
+}
+
+/** Reads the first field of the content of extension 4. */
+export function readSeconds(bytes: Uint8Array, start: number): number {
+  return readInt32(bytes, start + 4) * WORD + (readInt32(bytes, start) >>> 0);
+}
+
+/** The fields of extension 4 are little-endian. */
+export function readInt32(bytes: Uint8Array, at: number): number {
+  return (
+    (bytes[at] as number) |
+    ((bytes[at + 1] as number) << 8) |
+    ((bytes[at + 2] as number) << 16) |
+    ((bytes[at + 3] as number) << 24)
+  );
+}
+
+function writeInt32(value: number, bytes: Uint8Array, at: number): void {
+  bytes[at] = value;
+  bytes[at + 1] = value >> 8;
+  bytes[at + 2] = value >> 16;
+  bytes[at + 3] = value >> 24;
 }

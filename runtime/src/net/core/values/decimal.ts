@@ -5,13 +5,25 @@
  * preserved and displayed, but do not affect comparison.
  */
 import { assert } from '../../../foundation/assert.ts';
+import {
+  bigintOf,
+  EXACT_POWERS,
+  isPacked,
+  readPacked,
+  SHORT_LIMIT,
+  spellDigits,
+  tenTo,
+  writePacked,
+} from './digits.ts';
+import { sortableText } from './sortable-text.ts';
 
 const DIGITS = 38;
-const LIMIT = 10n ** BigInt(DIGITS);
+const LIMIT = tenTo(DIGITS);
+const NEGATIVE_LIMIT = -LIMIT;
 const TEXT = /^([+-]?)(\d*)(?:\.(\d*))?(?:e([+-]?\d{1,4}))?$/i;
 
-/** The first of ten consecutive Unicode spaces, U+2000 to U+2009, which stand for the digits of a sort key. */
-const FIRST_SPACE = 0x2000;
+/** The longest result of `writeDecimal`. */
+export const DECIMAL_BYTES_MAX = 22;
 
 /** An operand of decimal arithmetic. A number counts as the digits that JavaScript prints for it. */
 type Operand = Decimal | number | bigint;
@@ -37,8 +49,8 @@ export class Decimal {
   /** Creates the decimal `unscaled / 10^scale`. Returns undefined if it has more than 38 digits in total. */
   static of(unscaled: bigint, scale = 0): Decimal | undefined {
     if (!Number.isInteger(scale) || scale > DIGITS || scale < -DIGITS) return undefined;
-    const whole = scale < 0 ? unscaled * 10n ** BigInt(-scale) : unscaled;
-    return whole < LIMIT && whole > -LIMIT ? new Decimal(unscaled, scale) : undefined;
+    const whole = scale < 0 ? unscaled * tenTo(-scale) : unscaled;
+    return whole < LIMIT && whole > NEGATIVE_LIMIT ? new Decimal(unscaled, scale) : undefined;
   }
 
   /** Parses a string such as `-1.50` or `2e3`. Returns undefined if it is not a number, or has too many digits. */
@@ -54,13 +66,14 @@ export class Decimal {
   /** Converts a number as Tarantool does, by rounding to 15 significant digits. Safe integers are exact. */
   static fromNumber(value: number): Decimal | undefined {
     if (!Number.isFinite(value)) return undefined;
-    if (Number.isSafeInteger(value)) return Decimal.of(BigInt(value));
+    const short = shortDigitsOf(value);
+    if (short !== undefined) return Decimal.of(short.unscaled, short.scale);
     return Decimal.parse(String(Number(value.toPrecision(15))));
   }
 
   toString(): string {
     const { unscaled, scale } = this;
-    if (scale <= 0) return (unscaled * 10n ** BigInt(-scale)).toString();
+    if (scale <= 0) return atScale(this, 0).toString();
     const sign = unscaled < 0n ? '-' : '';
     const digits = (unscaled < 0n ? -unscaled : unscaled).toString().padStart(scale + 1, '0');
     return `${sign}${digits.slice(0, -scale)}.${digits.slice(-scale)}`;
@@ -72,20 +85,19 @@ export class Decimal {
 
   /**
    * Makes `<`, `>`, `<=` and `>=` exact between decimals. JavaScript asks for the same primitive for those operators as
-   * for `Number(value)`, and a number would lose digits. The primitive is therefore a string: a sort key of fixed length
-   * that is written in whitespace, followed by the value. Two such strings compare by their keys, and a conversion to a
-   * number skips the whitespace.
+   * for `Number(value)`. A number would lose digits and a bigint the fraction, so only a string can serve both.
    */
   [Symbol.toPrimitive](hint: string): string {
-    if (hint !== 'number') return this.toString();
-    const key = (atScale(this, DIGITS) + LIMIT * LIMIT).toString().padStart(2 * DIGITS + 1, '0');
-    const spaces = Array.from(key, (digit) => FIRST_SPACE + Number(digit));
-    return String.fromCharCode(...spaces) + this.trimmed().toString();
+    return hint === 'number' ? sortableText(this.unscaled, this.scale) : this.toString();
   }
 
   /** Returns the nearest JavaScript number, which may lose precision. */
   toNumber(): number {
-    return Number(this.toString());
+    const digits = Number(this.unscaled);
+    const unit = EXACT_POWERS[this.scale];
+    // The quotient of two exact doubles is rounded only once.
+    const isExact = unit !== undefined && Number.isSafeInteger(digits);
+    return isExact ? digits / unit : Number(this.toString());
   }
 
   /** Compares exactly with any kind of number. `other` must not be NaN. */
@@ -176,7 +188,9 @@ type Digits = Pick<Decimal, 'unscaled' | 'scale'>;
 /** A private method would keep TypeScript from taking the `Decimal` of one package for that of the other. */
 function compareDigits(value: Digits, unscaled: bigint, scale: number): number {
   const common = Math.max(value.scale, scale);
-  return sign(atScale(value, common) - unscaled * tenTo(common - scale));
+  const left = atScale(value, common);
+  const right = atScale({ unscaled, scale }, common);
+  return left < right ? -1 : Number(left > right);
 }
 
 function digitsOf(value: Operand): Digits {
@@ -184,10 +198,24 @@ function digitsOf(value: Operand): Digits {
   if (typeof value === 'bigint') return { unscaled: value, scale: 0 };
   if (!Number.isFinite(value))
     throw new RangeError(`${String(value)} is not a Decimal, a bigint or a finite number.`);
+  const short = shortDigitsOf(value);
+  if (short !== undefined) return short;
   const [digits = '', power = '0'] = value.toExponential().split('e');
   const [whole = '', fraction = ''] = digits.split('.');
   const scale = fraction.length - Number(power);
   return { unscaled: BigInt(whole + fraction) * tenTo(-scale), scale: Math.max(scale, 0) };
+}
+
+/** Returns the digits that JavaScript prints for a safe integer, or for a number of up to 15 digits and 22 places. */
+function shortDigitsOf(value: number): Digits | undefined {
+  if (Number.isSafeInteger(value)) return { unscaled: bigintOf(value), scale: 0 };
+  for (let scale = 1; scale < EXACT_POWERS.length; scale++) {
+    const unit = EXACT_POWERS[scale] as number;
+    const digits = Math.round(value * unit);
+    if (Math.abs(digits) >= SHORT_LIMIT) break;
+    if (digits / unit === value) return { unscaled: bigintOf(digits), scale };
+  }
+  return undefined;
 }
 
 /** Creates a decimal, and drops only as many trailing zeros of its fraction as it takes to fit. */
@@ -218,12 +246,7 @@ function quotient(dividend: bigint, divisor: bigint, rounding: Rounding): bigint
 }
 
 function atScale(value: Digits, scale: number): bigint {
-  return value.unscaled * tenTo(scale - value.scale);
-}
-
-/** Returns 10 to the given power, or 1 if the power is negative. */
-function tenTo(power: number): bigint {
-  return power > 0 ? 10n ** BigInt(power) : 1n;
+  return scale > value.scale ? value.unscaled * tenTo(scale - value.scale) : value.unscaled;
 }
 
 function sign(value: bigint): number {
@@ -232,8 +255,7 @@ function sign(value: bigint): number {
 }
 
 function rounded(unscaled: bigint, scale: number): Decimal | undefined {
-  const digits = (unscaled < 0n ? -unscaled : unscaled).toString().length;
-  const surplus = Math.min(digits - DIGITS, scale);
+  const surplus = Math.min(spellDigits(unscaled) - DIGITS, scale);
   if (surplus <= 0) return Decimal.of(unscaled, scale);
   const unit = tenTo(surplus);
   const half = unscaled < 0n ? -unit / 2n : unit / 2n;
@@ -252,19 +274,21 @@ function fractionOf(value: number): { readonly numerator: bigint; readonly power
   return { numerator: BigInt(numerator), power };
 }
 
-/** Encodes the content of extension 1: the scale, then two digits per byte, with the sign in the last nibble. */
+/** Writes the content of extension 1, which is the scale and then the packed digits. Returns the end of what it wrote. */
+export function writeDecimal(
+  { unscaled, scale }: Decimal,
+  bytes: Uint8Array,
+  start: number,
+): number {
+  let at = start;
+  if (scale < -32) bytes[at++] = 0xd0;
+  bytes[at] = scale;
+  return writePacked(unscaled, bytes, at + 1);
+}
+
 export function decimalBytes(value: Decimal): Uint8Array {
-  const digits = (value.unscaled < 0n ? -value.unscaled : value.unscaled).toString();
-  const nibbles = `${digits.length % 2 === 0 ? '0' : ''}${digits}${value.unscaled < 0n ? 'd' : 'c'}`;
-  const isWide = value.scale < -32;
-  const start = isWide ? 2 : 1;
-  const bytes = new Uint8Array(start + nibbles.length / 2);
-  if (isWide) bytes[0] = 0xd0;
-  bytes[start - 1] = value.scale & 0xff;
-  for (let index = start; index < bytes.length; index++) {
-    bytes[index] = Number.parseInt(nibbles.slice(2 * (index - start), 2 * (index - start) + 2), 16);
-  }
-  return bytes;
+  const bytes = new Uint8Array(DECIMAL_BYTES_MAX);
+  return bytes.slice(0, writeDecimal(value, bytes, 0));
 }
 
 /** Returns undefined if the bytes are not a valid decimal. */
@@ -274,15 +298,10 @@ export function decimalFromBytes(
   end: number,
 ): Decimal | undefined {
   const scale = scaleAt(bytes, start, end);
-  if (scale === undefined) return undefined;
-  let text = '';
-  for (let index = start + scaleLength(bytes[start] ?? 0); index < end; index++) {
-    text += (bytes[index] ?? 0).toString(16).padStart(2, '0');
-  }
-  if (!/^\d+[a-f]$/.test(text) || text.length > 2 * DIGITS) return undefined;
-  const mark = text.at(-1);
-  const digits = BigInt(text.slice(0, -1));
-  return Decimal.of(mark === 'b' || mark === 'd' ? -digits : digits, scale);
+  const digitsAt = start + scaleLength(bytes[start] ?? 0);
+  if (scale === undefined || end - digitsAt > DIGITS || !isPacked(bytes, digitsAt, end))
+    return undefined;
+  return Decimal.of(readPacked(bytes, digitsAt, end), scale);
 }
 
 /**
@@ -292,13 +311,9 @@ export function decimalFromBytes(
 export function isValidDecimal(bytes: Uint8Array, start: number, end: number): boolean {
   const digitBytes = end - start - 1;
   const isUsual = digitBytes >= 1 && 2 * digitBytes <= DIGITS && (bytes[start] as number) <= DIGITS;
-  if (!isUsual) return decimalFromBytes(bytes, start, end) !== undefined;
-  for (let at = start + 1; at < end; at++) {
-    const pair = bytes[at] as number;
-    const endsWithSign = (pair & 0x0f) > 9;
-    if (pair >> 4 > 9 || endsWithSign !== (at === end - 1)) return false;
-  }
-  return true;
+  return isUsual
+    ? isPacked(bytes, start + 1, end)
+    : decimalFromBytes(bytes, start, end) !== undefined;
 }
 
 function scaleLength(first: number): number {

@@ -14,6 +14,9 @@ export interface RememberedItem {
   readonly encoded: EncodedValue;
 }
 
+/** The items of a container, which become a map when one is first looked up. Most rows are only read. */
+type Items = Map<Place, RememberedItem> | readonly (readonly [Place, RememberedItem])[];
+
 export interface RememberedKey {
   /** The property name that represents the key. */
   readonly name: string;
@@ -41,18 +44,20 @@ export class Existing {
 class Remembering extends Existing {
   /** It is made for the first map that needs it. Most processes see none, and so never search it. */
   static keys: WeakMap<object, readonly RememberedKey[]> | undefined;
-  readonly #items: Map<Place, RememberedItem>;
+  #items: Items;
 
-  private constructor(container: object, items: Map<Place, RememberedItem>) {
+  private constructor(container: object, items: Items) {
     super(container);
     this.#items = items;
   }
 
   static itemsOf(container: object): Map<Place, RememberedItem> | undefined {
-    return #items in container ? container.#items : undefined;
+    if (!(#items in container)) return undefined;
+    if (!(container.#items instanceof Map)) container.#items = new Map(container.#items);
+    return container.#items;
   }
 
-  static attach(container: object, items: Map<Place, RememberedItem>): object {
+  static attach(container: object, items: Items): object {
     return new Remembering(container, items);
   }
 }
@@ -66,7 +71,7 @@ export function rememberItem(container: object, place: Place, item: RememberedIt
 }
 
 /** Records all items of a new container at once. */
-export function rememberItems(container: object, items: Map<Place, RememberedItem>): void {
+export function rememberItems(container: object, items: Items): void {
   Remembering.attach(container, items);
 }
 

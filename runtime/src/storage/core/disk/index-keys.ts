@@ -11,6 +11,7 @@ import { isUuidAt } from '../../../net/core/msgpack/extension.ts';
 import { skip } from '../../../net/core/msgpack/skip.ts';
 import { DateTime } from '../../../net/core/values/datetime.ts';
 import { Decimal } from '../../../net/core/values/decimal.ts';
+import { tenTo } from '../../../net/core/values/digits.ts';
 import { kindOf } from '../memory/tuples/kind-of.ts';
 import { nanosecondsAt, secondsAt } from '../memory/tuples/raw-extensions.ts';
 import {
@@ -158,18 +159,19 @@ export class IndexKeys {
     if (side === 0) return;
     const value = decode(bytes, at) as Decimal | bigint;
     const { unscaled, scale } = value instanceof Decimal ? value : { unscaled: value, scale: 0 };
-    const exact = unscaled * 10n ** BigInt(DECIMAL_DIGITS - scale) + DECIMAL_BIAS;
+    const exact = unscaled * tenTo(DECIMAL_DIGITS - scale) + DECIMAL_BIAS;
     for (let shift = DECIMAL_BITS - 32n; shift >= 0n; shift -= 32n)
       this.#word(Number(BigInt.asUintN(32, exact >> shift)));
   }
 
   #scalar(bytes: Uint8Array, at: number): void {
-    const value = decode(bytes, at);
+    const isUuid = isUuidAt(bytes, at);
+    const value = isUuid ? null : decode(bytes, at);
     const write = (tag: number, kind: Kind): void => {
       this.#byte(tag);
       this.#value(kind, bytes, at);
     };
-    if (isUuidAt(bytes, at)) write(scalarTags.uuid, kinds.uuid);
+    if (isUuid) write(scalarTags.uuid, kinds.uuid);
     else if (typeof value === 'boolean') write(scalarTags.boolean, kinds.boolean);
     else if (value instanceof Uint8Array) write(scalarTags.binary, kinds.bytes);
     else if (value instanceof DateTime) write(scalarTags.datetime, kinds.datetime);
