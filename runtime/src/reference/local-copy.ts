@@ -1,43 +1,45 @@
 /** Reads and replaces the reference rows of this replica set, inside the caller's transactions. */
-import { sha256 } from '@noble/hashes/sha2.js';
-import { bytesToHex } from '@noble/hashes/utils.js';
+import { hash } from 'node:crypto';
 import { ClusterError } from '../foundation/errors.ts';
-import { isSameBytes } from '../foundation/node/native-bytes.ts';
 import { createShape, storedShape } from '../schema/spaces/core/space-shape.ts';
 import { readRecords } from '../sharding/core/migration-record.ts';
 import type { MemoryTransaction } from '../storage/core/memory/memory-transaction.ts';
+import type { RowChanges } from '../storage/core/memory/row-changes.ts';
 import { readVersion, referenceSpacesOf } from '../storage/core/spaces/reference-spaces.ts';
 import { areAligned, differingSpaces, markOf, unevenMigration } from './core/judge-copy.ts';
 import type { Copy, Summary } from './core/messages.ts';
+import { SpaceHistory } from './space-history.ts';
 
-interface SpaceRows {
-  readonly name: string;
-  readonly digest: string;
-  readonly rows: Uint8Array;
+interface TrackedSpace {
+  readonly record: RowChanges;
+  readonly history: SpaceHistory;
+  /** The hash of all rows in order, once it has been asked for. */
+  wholeDigest: string | undefined;
 }
 
 export class LocalCopy {
-  readonly #term: () => number;
-  #key = '';
-  #spaces: readonly SpaceRows[] = [];
+  #spaces: ReadonlyMap<string, TrackedSpace> = new Map();
 
-  constructor(term: () => number) {
-    this.#term = term;
-  }
-
-  summary(reader: MemoryTransaction): Summary {
-    const digests = this.#read(reader).map(({ name, digest }) => ({ name, digest }));
-    return { version: readVersion(reader), digests };
+  /** Without `hasChecksums`, the digests are those of 0.6.0, for which a changed space is read whole. */
+  summary(reader: MemoryTransaction, hasChecksums = true): Summary {
+    const digests = [...this.#track(reader)].map(([name, space]) => {
+      if (hasChecksums) return { name, digest: space.history.checksum };
+      space.wholeDigest ??= hash('sha256', reader.references.read(name));
+      return { name, digest: space.wholeDigest };
+    });
+    return { version: readVersion(reader), digests, hasChecksums };
   }
 
   /** Returns what a replica set with the summary `asked` lacks. */
   offer(reader: MemoryTransaction, asked: Summary): Omit<Copy, 'isOwner'> {
-    const own = this.summary(reader);
+    const own = this.summary(reader, asked.hasChecksums);
     const wanted = own.version > asked.version ? differingSpaces(own, asked) : [];
-    const changed = referenceSpacesOf(reader).flatMap((space) => {
-      const found = this.#spaces.find(({ name }) => name === space.name && wanted.includes(name));
-      return found === undefined ? [] : { shape: storedShape(reader, space), rows: found.rows };
-    });
+    const changed = referenceSpacesOf(reader)
+      .filter(({ name }) => wanted.includes(name))
+      .map((space) => ({
+        shape: storedShape(reader, space),
+        ...this.#rowsFor(reader, space.name, asked),
+      }));
     const names = own.digests.map(({ name }) => name);
     return { version: own.version, migrations: readRecords(reader).map(markOf), names, changed };
   }
@@ -49,35 +51,54 @@ export class LocalCopy {
     if (migration !== undefined)
       throw conflict(`the migration "${migration}" is done on both replica sets`);
     const { references } = transaction;
+    const tracked = this.#track(transaction);
     // The owner has accepted these rows, so a replica set whose memory is full takes them too.
     transaction.withReserve(() => {
-      for (const { shape, rows } of copy.changed) {
+      for (const { shape, rows, difference } of copy.changed) {
         const stored = transaction.space(shape.name);
         if (stored === undefined) createShape(transaction, shape);
         else if (stored.isReference !== true || !areAligned(stored.format, shape.format))
           throw conflict(`space "${shape.name}" has the same definition on both replica sets`);
-        references.overwrite(shape.name, rows);
+        if (difference === undefined) references.overwrite(shape.name, rows);
+        else if (tracked.get(shape.name)?.history.checksum === difference.base)
+          references.patch(shape.name, difference.removed, rows);
+        else throw conflict(`the migration of space "${shape.name}" is done on both replica sets`);
       }
     });
     references.adopt(copy.version);
   }
 
-  /** Within one term, the rows change only together with the version or with the record of a migration. */
-  #read(reader: MemoryTransaction): readonly SpaceRows[] {
-    const spaces = referenceSpacesOf(reader);
-    const key = JSON.stringify([
-      [this.#term(), readVersion(reader)],
-      spaces.map(({ id, name }) => [id, name]),
-      readRecords(reader).map(markOf),
-    ]);
-    if (key === this.#key) return this.#spaces;
-    this.#spaces = spaces.map(({ name }) => {
-      const rows = reader.references.read(name);
-      const before = this.#spaces.find((each) => each.name === name);
-      if (before !== undefined && isSameBytes(before.rows, rows)) return before;
-      return { name, rows, digest: bytesToHex(sha256(rows)) };
-    });
-    this.#key = key;
+  /** Returns only the changes if the other replica set has the rows of a recent moment. */
+  #rowsFor(
+    reader: MemoryTransaction,
+    name: string,
+    asked: Summary,
+  ): Omit<Copy['changed'][number], 'shape'> {
+    const base = asked.hasChecksums
+      ? asked.digests.find((each) => each.name === name)?.digest
+      : undefined;
+    const found = base === undefined ? undefined : this.#spaces.get(name)?.history.since(base);
+    if (base === undefined || found === undefined) return { rows: reader.references.read(name) };
+    return { rows: found.added, difference: { base, removed: found.removed } };
+  }
+
+  /** Brings the histories up to date. A space is read whole only if it is new, or has had too many changes. */
+  #track(reader: MemoryTransaction): ReadonlyMap<string, TrackedSpace> {
+    const { references } = reader;
+    const trackedOf = (name: string): TrackedSpace => {
+      const known = this.#spaces.get(name);
+      const changes = known && references.takeChanges(name, known.record);
+      if (known === undefined || changes === undefined) {
+        const history = new SpaceHistory(references.read(name));
+        return { record: references.record(name), history, wholeDigest: undefined };
+      }
+      if (changes.length > 0) {
+        known.history.add(changes);
+        known.wholeDigest = undefined;
+      }
+      return known;
+    };
+    this.#spaces = new Map(referenceSpacesOf(reader).map(({ name }) => [name, trackedOf(name)]));
     return this.#spaces;
   }
 }

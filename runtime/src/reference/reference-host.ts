@@ -1,5 +1,6 @@
 /** What the services of reference spaces need from their instance. */
 
+import type { Capabilities } from '../contract/shared-capabilities.ts';
 import type { Clock } from '../foundation/clock.ts';
 import type { Logger } from '../foundation/logger.ts';
 import type { PeerInput, PeerMethod, PeerReply } from '../net/peer-method.ts';
@@ -10,6 +11,8 @@ export interface ReferenceHost {
   readonly storage: StorageService;
   readonly clock: Clock;
   readonly logger: Logger;
+  /** Default: every instance has all. */
+  readonly capabilities?: Capabilities;
   /** Whether this replica set has the bucket of the reference key. */
   readonly isOwner: () => boolean;
   /** Whether this instance is the leader, and has applied its roles with `isLeader` true. */

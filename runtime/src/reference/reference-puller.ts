@@ -78,9 +78,10 @@ export class ReferencePuller {
   async from(source: string, waitMs = 0, signal?: AbortSignal): Promise<Pick<Copy, 'isOwner'>> {
     const { storage, ask, replicaSetUuid: from } = this.#host;
     const options = { timeoutMs: waitMs + PULL_MS, signal };
+    const hasChecksums = this.#host.capabilities?.has('reference-changes') ?? true;
     let first: Copy | undefined;
     for (;;) {
-      const own = await storage.read((reader) => this.#local.summary(reader));
+      const own = await storage.read((reader) => this.#local.summary(reader, hasChecksums));
       if (first !== undefined && own.version >= first.version) return first;
       const request = { ...own, from, waitMs: first === undefined ? waitMs : 0 };
       const copy = await ask(source, referenceMethods.pull, request, options);

@@ -10,7 +10,7 @@
  *
  * - The engine rejects a write without a permit, which only a mutation with the key `$reference` and a migration get.
  * - An owner that meets a higher version, or other rows, raises its own version.
- * - A leader's request has its version and a hash of each space.
+ * - A leader's request has its version and a checksum of each space. The response has the changes since then, or all rows.
  * - A bucket's destination pulls twice. The first pull lets the transfer abort, and the second covers what the source's
  *   keys read before the commit point.
  */
@@ -58,7 +58,7 @@ export class ReferenceService implements ReferenceCopies {
 
   constructor(host: ReferenceHost) {
     this.#host = host;
-    this.#local = new LocalCopy(() => host.storage.term.promisedTerm);
+    this.#local = new LocalCopy();
     this.#puller = new ReferencePuller(host, this.#local);
     this.#wakeUp = new WakeUp(host.clock);
   }
@@ -147,7 +147,10 @@ export class ReferenceService implements ReferenceCopies {
     const { storage, isOwner } = this.#host;
     const writes = (): number => this.#engine.memory.references.versionWrites;
     const seen = writes();
-    const own = await storage.read((reader) => this.#local.summary(reader), ON_LEADER);
+    const own = await storage.read(
+      (reader) => this.#local.summary(reader, request.hasChecksums),
+      ON_LEADER,
+    );
     if (isOwner() && hasDiverged(own, request)) await this.#settle(own.version, request);
     else if (own.version === request.version) {
       const hasNews = (): boolean => writes() !== seen || !storage.isWritable || !isOwner();

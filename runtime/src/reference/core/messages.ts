@@ -2,10 +2,13 @@
 import { z } from 'zod';
 import { spaceShapeSchema } from '../../schema/spaces/core/space-shape.ts';
 
+const bytesSchema = z.custom<Uint8Array>((bytes) => bytes instanceof Uint8Array);
+
 export const summarySchema = z.object({
   version: z.int().min(0),
-  /** The SHA-256 hash of each space's rows. */
   digests: z.array(z.object({ name: z.string(), digest: z.string() })).readonly(),
+  /** Whether each digest is a checksum (see `space-history.ts`). Otherwise it is the SHA-256 hash of all rows, as in 0.6.0. */
+  hasChecksums: z.boolean().default(false),
 });
 export type Summary = z.infer<typeof summarySchema>;
 
@@ -23,12 +26,15 @@ export const copySchema = z.object({
   migrations: z.array(migrationSchema).readonly(),
   /** The names of all reference spaces of the sender. */
   names: z.array(z.string()).readonly(),
-  /** The spaces that differ from those in the request, with all their tuples. It is empty unless `version` is higher. */
+  /** The spaces that differ from those in the request. It is empty unless `version` is higher. */
   changed: z
     .array(
       z.object({
         shape: spaceShapeSchema,
-        rows: z.custom<Uint8Array>((rows) => rows instanceof Uint8Array),
+        /** All tuples, or with `difference` only the added ones. */
+        rows: bytesSchema,
+        /** The checksum that the copy must have, and the tuples to remove from it. */
+        difference: z.object({ base: z.string(), removed: bytesSchema }).optional(),
       }),
     )
     .readonly(),

@@ -34,6 +34,7 @@ export function buildReferenceService(context: ReplicaSetContext, set: Needs): R
   };
   return new ReferenceService({
     ...{ replicaSetUuid, storage, clock, logger },
+    capabilities: context.capabilities,
     isOwner: () => storage.buckets.isThere && storage.buckets.isReadable(bucketId()),
     isServing: () => storage.isWritable && roles().appliedAsLeader,
     mayCopy: () =>

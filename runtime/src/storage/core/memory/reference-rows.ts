@@ -1,5 +1,6 @@
 /** The operations of a transaction on reference spaces. Copies are read and written without decoding their rows. */
 
+import { assert } from '../../../foundation/assert.ts';
 import { MsgpackWriter } from '../../../net/core/msgpack/encode.ts';
 import { skip } from '../../../net/core/msgpack/skip.ts';
 import type { Transaction } from '../engine.ts';
@@ -8,7 +9,10 @@ import type { SpaceIds } from '../spaces/space-ids.ts';
 import { findExactly } from './buckets/changed-keys.ts';
 import type { MemoryRows } from './memory-rows.ts';
 import type { MemorySpace } from './memory-space.ts';
+import type { RowChange, RowChanges } from './row-changes.ts';
 import { locateField } from './tuples/raw-values.ts';
+
+const key = new MsgpackWriter();
 
 export class ReferenceRows {
   readonly #engine: MemoryRows;
@@ -58,36 +62,59 @@ export class ReferenceRows {
     return writer.take();
   }
 
+  /** Starts to record the changes of a space. The transaction must not have written to it. */
+  record(name: string): RowChanges {
+    return this.#space(name).recordChanges();
+  }
+
+  /** Returns what a record has gathered, or undefined if it has missed something, such as the replacement of the space. */
+  takeChanges(name: string, record: RowChanges): readonly RowChange[] | undefined {
+    return this.#space(name).isRecordedBy(record) ? record.take() : undefined;
+  }
+
   /**
    * Makes a space hold exactly these tuples, and leaves those that it has already untouched. All deletes come first, so
    * that rows can swap the values of a unique index. Like a bucket transfer, it works in a read-only cluster.
    */
   overwrite(name: string, rows: Uint8Array): void {
     const space = this.#space(name);
-    const key = new MsgpackWriter();
     const kept = new Set<number>();
-    const added: (readonly [start: number, end: number])[] = [];
-    for (let at = 0, end = 0; at < rows.length; at = end) {
-      end = skip(rows, at);
-      writePrimaryKey(space, rows, at, key);
-      const handle = findExactly(space, key.bytes, 0);
-      if (handle !== 0 && this.#equals(handle, rows.subarray(at, end))) kept.add(handle);
-      else added.push([at, end]);
+    const added: Uint8Array[] = [];
+    for (const tuple of tuplesIn(rows)) {
+      const handle = this.#find(space, tuple);
+      if (handle === 0) added.push(tuple);
+      else kept.add(handle);
     }
     for (const handle of space.handles())
       if (!kept.has(handle)) this.#engine.collect(space, handle);
-    for (const [start, end] of added) {
-      space.check.check(rows, start, end);
-      this.#engine.receive(space, rows, start, end);
-    }
+    for (const tuple of added) this.#add(space, tuple);
   }
 
-  #equals(handle: number, tuple: Uint8Array): boolean {
+  /** Like `overwrite`, but is given only the tuples to remove, which must exist, and those to add. */
+  patch(name: string, removed: Uint8Array, added: Uint8Array): void {
+    const space = this.#space(name);
+    for (const tuple of tuplesIn(removed)) {
+      const handle = this.#find(space, tuple);
+      assert(handle !== 0, 'a copy has the rows that its checksum stands for');
+      this.#engine.collect(space, handle);
+    }
+    for (const tuple of tuplesIn(added)) this.#add(space, tuple);
+  }
+
+  #add(space: MemorySpace, tuple: Uint8Array): void {
+    space.check.check(tuple, 0, tuple.length);
+    this.#engine.receive(space, tuple, 0, tuple.length);
+  }
+
+  /** Returns the handle of the row that has exactly these bytes, or 0. */
+  #find(space: MemorySpace, tuple: Uint8Array): number {
     const { arena } = this.#engine.memory;
+    writePrimaryKey(space, tuple, key);
+    const handle = findExactly(space, key.bytes, 0);
+    if (handle === 0 || arena.sizeOf(handle) !== tuple.length) return 0;
     const [chunk, start] = [arena.chunkOf(handle), arena.startOf(handle)];
-    if (arena.sizeOf(handle) !== tuple.length) return false;
-    for (let at = 0; at < tuple.length; at++) if (chunk[start + at] !== tuple[at]) return false;
-    return true;
+    for (let at = 0; at < tuple.length; at++) if (chunk[start + at] !== tuple[at]) return 0;
+    return handle;
   }
 
   #after(version: number): number {
@@ -106,17 +133,20 @@ export class ReferenceRows {
   }
 }
 
-function writePrimaryKey(
-  space: MemorySpace,
-  rows: Uint8Array,
-  at: number,
-  key: MsgpackWriter,
-): void {
+/** Splits concatenated tuples. */
+export function* tuplesIn(rows: Uint8Array): Generator<Uint8Array> {
+  for (let at = 0, end = 0; at < rows.length; at = end) {
+    end = skip(rows, at);
+    yield rows.subarray(at, end);
+  }
+}
+
+function writePrimaryKey(space: MemorySpace, tuple: Uint8Array, writer: MsgpackWriter): void {
   const { parts } = space.primary().definition;
-  key.length = 0;
-  key.arrayHeader(parts.length);
+  writer.length = 0;
+  writer.arrayHeader(parts.length);
   for (const { field } of parts) {
-    const start = locateField(rows, at, field);
-    key.raw(rows, start, skip(rows, start));
+    const start = locateField(tuple, 0, field);
+    writer.raw(tuple, start, skip(tuple, start));
   }
 }

@@ -14,7 +14,7 @@ export const REFERENCE_KEY = '$reference';
 /** The system space with the version. It has one row, and is absent until the first write. */
 export const VERSION_SPACE = '_reference' satisfies OwnSpace;
 
-/** A changed space is sent whole, and all changed spaces are sent in one message and applied in one transaction. */
+/** A space may have to be sent whole, and all changed spaces are sent in one message and applied in one transaction. */
 export const REFERENCE_BYTES_MAX = 2 * 1024 * 1024;
 export const REFERENCE_SPACES_MAX = 16;
 /** Each row counts this much more than its size, which also bounds the number of rows. */
