@@ -83,7 +83,7 @@ module.exports = {
           internal,
           foundation,
           '^runtime/src/contract/',
-          '^runtime/src/foundation/(app-error|assert|backoff|check-options|clock-trust|copy-data|effect|errors|error-numbers|guards/budget|hide-keys|in-turn|linked-list|loopback|node/javascript-parser|node/native-bytes|queue|repeated-options|suggest|timer-delay|timestamps)\\.ts$',
+          '^runtime/src/foundation/(app-error|assert|backoff|check-options|clock-trust|copy-data|effect|errors|error-frames|error-numbers|guards/budget|hide-keys|in-turn|linked-list|loopback|node/javascript-parser|node/native-bytes|queue|repeated-options|suggest|timer-delay|timestamps)\\.ts$',
           '^operator/src/api/',
           'node_modules/(zod|@noble/hashes|msgpackr|yaml|croner|acorn|leven)/',
         ],

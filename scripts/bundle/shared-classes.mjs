@@ -13,6 +13,7 @@ const SHARED = {
   'contract/parsing/plain-schemas.ts': ['pure'],
   'contract/parsing/rounded-numbers.ts': ['notes'],
   'foundation/app-error.ts': ['AppError'],
+  'foundation/error-frames.ts': ['framing'],
   'foundation/errors.ts': ['ClusterError'],
   'net/core/msgpack/extension.ts': ['Extension'],
   'net/core/values/datetime.ts': ['DateTime'],

@@ -6,7 +6,15 @@
  * logic ignores the status and details of an application's error.
  */
 import type { Effect } from './effect.ts';
-import { ClusterError, type ClusterErrorOptions, type ErrorCode, isErrorCode } from './errors.ts';
+import { beginError, endError } from './error-frames.ts';
+import {
+  ClusterError,
+  type ClusterErrorOptions,
+  type ErrorCode,
+  errorCatalog,
+  isErrorCode,
+  isExpectedCode,
+} from './errors.ts';
 
 type Details = Readonly<Record<string, unknown>>;
 
@@ -79,19 +87,28 @@ export class AppError<Code extends string = string> extends WithAnyCode {
   readonly status: number;
 
   constructor(code: Code, options: AppErrorOptions = {}) {
-    const status = options.status ?? (isBuiltIn(code) ? new ClusterError(code).status : 400);
+    const status = options.status ?? (isBuiltIn(code) ? errorCatalog[code].status : 400);
     const problem = problemOf(code, status);
     if (problem !== undefined) throw new TypeError(`AppError ${JSON.stringify(code)}: ${problem}`);
     const { message = code, field, details, cause } = options;
-    super('ROLE_FAILED', {
+    const given = {
       message,
       cause,
       ...(field === undefined ? {} : { field }),
       ...(details === undefined ? {} : { details: asJson(details) }),
-    });
+    };
+    // An error with status 500 is logged with its stack.
+    const isFrameless = beginError(status !== 500);
+    super('ROLE_FAILED', given);
+    endError(this, isFrameless);
     this.code = code;
     this.status = status;
   }
+}
+
+/** Whether an error is a normal outcome of a call, and not a sign of a fault. */
+export function isExpected(error: unknown): error is ClusterError {
+  return error instanceof AppError || (error instanceof ClusterError && isExpectedCode(error.code));
 }
 
 /**

@@ -1,4 +1,5 @@
 import type { Effect } from './effect.ts';
+import { beginError, endError } from './error-frames.ts';
 import type { ErrorNumber } from './error-numbers.ts';
 
 /**
@@ -455,6 +456,20 @@ export function isErrorCode(code: string): code is ErrorCode {
   return Object.hasOwn(catalog, code);
 }
 
+/** These suggest a mistake in the application, whose author needs to see where it is. */
+export const MISTAKES: ReadonlySet<ErrorCode> = new Set([
+  'NOT_SUPPORTED',
+  'REQUEST_INVALID',
+  'SCHEMA_MISSING',
+  'TUPLE_INVALID',
+]);
+
+/** Whether a correct application meets this code in its normal work, as with a missing row or a change of leader. */
+export function isExpectedCode(code: ErrorCode): boolean {
+  const { status } = errorCatalog[code];
+  return (status < 500 || status === 503) && !MISTAKES.has(code);
+}
+
 export interface ClusterErrorOptions {
   /** Replaces the default message: say what happened, why, and what to do. */
   readonly message?: string;
@@ -478,7 +493,9 @@ export class ClusterError extends Error {
   readonly protocolNumber: ErrorNumber | undefined;
 
   constructor(code: ErrorCode, options: ClusterErrorOptions = {}) {
+    const isFrameless = beginError(isExpectedCode(code));
     super(options.message ?? catalog[code].message, { cause: options.cause });
+    endError(this, isFrameless);
     this.code = code;
     this.effect = options.effect ?? catalog[code].effect;
     this.field = options.field;

@@ -2,17 +2,23 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { z } from 'zod';
+import { AppError } from '../foundation/app-error.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import { silentLogger } from '../foundation/logger.ts';
 import { decodeInternal, encodeInternal, type InternalAnswer } from './core/internal-codec.ts';
+import { markOrigin } from './core/remote-stack.ts';
 import { InternalCalls } from './internal-calls.ts';
 import { mergeHandlers } from './peers.ts';
 
 const MOST_BYTES = 2 * 1024 * 1024;
 
-async function answerTo(give: () => unknown): Promise<InternalAnswer> {
+async function answerTo(give: () => unknown, exposesErrors = false): Promise<InternalAnswer> {
   const handlers = new Map([['f', async () => give()]]);
-  const calls = new InternalCalls({ handlers: () => handlers, logger: silentLogger });
+  const calls = new InternalCalls({
+    handlers: () => handlers,
+    logger: silentLogger,
+    exposesErrors,
+  });
   const bytes = await calls.answer('f', new Uint8Array(0), MOST_BYTES);
   return decodeInternal(bytes) as InternalAnswer;
 }
@@ -48,6 +54,26 @@ describe('a response to another instance', () => {
       assert.match(answer.error.message, why);
     });
   }
+});
+
+it('sends the stack of an expected error only with expose_errors', async () => {
+  const hasStack = async (error: Error, exposesErrors: boolean): Promise<boolean> => {
+    markOrigin(error, 'app.f on storage-1, called by');
+    const answer = await answerTo(() => Promise.reject(error), exposesErrors);
+    return !answer.ok && typeof answer.error.stack === 'string';
+  };
+  for (const [error, isSent] of [
+    [new AppError('POOR'), false],
+    [new AppError('BROKEN', { status: 500 }), false],
+    [new ClusterError('DUPLICATE_KEY'), false],
+    [new ClusterError('TUPLE_INVALID'), true],
+    [new ClusterError('ROLE_FAILED'), true],
+  ] as const)
+    assert.deepEqual(
+      [await hasStack(error, false), await hasStack(error, true)],
+      [isSent, true],
+      error.code,
+    );
 });
 
 describe('a malformed peer request', () => {

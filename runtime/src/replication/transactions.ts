@@ -261,8 +261,8 @@ function asksLocal(
 }
 
 function rejectAfter<T>(wait: Promise<void>, error: unknown, done: Completion<T>): void {
-  const rethrow = (): never => {
-    throw error;
-  };
-  completeWith(wait.then(rethrow), done);
+  wait.then(
+    () => done.reject(error),
+    (failure: unknown) => done.reject(failure),
+  );
 }

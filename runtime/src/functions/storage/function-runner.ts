@@ -3,6 +3,7 @@
 import type { z } from 'zod';
 import type { BusyKeys } from '../../crud/top/busy-keys.ts';
 import type { Clock } from '../../foundation/clock.ts';
+import { omittingFrames } from '../../foundation/error-frames.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import { refuseThenable } from '../../foundation/guards/refuse-thenable.ts';
 import type { Scope } from '../../foundation/guards/stray-errors.ts';
@@ -14,6 +15,7 @@ import type { RoleContext } from '../../roles/api/role-context.ts';
 import type { DefinedSpace } from '../../roles/api/spaces/defined-space.ts';
 import type { Repeat } from '../../roles/api/spaces/space-validator.ts';
 import type { Transaction } from '../../roles/api/transaction.ts';
+import type { FailureLog } from '../../roles/failure-log.ts';
 import type { FunctionCounters, FunctionStats } from '../../roles/function-stats.ts';
 import { lockRefusal } from '../../storage/core/buckets/lock-spaces.ts';
 import type { MemoryTransaction } from '../../storage/core/memory/memory-transaction.ts';
@@ -38,6 +40,7 @@ import { detailsOf } from './run-details.ts';
 export interface FunctionRunnerOptions {
   readonly clock: Clock;
   readonly stats?: FunctionStats;
+  readonly failures?: FailureLog;
   readonly busyKeys?: BusyKeys;
   /** Default: the limits of an instance that has no successor and no memory limit. */
   readonly budgets?: FunctionBudgets;
@@ -148,29 +151,43 @@ export class FunctionRunner {
     const run = budgets.start(fn, budgets.limitsOf(definition, leftMs), engine, startedMs);
     const { meter } = run;
     this.#hooks.enter(plan, request, engine, meter);
+    let failure: unknown;
     try {
-      // The scope encloses the hard stop, which would skip its cleanup.
-      const result = scope(() =>
-        budgets.enforce(
-          run,
-          crc32(request.input) | 0,
-          () => this.#run(plan, request, run),
-          // A job outlives the call that delivers it.
-          job === undefined ? leftMs : undefined,
-        ),
-      );
-      this.#hooks.finish();
-      const { elapsedMs, scannedRows } = meter;
-      counters?.returned(elapsedMs, scannedRows, detailsOf(meter, elapsedMs, key));
-      return result;
+      const work = (): Uint8Array | ClusterError => this.#attempt(plan, request, run);
+      // A job outlives the call that delivers it, and a dead one keeps its stack.
+      const waitsMs = job === undefined ? leftMs : undefined;
+      const omitsFrames = job === undefined && this.#options.failures?.exposesErrors !== true;
+      const enforce = (): Uint8Array | ClusterError =>
+        budgets.enforce(run, crc32(request.input) | 0, work, waitsMs);
+      // The scopes enclose the hard stop, which would skip their cleanup.
+      const result = scope(() => omittingFrames(omitsFrames, enforce));
+      if (!(result instanceof ClusterError)) {
+        this.#hooks.finish();
+        const { elapsedMs, scannedRows } = meter;
+        counters?.returned(elapsedMs, scannedRows, detailsOf(meter, elapsedMs, key));
+        return result;
+      }
+      failure = result;
     } catch (error) {
-      if (error instanceof Suspension) throw error;
-      const elapsedMs = budgets.clock.monotonicMs() - startedMs;
-      counters?.threw(elapsedMs, meter.scannedRows, error, detailsOf(meter, elapsedMs, key));
-      throw error;
+      failure = error;
     } finally {
       this.lastSpaces = joinMarks(meter.spaces, meter.stepSpaces);
       this.#hooks.leave(meter);
+    }
+    if (!(failure instanceof Suspension)) {
+      const elapsedMs = budgets.clock.monotonicMs() - startedMs;
+      counters?.threw(elapsedMs, meter.scannedRows, failure, detailsOf(meter, elapsedMs, key));
+    }
+    throw failure;
+  }
+
+  /** Returns a `ClusterError` instead of throwing it, because each `catch` and `finally` on its way out would throw it anew. */
+  #attempt(plan: RunPlan, request: RunRequest, metered: Metered): Uint8Array | ClusterError {
+    try {
+      return this.#run(plan, request, metered);
+    } catch (error) {
+      if (error instanceof ClusterError) return error;
+      throw error;
     }
   }
 
@@ -284,10 +301,13 @@ function runCode(
   input: unknown,
   context: FunctionContext,
 ): unknown {
+  const { definition, rows } = plan;
+  withCall(tx, plan.call);
+  if (rows === undefined) return definition.run(tx, input, context);
   try {
-    return plan.definition.run(withCall(tx, plan.call), input, context);
+    return definition.run(tx, input, context);
   } catch (error) {
-    throw plan.rows === undefined ? error : plan.rows.failure(error);
+    throw rows.failure(error);
   }
 }
 

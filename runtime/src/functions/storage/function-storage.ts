@@ -12,7 +12,6 @@ import type { StorageService } from '../../replication/storage-service.ts';
 import type { AnyFunction } from '../../roles/api/define-function.ts';
 import type { RoleDefinition, RoleFunction } from '../../roles/api/define-role.ts';
 import type { DefinedSpace } from '../../roles/api/spaces/defined-space.ts';
-import type { FailureLog } from '../../roles/failure-log.ts';
 import { type RoleEntry, roleEntry } from '../../roles/role-entry.ts';
 import type { BucketStorage } from '../../sharding/buckets/bucket-storage.ts';
 import type { MemoryTransaction } from '../../storage/core/memory/memory-transaction.ts';
@@ -70,7 +69,6 @@ export interface FunctionStorageOptions extends FunctionRunnerOptions {
     Pick<StorageService, 'write' | 'startWrite' | 'startRead'>;
   readonly roles: () => Iterable<RoleDefinition>;
   readonly clockTrust?: ClockTrust;
-  readonly failures?: FailureLog;
   readonly limits: ReceiptLimits;
   /** Without it, `tx.call` finds no steps. */
   readonly steps?: StepHost;

@@ -106,10 +106,16 @@ export class MutationAttempt implements Completion<Outcome> {
 
   reject(thrown: unknown): void {
     this.#noteFailure(thrown);
+    if (!isMemoryFull(thrown) && this.#needsNoReceipt(thrown))
+      return this.#done.reject(this.#errorOf(thrown));
     this.#recover(thrown).then(
       (outcome) => this.resolve(outcome),
       (error: unknown) => this.#done.reject(this.#errorOf(error)),
     );
+  }
+
+  #needsNoReceipt(thrown: unknown): boolean {
+    return isOnlyAttempt(this.#request, thrown) || isOfTheStorage(thrown);
   }
 
   #noteFailure(thrown: unknown): void {
@@ -146,13 +152,13 @@ export class MutationAttempt implements Completion<Outcome> {
   /** Finds the outcome of a call whose transaction has failed, or rejects if the call has none. */
   async #recover(first: unknown): Promise<Outcome> {
     try {
-      if (!(first instanceof ClusterError) || first.code !== 'MEMORY_FULL') throw first;
+      if (!isMemoryFull(first)) throw first;
       // Even a mutation that deletes rows needs memory, to record its outcome, so it too fails when memory is full. To
       // let it through, the mutation runs again with a little memory beyond the limit. This second run commits only if
       // it frees space.
       return await this.#write(ifShrinking(this.#mutate, first), true);
     } catch (thrown) {
-      if (isOnlyAttempt(this.#request, thrown) || isOfTheStorage(thrown)) throw thrown;
+      if (this.#needsNoReceipt(thrown)) throw thrown;
       // Another attempt of this call may still arrive, and could succeed after the caller was told that the call had
       // failed. To prevent that, the failure is recorded as the call's outcome.
       this.#services.failures?.recordOnce(this.#plan.fn, thrown);
@@ -280,6 +286,10 @@ export function replayed(
   const result = replayResult(fn, earlier[1], note, caller);
   if (result instanceof ClusterError) return failure(errorToSend(result));
   return earlier[2] === undefined ? [true, result] : [true, result, earlier[2]];
+}
+
+function isMemoryFull(thrown: unknown): thrown is ClusterError {
+  return thrown instanceof ClusterError && thrown.code === 'MEMORY_FULL';
 }
 
 /** Returns whether a failed mutation needs no receipt, because no other attempt of the call can arrive. */

@@ -78,6 +78,7 @@ export class IncomingCalls {
       handlers,
       whyNotJoined,
       compact: compactCalls,
+      exposesErrors: context.settings.exposesErrors,
     });
   }
 

@@ -8,6 +8,7 @@
  */
 import { AppError } from '../../foundation/app-error.ts';
 import { type Effect, effectOfSequence, isEffect } from '../../foundation/effect.ts';
+import { copyError } from '../../foundation/error-frames.ts';
 import { ClusterError, errorCatalog, isErrorCode } from '../../foundation/errors.ts';
 import { logReferenceOf, markLogged } from './log-references.ts';
 import { copyOrigin } from './remote-stack.ts';
@@ -21,17 +22,11 @@ const unstated = new WeakSet<Error>();
  */
 export function withEffect<Thrown>(error: Thrown, effect: Effect): Thrown {
   if (!(error instanceof ClusterError) || error.effect === effect) return error;
-  const {
-    stack: _stack,
-    effect: _effect,
-    ...own
-  } = Object.getOwnPropertyDescriptors<Error & { effect: Effect }>(error);
-  const copy = Object.setPrototypeOf(new Error(), Object.getPrototypeOf(error) as object) as Error;
-  Object.assign(Object.defineProperties(copy, own), { effect, stack: error.stack });
+  const copy = Object.assign(copyError(error), { effect });
   const reference = logReferenceOf(error);
   if (reference !== undefined) markLogged(copy, reference);
   copyOrigin(error, copy);
-  return copy as Thrown;
+  return copy;
 }
 
 /** Restates an error that has left code which may have written before, such as a role's `rpc` function or route. */

@@ -1,5 +1,6 @@
 /** Reads the errors that instances send. The client uses this file too, so it must not import msgpackr. */
 import { receivedAppError } from '../../foundation/app-error.ts';
+import { omittingFrames } from '../../foundation/error-frames.ts';
 import { ClusterError, isErrorCode } from '../../foundation/errors.ts';
 import { withSentEffect } from './effects.ts';
 import { markLogged } from './log-references.ts';
@@ -23,6 +24,11 @@ export interface InternalError {
 export const APP_ERROR = 'appError';
 
 export function errorReceived(sent: InternalError): ClusterError {
+  // Frames of the code that decodes an error would say nothing about its cause.
+  return omittingFrames(true, () => rebuild(sent));
+}
+
+function rebuild(sent: InternalError): ClusterError {
   const { code, message, field, details, reference } = sent;
   const appError = code === 'ROLE_FAILED' ? details?.[APP_ERROR] : undefined;
   const error = markDecoded(

@@ -1,6 +1,11 @@
 /** Removes the names of instances, addresses and spaces from an error that a browser gets. */
 import { AppError } from '../../../foundation/app-error.ts';
-import { ClusterError, type ErrorCode, errorCatalog } from '../../../foundation/errors.ts';
+import {
+  ClusterError,
+  type ErrorCode,
+  errorCatalog,
+  MISTAKES,
+} from '../../../foundation/errors.ts';
 import { isOfCallee } from '../../../net/core/remote-stack.ts';
 import { referenceMessage } from '../../../roles/core/describe-failure.ts';
 
@@ -14,13 +19,6 @@ const OF_THE_REQUEST: ReadonlySet<ErrorCode> = new Set([
 ]);
 /** A hook, `authenticate` or `allow` can use crud, which rejects some requests on the router. */
 const NAMES_A_SPACE = /\b(space|index) ["']/i;
-/** These suggest a mistake in the application, whose author must be able to find the hidden message. */
-const LOGGED: ReadonlySet<ErrorCode> = new Set([
-  'NOT_SUPPORTED',
-  'REQUEST_INVALID',
-  'SCHEMA_MISSING',
-  'TUPLE_INVALID',
-]);
 const STALE = 'The call waits for matching code or a schema change on the server. Try again.';
 const PUBLIC_DETAILS = [
   'applied',
@@ -40,7 +38,8 @@ export function hideInternals(error: ClusterError, log: () => string): ClusterEr
     OF_THE_REQUEST.has(code) && !isOfCallee(error) && !NAMES_A_SPACE.test(error.message);
   if (isOfRequest || error instanceof AppError) return error;
   const kept = Object.entries(error.details ?? {}).filter(([key]) => PUBLIC_DETAILS.includes(key));
-  if (LOGGED.has(code)) kept.push(['reference', log()]);
+  // The application's author must be able to find the hidden message.
+  if (MISTAKES.has(code)) kept.push(['reference', log()]);
   const details = Object.fromEntries(kept);
   const { reference } = details;
   const message = code === 'SCHEMA_STALE' ? STALE : errorCatalog[code].message;
