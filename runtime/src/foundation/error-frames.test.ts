@@ -42,7 +42,7 @@ describe('omittingFrames', () => {
 it('the copy of an error is a native error with a stack of its own', () => {
   const original = new AppError('POOR');
   const copy = copyError(original);
-  assert.ok(Error.isError(copy) && hasFrames(copy));
+  assert.ok(Object.prototype.toString.call(copy) === '[object Error]' && hasFrames(copy));
   copy.stack = 'first';
   copy.stack += ' second';
   assert.deepEqual([copy.stack, hasFrames(original)], ['first second', true]);

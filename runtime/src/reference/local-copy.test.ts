@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { hash } from 'node:crypto';
+import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { describe, it } from 'node:test';
 import * as fc from 'fast-check';
@@ -197,7 +197,9 @@ describe('a copy of reference spaces', () => {
     const askedBy = (number: number): Summary =>
       summarySchema.parse({
         version: 0,
-        digests: [{ name: 'rate', digest: hash('sha256', bytesOf(number)) }],
+        digests: [
+          { name: 'rate', digest: createHash('sha256').update(bytesOf(number)).digest('hex') },
+        ],
       });
     assert.equal(owner.offeredBytes(askedBy(2)), 0);
     owner.change((rows) => rows.replace('rate', ['b', 3]));

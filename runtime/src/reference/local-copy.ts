@@ -1,5 +1,4 @@
 /** Reads and replaces the reference rows of this replica set, inside the caller's transactions. */
-import { hash } from 'node:crypto';
 import { ClusterError } from '../foundation/errors.ts';
 import { createShape, storedShape } from '../schema/spaces/core/space-shape.ts';
 import { readRecords } from '../sharding/core/migration-record.ts';
@@ -8,7 +7,7 @@ import type { RowChanges } from '../storage/core/memory/row-changes.ts';
 import { readVersion, referenceSpacesOf } from '../storage/core/spaces/reference-spaces.ts';
 import { areAligned, differingSpaces, markOf, unevenMigration } from './core/judge-copy.ts';
 import type { Copy, Summary } from './core/messages.ts';
-import { SpaceHistory } from './space-history.ts';
+import { SpaceHistory, sha256Of } from './space-history.ts';
 
 interface TrackedSpace {
   readonly record: RowChanges;
@@ -24,7 +23,7 @@ export class LocalCopy {
   summary(reader: MemoryTransaction, hasChecksums = true): Summary {
     const digests = [...this.#track(reader)].map(([name, space]) => {
       if (hasChecksums) return { name, digest: space.history.checksum };
-      space.wholeDigest ??= hash('sha256', reader.references.read(name));
+      space.wholeDigest ??= sha256Of(reader.references.read(name));
       return { name, digest: space.wholeDigest };
     });
     return { version: readVersion(reader), digests, hasChecksums };

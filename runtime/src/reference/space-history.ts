@@ -5,7 +5,8 @@
  * depends only on the rows, and not on how they came about. A replica set that states a recent checksum therefore has
  * exactly the rows of that moment, whatever has failed or restarted since.
  */
-import { hash } from 'node:crypto';
+import { createHash } from 'node:crypto';
+import { concatBytes } from '@noble/hashes/utils.js';
 import { tuplesIn } from '../storage/core/memory/reference-rows.ts';
 import { CHANGES_BYTES_MAX, type RowChange, weightOf } from '../storage/core/memory/row-changes.ts';
 
@@ -64,13 +65,17 @@ export class SpaceHistory {
     for (const change of this.#steps.slice(first).flatMap(({ changes }) => changes))
       if (!net.delete(change.hash)) net.set(change.hash, change);
     const tuplesOf = (wanted: RowChange['sign']): Uint8Array =>
-      Buffer.concat(
-        [...net.values()].flatMap(({ tuple, sign }) => (sign === wanted ? [tuple] : [])),
+      concatBytes(
+        ...[...net.values()].flatMap(({ tuple, sign }) => (sign === wanted ? [tuple] : [])),
       );
     return { removed: tuplesOf(-1), added: tuplesOf(1) };
   }
 }
 
+export function sha256Of(bytes: Uint8Array): string {
+  return createHash('sha256').update(bytes).digest('hex');
+}
+
 function hashOf(tuple: Uint8Array): bigint {
-  return BigInt(`0x${hash('sha256', tuple)}`);
+  return BigInt(`0x${sha256Of(tuple)}`);
 }

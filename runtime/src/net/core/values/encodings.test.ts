@@ -23,7 +23,7 @@ function extensionHex(type: number, content: string): string {
 
 /** Zeros and nines are frequent, because they cross the borders of digit groups. */
 const anyDigits = fc.string({
-  unit: fc.constantFrom(...'000999123456789'),
+  unit: fc.constantFrom(...'000999123456789'.split('')),
   minLength: 1,
   maxLength: 38,
   size: 'max',
@@ -66,7 +66,7 @@ describe('a decimal', () => {
   });
 
   it('is read with any sign nibble and leading zeros, and not from other bytes', async () => {
-    const nibble = fc.constantFrom(...'0123456789abcdef');
+    const nibble = fc.constantFrom(...'0123456789abcdef'.split(''));
     const parts = fc.tuple(
       fc.nat(45),
       anyDigits,
