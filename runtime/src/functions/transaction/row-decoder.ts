@@ -55,7 +55,12 @@ export class RowDecoder {
       .slice(0, Math.max(-1, ...positions) + 1)
       .map((_, at) => positions.indexOf(at));
     this.#values = fields.map(() => null);
-    this.#fields = fields.map(({ name }) => ({ name, lastText: '', lastCode: undefined }));
+    this.#fields = fields.map(({ name }) => ({
+      name,
+      lastText: '',
+      lastExtension: undefined,
+      lastCode: undefined,
+    }));
     this.#keyField = keyField;
     this.#checked = fields.filter(({ stored }) => checkedFields.includes(stored));
     this.#missing = format.flatMap(({ missingValue: value }, at) =>

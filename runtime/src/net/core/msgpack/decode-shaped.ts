@@ -6,6 +6,8 @@ import { type RememberedItem, rememberItem, rememberItems } from '../values/reme
 import { setKey, type Value } from '../values/values.ts';
 import { isAsciiAt, keyText, MsgpackReader } from './decode.ts';
 import { isLossyKey, lossyItem, readRemembering, rememberKeysAt } from './decode-remembering.ts';
+import { isShortExtension } from './extension.ts';
+import { RecentExtension } from './recent-extension.ts';
 import type { BegunMap, MapReader } from './shape-code.ts';
 import { type Place, type Shape, type ShapeTree, valueShapes } from './shapes.ts';
 
@@ -84,9 +86,11 @@ export class ShapedDecoder implements MapReader<Shape> {
 
   #otherEntry(reader: MsgpackReader, key: Place, depth: number): Value {
     const { bytes, position } = reader;
-    const value = this.#value(reader, key, depth);
-    if (typeof value === 'object') return value;
     const first = bytes[position] as number;
+    const value = isShortExtension(first)
+      ? (key.lastExtension ??= new RecentExtension()).read(reader)
+      : this.#value(reader, key, depth);
+    if (typeof value === 'object') return value;
     if (first >= 0xa0 && first < 0xc0) key.lastText = value as string;
     const item = this.#lossyItem(reader, position, value);
     if (item !== undefined) this.lossyCount = this.#lossy.push([key.name, item]);

@@ -14,6 +14,11 @@ export class Extension {
   }
 }
 
+/** Whether a value that begins with this byte is an extension of up to 255 bytes. */
+export function isShortExtension(first: number): boolean {
+  return first === 0xc7 || (first >= 0xd4 && first <= 0xd8);
+}
+
 const HEX_DIGITS = Array.from('0123456789abcdef', (text) => text.charCodeAt(0));
 /** The position in a UUID's text of each byte's first digit. */
 const DIGIT_PLACES = [0, 2, 4, 6, 9, 11, 14, 16, 19, 21, 24, 26, 28, 30, 32, 34];

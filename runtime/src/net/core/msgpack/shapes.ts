@@ -13,6 +13,7 @@
  *   code. So do all shapes in a process that forbids code generation.
  */
 import { encode } from './encode.ts';
+import type { RecentExtension } from './recent-extension.ts';
 import { generateCode, type ShapeCode } from './shape-code.ts';
 
 export type Code = ShapeCode<Shape>;
@@ -22,6 +23,7 @@ export interface Place {
   readonly name: string;
   /** The last short string that was decoded here. Many repeat, and comparing one is cheaper than making it. */
   lastText: string;
+  lastExtension: RecentExtension | undefined;
   /** The code of the last object that was encoded here, or in an array here. */
   lastCode: Code | undefined;
 }
@@ -55,6 +57,7 @@ export class Shape implements Place {
   /** It is undefined for a shape that is only the beginning of others. */
   code: Code | undefined;
   lastText = '';
+  lastExtension: RecentExtension | undefined;
   lastCode: Code | undefined;
 
   constructor(names: readonly string[]) {

@@ -5,8 +5,10 @@ import * as fc from 'fast-check';
 import { decode, MsgpackReader } from '../msgpack/decode.ts';
 import { readShapedRemembering } from '../msgpack/decode-shaped.ts';
 import { encode, encodeWith } from '../msgpack/encode.ts';
+import { Extension } from '../msgpack/extension.ts';
 import { DateTime } from './datetime.ts';
 import { Decimal, decimalFromBytes } from './decimal.ts';
+import { EncodedValue } from './encoded-value.ts';
 import { storable } from './values.ts';
 
 const RUNS = { numRuns: 1000 };
@@ -189,6 +191,31 @@ describe('a datetime', () => {
       RUNS,
     );
   });
+});
+
+it('values that repeat in a list of maps, or almost do, are each read as they are', async () => {
+  const pool = fc.tuple(neighbours, fc.nat(), fc.uuid());
+  await fc.assert(
+    fc.property(
+      pool,
+      fc.array(fc.nat(5), { minLength: 40 }),
+      ([decimals, seconds, uuid], picks) => {
+        const uuidBytes = new EncodedValue(encodeWith((writer) => writer.uuid(uuid)));
+        const unknown = new Extension(9, Uint8Array.of(1, 2));
+        const values = [
+          ...decimals,
+          DateTime.of(seconds),
+          DateTime.of(seconds, 1),
+          uuidBytes,
+          unknown,
+        ];
+        const bytes = encode(picks.map((pick) => ({ repeated: values[pick]! })));
+        const read = readShapedRemembering(new MsgpackReader(bytes));
+        assert.deepEqual(read, decode(bytes));
+        assert.equal(hexOf(encode(storable(read, 'list'))), hexOf(bytes));
+      },
+    ),
+  );
 });
 
 describe('a UUID', () => {
