@@ -1,5 +1,10 @@
 /** What the audit log says about a call of an admin operation. */
-import { type AuditedCall, type AuditKind, shortened } from '../../auth/audit/core/audited-call.ts';
+import {
+  type AuditedCall,
+  type AuditKind,
+  DETAIL_LENGTH_MAX,
+  shortened,
+} from '../../auth/audit/core/audited-call.ts';
 import { type Declaration, routeOf } from '../../contract/operations/declaration.ts';
 import type { CallInput } from '../../contract/operations/request.ts';
 import { declarationOf, type OperationName } from '../../contract/operations/table.ts';
@@ -53,11 +58,30 @@ function fieldsByKind(
 
 function textOf(value: unknown): string {
   try {
-    return shortened(isObject(value) ? JSON.stringify(value) : String(value));
+    return shortened(isObject(value) ? JSON.stringify(startOf(value)) : String(value));
   } catch {
-    // The value contains a bigint, or is nested too deeply.
+    // The value contains a bigint.
     return '';
   }
+}
+
+/**
+ * Copies as much of a value as a detail can show, so that a large input costs no more than a small one. Each value
+ * takes at least one character of JSON, so the rest could not appear.
+ */
+function startOf(value: unknown, budget = { values: DETAIL_LENGTH_MAX }): unknown {
+  budget.values--;
+  if (typeof value === 'string') return value.slice(0, DETAIL_LENGTH_MAX);
+  if (ArrayBuffer.isView(value)) return `${value.byteLength} bytes`;
+  if (!isObject(value) || typeof Reflect.get(value, 'toJSON') === 'function') return value;
+  const isList = Array.isArray(value);
+  const entries: [string, unknown][] = [];
+  for (const key of isList ? value.keys() : Object.keys(value)) {
+    if (budget.values <= 0) break;
+    const name = String(key).slice(0, DETAIL_LENGTH_MAX);
+    entries.push([name, startOf(Reflect.get(value, key), budget)]);
+  }
+  return isList ? entries.map(([, item]) => item) : Object.fromEntries(entries);
 }
 
 function isObject(value: unknown): value is object {

@@ -38,7 +38,7 @@ export interface AuditEntry {
   readonly logFields: Readonly<Record<string, unknown>>;
 }
 
-const DETAIL_LENGTH_MAX = 300;
+export const DETAIL_LENGTH_MAX = 300;
 
 const OUTCOME_TEXTS = new Map([
   ['ok', ''],

@@ -32,6 +32,11 @@ type RowOperation = Extract<keyof HttpHandlers, `crud${string}`>;
 /** The grant that a call needs on its space. A trial of a write needs `write` too, because it tells which keys exist. */
 type Access = 'none' | 'read' | 'write';
 
+interface RowError {
+  readonly code?: string;
+  readonly at?: number;
+}
+
 const ARGUMENTS_MAX = 3;
 
 export function rowHandlers(crud: () => CrudRouter): Pick<HttpHandlers, RowOperation> {
@@ -81,7 +86,7 @@ function selectedKey(
 /** A crud function returns its error instead of throwing it. A batch returns a list, whose errors for single rows have `at`. */
 function outcomeOf(errors: unknown): string {
   if (errors === null || errors === undefined) return 'ok';
-  const [first] = [errors].flat() as readonly { readonly code?: string; readonly at?: number }[];
+  const [first] = (Array.isArray(errors) ? errors : [errors]) as readonly RowError[];
   return (first?.at === undefined ? first?.code : undefined) ?? 'partial';
 }
 
