@@ -1,4 +1,4 @@
-/** Builds what `npm start` and the tests run, unless it is current: the runtime's real bundle, and a bundle of the CLI. */
+/** Bundles the runtime and the CLI, unless they are current. The packages ship what `npm start` and the tests run. */
 import { CLI, RUNTIME } from './bundle/stamp.mjs';
 import { updateBundle } from './bundle/write-bundle.mjs';
 

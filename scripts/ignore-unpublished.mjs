@@ -7,14 +7,14 @@
 import { existsSync } from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { RUNTIME, readStamp, STAMP } from './bundle/stamp.mjs';
+import { readStamp, STAMP } from './bundle/stamp.mjs';
 import { oldCodeIn, write } from './bundle/write-bundle.mjs';
 
 for (const name of ['runtime', 'operator', 'cli']) {
   const dist = fileURLToPath(new URL(`../${name}/dist`, import.meta.url));
   if (!existsSync(dist)) continue;
   const { files } = readStamp(dist);
-  const replaced = dist === RUNTIME.folder && files.length > 0 ? oldCodeIn(dist, files) : [];
+  const replaced = files.length > 0 ? oldCodeIn(dist, files) : [];
   const rules = ['*.test.*', '*.map', '.tsbuildinfo', STAMP, ...replaced.map((one) => `/${one}`)];
   write(path.join(dist, '.npmignore'), Buffer.from(`${rules.join('\n')}\n`));
 }

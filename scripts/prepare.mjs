@@ -1,5 +1,5 @@
 /**
- * npm's `prepare` script: compiles the packages, bundles the runtime and the client, and builds the Web UI when the repository is
+ * npm's `prepare` script: compiles the packages, bundles the runtime, the CLI and the client, and builds the Web UI when the repository is
  * installed from a git URL or packed. Node does not strip types under node_modules, so an installed copy needs
  * JavaScript. A checkout runs from source.
  */
@@ -26,7 +26,7 @@ if (!isInCheckout || command === 'pack' || global === 'true') {
   const compile = [compiler, '-b', 'cli', '--noCheck'];
   for (const build of [
     compile,
-    ['scripts/bundle.mjs'],
+    ['scripts/bundle-checkout.mjs'],
     ['scripts/build-client.mjs'],
     webUi,
     ['scripts/copy-shipped-files.mjs'],

@@ -6,4 +6,5 @@
 import { exitIfNodeIsTooOld } from '@tonearm/runtime/internal/platform';
 
 exitIfNodeIsTooOld('tonearm');
+(await import('./compile-cache.ts')).useCompileCache(process.env);
 await import('./main.ts');

@@ -1,6 +1,6 @@
 /**
- * Shares Node's compile cache between this process and those that it starts. Otherwise each process of a cluster would
- * compile the same files again, which would take most of the cluster's startup time.
+ * Keeps compiled code in Node's compile cache. Otherwise each command, and each process of a cluster, would compile the
+ * same files again, which would take much of its startup time.
  */
 import { readdirSync } from 'node:fs';
 import { enableCompileCache, getCompileCacheDir } from 'node:module';
@@ -8,21 +8,40 @@ import { homedir } from 'node:os';
 import path from 'node:path';
 
 export interface CompileCache {
-  /** True if the cache has no compiled code yet for this Node version and these Node flags. */
+  /** True if no instance has left compiled code for this Node version yet. */
   readonly isEmpty: boolean;
 }
 
-export function shareCompileCache(environment: NodeJS.ProcessEnv): CompileCache {
+/** Enables the cache for the modules that this process loads from now on, and returns its folder if it has one. */
+export function useCompileCache(environment: NodeJS.ProcessEnv): string | undefined {
   // The cache is off while test coverage is measured, because cached code reports source positions less exactly.
-  if (environment['NODE_V8_COVERAGE'] !== undefined) return { isEmpty: false };
-  // Cached code is executed, so the cache must not be writable by other users. It is therefore kept in the user's own
-  // cache folder by default.
-  const caches = environment['XDG_CACHE_HOME'] ?? path.join(homedir(), '.cache');
-  const directory = environment['NODE_COMPILE_CACHE'] ?? path.join(caches, 'tonearm', 'compiled');
+  if (environment['NODE_V8_COVERAGE'] !== undefined) return undefined;
+  const directory = environment['NODE_COMPILE_CACHE'] ?? defaultDirectory(environment);
+  if (directory !== undefined) enableCompileCache(directory);
+  return directory;
+}
+
+/** Enables the cache for this process, and for those that it starts with `environment`. */
+export function shareCompileCache(environment: NodeJS.ProcessEnv): CompileCache {
+  const directory = useCompileCache(environment);
+  if (directory === undefined) return { isEmpty: false };
   environment['NODE_COMPILE_CACHE'] = directory;
-  enableCompileCache(directory);
-  // Node keeps the cache in a subfolder that is specific to its version and flags. `own` is undefined if Node could not
-  // create that subfolder, and then there is no cache to warm up.
+  // Node uses one subfolder for each version and set of V8 flags, and an instance has flags of its own. `own` is
+  // undefined if Node could not create a subfolder, and then there is no cache to warm up.
   const own = getCompileCacheDir();
-  return { isEmpty: own !== undefined && readdirSync(own).length === 0 };
+  if (own === undefined) return { isEmpty: false };
+  const isOther = (name: string): boolean =>
+    name.startsWith(`${process.version}-`) && name !== path.basename(own);
+  return { isEmpty: !readdirSync(path.dirname(own)).some(isOther) };
+}
+
+/** Cached code is executed, so other users must not be able to write it. It is therefore in the user's own folder. */
+function defaultDirectory(environment: NodeJS.ProcessEnv): string | undefined {
+  try {
+    const caches = environment['XDG_CACHE_HOME'] ?? path.join(homedir(), '.cache');
+    return path.isAbsolute(caches) ? path.join(caches, 'tonearm', 'compiled') : undefined;
+  } catch {
+    // The user of a container may have no home folder.
+    return undefined;
+  }
 }

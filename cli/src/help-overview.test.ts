@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import type { Command } from 'commander';
 import type { Console } from './console.ts';
 import { COMMANDS_BY_TASK } from './help-overview.ts';
 import { buildProgram } from './program.ts';
@@ -12,6 +13,18 @@ function helpFor(...args: string[]): string {
   assert.throws(() => program.parse(args, { from: 'user' }), { exitCode: 0 });
   return parts.join('');
 }
+
+function describeCommand(command: Command): unknown {
+  return [command.helpInformation(), command.commands.map(describeCommand)];
+}
+
+it('a program that is built for one command declares it as the whole program does', () => {
+  for (const command of buildProgram({} as Console).commands) {
+    const { commands } = buildProgram({} as Console, command.name());
+    const same = commands.filter((one) => one.name() === command.name());
+    assert.deepEqual(same.map(describeCommand), [describeCommand(command)]);
+  }
+});
 
 describe('tonearm --help', () => {
   it('fits in 60 lines of 80 characters', () => {

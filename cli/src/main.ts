@@ -4,4 +4,4 @@ import { buildProgram } from './program.ts';
 import { runProgram } from './run-program.ts';
 
 const console = openConsole();
-await runProgram(buildProgram(console), console);
+await runProgram(buildProgram(console, process.argv[2]), console);

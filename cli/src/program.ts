@@ -47,7 +47,36 @@ function stateOption(): Option {
   ).default(STATE_DIRECTORY);
 }
 
-export function buildProgram(console: Console): Command {
+const DECLARATIONS: readonly ((program: Command, console: Console, state: () => Option) => void)[] =
+  [
+    addProjectCommands,
+    addDeployCommand,
+    addLocalClusterCommands,
+    addHostCommands,
+    addReplicaSetCommands,
+    addConsoleCommands,
+    addFailoverCommands,
+    addRebalanceCommands,
+    addRepairCommands,
+    addVerifyCommand,
+    addSupportCommands,
+    addSchemaCommands,
+    addTransferCommands,
+    addKeyCommands,
+    addIntentCommands,
+    addJobCommands,
+    addStreamCommands,
+    addConfigCommands,
+    addUiCommands,
+    addUserCommands,
+    addLoginCommands,
+    addBackupCommands,
+    addDatabaseUserCommands,
+    addLogCommands,
+  ];
+
+/** If `wanted` names a command, the program may lack the others, because declaring them all takes time. */
+export function buildProgram(console: Console, wanted?: string): Command {
   const program = new Command('tonearm')
     .description(
       'Tonearm is a sharded, replicated database that runs your TypeScript application inside its server processes.',
@@ -56,30 +85,10 @@ export function buildProgram(console: Console): Command {
     .showHelpAfterError('Run with --help for usage.')
     .exitOverride()
     .configureHelp(HELP_FORMAT);
-  addProjectCommands(program, console, stateOption);
-  addDeployCommand(program, console);
-  addLocalClusterCommands(program, console, stateOption);
-  addHostCommands(program, console);
-  addReplicaSetCommands(program, console, stateOption);
-  addConsoleCommands(program, console, stateOption);
-  addFailoverCommands(program, console, stateOption);
-  addRebalanceCommands(program, console, stateOption);
-  addRepairCommands(program, console, stateOption);
-  addVerifyCommand(program, console, stateOption);
-  addSupportCommands(program, console, stateOption);
-  addSchemaCommands(program, console, stateOption);
-  addTransferCommands(program, console, stateOption);
-  addKeyCommands(program, console, stateOption);
-  addIntentCommands(program, console, stateOption);
-  addJobCommands(program, console, stateOption);
-  addStreamCommands(program, console, stateOption);
-  addConfigCommands(program, console, stateOption);
-  addUiCommands(program, console, stateOption);
-  addUserCommands(program, console, stateOption);
-  addLoginCommands(program, console, stateOption);
-  addBackupCommands(program, console, stateOption);
-  addDatabaseUserCommands(program, console, stateOption);
-  addLogCommands(program, console);
+  for (const declare of DECLARATIONS) {
+    declare(program, console, stateOption);
+    if (program.commands.some((command) => command.name() === wanted)) return program;
+  }
   addCompletionCommands(program, console, 'tonearm', async (argument) => {
     if (!argument.startsWith('instance')) return [];
     const { instanceNamesOf, openApplication } = await import('./hosts/application.ts');

@@ -18,8 +18,8 @@ export const RUNTIME = {
 
 /** @type {Bundle} */
 export const CLI = {
-  folder: path.join(root, '.tools/cli'),
-  inputs: ['cli/src', 'operator/src', 'operator/package.json'],
+  folder: path.join(root, 'cli/dist'),
+  inputs: ['cli/src', 'operator/src', 'operator/package.json', ...RUNTIME.inputs],
 };
 
 /**
@@ -27,8 +27,7 @@ export const CLI = {
  * @returns {string}
  */
 export function sourceHash(bundle) {
-  // The CLI's bundle contains the paths of its sources, so it is stale once the checkout has been moved.
-  const hash = createHash('sha256').update(bundle === CLI ? root : '');
+  const hash = createHash('sha256');
   for (const file of [...bundle.inputs, 'scripts/bundle', 'package-lock.json'].flatMap(filesIn))
     hash.update(`${file}\0`).update(readFileSync(path.join(root, file)));
   return hash.digest('hex');

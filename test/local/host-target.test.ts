@@ -6,8 +6,8 @@ import path from 'node:path';
 import { it } from 'node:test';
 import { startInstance } from '@tonearm/runtime/testing';
 import { findTarget } from '../../cli/src/connection/admin-target.ts';
+import { statusOf } from '../../cli/src/connection/process-status.ts';
 import { openConsole } from '../../cli/src/console.ts';
-import { statusOf } from '../../cli/src/hosts/host-target.ts';
 import { stopInstances } from '../../cli/src/hosts/lifecycle.ts';
 
 it('uses a local socket by default, and the network only when the application is named', async (context) => {

@@ -47,11 +47,11 @@ describe('a forwarded port', () => {
       response.writeHead(200, { 'set-cookie': ['lsid=1', 'other=2'] }).end('ok');
     });
     const address = await listen(test, server);
-    const get = (tls: { ca: string; servername: string }): Promise<Response> =>
+    const get = (tls: { ca: string; servername: string }): ReturnType<typeof send> =>
       send(loopbackTarget(address, 'cookie', tls), '/', {});
     const response = await get({ ca, servername });
     assert.equal(await response.text(), 'ok');
-    assert.deepEqual(response.headers.getSetCookie(), ['lsid=1', 'other=2']);
+    assert.deepEqual(response.headers['set-cookie'], ['lsid=1', 'other=2']);
     await assert.rejects(get({ ca, servername: 'other.default.svc' }), /does not match/);
     const { cert: foreign } = await createCa();
     await assert.rejects(get({ ca: foreign, servername }), /is not trusted/);

@@ -144,7 +144,7 @@ describe('a checkout', () => {
 
   it('runs the CLI from bundles, which it rebuilds when a source has changed', (t) => {
     const { at, save, run, steps } = checkout(t);
-    assert.equal(run(['cli/src/main.ts']).stdout, `${at('.tools/cli/main.js')}\n`);
+    assert.equal(run(['cli/src/main.ts']).stdout, `${at('cli/dist/main.js')}\n`);
     save('runtime/src/a.test.ts', '');
     assert.deepEqual(steps('cli/src/main.ts'), []);
     save('runtime/src/a.ts', 'second');

@@ -17,11 +17,11 @@ function commandFor(source: string, bundled: string): Command {
 
 /** Unlike `TONEARM`, this also finds bundles that this process has built after it loaded its modules. */
 export function tonearmCommand(): Command {
-  return commandFor('cli/src/main.ts', '.tools/cli/main.js');
+  return commandFor('cli/src/main.ts', 'cli/dist/main.js');
 }
 
 export const TONEARM = tonearmCommand();
-export const KUBECTL_PLUGIN = commandFor('cli/src/kubectl/bin.ts', '.tools/cli/kubectl/bin.js');
+export const KUBECTL_PLUGIN = commandFor('cli/src/kubectl/bin.ts', 'cli/dist/kubectl/bin.js');
 export const STATEBOARD = commandFor(
   'runtime/src/stateboard/main.ts',
   'runtime/dist/stateboard/main.js',

@@ -1,6 +1,6 @@
 /** `tonearm events`, which prints the event timeline from oldest to newest. */
 import { createInterface } from 'node:readline';
-import { Readable } from 'node:stream';
+import type { Readable } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { toRfc3339 } from '@tonearm/runtime/internal';
 import {
@@ -105,9 +105,9 @@ async function reconnect<T>(open: (attempt: number) => Promise<T>): Promise<T> {
   }
 }
 
-async function* eventsOf(body: ReadableStream<Uint8Array>): AsyncGenerator<ClusterEvent> {
+async function* eventsOf(body: Readable): AsyncGenerator<ClusterEvent> {
   try {
-    for await (const line of createInterface({ input: Readable.fromWeb(body) })) {
+    for await (const line of createInterface({ input: body })) {
       if (line.startsWith('data: ')) yield clusterEventSchema.parse(JSON.parse(line.slice(6)));
     }
   } catch {

@@ -7,12 +7,11 @@ import { z } from 'zod';
 import { CommandError } from '../command-error.ts';
 import { findLocalTargets } from '../connection/admin-target.ts';
 import { localServer, readLocal } from '../connection/local-api.ts';
+import { statusOf } from '../connection/process-status.ts';
 import { type Console, renderTable } from '../console.ts';
 import { textAt } from '../embedded/api/json.ts';
 import { StateDirectory } from '../embedded/state-directory.ts';
 import type { SelectionOptions } from '../hosts/application.ts';
-import { meansApplication, statusOf } from '../hosts/host-target.ts';
-import { printInstances } from '../hosts/lifecycle.ts';
 import { isOnlyChanging, openMattersOf, warningOf } from '../progress/cluster-stage.ts';
 import { type InstanceIssue, issueLines, issuesIn } from '../progress/issue-lines.ts';
 import { failureIn } from '../progress/last-words.ts';
@@ -49,6 +48,8 @@ export async function printStatus(
   const server = isOfHost ? undefined : localServer(options.state);
   if (server !== undefined && options.output === 'json') return printJson(server, console);
   if (server !== undefined) return printClusters(server, options, console);
+  const { meansApplication } = await import('../hosts/host-target.ts');
+  const { printInstances } = await import('../hosts/lifecycle.ts');
   if (isOfHost || meansApplication(options)) return printInstances(names, options, console);
   throw new CommandError(
     `nothing is running in ${path.resolve(options.state)}: start a cluster with "tonearm up"`,

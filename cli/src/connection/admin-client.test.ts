@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { Readable } from 'node:stream';
 import { describe, it } from 'node:test';
 import { adminRequest, capabilities, OLDEST_LEVEL } from '@tonearm/runtime/internal/contract';
 import { z } from 'zod';
@@ -6,6 +7,7 @@ import { Crud } from '../transfer/crud.ts';
 import { callAdmin, rememberRelease } from './admin-client.ts';
 import type { AdminTarget } from './admin-credentials.ts';
 import { callWithOutput } from './live-output.ts';
+import { Reply } from './reply.ts';
 
 const SUPPORTED = {
   runtimeVersion: '0.6.0-dev',
@@ -17,14 +19,18 @@ const REFUSAL = /older than 0\.6\.0: use the tonearm command of its own release,
 const READ = { ...adminRequest('listUsers'), answer: z.object({ isDone: z.boolean() }) };
 const WRITE = { ...adminRequest('takeSnapshot'), answer: READ.answer };
 
+function replyOf(body: unknown, status = 200): Reply {
+  return new Reply(status, {}, Readable.from([Buffer.from(JSON.stringify(body))]));
+}
+
 function instanceOf(
   status: object,
-  respond = (): Response => Response.json({ isDone: true }),
+  respond = (): Reply => replyOf({ isDone: true }),
 ): AdminTarget & { readonly paths: string[] } {
   const paths: string[] = [];
-  const send = async (path: string): Promise<Response> => {
+  const send = async (path: string): Promise<Reply> => {
     paths.push(path.replace(/\?.*/, ''));
-    return path.startsWith('/admin/status') ? Response.json(status) : respond();
+    return path.startsWith('/admin/status') ? replyOf(status) : respond();
   };
   return { url: 'http://127.0.0.1:1', authorization: 'secret', send, paths };
 }
@@ -69,9 +75,9 @@ describe("the check of an instance's release", () => {
   it('explains a read that fails, but only if the instance is too old', async () => {
     const missing = { code: 'NOT_FOUND', message: 'There is no such user.' };
     const failures = [
-      [() => Response.json(missing, { status: 404 }), /no such user/],
-      [() => new Response('', { status: 404 }), /responded with status 404/],
-      [() => Response.json({}), /unexpected response/],
+      [() => replyOf(missing, 404), /no such user/],
+      [() => replyOf('', 404), /responded with status 404/],
+      [() => replyOf({}), /unexpected response/],
     ] as const;
     for (const [respond, error] of failures) {
       await assert.rejects(callAdmin(instanceOf(TOO_OLD, respond), READ), REFUSAL);

@@ -1,19 +1,22 @@
 /** Calls the admin API of an instance, and turns its errors into messages with advice. */
 
+import type { Readable } from 'node:stream';
 import { KUBERNETES_USER_HEADER } from '@tonearm/runtime/internal';
 import {
   type AdminRequest,
-  adminRequest,
   type ErrorBody,
   errorBodySchema,
+  instanceOperations,
   isTooOld,
+  requestOf,
 } from '@tonearm/runtime/internal/contract';
 import { z } from 'zod';
 import { CommandError } from '../command-error.ts';
 import { notify } from '../console.ts';
 import { printable } from '../terminal/columns.ts';
 import type { AdminTarget } from './admin-credentials.ts';
-import { sendOverTls } from './send-over.ts';
+import type { Reply } from './reply.ts';
+import { type HttpRequest, type Send, sendOverTls, sendTo } from './send-over.ts';
 
 /**
  * A request to the admin API, as `adminRequest` builds it. A caller may replace `answer`, the schema of the response,
@@ -50,6 +53,7 @@ type Release = z.infer<typeof releaseSchema>;
 
 const withheldSchema = z.object({ withheld: z.string() });
 const leftOutSchema = z.object({ leftOut: z.array(z.string()).min(1) });
+const senders = new WeakMap<AdminTarget, Send>();
 const releases = new WeakMap<AdminTarget, Release>();
 
 /** The request got no response, so it may or may not have been carried out. */
@@ -118,7 +122,7 @@ export async function requireRelease(
   since?: string,
   signal?: AbortSignal,
 ): Promise<void> {
-  const status = adminRequest('getStatus', { extended: true, membership: false });
+  const status = requestOf(instanceOperations.getStatus, { extended: true, membership: false });
   const release =
     releases.get(target) ??
     (await exchange(target, { ...status, answer: releaseSchema, ...(signal && { signal }) }));
@@ -162,7 +166,7 @@ export async function exchange<T>(
     },
     ...(text === undefined ? {} : { body: text }),
   });
-  const isText = response.headers.get('content-type')?.startsWith('application/yaml') === true;
+  const isText = response.type === 'application/yaml';
   const said: unknown = await (isText ? response.text() : response.json()).catch(() => undefined);
   if (!response.ok) throw refusal(`${url}${path}`, response.status, said);
   const parsed = answer.safeParse(said);
@@ -190,12 +194,11 @@ export async function openAdminStream(
   target: AdminTarget,
   path: string,
   lastEventId?: string,
-): Promise<ReadableStream<Uint8Array>> {
+): Promise<Readable> {
   const resume = lastEventId === undefined ? {} : { 'last-event-id': lastEventId };
   const headers = { authorization: target.authorization, ...resume };
   const response = await send(target, path, { headers });
-  const isStream = response.headers.get('content-type')?.startsWith('text/event-stream') === true;
-  if (isStream && response.body !== null) return response.body;
+  if (response.type === 'text/event-stream') return response.body;
   throw refusal(
     `${target.url}${path}`,
     response.status,
@@ -207,44 +210,37 @@ function textOf(body: unknown): string | undefined {
   return body === undefined ? undefined : JSON.stringify(body);
 }
 
-export async function send(
-  target: AdminTarget,
-  path: string,
-  init: RequestInit,
-): Promise<Response> {
+export async function send(target: AdminTarget, path: string, init: HttpRequest): Promise<Reply> {
   const { session, kubernetesUser } = target;
-  if (session === undefined && kubernetesUser === undefined) return transmit(target, path, init);
-  const headers = new Headers(init.headers);
+  const headers = { ...init.headers };
   if (kubernetesUser !== undefined)
-    headers.set(
-      KUBERNETES_USER_HEADER,
-      encodeURIComponent(kubernetesUser.slice(0, 200).toWellFormed()),
+    headers[KUBERNETES_USER_HEADER] = encodeURIComponent(
+      kubernetesUser.slice(0, 200).toWellFormed(),
     );
-  if (session === undefined || !headers.has('authorization'))
+  if (session === undefined || !('authorization' in headers))
     return transmit(target, path, { ...init, headers });
-  headers.set('authorization', await session.authorization());
+  headers['authorization'] = await session.authorization();
   const response = await transmit(target, path, { ...init, headers });
+  if (response.status !== 401 && response.status !== 403) return response;
+  const said = errorBodySchema.safeParse(await response.json().catch(() => undefined)).data;
   if (response.status === 401)
     throw session.ended(`The instance at ${target.url} did not accept the session.`);
-  if (response.status !== 403) return response;
-  const said = errorBodySchema.safeParse(
-    await response
-      .clone()
-      .json()
-      .catch(() => undefined),
-  ).data;
   if (said?.code === 'LOGIN_FAILED') throw session.ended(said.message);
   return response;
 }
 
-async function transmit(target: AdminTarget, path: string, init: RequestInit): Promise<Response> {
-  const { url, tls } = target;
+async function transmit(target: AdminTarget, path: string, init: HttpRequest): Promise<Reply> {
   try {
-    if (tls !== undefined) return await sendOverTls(new URL(url).host, tls)(path, init);
-    return await (target.send?.(path, init) ?? fetch(`${url}${path}`, init));
+    const sender = senders.get(target) ?? senderFor(target);
+    senders.set(target, sender);
+    return await sender(path, init);
   } catch (error) {
-    throw noResponse(url, error as Error);
+    throw noResponse(target.url, error as Error);
   }
+}
+
+function senderFor({ url, tls, send: own }: AdminTarget): Send {
+  return tls === undefined ? (own ?? sendTo(url)) : sendOverTls(new URL(url).host, tls);
 }
 
 function noResponse(url: string, error: Error): NoResponse {
@@ -253,7 +249,7 @@ function noResponse(url: string, error: Error): NoResponse {
     cause instanceof Error && cause.message !== '' ? cause : error;
   const explanation = UNKNOWN_CA.test(code)
     ? `the certificate of ${url} is not trusted (${message}): pass the cluster's CA with --ca-file or in TONEARM_CA_FILE`
-    : `no instance responds at ${url} (${message}): you can use the address of any instance of the cluster`;
+    : `no instance responds at ${url} (${message || code}): you can use the address of any instance of the cluster`;
   return new NoResponse(explanation, code);
 }
 

@@ -10,7 +10,7 @@ export interface AdminTarget {
   /** The value of the `Authorization` header. */
   readonly authorization: string;
   /**
-   * A function that sends requests instead of `fetch`. If it is set, `url` only identifies the instance in messages.
+   * A function that sends requests over a connection of its own. If it is set, `url` only identifies the instance in messages.
    */
   readonly send?: Send;
   /**

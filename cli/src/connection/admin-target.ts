@@ -16,6 +16,7 @@ import {
   overridesSession,
 } from './admin-credentials.ts';
 import { localServer, readLocal } from './local-api.ts';
+import { sendTo } from './send-over.ts';
 import { SessionFile } from './session-file.ts';
 import { withSession } from './sso-session.ts';
 import { loopbackTarget, readRequiredTls, trustCaFile } from './trust.ts';
@@ -176,7 +177,10 @@ async function firstThatAnswers(
   let notReady: string | undefined;
   for (const { address } of instances) {
     const signal = AbortSignal.timeout(PROBE_TIMEOUT_MS);
-    const answer = await fetch(`http://${address}/health/ready`, { signal }).catch(() => undefined);
+    const answer = await sendTo(`http://${address}`)('/health/ready', { signal }).catch(
+      () => undefined,
+    );
+    answer?.body.resume();
     if (answer?.ok === true) return address;
     // An instance that is not ready (status 503) may have lost its volume, and with it the cluster's config. So it is
     // used only if no instance is ready.

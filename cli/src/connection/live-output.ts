@@ -1,5 +1,4 @@
 import { createInterface } from 'node:readline';
-import { Readable } from 'node:stream';
 import {
   type AdminRequest,
   adminCallLineSchema,
@@ -29,7 +28,7 @@ export async function callWithOutput(
     },
     body: JSON.stringify(body),
   });
-  if (!response.ok || response.body === null) {
+  if (!response.ok) {
     const { message } = refusal(
       target.url + path,
       response.status,
@@ -37,7 +36,7 @@ export async function callWithOutput(
     );
     throw new CommandError(message, response.status === 400 ? USAGE : 1);
   }
-  for await (const text of createInterface(Readable.fromWeb(response.body))) {
+  for await (const text of createInterface(response.body)) {
     if (text === '') continue;
     const line = adminCallLineSchema.parse(JSON.parse(text));
     if ('result' in line) return line.result;

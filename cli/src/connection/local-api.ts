@@ -4,6 +4,7 @@ import { parse } from 'yaml';
 import { z } from 'zod';
 import { CommandError } from '../command-error.ts';
 import { StateDirectory } from '../embedded/state-directory.ts';
+import { sendTo } from './send-over.ts';
 
 const kubeconfigSchema = z.object({
   clusters: z.array(z.object({ cluster: z.object({ server: z.string() }) })).min(1),
@@ -21,7 +22,8 @@ export function localServer(directory: string): string | undefined {
 }
 
 export async function readLocal(url: string, form = 'json'): Promise<unknown> {
-  const response = await fetch(url, { headers: { accept: `application/${form}` } });
+  const response = await sendTo(url)('', { headers: { accept: `application/${form}` } });
+  const text = await response.text();
   if (!response.ok) throw new CommandError(`${url} responded with status ${response.status}`);
-  return response.json();
+  return JSON.parse(text);
 }

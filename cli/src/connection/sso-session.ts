@@ -4,7 +4,7 @@
  */
 
 import { SSO_BEARER_PREFIX, type SsoStatus, ssoCredentialsSchema } from '@tonearm/runtime/internal';
-import { adminRequest } from '@tonearm/runtime/internal/contract';
+import { requestOf, ssoOperations } from '@tonearm/runtime/internal/contract';
 import { CommandError } from '../command-error.ts';
 import { notify } from '../console.ts';
 import { printable } from '../terminal/columns.ts';
@@ -24,7 +24,7 @@ export function callPublic<T>(target: AdminTarget, request: AdminCall<T>): Promi
 /** Returns undefined if something other than a supported instance responds. This request carries no secret. */
 export async function readSsoStatus(target: AdminTarget): Promise<SsoStatus | undefined> {
   try {
-    return await callPublic(target, adminRequest('getSsoStatus'));
+    return await callPublic(target, requestOf(ssoOperations.getSsoStatus));
   } catch (error) {
     if (error instanceof NoResponse || isRefusal(error, 'NOT_READY')) throw error;
     return undefined;
@@ -115,7 +115,7 @@ class FileSession implements LoginSession {
   /** Returns what to save, and why the session was not extended. Rejects only if the session is over. */
   async #ask(saved: SavedSession): Promise<{ next: SavedSession; problem: string | undefined }> {
     try {
-      const request = adminRequest('renewSsoSession', { credentials: saved.credentials });
+      const request = requestOf(ssoOperations.renewSsoSession, { credentials: saved.credentials });
       const session = await callPublic(this.#target, request);
       return { next: toSaved(session, saved.clusterUuid), problem: session.warning };
     } catch (error) {

@@ -4,14 +4,8 @@
  */
 import { existsSync } from 'node:fs';
 import path from 'node:path';
-import {
-  adminRequest,
-  type InstanceStatus,
-  instanceStatusSchema,
-  TLS_FILES,
-} from '@tonearm/runtime/internal/contract';
+import { adminRequest, type InstanceStatus, TLS_FILES } from '@tonearm/runtime/internal/contract';
 import { readCookieFile } from '@tonearm/runtime/internal/host';
-import { z } from 'zod';
 import { CommandError } from '../command-error.ts';
 import { callAdmin, NoResponse, rememberRelease } from '../connection/admin-client.ts';
 import {
@@ -19,6 +13,7 @@ import {
   authorizationOf,
   type CredentialOptions,
 } from '../connection/admin-credentials.ts';
+import { STATUS_TIMEOUT_MS } from '../connection/process-status.ts';
 import { sendOverSocket } from '../connection/send-over.ts';
 import { trustCaFile } from '../connection/trust.ts';
 import { namesApplication, STATE_DIRECTORY } from '../target-options.ts';
@@ -32,28 +27,10 @@ export interface Reached {
   readonly status: InstanceStatus;
 }
 
-/** Every release reports these, so a running instance is never taken for a stopped one. */
-const processStatusSchema = instanceStatusSchema
-  .pick({ name: true, state: true, error: true, uri: true, httpUri: true, work: true })
-  .extend({
-    replicaSet: z.object({ writable: z.boolean() }).nullable(),
-    issues: z.array(z.object({ level: z.string(), message: z.string() })),
-    capabilities: z.array(z.string()).optional(),
-  });
-export type ProcessStatus = z.infer<typeof processStatusSchema>;
-
-const STATUS_TIMEOUT_MS = 5000;
 const NOBODY_LISTENS = ['ECONNREFUSED', 'ENOENT'];
 
 export function socketTarget(socket: string): AdminTarget {
   return { url: `unix:${socket}:`, authorization: '', send: sendOverSocket(socket) };
-}
-
-/** Returns what `start`, `stop` and `status` need of the instance's status, or undefined if it does not respond. */
-export function statusOf(target: AdminTarget): Promise<ProcessStatus | undefined> {
-  const call = { ...adminRequest('getStatus', { extended: true }), answer: processStatusSchema };
-  const signal = AbortSignal.timeout(STATUS_TIMEOUT_MS);
-  return callAdmin(target, { ...call, signal }).catch(() => undefined);
 }
 
 export function hasApplication(options: ProjectOptions): boolean {

@@ -6,12 +6,13 @@ import { isTooOld } from '@tonearm/runtime/internal/contract';
 import { DirectoryLockedError, lockDirectory } from '@tonearm/runtime/internal/host';
 import { CommandError } from '../command-error.ts';
 import { describeTooOld } from '../connection/admin-client.ts';
+import { type ProcessStatus, statusOf } from '../connection/process-status.ts';
 import { type Console, notify } from '../console.ts';
 import { issueLines, issuesIn } from '../progress/issue-lines.ts';
 import { columns, printable } from '../terminal/columns.ts';
 import { openApplication, type SelectionOptions, selectProcesses } from './application.ts';
 import type { HostProcess } from './host-process.ts';
-import { type ProcessStatus, socketTarget, statusOf } from './host-target.ts';
+import { socketTarget } from './host-target.ts';
 import { POLL_MS } from './logs.ts';
 
 export interface LifecycleOptions extends SelectionOptions {

@@ -6,6 +6,7 @@ import { describeWork } from '@tonearm/runtime/internal';
 import { requireUnix } from '@tonearm/runtime/internal/platform';
 import { CommandError } from '../command-error.ts';
 import { shareCompileCache } from '../compile-cache.ts';
+import { statusOf } from '../connection/process-status.ts';
 import { type Console, notify, relative } from '../console.ts';
 import { conditions, runtimeFile } from '../embedded/node/pods/images.ts';
 import { warmUpInstances } from '../embedded/warm-up.ts';
@@ -16,7 +17,7 @@ import { type Application, openApplication, selectProcesses } from './applicatio
 import { checkInstances, checkPorts } from './check-instances.ts';
 import { entryOf } from './entry-file.ts';
 import type { HostProcess, Launch } from './host-process.ts';
-import { socketTarget, statusOf } from './host-target.ts';
+import { socketTarget } from './host-target.ts';
 import { type ConfiguredInstance, hostOf, isLoopback } from './instances-file.ts';
 import { type LifecycleOptions, type Outcome, printOutcomes, stopAll } from './lifecycle.ts';
 import { LogReader } from './log-reader.ts';

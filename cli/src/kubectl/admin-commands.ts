@@ -19,8 +19,11 @@ const REPLACED =
 /** `check` runs the project in the current folder, and `status` is the plugin's own. */
 const LEFT_OUT = ['check', 'status'];
 
-/** Returns the whole plugin, and a console on which the advice of these commands names the plugin too. */
-export function openPlugin(plain: Console): {
+/** Returns the plugin, and a console on which the advice of these commands names it too. `wanted` is as in `buildProgram`. */
+export function openPlugin(
+  plain: Console,
+  wanted?: string,
+): {
   readonly program: Command;
   readonly console: Console;
 } {
@@ -31,7 +34,7 @@ export function openPlugin(plain: Console): {
     problem: (text) => plain.problem(reword(text)),
   };
   const program = buildPlugin(console);
-  for (const command of buildProgram(console).commands) {
+  for (const command of buildProgram(console, wanted).commands) {
     if (LEFT_OUT.includes(command.name()) || !adapt(command, command.name())) continue;
     command.hook('preAction', async (_group, action) => {
       const options = action.opts<Options>();

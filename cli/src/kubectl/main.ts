@@ -3,5 +3,5 @@ import { openConsole } from '../console.ts';
 import { runProgram } from '../run-program.ts';
 import { openPlugin } from './admin-commands.ts';
 
-const { program, console } = openPlugin(openConsole());
+const { program, console } = openPlugin(openConsole(), process.argv[2]);
 await runProgram(program, console);

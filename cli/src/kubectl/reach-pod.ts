@@ -126,7 +126,7 @@ export async function reachScope(
       const response = await send(reached.target, '/health/live', {
         signal: AbortSignal.timeout(PROBE_TIMEOUT_MS),
       });
-      await response.arrayBuffer();
+      await response.bytes();
       return reached;
     } catch (error) {
       reached?.[Symbol.dispose]();

@@ -212,7 +212,8 @@ async function readMetrics(target: AdminTarget): Promise<string> {
   const response = await send(target, '/metrics', {
     signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS),
   });
-  if (response.ok) return response.text();
+  const text = await response.text();
+  if (response.ok) return text;
   throw new CommandError(`/metrics responds with ${response.status}`);
 }
 

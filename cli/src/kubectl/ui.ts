@@ -58,8 +58,8 @@ async function logIn(target: AdminTarget, password: string): Promise<readonly st
     headers: { 'content-type': 'application/json' },
     body: JSON.stringify(body),
   });
-  await response.arrayBuffer();
-  return response.headers.getSetCookie();
+  await response.bytes();
+  return response.headers['set-cookie'] ?? [];
 }
 
 /**

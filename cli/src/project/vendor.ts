@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { findPackageJSON } from 'node:module';
 import path from 'node:path';
 import { stringify } from 'yaml';
-import { CLI } from '../own-files.ts';
+import { CHECKOUT, CLI } from '../own-files.ts';
 import { writeLockFile } from './lock-file.ts';
 import { readPackageFile, writePackageFile } from './package-file.ts';
 import { progress } from './report.ts';
@@ -13,7 +13,7 @@ const PACKAGES = ['@tonearm/runtime', '@tonearm/operator', '@tonearm/cli'];
 /** These dependencies of the runtime have install scripts, but are published ready to run. */
 const NEED_NO_SCRIPT = ['msgpackr-extract', 'protobufjs'];
 /** Whether the CLI runs from a source checkout. The packages' `prepack` scripts then compile them before packing. */
-const IS_SOURCE = import.meta.filename.endsWith('.ts');
+const IS_SOURCE = CHECKOUT !== undefined;
 
 /**
  * Rewrites the project's dependencies on Tonearm packages. With `isVendored`, they point to tarballs in `vendor/`.

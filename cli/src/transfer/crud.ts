@@ -83,11 +83,12 @@ export class Crud {
       headers: { authorization: this.#target.authorization, 'content-type': MSGPACK },
       body: encode([...args, { ...common, ...options }]),
     });
-    if (!response.ok || response.headers.get('content-type') !== MSGPACK) {
+    if (!response.ok || response.type !== MSGPACK) {
       const said: unknown = await response.json().catch(() => undefined);
       throw refusal(`${this.#target.url}${path}`, response.status, said);
     }
-    const bytes = new Uint8Array(await response.arrayBuffer());
+    const body = await response.bytes();
+    const bytes = new Uint8Array(body.buffer, body.byteOffset, body.length);
     const errorAt = skip(bytes, 1);
     const errors = z.array(errorSchema).parse([decode(bytes, errorAt) ?? []].flat());
     return { result: bytes.subarray(1, errorAt), errors };

@@ -93,8 +93,11 @@ export {
   statusFor,
 } from '../contract/instance-status.ts';
 export type { Json } from '../contract/json.ts';
+export { type AdminRequest, requestOf } from '../contract/operations/declared-request.ts';
 export { promotionsSchema } from '../contract/operations/failover.ts';
-export { type AdminRequest, adminRequest } from '../contract/operations/request.ts';
+export { instanceOperations } from '../contract/operations/instance.ts';
+export { adminRequest } from '../contract/operations/request.ts';
+export { ssoOperations } from '../contract/operations/sso.ts';
 export {
   adminOperations,
   type OperationArguments,

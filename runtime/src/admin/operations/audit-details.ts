@@ -6,7 +6,7 @@ import {
   shortened,
 } from '../../auth/audit/core/audited-call.ts';
 import { type Declaration, routeOf } from '../../contract/operations/declaration.ts';
-import type { CallInput } from '../../contract/operations/request.ts';
+import type { CallInput } from '../../contract/operations/declared-request.ts';
 import { declarationOf, type OperationName } from '../../contract/operations/table.ts';
 import type { AuditNote, Origin } from './implementation.ts';
 

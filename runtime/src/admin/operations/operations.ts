@@ -7,7 +7,7 @@ import { type Identity, requireAccess } from '../../auth/core/identity.ts';
 import { collectLeftOut } from '../../config/left-out.ts';
 import { namesLeftOut } from '../../contract/admin/left-out.ts';
 import { type Declaration, routeOf, YAML } from '../../contract/operations/declaration.ts';
-import { type CallInput, inputOf } from '../../contract/operations/request.ts';
+import { type CallInput, inputOf } from '../../contract/operations/declared-request.ts';
 import {
   type CallableName,
   declarationOf,

@@ -4,6 +4,7 @@
  */
 import type { Agent, IncomingMessage } from 'node:http';
 import { connect, isIP, type LookupFunction, type Socket } from 'node:net';
+import type { Readable } from 'node:stream';
 import type { ConnectionOptions } from 'node:tls';
 import { timerMs } from '../timer-delay.ts';
 import { nodeHttp } from './node-http.ts';
@@ -120,7 +121,7 @@ export class HttpConnections {
 }
 
 /** Reads a whole response. It rejects if the connection ends before the body does. */
-export async function bodyOf(response: IncomingMessage): Promise<Buffer> {
+export async function bodyOf(response: Readable): Promise<Buffer> {
   const chunks: Buffer[] = [];
   for await (const chunk of response as AsyncIterable<Buffer>) chunks.push(chunk);
   return Buffer.concat(chunks);

@@ -11,7 +11,7 @@ import {
   routeOf,
   YAML,
 } from '../../../contract/operations/declaration.ts';
-import type { CallInput } from '../../../contract/operations/request.ts';
+import type { CallInput } from '../../../contract/operations/declared-request.ts';
 import {
   declarationOf,
   isCallable,
