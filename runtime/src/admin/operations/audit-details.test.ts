@@ -24,12 +24,12 @@ function watched<T extends object>(value: T, counter: { reads: number }): T {
 }
 
 describe('the details of an audited call', () => {
-  it('are the start of the JSON of a field', () => {
+  it('are the start of the JSON of a field', async () => {
     const values = fc.array(fc.jsonValue({ depthSize: 'medium' }), {
       size: 'large',
       maxLength: 60,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(values, (value) => {
         assert.equal(shown(value), JSON.stringify(value).slice(0, 300));
       }),
