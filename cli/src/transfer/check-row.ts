@@ -11,7 +11,7 @@ import {
   plainValue,
   type Tuple,
 } from '@tonearm/runtime/internal/wire';
-import { isRequired, RowFault } from './fields.ts';
+import { RowFault } from './fields.ts';
 import type { SpaceLayout } from './space-layout.ts';
 
 export const ROW_BYTES_MAX = 16 * 1024 * 1024;
@@ -32,11 +32,11 @@ export interface EncodedRow {
 
 /** Validates a row and encodes it as MessagePack. Throws `RowFault` if the row cannot be imported. */
 export function encodeRow(space: SpaceLayout, given: Tuple, buckets: BucketAction): EncodedRow {
-  const missing = space.fields.find(
-    (_, at) => (given[at] ?? null) === null && isRequired(space, at),
-  );
-  if (missing !== undefined) throw new RowFault(`"${missing.name}" has no value`);
-  requireUtf8Keys(space, given);
+  for (const at of space.required)
+    if ((given[at] ?? null) === null)
+      throw new RowFault(`"${space.fields[at]?.name}" has no value`);
+  requireUtf8(space, space.primary, given);
+  requireUtf8(space, space.shardingKey, given);
   const tuple = withBucket(space, given, buckets);
   const bytes = encode(tuple);
   if (bytes.length > ROW_BYTES_MAX) throw new RowFault('the row is larger than 16 MiB');
@@ -54,13 +54,11 @@ function isUuid({ bytes }: EncodedValue): boolean {
   return bytes[0] === 0xd8 && bytes[1] === 2;
 }
 
-function requireUtf8Keys({ primary, shardingKey, fields }: SpaceLayout, tuple: Tuple): void {
-  for (const key of [primary, shardingKey]) {
-    for (const at of key) {
-      const value = tuple[at];
-      if (value instanceof EncodedValue && !hasOnlyUtf8(value.bytes, 0, value.bytes.length))
-        throw new RowFault(`the key field "${fields[at]?.name}" is not UTF-8: make it varbinary`);
-    }
+function requireUtf8({ fields }: SpaceLayout, key: readonly number[], tuple: Tuple): void {
+  for (const at of key) {
+    const value = tuple[at];
+    if (value instanceof EncodedValue && !hasOnlyUtf8(value.bytes, 0, value.bytes.length))
+      throw new RowFault(`the key field "${fields[at]?.name}" is not UTF-8: make it varbinary`);
   }
 }
 

@@ -35,7 +35,7 @@ export async function exportSpace(
       : jsonLinesWriter(space);
   const total = await space.length();
   let rows = 0;
-  async function* text(): AsyncGenerator<string> {
+  async function* text(): AsyncGenerator<string | Buffer> {
     using progress = new Progress(name);
     yield writer.header;
     for await (const page of space.pages()) {
@@ -72,7 +72,7 @@ function chooseFormat(file: string, options: ExportOptions): { format: Format; d
 /** Writes the export to a temporary file and then renames it, so that a failed export leaves an earlier file intact. */
 export async function save(
   file: string,
-  text: () => AsyncIterable<string> | Iterable<string>,
+  text: () => AsyncIterable<string | Buffer> | Iterable<string>,
   mode = 0o666,
 ): Promise<void> {
   const present = statSync(file, { throwIfNoEntry: false });

@@ -27,14 +27,17 @@ export async function* readPages(read: ReadPage): AsyncGenerator<readonly Uint8A
   }
 }
 
+/** The offset of each item of a MessagePack array, followed by that of the array's end. */
+export function offsetsOf(bytes: Uint8Array, at: number): number[] {
+  const reader = new MsgpackReader(bytes, at);
+  const count = reader.arrayHeader();
+  const offsets = [reader.position];
+  for (let item = 0; item < count; item++) offsets.push(skip(bytes, offsets[item] as number));
+  return offsets;
+}
+
 /** The encoded items of the MessagePack array at `at`. */
 export function itemsOf(bytes: Uint8Array, at: number): Uint8Array[] {
-  const reader = new MsgpackReader(bytes, at);
-  const items: Uint8Array[] = [];
-  for (let left = reader.arrayHeader(), start = reader.position; left > 0; left--) {
-    const end = skip(bytes, start);
-    items.push(bytes.subarray(start, end));
-    start = end;
-  }
-  return items;
+  const offsets = offsetsOf(bytes, at);
+  return offsets.slice(1).map((end, item) => bytes.subarray(offsets[item], end));
 }

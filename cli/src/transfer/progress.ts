@@ -36,6 +36,7 @@ export class Progress implements Disposable {
   }
 }
 
+/** `toLocaleString` would load locale data, which takes as long as importing thousands of rows. */
 export function countRows(count: number): string {
-  return `${count.toLocaleString('en-US')} ${count === 1 ? 'row' : 'rows'}`;
+  return `${String(count).replace(/\B(?=(\d{3})+$)/g, ',')} ${count === 1 ? 'row' : 'rows'}`;
 }

@@ -8,7 +8,7 @@ import {
   type SpaceRoutes,
   type Tuple,
 } from '@tonearm/runtime/internal/wire';
-import { BUCKET_ID, type Field, type SpaceShape } from './fields.ts';
+import { BUCKET_ID, type Field, isRequired, type SpaceShape } from './fields.ts';
 
 export interface UniqueIndex {
   readonly name: string;
@@ -32,6 +32,8 @@ export class SpaceLayout implements SpaceShape, SpaceDescription {
   readonly uniqueIndexes: readonly UniqueIndex[];
   readonly primary: readonly number[];
   readonly sequenceField: number | undefined;
+  /** The positions of the fields for which a row must have a value. */
+  readonly required: readonly number[];
   readonly shardingKey: readonly number[];
   readonly bucketField: number;
   readonly bucketCount: number;
@@ -49,6 +51,7 @@ export class SpaceLayout implements SpaceShape, SpaceDescription {
     this.bucketCount = routes.bucket_count;
     const [first = 0] = this.primary;
     this.sequenceField = routes.has_sequence === true ? first : undefined;
+    this.required = [...fields.keys()].filter((at) => isRequired(this, at));
     this.#ranges = routes.ranges;
     this.#sharded = {
       definition: { name, format: fields },

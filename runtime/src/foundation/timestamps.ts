@@ -9,10 +9,12 @@
 export const ZONE_PATTERN = '[Zz]|[Uu][Tt][Cc]|[+-]\\d\\d(?::?\\d\\d)?';
 
 const TIMESTAMP = new RegExp(
-  `^(\\d{4}|[+-]\\d{6})-(\\d\\d)-(\\d\\d)(?:[Tt ](\\d\\d):(\\d\\d)(?::(\\d\\d)(?:[.,](\\d+))?)?(?: ?(${ZONE_PATTERN}))?)?$`,
+  `^(?:\\d{4}|[+-]\\d{6})-\\d\\d-\\d\\d(?:[Tt ]\\d\\d:\\d\\d(?::\\d\\d(?:[.,]\\d+)?)?(?: ?(?:${ZONE_PATTERN}))?)?$`,
 );
 const RFC_3339 = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?(?:Z|[+-]\d\d:\d\d)$/;
 const MONTH_DAYS = [31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31];
+/** The greatest distance from the Unix epoch that a `Date` can represent. */
+const DATE_MS_MAX = 8.64e15;
 
 export interface Timestamp {
   /** The date and the time in whole seconds, as milliseconds since the Unix epoch if the zone were UTC. */
@@ -25,14 +27,18 @@ export interface Timestamp {
 
 /** Returns undefined if the text is not a timestamp, or names a date, time or offset that does not exist. */
 export function parseTimestamp(text: string): Timestamp | undefined {
-  const match = TIMESTAMP.exec(text);
-  if (match === null) return undefined;
-  const [, year = '', month = '', day = '', hour = '00', minute = '00', second = '00'] = match;
-  const [fraction = '', zone] = [match[7], match[8]];
-  const localMs = millisecondsOf([year, month, day, hour, minute, second]);
-  const tzoffset = zone === undefined ? undefined : offsetOf(zone);
-  if (localMs === undefined || Number.isNaN(tzoffset)) return undefined;
-  return { localMs, fraction, tzoffset };
+  if (!TIMESTAMP.test(text)) return undefined;
+  // The syntax is valid, so each part up to the seconds has a fixed distance from the end of the year.
+  const at = isDigitAt(text, 0) ? 4 : 7;
+  const hasSeconds = text.length > at + 12 && text[at + 12] === ':';
+  const days = daysOf(text, at);
+  const seconds = text.length > at + 6 ? secondsOfDay(text, at + 7, hasSeconds) : 0;
+  const localMs = (days * 86_400 + seconds) * 1000;
+  const timeEnd = at + (hasSeconds ? 15 : 12);
+  const zoneAt = afterFraction(text, timeEnd);
+  const tzoffset = zoneAt < text.length ? offsetOf(text.slice(zoneAt).trimStart()) : undefined;
+  if (!(Math.abs(localMs) <= DATE_MS_MAX) || Number.isNaN(tzoffset)) return undefined;
+  return { localMs, fraction: text.slice(timeEnd + 1, zoneAt), tzoffset };
 }
 
 /**
@@ -74,24 +80,45 @@ function secondsOf({ localMs }: Timestamp): string {
   return new Date(localMs).toISOString().slice(0, -5);
 }
 
-type DateParts = readonly [string, string, string, string, string, string];
+/** Returns the days from the Unix epoch to the date whose year ends at `at`, or NaN if the date does not exist. */
+function daysOf(text: string, at: number): number {
+  const year = at === 4 ? 100 * pairAt(text, 0) + pairAt(text, 2) : Number(text.slice(0, at));
+  const month = pairAt(text, at + 1);
+  const day = pairAt(text, at + 4);
+  const isLeap = year % 4 === 0 && (year % 100 !== 0 || year % 400 === 0);
+  const lastDay = month === 2 && isLeap ? 29 : (MONTH_DAYS[month - 1] ?? 0);
+  // Only a year that four digits cannot express has a sign.
+  if (day < 1 || day > lastDay || (at !== 4 && year >= 0 && year <= 9999)) return Number.NaN;
+  // Years are counted from March, which puts the leap day at their end. `Date.UTC` is slower, and reads 99 as 1999.
+  const years = month > 2 ? year : year - 1;
+  const leapDays = Math.floor(years / 4) - Math.floor(years / 100) + Math.floor(years / 400);
+  const dayOfYear = Math.floor((153 * ((month + 9) % 12) + 2) / 5) + day - 1;
+  return 365 * years + leapDays + dayOfYear - 719_468;
+}
 
-/** Returns undefined for a date or time that does not exist. */
-function millisecondsOf([year, month, day, hour, minute, second]: DateParts): number | undefined {
-  const [y, m, d] = [Number(year), Number(month), Number(day)];
-  const [hours, minutes, seconds] = [Number(hour), Number(minute), Number(second)];
-  // Common dates use `Date.UTC`, which is much faster than `Date.parse`. Years below 100 cannot, because `Date.UTC`
-  // reads them as 19xx.
-  const isUsualDay = year.length === 4 && y >= 100 && d >= 1 && d <= (MONTH_DAYS[m - 1] ?? 0);
-  if (isUsualDay && hours < 24 && minutes < 60 && seconds < 60)
-    return Date.UTC(y, m - 1, d, hours, minutes, seconds);
-  const local = `${year}-${month}-${day}T${hour}:${minute}:${second}`;
-  const milliseconds = Date.parse(`${local}Z`);
-  if (Number.isNaN(milliseconds)) return undefined;
-  // `Date.parse` accepts February 30 as a day in March, so the result is checked.
-  return new Date(milliseconds).toISOString().startsWith(local.slice(0, -6))
-    ? milliseconds
-    : undefined;
+/** Returns NaN for a time that does not exist. */
+function secondsOfDay(text: string, at: number, hasSeconds: boolean): number {
+  const hours = pairAt(text, at);
+  const minutes = pairAt(text, at + 3);
+  const seconds = hasSeconds ? pairAt(text, at + 6) : 0;
+  if (hours > 23 || minutes > 59 || seconds > 59) return Number.NaN;
+  return 3600 * hours + 60 * minutes + seconds;
+}
+
+function afterFraction(text: string, start: number): number {
+  if (start >= text.length || (text[start] !== '.' && text[start] !== ',')) return start;
+  let end = start + 1;
+  while (end < text.length && isDigitAt(text, end)) end++;
+  return end;
+}
+
+function isDigitAt(text: string, at: number): boolean {
+  const code = text.charCodeAt(at);
+  return code >= 48 && code <= 57;
+}
+
+function pairAt(text: string, at: number): number {
+  return 10 * (text.charCodeAt(at) - 48) + text.charCodeAt(at + 1) - 48;
 }
 
 /** Returns NaN for an offset that does not exist. */

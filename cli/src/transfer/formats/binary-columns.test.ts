@@ -108,7 +108,7 @@ describe('binary values', () => {
   it('of an export read back, even if all of their Base64 looks like hex', async () => {
     const row = encode([7, 'a', Buffer.from('0x12', 'base64')]);
     const csv = csvWriter(ITEM, ',', false);
-    for (const file of [csv.header + csv.lines([row]), jsonLine(ITEM.fields, row, [])]) {
+    for (const file of [csv.header + csv.lines([row]).toString(), jsonLine(ITEM.fields, row, [])]) {
       assert.match(file, /0x12/);
       assert.deepEqual((await read(file)).rows, ['d31d76']);
       await assert.rejects(read(file.replace('0x12', '0xCAFE')), CHOICE);

@@ -94,7 +94,7 @@ export class BinaryColumns {
 
   /** Throws `RowFault`. */
   read(field: string, text: string): Uint8Array {
-    return withText(text, (trimmed) => readBinary(trimmed, this.#encodings.get(field)));
+    return withText(text, readBinary, this.#encodings.get(field));
   }
 
   /** The given encodings, in the form of `--binary`. It is undefined if there are none. */

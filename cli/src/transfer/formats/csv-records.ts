@@ -32,6 +32,7 @@ export class CsvSyntaxError extends Error {}
 
 const [TAB, LF, CR, SPACE, QUOTE, BACKSLASH] = [9, 10, 13, 32, 34, 92];
 const INCOMPLETE = -1;
+const NONE: readonly number[] = [];
 const RECORD_LENGTH_MAX = 2 * ROW_BYTES_MAX;
 const LINE_END = /\r\n|\n|\r/g;
 const ESCAPE = /\\([^])/g;
@@ -60,8 +61,10 @@ export class RecordSplitter {
   readonly #delimiter: string;
   readonly #quoting: Quoting;
   readonly #nullText: string;
-  /** Matches what ends a cell that has no quotes. */
-  readonly #stop: RegExp;
+  /** The first code unit of the delimiter. */
+  readonly #unit: number;
+  /** What ends a cell without quotes, besides the delimiter and a line feed. */
+  readonly #stop: number;
   #text = '';
   #isLast = false;
   /**
@@ -73,19 +76,16 @@ export class RecordSplitter {
   #line = 1;
   #hasCrLf: boolean | undefined;
   #cells: Cell[] = [];
-  #quoted: number[] = [];
+  #quoted: number[] | undefined;
   #innerLines = 0;
 
   constructor(dialect: Dialect) {
     this.#delimiter = dialect.delimiter;
     this.#quoting = dialect.quoting;
     this.#nullText = nullTextOf(dialect);
+    this.#unit = dialect.delimiter.charCodeAt(0);
     // With backslash quoting, a carriage return does not end a cell, because MySQL writes it unescaped inside values.
-    const more = dialect.quoting === 'backslash' ? '\\\\' : '\\r';
-    this.#stop = new RegExp(
-      `[\\u{${dialect.delimiter.codePointAt(0)?.toString(16)}}\\n${more}]`,
-      'gu',
-    );
+    this.#stop = dialect.quoting === 'backslash' ? BACKSLASH : CR;
   }
 
   /**
@@ -100,7 +100,7 @@ export class RecordSplitter {
     while (start < this.#text.length) {
       const end = this.#record(start);
       if (end === INCOMPLETE) break;
-      records.push({ cells: this.#cells, quoted: this.#quoted, line: this.#line });
+      records.push({ cells: this.#cells, quoted: this.#quoted ?? NONE, line: this.#line });
       this.#line += 1 + this.#innerLines;
       start = end;
     }
@@ -114,7 +114,7 @@ export class RecordSplitter {
   #record(start: number): number {
     const text = this.#text;
     this.#cells = [];
-    this.#quoted = [];
+    this.#quoted = undefined;
     this.#innerLines = 0;
     for (let at = start; ; at += this.#delimiter.length) {
       at = this.#quoting === 'backslash' ? this.#escapedCell(at) : this.#cell(at);
@@ -128,11 +128,16 @@ export class RecordSplitter {
   }
 
   #stopAt(from: number): number {
-    this.#stop.lastIndex = from;
-    if (!this.#stop.test(this.#text)) return this.#text.length;
-    const end = this.#stop.lastIndex;
-    const isWide = this.#delimiter.length > 1 && this.#text.endsWith(this.#delimiter, end);
-    return end - (isWide ? 2 : 1);
+    const text = this.#text;
+    const unit = this.#unit;
+    const stop = this.#stop;
+    for (let at = from; at < text.length; at++) {
+      const code = text.charCodeAt(at);
+      if (code === LF || code === stop) return at;
+      if (code === unit && (this.#delimiter.length === 1 || text.startsWith(this.#delimiter, at)))
+        return at;
+    }
+    return text.length;
   }
 
   /** Parses the cell at `start`, adds it to the current record, and returns the offset at which the cell ends. */
@@ -141,7 +146,8 @@ export class RecordSplitter {
     const first = isCsv ? this.#afterSpaces(start) : start;
     if (isCsv && this.#text.charCodeAt(first) === QUOTE) return this.#quotedCell(first);
     const end = this.#stopAt(first);
-    const cell = isCsv ? this.#text.slice(first, end).trim() : this.#text.slice(first, end);
+    const raw = this.#text.slice(first, end);
+    const cell = isCsv && mayNeedTrim(raw) ? raw.trim() : raw;
     this.#cells.push(cell === this.#nullText ? null : cell);
     return end;
   }
@@ -149,7 +155,7 @@ export class RecordSplitter {
   #afterSpaces(start: number): number {
     for (let at = start; ; at++) {
       const code = this.#text.charCodeAt(at);
-      if ((code !== SPACE && code !== TAB) || code === this.#delimiter.charCodeAt(0)) return at;
+      if ((code !== SPACE && code !== TAB) || code === this.#unit) return at;
     }
   }
 
@@ -163,7 +169,7 @@ export class RecordSplitter {
     const lines = countLines(inner);
     const after = text.slice(close + 1, end);
     if (after.trim() === '') {
-      this.#quoted.push(this.#cells.length);
+      (this.#quoted ??= []).push(this.#cells.length);
       this.#cells.push(inner.includes('"') ? inner.replaceAll('""', '"') : inner);
       this.#innerLines += lines;
     } else if (/^\S/.test(after) && lines === 0 && !inner.includes(this.#delimiter))
@@ -204,6 +210,14 @@ export class RecordSplitter {
   #fault(why: string): CsvSyntaxError {
     return new CsvSyntaxError(`line ${this.#line}: ${why}`);
   }
+}
+
+/** This is cheaper than `trim`, which most cells do not need. */
+function mayNeedTrim(cell: string): boolean {
+  if (cell === '') return false;
+  const first = cell.charCodeAt(0);
+  const last = cell.charCodeAt(cell.length - 1);
+  return first <= SPACE || last <= SPACE || (first | last) > 0x7f;
 }
 
 function countLines(text: string): number {
@@ -250,22 +264,24 @@ export function needsQuotes(cell: string, delimiter: string): boolean {
   return NEEDS_QUOTES.test(cell) || cell.includes(delimiter === '\t' ? '\\' : delimiter);
 }
 
-/** Joins cells into one line. If the dialect has no quoting, delimiters and line ends inside a cell become spaces. */
+/** Joins cells into one line. */
 export function lineOf(cells: readonly Cell[], dialect: Dialect): string {
+  return `${cells.map((cell) => textOfCell(cell, dialect)).join(dialect.delimiter)}\n`;
+}
+
+/** If the dialect has no quoting, delimiters and line ends inside a cell become spaces. */
+export function textOfCell(cell: Cell, dialect: Dialect): string {
   const { delimiter, quoting } = dialect;
   const nullText = nullTextOf(dialect);
-  const textOf = (cell: Cell): string => {
-    if (cell === null) return nullText;
-    if (quoting === 'csv')
-      return cell === nullText || needsQuotes(cell, delimiter)
-        ? `"${cell.replaceAll('"', '""')}"`
-        : cell;
-    if (quoting === 'none')
-      return cell.replaceAll(/[\r\n]/g, ' ').replaceAll(delimiter, delimiter === ' ' ? '_' : ' ');
-    const escaped = cell.replaceAll(/[\\\n\r\t]/g, (sign) => `\\${ESCAPES[sign] ?? sign}`);
-    return escaped.replaceAll(delimiter, () => `\\${delimiter}`);
-  };
-  return `${cells.map(textOf).join(delimiter)}\n`;
+  if (cell === null) return nullText;
+  if (quoting === 'csv')
+    return cell === nullText || needsQuotes(cell, delimiter)
+      ? `"${cell.replaceAll('"', '""')}"`
+      : cell;
+  if (quoting === 'none')
+    return cell.replaceAll(/[\r\n]/g, ' ').replaceAll(delimiter, delimiter === ' ' ? '_' : ' ');
+  const escaped = cell.replaceAll(/[\\\n\r\t]/g, (sign) => `\\${ESCAPES[sign] ?? sign}`);
+  return escaped.replaceAll(delimiter, () => `\\${delimiter}`);
 }
 
 export function isBlank(cell: Cell | undefined): boolean {
@@ -287,5 +303,5 @@ export function guard(text: string): string {
 }
 
 export function unguard(text: string): string {
-  return text.startsWith("'") && FORMULA.test(text) ? text.slice(1) : text;
+  return text[0] === "'" && FORMULA.test(text) ? text.slice(1) : text;
 }

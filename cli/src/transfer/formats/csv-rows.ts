@@ -38,7 +38,7 @@ export function readCsv(input: TextInput, space: SpaceShape, layout: CsvLayout):
     return lineOf([error, ...guarded], dialect);
   };
   const rowOf = (record: CsvRecord): SourceRow => ({
-    place: `line ${record.line}`,
+    place: () => `line ${record.line}`,
     read: () => ({ tuple: reader.read(record.cells) }),
     rejected: (error) => rejected(record.cells, error),
   });

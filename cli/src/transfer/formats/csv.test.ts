@@ -466,7 +466,7 @@ describe('reading CSV and JSON Lines', () => {
       async (tuples, delimiter) => {
         const writer = csvWriter(space, delimiter, false);
         const rows = tuples.map((tuple) => encode(tuple));
-        const again = await read(writer.header + writer.lines(rows), {}, space);
+        const again = await read(writer.header + writer.lines(rows).toString(), {}, space);
         assert.deepEqual(
           again.tuples.map((tuple) => encode(tuple)),
           rows,
@@ -486,7 +486,7 @@ describe('reading CSV and JSON Lines', () => {
       const rows = [encode([1, 1]), encode(tuple)];
       assert.throws(() => csvWriter(space, ',', false).lines(rows), what);
       const lossy = csvWriter(space, ',', false, true);
-      assert.match(lossy.lines(rows), /^1,1\r?\n2,1(\.10)?\r?\n$/);
+      assert.match(lossy.lines(rows).toString(), /^1,1\r?\n2,1(\.10)?\r?\n$/);
       assert.equal(lossy.warnings().length, 1);
     }
   });

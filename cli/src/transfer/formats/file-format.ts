@@ -5,7 +5,7 @@ export type Format = 'csv' | 'jsonl';
 
 export interface RowWriter {
   readonly header: string;
-  lines(rows: readonly Uint8Array[]): string;
+  lines(rows: readonly Uint8Array[]): Buffer;
   /** Warnings about the values written so far that the format could not represent. */
   warnings(): readonly string[];
 }

@@ -11,7 +11,7 @@ import { JsonKeys } from './json-keys.ts';
 import { EXTRA_KEY, OWN_BUCKET_KEY } from './json-text.ts';
 import { isJsonObject, parseJson, valueOfJson } from './json-values.ts';
 import { errorKeyWith, parseRecorded } from './recorded-settings.ts';
-import { inField, JSON_NOTATION, readScalar } from './scalars.ts';
+import { inField, JSON_NOTATION, scalarReader } from './scalars.ts';
 import { SpaceFilter } from './space-filter.ts';
 import type { TextInput } from './text-input.ts';
 import {
@@ -61,7 +61,7 @@ export async function readJsonLines(
   const isKept = ({ text }: Line): boolean =>
     filter.keeps(MAY_NAME_SPACE.test(text) ? objectIn(text)[SPACE_KEY] : undefined);
   const rowOf = ({ text, number }: Line): SourceRow => ({
-    place: `line ${number}`,
+    place: () => `line ${number}`,
     read: () => objects.read(text),
     rejected: (error) => withError(text, errorKey, error),
   });
@@ -138,12 +138,12 @@ function withError(line: string, key: string, error: string): string {
 class ObjectReader {
   readonly #space: SpaceShape;
   readonly #keys: JsonKeys;
-  readonly #notation: FileNotation;
+  readonly #readers: readonly ((json: unknown) => Value)[];
 
   constructor(space: SpaceShape, keys: JsonKeys, notation: FileNotation) {
     this.#space = space;
     this.#keys = keys;
-    this.#notation = notation;
+    this.#readers = space.fields.map((field) => readerOf(field, notation));
   }
 
   read(text: string): ReturnType<SourceRow['read']> {
@@ -152,7 +152,7 @@ class ObjectReader {
     const values = this.#valuesOf(object);
     const hasOwnBucket = object[OWN_BUCKET_KEY] === true;
     if (object[EXTRA_KEY] === undefined) return { tuple: values, hasOwnBucket };
-    const extra = inField(EXTRA_KEY, () => valueOfJson(object[EXTRA_KEY] ?? [], 'array'));
+    const extra = inField(EXTRA_KEY, (json) => valueOfJson(json, 'array'), object[EXTRA_KEY] ?? []);
     if (!Array.isArray(extra)) throw new RowFault(`"${EXTRA_KEY}" must be an array`);
     while (extra.length > 0 && values.length < fields.length) values.push(null);
     return { tuple: [...values, ...(extra as readonly Value[])], hasOwnBucket };
@@ -167,19 +167,23 @@ class ObjectReader {
         throw new RowFault(`the key ${quoted(key)} matches no field`);
       if (typeof at !== 'number') continue;
       const field = this.#space.fields[at];
-      if (field === undefined) continue;
+      const read = this.#readers[at];
+      if (field === undefined || read === undefined) continue;
       if (values[at] !== undefined) throw new RowFault(`two keys name the field "${field.name}"`);
-      values[at] = inField(field.name, () => this.#valueOf(object[key], field));
+      values[at] = inField(field.name, read, object[key]);
     }
     for (let at = 0; at < values.length; at++) values[at] ??= null;
     return values as Value[];
   }
+}
 
-  #valueOf(json: unknown, { name, type }: Field): Value {
-    if (typeof json !== 'string') return valueOfJson(json, type);
-    if (type === 'varbinary') return this.#notation.binaries.read(name, json);
-    return readScalar(type, json, this.#notation) ?? valueOfJson(json, type);
-  }
+function readerOf({ name, type }: Field, notation: FileNotation): (json: unknown) => Value {
+  const ofText =
+    type === 'varbinary'
+      ? (text: string) => notation.binaries.read(name, text)
+      : scalarReader(type, notation);
+  return (json) =>
+    typeof json === 'string' && ofText !== undefined ? ofText(json) : valueOfJson(json, type);
 }
 
 function parseObject(text: string): Readonly<Record<string, unknown>> {

@@ -17,6 +17,7 @@ import type { Field } from '../fields.ts';
 import type { SpaceLayout } from '../space-layout.ts';
 import type { RowWriter } from './file-format.ts';
 import { isTag } from './json-values.ts';
+import { bytesWhere, TextOutput } from './text-output.ts';
 
 /** The JSON key that holds a row's extra values, if the row has more values than the space has declared fields. */
 export const EXTRA_KEY = '$extra';
@@ -32,19 +33,25 @@ const FLOAT = 0xca;
 const DOUBLE = 0xcb;
 const FIXED_EXTENSION_16 = 0xd8;
 
+const ESCAPED = bytesWhere((byte) => byte < 0x20 || byte === 0x22 || byte === 0x5c);
+
 export function jsonLinesWriter(space: SpaceLayout): RowWriter {
   const { fields, shardingKey, bucketField } = space;
-  const names = fields.map(({ name }) => `${JSON.stringify(name)}:`);
-  const line = (row: Uint8Array): string => {
-    const starts: number[] = [];
-    const members = membersOf(row, fields, names, starts);
+  const names = namesOfMembers(fields);
+  const out = new TextOutput();
+  const writeRow = (row: Uint8Array): void => {
+    const starts = writeMembers(out, row, fields, names);
     const valueAt = (at: number): Value => (at < starts.length ? decode(row, starts[at]) : null);
     const key: Value[] = [];
     for (const at of shardingKey) key[at] = valueAt(at);
     const isOwn = bucketField < starts.length && valueAt(bucketField) !== space.bucketOf(key);
-    return isOwn ? `{${members},"${OWN_BUCKET_KEY}":true}\n` : `{${members}}\n`;
+    out.write(isOwn ? `,"${OWN_BUCKET_KEY}":true}\n` : '}\n');
   };
-  return { header: '', lines: (rows) => rows.map(line).join(''), warnings: () => [] };
+  const lines = (rows: readonly Uint8Array[]): Buffer => {
+    for (const row of rows) writeRow(row);
+    return out.take();
+  };
+  return { header: '', lines, warnings: () => [] };
 }
 
 /** Renders a row as one line of JSON. `more` holds extra members to add to the object, already encoded as JSON. */
@@ -53,26 +60,41 @@ export function jsonLine(
   row: Uint8Array,
   more: readonly string[],
 ): string {
-  const names = fields.map(({ name }) => `${JSON.stringify(name)}:`);
-  return `{${[membersOf(row, fields, names, []), ...more].join()}}\n`;
+  const out = new TextOutput();
+  writeMembers(out, row, fields, namesOfMembers(fields));
+  return `${[out.take().toString(), ...more].join()}}\n`;
 }
 
-/** Renders the fields of a row as JSON members, and appends the byte offset of each field to `starts`. */
-function membersOf(
+/** Returns what precedes the value of each field, and then the first value beyond the format. */
+function namesOfMembers(fields: readonly Field[]): readonly string[] {
+  const names = [...fields.map(({ name }) => `${JSON.stringify(name)}:`), `"${EXTRA_KEY}":[`];
+  return names.map((name, at) => (at === 0 ? name : [',', name].join('')));
+}
+
+/** Writes a row as a JSON object without its closing brace, and returns the byte offset of each field. */
+function writeMembers(
+  out: TextOutput,
   row: Uint8Array,
   fields: readonly Field[],
   names: readonly string[],
-  starts: number[],
-): string {
+): readonly number[] {
   const reader = new MsgpackReader(row);
   const length = reader.arrayHeader();
-  let members = '';
+  const starts: number[] = [];
+  out.write('{');
   for (let at = 0; at < length; at++) {
     starts.push(reader.position);
-    const name = at === fields.length ? `"${EXTRA_KEY}":[` : (names[at] ?? '');
-    members += `${at === 0 ? '' : ','}${name}${nextJson(reader, fields[at]?.type ?? 'any')}`;
+    out.write(names[at] ?? ',');
+    const { length: start } = out;
+    out.write('"');
+    if (out.copyString(reader, ESCAPED)) out.write('"');
+    else {
+      out.length = start;
+      out.write(nextJson(reader, fields[at]?.type ?? 'any'));
+    }
   }
-  return length > fields.length ? `${members}]` : members;
+  if (length > fields.length) out.write(']');
+  return starts;
 }
 
 /**
@@ -133,15 +155,15 @@ function stringOf(
 ): Scalar | undefined {
   const first = bytes[start] ?? 0;
   if (first >= 0xc7 && first <= FIXED_EXTENSION_16) return { type: 'uuid', text };
-  return text.includes('\ufffd') && !isUtf8(stringBytes(bytes.subarray(start, position)))
+  return text.includes('\ufffd') && !isUtf8(stringBytes(bytes, start, position))
     ? undefined
     : { type: 'string', text };
 }
 
 /** Returns the bytes of a MessagePack string without its header. */
-export function stringBytes(bytes: Uint8Array): Uint8Array {
-  const [first = 0] = bytes;
-  return bytes.subarray(first < 0xc0 ? 1 : 1 + 2 ** (first - 0xd9));
+export function stringBytes(bytes: Uint8Array, start = 0, end = bytes.length): Uint8Array {
+  const first = bytes[start] ?? 0;
+  return bytes.subarray(start + (first < 0xc0 ? 1 : 1 + (1 << (first - 0xd9))), end);
 }
 
 function dateTimeOf(value: DateTime): Scalar | undefined {

@@ -126,13 +126,26 @@ function hourOf(hour: number, half: string | undefined): string {
  */
 export function readScalar(type: FieldType, text: string, notation: Notation): Value | undefined {
   const read = READERS[type];
-  return read && withText(text, (trimmed) => read(trimmed, notation));
+  return read && withText(text, read, notation);
+}
+
+/** Returns what `readScalar` does for one type, or undefined if the type has no text form to parse. */
+export function scalarReader(
+  type: FieldType,
+  notation: Notation,
+): ((text: string) => Value) | undefined {
+  const read = READERS[type];
+  return read && ((text) => withText(text, read, notation));
 }
 
 /** Calls `read` with the trimmed text, and adds the text to the message of any `RowFault` that it throws. */
-export function withText<T>(text: string, read: (trimmed: string) => T): T {
+export function withText<T, With>(
+  text: string,
+  read: (trimmed: string, how: With) => T,
+  how: With,
+): T {
   try {
-    return read(text.trim());
+    return read(text.trim(), how);
   } catch (error) {
     if (error instanceof RowFault) error.message = `${quoted(text)} ${error.message}`;
     throw error;
@@ -140,9 +153,9 @@ export function withText<T>(text: string, read: (trimmed: string) => T): T {
 }
 
 /** Calls `read`, and adds the field's name to the message of any `RowFault` that it throws. */
-export function inField<T>(name: string, read: () => T): T {
+export function inField<T, From>(name: string, read: (from: From) => T, from: From): T {
   try {
-    return read();
+    return read(from);
   } catch (error) {
     if (error instanceof RowFault) error.message = `field "${name}": ${error.message}`;
     throw error;

@@ -7,7 +7,7 @@ import type { SpaceLayout } from '../space-layout.ts';
 
 export interface SourceRow {
   /** The row's location for messages, such as "line 7". */
-  readonly place: string;
+  place(): string;
   /**
    * Returns the row's values, or throws `RowFault`. `hasOwnBucket` means that the application chose the row's bucket,
    * instead of computing it from the sharding key.
@@ -32,8 +32,8 @@ export type Outcome = 'imported' | 'skipped' | { readonly rejected: string };
  */
 export interface Entry {
   readonly row: SourceRow;
-  encoded?: EncodedRow;
-  outcome?: Outcome;
+  encoded: EncodedRow | undefined;
+  outcome: Outcome | undefined;
   /** The auto-increment key that was reserved for this row from the space's sequence, if the row had no key. */
   key?: bigint;
   /** Whether an earlier attempt may have stored the row. */
@@ -108,10 +108,10 @@ export class Batcher {
     try {
       const { tuple, hasOwnBucket = false } = row.read();
       const buckets = this.#buckets ?? (hasOwnBucket ? 'keep' : 'check');
-      return { row, encoded: encodeRow(this.#space, tuple, buckets) };
+      return { row, encoded: encodeRow(this.#space, tuple, buckets), outcome: undefined };
     } catch (error) {
       if (!(error instanceof RowFault)) throw error;
-      return { row, outcome: { rejected: error.message } };
+      return { row, encoded: undefined, outcome: { rejected: error.message } };
     }
   }
 }

@@ -1,7 +1,7 @@
 /**
  * The checkpoint file, which lets `tonearm import --resume` continue an import exactly where it stopped.
  *
- * The file is rewritten before and after each batch of rows is sent. So every row either has a known outcome (it is
+ * The file is rewritten before each batch of rows is sent, and records the outcome of the one before. So every row either has a known outcome (it is
  * "settled"), belongs to the one batch in flight, or was never sent. The batch in flight is recorded with the
  * auto-increment keys that were reserved for its rows, so resending it cannot store a row under a second key.
  */

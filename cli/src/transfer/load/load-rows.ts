@@ -67,6 +67,7 @@ export class Load {
   /** The checkpoint file for `--resume`. It is undefined in a dry run, and if the file cannot be written. */
   #checkpoint: Checkpoint | undefined;
   #hasSent = false;
+  #isNextWaiting = false;
   #mayRepeat = true;
 
   constructor(
@@ -91,7 +92,9 @@ export class Load {
     let writing = Promise.resolve();
     try {
       for await (const batch of this.#batcher.batches(source.rows, (row) => this.#start(row))) {
+        this.#isNextWaiting = true;
         await writing;
+        this.#isNextWaiting = false;
         progress.show(batch.prefix.rows - batch.entries.length, source.share());
         writing = this.#load(batch, file);
         // This write is awaited only after the next batch has been read. The empty handler keeps Node from reporting an
@@ -142,7 +145,8 @@ export class Load {
     this.#count(entries, file);
     this.#state.settled = prefix;
     this.#state.inFlight = null;
-    this.#save();
+    // A batch that is waiting saves this state at once, unless it has to ask the cluster for keys first.
+    if (!this.#isNextWaiting || this.#space.sequenceField !== undefined) this.#save();
   }
 
   async #prepare(entries: readonly Entry[]): Promise<void> {
@@ -178,7 +182,7 @@ export class Load {
     const state = this.#state;
     const lines = entries.flatMap(({ row, outcome }) => {
       if (typeof outcome !== 'object') return [];
-      const error = `${row.place}: ${outcome.rejected}`;
+      const error = `${row.place()}: ${outcome.rejected}`;
       if (this.#errors.length < ERRORS_SHOWN) this.#errors.push(error);
       return [row.rejected(error)];
     });

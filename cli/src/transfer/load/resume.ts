@@ -140,7 +140,7 @@ export async function requireNoRepeat(
   for await (const page of space.pages(bucket))
     if (page.some((stored) => isSameRow(stored, bytes, [sequenceField, bucketField])))
       throw new CommandError(
-        `${first.row.place} is already stored in ${space.name}, but --on-conflict ${onConflict} would add it again, because its key comes from a sequence. Give --resume to continue an import that stopped, or leave out --on-conflict to add all rows.`,
+        `${first.row.place()} is already stored in ${space.name}, but --on-conflict ${onConflict} would add it again, because its key comes from a sequence. Give --resume to continue an import that stopped, or leave out --on-conflict to add all rows.`,
       );
   return true;
 }

@@ -86,9 +86,9 @@ export class ColumnSurvey {
     this.#declared = declared;
   }
 
-  /** Takes note of one value in MessagePack. */
-  add(cell: Uint8Array): void {
-    if (!isNil(cell)) this.#kinds.add(this.#examine(cell));
+  /** Takes note of the MessagePack value from `start` to `end`. */
+  add(row: Uint8Array, start: number, end: number): void {
+    if (!isNilAt(row, start)) this.#kinds.add(this.#examine(row, start, end));
   }
 
   choose(): ColumnType {
@@ -138,13 +138,13 @@ export class ColumnSurvey {
     return text('it has both nanoseconds and times outside the years 1679 to 2260');
   }
 
-  #examine(cell: Uint8Array): Kind {
-    const first = cell[0] ?? 0;
+  #examine(row: Uint8Array, start: number, end: number): Kind {
+    const first = row[start] ?? 0;
     if (first === 0xca || first === 0xcb) return 'double';
-    if (isArrayAt(cell, 0)) return 'array';
-    if (isMapAt(cell, 0)) return 'map';
-    if (!startsString(first)) return this.#addDecoded(decode(cell));
-    this.#hasBrokenText ||= !hasOnlyUtf8(cell, 0, cell.length);
+    if (isArrayAt(row, start)) return 'array';
+    if (isMapAt(row, start)) return 'map';
+    if (!startsString(first)) return this.#addDecoded(decode(row, start));
+    this.#hasBrokenText ||= !hasOnlyUtf8(row, start, end);
     return 'string';
   }
 
@@ -180,8 +180,8 @@ export class ColumnSurvey {
   }
 }
 
-export function isNil(cell: Uint8Array): boolean {
-  return cell[0] === 0xc0;
+export function isNilAt(row: Uint8Array, at: number): boolean {
+  return row[at] === 0xc0;
 }
 
 function startsString(first: number): boolean {
@@ -197,5 +197,5 @@ function text(reason: string): ColumnType {
 }
 
 function digitsOf(integer: number | bigint): number {
-  return String(integer).replace(/^[-0]/, '').length;
+  return integer < 0 ? digitsOf(-integer) : integer > 0 ? String(integer).length : 0;
 }

@@ -1,7 +1,8 @@
 /** Writes rows as a Parquet file, one row group at a time. */
 import { open } from 'node:fs/promises';
 import { fileWriter, ParquetWriter, type SchemaElement } from 'hyparquet-writer';
-import { isNil } from './column-survey.ts';
+import { offsetsOf } from '../pages.ts';
+import { isNilAt } from './column-survey.ts';
 import type { Column, Layout } from './space-survey.ts';
 
 /** A row group is built in memory, and ends with the page that reaches one of these limits. */
@@ -30,9 +31,7 @@ export async function writeParquet(
     [group, bytes] = [[], 0];
   }
   await writeGroup(writer, layout, group);
-  // The library would pass the values of a JSON column through `JSON.stringify`, which cannot write large integers. Such
-  // a column is therefore written as strings, and gets its type only in the footer.
-  writer.schema = schemaOf(columns.map(withJsonType));
+  writer.schema = schemaOf(columns.map(annotated));
   await writer.finish();
   await using written = await open(file, 'r+');
   await written.sync();
@@ -45,11 +44,13 @@ async function writeGroup(
 ): Promise<void> {
   if (rows.length === 0) return;
   const filled = layout.columns.map((column) => ({ column, data: [] as unknown[] }));
-  for (const row of rows) {
-    const cells = layout.cellsOf(row);
+  for (const stored of rows) {
+    const row = layout.normalize(stored);
+    const offsets = offsetsOf(row, 0);
     for (const { column, data } of filled) {
-      const cell = cells[column.at];
-      data.push(cell === undefined || isNil(cell) ? null : column.convert(cell));
+      const start = offsets[column.at] ?? 0;
+      const end = offsets[column.at + 1];
+      data.push(end === undefined || isNilAt(row, start) ? null : column.convert(row, start, end));
     }
   }
   const columnData = filled.map(({ column: { name, type }, data }) => ({
@@ -72,7 +73,6 @@ function schemaOf(columns: readonly Column[]): SchemaElement[] {
   ];
 }
 
-function withJsonType(column: Column): Column {
-  if (column.type !== 'JSON') return column;
-  return { ...column, element: { ...column.element, converted_type: 'JSON' } };
+function annotated(column: Column): Column {
+  return { ...column, element: { ...column.element, ...column.annotation } };
 }

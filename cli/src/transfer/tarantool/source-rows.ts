@@ -46,7 +46,7 @@ async function* rowsOfPart(
     for (const [at, item] of items.entries()) placed[positionOf(at)] = item;
     const tuple = (): Value[] => Array.from(placed, (item, at) => fieldValue(item, fields[at]));
     return {
-      place: connection.address,
+      place: () => connection.address,
       read: () => ({ tuple: tuple() }),
       // A later import of the rejected rows must put each row into the same bucket as this copy would have. So if this
       // copy computes buckets, the row's bucket ID is cleared. If it keeps them, the row is marked to keep its bucket.

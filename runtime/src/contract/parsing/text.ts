@@ -48,7 +48,10 @@ export async function* decodeStream(
       yield decode(chunk, true);
       continue;
     }
-    head = Uint8Array.from([...head, ...chunk]);
+    const longer = new Uint8Array(head.length + chunk.length);
+    longer.set(head);
+    longer.set(chunk, head.length);
+    head = longer;
     if (head.length < encoding.headBytes) continue;
     decode = decoderFor(encoding.choose(head), name);
     yield decode(head, true);
