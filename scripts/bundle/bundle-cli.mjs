@@ -56,7 +56,6 @@ export async function bundleCli() {
     treeshake: {
       moduleSideEffects: (id, isExternal) =>
         isExternal ? !id.startsWith('node:') : /\/(bin|main)\.ts$/.test(id),
-      manualPureFunctions: ['z'],
     },
     external: (id, importer) =>
       importer?.endsWith('.ts') === true && /^[@\w]/.test(id) && !BUNDLED.test(id),

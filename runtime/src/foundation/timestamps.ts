@@ -85,15 +85,20 @@ function daysOf(text: string, at: number): number {
   const year = at === 4 ? 100 * pairAt(text, 0) + pairAt(text, 2) : Number(text.slice(0, at));
   const month = pairAt(text, at + 1);
   const day = pairAt(text, at + 4);
-  const isLeap = year % 4 === 0 && (year % 100 !== 0 || year % 400 === 0);
-  const lastDay = month === 2 && isLeap ? 29 : (MONTH_DAYS[month - 1] ?? 0);
   // Only a year that four digits cannot express has a sign.
-  if (day < 1 || day > lastDay || (at !== 4 && year >= 0 && year <= 9999)) return Number.NaN;
+  if (day < 1 || day > lastDayOf(year, month) || (at !== 4 && year >= 0 && year <= 9999))
+    return Number.NaN;
   // Years are counted from March, which puts the leap day at their end. `Date.UTC` is slower, and reads 99 as 1999.
   const years = month > 2 ? year : year - 1;
   const leapDays = Math.floor(years / 4) - Math.floor(years / 100) + Math.floor(years / 400);
   const dayOfYear = Math.floor((153 * ((month + 9) % 12) + 2) / 5) + day - 1;
   return 365 * years + leapDays + dayOfYear - 719_468;
+}
+
+/** Returns 0 for a month that does not exist. */
+function lastDayOf(year: number, month: number): number {
+  const isLeap = year % 4 === 0 && (year % 100 !== 0 || year % 400 === 0);
+  return month === 2 && isLeap ? 29 : (MONTH_DAYS[month - 1] ?? 0);
 }
 
 /** Returns NaN for a time that does not exist. */
