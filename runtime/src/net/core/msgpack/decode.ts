@@ -12,8 +12,8 @@ import { Extension, extensionType, uuidText } from './extension.ts';
 import { unitAt } from './unit-at.ts';
 
 const utf8 = new TextDecoder('utf-8', { ignoreBOM: true });
-/** Up to this length, a loop is faster than a call of `TextDecoder`. */
-const SHORT_TEXT = 24;
+/** Up to this length, a loop is faster than a call of `TextDecoder`. It includes the text of a UUID. */
+const SHORT_TEXT = 36;
 /** Scratch arrays for building a string in one call. Appending one character at a time would copy it repeatedly. */
 const unitsBySize = Array.from({ length: SHORT_TEXT + 1 }, (_, size) =>
   Array.from({ length: size }, () => 0),
