@@ -140,6 +140,17 @@ export class FunctionRunner {
 
   /** Runs the function within its budget, and records the run in the statistics. Returns the encoded result. */
   run(plan: RunPlan, request: RunRequest, engine: MemoryTransaction): Uint8Array {
+    const ending = this.settle(plan, request, engine);
+    if (ending instanceof Uint8Array) return ending;
+    throw ending.failure;
+  }
+
+  /** Like `run`, but returns the failure of a function that has started. V8 optimizes only code that returns. */
+  settle(
+    plan: RunPlan,
+    request: RunRequest,
+    engine: MemoryTransaction,
+  ): Uint8Array | { readonly failure: unknown } {
     const { budgets } = this;
     const { fn, job, definition, scope } = plan;
     this.lastSpaces = NO_SPACES;
@@ -178,7 +189,7 @@ export class FunctionRunner {
       const elapsedMs = budgets.clock.monotonicMs() - startedMs;
       counters?.threw(elapsedMs, meter.scannedRows, failure, detailsOf(meter, elapsedMs, key));
     }
-    throw failure;
+    return { failure };
   }
 
   /** Returns a `ClusterError` instead of throwing it, because each `catch` and `finally` on its way out would throw it anew. */

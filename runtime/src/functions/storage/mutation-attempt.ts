@@ -134,11 +134,10 @@ export class MutationAttempt implements Completion<Outcome> {
     const plan = this.#plan;
     const { runner } = this.#services;
     if ('run' in plan) return [true, plan.run(transaction)];
-    try {
-      return [true, runner.run(plan, this.#request, transaction)];
-    } finally {
-      this.#spaces = runner.lastSpaces;
-    }
+    const ending = runner.settle(plan, this.#request, transaction);
+    this.#spaces = runner.lastSpaces;
+    if (ending instanceof Uint8Array) return [true, ending];
+    throw ending.failure;
   };
 
   #commit(): void {
