@@ -133,7 +133,6 @@ describe('a page for teams', () => {
     assert.equal(await ada.size(team), 1);
   });
 
-  // This comes first, because a storage reports the writes to every space that any query has read.
   it('ends a watch after a write to a space that only the guard reads', async (test) => {
     await found('e');
     const seen: string[] = [];

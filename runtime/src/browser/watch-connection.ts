@@ -6,6 +6,7 @@ import type {
   WatchRequest,
 } from '../contract/browser-protocol.ts';
 import { ApiError } from './api-error.ts';
+import { applyChange } from './apply-change.ts';
 import { failureOf, type Transport } from './transport.ts';
 import type { Watcher } from './watcher.ts';
 
@@ -39,6 +40,8 @@ export class WatchConnection {
   readonly #closed = new AbortController();
   /** The watchers by their `at`. A slot without a watcher must still be stopped on the router. */
   readonly #slots = new Map<number, Watcher | undefined>();
+  /** The last result of each slot, to which its next change applies. */
+  readonly #lastResults = new Map<number, unknown>();
   readonly #unanswered = new Set<number>();
   #nextAt = 0;
   #silenceMs = CONNECT_MS;
@@ -60,7 +63,8 @@ export class WatchConnection {
   /** Delivers events until the stream ends. */
   async run(watchers: readonly Watcher[], replaces: string | undefined): Promise<void> {
     for (const watcher of watchers) this.#assign(watcher);
-    const body = { watches: watchers.map(({ asked }) => asked), isChangeable: true, replaces };
+    const watches = watchers.map(({ asked }) => asked);
+    const body = { watches, isChangeable: true, acceptsChanges: true, replaces };
     const giveUp = (): void => {
       this.isSilent = true;
       this.#closed.abort(new Error('the connection has gone silent.'));
@@ -97,7 +101,7 @@ export class WatchConnection {
       return isChanged;
     } finally {
       for (const at of stop) this.#unanswered.delete(at);
-      if (isChanged) for (const at of stop) this.#slots.delete(at);
+      if (isChanged) for (const at of stop) this.#free(at);
       else for (const { at } of start) this.#withdraw(at);
     }
   }
@@ -106,6 +110,11 @@ export class WatchConnection {
     this.#slots.set(this.#nextAt, watcher);
     this.#unanswered.add(this.#nextAt);
     return this.#nextAt++;
+  }
+
+  #free(at: number): void {
+    this.#slots.delete(at);
+    this.#lastResults.delete(at);
   }
 
   /** A watch on which the stream has reported has started, even if the response to its request was lost. */
@@ -119,15 +128,15 @@ export class WatchConnection {
     const watcher = this.#slots.get(event.at);
     if (watcher === undefined) return;
     if ('failed' in event) {
-      this.#slots.delete(event.at);
+      this.#free(event.at);
       this.#listener.onFailed(watcher, new ApiError(event.failed));
     } else if ('stale' in event) watcher.markStale(new ApiError(event.stale));
-    else if ('result' in event) {
+    else if ('result' in event || 'change' in event || 'stamp' in event) {
+      let result = 'result' in event ? event.result : this.#lastResults.get(event.at);
+      if ('change' in event) result = applyChange(result, event.change);
+      this.#lastResults.set(event.at, result);
       this.results++;
-      watcher.deliver(event.result, event.stamp);
-    } else if ('stamp' in event) {
-      this.results++;
-      watcher.confirm(event.stamp);
+      watcher.deliver(result, event.stamp);
     }
     if (this.#unanswered.delete(event.at) && this.isAnswered) this.#listener.onAnswered();
   }

@@ -4,6 +4,7 @@ import { type ApiError, asApiError } from './api-error.ts';
 import type { WatchOptions } from './browser-client.ts';
 import { notify, throwUncaught } from './notify.ts';
 
+/** It must not modify the result, which the connection keeps. */
 export type OnResult = (result: unknown, stamp: Stamp | undefined) => void;
 
 /** A watch that has lost its connection is stale unless the next one confirms its result within this time. */
@@ -32,10 +33,6 @@ export class Watcher {
     this.#last = json;
     this.#isStale = false;
     notify(() => this.#onResult(result, stamp));
-  }
-
-  confirm(stamp: Stamp): void {
-    if (this.#last !== undefined) this.deliver((JSON.parse(this.#last) as unknown[])[0], stamp);
   }
 
   disconnected(): void {

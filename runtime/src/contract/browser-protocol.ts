@@ -97,6 +97,8 @@ export interface WatchRequest {
   readonly isChangeable?: boolean | undefined;
   /** The ID of a stream to end before the first results are read. */
   readonly replaces?: string | undefined;
+  /** Lets the router send a large result as its `change`. */
+  readonly acceptsChanges?: boolean | undefined;
 }
 
 /** The body of `POST <prefix>/watch/change`, which any router accepts. It is answered with `{ isChanged }`. */
@@ -117,10 +119,26 @@ export interface StreamHeartbeat {
   readonly build?: string | undefined;
 }
 
+/** Describes a value in terms of the previous one. */
+export type ResultChange<Value = unknown> =
+  | { readonly value: Value }
+  | { readonly items: readonly ItemChange<Value>[] }
+  /** The other fields are as before. `keys` lists all keys if they or their order have changed. */
+  | {
+      readonly fields: Readonly<Record<string, ResultChange<Value>>>;
+      readonly keys?: readonly string[];
+    };
+
+/** A slice of the previous array, or one item. Unless that is a new value, it is a change of the previous item `from`. */
+export type ItemChange<Value = unknown> =
+  readonly [start: number, end: number] | (ResultChange<Value> & { readonly from?: number });
+
 /** The data of a server-sent event in the response. */
 export type WatchEvent =
   | StreamHeartbeat
   | { readonly at: number; readonly result: unknown; readonly stamp?: Stamp }
+  /** A result, in terms of the last one that this stream has had for the watch. */
+  | { readonly at: number; readonly change: ResultChange; readonly stamp?: Stamp }
   /** The last result is current, with this stamp. Only a watch that names its client gets this. */
   | { readonly at: number; readonly stamp: Stamp }
   | { readonly at: number; readonly stale: BrowserFailure }

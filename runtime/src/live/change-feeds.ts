@@ -84,7 +84,12 @@ export class ChangeFeeds {
     while (!isStopped()) {
       const askedMs = clock.monotonicMs();
       const changes: Changes | undefined = await router
-        .ask(uuid, liveMethods.changes, { after, waitMs: WAIT_MS }, WAIT_MS + REPLY_MS)
+        .ask(
+          uuid,
+          liveMethods.changes,
+          { after, waitMs: WAIT_MS, wantsCauses: true },
+          WAIT_MS + REPLY_MS,
+        )
         .catch(() => undefined);
       if (isStopped()) return;
       after = changes?.next ?? after;

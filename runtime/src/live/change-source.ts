@@ -35,7 +35,7 @@ export class ChangeSource {
     storage.changes.notify();
   }
 
-  async #changes({ after, waitMs }: PeerRequest<Method>): Promise<PeerResult<Method>> {
+  async #changes({ after, waitMs, wantsCauses }: PeerRequest<Method>): Promise<PeerResult<Method>> {
     const storage = this.#requireLeader();
     const { store } = storage.copies;
     const hasNews = (): boolean => {
@@ -47,9 +47,12 @@ export class ChangeSource {
     const engine = store.usableEngine();
     engine.changedBuckets ??= new ChangedBuckets(this.#options.random.uuid(), engine.memory.arena);
     const list = engine.changedBuckets;
-    const buckets = list.since(list.id === after?.list ? after.position : -1);
+    const listed = list.since(list.id === after?.list ? after.position : -1);
     const next = { list: list.id, position: list.end };
-    return { next, buckets: buckets ?? [], ranges: buckets ? [] : engine.buckets.ranges() };
+    if (listed === undefined) return { next, buckets: [], ranges: engine.buckets.ranges() };
+    const causes = [...listed].map(([cause, ids]): [string, number[]] => [cause, [...ids]]);
+    if (wantsCauses === true) return { next, buckets: [], causes, ranges: [] };
+    return { next, buckets: [...new Set(causes.flatMap(([, ids]) => ids))], ranges: [] };
   }
 
   #requireLeader(): StorageService {

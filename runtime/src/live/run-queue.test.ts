@@ -3,9 +3,12 @@ import { describe, it } from 'node:test';
 import { ClusterError } from '../foundation/errors.ts';
 import { SimulatedClock } from '../testing/index.ts';
 import { RunQueue } from './run-queue.ts';
-import { SharedQuery, SharedWatch } from './shared-query.ts';
+import { SharedQuery } from './shared-query.ts';
+import { SharedWatch, UserQuery } from './user-query.ts';
+import { WatchMemory } from './watch-memory.ts';
 
 const shed = new ClusterError('OVERLOADED', { details: { retryAfter: 1 } });
+const reading = { result: Uint8Array.of(1), bucketId: 1, turns: undefined, spaces: [] };
 
 /** A queue whose runs take 10 ms, except that those of the query `stuck` fail after 10 s. */
 function world() {
@@ -21,19 +24,20 @@ function world() {
       state.most = Math.max(state.most, ++state.running);
       await clock.sleep(10);
       state.running -= 1;
-      if (state.error === undefined) query.succeeded(Uint8Array.of(1));
+      for (const member of query.due) if (state.error === undefined) member.succeeded(reading);
       return state.error;
     },
   });
+  const memory = new WatchMemory({ watches: Infinity, bytes: Infinity });
+  const ignore = (): void => undefined;
   const watch = (name: string, count: number): SharedWatch[] =>
     Array.from({ length: count }, (_, at) => {
-      const query = new SharedQuery(`${at}`, { role: 'r', name, input: at, user: '', group: '' });
-      const one = new SharedWatch(
-        1,
-        () => undefined,
-        () => undefined,
-      );
-      query.watches.add(one);
+      const call = { role: 'r', name, input: at, user: '', group: '', isAnonymous: false };
+      const [query, member] = [new SharedQuery(`${at}`, call), new UserQuery(`${at}`, call)];
+      const one = new SharedWatch({ firstRun: 0, memory, onUpdate: ignore, onClose: ignore });
+      member.watches.add(one);
+      query.members.set(call.user, member);
+      query.due.add(member);
       queue.request(query);
       return one;
     });

@@ -50,13 +50,13 @@ export class RunQueue {
     void (restMs > 0 ? clock.sleep(restMs) : Promise.resolve()).then(() => this.#enter(query));
   }
 
-  /** Removes a query that has lost its last watch. */
+  /** Removes a query that has lost its last member. */
   forget(query: SharedQuery): void {
     for (const { waiting } of this.#lanes.values()) waiting.delete(query);
   }
 
   #enter(query: SharedQuery): void {
-    if (query.watches.size === 0) return;
+    if (query.members.size === 0) return;
     const name = this.#options.laneOf(query);
     const lane = this.#lanes.get(name) ?? {
       name,
@@ -88,7 +88,6 @@ export class RunQueue {
   async #run(query: SharedQuery, lane: Lane): Promise<ClusterError | undefined> {
     const { clock, run } = this.#options;
     query.state = 'running';
-    query.runs += 1;
     query.restsUntilMs = clock.monotonicMs() + RUN_INTERVAL_MS;
     const error = await run(query);
     const isOutdated = query.ended();
@@ -97,13 +96,14 @@ export class RunQueue {
     return error;
   }
 
-  /** The queries that wait in the lane learn of the error too, because each would otherwise wait for its own timeout. */
+  /** The users and queries that wait in the lane learn of the error too, because each would otherwise wait for its own timeout. */
   #stalled(query: SharedQuery, lane: Lane, error: ClusterError): void {
     const nowMs = this.#options.clock.monotonicMs();
     const delaysOthers = nowMs - query.restsUntilMs > RETRY_MS || wasShed(error);
     query.restsUntilMs = nowMs + RETRY_MS;
+    if (!delaysOthers) return;
     query.stalled(error);
-    if (!delaysOthers || nowMs - lane.stalledMs < RETRY_MS) return;
+    if (nowMs - lane.stalledMs < RETRY_MS) return;
     lane.stalledMs = nowMs;
     for (const other of lane.waiting) other.stalled(error);
   }

@@ -1,14 +1,22 @@
 /**
  * The router side of live queries.
  *
- * A keyed query reads only the rows of one bucket, so it must run again exactly when that bucket may have changed. Each run
- * is an ordinary call, with the queue, the budget and the routing of any other. `docs/reference/live-queries.md` has the
- * guarantees.
+ * A keyed query reads only the rows of one bucket, so it must run again exactly when that bucket may have changed in a space
+ * that the query or a guard has read. Each run is an ordinary call, with the queue, the budget and the routing of any other.
+ * `docs/reference/live-queries.md` has the guarantees.
+ *
+ * Users who watch the same query run together. Nothing passes between them, because:
+ *
+ * - A user gets a result only from a run whose storage has admitted that user to it (see `functions/storage/watched-run.ts`).
+ *   What earlier runs have shown decides only who is asked for together.
+ * - An error ends a watch only if the run was for that user alone. A user whom a run has not served gets such a run next.
  *
  * A browser has one stream. Any router authenticates a request that starts or stops watches, and forwards it to the
  * stream's router. If that fails, the browser replaces its stream, so no capability is needed.
  */
 import type { Capacity } from '../contract/capacity/capacity.ts';
+import type { Capabilities } from '../contract/shared-capabilities.ts';
+import { assert } from '../foundation/assert.ts';
 import type { Clock } from '../foundation/clock.ts';
 import type { ClusterError } from '../foundation/errors.ts';
 import { textOfBytes } from '../foundation/node/native-bytes.ts';
@@ -18,6 +26,7 @@ import type { FunctionRouter } from '../functions/router/function-router.ts';
 import { decode } from '../net/core/msgpack/decode.ts';
 import { asClusterError } from '../net/internal-calls.ts';
 import type { RouterService } from '../sharding/router/router-service.ts';
+import { ANY_CAUSE } from '../storage/core/memory/buckets/changed-buckets.ts';
 import { ChangeFeeds } from './change-feeds.ts';
 import {
   isSurvivable,
@@ -26,38 +35,42 @@ import {
   requireSmallResult,
   tooManyWatches,
   type WatchLimits,
-  watchMemoryFull,
 } from './core/watch-rules.ts';
 import type { Changes } from './peer-methods.ts';
+import { QueryTable } from './query-table.ts';
 import { RunQueue } from './run-queue.ts';
-import { SharedQuery, SharedWatch } from './shared-query.ts';
+import { clientsOf, type SharedQuery } from './shared-query.ts';
+import { SharedWatch, UserQuery } from './user-query.ts';
 import type { Watch, WatchCall, Watches } from './watch.ts';
+import { WatchMemory } from './watch-memory.ts';
 
 export interface WatchServiceOptions {
   readonly functions: Pick<FunctionRouter, 'callStamped' | 'locate' | 'kindOf'>;
   readonly router: Pick<RouterService, 'ask' | 'leaderOf' | 'routes'>;
+  readonly capabilities: Pick<Capabilities, 'has'>;
   readonly clock: Clock;
   readonly limits: WatchLimits;
   /** Returns an object that a hot reload replaces. */
   readonly code: () => object;
 }
 
-type ByBucket = Map<number, Set<SharedQuery>>;
-
 export class WatchService implements Watches {
   readonly feeds: ChangeFeeds;
   readonly #options: WatchServiceOptions;
   readonly #queue: RunQueue;
-  readonly #queries = new Map<string, SharedQuery>();
-  readonly #groups = new Map<string, ByBucket>();
+  readonly #table: QueryTable;
+  readonly #memory: WatchMemory;
   #watches = 0;
-  #bytes = 0;
-  #anonymousBytes = 0;
   #code: object | undefined;
 
   constructor(options: WatchServiceOptions) {
     this.#options = options;
     const { router, clock } = options;
+    this.#memory = new WatchMemory(options.limits);
+    this.#table = new QueryTable({
+      onNewGroup: () => this.feeds.wake(),
+      onDeleted: (query) => this.#queue.forget(query),
+    });
     this.#queue = new RunQueue({
       clock,
       laneOf: ({ call, bucketId }) =>
@@ -67,11 +80,12 @@ export class WatchService implements Watches {
     this.feeds = new ChangeFeeds({
       router,
       clock,
-      watchedGroups: () => this.#groups.keys(),
+      watchedGroups: () => this.#table.groups(),
       onChanges: (group, changes) => this.#changed(group, changes),
       onSilence: (group, uuid) => {
         const routes = router.routes.of(group);
-        this.#runAgain(group, (bucketId) => (routes?.ownerOf(bucketId) ?? uuid) === uuid);
+        for (const [bucketId, queries] of this.#table.bucketsOf(group) ?? [])
+          if ((routes?.ownerOf(bucketId) ?? uuid) === uuid) this.#runAgain(queries);
       },
     });
   }
@@ -79,15 +93,17 @@ export class WatchService implements Watches {
   open(call: WatchCall, onUpdate: () => void): Watch {
     const { limits } = this.#options;
     if (this.#watches >= limits.watches) throw tooManyWatches(limits);
-    const query = this.#queryOf(call);
-    const watch = new SharedWatch(
-      query.runs + 1,
+    const [query, member] = this.#join(call);
+    const watch = new SharedWatch({
+      firstRun: member.runs + 1,
+      client: call.client,
+      memory: this.#memory,
       onUpdate,
-      (own) => this.#close(query, own),
-      call.client,
-    );
-    query.watches.add(watch);
+      onClose: (own) => this.#close(member, own),
+    });
+    member.watches.add(watch);
     this.#watches += 1;
+    query.due.add(member);
     this.#queue.request(query);
     return watch;
   }
@@ -97,7 +113,7 @@ export class WatchService implements Watches {
     this.feeds.wake();
     if (this.#code === this.#options.code()) return;
     this.#code = this.#options.code();
-    for (const query of this.#queries.values()) this.#queue.request(query);
+    this.#runAgain(this.#table.all());
   }
 
   /** An instance without watches reports nothing. */
@@ -107,37 +123,27 @@ export class WatchService implements Watches {
     const used = this.#watches;
     return [
       { resource: 'watches', used, limit: watches, isRejecting: used >= watches },
-      {
-        resource: 'watch_memory',
-        used: Math.max(this.#bytes, 2 * this.#anonymousBytes),
-        limit: bytes,
-        isRejecting: false,
-      },
+      { resource: 'watch_memory', used: this.#memory.used, limit: bytes, isRejecting: false },
     ];
   }
 
-  #queryOf({
-    role,
-    name,
-    user,
-    rule,
-    group: asked,
-    input: given,
-    isAnonymous,
-  }: WatchCall): SharedQuery {
-    const bytes = encodeValue(given, 'input', true);
+  #join(asked: WatchCall): readonly [SharedQuery, UserQuery] {
+    const { role, name, user, rule, isAnonymous = false } = asked;
+    const bytes = encodeValue(asked.input, 'input', true);
     requireSmallInput(`${role}.${name}`, bytes.length);
-    const call = { role, name, user, rule, input: decode(bytes), group: asked, isAnonymous };
+    const call = { role, name, user, rule, input: decode(bytes), group: asked.group, isAnonymous };
     const { group, bucketId } = this.#locate(call);
-    const key =
-      JSON.stringify([group, role, name, user, ...(rule ? [rule] : [])]) + textOfBytes(bytes);
-    const known = this.#queries.get(key);
-    if (known !== undefined) return known;
-    const query = new SharedQuery(key, { ...call, group });
-    this.#charge(query, query.bytes);
-    this.#queries.set(key, query);
-    this.#file(query, bucketId);
-    return query;
+    const key = JSON.stringify([group, role, name, isAnonymous, rule]) + textOfBytes(bytes);
+    const query = this.#table.find(key, user);
+    const known = query?.members.get(user);
+    if (query !== undefined && known !== undefined) return [query, known];
+    const member = new UserQuery(key, { ...call, group });
+    this.#memory.charge(isAnonymous, member.inputBytes);
+    return [this.#table.add(member, bucketId, !this.#mayShare()), member];
+  }
+
+  #mayShare(): boolean {
+    return this.#options.capabilities.has('shared-runs');
   }
 
   #locate({ role, name, input, user, group }: WatchCall): ReturnType<FunctionRouter['locate']> {
@@ -147,82 +153,136 @@ export class WatchService implements Watches {
     return functions.locate(call);
   }
 
-  #close(query: SharedQuery, watch: SharedWatch): void {
-    if (!query.watches.delete(watch)) return;
+  #close(member: UserQuery, watch: SharedWatch): void {
+    if (!member.watches.delete(watch)) return;
     this.#watches -= 1;
-    if (query.watches.size > 0) return;
-    this.#charge(query, -query.bytes);
-    query.result = undefined;
-    this.#queries.delete(query.key);
-    this.#queue.forget(query);
-    this.#unfile(query);
+    if (member.watches.size > 0) return;
+    const { user, isAnonymous } = member.call;
+    this.#memory.charge(isAnonymous, -member.inputBytes);
+    this.#memory.replace(isAnonymous, [member.result], undefined);
+    member.result = undefined;
+    const query = this.#table.find(member.key, user);
+    if (query !== undefined) this.#table.remove(query, member);
   }
 
-  #file(query: SharedQuery, bucketId: number): void {
-    const { group } = query.call;
-    const byBucket: ByBucket = this.#groups.get(group) ?? new Map<number, Set<SharedQuery>>();
-    if (byBucket.size === 0) this.feeds.wake();
-    this.#groups.set(group, byBucket);
-    byBucket.set(bucketId, (byBucket.get(bucketId) ?? new Set<SharedQuery>()).add(query));
-    query.bucketId = bucketId;
-  }
-
-  #unfile(query: SharedQuery): void {
-    const byBucket = this.#groups.get(query.call.group);
-    const queries = byBucket?.get(query.bucketId);
-    queries?.delete(query);
-    if (queries?.size === 0) byBucket?.delete(query.bucketId);
-    if (byBucket?.size === 0) this.#groups.delete(query.call.group);
-  }
-
-  #changed(group: string, { buckets, ranges }: Changes): void {
-    const byBucket = this.#groups.get(group);
-    const request = (bucketId: number): void => {
-      for (const query of byBucket?.get(bucketId) ?? []) this.#queue.request(query);
-    };
-    for (const bucketId of buckets) request(bucketId);
-    for (const { first, last } of ranges) for (let id = first; id <= last; id++) request(id);
-  }
-
-  #runAgain(group: string, isAffected: (bucketId: number) => boolean): void {
-    for (const [bucketId, queries] of this.#groups.get(group) ?? [])
-      if (isAffected(bucketId)) for (const query of queries) this.#queue.request(query);
-  }
-
-  async #run(query: SharedQuery): Promise<ClusterError | undefined> {
-    const { role, name, input, user, rule, group } = query.call;
-    try {
-      // A reload can change `by`.
-      const { bucketId } = this.#locate(query.call);
-      if (bucketId !== query.bucketId) {
-        this.#unfile(query);
-        this.#file(query, bucketId);
+  #changed(group: string, { buckets, ranges, causes = [] }: Changes): void {
+    const byBucket = this.#table.bucketsOf(group);
+    const changed = new Set<SharedQuery>();
+    const note = (bucketId: number, cause: string): void => {
+      for (const query of byBucket?.get(bucketId) ?? []) {
+        query.causes.add(cause);
+        changed.add(query);
       }
-      const call = { role, name, input, user, rule, options: { group }, needsLeader: true };
-      this.#store(query, await this.#options.functions.callStamped(call, query.clients));
-      return undefined;
-    } catch (thrown) {
-      const error = asClusterError(thrown);
-      if (isSurvivable(error)) return error;
-      query.failed(error);
-      return undefined;
+    };
+    for (const [cause, ids] of causes) for (const id of ids) note(id, cause);
+    for (const id of buckets) note(id, ANY_CAUSE);
+    for (const { first, last } of ranges)
+      for (let id = first; id <= last; id++) note(id, ANY_CAUSE);
+    for (const query of changed) this.#review(query);
+  }
+
+  #runAgain(queries: Iterable<SharedQuery>): void {
+    for (const query of queries) {
+      query.causes.add(ANY_CAUSE);
+      this.#review(query);
     }
   }
 
-  #store(query: SharedQuery, { result, turns }: StampedResult): void {
-    if (query.watches.size === 0) return;
-    requireSmallResult(`${query.call.role}.${query.call.name}`, result.length);
-    this.#charge(query, result.length - (query.result?.result.length ?? 0));
-    query.succeeded(result, turns);
+  #review(query: SharedQuery): void {
+    if (query.review()) this.#queue.request(query);
   }
 
-  /** Accounts for a change in a query's memory, or throws if that does not fit. */
-  #charge({ call }: SharedQuery, growth: number): void {
-    const { limits } = this.#options;
-    const bytes = this.#bytes + growth;
-    const anonymousBytes = this.#anonymousBytes + (call.isAnonymous === true ? growth : 0);
-    if (Math.max(bytes, 2 * anonymousBytes) > limits.bytes) throw watchMemoryFull(limits);
-    this.#bytes = bytes;
-    this.#anonymousBytes = anonymousBytes;
+  async #run(query: SharedQuery): Promise<ClusterError | undefined> {
+    const members = query.begin();
+    try {
+      if (members.length > 1 && !this.#mayShare()) this.#separate(query, members);
+      else if (members.length > 0) this.#store(query, members, await this.#read(query, members));
+      return undefined;
+    } catch (thrown) {
+      return this.#fail(query, members, asClusterError(thrown));
+    } finally {
+      query.finish();
+      this.#review(query);
+    }
   }
+
+  #read(query: SharedQuery, members: readonly UserQuery[]): Promise<StampedResult> {
+    const { call } = members[0] as UserQuery;
+    const { role, name, input, user, rule, group } = call;
+    // A reload can change `by`.
+    this.#table.refile(query, this.#locate(call).bucketId);
+    const clients = clientsOf(members);
+    return this.#options.functions.callStamped(
+      { role, name, input, user, rule, options: { group }, needsLeader: true },
+      members.length === 1 ? clients : { clients, users: members.map((one) => one.call.user) },
+    );
+  }
+
+  #store(query: SharedQuery, members: readonly UserQuery[], reply: StampedResult): void {
+    const { admitted = [true], spaces } = reply;
+    for (const unchecked of within(query, members.slice(admitted.length))) query.due.add(unchecked);
+    this.#separate(
+      query,
+      members.filter((_, at) => admitted[at] === false),
+    );
+    const served = within(
+      query,
+      members.filter((_, at) => admitted[at] === true),
+    );
+    if (served.length === 0) return;
+    const { call, bucketId } = query;
+    requireSmallResult(`${call.role}.${call.name}`, reply.result.length);
+    const result = query.keep(reply.result);
+    const old = served.filter((member) => !member.has(result)).map((member) => member.result);
+    this.#memory.replace(call.isAnonymous, old, result);
+    const reading = { result, bucketId, spaces, turns: reply.turns && new Map(reply.turns) };
+    for (const member of served) member.succeeded(reading);
+    const isAlone = reply.isShareable !== true || !this.#mayShare();
+    for (const member of within(query, served)) {
+      if (isAlone === (query.key !== member.key)) continue;
+      const next = this.#move(query, member, isAlone);
+      next.restsUntilMs = Math.max(next.restsUntilMs, query.restsUntilMs);
+      this.#review(next);
+    }
+  }
+
+  /** Returns the error if the run must be repeated. */
+  #fail(
+    query: SharedQuery,
+    members: readonly UserQuery[],
+    error: ClusterError,
+  ): ClusterError | undefined {
+    if (isSurvivable(error)) {
+      for (const member of within(query, members)) query.due.add(member);
+      for (const member of within(query, members)) member.stalled(error);
+      return error;
+    }
+    if (members.length > 1) this.#separate(query, members);
+    else members[0]?.failed(error);
+    return undefined;
+  }
+
+  /** Gives each of these members a run of its own. */
+  #separate(query: SharedQuery, members: readonly UserQuery[]): void {
+    for (const member of within(query, members)) {
+      assert(query.key === member.key, 'a member that runs with others is not alone');
+      const own = this.#move(query, member, true);
+      own.due.add(member);
+      this.#queue.request(own);
+    }
+  }
+
+  /** A member moves only at the end of its run, so its runs never overlap. */
+  #move(from: SharedQuery, member: UserQuery, isAlone: boolean): SharedQuery {
+    const isDue = from.due.has(member) || member.isAffectedBy(from.causes);
+    const to = this.#table.add(member, from.bucketId, isAlone);
+    if (isDue) to.due.add(member);
+    this.#table.remove(from, member);
+    return to;
+  }
+}
+
+/** Leaves out those that have closed their watches or moved since the run began. */
+function within(query: SharedQuery, members: readonly UserQuery[]): readonly UserQuery[] {
+  return members.filter((member) => query.members.get(member.call.user) === member);
 }

@@ -16,9 +16,17 @@ export interface WatchCall {
   readonly isAnonymous?: boolean | undefined;
 }
 
-export type WatchUpdate =
+export interface ResultUpdate {
+  readonly kind: 'result';
   /** The query's result in MessagePack. */
-  | { readonly kind: 'result'; readonly result: Uint8Array; readonly stamp?: Stamp }
+  readonly result: Uint8Array;
+  readonly stamp?: Stamp | undefined;
+  /** The last result that was taken from this watch, if it has been kept. */
+  readonly previous?: Uint8Array | undefined;
+}
+
+export type WatchUpdate =
+  | ResultUpdate
   /** The last result may be out of date. The watch goes on, and a result follows once the query can run again. */
   | { readonly kind: 'stale'; readonly error: ClusterError }
   /** The query has failed, and the watch has ended. */

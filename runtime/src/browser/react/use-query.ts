@@ -69,8 +69,9 @@ export function useSeries(
       throw new TypeError(`${name} is not one of ${OPTIONS.join(', ')}.`);
   const { key, subject } = step ?? {};
   const series = seriesOf(subject, options);
-  const wanted = useWatch(query, step, checkPreloaded(options?.preloaded));
   const [shown, setShown] = useState({ query, step, key, subject, series });
+  const input = step && { ...step, previousKey: shown.key };
+  const wanted = useWatch(query, input, checkPreloaded(options?.preloaded));
   const isSameSeries = shown.query === query && shown.series === series;
   const isBehind = isSameSeries && shown.key !== key;
   const showsPrevious = isBehind && wanted.data === undefined;

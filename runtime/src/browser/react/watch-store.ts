@@ -12,6 +12,7 @@ import {
   PreloadOffer,
   subjectOf,
 } from './preload-offer.ts';
+import { reuseParts } from './reuse-parts.ts';
 
 export interface LiveQuery<Input, Result> {
   watch(input: Input, onResult: (result: Result) => void, options?: WatchOptions): () => void;
@@ -35,6 +36,8 @@ export interface WatchedInput {
   readonly json: string;
   /** Equal inputs have the same key. */
   readonly key: string;
+  /** The key of the input that the hook has shown before. A list that grows keeps the rows of that watch. */
+  readonly previousKey?: string | undefined;
 }
 
 export type AnyQuery = LiveQuery<unknown, unknown>;
@@ -85,7 +88,12 @@ class SharedWatch {
   /** An error stays until the new outcome. Otherwise an error page that uses the query would mount and unmount forever. */
   readonly start = (): void => {
     if (this.listeners.size === 0) return;
-    this.stop ??= this.#query.watch(JSON.parse(this.#input.json), (data) => this.#set({ data }), {
+    const { json, key, previousKey = key } = this.#input;
+    const onResult = (data: unknown): void => {
+      const shown = this.state?.data ?? shared.get(this.#query)?.get(previousKey)?.state?.data;
+      this.#set({ data: reuseParts(shown, data) });
+    };
+    this.stop ??= this.#query.watch(JSON.parse(json), onResult, {
       onStale: () => this.#set({ ...(this.state ?? LOADING), isStale: true }),
       onError: (error) => {
         this.stop = undefined;

@@ -87,15 +87,31 @@ export const storageTurnSchema = turnSchema.extend({
 
 export type StorageTurn = z.infer<typeof storageTurnSchema>;
 
-/** A query with the field `clients` is answered with a `StampedResult`. */
-export const watchingClientsSchema = z.union([z.literal('all'), z.array(z.string()).readonly()]);
+const listedClientsSchema = z.union([z.array(z.string()).readonly(), z.literal('all')]);
 
+/**
+ * A query with the field `clients` runs for watchers, and is answered with a `StampedResult`. With `users`, which needs the
+ * capability `shared-runs`, it runs for all of those in place of its `user`.
+ */
+export const watchingClientsSchema = z.union([
+  listedClientsSchema,
+  z.object({ clients: listedClientsSchema, users: z.array(z.string()).readonly() }),
+]);
+
+export type ListedClients = z.infer<typeof listedClientsSchema>;
 export type WatchingClients = z.infer<typeof watchingClientsSchema>;
 export type LastTurns = readonly (readonly [client: string, number: number])[];
 
+/** A storage of 0.6.0 sends only the first two fields. */
 export interface StampedResult {
   readonly result: Uint8Array;
   readonly turns?: LastTurns;
+  /** The spaces that the query and the guards have read. */
+  readonly spaces?: readonly string[];
+  /** Whether the run would have returned the same for any other user. */
+  readonly isShareable?: boolean;
+  /** Whether each of `users` may have the result. It is shorter than `users` if there was no time for all guards. */
+  readonly admitted?: readonly boolean[];
 }
 
 export function asStamped(reply: unknown): StampedResult {

@@ -81,7 +81,7 @@ export interface ServedFunction {
   readonly context: RoleContext;
 }
 
-/** What all runs of a function share. A call that needs one of the last three fields runs on a copy. */
+/** What all runs of a function share. A call that needs one of the last four fields runs on a copy. */
 export interface RunPlan extends Omit<ServedFunction, 'section'> {
   readonly scope: Scope;
   readonly counters: FunctionCounters | undefined;
@@ -89,8 +89,10 @@ export interface RunPlan extends Omit<ServedFunction, 'section'> {
   readonly call: Transaction['call'] | undefined;
   readonly rows: ReturnedRows | undefined;
   readonly guard: AccessCheck | undefined;
-  /** Makes a run end after the guard, because the call has a receipt. */
+  /** Makes a run end after the guard, because the call has a receipt or shares another user's result. */
   readonly isReplay: boolean;
+  /** Called whenever the function reads its user. */
+  readonly onUserRead: (() => void) | undefined;
 }
 
 interface PartRequest extends QueryAllRequest {
@@ -135,6 +137,7 @@ export class FunctionRunner {
       rows: undefined,
       guard: undefined,
       isReplay: false,
+      onUserRead: undefined,
     };
   }
 
@@ -294,8 +297,8 @@ export class FunctionRunner {
     return rows?.encode(part) ?? encodeResult(undefined, part);
   }
 
-  #contextOf({ context, config }: RunPlan, user: string): FunctionContext {
-    return {
+  #contextOf({ context, config, onUserRead }: RunPlan, user: string): FunctionContext {
+    const plain = {
       user,
       endUser: endUserOf(user),
       now: this.#hooks.now(),
@@ -303,7 +306,27 @@ export class FunctionRunner {
       logger: context.logger,
       config,
     };
+    return onUserRead === undefined ? plain : observed(plain, onUserRead);
   }
+}
+
+/** The getters are enumerable, so spreading the context or converting it to JSON counts as reading the user. */
+function observed(context: FunctionContext, onUserRead: () => void): FunctionContext {
+  const { now, uuid, logger, config } = context;
+  return {
+    get user() {
+      onUserRead();
+      return context.user;
+    },
+    get endUser() {
+      onUserRead();
+      return context.endUser;
+    },
+    now,
+    uuid,
+    logger,
+    config,
+  };
 }
 
 function runCode(

@@ -61,7 +61,8 @@ import {
 import { ReadSlice } from './read-slice.ts';
 import { type ReceiptLimits, Receipts } from './receipts.ts';
 import { ReturnedRows, type ReturnedRowsOptions } from './returned-rows.ts';
-import { lastTurns, Turns } from './turns.ts';
+import { Turns } from './turns.ts';
+import { runForWatchers } from './watched-run.ts';
 
 export interface FunctionStorageOptions extends FunctionRunnerOptions {
   /** The storage of the replica set that the instance has joined. */
@@ -286,12 +287,16 @@ export class FunctionStorage {
     const { clients } = given as { readonly clients?: unknown };
     const plan = planOfCall(served, given, query, undefined);
     const read = (reader: MemoryTransaction): Uint8Array | StampedResult => {
+      if (clients !== undefined) {
+        const planOf = (request: QueryRequest): RunPlan =>
+          planOfCall(served, given, request, undefined);
+        const run = { runner: this.#runner, planOf, request: query, reader };
+        return runForWatchers(run, watchingClientsSchema.parse(clients));
+      }
       const result = this.#runner.run(plan, query, reader);
-      // This precedes the read of the turns, or every receipt would make the watches of its bucket run again.
+      // A router of 0.6.0 may be running this for a watch.
       reader.markQueried();
-      if (clients === undefined) return result;
-      const turns = lastTurns(reader, query.bucketId, watchingClientsSchema.parse(clients));
-      return { result, turns };
+      return result;
     };
     this.#startRead(read, query.waitMs, done);
   }

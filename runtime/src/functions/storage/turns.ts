@@ -27,10 +27,10 @@ import type { MemoryTransaction } from '../../storage/core/memory/memory-transac
 import { BROWSER_TIMEOUT_MS_MAX, receiptExpiry } from '../core/attempt-times.ts';
 import type {
   LastTurns,
+  ListedClients,
   MutationRequest,
   Outcome,
   StorageTurn,
-  WatchingClients,
 } from '../core/messages.ts';
 import { CALL_RECEIPTS, digest, Receipts } from './receipts.ts';
 
@@ -114,7 +114,7 @@ export class Turns {
         rows.delete(CALL_RECEIPTS, [bucketId, idOf(client, taken.number)]);
     rows.put(CALL_RECEIPTS, [bucketId, idOf(client, number), expires, true, user, null], 'replace');
     // A client learns of a failure from the reply, and a refused outsider must not make the members' queries run.
-    if (outcome[0]) rows.markChanged(bucketId);
+    if (outcome[0]) rows.markChanged(bucketId, client);
     if (this.#stalled.size > 0) this.#stalled.delete(userLaneOf(own));
     for (const [wake, waiter] of this.#waiting.get(laneOf(own)) ?? [])
       if (admits(own, waiter)) wake();
@@ -184,7 +184,7 @@ function userLaneOf(own: OwnedTurn): string {
 export function lastTurns(
   rows: MemoryTransaction,
   bucketId: number,
-  clients: WatchingClients,
+  clients: ListedClients,
 ): LastTurns {
   if (!Receipts.exist(rows)) return [];
   if (clients !== 'all')

@@ -12,8 +12,10 @@ import {
   type SentUpdate,
   WATCH_CALLS,
 } from '../../live/core/client-protocol.ts';
+import { changesEncoder } from '../../live/encode-changes.ts';
 import type { Watch, Watches, WatchUpdate } from '../../live/watch.ts';
 import { errorToSend } from '../../net/core/internal-codec.ts';
+import { encode } from '../../net/core/msgpack/encode.ts';
 import { asClusterError } from '../../net/internal-calls.ts';
 import type { FailureLog } from '../../roles/failure-log.ts';
 import { splitProcedure } from './procedure-names.ts';
@@ -34,6 +36,8 @@ interface Opened {
 
 /** Further updates wait for the next reply, and newer ones replace them meanwhile. */
 const REPLY_BYTES = 1024 * 1024;
+
+const encodedChanges = changesEncoder(({ splices }) => encode(splices));
 
 /** Returns a call handler that serves the calls of watches, and delegates all others to `next`. */
 export function withWatches(options: WatchCallsOptions, next: CallFunction): CallFunction {
@@ -101,7 +105,7 @@ class ConnectionWatches {
     this.#updated.delete(id);
   }
 
-  async next(waitMs: number): Promise<readonly SentUpdate[]> {
+  async next(waitMs: number, acceptsChanges = false): Promise<readonly SentUpdate[]> {
     const { signal } = this.#first;
     if (this.#updated.size === 0) await this.#wakeUp.sleep(waitMs, signal);
     // The other updates of this tick share the reply.
@@ -111,14 +115,14 @@ class ConnectionWatches {
     let bytes = 0;
     for (const id of this.#updated) {
       if (bytes >= REPLY_BYTES) break;
-      const update = this.#take(id);
+      const update = this.#take(id, acceptsChanges);
       if (update !== undefined) updates.push(update);
       bytes += update?.[2].length ?? 0;
     }
     return updates;
   }
 
-  #take(id: number): SentUpdate | undefined {
+  #take(id: number, acceptsChanges: boolean): SentUpdate | undefined {
     this.#updated.delete(id);
     const opened = this.#opened.get(id);
     if (opened === undefined) return undefined;
@@ -129,6 +133,9 @@ class ConnectionWatches {
       update = { kind: 'failed', error: asClusterError(error) };
     }
     if (update?.kind === 'failed') this.close(id);
+    const changes =
+      acceptsChanges && update?.kind === 'result' ? encodedChanges(update) : undefined;
+    if (changes !== undefined) return [id, 'changes', changes];
     return update && this.#encode(id, opened.fn, update);
   }
 

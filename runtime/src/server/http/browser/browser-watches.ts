@@ -25,6 +25,7 @@ const requestSchema = z.object({
   watches: z.array(watchSchema).min(1),
   isChangeable: z.boolean().optional(),
   replaces: streamIdSchema.optional(),
+  acceptsChanges: z.boolean().optional(),
 }) satisfies z.ZodType<WatchRequest>;
 
 export interface WatchServices {
@@ -67,7 +68,7 @@ export class BrowserWatches implements Endpoint {
   ): Promise<WatchStream> {
     const { api, clock, random, routers } = this.#services;
     const { heartbeatMs, connectionMs } = api.limits;
-    const { watches, isChangeable, replaces } = parseBody(requestSchema, body);
+    const { watches, isChangeable, replaces, acceptsChanges } = parseBody(requestSchema, body);
     requireExactWatches(api, body);
     const login = await this.#logIn(watches, authenticate);
     const hasReplaced =
@@ -81,7 +82,7 @@ export class BrowserWatches implements Endpoint {
       hasReplaced,
       stream: isChangeable === true ? id : undefined,
     };
-    const stream = new WatchStream({ clock, describe, heartbeat });
+    const stream = new WatchStream({ clock, describe, heartbeat, acceptsChanges });
     // The lifetimes vary, so that browsers that have connected together do not all come back together.
     stream.endBy(clock.wallMs() + connectionMs * (1 - random.fraction() / 4));
     this.#connections.set(id, { stream, nextAt: 0, inputSize: 0 });

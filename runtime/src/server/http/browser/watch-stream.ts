@@ -8,12 +8,12 @@ import { Readable } from 'node:stream';
 import type { BrowserFailure, StreamHeartbeat } from '../../../contract/browser-protocol.ts';
 import { valueToJson } from '../../../crud/json/crud-json-values.ts';
 import type { Clock } from '../../../foundation/clock.ts';
-import type { WatchUpdate } from '../../../live/watch.ts';
+import { changesEncoder } from '../../../live/encode-changes.ts';
+import type { ResultUpdate } from '../../../live/watch.ts';
 import { decodeShaped } from '../../../net/core/msgpack/decode-shaped.ts';
 
 export type StreamedUpdate =
-  | Extract<WatchUpdate, { readonly kind: 'result' }>
-  | { readonly kind: 'stale' | 'failed'; readonly error: unknown };
+  ResultUpdate | { readonly kind: 'stale' | 'failed'; readonly error: unknown };
 
 /** A `Watch` whose errors can be anything that the application has thrown. */
 export interface StreamedWatch {
@@ -25,6 +25,7 @@ export interface WatchStreamOptions {
   readonly clock: Clock;
   readonly describe: (thrown: unknown) => BrowserFailure;
   readonly heartbeat: StreamHeartbeat;
+  readonly acceptsChanges?: boolean | undefined;
 }
 
 /** A browser gets this long to read the end of the stream, and is then disconnected. */
@@ -39,6 +40,12 @@ export function resultJson(result: Uint8Array): string {
   return json;
 }
 
+const changeJson = changesEncoder(({ tree }) =>
+  JSON.stringify(tree, (_key, value: unknown) =>
+    value instanceof Uint8Array ? valueToJson(decodeShaped(value)) : value,
+  ),
+);
+
 export class WatchStream extends Readable {
   readonly #options: WatchStreamOptions;
   /** The watches that have not ended. */
@@ -46,8 +53,6 @@ export class WatchStream extends Readable {
   /** The watches that have something to send, oldest first, so that a busy one cannot starve the others. */
   readonly #due = new Set<number>();
   readonly #finished = new AbortController();
-  /** The last result that was sent for each watch. */
-  readonly #sent = new WeakMap<object, WeakRef<Uint8Array>>();
   #isHeartbeatDue = true;
   #mayPush = false;
   #endsAtMs = Infinity;
@@ -146,18 +151,19 @@ export class WatchStream extends Readable {
   }
 
   #take(at: number): string | undefined {
-    const watch = this.#watches.get(at);
-    const update = watch?.take();
-    if (watch === undefined || update === undefined) return undefined;
-    if (update.kind === 'result') {
-      const { result, stamp } = update;
-      const isRepeated = this.#sent.get(watch)?.deref() === result;
-      if (isRepeated && stamp !== undefined) return JSON.stringify({ at, stamp });
-      this.#sent.set(watch, new WeakRef(result));
-      const stamped = stamp === undefined ? '' : `,"stamp":${JSON.stringify(stamp)}`;
-      return `{"at":${at},"result":${resultJson(result)}${stamped}}`;
-    }
+    const update = this.#watches.get(at)?.take();
+    if (update === undefined) return undefined;
+    if (update.kind === 'result') return this.#resultEvent(at, update);
     if (update.kind === 'failed') this.stop(at);
     return JSON.stringify({ at, [update.kind]: this.#options.describe(update.error) });
+  }
+
+  #resultEvent(at: number, update: ResultUpdate): string {
+    const { result, previous, stamp } = update;
+    if (result === previous && stamp !== undefined) return JSON.stringify({ at, stamp });
+    const change = this.#options.acceptsChanges === true ? changeJson(update) : undefined;
+    const content = change === undefined ? `"result":${resultJson(result)}` : `"change":${change}`;
+    const stamped = stamp === undefined ? '' : `,"stamp":${JSON.stringify(stamp)}`;
+    return `{"at":${at},${content}${stamped}}`;
   }
 }

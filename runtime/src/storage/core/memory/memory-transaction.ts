@@ -36,6 +36,7 @@ import { writeKey, writeTuple } from '../spaces/write-values.ts';
 import type { Arena } from './allocation/arena.ts';
 import { liveMemoryBytes } from './allocation/live-memory.ts';
 import { countHidden } from './buckets/bucket-walk.ts';
+import { causeOfClient } from './buckets/changed-buckets.ts';
 import { HeldRows } from './buckets/held-rows.ts';
 import { MovingRows } from './buckets/moving-rows.ts';
 import { EncodedRows } from './encoded-rows.ts';
@@ -188,9 +189,13 @@ export class MemoryTransaction implements OpenTransaction {
     this.#engine.changedBuckets?.queried(this.touched.list);
   }
 
-  /** Makes the watches of a bucket run again, even if none of the rows that they read changes. */
-  markChanged(bucketId: number): void {
-    this.#engine.changedBuckets?.add(bucketId);
+  get touchedNames(): readonly string[] {
+    return this.touched.list.map((id) => this.#engine.catalog.byId(id).name);
+  }
+
+  /** Makes a browser client's watches of a bucket run again, even if none of the rows that they read changes. */
+  markChanged(bucketId: number, client: string): void {
+    this.#engine.changedBuckets?.add(bucketId, causeOfClient(client));
   }
 
   /** Gives a bucket a new epoch and a fresh copy in every change stream. */
