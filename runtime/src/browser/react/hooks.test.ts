@@ -123,6 +123,37 @@ describe('the React hooks', () => {
     assert.deepEqual([now().isLoading, query.inputs], [false, []]);
   });
 
+  it('keep the objects of unchanged rows, also when those move, repeat or a list grows', async () => {
+    const rowsOf = (...ids: number[]) => ids.map((id) => ({ id, tags: ['new'] }));
+    type Rows = ReturnType<typeof rowsOf>;
+    const query = new FakeQuery<{ first: number }, { rows: Rows; next: string }>();
+    const { now } = await render(() => useList(query, {}, { pageSize: 4 }));
+    const placesAfter = async (first: number, rows: Rows): Promise<number[]> => {
+      const previous = now().rows;
+      await query.send({ first }, { rows: structuredClone(rows), next: 'more' });
+      assert.deepEqual(now().rows, rows);
+      return now().rows.map((row) => previous.indexOf(row));
+    };
+    await placesAfter(4, rowsOf(1, 2, 2, 3));
+    const [{ rows }, { tags }] = [now(), now().rows[1]!];
+    await placesAfter(4, rowsOf(1, 2, 2, 3));
+    assert.equal(now().rows, rows);
+    assert.deepEqual(await placesAfter(4, rowsOf(1, 9, 2, 3)), [0, -1, 1, 3]);
+    assert.equal(now().rows[1]?.tags, tags);
+    assert.deepEqual(await placesAfter(4, rowsOf(3, 4, 1, 2)), [3, -1, 0, 2]);
+    await act(async () => now().loadMore());
+    assert.deepEqual(await placesAfter(8, rowsOf(3, 4, 1, 2, 5)), [0, 1, 2, 3, -1]);
+  });
+
+  it('show the dates and bigints of an optimistic update as they are', async () => {
+    const query = new FakeQuery<string, unknown[]>();
+    const { now } = await render((text) => useQuery(query, text));
+    for (const value of [new Date(0), new Date(0).toJSON(), new Date(1), 1n, '1', {}, []]) {
+      await query.send('a', [{ value }]);
+      assert.deepEqual(now().data, [{ value }]);
+    }
+  });
+
   it('keep a stale result, drop it at an error, and can try again', async () => {
     const query = new FakeQuery<string, number>();
     const { now, states } = await render((text) => useQuery(query, text));
