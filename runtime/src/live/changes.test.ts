@@ -163,7 +163,7 @@ describe('a client that applies changes', () => {
     const steps = fc.array(step, { minLength: 10, maxLength: 30 });
     // With little memory, the router forgets what a slow client has.
     const memory = fc.constantFrom(Infinity, Infinity, 16_000);
-    const property = fc.asyncProperty(shapeName, steps, memory, async (first, script, bytes) => {
+    const property = fc.property(shapeName, steps, memory, async (first, script, bytes) => {
       const watched = watchedQuery(bytes);
       const browser = browserOf(watched);
       let [shape, rows, turns, isStale] = [first, times(100, rowOf), 0, false];
@@ -173,7 +173,7 @@ describe('a client that applies changes', () => {
           if (next === 'read') {
             await browser.read();
             const expected = JSON.stringify(JSON.parse(resultJson(current())));
-            if (!isStale) assert.equal(browser.state.shown, expected);
+            assert.ok(isStale || browser.state.shown === expected, browser.state.lastEvent);
             continue;
           }
           isStale = next === 'stall';
@@ -193,7 +193,7 @@ describe('a client that applies changes', () => {
     assert.ok(changes > 60, `Only ${changes} results were sent as changes.`);
   });
 
-  it('has the very bytes of the result in Node', () => {
+  it('has the very bytes of the result in Node', async () => {
     let changes = 0;
     const edits = fc.array(fc.array(edit, { maxLength: 4 }), { minLength: 3, maxLength: 8 });
     const property = fc.property(shapeName, edits, (shape, script) => {
@@ -208,7 +208,7 @@ describe('a client that applies changes', () => {
         assert.equal(Buffer.compare(held, result), 0);
       }
     });
-    fc.assert(property, { numRuns: 60 });
+    await fc.assert(property, { numRuns: 60 });
     assert.ok(changes > 60, `Only ${changes} results were sent as changes.`);
   });
 

@@ -19,11 +19,7 @@ export interface SharedWatchOptions {
 }
 
 export class SharedWatch implements Watch {
-  /** Whether the watcher has been given, or can take, the query's current result. */
-  hasResult = false;
   isStale = false;
-  /** The number of the client's last mutation that the watcher has been told of. */
-  turn = 0;
   readonly firstRun: number;
   readonly client: string | undefined;
   readonly #options: SharedWatchOptions;
@@ -31,6 +27,10 @@ export class SharedWatch implements Watch {
   /** The last result that the watcher has taken, unless there was no room to keep it. */
   #taken: Uint8Array | undefined;
   #isBehind = false;
+  /** Whether the watcher has been given, or can take, the query's current result. */
+  #hasResult = false;
+  /** The number of the client's last mutation that the watcher has been told of. */
+  #turn = 0;
 
   constructor(options: SharedWatchOptions) {
     this.#options = options;
@@ -40,7 +40,7 @@ export class SharedWatch implements Watch {
 
   offer(update: WatchUpdate): void {
     this.isStale = update.kind === 'stale';
-    this.hasResult = update.kind === 'result';
+    this.#hasResult = update.kind === 'result';
     this.#update = update;
     const taken = this.#isBehind ? undefined : this.#taken;
     if (update.kind === 'result' && taken !== undefined && taken !== update.result) {
@@ -48,6 +48,18 @@ export class SharedWatch implements Watch {
       if (!this.#isBehind) this.#taken = undefined;
     }
     this.#options.onUpdate();
+  }
+
+  /** A result that is the same as before is offered only after an error, or with a new stamp. */
+  offerUnlessKnown(result: Uint8Array, isSame: boolean, { bucketId, turns }: Reading): void {
+    const turn = this.client === undefined ? undefined : turns && (turns.get(this.client) ?? 0);
+    if (isSame && this.#hasResult && (turn ?? 0) <= this.#turn) return;
+    this.#turn = turn ?? 0;
+    this.offer({
+      kind: 'result',
+      result,
+      stamp: turn === undefined ? undefined : [bucketId, turn],
+    });
   }
 
   take(): WatchUpdate | undefined {
@@ -119,19 +131,13 @@ export class UserQuery {
   }
 
   /** Passes on the result of the current run to the watches that lack it. */
-  succeeded({ result: read, bucketId, turns, spaces }: Reading): void {
-    const known = this.has(read) ? this.result : undefined;
-    const result = known ?? read;
+  succeeded(reading: Reading): void {
+    const known = this.has(reading.result) ? this.result : undefined;
+    const result = known ?? reading.result;
     this.result = result;
-    this.#spaces = spaces;
-    for (const watch of this.watches) {
-      if (watch.firstRun > this.runs) continue;
-      const turn = watch.client === undefined ? undefined : turns && (turns.get(watch.client) ?? 0);
-      if (known !== undefined && watch.hasResult && (turn ?? 0) <= watch.turn) continue;
-      watch.turn = turn ?? 0;
-      const stamp = turn === undefined ? undefined : ([bucketId, turn] as const);
-      watch.offer({ kind: 'result', result, stamp });
-    }
+    this.#spaces = reading.spaces;
+    for (const watch of this.watches)
+      if (watch.firstRun <= this.runs) watch.offerUnlessKnown(result, known !== undefined, reading);
   }
 
   /** Tells each watch once that its result may be out of date. */

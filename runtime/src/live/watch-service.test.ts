@@ -39,7 +39,7 @@ function world(test: TestContext, { isUpgraded = true, bytes = Infinity } = {}) 
     /** The users of each run that awaits its reply. */
     asked: () => [...runs.keys()],
     seen: () => seen.splice(0),
-    async watch(...users: string[]) {
+    watch: async (...users: string[]) => {
       const watches = users.map((user) => {
         const watch = service.open({ role: 'r', name: 'q', input: 1, user }, () => {
           const update = watch.take()!;
@@ -50,14 +50,14 @@ function world(test: TestContext, { isUpgraded = true, bytes = Infinity } = {}) 
       await settle();
       return watches;
     },
-    async reply(users: string, outcome: StampedResult | ClusterError) {
+    reply: async (users: string, outcome: StampedResult | ClusterError) => {
       const run = runs.get(users) ?? assert.fail(`No run is for ${users}.`);
       runs.delete(users);
       if (outcome instanceof ClusterError) run.reject(outcome);
       else run.resolve(outcome);
       await settle();
     },
-    async write(space?: string) {
+    write: async (space?: string) => {
       const listed = space === undefined ? { buckets: [1] } : { causes: [[space, [1]]] };
       feed.resolve({
         next: { list: '', position: 0 },

@@ -19,7 +19,7 @@ import { z } from 'zod';
 import { type SimulatedCluster, startCluster } from './support/clusters.ts';
 import { describeSimulated } from './support/simulated-suite.ts';
 
-const spaceOf = <Name extends string>(name: Name) =>
+const spaceOf = (name: string) =>
   defineSpace({
     name,
     fields: { room: 'string', id: 'string', text: 'string' },

@@ -70,8 +70,7 @@ export function useSeries(
   const { key, subject } = step ?? {};
   const series = seriesOf(subject, options);
   const [shown, setShown] = useState({ query, step, key, subject, series });
-  const input = step && { ...step, previousKey: shown.key };
-  const wanted = useWatch(query, input, checkPreloaded(options?.preloaded));
+  const wanted = useWatch(query, step, checkPreloaded(options?.preloaded), shown.key);
   const isSameSeries = shown.query === query && shown.series === series;
   const isBehind = isSameSeries && shown.key !== key;
   const showsPrevious = isBehind && wanted.data === undefined;
@@ -108,8 +107,10 @@ function useWatch(
   query: AnyQuery,
   input: WatchedInput | undefined,
   preloaded?: Preloaded<unknown>,
+  previousKey?: string,
 ): QueryState<unknown> {
+  const watched = input && { ...input, previousKey };
   // biome-ignore lint/correctness/useExhaustiveDependencies: Inputs with the same key are equal, and a later preload is no newer than the running watch.
-  const store = useMemo(() => watchStore(query, input, preloaded), [query, input?.key]);
+  const store = useMemo(() => watchStore(query, watched, preloaded), [query, input?.key]);
   return useSyncExternalStore(store.subscribe, store.read, store.readOnServer);
 }
