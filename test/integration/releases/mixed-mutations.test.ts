@@ -185,18 +185,22 @@ it(
         (_, at) => new Writer(client, router * WRITERS_PER_ROUTER + at),
       ),
     );
-    const addresses = cluster.routers.map((router) => router.addresses);
-    const watcher = running.use(await connect({ addresses, password: cluster.router.password }));
-    const watch = countersOf(watcher).value.watch(0, { onStale: () => undefined });
-    const values = watch[Symbol.asyncIterator]();
-    let watched = 0;
+    const watchers = clients.map((client) => {
+      const watch = countersOf(client).value.watch(0, { onStale: () => undefined });
+      return { values: watch[Symbol.asyncIterator](), watched: 0 };
+    });
     const advance = async (): Promise<void> => {
       await Promise.all(writers.map((writer) => writer.advance()));
-      for (const written = writers[0]!.ranOn.length; watched < written;) {
-        const value = Number((await values.next()).value);
-        assert.ok(value >= watched, `The watcher went from ${watched} to ${value}.`);
-        watched = value;
-      }
+      const written = writers[0]!.ranOn.length;
+      for (const watcher of watchers)
+        while (watcher.watched < written) {
+          const value = Number((await watcher.values.next()).value);
+          assert.ok(
+            value >= watcher.watched,
+            `A watcher went from ${watcher.watched} to ${value}.`,
+          );
+          watcher.watched = value;
+        }
     };
 
     /** Repeats an earlier call of each writer that has idempotency keys, through both routers. */
