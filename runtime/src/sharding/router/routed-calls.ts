@@ -82,6 +82,7 @@ interface Sending {
 }
 
 type Ended = (attempt: Attempt) => void;
+type Final = Extract<Attempt, { readonly kind: 'answered' | 'failed' }>;
 
 /**
  * The first delay before a call is retried, for example because its bucket is in transit. Nothing tells the router when
@@ -137,19 +138,19 @@ export class RoutedCalls {
 
   async #retry(sending: Sending, first: Attempt): Promise<void> {
     const { call, done } = sending;
-    let value: unknown;
+    let last: Final;
     try {
-      value = await this.#repeat(sending, await Promise.resolve(first));
+      last = await this.#repeat(sending, await Promise.resolve(first));
     } catch (error) {
-      this.#count(call, -1);
-      done.reject(error);
-      return;
+      last = { kind: 'failed', error: error as Error };
     }
     this.#count(call, -1);
-    done.resolve(value);
+    if (last.kind === 'answered') done.resolve(last.value);
+    else done.reject(last.error);
   }
 
-  async #repeat(sending: Sending, first: Attempt): Promise<unknown> {
+  /** A refusal is returned, because throwing it would cost more than the rest of its call. */
+  async #repeat(sending: Sending, first: Attempt): Promise<Final> {
     const { clock } = this.#options;
     const { call, deadlineMs } = sending;
     let delayMs = RETRY_DELAY_MS;
@@ -159,8 +160,7 @@ export class RoutedCalls {
       new Promise((ended) => this.#attempt(sending, clock.monotonicMs(), ended));
     for (let ended = first; ; ended = await next()) {
       const attempt = this.#judged(sending, ended);
-      if (attempt.kind === 'answered') return attempt.value;
-      if (attempt.kind === 'failed') throw attempt.error;
+      if (attempt.kind === 'answered' || attempt.kind === 'failed') return attempt;
       isUnanswered ||= wasUnanswered(attempt);
       if (attempt.kind === 'again') continue;
       if (attempt.kind === 'moved' && this.#follow(call, attempt.to) && moves++ < MOVES_AT_ONCE)
@@ -208,11 +208,7 @@ export class RoutedCalls {
     return isInVain ? lackingRole(this.#router.nameOf(replicaSetUuid), call.role) : attempt;
   }
 
-  #giveUp(
-    call: BucketCall,
-    last: Exclude<Attempt, { readonly kind: 'answered' | 'failed' }>,
-    isUnanswered: boolean,
-  ): never {
+  #giveUp(call: BucketCall, last: Exclude<Attempt, Final>, isUnanswered: boolean): never {
     if (last.kind === 'repeat') throw last.error;
     if (last.kind === 'moved') throwIfBucketsLost(this.#router.routes, call, [call.bucketId]);
     throw notDone(last, call.timeoutMs, isUnanswered);
