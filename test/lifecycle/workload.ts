@@ -380,10 +380,7 @@ export class Workload {
     return (await this.#cluster.client()).role<Storage>('storage');
   }
 
-  /**
-   * Writes or deletes a random row, and resolves with the error if that fails. The router uses its fast path only for
-   * requests without options, so omitting `timeoutMs` tests that path.
-   */
+  /** Writes or deletes a random row, and resolves with the error if that fails. */
   async #writeOne(
     timeoutMs?: number,
     name?: string,

@@ -7,6 +7,7 @@ import { effectOfRow, withSentEffect } from '../net/core/effects.ts';
 import type { Tuple, Value } from '../net/core/values/values.ts';
 import { BatchError } from '../roles/api/batch-error.ts';
 import type { CrudManyResult } from '../roles/api/crud.ts';
+import { withOrder } from '../roles/core/row-order.ts';
 import type { Page } from './pages.ts';
 
 /** A row of a batch that was not written, and why. */
@@ -46,10 +47,13 @@ export function rowsIn([result = null]: readonly Value[]): readonly object[] {
   return rows.map((row) => unflatten(format, row));
 }
 
-/** Parses the result of a select that had the `index` option. */
+/** Parses the result of a select, which names its order if the call had the `index` option. */
 export function pageIn(returned: readonly Value[]): Page {
-  const { index } = returned[0] as Partial<Page>;
-  return { rows: rowsIn(returned), index };
+  const { index, sort_fields: sortFields } = returned[0] as {
+    readonly index?: string;
+    readonly sort_fields?: readonly string[];
+  };
+  return { rows: withOrder(rowsIn(returned), { index, sortFields }), index };
 }
 
 /** Returns the error if the call failed as a whole, rather than for single rows. */

@@ -39,8 +39,6 @@ export function remoteCrud(calls: Calls, routes?: DirectRoutes): Crud {
         kind.isForRow === true && group === undefined && preferReplica !== true && balance !== true;
       const call = {
         ...kind,
-        // A call with its own timeout cannot use the router's single-row fast path, whose timeout is fixed at two
-        // seconds.
         isForRow: kind.isForRow === true && timeoutMs === undefined,
         frame: callFrame(`crud.${name}`, args),
         options: renderOptions(options),

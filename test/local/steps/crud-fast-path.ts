@@ -1,6 +1,6 @@
 /**
  * Checks that `crud.*` calls return the same results on the router's fast path as on its general path. The test forces
- * the general path by passing a call option. It uses real processes, with rows on two replica sets.
+ * the general path by passing an option that needs it. It uses real processes, with rows on two replica sets.
  */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
@@ -62,6 +62,19 @@ const calls: readonly Call[] = [
   ['delete', [2, 3]],
 ];
 
+/** The options change the reply in different ways. Each call gets one of them in turn. */
+const variants: readonly Readonly<Record<string, Value>>[] = [
+  {},
+  { fields: ['age', 'name'] },
+  { timeout: 20, fetch_latest_metadata: true },
+  { noreturn: true },
+  {},
+];
+
+function onGeneralPath(name: string): Readonly<Record<string, Value>> {
+  return name === 'get' ? { request_timeout: 2 } : { checked_fields: [] };
+}
+
 export function crudFastPath(shared: SharedCluster): void {
   describe('crud over the binary port', () => {
     const running = new AsyncDisposableStack();
@@ -94,17 +107,18 @@ export function crudFastPath(shared: SharedCluster): void {
     it('counts both fast path and general path calls when statistics are on', async () => {
       await ask('cfg', { stats: true });
       await ask('get', 'here', 1);
-      await ask('get', 'here', 1, { timeout: 2 });
+      await ask('get', 'here', 1, onGeneralPath('get'));
       const [counted] = await ask('stats', 'here');
       await ask('cfg', { stats: false });
       const { get } = counted as { get: { ok: { count: number } } };
       assert.equal(get.ok.count, 2);
     });
 
-    for (const [name, ...args] of calls) {
-      it(`${name} ${JSON.stringify(args)} returns the same on both paths`, async () => {
-        const fast = await ask(name, 'here', ...args);
-        const general = await ask(name, 'there', ...args, { timeout: 2 });
+    for (const [at, [name, ...args]] of calls.entries()) {
+      const options = variants[at % variants.length] ?? {};
+      it(`${name} ${JSON.stringify([...args, options])} returns the same on both paths`, async () => {
+        const fast = await ask(name, 'here', ...args, options);
+        const general = await ask(name, 'there', ...args, { ...options, ...onGeneralPath(name) });
         const renamed = JSON.parse(JSON.stringify(general).replaceAll('there', 'here')) as unknown;
         assert.deepEqual(JSON.parse(JSON.stringify(fast)), renamed);
       });
@@ -172,7 +186,7 @@ export function crudFastPath(shared: SharedCluster): void {
         ['+', 'age', 4],
       ];
       const row = [20, null, 'Tom'];
-      for (const args of [[], [{ timeout: 2 }]]) {
+      for (const args of [[], [onGeneralPath('upsert')]]) {
         await ask('replace', 'here', row);
         assert.deepEqual((await ask('upsert', 'here', row, counting, ...args))[1], null);
         const [found] = await ask('get', 'here', 20);

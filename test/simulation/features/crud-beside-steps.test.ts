@@ -88,7 +88,6 @@ const updates: Operation['model'] = (stored, value) =>
   stored === null ? [null, null] : [stored + value, stored + value];
 const roleOf = (client: Client) => client.role<typeof store>('store');
 
-/** A crud call without options takes the fast path, and one with options is decoded before it becomes a plain request. */
 const operations = {
   get: { send: (client, id) => client.space(notes).get(id).then(valueOf), model: reads },
   getWithOptions: {

@@ -12,6 +12,8 @@ import { callTimeoutMs } from '../../sharding/router/core/call-timeout.ts';
 import type { RowObject } from './flatten.ts';
 import { ownNames } from './option-names.ts';
 
+export const TIMEOUT_MS_DEFAULT = 2000;
+
 export const readModes = ['read', 'write'] as const;
 export type ReadMode = (typeof readModes)[number];
 
@@ -224,11 +226,11 @@ export function toOptions({ timeout, request_timeout, ...others }: WireOptions):
   ]);
   return {
     ...(Object.fromEntries(renamed) as CrudOptions),
-    ...(timeout === undefined ? {} : { timeoutMs: toMs(timeout) }),
-    ...(request_timeout === undefined ? {} : { requestTimeoutMs: toMs(request_timeout) }),
+    ...(timeout === undefined ? {} : { timeoutMs: secondsToMs(timeout) }),
+    ...(request_timeout === undefined ? {} : { requestTimeoutMs: secondsToMs(request_timeout) }),
   };
 }
 
-function toMs(given: number): number {
+export function secondsToMs(given: number): number {
   return callTimeoutMs(given * 1000);
 }

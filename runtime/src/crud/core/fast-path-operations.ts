@@ -7,6 +7,7 @@ import type { Change } from './storage-messages.ts';
 
 export interface FastPathOperation {
   readonly name: string;
+  readonly change: 'get' | Change;
   /** The `class_name` that the function's errors have in a response, as in Tarantool's crud. */
   readonly errorClass: string;
   /** The type of the IPROTO request that performs this operation on a storage. */
@@ -15,6 +16,8 @@ export interface FastPathOperation {
   readonly given: 'key' | 'tuple' | 'object';
   /** Whether the function takes a list of update operations after the key, tuple or object. */
   readonly hasChanges: boolean;
+  /** The number of arguments before the options. */
+  readonly argumentCount: number;
   readonly isWrite: boolean;
   readonly access: SpaceAccess;
   /** The function name in MessagePack, as it appears in a request. */
@@ -55,9 +58,11 @@ function operation(
   const encodedName = out.take();
   return {
     name: `crud.${name}`,
+    change: name.replace('_object', '') as FastPathOperation['change'],
     errorClass,
     type,
     ...shape,
+    argumentCount: shape.hasChanges ? 3 : 2,
     isWrite: type !== SELECT,
     access: accessOfRequest(type),
     encodedName,

@@ -1,6 +1,6 @@
 /** Converts a MessagePack map to a tuple without decoding it. This is the fast path's version of `flatten`. */
 import { encode, type MsgpackWriter } from '../../net/core/msgpack/encode.ts';
-import { skip } from '../../net/core/msgpack/skip.ts';
+import { contentAt, isMapAt, membersAt, skip } from '../../net/core/msgpack/skip.ts';
 import { isNil } from '../../storage/core/memory/tuples/raw-values.ts';
 import { bucketFieldOf, type CrudSpace } from './crud-space.ts';
 import { isSame } from './fast-path-operations.ts';
@@ -25,7 +25,7 @@ export class FastPathRow {
 
   /**
    * Writes the MessagePack map at offset `at` to `out` as a tuple. Returns false, having written nothing, if the map
-   * does not fit the space or is not a fixmap (a map of at most 15 entries).
+   * does not fit the space.
    */
   write(bytes: Uint8Array, at: number, out: MsgpackWriter): boolean {
     const positions = this.#positions;
@@ -45,15 +45,14 @@ export class FastPathRow {
     return true;
   }
 
-  /** Records the offset of each field's value. Returns false if the map has an unknown key or is not a fixmap. */
+  /** Records the offset of each field's value. Returns false if the value is no map, or has an unknown key. */
   #find(bytes: Uint8Array, mapAt: number): boolean {
-    const first = bytes[mapAt] as number;
-    if ((first & 0xf0) !== 0x80) return false;
+    if (!isMapAt(bytes, mapAt)) return false;
     this.#positions.fill(MISSING);
-    let at = mapAt + 1;
+    let at = contentAt(bytes, mapAt);
     // Most clients write fields in format order, so the next field is tried first.
     let next = 0;
-    for (let left = first & 0x0f; left > 0; left--) {
+    for (let left = membersAt(bytes, mapAt) / 2; left > 0; left--) {
       const field = this.#fieldAt(bytes, at, next);
       if (field === MISSING) return false;
       at = skip(bytes, at);

@@ -1,21 +1,19 @@
 /**
  * A sharded space, prepared for crud's fast path, which forwards requests without decoding them. The class computes a
- * row's bucket from the raw MessagePack of a request, and holds templates for the replies to the client.
+ * row's bucket from the raw MessagePack of a request, and reads its options.
  *
  * The methods that compute a bucket return 0 if they cannot. The request must then be decoded and take the general
  * path, which handles every request but is slower.
  */
 
-import { ReplyTemplate } from '../../net/core/iproto/reply-template.ts';
 import { isArrayAt, skip } from '../../net/core/msgpack/skip.ts';
-import type { Value } from '../../net/core/values/values.ts';
 import { bucketOfCrc } from '../../sharding/core/bucket-id.ts';
 import { DEFAULT_SHARDING_FUNCTION } from '../../sharding/core/sharding-functions.ts';
 import { fieldCount, firstField, isNil } from '../../storage/core/memory/tuples/raw-values.ts';
 import type { FieldType } from '../../storage/core/spaces/field-types.ts';
 import { bucketFieldOf, type CrudSpace, primaryOf } from './crud-space.ts';
+import { FastPathOptions } from './fast-path-options.ts';
 import { FastPathRow } from './fast-path-row.ts';
-import { describeFormat } from './fields.ts';
 import { type PlainOperations, plainOperationsOf } from './plain-operations.ts';
 import { addEncoded, addText, FIRST_CRC, UNKNOWN_PART } from './raw-sharding-key.ts';
 import { isFoundByKey, shardingFieldsOf } from './sharding-key.ts';
@@ -23,13 +21,9 @@ import { isFoundByKey, shardingFieldsOf } from './sharding-key.ts';
 /** The field types whose values can be hashed without decoding. */
 const plainTypes: ReadonlySet<FieldType> = new Set(['string', 'unsigned', 'integer', 'number']);
 
-const NIL = Uint8Array.of(0xc0);
-
 export class FastPathSpace {
   readonly source: CrudSpace;
-  /** The templates of replies with one row and with no row. */
-  readonly oneRow: ReplyTemplate;
-  readonly noRow: ReplyTemplate;
+  readonly options: FastPathOptions;
   /** Converts objects to tuples. */
   readonly row: FastPathRow;
   /**
@@ -66,9 +60,7 @@ export class FastPathSpace {
     this.operations = plainOperationsOf(space);
     this.#add = space.sharding.func === DEFAULT_SHARDING_FUNCTION ? addText : addEncoded;
     this.row = new FastPathRow(space);
-    const metadata = describeFormat(space.definition.format, notNull);
-    this.oneRow = replyOf(metadata, 1);
-    this.noRow = replyOf(metadata, 0);
+    this.options = new FastPathOptions(space.definition, notNull);
   }
 
   /** Prepares a space for the fast path. Returns undefined if its buckets cannot be computed without decoding. */
@@ -114,19 +106,4 @@ export class FastPathSpace {
     }
     return bucketOfCrc(crc, bucketCount);
   }
-}
-
-/** Builds the template of a successful `crud.*` reply: `{ metadata, rows }` and a nil error. */
-function replyOf(metadata: Value, rowCount: number): ReplyTemplate {
-  return new ReplyTemplate(
-    2,
-    (out) => {
-      out.mapHeader(2);
-      out.text('metadata');
-      out.value(metadata);
-      out.text('rows');
-      out.arrayHeader(rowCount);
-    },
-    NIL,
-  );
 }

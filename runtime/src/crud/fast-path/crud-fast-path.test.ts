@@ -4,7 +4,6 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { type ErrorNumber, errorNumber } from '../../foundation/error-numbers.ts';
 import type { ErrorCode } from '../../foundation/errors.ts';
-import type { PeerConnection } from '../../net/connections/peer-connection.ts';
 import type { PeerRequest } from '../../net/connections/peer-request.ts';
 import { PeerReply } from '../../net/core/iproto/peer-frames.ts';
 import { key, requestType } from '../../net/core/iproto/protocol.ts';
@@ -15,18 +14,18 @@ import { MsgpackWriter } from '../../net/core/msgpack/encode.ts';
 import type { Value } from '../../net/core/values/values.ts';
 import { ADMIN } from '../../server/iproto/iproto-users.ts';
 import { BucketRoutes } from '../../sharding/router/core/bucket-routes.ts';
-import { CallsInFlight } from '../../sharding/router/core/calls-in-flight.ts';
-import type { ReplicaSetGate } from '../../sharding/router/replica-set-gate.ts';
 import type { RouterRoutes } from '../../sharding/router/router-routes.ts';
 import type { SpaceDefinition } from '../../storage/core/spaces/space-definition.ts';
 import { readReplies, requestFrame, spoilText } from '../../test-doubles/protocol/iproto-frames.ts';
 import { ReferenceEngine } from '../../test-doubles/reference-engine/reference-engine.ts';
+import { LoneTarget } from '../../test-doubles/storages/lone-target.ts';
 import type { CrudSpace } from '../core/crud-space.ts';
 import { noNotNullFields } from '../core/fields.ts';
+import { defaultStatsConfig } from '../core/stats-config.ts';
+import { CrudStats } from '../router/crud-stats.ts';
 import type { SpaceCache } from '../router/space-cache.ts';
 import { CrudFastPath } from './crud-fast-path.ts';
 import type { FastPathCaller } from './fast-path.ts';
-import { FastPathTarget, type FastPathTargets } from './fast-path-targets.ts';
 
 const VERSION = 7;
 
@@ -48,26 +47,19 @@ class World {
   /** The replies to the client, and the calls that were repeated on the general path. */
   readonly told: unknown[] = [];
   readonly fastPath: CrudFastPath;
-  readonly target = new FastPathTarget(
-    { isCalm: true, nameOf: (uuid) => `name-of-${uuid}` } as ReplicaSetGate,
-    { uuid: 'u', term: 1 },
-    {
-      send: (request: PeerRequest) => this.#send(request),
-      gather: (request: PeerRequest) => {
-        this.leave();
-        this.#gathering = request;
-      },
-      isGathering: (request: PeerRequest) => this.#gathering === request,
-      joined: () => undefined,
-    } as Partial<PeerConnection> as PeerConnection,
-    { inFlight: new CallsInFlight(), sender: { last: 77 } },
+  /** The timeout of each request. */
+  readonly timeouts: number[] = [];
+  readonly lone = new LoneTarget(
+    (request, timeoutMs) => this.#send(request, timeoutMs),
+    () => ({ id: 600, schemaVersion: VERSION, hasLocks: this.hasLocks }),
   );
+  readonly target = this.lone.target;
+  readonly stats = new CrudStats(this.lone.clock, () => true);
   isServed = true;
   hasLocks = false;
   /** The body of the last request that the storage received. */
   body: unknown;
   readonly #out = new MsgpackWriter();
-  #gathering: PeerRequest | undefined;
 
   constructor() {
     const group = { bucket_count: 10, bootstrapped: true };
@@ -79,16 +71,9 @@ class World {
       notNullFields: () => noNotNullFields,
       routes: { of: () => routes } as Partial<RouterRoutes> as RouterRoutes,
       spaces: { version: 1, all: () => new Map([['goods', space()]]) } as unknown as SpaceCache,
-      targets: {
-        of: () => this.target,
-        learn: (target, one) =>
-          target.spaces.set(one, {
-            id: 600,
-            schemaVersion: VERSION,
-            hasLocks: this.hasLocks,
-            heads: new Map(),
-          }),
-      } as Partial<FastPathTargets> as FastPathTargets,
+      targets: this.lone.targets,
+      clock: this.lone.clock,
+      stats: this.stats,
       isServed: () => this.isServed,
     });
   }
@@ -109,9 +94,7 @@ class World {
 
   /** Sends the pending batched request, if there is one, and returns the last request that was sent. */
   leave(): PeerRequest | undefined {
-    const request = this.#gathering;
-    this.#gathering = undefined;
-    if (request !== undefined) this.#send(request);
+    this.lone.flush();
     return this.sent.at(-1);
   }
 
@@ -129,8 +112,8 @@ class World {
     this.#give();
   }
 
-  #send(request: PeerRequest): void {
-    this.leave();
+  #send(request: PeerRequest, timeoutMs: number): void {
+    this.timeouts.push(timeoutMs);
     const out = new MsgpackWriter();
     request.writeBody(out);
     this.body = decode(out.take());
@@ -185,8 +168,69 @@ describe('the fast path', () => {
     assert.deepEqual(world.told, [[5, [{ metadata, rows: [[1, sent?.bucketId]] }, null]]]);
   });
 
+  it('applies fields, noreturn and bucket_id itself', async () => {
+    const world = new World();
+    assert.ok(world.call('crud.get', 'goods', 1, { fields: ['bucket_id'] }));
+    world.answer([[1, 4]]);
+    assert.ok(world.call('crud.insert', 'goods', [1, null], { noreturn: true, bucket_id: 9 }));
+    assert.deepEqual(world.body, { [key.SPACE_ID]: 600, [key.TUPLE]: [1, 9] });
+    world.answer([[1, 9]]);
+    await turn();
+    const metadata = [{ name: 'bucket_id', type: 'unsigned' }];
+    assert.deepEqual(world.told, [
+      [5, [{ metadata, rows: [[4]] }, null]],
+      [5, [null, null]],
+    ]);
+  });
+
+  it('gives a request the timeout of its call, and a repetition the rest of it with the other options', async () => {
+    const world = new World();
+    const options = { fields: ['id'], bucket_id: 2 };
+    world.call('crud.get', 'goods', 1, { timeout: 0.5, ...options });
+    world.call('crud.update', 'goods', 1, [['=', 3, 1]], { timeout: 30, ...options });
+    world.call('crud.get', 'goods', 1, { timeout: 0.1 });
+    world.leave();
+    assert.deepEqual(world.timeouts, [500, 30_000, 100]);
+    await world.lone.clock.advance(100);
+    for (const request of world.sent) request.lost('not-sent', 'x');
+    await turn();
+    const late =
+      'Nothing was written or read within 100 ms: instance name-of-u: x. It is safe to try again.';
+    assert.deepEqual(world.told, [
+      [null, 'NO_LEADER', late],
+      ['crud.get', ['goods', [1], { ...options, timeout: 0.4 }]],
+      ['crud.update', ['goods', 1, [['=', 3, 1]], { ...options, timeout: 29.9 }]],
+    ]);
+  });
+
+  it('records the calls that it ends in the statistics, and leaves the others to the general path', async () => {
+    const world = new World();
+    world.stats.configure({ ...defaultStatsConfig, stats: true });
+    const insert = (): boolean => world.call('crud.insert_object', 'goods', { id: 1 });
+    assert.ok(insert());
+    await world.lone.clock.advance(125);
+    world.answer([[1, 4]]);
+    assert.ok(insert());
+    world.refuse(errorNumber.TUPLE_FOUND, 'DUPLICATE_KEY');
+    assert.ok(insert());
+    world.refuse(errorNumber.PROC_LUA, 'WRONG_BUCKET');
+    await turn();
+    assert.deepEqual(
+      world.stats
+        .figures()
+        .operations.map((one) => [one.operation, one.status, one.count, one.time]),
+      [
+        ['insert', 'ok', 1, 0.125],
+        ['insert', 'error', 1, 0],
+      ],
+    );
+  });
+
   const left: readonly (readonly [string, readonly [string, ...Value[]]])[] = [
-    ['options', ['crud.get', 'goods', 1, { timeout: 1 }]],
+    ['an invalid option', ['crud.get', 'goods', 1, { timeout: 0 }]],
+    ['another vshard group', ['crud.get', 'goods', 1, { vshard_router: 'other' }]],
+    ['a bucket that does not exist', ['crud.get', 'goods', 1, { bucket_id: 11 }]],
+    ['a call with too many arguments', ['crud.get', 'goods', 1, {}, {}]],
     ['another function', ['crud.select', 'goods', []]],
     ['an unknown space', ['crud.get', 'others', 1]],
     ['a row with an explicit bucket', ['crud.insert', 'goods', [1, 5]]],
@@ -223,7 +267,10 @@ describe('the fast path', () => {
     assert.equal(world.call('crud.get', 'goods', 1), false);
   });
 
-  const again = (name: string, ...args: readonly Value[]): unknown => [name, args];
+  const again = (name: string, ...args: readonly Value[]): unknown => [
+    name,
+    [...args, { timeout: 2 }],
+  ];
   const unknown = [
     ...[null, 'OUTCOME_UNKNOWN'],
     'The write may or may not have happened: instance name-of-u: x. Read before you write again.',
@@ -244,7 +291,7 @@ describe('the fast path', () => {
     ],
     [
       'reaches an instance that is not the leader',
-      (world) => world.refuse(READONLY),
+      (world) => world.refuse(READONLY, 'NOT_LEADER'),
       'again',
       'again',
     ],
@@ -253,15 +300,16 @@ describe('the fast path', () => {
     ['gets no response', (world) => world.leave()?.lost('unknown', 'x'), 'again', unknown],
   ];
   for (const [what, happen, ofRead, ofWrite] of outcomes) {
-    it(`repeats a call that ${what} only if that is safe`, () => {
-      const world = new World();
-      world.call('crud.get', 'goods', 1);
-      happen(world);
-      world.call('crud.replace', 'goods', [1, null]);
-      happen(world);
+    it(`repeats a call that ${what} only if that is safe`, async () => {
+      const [reading, writing] = [new World(), new World()];
+      reading.call('crud.get', 'goods', 1);
+      happen(reading);
+      writing.call('crud.replace', 'goods', [1, null]);
+      happen(writing);
+      await turn();
       const get = ofRead === 'again' ? again('crud.get', 'goods', [1]) : ofRead;
       const put = ofWrite === 'again' ? again('crud.replace', 'goods', [1, null]) : ofWrite;
-      assert.deepEqual(world.told, [get, put]);
+      assert.deepEqual([reading.told, writing.told], [[get], [put]]);
     });
   }
 
@@ -320,7 +368,7 @@ describe('the fast path', () => {
     );
   });
 
-  it('sends a get alone only while an earlier request for its bucket may be waiting for a lock', () => {
+  it('sends a get alone only while an earlier request for its bucket may be waiting for a lock', async () => {
     const world = new World();
     world.hasLocks = true;
     world.call('crud.delete', 'goods', 1);
@@ -328,9 +376,10 @@ describe('the fast path', () => {
     const [write, batch, lone] = world.sent;
     const terms = { sender: 77, timeoutMs: 2000, isNested: false };
     assert.deepEqual([write?.wait, batch?.wait, lone?.wait], [terms, undefined, terms]);
-    write?.lost('not-sent', 'x');
+    write?.lost('refused', 'x');
     assert.ok(world.target.mayBeWaiting(lone?.bucketId ?? 0));
-    lone?.lost('unknown', 'x');
+    lone?.lost('refused', 'x');
+    await turn();
     assert.deepEqual(world.told.at(-1), again('crud.get', 'goods', 1));
     for (const id of [1, 2]) world.call('crud.get', 'goods', id);
     assert.deepEqual([world.leave()?.wait, world.sent.length], [undefined, 4]);
@@ -346,12 +395,16 @@ describe('the fast path', () => {
     assert.deepEqual(world.told, Array(2).fill([null, 'OVERLOADED', 'x']));
   });
 
-  it('keeps the arguments of concurrent calls separate', () => {
+  it('keeps the arguments of concurrent calls separate', async () => {
     const world = new World();
-    for (const id of [1, 2, 3]) world.call('crud.delete', 'goods', id);
-    for (const request of world.sent) request.lost('not-sent', 'x');
-    for (const id of [4, 5]) world.call('crud.delete', 'goods', id);
-    for (const request of world.sent.slice(3)) request.lost('not-sent', 'x');
+    for (const ids of [
+      [1, 2, 3],
+      [4, 5],
+    ]) {
+      for (const id of ids) world.call('crud.delete', 'goods', id);
+      for (const request of world.sent.splice(0)) request.lost('refused', 'x');
+      await turn();
+    }
     const wanted = [1, 2, 3, 4, 5].map((id) => again('crud.delete', 'goods', id));
     assert.deepEqual(world.told, wanted);
   });

@@ -1,72 +1,66 @@
-/**
- * One write on the fast path, or a get that may have to wait: a request to a storage, whose reply is relayed to the client.
- *
- * A storage's refusal of the write is final. If the request was not sent, or went to the wrong leader, bucket or schema
- * version, the call is repeated on the general path. The arguments are therefore kept until the reply arrives.
- */
+/** The plain request for one write, or for a get that travels alone. */
 
-import type { ClusterError } from '../../foundation/errors.ts';
-import type { Loss, PeerRequest } from '../../net/connections/peer-request.ts';
-import { outcomeUnknown } from '../../net/core/execution-proof.ts';
-import type { PeerReply, WaitTerms } from '../../net/core/iproto/peer-frames.ts';
-import type { ReplyHead } from '../../net/core/iproto/reply.ts';
+import type { PeerReply } from '../../net/core/iproto/peer-frames.ts';
 import type { MsgpackWriter } from '../../net/core/msgpack/encode.ts';
+import { pooledCopy } from '../../net/core/msgpack/pooled-copy.ts';
 import { isArrayAt } from '../../net/core/msgpack/skip.ts';
+import type { EncodedTuple } from '../../storage/core/tuple-update.ts';
+import type { CrudSpace } from '../core/crud-space.ts';
 import { changesKey, type FastPathOperation } from '../core/fast-path-operations.ts';
-import { type FastPathSpace } from '../core/fast-path-space.ts';
-import type { ArgumentBuffers } from '../router/argument-buffers.ts';
-import { errorMap } from '../router/crud-answers.ts';
-import type { FastPathCaller } from './fast-path.ts';
-import { hasRow, isUnclear, ROWS_AT, reasonIn, refusalIn } from './fast-path-reply.ts';
-import { type FastPathTarget, headOf, type KnownSpace } from './fast-path-targets.ts';
+import { hasRow, ROWS_AT } from './fast-path-reply.ts';
+import { type Dispatch, FastPathRequest } from './fast-path-request.ts';
+import { headOf, type KnownSpace } from './fast-path-targets.ts';
 
-/** The parts of a request, as offsets in a buffer that is valid only until the request has been written. */
+/** The parts of a request, as offsets in a buffer that need be valid only until `RowRequests.send` returns. */
 export interface FastPathBody {
   bytes: Uint8Array;
   /** The start of the key or tuple. */
   at: number;
+  /** The end of the key or tuple, and the start of the update operations, whose fields are numbered from 1. */
   end: number;
-  /** The offset of the tuple's nil `bucket_id`, which is replaced with the computed bucket. It is -1 for a key. */
-  bucketAt: number;
-  changesAt: number;
   changesEnd: number;
+  /** The offset of a nil `bucket_id` in the tuple, which is replaced with the bucket. It is -1 if there is none. */
+  bucketAt: number;
 }
 
-export interface FastPathContext extends ReplyHead {
-  readonly caller: FastPathCaller;
+export interface RowRequest {
   readonly operation: FastPathOperation;
-  readonly space: FastPathSpace;
-  readonly known: KnownSpace;
-  readonly target: FastPathTarget;
+  readonly space: CrudSpace;
+  /** The replica set that owns the bucket. */
+  readonly owner: string;
   readonly bucketId: number;
-  readonly wait: WaitTerms | undefined;
+  readonly timeoutMs: number;
   readonly body: FastPathBody;
-  /** The arguments of the original call, as a MessagePack array. */
-  readonly args: MsgpackWriter;
 }
 
-export class FastPathCall implements PeerRequest {
-  readonly type: number;
-  readonly bucketId: number;
-  readonly schemaVersion: number;
-  readonly wait: WaitTerms | undefined;
-  readonly #requestContext: FastPathContext;
-  readonly #buffers: ArgumentBuffers;
+/** Gets the outcome of a request through exactly one of these methods. */
+export interface RowReceiver {
+  /** The row's bytes are valid only until this returns. */
+  succeed(row: EncodedTuple | undefined): void;
+  fail(error: Error): void;
+  /** Runs the operation on the general path. A get has its encoded key returned, so that it need not keep a copy. */
+  repeat(leftMs: number, key: Uint8Array | undefined): void;
+}
 
-  constructor(requestContext: FastPathContext, buffers: ArgumentBuffers) {
-    this.type = requestContext.operation.type;
-    this.bucketId = requestContext.bucketId;
-    this.schemaVersion = requestContext.known.schemaVersion;
-    this.wait = requestContext.wait;
-    this.#requestContext = requestContext;
-    this.#buffers = buffers;
-    requestContext.target.count(this, 1);
+export class FastPathCall extends FastPathRequest {
+  readonly #known: KnownSpace;
+  readonly #request: RowRequest;
+  readonly #receiver: RowReceiver;
+  readonly #key: Uint8Array | undefined;
+
+  constructor(dispatch: Dispatch<KnownSpace>, request: RowRequest, receiver: RowReceiver) {
+    const { operation, body } = request;
+    super(operation.type, dispatch);
+    this.#known = dispatch.known;
+    this.#request = request;
+    this.#receiver = receiver;
+    this.#key = operation.isWrite ? undefined : pooledCopy(body.bytes, body.at, body.end);
   }
 
   writeBody(out: MsgpackWriter): void {
-    const { operation, known, body } = this.#requestContext;
+    const { operation, body } = this.#request;
     const { bytes, at, end, bucketAt } = body;
-    const head = headOf(known, operation);
+    const head = headOf(this.#known, operation);
     out.raw(head, 0, head.length);
     if (bucketAt === -1) {
       if (!isArrayAt(bytes, at)) out.arrayHeader(1);
@@ -78,48 +72,23 @@ export class FastPathCall implements PeerRequest {
     }
     if (!operation.hasChanges) return;
     out.uint(changesKey(operation));
-    out.raw(bytes, body.changesAt, body.changesEnd);
+    out.raw(bytes, end, body.changesEnd);
   }
 
-  answered(reply: PeerReply): void {
-    const { target, space, caller, operation } = this.#requestContext;
-    target.count(this, -1);
-    target.hear(reply, space.source, this.schemaVersion);
-    if (reply.code === 0) {
-      const out = caller.callOver();
-      const template = hasRow(reply) ? space.oneRow : space.noRow;
-      const row = { bytes: reply.bytes, start: reply.bodyAt + ROWS_AT, end: reply.end };
-      if (out !== undefined) template.write(out, this.#requestContext, caller.schemaVersion, row);
-      this.#buffers.giveBack(this.#requestContext.args);
-    } else if (operation.isWrite && isUnclear(reply)) this.#giveUp(reasonIn(reply));
-    else {
-      const refusal = refusalIn(reply, operation.isWrite);
-      if (refusal === undefined) this.#callAgain();
-      else this.#fail(refusal);
-    }
+  protected hear(reply: PeerReply): void {
+    this.target.hear(reply, this.#request.space, this.schemaVersion);
   }
 
-  lost(loss: Loss, why: string): void {
-    const { target, operation } = this.#requestContext;
-    target.count(this, -1);
-    if (operation.isWrite && loss === 'unknown') this.#giveUp(why);
-    else this.#callAgain();
+  protected succeed(reply: PeerReply): void {
+    const { bytes, bodyAt, end } = reply;
+    this.#receiver.succeed(hasRow(reply) ? { bytes, start: bodyAt + ROWS_AT, end } : undefined);
   }
 
-  #callAgain(): void {
-    const { caller, operation, args } = this.#requestContext;
-    caller.callAgain(this.#requestContext, operation.name, args.take());
-    this.#buffers.giveBack(args);
+  protected fail(error: Error): void {
+    this.#receiver.fail(error);
   }
 
-  #giveUp(why: string): void {
-    const { gate, leader } = this.#requestContext.target;
-    this.#fail(outcomeUnknown(new Error(`instance ${gate.nameOf(leader.uuid)}: ${why}`)));
-  }
-
-  #fail(error: ClusterError): void {
-    const { caller, operation, args } = this.#requestContext;
-    caller.callReturns(this.#requestContext, [null, errorMap(operation.errorClass, error)]);
-    this.#buffers.giveBack(args);
+  protected repeat(leftMs: number): void {
+    this.#receiver.repeat(leftMs, this.#key);
   }
 }

@@ -1,95 +1,67 @@
 /**
- * Batches `crud.get` calls on the fast path into one request to a storage (see `net/core/iproto/each-key.ts`).
- * Consecutive calls for the same space are added to the request until it is sent. The request is never delayed to wait
- * for more calls.
+ * Batches gets into one plain request to a storage (see `net/core/iproto/each-key.ts`). Consecutive gets with the same
+ * space and timeout are added to the request until it is sent. The request is never delayed to wait for more.
  *
- * A call that does not get a normal result is repeated on the general path.
+ * The reply does not say why the storage has refused a key, so that get is repeated on the general path.
  */
 
-import type { PeerRequest } from '../../net/connections/peer-request.ts';
 import { EACH_KEY, KEYS_MAX, NO_ROW, REFUSED_ROW } from '../../net/core/iproto/each-key.ts';
 import type { PeerReply } from '../../net/core/iproto/peer-frames.ts';
 import { key, requestType } from '../../net/core/iproto/protocol.ts';
-import type { ReplyHead } from '../../net/core/iproto/reply.ts';
-import { encodeWith, type MsgpackWriter } from '../../net/core/msgpack/encode.ts';
+import type { MsgpackWriter } from '../../net/core/msgpack/encode.ts';
+import { pooledCopy } from '../../net/core/msgpack/pooled-copy.ts';
 import { isArrayAt, skip } from '../../net/core/msgpack/skip.ts';
-import { type FastPathSpace } from '../core/fast-path-space.ts';
+import type { CrudSpace } from '../core/crud-space.ts';
 import type { ArgumentBuffers } from '../router/argument-buffers.ts';
-import type { FastPathCaller } from './fast-path.ts';
-import type { FastPathBody } from './fast-path-call.ts';
+import type { RowReceiver, RowRequest } from './fast-path-call.ts';
 import { ROWS_AT, rowCount } from './fast-path-reply.ts';
-import type { FastPathTarget, KnownSpace } from './fast-path-targets.ts';
+import { type Dispatch, FastPathRequest } from './fast-path-request.ts';
 
-/** The most bytes of keys in one request. The limit keeps the key buffer small enough to be reused. */
-const KEY_BYTES_MAX = 16 * 1024;
+/** A request takes no more keys once it has this many bytes of them, which keeps its buffer small enough to be reused. */
+export const KEY_BYTES_MAX = 16 * 1024;
 
-interface GetsDestination {
-  readonly target: FastPathTarget;
-  readonly space: FastPathSpace;
-  readonly known: KnownSpace;
-  /** The bucket of the first call. */
+interface BatchedGet {
+  readonly receiver: RowReceiver;
   readonly bucketId: number;
-}
-
-interface Waiting extends ReplyHead {
-  readonly caller: FastPathCaller;
-  readonly bucketId: number;
-  /** The offset of this call's key in the key buffer. */
+  /** The offset of the key in the key buffer. */
   readonly keyAt: number;
 }
 
-export class FastPathGets implements PeerRequest {
-  readonly type: number = requestType.SELECT;
-  readonly bucketId: number;
-  readonly schemaVersion: number;
-  readonly target: FastPathTarget;
-  readonly space: FastPathSpace;
+export class FastPathGets extends FastPathRequest {
+  readonly #space: CrudSpace;
   readonly #spaceId: number;
   readonly #buffers: ArgumentBuffers;
-  /** Holds a bucket id and a key for each call. */
+  /** Holds a bucket id and a key for each get. */
   readonly #keys: MsgpackWriter;
-  readonly #calls: Waiting[] = [];
+  #gets: BatchedGet[] = [];
 
-  constructor({ target, space, known, bucketId }: GetsDestination, buffers: ArgumentBuffers) {
-    this.bucketId = bucketId;
-    this.schemaVersion = known.schemaVersion;
-    this.target = target;
-    this.space = space;
-    this.#spaceId = known.id;
+  constructor(dispatch: Dispatch, space: CrudSpace, buffers: ArgumentBuffers) {
+    super(requestType.SELECT, dispatch);
+    this.#space = space;
+    this.#spaceId = dispatch.known.id;
     this.#buffers = buffers;
     this.#keys = buffers.take();
   }
 
-  /** Whether another call can still join this request. */
+  /** Whether another get can still join this request. */
   get isOpen(): boolean {
-    const hasRoom = this.#calls.length < KEYS_MAX && this.#keys.length < KEY_BYTES_MAX;
-    return hasRoom && this.target.link.isGathering(this);
+    const hasRoom = this.#gets.length < KEYS_MAX && this.#keys.length < KEY_BYTES_MAX;
+    return hasRoom && this.isInFlight && this.target.link.isGathering(this);
   }
 
   /** A batch never waits for a bucket, so it does not admit a get that may have to. */
-  admits(bucketId: number): boolean {
-    return this.isOpen && !this.target.mayBeWaiting(bucketId);
+  admits({ space, timeoutMs, bucketId }: RowRequest): boolean {
+    const isAlike = space === this.#space && Math.ceil(timeoutMs) === Math.ceil(this.timeoutMs);
+    return isAlike && this.isOpen && !this.target.mayBeWaiting(bucketId);
   }
 
-  add(
-    head: ReplyHead,
-    caller: FastPathCaller,
-    bucketId: number,
-    { bytes, at, end }: FastPathBody,
-  ): void {
+  add({ bucketId, body: { bytes, at, end } }: RowRequest, receiver: RowReceiver): void {
     const keys = this.#keys;
     keys.uint(bucketId);
-    this.#calls.push({
-      syncHigh: head.syncHigh,
-      syncLow: head.syncLow,
-      caller,
-      bucketId,
-      keyAt: keys.length,
-    });
+    this.#gets.push({ receiver, bucketId, keyAt: keys.length });
     if (!isArrayAt(bytes, at)) keys.arrayHeader(1);
     keys.raw(bytes, at, end);
     this.target.inFlight.sent.add(bucketId, 1);
-    caller.callBegan();
   }
 
   writeBody(out: MsgpackWriter): void {
@@ -101,55 +73,52 @@ export class FastPathGets implements PeerRequest {
     out.uint(key.ITERATOR);
     out.uint(EACH_KEY);
     out.uint(key.KEY);
-    out.arrayHeader(2 * this.#calls.length);
-    out.raw(this.#keys.bytes, 0, this.#keys.length);
+    out.arrayHeader(2 * this.#gets.length);
+    // A change of leader can end the batch before it is written. Its buffer then belongs to another request.
+    if (this.#gets.length > 0) out.raw(this.#keys.bytes, 0, this.#keys.length);
   }
 
-  answered(reply: PeerReply): void {
-    const { target, space } = this;
-    target.hear(reply, space.source, this.schemaVersion);
-    if (reply.code !== 0 || rowCount(reply) !== this.#calls.length) return this.lost();
+  protected hear(reply: PeerReply): void {
+    this.target.hear(reply, this.#space, this.schemaVersion);
+  }
+
+  protected succeed(reply: PeerReply): void {
+    if (rowCount(reply) !== this.#gets.length) return this.repeat(this.leftMs);
     const { bytes } = reply;
-    const row = { bytes, start: 0, end: 0 };
-    let at = reply.bodyAt + ROWS_AT;
-    for (const call of this.#calls) {
-      const first = bytes[at];
-      row.start = at;
-      at = skip(bytes, at);
-      row.end = first === NO_ROW ? row.start : at;
-      if (first === REFUSED_ROW) {
-        this.#callAgain(call);
-        continue;
-      }
-      const out = call.caller.callOver();
-      const template = first === NO_ROW ? space.noRow : space.oneRow;
-      if (out !== undefined) template.write(out, call, call.caller.schemaVersion, row);
-    }
-    this.#end();
+    const row = { bytes, start: 0, end: reply.bodyAt + ROWS_AT };
+    this.#end((get) => {
+      row.start = row.end;
+      row.end = skip(bytes, row.start);
+      const first = bytes[row.start];
+      if (first === REFUSED_ROW) this.#repeatOne(get, this.leftMs);
+      else get.receiver.succeed(first === NO_ROW ? undefined : row);
+    });
   }
 
-  lost(): void {
-    for (const call of this.#calls) this.#callAgain(call);
-    this.#end();
+  protected fail(error: Error): void {
+    this.#end(({ receiver }) => receiver.fail(error));
+  }
+
+  protected repeat(leftMs: number): void {
+    this.#end((get) => this.#repeatOne(get, leftMs));
+  }
+
+  #repeatOne({ receiver, keyAt }: BatchedGet, leftMs: number): void {
+    const { bytes } = this.#keys;
+    receiver.repeat(leftMs, pooledCopy(bytes, keyAt, skip(bytes, keyAt)));
   }
 
   /**
-   * Releases the key buffer and forgets the calls. `CrudFastPath` keeps its latest batches after they have ended, and
-   * their calls would otherwise keep closed client connections from being garbage-collected.
+   * Ends each get, and forgets it. `RowRequests` keeps its latest batches after they have ended, and their gets would
+   * otherwise keep closed client connections from being garbage-collected.
    */
-  #end(): void {
-    for (const { bucketId } of this.#calls) this.target.inFlight.sent.add(bucketId, -1);
-    this.#calls.length = 0;
+  #end(endOne: (get: BatchedGet) => void): void {
+    const gets = this.#gets;
+    this.#gets = [];
+    for (const get of gets) {
+      this.target.inFlight.sent.add(get.bucketId, -1);
+      endOne(get);
+    }
     this.#buffers.giveBack(this.#keys);
-  }
-
-  #callAgain(call: Waiting): void {
-    const { bytes } = this.#keys;
-    const args = encodeWith((out) => {
-      out.arrayHeader(2);
-      out.text(this.space.source.definition.name);
-      out.raw(bytes, call.keyAt, skip(bytes, call.keyAt));
-    });
-    call.caller.callAgain(call, 'crud.get', args);
   }
 }

@@ -1,4 +1,4 @@
-/** Reads a storage's replies to single-row requests. */
+/** Reads a storage's replies to plain requests. */
 import { errorNumber } from '../../foundation/error-numbers.ts';
 import { ClusterError, isErrorCode, obstacleOf } from '../../foundation/errors.ts';
 import { withSentEffect } from '../../net/core/effects.ts';
@@ -17,13 +17,6 @@ import type { Value } from '../../net/core/values/values.ts';
 const COUNT_AT = 3;
 export const ROWS_AT = 7;
 
-/** The error numbers that leave the outcome of a write unknown. A reply need not have more than a number. */
-const unclear: ReadonlySet<number> = new Set([
-  errorNumber.TIMEOUT,
-  errorNumber.WAL_IO,
-  errorNumber.UNKNOWN,
-]);
-
 /** The error numbers that show that the instance is not the leader. */
 const leaderless: ReadonlySet<number> = new Set([errorNumber.READONLY, errorNumber.LOADING]);
 
@@ -36,27 +29,29 @@ export function hasRow(reply: PeerReply): boolean {
   return rowCount(reply) !== 0;
 }
 
-/** Whether an error reply leaves it unknown if the write happened. */
-export function isUnclear({ code }: PeerReply): boolean {
-  return unclear.has(code & ~ERROR_FLAG);
-}
+export type ErrorReply =
+  /** The request had no effect, and the general path may have more success. */
+  | { readonly kind: 'misdirected' }
+  /** The request must not be repeated, because it would run behind later calls for its key, and might then succeed. */
+  | { readonly kind: 'refused'; readonly error: ClusterError }
+  /** The write may have been applied. */
+  | { readonly kind: 'unknown'; readonly reason: string };
 
-/** Returns the message of an error reply. */
-export function reasonIn({ bytes, bodyAt }: PeerReply): string {
-  const body = decode(bytes, bodyAt) as Readonly<Record<string, unknown>>;
-  return String(body[key.ERROR_24]);
-}
+const MISDIRECTED: ErrorReply = { kind: 'misdirected' };
 
 /**
- * Returns the error of a request that the storage has refused for good. Such a request must not be repeated, because it
- * would run behind later calls for its key, and might then succeed. Returns undefined if the request was misdirected.
- * A read is refused for good only if it has waited for its bucket in vain.
+ * A write is judged by the effect of its error, and one without a known code may have had any. A read is refused only if
+ * it has waited for its bucket in vain.
  */
-export function refusalIn(reply: PeerReply, isWrite: boolean): ClusterError | undefined {
-  const error = errorIn(reply);
-  if (error === undefined) return undefined;
-  const isFinal = isWrite ? !isMisdirected(error) : error.code === 'OVERLOADED';
-  return isFinal ? error : undefined;
+export function judgeErrorReply(reply: PeerReply, mode: 'read' | 'write'): ErrorReply {
+  if ((reply.code & ~ERROR_FLAG) === errorNumber.WRONG_SCHEMA_VERSION) return MISDIRECTED;
+  const body = decode(reply.bytes, reply.bodyAt) as Readonly<Record<string, Value>>;
+  const error = errorIn(body);
+  if (mode === 'read')
+    return error?.code === 'OVERLOADED' ? { kind: 'refused', error } : MISDIRECTED;
+  if (error === undefined || error.effect === 'unknown')
+    return { kind: 'unknown', reason: body[key.ERROR_24] as string };
+  return isMisdirected(error) ? MISDIRECTED : { kind: 'refused', error };
 }
 
 /** Returns whether the error is about the leader, the bucket, the schema or the connection, and not about the write. */
@@ -66,9 +61,7 @@ function isMisdirected(error: ClusterError): boolean {
   return error.code === 'SCHEMA_MISSING' || error.code === 'UNAUTHORIZED';
 }
 
-function errorIn({ code, bytes, bodyAt }: PeerReply): ClusterError | undefined {
-  if ((code & ~ERROR_FLAG) === errorNumber.WRONG_SCHEMA_VERSION) return undefined;
-  const body = decode(bytes, bodyAt) as Readonly<Record<string, Value>>;
+function errorIn(body: Readonly<Record<string, Value>>): ClusterError | undefined {
   const { name, effect, field, details } = errorFieldsIn(body[key.ERROR]);
   if (typeof name !== 'string' || !isErrorCode(name)) return undefined;
   const decoded = new ClusterError(name, {

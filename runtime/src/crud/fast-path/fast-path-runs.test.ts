@@ -1,7 +1,6 @@
 /** Sends the requests of a router's fast path to a storage's server, and checks that they are executed in runs. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import type { PeerConnection } from '../../net/connections/peer-connection.ts';
 import type { PeerRequest } from '../../net/connections/peer-request.ts';
 import { closeRequest, openRequest } from '../../net/core/iproto/peer-frames.ts';
 import { key, requestType } from '../../net/core/iproto/protocol.ts';
@@ -10,32 +9,27 @@ import { MsgpackWriter } from '../../net/core/msgpack/encode.ts';
 import type { Value } from '../../net/core/values/values.ts';
 import { ADMIN } from '../../server/iproto/iproto-users.ts';
 import { BucketRoutes } from '../../sharding/router/core/bucket-routes.ts';
-import { CallsInFlight } from '../../sharding/router/core/calls-in-flight.ts';
-import type { ReplicaSetGate } from '../../sharding/router/replica-set-gate.ts';
 import type { RouterRoutes } from '../../sharding/router/router-routes.ts';
 import { requestFrame } from '../../test-doubles/protocol/iproto-frames.ts';
 import { BUCKETS, FIRST_SPACE, RunWorld } from '../../test-doubles/protocol/run-world.ts';
+import { LoneTarget } from '../../test-doubles/storages/lone-target.ts';
 import { noNotNullFields } from '../core/fields.ts';
+import { CrudStats } from '../router/crud-stats.ts';
 import type { SpaceCache } from '../router/space-cache.ts';
 import { CrudFastPath } from './crud-fast-path.ts';
 import type { FastPathCaller } from './fast-path.ts';
-import { FastPathTarget, type FastPathTargets } from './fast-path-targets.ts';
 
 /** Makes crud calls on a router, gives its requests to the storage in one read, and returns the data of each reply. */
 function callAll(storage: RunWorld, name: string, values: readonly Value[]): readonly Value[][] {
   const out = new MsgpackWriter();
-  let gathered: PeerRequest | undefined;
   const send = (request: PeerRequest): void => {
     const at = openRequest(out, request, { place: out.length, turn: 1 });
     request.writeBody(out);
     closeRequest(out, at);
   };
-  const fastPath = routerOf(storage, {
-    send,
-    gather: (request) => void (gathered = request),
-    isGathering: (request) => gathered === request,
-    joined: () => undefined,
-  });
+  const { schemaVersion } = storage.engine();
+  const lone = new LoneTarget(send, () => ({ id: FIRST_SPACE, schemaVersion }));
+  const fastPath = routerOf(storage, lone);
   const caller = { user: ADMIN, callBegan: () => undefined } as unknown as FastPathCaller;
   for (const value of values) {
     const frame = requestFrame(requestType.CALL, 1, [
@@ -46,35 +40,27 @@ function callAll(storage: RunWorld, name: string, values: readonly Value[]): rea
     request.read(frame, lengthSize(frame[0] ?? 0), frame.length);
     assert.ok(fastPath.take(request, caller));
   }
-  if (gathered !== undefined) send(gathered);
+  lone.flush();
   storage.connection.give(out.take());
   storage.acknowledge();
   return storage.connection.take().map(({ body }) => body[String(key.DATA)] as Value[]);
 }
 
-function routerOf(storage: RunWorld, link: Partial<PeerConnection>): CrudFastPath {
-  const { catalog, schemaVersion } = storage.engine();
+function routerOf(storage: RunWorld, { targets, clock }: LoneTarget): CrudFastPath {
+  const { catalog } = storage.engine();
   const sharding = { key: ['id'], func: 'vshard.router.bucket_id_strcrc32' };
   const spaces = new Map([
     ['hashed', { definition: catalog.byName('hashed').definition, sharding }],
   ]);
   const assignment = [{ replicaset_uuid: 'set', first: 1, last: BUCKETS }];
   const routes = new BucketRoutes({ bucket_count: BUCKETS, bootstrapped: true, assignment });
-  const gate = { isCalm: true } as ReplicaSetGate;
-  const leader = { uuid: 'u', term: 1 };
-  const target = new FastPathTarget(gate, leader, link as PeerConnection, {
-    inFlight: new CallsInFlight(),
-    sender: { last: 77 },
-  });
   return new CrudFastPath({
     notNullFields: () => noNotNullFields,
     routes: { of: () => routes } as Partial<RouterRoutes> as RouterRoutes,
     spaces: { version: 1, all: () => spaces } as unknown as SpaceCache,
-    targets: {
-      of: () => target,
-      learn: (_, one) =>
-        target.spaces.set(one, { id: FIRST_SPACE, schemaVersion, heads: new Map() }),
-    } as Partial<FastPathTargets> as FastPathTargets,
+    targets,
+    clock,
+    stats: new CrudStats(clock, () => true),
     isServed: () => true,
   });
 }

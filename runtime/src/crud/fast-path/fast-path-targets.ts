@@ -40,7 +40,7 @@ interface Sending {
 }
 
 /** A storage's answer about a space. */
-interface Confirmed {
+export interface Confirmed {
   /** The storage's schema version at the time when it reported `id`, its own id for the space. */
   readonly schemaVersion: number;
   readonly id: number;

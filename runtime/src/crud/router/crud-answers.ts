@@ -94,12 +94,14 @@ function countRows({ rows }: CrudRows): number {
 }
 
 function encodedRows(found: CrudRows, notNull: NotNullFields, count: number): EncodedValue {
-  const { rows, index } = found;
+  const { rows, index, sortFields = [] } = found;
   const writer = new MsgpackWriter(rows.length + 512);
-  writer.mapHeader(index === undefined ? 2 : 3);
+  writer.mapHeader(index === undefined ? 2 : 4);
   if (index !== undefined) {
     writer.text('index');
     writer.text(index);
+    writer.text('sort_fields');
+    writer.value(sortFields);
   }
   writer.text('metadata');
   writer.value(formatMap(found, notNull).metadata);

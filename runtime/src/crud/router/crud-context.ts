@@ -11,6 +11,7 @@ import type {
   CrudSelectOptions,
   CrudWriteOptions,
 } from '../../roles/api/crud.ts';
+import { withOrder } from '../../roles/core/row-order.ts';
 import { parseConditions } from '../../storage/core/conditions.ts';
 import { strictly } from '../../storage/core/strict-upsert.ts';
 import type { CrudOptions } from '../core/call-options.ts';
@@ -83,8 +84,8 @@ function scans(selects: CrudRouter['selects'], whole: CrudRouter['whole']): Scan
       conditions?: readonly CrudCondition[],
       options?: CrudSelectOptions,
     ) {
-      const found = selects.select(space, parseConditions(conditions), read(options));
-      return objectsOf(await found) as readonly Row[];
+      const found = await selects.select(space, parseConditions(conditions), read(options));
+      return withOrder(objectsOf(found), found) as readonly Row[];
     },
     async *pairs<Row extends object>(
       space: string,

@@ -17,6 +17,7 @@ import type { RouterService } from '../../sharding/router/router-service.ts';
 import { calledKeyOf, type KeyArguments } from '../core/called-key.ts';
 import { type NotNullFields, noNotNullFields } from '../core/fields.ts';
 import type { FastPathTargets } from '../fast-path/fast-path-targets.ts';
+import { RowRequests } from '../fast-path/row-requests.ts';
 import type { StorageInfoOptions } from '../storage/storage-info.ts';
 import { CrudStats } from './crud-stats.ts';
 import { InfoOperations } from './info-operations.ts';
@@ -28,7 +29,6 @@ import {
   measuredSpaceOperations,
 } from './measured-operations.ts';
 import { RowOperations } from './row-operations.ts';
-import { RowShortcut } from './row-shortcut.ts';
 import { SelectOperations } from './select-operations.ts';
 import { SelectShortcut } from './select-shortcut.ts';
 import { SpaceCache } from './space-cache.ts';
@@ -83,8 +83,8 @@ export class CrudRouter {
     const requests = new SpaceRequests(spaces, clock);
     const stats = new CrudStats(clock, (space) => spaces.has(space));
     this.stats = stats;
-    const shortcut = targets && new RowShortcut({ router, targets, clock, isTraced });
-    this.rows = measuredRows(new RowOperations(requests, calls, shortcut), stats);
+    const fastPath = targets && new RowRequests(targets, clock);
+    this.rows = measuredRows(new RowOperations({ requests, calls, fastPath, isTraced }), stats);
     this.turns = new Turns(clock);
     this.many = measuredMany(
       new ManyOperations(requests, calls, this.turns, options.rollbackRowsMax),

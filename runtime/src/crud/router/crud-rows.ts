@@ -17,6 +17,8 @@ export interface CrudRows {
   readonly rows: Uint8Array;
   /** The index that the select used. It is set only if the call had the `index` option. */
   readonly index?: string;
+  /** The fields by which those rows are sorted. */
+  readonly sortFields?: readonly string[];
 }
 
 export function rowsOf(

@@ -63,6 +63,8 @@ export interface CrudFigures {
 
 const QUANTILE = 0.99;
 
+const unmeasured = (): void => undefined;
+
 export class CrudStats {
   readonly #clock: Clock;
   readonly #isKnown: (space: string) => boolean;
@@ -111,7 +113,7 @@ export class CrudStats {
 
   /** Starts timing an operation, and returns a function that records its status and duration when it ends. */
   begin(operation: MeasuredOperation, space: string): (status: OperationStatus) => void {
-    if (!this.#config.stats) return () => undefined;
+    if (!this.#config.stats) return unmeasured;
     const begunMs = this.#clock.monotonicMs();
     return (status) => {
       const nowMs = this.#clock.monotonicMs();

@@ -3,6 +3,7 @@
 import { addressOf } from '../../net/core/instance-address.ts';
 import { isOwnSpace } from '../../storage/core/spaces/own-spaces.ts';
 import type { CrudOptions } from '../core/call-options.ts';
+import { TIMEOUT_MS_DEFAULT } from '../core/call-options.ts';
 import { type CrudSpace, primaryOf } from '../core/crud-space.ts';
 import { type DescribedSpace, describeSpace } from '../core/describe-space.ts';
 import type { NotNullFields } from '../core/fields.ts';
@@ -13,7 +14,6 @@ import {
   storageInfo,
 } from '../storage/storage-info.ts';
 import type { SpaceCache } from './space-cache.ts';
-import { TIMEOUT_MS_DEFAULT } from './space-requests.ts';
 import { DEFAULT_GROUP, type StorageCalls } from './storage-calls.ts';
 
 export class InfoOperations {

@@ -5,10 +5,10 @@ import type { SpaceDefinition } from '../../roles/api/role-context.ts';
 import { createSpace } from '../../sharding/spaces/space-access.ts';
 import { tuplesOf } from '../../test-doubles/storages/crud-tuples.ts';
 import { ShardedStorages } from '../../test-doubles/storages/sharded-storages.ts';
+import type { RowRequests } from '../fast-path/row-requests.ts';
 import type { CrudRouter } from './crud-router.ts';
 import { type CrudRows } from './crud-rows.ts';
 import { RowOperations } from './row-operations.ts';
-import type { RowShortcut } from './row-shortcut.ts';
 import { SpaceRequests } from './space-requests.ts';
 import { StorageCalls } from './storage-calls.ts';
 
@@ -53,10 +53,18 @@ describe('single-row operations', () => {
   it('retry with the original row, even if the caller has modified its object since', async () => {
     const { storages, rows: usual } = await start();
     await usual.get('customers', 1, {});
-    const take: RowShortcut['take'] = (_row, _options, again) => Promise.resolve(1000).then(again);
+    const send: RowRequests['send'] = (_request, receiver) => {
+      queueMicrotask(() => receiver.repeat(1000, undefined));
+      return true;
+    };
     const requests = new SpaceRequests(storages.crud.spaces, systemClock);
     const calls = new StorageCalls(storages.router);
-    const rows = new RowOperations(requests, calls, { take } as RowShortcut);
+    const rows = new RowOperations({
+      requests,
+      calls,
+      fastPath: { send } as RowRequests,
+      isTraced: undefined,
+    });
     const row = { id: 1, name: 'Ann' };
     const written = rows.put('insert', 'customers', row, {});
     row.name = 'Bob';

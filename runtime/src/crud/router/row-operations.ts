@@ -1,55 +1,71 @@
-/** Single-row operations, each of which runs on the storage that owns the row's bucket. */
+/**
+ * Single-row operations, each of which runs on the storage that owns the row's bucket. An operation takes the fast path
+ * (`fast-path/row-requests.ts`) if it can, and otherwise the general path, which calls `crud-storage` and retries.
+ */
 
 import { encode, encodeWith } from '../../net/core/msgpack/encode.ts';
 import { isUuidText } from '../../net/core/msgpack/extension.ts';
+import { pooledCopy } from '../../net/core/msgpack/pooled-copy.ts';
 import type { Tuple } from '../../net/core/values/values.ts';
+import { copyFields } from '../../storage/core/memory/tuples/copy-fields.ts';
 import type { FieldType } from '../../storage/core/spaces/field-types.ts';
+import type { EncodedTuple } from '../../storage/core/tuple-update.ts';
 import { requireFewOperations } from '../../storage/core/tuple-update-operations.ts';
-import type { CrudOptions } from '../core/call-options.ts';
+import { type CrudOptions, TIMEOUT_MS_DEFAULT } from '../core/call-options.ts';
 import { type CrudSpace, primaryOf, schemaHash } from '../core/crud-space.ts';
-import { fieldNumbers, preservedFields, retiredFields } from '../core/fields.ts';
+import { operationNamed } from '../core/fast-path-operations.ts';
 import { plainOperationsOf } from '../core/plain-operations.ts';
+import { type RowTerms, rowTermsOf } from '../core/row-terms.ts';
 import { isFoundByKey, keyHashIn } from '../core/sharding-key.ts';
-import type { GetRequest, RowsResult, WriteRequest } from '../core/storage-messages.ts';
+import type { Change, GetRequest, RowsResult, WriteRequest } from '../core/storage-messages.ts';
+import type { RowRequest } from '../fast-path/fast-path-call.ts';
+import type { RowRequests } from '../fast-path/row-requests.ts';
 import { type CrudRows, rowsOf, toValues } from './crud-rows.ts';
 import { type GivenRow, type Operations, placeGivenKey, placeGivenRow } from './place-rows.ts';
-import type { RowRequest, RowShortcut } from './row-shortcut.ts';
 import type { SpaceRequests } from './space-requests.ts';
 import { DEFAULT_GROUP, type StorageCalls } from './storage-calls.ts';
 import { renderOperations } from './update-operations.ts';
 
 interface Asked {
-  readonly change: RowRequest['change'];
+  readonly change: 'get' | Change;
   /** A row or a key. */
   readonly given: unknown;
   readonly operations: Operations | undefined;
 }
 
-interface Prepared extends RowRequest {
+interface Prepared {
+  readonly change: Asked['change'];
+  readonly space: CrudSpace;
+  readonly bucketId: number;
+  readonly terms: RowTerms;
+  /** An encoded key or tuple. */
+  readonly values: Uint8Array;
   /** The update operations in the encoding that `crud-storage` takes. */
   readonly operations: Uint8Array | null;
-  /**
-   * Whether the operation can be sent as a plain IPROTO request. It is false for an update if the sharding key has
-   * fields outside the primary key, because a plain request would let the update change those fields, and for
-   * operations that `PlainOperations` does not allow.
-   */
-  readonly isPlain: boolean;
+  /** The same for a plain request. */
+  readonly changes: Uint8Array | null;
   /** Only the general path needs the hash, so it is computed on demand. */
   readonly keyHash: () => number | undefined;
-  readonly preserved: readonly number[] | undefined;
-  readonly retired: readonly number[] | undefined;
-  readonly checkedFields: readonly string[] | undefined;
+}
+
+export interface RowOperationsOptions {
+  readonly requests: SpaceRequests;
+  readonly calls: StorageCalls;
+  readonly fastPath: RowRequests | undefined;
+  readonly isTraced: (() => boolean) | undefined;
 }
 
 export class RowOperations {
   readonly #requests: SpaceRequests;
   readonly #calls: StorageCalls;
-  readonly #shortcut: RowShortcut | undefined;
+  readonly #fastPath: RowRequests | undefined;
+  readonly #isTraced: (() => boolean) | undefined;
 
-  constructor(requests: SpaceRequests, calls: StorageCalls, shortcut?: RowShortcut) {
+  constructor({ requests, calls, fastPath, isTraced }: RowOperationsOptions) {
     this.#requests = requests;
     this.#calls = calls;
-    this.#shortcut = shortcut;
+    this.#fastPath = fastPath;
+    this.#isTraced = isTraced;
   }
 
   /** Returns the row with this primary key, or no row. */
@@ -100,12 +116,33 @@ export class RowOperations {
         // pick up changes that the caller has since made to its row or key objects.
         space === first?.space ? first : this.#prepare(space, asked, options),
       );
-    const taken = first?.isPlain
-      ? this.#shortcut?.take(first, options, (timeoutMs, isDiverted) =>
-          usual({ ...options, timeoutMs }, isDiverted),
-        )
-      : undefined;
-    return taken ?? usual(options);
+    const fastPath = this.#fastPath;
+    const request = fastPath && first && this.#plainRequest(first, options);
+    if (fastPath === undefined || first === undefined || request === undefined)
+      return usual(options);
+    const { promise, resolve, reject } = Promise.withResolvers<CrudRows>();
+    const isSent = fastPath.send(request, {
+      succeed: (row) => resolve(rowsOf(first.space, copyOf(row, first.terms), first.terms.fields)),
+      fail: reject,
+      repeat: (timeoutMs) => resolve(usual({ ...options, timeoutMs })),
+    });
+    return isSent
+      ? promise
+      : fastPath.callInstead(request, (isDiverted) => usual(options, isDiverted));
+  }
+
+  /** Returns undefined if the operation needs the general path. */
+  #plainRequest(prepared: Prepared, options: CrudOptions): RowRequest | undefined {
+    const { change, space, bucketId, terms, values, changes } = prepared;
+    // A plain request cannot carry a trace context.
+    if (!terms.isPlain || !arePlain(space, changes) || this.#isTraced?.() === true)
+      return undefined;
+    const { group = DEFAULT_GROUP, timeoutMs = TIMEOUT_MS_DEFAULT } = options;
+    const owner = this.#calls.ownerOf(group, bucketId);
+    if (owner === undefined) return undefined;
+    const bytes = changes === null ? values : joined(values, changes);
+    const body = { bytes, at: 0, end: values.length, changesEnd: bytes.length, bucketAt: -1 };
+    return { operation: operationNamed(change), space, owner, bucketId, timeoutMs, body };
   }
 
   /**
@@ -122,7 +159,7 @@ export class RowOperations {
   }
 
   #prepare(space: CrudSpace, { change, given, operations }: Asked, options: CrudOptions): Prepared {
-    const { group = DEFAULT_GROUP, skipsNullability, noReturn = false } = options;
+    const { group = DEFAULT_GROUP, skipsNullability } = options;
     const bucketCount = this.#calls.bucketCount(group);
     const checksBucket = this.#calls.checksBucket();
     const placing = { bucketId: options.bucketId, skipsNullability, bucketCount, checksBucket };
@@ -130,24 +167,16 @@ export class RowOperations {
     const { bucketId, values } = isOfKey
       ? placeGivenKey(space, given, placing)
       : placeGivenRow(space, given as GivenRow, placing);
-    const preserved = preservedFields(space.definition, change, options.knownFields);
-    const retired = retiredFields(space.definition, change, options.retiredFields);
     const changes = operations === undefined ? null : encodeChanges(operations);
     return {
       change,
       space,
-      preserved,
-      retired,
-      checkedFields: options.checkedFields,
       bucketId,
       values: encodeTyped(space, values, isOfKey),
       keyHash: () => keyHashIn(space, values, isOfKey),
       operations: operations === undefined ? null : encode(toValues(operations, 'operations')),
-      fields: fieldNumbers(space.definition, options.fields),
       changes,
-      noReturn: noReturn && change !== 'get',
-      isPlain:
-        (preserved ?? retired ?? options.checkedFields) === undefined && arePlain(space, changes),
+      terms: rowTermsOf(space.definition, change, options),
     };
   }
 
@@ -160,7 +189,7 @@ export class RowOperations {
     let fields: readonly number[] | undefined;
     const { space, result } = await this.#requests.run<RowsResult>(name, options, (known) => {
       const prepared = prepare(known);
-      ({ fields } = prepared);
+      ({ fields } = prepared.terms);
       const isGet = prepared.change === 'get';
       const fn = isGet ? 'get' : 'write';
       const mode = isGet ? (options.mode ?? 'read') : 'write';
@@ -173,12 +202,27 @@ export class RowOperations {
   }
 }
 
+function joined(first: Uint8Array, second: Uint8Array): Uint8Array {
+  return encodeWith((out) => {
+    out.raw(first, 0, first.length);
+    out.raw(second, 0, second.length);
+  });
+}
+
+function copyOf(row: EncodedTuple | undefined, { fields, noReturn }: RowTerms): Uint8Array {
+  if (row === undefined || noReturn) return new Uint8Array(0);
+  if (fields === undefined) return pooledCopy(row.bytes, row.start, row.end);
+  return encodeWith((out) => copyFields(out, fields, row));
+}
+
+/** A plain request would let an update change the fields of the sharding key that are outside the primary key. */
 function arePlain(space: CrudSpace, changes: Uint8Array | null): boolean {
   return changes === null || (isFoundByKey(space) && plainOperationsOf(space).allow(changes, 0));
 }
 
 function storageRequest(prepared: Prepared): GetRequest | WriteRequest {
-  const { change, values, operations, fields = null, noReturn, preserved, retired } = prepared;
+  const { change, values, operations, terms } = prepared;
+  const { fields = null, noReturn, preserved, retired, checkedFields } = terms;
   const space = prepared.space.definition.name;
   const hash = schemaHash(prepared.space);
   if (change === 'get') return { space, hash, key: values, fields };
@@ -191,7 +235,7 @@ function storageRequest(prepared: Prepared): GetRequest | WriteRequest {
     fields: noReturn ? 'none' : fields,
     ...(preserved && { preserved }),
     ...(retired && { retired }),
-    ...(prepared.checkedFields && { checkedFields: prepared.checkedFields }),
+    ...(checkedFields && { checkedFields }),
   };
 }
 

@@ -2,7 +2,7 @@
 
 import { ClusterError } from '../../foundation/errors.ts';
 import type { Condition } from '../../storage/core/conditions.ts';
-import type { CrudOptions } from '../core/call-options.ts';
+import { type CrudOptions, TIMEOUT_MS_DEFAULT } from '../core/call-options.ts';
 import { explainPlan, type PlanExplanation } from '../core/select/explain-plan.ts';
 import { joinRows, type RowSlice } from '../core/select/merge-rows.ts';
 import { planSelect } from '../core/select/plan-select.ts';
@@ -11,7 +11,7 @@ import type { CrudStats } from './crud-stats.ts';
 import { SelectCursor } from './select-cursor.ts';
 import type { SelectShortcut } from './select-shortcut.ts';
 import type { SpaceCache } from './space-cache.ts';
-import { type SpaceRequests, TIMEOUT_MS_DEFAULT } from './space-requests.ts';
+import { type SpaceRequests } from './space-requests.ts';
 import { DEFAULT_GROUP, type StorageCalls } from './storage-calls.ts';
 
 /** The size limit of one result. Larger results must be read in pages or with `pairs`. */
@@ -39,7 +39,7 @@ export class SelectOperations {
   ): Promise<CrudRows> {
     const cursor = this.#open(name, conditions, options);
     await cursor.fetch();
-    const { plan } = cursor;
+    const { isReversed } = cursor.plan;
     const parts: RowSlice[] = [];
     let byteLength = 0;
     for (;;) {
@@ -47,16 +47,21 @@ export class SelectOperations {
       // many times the memory of a small row.
       const rows: RowSlice[] = [];
       for (let row = cursor.next(); row !== undefined; row = cursor.next()) rows.push(row);
-      const bytes = joinRows(plan.isReversed ? rows.toReversed() : rows);
+      const bytes = joinRows(isReversed ? rows.toReversed() : rows);
       byteLength += bytes.length;
       if (byteLength > RESULT_BYTES_MAX) throw refuseSize(name);
       parts.push({ bytes, start: 0, end: bytes.length });
       if (cursor.isOver) break;
       await cursor.fetch();
     }
-    const rows = joinRows(plan.isReversed ? parts.toReversed() : parts);
-    const found = rowsOf(cursor.space, rows, plan.fields);
-    return options.index === undefined ? found : { ...found, index: plan.index.name };
+    const rows = joinRows(isReversed ? parts.toReversed() : parts);
+    // A select that has not returned a row yet is planned again if the schema changes.
+    const { fields, index, order } = cursor.plan;
+    const found = rowsOf(cursor.space, rows, fields);
+    if (options.index === undefined) return found;
+    const { format } = cursor.space.definition;
+    const sortFields = order.map(({ field }) => format[field]?.name ?? `[${field}]`);
+    return { ...found, index: index.name, sortFields };
   }
 
   /** Iterates over any number of rows, and holds only a few batches at a time. */

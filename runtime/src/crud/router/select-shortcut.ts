@@ -3,11 +3,12 @@
  * `crud-storage` function. Both replies have the same rows, resume position and summary of the buckets read, so
  * `SelectCursor` may use either way for any batch.
  *
- * The shortcut is taken for a short, unfiltered read from a leader. A plain request does not go through the
+ * The fast path is taken for a short, unfiltered read from a leader. A plain request does not go through the
  * `crud-storage` role, so it would not notice that the role is not running. The first read of an index on each leader
  * therefore takes the general path, and so does the first read after each topology change.
  */
 
+import type { Clock } from '../../foundation/clock.ts';
 import { ANY_BUCKETS, COVERED_RANGE, RANGE_ROWS_MAX } from '../../net/core/iproto/covered-range.ts';
 import type { PeerReply } from '../../net/core/iproto/peer-frames.ts';
 import { key, requestType } from '../../net/core/iproto/protocol.ts';
@@ -15,14 +16,15 @@ import { readUint } from '../../net/core/iproto/request.ts';
 import type { MsgpackWriter } from '../../net/core/msgpack/encode.ts';
 import { pooledCopy } from '../../net/core/msgpack/pooled-copy.ts';
 import { skip, skipMany } from '../../net/core/msgpack/skip.ts';
+import type { RouterService } from '../../sharding/router/router-service.ts';
 import { iterators } from '../../storage/core/memory/selection.ts';
 import { firstField, isNil } from '../../storage/core/memory/tuples/raw-values.ts';
 import type { CrudOptions } from '../core/call-options.ts';
+import { choosesInstance } from '../core/row-terms.ts';
 import type { SelectRequest, SelectResult } from '../core/storage-messages.ts';
 import { ROWS_AT, rowCount } from '../fast-path/fast-path-reply.ts';
-import type { FastPathTarget } from '../fast-path/fast-path-targets.ts';
-import { PlainCall, type PlainCallContext, type UsualCall } from './plain-call.ts';
-import type { RowShortcutOptions } from './row-shortcut.ts';
+import { type Dispatch, FastPathRequest } from '../fast-path/fast-path-request.ts';
+import type { FastPathTarget, FastPathTargets } from '../fast-path/fast-path-targets.ts';
 import { type CoveredAnswer, DEFAULT_GROUP } from './storage-calls.ts';
 
 /**
@@ -42,15 +44,25 @@ export interface BatchRequest {
   readonly timeoutMs: number;
 }
 
-export class SelectShortcut {
-  readonly #options: RowShortcutOptions;
+/** Fetches the batch on the general path, with the time that is left. `CallOrder` explains `isDiverted`. */
+type UsualCall = (timeoutMs: number, isDiverted?: boolean) => Promise<Batch>;
 
-  constructor(options: RowShortcutOptions) {
+export interface SelectShortcutOptions {
+  readonly router: Pick<RouterService, 'ownerOf'>;
+  readonly targets: FastPathTargets;
+  readonly clock: Clock;
+  readonly isTraced?: (() => boolean) | undefined;
+}
+
+export class SelectShortcut {
+  readonly #options: SelectShortcutOptions;
+
+  constructor(options: SelectShortcutOptions) {
     this.#options = options;
   }
 
   /** Fetches the batch with a plain request if it can, and otherwise with `usual`, which calls `crud-storage`. */
-  fetch(batch: BatchRequest, usual: UsualCall<Batch>): Promise<Batch> {
+  fetch(batch: BatchRequest, usual: UsualCall): Promise<Batch> {
     const { targets, clock } = this.#options;
     const { request, bucketId = ANY_BUCKETS, timeoutMs } = batch;
     const target = this.#maySend(batch) ? this.#targetOf(batch) : undefined;
@@ -64,23 +76,10 @@ export class SelectShortcut {
     }
     if (batch.replicaSet === null && target.inFlight.queued.has(bucketId))
       return target.diverted(known, bucketId, usual(timeoutMs, true));
-    return new Promise((resolve, reject) => {
-      const { schemaVersion, id } = known;
-      const type = requestType.SELECT;
-      const context = {
-        type,
-        bucketId,
-        schemaVersion,
-        wait: target.waitTerms(known, { bucketId, isWrite: false }, timeoutMs),
-        target,
-        clock,
-        timeoutMs,
-        usual,
-        resolve,
-        reject,
-      };
-      target.link.send(new RangeCall(context, request, id), timeoutMs);
-    });
+    const wait = target.waitTerms(known, { bucketId, isWrite: false }, timeoutMs);
+    const call = new RangeCall({ target, known, bucketId, wait, clock, timeoutMs }, request, usual);
+    target.link.send(call, timeoutMs);
+    return call.result.promise;
   }
 
   #maySend({ request, options }: BatchRequest): boolean {
@@ -107,19 +106,21 @@ function isShort(request: SelectRequest): boolean {
   return rowsMax <= Math.min(RANGE_ROWS_MAX, yieldEvery, seenMax ?? rowsMax);
 }
 
-function isPlainRead({ mode, preferReplica, balance, requestTimeoutMs }: CrudOptions): boolean {
-  const isChoosy = preferReplica === true || balance === true || requestTimeoutMs !== undefined;
-  return mode !== 'write' && !isChoosy;
+function isPlainRead(options: CrudOptions): boolean {
+  return options.mode !== 'write' && !choosesInstance(options);
 }
 
-class RangeCall extends PlainCall<Batch> {
+class RangeCall extends FastPathRequest {
+  readonly result = Promise.withResolvers<Batch>();
   readonly #request: SelectRequest;
   readonly #spaceId: number;
+  readonly #usual: UsualCall;
 
-  constructor(context: PlainCallContext<Batch>, request: SelectRequest, spaceId: number) {
-    super(context);
+  constructor(dispatch: Dispatch, request: SelectRequest, usual: UsualCall) {
+    super(requestType.SELECT, dispatch);
     this.#request = request;
-    this.#spaceId = spaceId;
+    this.#spaceId = dispatch.known.id;
+    this.#usual = usual;
   }
 
   writeBody(out: MsgpackWriter): void {
@@ -141,11 +142,11 @@ class RangeCall extends PlainCall<Batch> {
     out.value(fields);
   }
 
-  protected hear(target: FastPathTarget, reply: PeerReply): void {
-    target.hearOfIndexes(reply, this.#request.space, this.schemaVersion);
+  protected hear(reply: PeerReply): void {
+    this.target.hearOfIndexes(reply, this.#request.space, this.schemaVersion);
   }
 
-  protected resultIn(reply: PeerReply): Batch {
+  protected succeed(reply: PeerReply): void {
     const { bytes, bodyAt, end } = reply;
     const seen = rowCount(reply) - 1;
     const rowsAt = bodyAt + ROWS_AT;
@@ -156,9 +157,17 @@ class RangeCall extends PlainCall<Batch> {
     const place = isNil(bytes, placeAt) ? null : pooledCopy(bytes, placeAt, end);
     const rows = pooledCopy(bytes, rowsAt, rowsEnd);
     const cover = { count: readUint(bytes, countAt), sum: readUint(bytes, sumAt) };
-    return {
+    this.result.resolve({
       answer: { kind: 'done', result: { rows, isLast: place === null, place, seen } },
       cover: this.bucketId === ANY_BUCKETS ? cover : null,
-    };
+    });
+  }
+
+  protected fail(error: Error): void {
+    this.result.reject(error);
+  }
+
+  protected repeat(leftMs: number): void {
+    this.result.resolve(Promise.try(this.#usual, leftMs));
   }
 }

@@ -7,7 +7,7 @@ import type { Condition } from '../../storage/core/conditions.ts';
 import { copyFields } from '../../storage/core/memory/tuples/copy-fields.ts';
 import { refuseOwnSpace } from '../../storage/core/spaces/own-spaces.ts';
 import { type IndexDefinition, orderParts } from '../../storage/core/spaces/space-definition.ts';
-import type { CrudOptions } from '../core/call-options.ts';
+import { type CrudOptions, TIMEOUT_MS_DEFAULT } from '../core/call-options.ts';
 import { hashesOf } from '../core/common-space.ts';
 import { type CrudSpace, primaryOf } from '../core/crud-space.ts';
 import { fieldNumbers, withHelpers } from '../core/fields.ts';
@@ -23,7 +23,7 @@ import type {
 } from '../core/storage-messages.ts';
 import { type CrudRows, rowsOf } from './crud-rows.ts';
 import { refuseLongCount, refuseLongScan, scanRequest } from './scan-requests.ts';
-import { type MakeRequest, type SpaceRequests, TIMEOUT_MS_DEFAULT } from './space-requests.ts';
+import { type MakeRequest, type SpaceRequests } from './space-requests.ts';
 import { DEFAULT_GROUP, patienceFor, type StorageCalls } from './storage-calls.ts';
 
 export type Border = 'min' | 'max';

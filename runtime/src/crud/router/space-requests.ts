@@ -12,7 +12,7 @@ import type { Clock } from '../../foundation/clock.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import type { SchemaGuard } from '../../roles/core/schema-guard.ts';
 import { isWorthRepeating } from '../../sharding/router/core/call-timeout.ts';
-import type { CrudOptions } from '../core/call-options.ts';
+import { type CrudOptions, TIMEOUT_MS_DEFAULT } from '../core/call-options.ts';
 import {
   type CommonSpace,
   widestOf,
@@ -23,8 +23,6 @@ import { type CrudSpace, isSameSpace } from '../core/crud-space.ts';
 import type { Refused, Stale, StorageAnswer } from '../core/storage-messages.ts';
 import type { SpaceCache } from './space-cache.ts';
 import { DEFAULT_GROUP } from './storage-calls.ts';
-
-export const TIMEOUT_MS_DEFAULT = 2000;
 
 const RETRY = { firstMs: 10, maxMs: 200 };
 

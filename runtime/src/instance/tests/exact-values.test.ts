@@ -193,20 +193,23 @@ describe('a value', () => {
     ];
   };
 
-  for (const stats of [false, true]) {
-    // The test runs with and without crud statistics, because enabling them moves every call off the fast path.
-    it(`is stored byte for byte by every write of crud, with stats ${stats}`, async () => {
-      await one.patch({ crud: { stats } });
+  for (const module of ['crud', 'crud-router']) {
+    // The router decodes every call that names the role.
+    it(`is stored byte for byte by every write of ${module}`, async () => {
       const property = fc.property(anyMsgpack, fc.boolean(), async (bytes, hasOptions) => {
         for (const [name, exists, ...args] of writesOf(new EncodedValue(bytes))) {
           await (exists ? crud('replace', [1, null, 'before']) : crud('delete', 1));
-          const answer = await crud(name, ...args, hasOptions ? OPTIONS : null);
+          const answer = await call(
+            `${module}.${name}`,
+            'things',
+            ...args,
+            hasOptions ? OPTIONS : null,
+          );
           if (!name.startsWith('upsert')) assert.equal(fieldOf(answer), hexOf(bytes), name);
           assert.equal(await stored(1), hexOf(bytes), name);
         }
       });
       await fc.assert(property, { ...SEED, numRuns: 25 });
-      await one.patch({ crud: { stats: false } });
     });
   }
 

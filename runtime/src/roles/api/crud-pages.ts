@@ -2,9 +2,18 @@
  * Implements `getMany` and `page` for typed spaces. They use only other crud operations, so they work with storages of
  * every version.
  */
+import { assert } from '../../foundation/assert.ts';
 import { exactPart } from '../../net/core/values/remembered.ts';
 import { parseConditions } from '../../storage/core/conditions.ts';
-import type { Crud, CrudCondition, CrudRow, CrudRowOptions, CrudScanOptions } from './crud.ts';
+import { orderOf } from '../core/row-order.ts';
+import type {
+  Crud,
+  CrudCondition,
+  CrudRow,
+  CrudRowOptions,
+  CrudScanOptions,
+  CrudSelectOptions,
+} from './crud.ts';
 import { listingOf, type Page, type PageOptions, readPageOptions, writeCursor } from './pages.ts';
 import type { OrderOptions } from './transaction.ts';
 
@@ -38,20 +47,17 @@ export async function selectPage(
   const scope = isOrdered ? [options.index, options.order] : undefined;
   const listing = listingOf(space, parseConditions(conditions), scope);
   const start = readPageOptions(listing, { first, after });
-  const { index, order } =
-    start === undefined
-      ? await crud.explain(space, conditions, options as CrudScanOptions)
-      : { index: start.index, order: Object.keys(start.after) };
   // One extra row is requested, to learn whether there is a next page.
-  const found = await crud.select(space, conditions, {
-    ...options,
-    ...start,
-    index,
-    first: first + 1,
-  });
+  const asked = { ...options, index: options.index ?? true, ...start, first: first + 1 };
+  const found = await crud.select(space, conditions, asked as CrudSelectOptions);
   const rows = found.slice(0, first);
   const last = found.length > first ? found[first - 1] : undefined;
   if (last === undefined) return { rows, next: null };
+  const used = orderOf(found);
+  assert(used !== undefined, 'a select with the option "index" reports its index');
+  const { index } = used;
+  const order =
+    used.sortFields ?? (await crud.explain(space, conditions, { ...options, index })).order;
   const sortFields = Object.fromEntries(
     order.map((field) => [field, exactPart(last, field, last[field])]),
   );

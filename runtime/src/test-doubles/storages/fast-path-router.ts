@@ -41,12 +41,12 @@ export class FastPathRouter {
   constructor(storages: ShardedStorages) {
     this.#storages = storages;
     const { common, router } = storages;
-    const to = (address: string): unknown => ({
-      isReady: true,
-      requestsInFlight: 0,
-      hasRetired: false,
-      send: (request: PeerRequest) => void this.#send(this.#storageAt(address), request),
-    });
+    const to = (address: string): unknown => {
+      const send = (request: PeerRequest): void =>
+        void this.#send(this.#storageAt(address), request);
+      const state = { isReady: true, requestsInFlight: 0, hasRetired: false };
+      return { ...state, send, gather: send, isGathering: () => false };
+    };
     const call = (address: string, _method: string, body: unknown): Promise<unknown> => {
       const storage = this.#storageAt(address);
       const answer = answerFastPathSpace(storage, () => storage.engine.schemaVersion);

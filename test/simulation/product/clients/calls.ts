@@ -68,7 +68,6 @@ export class Calls {
       kind: 'write',
       value: entry.value,
     });
-    // Only a request without options takes the fast path, so crud uses the client's own timeout.
     const call = isCrud
       ? client.space(registers).replace(entry)
       : client.role<Storage>('storage').store(entry, { timeoutMs });

@@ -3,32 +3,33 @@
  */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import type { Effect } from '../../foundation/effect.ts';
 import { type ErrorNumber, errorNumber } from '../../foundation/error-numbers.ts';
 import type { ClusterError, ErrorCode } from '../../foundation/errors.ts';
 import { CALL_BYTES_MAX } from '../../net/connections/binary-peers.ts';
-import type { PeerConnection } from '../../net/connections/peer-connection.ts';
 import type { Loss, PeerRequest } from '../../net/connections/peer-request.ts';
 import { PeerReply } from '../../net/core/iproto/peer-frames.ts';
 import { key } from '../../net/core/iproto/protocol.ts';
 import { ReplyWriter, writeError } from '../../net/core/iproto/reply.ts';
 import { decode } from '../../net/core/msgpack/decode.ts';
 import { encode, MsgpackWriter } from '../../net/core/msgpack/encode.ts';
-import { PeerError } from '../../net/peers.ts';
-import { CallsInFlight } from '../../sharding/router/core/calls-in-flight.ts';
-import { ReplicaSetGate } from '../../sharding/router/replica-set-gate.ts';
-import { tuplesOf } from '../../test-doubles/storages/crud-tuples.ts';
-import { SimulatedClock } from '../../testing/simulated-clock.ts';
-import type { CrudOptions } from '../core/call-options.ts';
+import { LoneTarget } from '../../test-doubles/storages/lone-target.ts';
 import type { CrudSpace } from '../core/crud-space.ts';
-import { FastPathTarget, type FastPathTargets } from '../fast-path/fast-path-targets.ts';
-import { type CrudRows } from './crud-rows.ts';
-import { type RowRequest, RowShortcut } from './row-shortcut.ts';
+import { operationNamed } from '../core/fast-path-operations.ts';
+import type { RowRequest } from './fast-path-call.ts';
+import { RowRequests } from './row-requests.ts';
 
 const VERSION = 7;
 const space = { definition: { name: 'goods', format: [] } } as unknown as CrudSpace;
-const ofRow = { space, bucketId: 3, fields: undefined, noReturn: false } as const;
-const get: RowRequest = { ...ofRow, change: 'get', values: encode([1]), changes: null };
-const update: RowRequest = { ...get, change: 'update', changes: encode([['+', 2, 1]]) };
+
+function requestOf(change: 'get' | 'update', values: Uint8Array, end = values.length): RowRequest {
+  const body = { bytes: values, at: 0, end, changesEnd: values.length, bucketAt: -1 };
+  const operation = operationNamed(change);
+  return { operation, space, owner: 'set', bucketId: 3, timeoutMs: 2000, body };
+}
+
+const get = requestOf('get', encode([1]));
+const update = requestOf('update', Uint8Array.of(...encode([1]), ...encode([['+', 2, 1]])), 2);
 
 type Answer = (request: PeerRequest) => void;
 
@@ -49,10 +50,10 @@ const rows = (...given: readonly (readonly number[])[]): Answer =>
     reply.close();
   });
 
-const refused = (number: ErrorNumber, code?: ErrorCode): Answer =>
+const refused = (number: ErrorNumber, code?: ErrorCode, effect?: Effect): Answer =>
   replied((out) => {
     const head = { syncHigh: 0, syncLow: 0, schemaVersion: VERSION, hasStack: true };
-    writeError(out, head, { number, message: 'too late', code });
+    writeError(out, head, { number, message: 'too late', code, ...(effect && { effect }) });
   });
 
 const lost =
@@ -62,57 +63,40 @@ const lost =
 
 /** The router's state for one replica set, with a storage whose responses the test controls. */
 class World {
-  readonly clock = new SimulatedClock();
-  readonly sent: { readonly request: PeerRequest; readonly body: unknown }[] = [];
+  readonly sent: { request: PeerRequest; body: unknown; timeoutMs: number }[] = [];
   /** The timeout that each call on the general path was given. */
   readonly usualMs: number[] = [];
-  readonly gate = new ReplicaSetGate({
-    clock: this.clock,
-    replicaSetUuid: 'set',
-    addressOf: () => 'address',
-    peers: { call: () => Promise.reject(new PeerError('not-sent', 'away')) },
-    mappedLeader: () => ({ uuid: 'u', term: 1 }),
-    budget: { maxCalls: 10, maxBytes: 1000, calls: 0, bytes: 0 },
-  });
-  readonly #shortcut: RowShortcut;
-
-  constructor() {
-    const send = (request: PeerRequest): void => {
+  readonly lone = new LoneTarget(
+    (request, timeoutMs) => {
       const out = new MsgpackWriter();
       request.writeBody(out);
-      this.sent.push({ request, body: decode(out.take()) });
-    };
-    const connection = {
-      send,
-      isReady: true,
-      hasRetired: false,
-    } as Partial<PeerConnection> as PeerConnection;
-    const target = new FastPathTarget(this.gate, { uuid: 'u', term: 1 }, connection, {
-      inFlight: new CallsInFlight(),
-      sender: { last: 77 },
-    });
-    target.spaces.set(space, { id: 600, schemaVersion: VERSION, heads: new Map() });
-    const targets = { of: () => target } as Partial<FastPathTargets> as FastPathTargets;
-    const router = { ownerOf: () => 'set' };
-    this.#shortcut = new RowShortcut({ router, targets, clock: this.clock });
-  }
+      this.sent.push({ request, body: decode(out.take()), timeoutMs });
+    },
+    () => ({ id: 600, schemaVersion: VERSION }),
+  );
+  readonly clock = this.lone.clock;
+  readonly gate = this.lone.target.gate;
+  readonly #requests = new RowRequests(this.lone.targets, this.clock);
 
   /**
-   * Runs an operation through the shortcut. It resolves to the row, to `usual` if it fell back to the general path, or
-   * to the error code. The result is undefined if the shortcut declined the operation.
+   * Resolves to the row, to `usual` if the operation was repeated on the general path, or to the error code. The result
+   * is undefined if the request was declined.
    */
-  ask(row: RowRequest, options: CrudOptions = {}): Promise<unknown> | undefined {
-    const usual = async (timeoutMs: number): Promise<CrudRows> => {
-      this.usualMs.push(timeoutMs);
-      return { space: 'goods', format: [], rows: encode('usual') };
-    };
-    return this.#shortcut.take(row, options, usual)?.then(
-      (found) => tuplesOf(found)[0],
-      (error: unknown) => (error as ClusterError).code,
-    );
+  ask(request: RowRequest): Promise<unknown> | undefined {
+    const { promise, resolve } = Promise.withResolvers();
+    const isSent = this.#requests.send(request, {
+      succeed: (row) => resolve(row && decode(row.bytes, row.start)),
+      fail: (error) => resolve((error as ClusterError).code),
+      repeat: (leftMs) => {
+        this.usualMs.push(leftMs);
+        resolve('usual');
+      },
+    });
+    return isSent ? promise : undefined;
   }
 
   answer(answer: Answer): void {
+    this.lone.flush();
     const last = this.sent.at(-1);
     assert.ok(last !== undefined);
     answer(last.request);
@@ -128,15 +112,20 @@ async function ask(row: RowRequest, answer: Answer): Promise<readonly [unknown, 
 }
 
 describe('a plain request for a row', () => {
-  it('returns the row, or its requested fields', async () => {
-    const [found, body] = await ask(get, rows([1, 3, 5]));
-    assert.deepEqual(found, [1, 3, 5]);
-    assert.deepEqual(body, { [key.SPACE_ID]: 600, [key.LIMIT]: 1, [key.KEY]: [1] });
-    assert.deepEqual((await ask({ ...get, fields: [2, 0] }, rows([1, 3, 5])))[0], [5, 1]);
-    const [beyond] = await ask({ ...get, fields: [1, 2, 3, 4, 0] }, rows([1, 3, 5]));
-    assert.deepEqual(beyond, [3, 5, null, null, 1]);
-    assert.equal((await ask({ ...update, noReturn: true }, rows([1, 3, 5])))[0], undefined);
-    assert.equal((await ask(get, rows()))[0], undefined);
+  it('returns the row, if there is one', async () => {
+    for (const request of [get, update])
+      assert.deepEqual((await ask(request, rows([1, 3, 5])))[0], [1, 3, 5]);
+    assert.equal((await ask(update, rows()))[0], undefined);
+  });
+
+  it('shares a batch only with gets that have its timeout', () => {
+    const world = new World();
+    for (const timeoutMs of [49.9, 50, 5000, 5000, 50]) void world.ask({ ...get, timeoutMs });
+    world.lone.flush();
+    assert.deepEqual(
+      world.sent.map(({ timeoutMs }) => timeoutMs),
+      [49.9, 5000, 50],
+    );
   });
 
   it('carries update operations', async () => {
@@ -147,24 +136,21 @@ describe('a plain request for a row', () => {
   });
 
   it('is not sent if it is larger than a storage accepts', () => {
-    const half = new Uint8Array(CALL_BYTES_MAX / 2 + 1);
-    assert.equal(new World().ask({ ...update, values: half, changes: half }), undefined);
+    const large = new Uint8Array(CALL_BYTES_MAX + 1);
+    assert.equal(new World().ask(requestOf('update', large, large.length / 2)), undefined);
   });
 
-  for (const options of [{ preferReplica: true }, { balance: true }, { requestTimeoutMs: 5 }]) {
-    it(`is not used for a read with ${JSON.stringify(options)}`, () => {
-      assert.equal(new World().ask(get, options), undefined);
-      assert.notEqual(new World().ask(get, { ...options, mode: 'write' }), undefined);
-    });
-  }
-
-  const { TUPLE_FOUND, WAL_IO } = errorNumber;
+  const { READONLY, TUPLE_FOUND, WAL_IO } = errorNumber;
   const outcomes: readonly (readonly [string, Answer, ofRead: string, ofWrite: string])[] = [
     ['is refused', refused(TUPLE_FOUND, 'DUPLICATE_KEY'), 'usual', 'DUPLICATE_KEY'],
     ['finds no room', refused(errorNumber.MEMORY_ISSUE, 'MEMORY_FULL'), 'usual', 'MEMORY_FULL'],
     ['meets a moving bucket', refused(errorNumber.PROC_LUA, 'BUCKET_MOVING'), 'usual', 'usual'],
     ['is stale', refused(errorNumber.WRONG_SCHEMA_VERSION, 'REQUEST_INVALID'), 'usual', 'usual'],
-    ['may have been written', refused(WAL_IO), 'usual', 'OUTCOME_UNKNOWN'],
+    ['fails without a code', refused(TUPLE_FOUND), 'usual', 'OUTCOME_UNKNOWN'],
+    ['fails in the WAL', refused(WAL_IO, 'STORAGE_FAILED'), 'usual', 'OUTCOME_UNKNOWN'],
+    ['fails before the WAL', refused(WAL_IO, 'STORAGE_FAILED', 'none'), 'usual', 'usual'],
+    ['is in doubt', refused(READONLY, 'NO_LEADER', 'unknown'), 'usual', 'OUTCOME_UNKNOWN'],
+    ['fails when applied', refused(READONLY, 'NO_LEADER', 'applied'), 'usual', 'NO_LEADER'],
     ['was not sent', lost('not-sent'), 'usual', 'usual'],
     ['gets no response', lost('unknown'), 'usual', 'OUTCOME_UNKNOWN'],
     ['has the wrong cookie', lost('refused'), 'usual', 'usual'],
@@ -182,7 +168,7 @@ describe('a plain request for a row', () => {
   ] as const) {
     it(`that is lost after ${afterMs} of 1000 ms leaves only the remaining time for a retry`, async () => {
       const world = new World();
-      const outcome = world.ask(get, { timeoutMs: 1000 });
+      const outcome = world.ask({ ...get, timeoutMs: 1000 });
       await world.clock.advance(afterMs);
       world.answer(lost('unknown'));
       assert.deepEqual([await outcome, world.usualMs], [wanted, usualMs]);
@@ -193,6 +179,7 @@ describe('a plain request for a row', () => {
   it('is not sent while the leader is unresponsive', async () => {
     const world = new World();
     void world.ask(get);
+    world.lone.flush();
     await world.clock.advance(300);
     assert.equal(world.ask(get), undefined);
   });
@@ -203,8 +190,19 @@ describe('a plain request for a row', () => {
     world.gate.learn({ uuid: 'v', term: 2 });
     assert.equal(world.ask(get), undefined);
     await world.clock.advance(1100);
-    for (const { request } of world.sent) refused(errorNumber.READONLY)(request);
+    for (const { request } of world.sent) refused(READONLY, 'NOT_LEADER')(request);
     assert.deepEqual([await read, await write], ['usual', 'OUTCOME_UNKNOWN']);
     assert.equal(world.usualMs.length, 1);
+  });
+
+  it('writes no keys if its leader is replaced while the batch is gathered', async () => {
+    const world = new World();
+    const read = world.ask(get);
+    world.gate.learn({ uuid: 'v', term: 2 });
+    assert.equal(world.ask(get), undefined);
+    assert.equal(await read, 'usual');
+    world.lone.flush();
+    assert.deepEqual((world.sent[0]?.body as Record<number, unknown>)[key.KEY], []);
+    assert.equal(world.lone.target.inFlight.sent.has(get.bucketId), false);
   });
 });
