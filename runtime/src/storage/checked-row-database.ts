@@ -74,7 +74,7 @@ export class CheckedRowDatabase implements RowDatabase {
   }
 
   walk(
-    { from, to, isDownward = false }: OrderedRange,
+    { from, to, isDownward = false, expected }: OrderedRange,
     visit: (key: Uint8Array, value: Uint8Array) => boolean,
   ): void {
     const [start, end] = isDownward ? [to, from] : [from, to];
@@ -82,7 +82,7 @@ export class CheckedRowDatabase implements RowDatabase {
       if (this.#isInGap(from, to)) return;
       this.#nearest(start, !isDownward);
       let first: Uint8Array | undefined;
-      this.#walkFrom(start, isDownward, (key, value) => {
+      this.#walkFrom(start, { isDownward, expected }, (key, value) => {
         first ??= key;
         return isBelow(key, end) !== isDownward && visit(key, value);
       });
@@ -145,11 +145,14 @@ export class CheckedRowDatabase implements RowDatabase {
 
   #walkFrom(
     start: Uint8Array,
-    isDownward: boolean,
+    {
+      isDownward,
+      expected,
+    }: { readonly isDownward: boolean; readonly expected: number | undefined },
     visit: (key: Uint8Array, value: Uint8Array) => boolean,
   ): void {
     const walked = { key: start, isStopped: false };
-    this.#stored.walk(rangeFrom(start, isDownward), (key, stored) => {
+    this.#stored.walk(rangeFrom(start, isDownward, expected), (key, stored) => {
       const value = checkedValue(key, stored);
       if (isBelow(key, walked.key) !== isDownward) throw new RowDamageError(DISORDER);
       walked.key = key;
@@ -171,7 +174,7 @@ export class CheckedRowDatabase implements RowDatabase {
 
   #firstKey({ from, to, isDownward = false }: OrderedRange): Uint8Array | undefined {
     let first: Uint8Array | undefined;
-    this.#stored.walk({ from, to, isDownward, isFirstOnly: true }, (key, stored) => {
+    this.#stored.walk({ from, to, isDownward, expected: 1 }, (key, stored) => {
       checkedValue(key, stored);
       first = key;
       return false;
@@ -197,10 +200,10 @@ export class CheckedRowDatabase implements RowDatabase {
   }
 }
 
-function rangeFrom(start: Uint8Array, isDownward: boolean): OrderedRange {
+function rangeFrom(start: Uint8Array, isDownward: boolean, expected?: number): OrderedRange {
   return isDownward
-    ? { from: ALL_KEYS.from, to: start, isDownward }
-    : { from: start, to: ALL_KEYS.to, isDownward };
+    ? { from: ALL_KEYS.from, to: start, isDownward, expected }
+    : { from: start, to: ALL_KEYS.to, isDownward, expected };
 }
 
 function isBelow(key: Uint8Array, other: Uint8Array): boolean {

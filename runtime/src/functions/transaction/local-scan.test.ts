@@ -51,6 +51,13 @@ for (const engine of ['memory', 'disk'] as const) {
       assert.equal(inMemory, engine === 'disk' ? 0 : ROWS + 100);
     });
 
+    it('loads no row into memory', async () => {
+      const space = storage.engine.catalog.byName('order');
+      const before = space.size;
+      const found = await run((tx) => [tx(orders).select().length, space.size]);
+      assert.deepEqual(found, [ROWS, before]);
+    });
+
     it('looks at little more than the rows that it returns', async () => {
       const reads: readonly [number, (tx: Transaction) => number][] = [
         [10, (tx) => tx(orders).select([], { order: 'desc', first: 10 }).length],

@@ -14,7 +14,11 @@ import { decodeAs, exactKeys } from '../../net/core/msgpack/decode-exact.ts';
 import { MsgpackWriter } from '../../net/core/msgpack/encode.ts';
 import { isArrayAt, skip } from '../../net/core/msgpack/skip.ts';
 import type { Tuple } from '../../net/core/values/values.ts';
-import { walkDisk } from '../../storage/core/disk/disk-walk.ts';
+import {
+  type MergedRange,
+  type MergedVisitor,
+  mergeDisk,
+} from '../../storage/core/disk/disk-merge.ts';
 import type { MemoryIndex } from '../../storage/core/memory/indexes/memory-index.ts';
 import type { MemoryEngine } from '../../storage/core/memory/memory-engine.ts';
 import type { MemorySpace } from '../../storage/core/memory/memory-space.ts';
@@ -52,7 +56,6 @@ export function selectCovered(
   }
   const query = readQuery(space, request);
   engine.operations.select += 1;
-  const { arena } = engine.memory;
   const batch = { rows: 0, bytes: 0, isFull: false };
   const end = (last: EncodedTuple | undefined): void => {
     const { count, sum } = engine.buckets.cover;
@@ -69,9 +72,8 @@ export function selectCovered(
       );
     sink.tuple(out.bytes, 0, out.length);
   };
-  walk(space, query, limit, (handle) => {
-    const start = arena.startOf(handle);
-    const row = { bytes: arena.chunkOf(handle), start, end: start + arena.sizeOf(handle) };
+  walk(engine, { space, index: query.index, range: query.range, limit }, (bytes, start, rowEnd) => {
+    const row = { bytes, start, end: rowEnd };
     out.length = 0;
     copyFields(out, query.fields, row);
     sink.tuple(out.bytes, 0, out.length);
@@ -79,7 +81,7 @@ export function selectCovered(
     batch.bytes += out.length;
     batch.isFull = batch.rows === limit || batch.bytes >= RANGE_BYTES_MAX;
     // `end` copies this row's sort fields into the reply, so that the next batch can continue after the row. That must
-    // happen now, because a disk space may evict the row from memory once this callback returns.
+    // happen now, because the row of a disk space is valid only during this callback.
     if (batch.isFull) end(row);
     return !batch.isFull;
   });
@@ -87,18 +89,16 @@ export function selectCovered(
 }
 
 /** Visits the visible rows of the range, until `visit` returns false. */
-function walk(
-  space: MemorySpace,
-  { index, range }: RangeQuery,
-  limit: number,
-  visit: (handle: number) => boolean,
-): void {
+function walk(engine: MemoryEngine, merged: MergedRange, visit: MergedVisitor): void {
+  const { space, index, range } = merged;
+  if (space.overlay !== undefined) return mergeDisk(merged, visit);
+  const { arena } = engine.memory;
   const selection = new Selection();
-  if (space.overlay !== undefined)
-    return walkDisk(selection, { space, index, range, offset: 0, limit }, visit);
   selection.start(space, index, range);
-  for (let handle = selection.next(); handle !== 0; handle = selection.next())
-    if (!visit(handle)) return;
+  for (let handle = selection.next(); handle !== 0; handle = selection.next()) {
+    const start = arena.startOf(handle);
+    if (!visit(arena.chunkOf(handle), start, start + arena.sizeOf(handle), handle)) return;
+  }
 }
 
 function readQuery(

@@ -6,9 +6,13 @@
  *
  * A table without rowids has whole rows in its inner pages too, and gives a row above a quarter of a page an overflow
  * page of its own. A long value therefore goes to the table `long_values`, and its entry has the rowid instead.
+ *
+ * Node allocates a buffer for each blob that it returns, which costs more than finding it. A walk therefore has SQLite
+ * join a batch of entries into one blob.
  */
 import type { DatabaseSync, StatementSync } from 'node:sqlite';
 import { assert } from '../../foundation/assert.ts';
+import { compareKeys, joinKeys } from '../core/disk/index-keys.ts';
 import type { OrderedRange, OrderedStore, StoreSize } from '../core/disk/ordered-store.ts';
 
 /** Released data has keys of this size, so the limit must not shrink. */
@@ -45,7 +49,31 @@ const SETUP = `
 const IS_SHORT = "typeof(value) = 'blob'";
 const VALUE = `iif(${IS_SHORT}, value, (SELECT bytes FROM long_values WHERE id = value))`;
 const LONG_ID = '(SELECT value FROM entries WHERE key = ?)';
-const RANGE = `SELECT key, ${VALUE} FROM entries WHERE key >= ? AND key < ? ORDER BY key`;
+
+/** A walk often stops early, so its batches start small and grow. */
+const BATCH = { first: 16, growth: 4, most: 256 } as const;
+/** A longer value is left out of its batch, and is read when the walk reaches it. */
+const BATCHED_BYTES_MAX = 4096;
+/** The lengths of a batch are characters. This one marks a value that is left out, and higher ones count from 0 bytes. */
+const LEFT_OUT = 1;
+const NO_BYTES = LEFT_OUT + 1;
+
+/**
+ * Returns the lengths of a batch's keys and values, and their bytes. An aggregate keeps the order of a subquery that has
+ * a limit. If the limit were a bare parameter, SQLite would compile the statement again for each run.
+ */
+function batchSql(order: 'ASC' | 'DESC'): string {
+  const long = `SELECT bytes FROM long_values WHERE id = value AND length(bytes) <= ${BATCHED_BYTES_MAX}`;
+  return `
+    SELECT
+      group_concat(char(octet_length(key) + ${NO_BYTES}, ifnull(octet_length(bytes) + ${NO_BYTES}, ${LEFT_OUT})), ''),
+      CAST(group_concat(key || ifnull(bytes, ''), '') AS BLOB)
+    FROM (
+      SELECT key, iif(${IS_SHORT}, value, (${long})) AS bytes FROM entries
+      WHERE key >= ? AND key < ? ORDER BY key ${order} LIMIT CAST(? AS INTEGER)
+    )`;
+}
+
 /** Node may bind an empty array as NULL. */
 const BYTES = "ifnull(?, x'')";
 
@@ -54,6 +82,8 @@ const SQL = {
   commit: 'COMMIT',
   checkpoint: 'PRAGMA wal_checkpoint',
   get: `SELECT ${VALUE} FROM entries WHERE key = ?`,
+  upward: batchSql('ASC'),
+  downward: batchSql('DESC'),
   putShort: `INSERT INTO entries VALUES (?, ${BYTES}) ON CONFLICT DO UPDATE SET value = excluded.value WHERE ${IS_SHORT}`,
   removeShort: `DELETE FROM entries WHERE key = ? AND ${IS_SHORT}`,
   updateLong: `UPDATE long_values SET bytes = ? WHERE id = ${LONG_ID}`,
@@ -67,15 +97,18 @@ const SQL = {
 
 type Name = keyof typeof SQL;
 type Row = readonly unknown[];
+type Visitor = (key: Uint8Array, value: Uint8Array) => boolean;
+
+interface Batch {
+  readonly lengths: string;
+  readonly bytes: Uint8Array;
+}
 
 export class SqliteEntries implements OrderedStore {
   readonly keyBytesMax = KEY_BYTES_MAX;
   readonly #database: DatabaseSync;
   readonly #explain: (error: unknown) => unknown;
   readonly #statements: Readonly<Record<Name, StatementSync>>;
-  /** The statements that no walk is using. A visitor may start another walk, which needs its own. */
-  readonly #upward: StatementSync[] = [];
-  readonly #downward: StatementSync[] = [];
   /** An estimate of the pages that have changed since the last checkpoint. */
   #changedPages = 0;
 
@@ -113,28 +146,58 @@ export class SqliteEntries implements OrderedStore {
     }
   }
 
-  walk(
-    { from, to, isDownward = false, isFirstOnly = false }: OrderedRange,
-    visit: (key: Uint8Array, value: Uint8Array) => boolean,
-  ): void {
-    const idle = isDownward ? this.#downward : this.#upward;
-    let isVisiting = false;
+  walk(range: OrderedRange, visit: Visitor): void {
+    let { from, to, expected = 0 } = range;
+    let last: Uint8Array | undefined;
+    for (let most: number = BATCH.first; ; most = Math.min(BATCH.growth * most, BATCH.most)) {
+      const count = expected > 0 ? Math.min(expected, most) : most;
+      const size = last === undefined ? count : count + 1;
+      const batch = this.#batch(range.isDownward === true ? 'downward' : 'upward', from, to, size);
+      last = this.#visitBatch(batch, last, visit);
+      if (last === undefined || batch.lengths.length < 2 * size) return;
+      expected -= count;
+      if (range.isDownward === true) to = joinKeys(last, Uint8Array.of(0));
+      else from = last;
+    }
+  }
+
+  /**
+   * Returns the last key, or undefined if the walk has ended. A later batch begins with the last entry of the one before,
+   * `repeated`. If it does not, damage has misled its search.
+   */
+  #visitBatch(
+    { lengths, bytes }: Batch,
+    repeated: Uint8Array | undefined,
+    visit: Visitor,
+  ): Uint8Array | undefined {
+    if (repeated !== undefined) {
+      const first = bytes.subarray(0, lengths.charCodeAt(0) - NO_BYTES);
+      if (compareKeys(first, repeated) !== 0) throw this.#explain(malformed());
+    }
+    let key: Uint8Array | undefined;
+    for (let at = 0, end = 0; at < lengths.length; at += 2) {
+      const valueAt = end + lengths.charCodeAt(at) - NO_BYTES;
+      const length = lengths.charCodeAt(at + 1) - NO_BYTES;
+      key = bytes.subarray(end, valueAt);
+      end = valueAt + Math.max(0, length);
+      if (at === 0 && repeated !== undefined) continue;
+      const value = length < 0 ? this.get(key) : bytes.subarray(valueAt, end);
+      if (value === undefined) throw this.#explain(malformed());
+      if (!visit(key, value)) return undefined;
+    }
+    return key;
+  }
+
+  #batch(
+    name: 'upward' | 'downward',
+    ...parameters: readonly [from: Uint8Array, to: Uint8Array, size: number]
+  ): Batch {
     try {
-      const statement = idle.pop() ?? this.#prepare(isDownward ? `${RANGE} DESC` : RANGE);
-      const rows: Iterable<unknown> = isFirstOnly
-        ? [statement.get(from, to)]
-        : statement.iterate(from, to);
-      for (const row of rows as Iterable<Row | undefined>) {
-        if (row === undefined) break;
-        const [key, value] = [bytesOf(row[0]), bytesOf(row[1])];
-        isVisiting = true;
-        const goesOn = visit(key, value);
-        isVisiting = false;
-        if (!goesOn) break;
-      }
-      idle.push(statement);
+      const [lengths, bytes] = this.#statements[name].get(...parameters) as unknown as Row;
+      if (typeof lengths === 'string') return { lengths, bytes: bytesOf(bytes) };
+      return { lengths: '', bytes: new Uint8Array() };
     } catch (error) {
-      throw isVisiting ? error : this.#explain(error);
+      throw this.#explain(error);
     }
   }
 
@@ -211,5 +274,9 @@ export class SqliteEntries implements OrderedStore {
 
 function bytesOf(column: unknown): Uint8Array {
   if (column instanceof Uint8Array) return column;
-  throw new Error('an entry is malformed');
+  throw malformed();
+}
+
+function malformed(): Error {
+  return new Error('an entry is malformed');
 }

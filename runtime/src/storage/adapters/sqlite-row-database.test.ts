@@ -90,7 +90,7 @@ describe('SqliteRowDatabase', () => {
       }
       for (const { most, ...each } of ranges) {
         assert.deepEqual(entries(database, each, most + 1), entries(oracle, each, most + 1));
-        const first = { ...each, isFirstOnly: true };
+        const first = { ...each, expected: 1 };
         assert.deepEqual(entries(database, first, 1), entries(oracle, each, 1));
       }
     });
@@ -182,6 +182,25 @@ describe('SqliteRowDatabase', () => {
     await reopen('first');
     database.change(() => database.put(bytes(3), bytes(4)));
     assert.deepEqual(entries(database, everything), [['3', '4']]);
+  });
+
+  it('walks across batches in both directions, however many entries the caller expects', () => {
+    const oracle = new SimulatedRowDatabase();
+    const lengths = [0, 1, 127, 200, 201, 4096, 4097];
+    for (const store of [database, oracle])
+      store.change(() => {
+        for (let at = 0; at < 400; at++) {
+          const length = at % 20 === 0 ? (lengths[(at / 20) % lengths.length] as number) : 2;
+          // A key may be a prefix of the next, and neither keys nor values are valid UTF-8.
+          const id = bytes(1, at >> 1, ...(at % 2 === 0 ? [] : [0]));
+          store.put(id, new Uint8Array(length).fill(at));
+        }
+      });
+    for (const isDownward of [false, true]) {
+      const all = entries(oracle, { ...everything, isDownward });
+      for (const expected of [undefined, 1, 17, 400, Number.POSITIVE_INFINITY])
+        assert.deepEqual(entries(database, { ...everything, isDownward, expected }), all);
+    }
   });
 
   it('lets a visitor start another walk', () => {

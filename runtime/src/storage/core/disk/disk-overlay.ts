@@ -134,7 +134,7 @@ export class DiskOverlay implements SpaceOverlay {
     const key = joinKeys(where.prefix, own);
     if (key.length > this.context.keyBytesMax) return;
     if (index.definition.id === 0) this.#warmPrimary(key, own);
-    else this.#warmRange(stored, where, { from: key, to: behindAll(key) }, 1);
+    else this.#warmRange(where, { from: key, to: behindAll(key) }, 1);
   }
 
   warmTuple(bytes: Uint8Array, at: number): void {
@@ -150,7 +150,7 @@ export class DiskOverlay implements SpaceOverlay {
       const where = this.#indexOf(stored, definition);
       const key = joinKeys(where.prefix, own);
       if (definition.id === 0) this.#warmPrimary(key, own);
-      else this.#warmRange(stored, where, { from: key, to: behindAll(key) }, 1);
+      else this.#warmRange(where, { from: key, to: behindAll(key) }, 1);
     }
     space.check.locate(bytes, at);
   }
@@ -160,10 +160,28 @@ export class DiskOverlay implements SpaceOverlay {
     range: (where: StoredIndex) => OrderedRange,
     most: number,
   ): { readonly count: number; readonly isAll: boolean } {
+    const where = this.storedIndex(index);
+    if (where === undefined) return { count: 0, isAll: true };
+    return this.#warmRange(where, range(where), most);
+  }
+
+  storedIndex({ definition }: MemoryIndex): StoredIndex | undefined {
     const { stored } = this;
-    if (stored === undefined) return { count: 0, isAll: true };
-    const where = this.#indexOf(stored, index.definition);
-    return this.#warmRange(stored, where, range(where), most);
+    return stored && this.#indexOf(stored, definition);
+  }
+
+  walkUnchanged(
+    where: StoredIndex,
+    range: OrderedRange,
+    visit: (entryKey: Uint8Array, tuple: Uint8Array) => boolean,
+  ): void {
+    const isPrimary = where.definition.id === 0;
+    const changed = this.#changed;
+    this.context.stored.store.walk(range, (entryKey, value) => {
+      if (changed.size > 0 && changed.has(textOf(isPrimary ? entryKey.subarray(PREFIX) : value)))
+        return true;
+      return visit(entryKey, isPrimary ? value : this.#storedRow(value));
+    });
   }
 
   isOfStore(key: Uint8Array): boolean {
@@ -188,7 +206,6 @@ export class DiskOverlay implements SpaceOverlay {
   }
 
   #warmRange(
-    stored: StoredSpace,
     where: StoredIndex,
     range: OrderedRange,
     most: number,
@@ -196,11 +213,10 @@ export class DiskOverlay implements SpaceOverlay {
     const { store } = this.context.stored;
     const found: { readonly text: string; readonly tuple: Uint8Array }[] = [];
     const isPrimary = where.definition.id === 0;
-    const primary = stored.indexes.find(({ definition }) => definition.id === 0);
     let count = 0;
     let bytes = 0;
     let isAll = true;
-    store.walk(range, (entryKey, value) => {
+    store.walk({ ...range, expected: most + 1 }, (entryKey, value) => {
       const key = isPrimary ? entryKey.subarray(PREFIX) : value;
       const text = textOf(key);
       if (this.#changed.has(text)) return true;
@@ -210,14 +226,21 @@ export class DiskOverlay implements SpaceOverlay {
       }
       count += 1;
       if (this.#warm.has(text)) return true;
-      const tuple = isPrimary ? value : primary && store.get(joinKeys(primary.prefix, key));
-      if (tuple === undefined) throw new RowDamageError('an index refers to a missing row');
+      const tuple = isPrimary ? value : this.#storedRow(key);
       bytes += tuple.length;
       found.push({ text, tuple });
       return true;
     });
     for (const { text, tuple } of found) this.#warmRow(text, tuple);
     return { count, isAll };
+  }
+
+  /** Reads the row to which an entry of a secondary index refers. */
+  #storedRow(key: Uint8Array): Uint8Array {
+    const primary = this.storedIndex(this.space.primary());
+    const tuple = primary && this.context.stored.store.get(joinKeys(primary.prefix, key));
+    if (tuple === undefined) throw new RowDamageError('an index refers to a missing row');
+    return tuple;
   }
 
   #warmRow(text: string, tuple: Uint8Array): void {

@@ -5,8 +5,8 @@ export interface OrderedRange {
   /** The exclusive upper bound. */
   readonly to: Uint8Array;
   readonly isDownward?: boolean;
-  /** A promise that the visitor stops at the first entry, which lets a store do without a cursor. */
-  readonly isFirstOnly?: boolean;
+  /** After how many entries the visitor will probably have stopped. A store then reads no further ahead. */
+  readonly expected?: number | undefined;
 }
 
 /** A key starts with four bytes, the number of its index. */

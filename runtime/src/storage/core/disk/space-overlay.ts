@@ -75,6 +75,14 @@ export interface SpaceOverlay {
     range: (where: StoredIndex) => OrderedRange,
     most: number,
   ): { readonly count: number; readonly isAll: boolean };
+  /** Returns the on-disk part of an index, or undefined if all rows of the space are in memory. */
+  storedIndex(index: MemoryIndex): StoredIndex | undefined;
+  /** Visits the on-disk rows of a range that have not changed, without loading them, until `visit` returns false. */
+  walkUnchanged(
+    where: StoredIndex,
+    range: OrderedRange,
+    visit: (entryKey: Uint8Array, tuple: Uint8Array) => boolean,
+  ): void;
   /** Whether the row with this primary key must be read from disk, because it is neither changed nor cached. */
   isOfStore(key: Uint8Array): boolean;
   primaryKeyAt(handle: number): Uint8Array;

@@ -8,6 +8,7 @@ import { decodeRemembering } from '../../../net/core/msgpack/decode-remembering.
 import { MsgpackWriter } from '../../../net/core/msgpack/encode.ts';
 import { DEEPEST, isNestedBeyond } from '../../../net/core/msgpack/skip.ts';
 import type { Tuple } from '../../../net/core/values/values.ts';
+import { mergeDisk } from '../disk/disk-merge.ts';
 import { type WalkOptions, walkDisk } from '../disk/disk-walk.ts';
 import type {
   CreateOptions,
@@ -352,6 +353,14 @@ export class MemoryTransaction implements OpenTransaction {
       keyParts: index.keys.check(key, 0),
       afterAt: after === undefined ? -1 : key.length,
     };
+    if (space.overlay !== undefined) {
+      this.#engine.operations.select += 1;
+      mergeDisk({ space, index, range, limit, seen: this.seen }, (bytes, start, end) => {
+        visitor(bytes, start, end);
+        return true;
+      });
+      return;
+    }
     const { arena } = this.#engine.memory;
     this.#walkRange({ space, index, range, offset: 0, limit }, (handle, item) => {
       const start = arena.startOf(handle);

@@ -10,13 +10,14 @@ import { assert } from '../../../foundation/assert.ts';
 import type { MsgpackWriter } from '../../../net/core/msgpack/encode.ts';
 import { pooledCopy } from '../../../net/core/msgpack/pooled-copy.ts';
 import type { Value } from '../../../net/core/values/values.ts';
-import { walkDisk } from '../disk/disk-walk.ts';
+import { mergeDisk } from '../disk/disk-merge.ts';
 import type { IteratorType } from '../engine.ts';
 import { writeKey } from '../spaces/write-values.ts';
 import type { MemoryIndex } from './indexes/memory-index.ts';
 import type { MemoryRows } from './memory-rows.ts';
 import type { MemorySpace } from './memory-space.ts';
 import { iterators, type Range, Selection } from './selection.ts';
+import type { RawValue } from './tuples/raw-values.ts';
 
 export interface StableRange {
   readonly index: { readonly name: string };
@@ -123,17 +124,19 @@ export class StableScan {
   #walkDisk(range: Range, sink: RowSink): boolean {
     const { seen } = this.#owner;
     const limit = this.#rowsLeft;
-    const options = { space: this.#space, index: this.#index, range, offset: 0, limit, seen };
+    const options = { space: this.#space, index: this.#index, range, limit, seen };
     let goesOn = true;
-    walkDisk(new Selection(), options, (handle) => {
-      goesOn = this.#passRemoved(handle, range, sink) && this.#pass(handle, sink);
+    mergeDisk(options, (bytes, at, end, handle) => {
+      goesOn =
+        (this.#removed === undefined || this.#passRemoved({ bytes, at }, range, sink)) &&
+        this.#passTuple(bytes, at, end - at, this.#sinkOf(handle, sink));
       return goesOn;
     });
     return goesOn;
   }
 
   /** Passes the removed tuples that do not come after `upTo`, or all for 0. Returns false if the batch has ended. */
-  #passRemoved(upTo: number, range: Range, sink: RowSink): boolean {
+  #passRemoved(upTo: number | RawValue, range: Range, sink: RowSink): boolean {
     const removed = this.#removed;
     if (removed === undefined) return true;
     for (let next = removed.at(-1); next !== undefined; next = removed.at(-1)) {
@@ -150,16 +153,28 @@ export class StableScan {
   #pass(handle: number, sink: RowSink): boolean {
     const { arena } = this.#engine.memory;
     const bytes = arena.chunkOf(handle);
-    const start = arena.startOf(handle);
-    const size = arena.sizeOf(handle);
+    return this.#passTuple(
+      bytes,
+      arena.startOf(handle),
+      arena.sizeOf(handle),
+      this.#sinkOf(handle, sink),
+    );
+  }
+
+  /** A tuple that was stored since the first batch counts as looked at, but goes to no sink. */
+  #sinkOf(handle: number, sink: RowSink): RowSink | undefined {
+    return this.#stored?.has(handle) === true ? undefined : sink;
+  }
+
+  #passTuple(bytes: Uint8Array, start: number, size: number, sink: RowSink | undefined): boolean {
     this.#rowsLeft -= 1;
     this.#bytesLeft -= size;
-    if (this.#stored?.has(handle) !== true && !sink.take(bytes, start, size)) {
+    if (sink?.take(bytes, start, size) === false) {
       this.isOver = true;
       return false;
     }
     if (this.#rowsLeft > 0 && this.#bytesLeft > 0) return true;
-    // The tuple is copied, because a disk space may evict it before the next batch.
+    // The tuple is copied, because that of a disk space does not last until the next batch.
     this.#after = pooledCopy(bytes, start, start + size);
     return false;
   }
@@ -205,9 +220,14 @@ export class StableScan {
   }
 
   /** Whether the scan reaches `handle` later than `other`. */
-  #isAfter(handle: number, other: number): boolean {
+  #isAfter(handle: number, other: number | RawValue): boolean {
     const { order } = this.#index;
-    order.probeHandle(other);
+    const { check } = this.#space;
+    if (typeof other === 'number') order.probeHandle(other);
+    else {
+      check.locate(other.bytes, other.at);
+      order.probeTuple(other.bytes, check.positions);
+    }
     return order.compare(handle) * this.#sign() > 0;
   }
 
