@@ -610,7 +610,7 @@ export class MemoryTransaction implements OpenTransaction {
     selection.start(space, index, range, this.seen);
     for (let skipped = 0; skipped < offset; skipped++) if (selection.next() === 0) return;
     for (let given = 0; given < limit; given++) {
-      const handle = selection.next();
+      const handle = selection.nextOfMany(limit - given);
       if (handle === 0) return;
       visit(handle, selection.item);
     }

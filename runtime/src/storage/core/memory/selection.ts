@@ -50,6 +50,7 @@ export class Selection {
   /** Identifies the rows to skip because their bucket is arriving or was sent away. Undefined if there are none. */
   #hiding: ShardedRows | undefined;
   #seen = 0;
+  #prefetched = 0;
 
   /**
    * Positions the selection so that `next` returns the first tuple. `next` normally skips the rows of buckets that have
@@ -58,6 +59,7 @@ export class Selection {
   start(space: MemorySpace, index: MemoryIndex, range: Range, seen = 0): void {
     const { iterator, keyParts } = range;
     this.#seen = seen;
+    this.#prefetched = 0;
     this.#hiding = space.sharding?.hidesSome === true ? space.sharding : undefined;
     if (index.definition.type === 'hash') checkHashRange(space, index, range);
     this.#index = index;
@@ -74,10 +76,17 @@ export class Selection {
     if (this.#isDownward) this.#isAtEnd = !index.tree.backward(this.#place);
   }
 
-  /** Loads the next few tuples into the CPU cache together, so that their cache misses overlap. */
-  prefetch(most: number): void {
-    if (this.#isAtEnd || this.#paths !== undefined) return;
-    (this.#index as MemoryIndex).tree.prefetchFrom(this.#place, this.#isDownward ? -1 : 1, most);
+  /**
+   * Like `next`, for a caller that will read up to `most` tuples. It loads several into the CPU cache together, so that
+   * their cache misses overlap.
+   */
+  nextOfMany(most: number): number {
+    if (this.#prefetched <= 0 && most > 2 && !this.#isAtEnd && this.#paths === undefined) {
+      const { tree } = this.#index as MemoryIndex;
+      this.#prefetched = tree.prefetchFrom(this.#place, this.#isDownward ? -1 : 1, most);
+    }
+    this.#prefetched -= 1;
+    return this.next();
   }
 
   /** Returns the handle of the next visible tuple, or 0 at the end. */

@@ -99,11 +99,11 @@ export class StableScan {
     if (this.#isLookup(range)) return this.#lookUp(range, sink);
     const selection = new Selection();
     selection.start(this.#space, this.#index, range, this.#owner.seen);
-    if (this.#rowsLeft > 2) selection.prefetch(this.#rowsLeft);
-    for (let handle = selection.next(); handle !== 0; handle = selection.next()) {
+    for (;;) {
+      const handle = selection.nextOfMany(this.#rowsLeft);
+      if (handle === 0) return true;
       if (!this.#passRemoved(handle, range, sink) || !this.#pass(handle, sink)) return false;
     }
-    return true;
   }
 
   /** Whether the range is one full key, which the index's hash table finds faster than its tree. */
