@@ -72,10 +72,9 @@ export function runtimeFile(name: string): string {
 
 /**
  * Returns the Node flags of this process that child processes must get too. `--conditions` is needed so that they
- * resolve modules in the same way. V8 flags must match too, or Node does not share its compile cache with them.
+ * resolve modules in the same way. The size of the young generation is not passed on, because an idle instance would
+ * keep that memory.
  */
 export function conditions(): string[] {
-  return process.execArgv.filter((flag) =>
-    /^(--conditions=|-C=|--no-warnings|--min-semi-space-size=)/.test(flag),
-  );
+  return process.execArgv.filter((flag) => /^(--conditions=|-C=|--no-warnings)/.test(flag));
 }
