@@ -3,6 +3,7 @@ import { parseArgs } from 'node:util';
 import { type SizeOptions, stepNames } from './size/size-options.ts';
 
 export const suiteNames = [
+  'features',
   ...(['storage', 'growth', 'replication', 'join', 'pauses', 'start', 'failover'] as const),
   ...(['rebalance', 'sharding', 'shards', 'backup', 'encryption', 'admin'] as const),
   ...(['footprint', 'fleet', 'tls', 'functions', 'shop', 'memory', 'transfer'] as const),
@@ -50,6 +51,8 @@ export interface BenchOptions {
   readonly competitors: readonly Competitor[];
   /** Selects the measurements whose names contain one of these strings. An empty list selects all. */
   readonly only: readonly string[];
+  /** Makes the suite `features` print its rows instead of running them. */
+  readonly list: boolean;
   readonly output: 'table' | 'json';
   readonly json: string | undefined;
   readonly compare: string | undefined;
@@ -69,7 +72,8 @@ export type ParsedArguments =
 export const help = `npm run bench -- [SUITE] [OPTIONS]
 
 Suites
-  storage       one instance beside Tarantool and Redis: writes, reads, recovery (default)
+  features      CPU time of every feature through each interface, beside a peer or the plain case (default)
+  storage       one instance beside Tarantool and Redis: writes, reads, recovery
   footprint     startup CPU, memory and idle CPU of a storage leader, beside a bare Node process
   client-load   the time to import @tonearm/client, beside pg
   fleet         time, memory and CPU of the operator with many replica sets, on a real API server (needs micromamba)
@@ -125,6 +129,7 @@ Options
   --steps=A,B      size: the steps, in their order (${stepNames.join(',')})
   --targets=A,B    who is measured (tonearm,tarantool,redis,postgresql; who is not installed is left out)
   --only=TEXT,…    storage, pauses, failover, admin, fleet, sharding, ycsb, keys, recovery, functions, shop, payments: only what has one of the texts in its name
+  --list           features: print the rows and their baselines, and run nothing
   --output=FORMAT  table or json (table)
   --json=FILE      write the results there as well
   --compare=FILE   show how the ratios have changed since an earlier --json
@@ -157,6 +162,7 @@ const definitions = {
   json: text,
   compare: text,
   folder: text,
+  list: flag,
   install: flag,
   cold: flag,
   sources: flag,
@@ -164,6 +170,7 @@ const definitions = {
 } as const;
 
 const ROWS: Readonly<Partial<Record<SuiteName, number>>> = {
+  features: 200_000,
   replication: 100_000,
   rebalance: 200_000,
   'large-key': 300_000,
@@ -186,6 +193,7 @@ const ROWS: Readonly<Partial<Record<SuiteName, number>>> = {
 };
 const ROWS_USUAL = 1_000_000;
 const ROUNDS: Readonly<Partial<Record<SuiteName, number>>> = {
+  features: 3,
   start: 3,
   rebalance: 3,
   'large-key': 3,
@@ -200,6 +208,7 @@ const ROUNDS: Readonly<Partial<Record<SuiteName, number>>> = {
 };
 const ROUNDS_USUAL = 5;
 const SECONDS: Readonly<Partial<Record<SuiteName, number>>> = {
+  features: 0.15,
   sustained: 180,
   shop: 5,
   payments: 5,
@@ -252,6 +261,7 @@ function build(
     json: given('json'),
     compare: given('compare'),
     folder: given('folder'),
+    list: values['list'] === true,
     install: values['install'] === true,
     cold: values['cold'] === true,
     // The suite `start` never uses the bundle, because `npm start` runs from source.
@@ -275,7 +285,7 @@ function sizeOptions(given: (name: keyof typeof definitions) => string | undefin
 }
 
 function suiteOf(positionals: readonly string[]): BenchOptions['suite'] {
-  const suite = word('the suite', positionals[0] ?? 'storage', suiteNames);
+  const suite = word('the suite', positionals[0] ?? 'features', suiteNames);
   if (positionals.length > 1)
     throw new Refusal(`one suite at a time, not ${positionals.join(' ')}`);
   return suite;

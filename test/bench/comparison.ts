@@ -16,6 +16,10 @@ export interface Goal {
   readonly of: 'ratio' | 'ours';
 }
 
+export function atMost(value: number, of: Goal['of'] = 'ratio'): Goal {
+  return { bound: 'at-most', value, of };
+}
+
 export interface Comparison {
   /** Identifies the comparison. It is the same in every run, so that the results of two runs can be matched. */
   readonly id: string;

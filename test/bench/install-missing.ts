@@ -2,8 +2,8 @@
  * Installs the programs that a suite needs from Debian packages. It keeps the packages from starting their system
  * services, because each suite starts the servers itself.
  */
-import { execFileSync } from 'node:child_process';
 import { existsSync, rmSync, writeFileSync } from 'node:fs';
+import { installWithApt } from '../support/debian-packages.ts';
 import { isOnPath } from '../support/is-on-path.ts';
 import { findPostgres } from '../support/servers/postgres.ts';
 import type { SuiteName } from './arguments.ts';
@@ -14,6 +14,7 @@ const POLICY = '/usr/sbin/policy-rc.d';
 const PACKAGES: Readonly<Partial<Record<SuiteName, readonly string[]>>> = {
   'client-load': [],
   endurance: [],
+  features: ['tarantool', 'wrk', 'postgresql', 'redis-server'],
   'payment-faults': [],
   payments: ['postgresql'],
   sharding: ['wrk'],
@@ -26,17 +27,18 @@ function isInstalled(name: string): boolean {
   return name === 'postgresql' ? findPostgres() !== undefined : isOnPath(name);
 }
 
+export function missingFor(suite: SuiteName): readonly string[] {
+  return (PACKAGES[suite] ?? ['redis-server']).filter((name) => !isInstalled(name));
+}
+
+/** Does nothing without root or apt. */
 export function installMissing(suite: SuiteName): void {
-  const needed = PACKAGES[suite] ?? ['redis-server'];
-  const missing = needed.filter((name) => !isInstalled(name));
-  if (missing.length === 0) return;
+  const missing = missingFor(suite);
+  if (missing.length === 0 || process.getuid?.() !== 0) return;
   const isOurs = !existsSync(POLICY);
   if (isOurs) writeFileSync(POLICY, '#!/bin/sh\nexit 101\n', { mode: 0o755 });
   try {
-    execFileSync('apt-get', ['install', '-y', '--no-install-recommends', ...missing], {
-      stdio: ['ignore', 'ignore', 'inherit'],
-      env: { ...process.env, DEBIAN_FRONTEND: 'noninteractive' },
-    });
+    installWithApt('--no-install-recommends', ...missing);
   } finally {
     if (isOurs) rmSync(POLICY);
   }

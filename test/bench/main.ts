@@ -27,6 +27,9 @@ import { runTransfer } from './cluster/transfer.ts';
 import { compareRuns, type EarlierRatio, type SuiteResult } from './comparison.ts';
 import { renderEndurance, runEndurance } from './endurance/endurance.ts';
 import { type FailoverReport, runFailover } from './failover/failover.ts';
+import { runFeatures } from './features/features.ts';
+import { renderFigures, renderList, selectRows } from './features/figures.ts';
+import { table } from './features/table.ts';
 import { runFleet } from './fleet/fleet.ts';
 import { installMissing } from './install-missing.ts';
 import { renderLargeKey, runLargeKey } from './rebalance/large-key.ts';
@@ -141,7 +144,7 @@ function endOnSignals(session: Session): void {
   }
 }
 
-function print(report: Described, table: string): void {
+function print(report: Described, text: string): void {
   const { options, notes } = report;
   const json = `${JSON.stringify(report, null, 2)}\n`;
   if (options.json !== undefined) writeFileSync(options.json, json);
@@ -149,7 +152,7 @@ function print(report: Described, table: string): void {
     process.stdout.write(json);
     return;
   }
-  process.stdout.write(`\n${table}`);
+  process.stdout.write(`\n${text}`);
   for (const note of notes) process.stdout.write(`${note}\n`);
 }
 
@@ -157,8 +160,8 @@ function printChanges(report: Report, earlier: readonly EarlierRatio[]): void {
   const { options, comparisons } = report;
   if (options.output === 'json') return;
   const changes = compareRuns(earlier, comparisons);
-  const table = renderChanges(changes);
-  process.stdout.write(`\n${changes.length === 0 ? 'No ratio is in both runs.\n' : table}`);
+  const text = renderChanges(changes);
+  process.stdout.write(`\n${changes.length === 0 ? 'No ratio is in both runs.\n' : text}`);
 }
 
 /** Reads the results that `--compare` names. This runs first, so that an invalid file does not waste a whole run. */
@@ -210,6 +213,13 @@ async function runUnderLoad(options: BenchOptions): Promise<void> {
 
 async function run(options: BenchOptions): Promise<void> {
   const earlier = options.compare === undefined ? undefined : readEarlier(options.compare);
+  if (options.suite === 'features') {
+    const report = await withSession(options, 'features', runFeatures);
+    print(report, renderFigures(report.comparisons));
+    if (earlier !== undefined) printChanges(report, earlier);
+    if (report.failures.length > 0) process.exitCode = 1;
+    return;
+  }
   if (options.suite === 'start') {
     await runStart(options);
     return;
@@ -270,6 +280,10 @@ switch (parsed.kind) {
     process.exitCode = 2;
     break;
   case 'run':
+    if (parsed.options.list) {
+      process.stdout.write(renderList(selectRows(table, parsed.options.only)));
+      break;
+    }
     if (parsed.options.install) installMissing(parsed.options.suite);
     if (!parsed.options.sources)
       usePackedRuntime(['examples/employees', 'examples/shop', 'test/bench']);

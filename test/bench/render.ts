@@ -33,14 +33,21 @@ export function renderComparisons(comparisons: readonly Comparison[]): string {
   const rows = comparisons.map((comparison) => [
     comparison.title,
     comparison.against,
+    ...renderComparison(comparison),
+  ]);
+  return renderTable([header, ...rows], 2);
+}
+
+/** Returns the cells from our figure to the verdict. */
+export function renderComparison(comparison: Comparison): readonly string[] {
+  return [
     renderFigure(comparison.ours, comparison.unit),
     renderFigure(comparison.theirs, comparison.unit),
     renderRatio(comparison.ratio),
     renderRange(comparison.roundRatios),
     renderGoal(comparison.goal, comparison.unit),
     renderVerdict(comparison),
-  ]);
-  return renderTable([header, ...rows], 2);
+  ];
 }
 
 export function renderChanges(changes: readonly RatioChange[]): string {

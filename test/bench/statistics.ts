@@ -9,6 +9,15 @@ export function median(numbers: readonly number[]): number {
   return sorted.length % 2 === 1 ? low : (low + high) / 2;
 }
 
+/** A gain of less than 5% is within the noise between rounds. */
+const NO_GAIN = 0.95;
+
+/** Returns whether the last `rounds` costs are no lower than those before them, which means that a warm-up is over. */
+export function hasSettled(costs: readonly number[], rounds: number): boolean {
+  if (costs.length < 2 * rounds) return false;
+  return median(costs.slice(-rounds)) >= NO_GAIN * median(costs.slice(-2 * rounds, -rounds));
+}
+
 /**
  * Returns the order in which a round measures the items. Each round starts with a different item, to reduce the effect
  * of the order on the results.

@@ -28,6 +28,8 @@ export async function installServersAndConnectors(files: readonly string[]): Pro
   }
   if (files.some((file) => /shop-mirror|jobs-and-streams/.test(file)))
     (await import('../support/servers/postgres.ts')).hasPostgres();
+  if (files.some((file) => file.includes('benchmark-rows')))
+    (await import('../bench/install-missing.ts')).installMissing('features');
   if (files.some((file) => /web-ui|(board|shop)-page|client-package/.test(file))) {
     const { prepareBrowser } = await import('../support/clients/browser.ts');
     prepareBrowser();

@@ -15,13 +15,17 @@ let isPacked = false;
 
 /**
  * Makes all instances that this process starts from now on run as in a pod: from the bundled runtime, with the
- * applications in `folders` compiled, and without a compile cache. The build takes about two seconds, and rewrites only
- * the files that have changed.
+ * applications in `folders` compiled, and without a compile cache. Commands run from the CLI's bundle. The build takes a
+ * few seconds, and rewrites only the files that have changed.
  */
 export function usePackedRuntime(folders: readonly string[]): void {
-  for (const args of [['scripts/bundle.mjs'], ['runtime/dist/launcher/compile.js', ...folders]])
+  for (const args of [
+    ['scripts/bundle-checkout.mjs'],
+    ['runtime/dist/launcher/compile.js', ...folders],
+  ])
     execFileSync(process.execPath, args, { cwd: root, stdio: ['ignore', 'ignore', 'inherit'] });
   isPacked = true;
+  process.env['TONEARM_TEST_BUNDLE'] = 'true';
 }
 
 export function instanceCommand(application: string): InstanceCommand {

@@ -6,10 +6,9 @@
  * returns tuples. Work that a server does between two of its rounds, such as deleting expired receipts, is not counted.
  */
 import { freePorts } from '../../../runtime/src/testing/free-ports.ts';
-import { buildComparison, type Comparison, type SuiteResult } from '../comparison.ts';
+import { atMost, buildComparison, type Comparison, type SuiteResult } from '../comparison.ts';
 import type { Session } from '../session.ts';
 import { orderOfRound } from '../statistics.ts';
-import { atMost } from '../storage/storage-plan.ts';
 import { measureScans } from '../storage/ycsb.ts';
 import { Tarantool } from '../targets/tarantool.ts';
 import type { Target } from '../targets/target.ts';

@@ -5,9 +5,14 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { RESOURCES } from '../../../operator/src/api/resources.ts';
 import type { Cluster } from '../../../operator/src/api/v1alpha1/cluster.ts';
 import type { Intent } from '../../../operator/src/ports/kube.ts';
-import { buildComparison, type Comparison, type SuiteResult, type Unit } from '../comparison.ts';
+import {
+  atMost,
+  buildComparison,
+  type Comparison,
+  type SuiteResult,
+  type Unit,
+} from '../comparison.ts';
 import type { Session } from '../session.ts';
-import { atMost } from '../storage/storage-plan.ts';
 import { cpuSecondsOf, ServerProcess } from '../targets/server-process.ts';
 import { type ApiServer, startApiServer } from './api-server.ts';
 import { SimulatedPods } from './simulated-pods.ts';

@@ -1,10 +1,9 @@
 /** Measures how long a new process takes to import `@tonearm/client`, beside `pg`. */
 import { execFileSync } from 'node:child_process';
 import path from 'node:path';
-import { buildComparison, type SuiteResult } from '../comparison.ts';
+import { atMost, buildComparison, type SuiteResult } from '../comparison.ts';
 import type { Session } from '../session.ts';
 import { median } from '../statistics.ts';
-import { atMost } from '../storage/storage-plan.ts';
 
 const root = path.resolve(import.meta.dirname, '../../..');
 const PROCESSES_PER_ROUND = 7;

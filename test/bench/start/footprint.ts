@@ -11,9 +11,8 @@ import type { LocalInstance } from '../../support/clusters/local-instance.ts';
 import { findEtcd, startEtcd } from '../../support/servers/etcd.ts';
 import { startStateboard } from '../../support/servers/stateboard.ts';
 import { despite, UNREACHABLE, waitUntil } from '../../support/wait-until.ts';
-import { buildComparison, type SuiteResult } from '../comparison.ts';
+import { atMost, buildComparison, type SuiteResult } from '../comparison.ts';
 import type { Session } from '../session.ts';
-import { atMost } from '../storage/storage-plan.ts';
 import { cpuSecondsOf, residentBytesOf } from '../targets/server-process.ts';
 
 /** The wait before measuring. It gives V8 time to JIT-compile the code that the leader runs periodically. */

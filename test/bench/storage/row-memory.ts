@@ -4,10 +4,9 @@
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import { buildTarget, titles } from '../build-target.ts';
-import { buildComparison, type SuiteResult } from '../comparison.ts';
+import { atMost, buildComparison, type SuiteResult } from '../comparison.ts';
 import type { Session } from '../session.ts';
 import { orderOfRound } from '../statistics.ts';
-import { atMost } from './storage-plan.ts';
 
 const SIDES = ['ours', 'tarantool-tree'] as const;
 type Side = (typeof SIDES)[number];

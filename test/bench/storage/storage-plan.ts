@@ -4,7 +4,7 @@
  * Gets come first and inserts last, so that all gets see the same rows.
  */
 import type { TargetId } from '../build-target.ts';
-import type { Goal, Unit } from '../comparison.ts';
+import { atMost, type Goal, type Unit } from '../comparison.ts';
 import type { Sample, Shape } from '../subject.ts';
 
 export interface Measurement {
@@ -94,10 +94,6 @@ function throughput(measurement: string, against: TargetId, ratio?: number): Wan
   const goal: Goal | null =
     ratio === undefined ? null : { bound: 'at-least', value: ratio, of: 'ratio' };
   return { measurement, against, figure: 'opsPerSecond', unit: 'per-second', goal };
-}
-
-export function atMost(value: number, of: Goal['of'] = 'ratio'): Goal {
-  return { bound: 'at-most', value, of };
 }
 
 function same(

@@ -1,6 +1,7 @@
 /** Measures how long a killed server takes to serve its rows again. */
 import { buildTarget, titles } from '../build-target.ts';
 import {
+  atMost,
   buildComparison,
   type Comparison,
   type ComparisonInput,
@@ -10,7 +11,6 @@ import {
 import { describe, type Session } from '../session.ts';
 import { orderOfRound } from '../statistics.ts';
 import type { Subject } from '../subject.ts';
-import { atMost } from './storage-plan.ts';
 
 const SIDES = ['ours', 'tarantool-tree'] as const;
 type Side = (typeof SIDES)[number];

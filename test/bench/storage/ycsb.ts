@@ -6,7 +6,7 @@
  */
 import { freePorts } from '../../../runtime/src/testing/free-ports.ts';
 import { titles } from '../build-target.ts';
-import { buildComparison, type Comparison, type SuiteResult } from '../comparison.ts';
+import { atMost, buildComparison, type Comparison, type SuiteResult } from '../comparison.ts';
 import { renderFigure } from '../render.ts';
 import type { Session } from '../session.ts';
 import { orderOfRound } from '../statistics.ts';
@@ -14,7 +14,6 @@ import type { Sample, Shape, Subject } from '../subject.ts';
 import { Tarantool } from '../targets/tarantool.ts';
 import type { Target } from '../targets/target.ts';
 import { Tonearm } from '../targets/tonearm.ts';
-import { atMost } from './storage-plan.ts';
 
 type Side = 'ours' | 'theirs';
 type Samples = Readonly<Record<Side, Sample[]>>;

@@ -1,6 +1,6 @@
 /** Starts and stops one process of a measured server, and reads its resource use from procfs (Linux only). */
 import { type ChildProcess, spawn } from 'node:child_process';
-import { closeSync, mkdirSync, openSync, readFileSync } from 'node:fs';
+import { closeSync, mkdirSync, openSync, readdirSync, readFileSync } from 'node:fs';
 import { killAtExit } from '../../support/processes.ts';
 
 export interface Command {
@@ -79,6 +79,39 @@ export function cpuSecondsOf(pid: number): number {
   // text after the last `)` is split, and `fields[0]` is the third field.
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
   return fields.slice(11, 15).reduce((sum, field) => sum + Number(field), 0) / TICKS_PER_SECOND;
+}
+
+export function cpuOfFamily(parent: number): number {
+  let seconds = cpuSecondsOf(parent);
+  for (const child of childrenOf(parent)) {
+    try {
+      seconds += cpuSecondsOf(child);
+    } catch {
+      // The child, such as an autovacuum worker, has just exited.
+    }
+  }
+  return seconds;
+}
+
+/** Returns the CPU time of a process's living threads. The scheduler counts it in nanoseconds. */
+export function threadSecondsOf(pid: number): number {
+  const nanoseconds = readdirSync(`/proc/${pid}/task`).map((thread) => {
+    try {
+      return Number.parseInt(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, 'utf8'), 10);
+    } catch {
+      return 0; // The thread has just ended.
+    }
+  });
+  return nanoseconds.reduce((sum, each) => sum + each, 0) / 1e9;
+}
+
+/** Returns the bytes that a process has written to its sockets and files. */
+export function writtenBytesOf(pid: number): number {
+  return Number(/^wchar: (\d+)/m.exec(readFileSync(`/proc/${pid}/io`, 'utf8'))?.[1]);
+}
+
+export function familyOf(pid: number): readonly number[] {
+  return [pid, ...childrenOf(pid)];
 }
 
 export function residentBytesOf(pid: number): number {

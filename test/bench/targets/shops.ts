@@ -15,7 +15,7 @@ import { type Postgres, startPostgres } from '../../support/servers/postgres.ts'
 import { despite, UNREACHABLE, waitUntil } from '../../support/wait-until.ts';
 import type { Session } from '../session.ts';
 import { Redis } from './redis.ts';
-import { childrenOf, cpuSecondsOf, ServerProcess } from './server-process.ts';
+import { cpuOfFamily, ServerProcess } from './server-process.ts';
 import { connectPostgres } from './shop-postgres.ts';
 import { RedisStore } from './shop-redis.ts';
 import {
@@ -274,16 +274,4 @@ export async function mapCustomers<T>(
 export async function hasSynchronousFollower(leader: Postgres): Promise<boolean> {
   const rows = await leader.rows(`select pid from pg_stat_replication where sync_state = 'sync'`);
   return rows.length === 1;
-}
-
-export function cpuOfFamily(parent: number): number {
-  let seconds = cpuSecondsOf(parent);
-  for (const child of childrenOf(parent)) {
-    try {
-      seconds += cpuSecondsOf(child);
-    } catch {
-      // The child, such as an autovacuum worker, has just exited.
-    }
-  }
-  return seconds;
 }

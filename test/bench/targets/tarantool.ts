@@ -78,6 +78,10 @@ export class Tarantool implements Target {
     await waitUntil(`${this.name} has a snapshot`, () => this.#snapshots().length > before, 60_000);
   }
 
+  get pid(): number {
+    return this.#running.pid;
+  }
+
   cpuSeconds(): number {
     return cpuSecondsOf(this.#running.pid);
   }

@@ -1,7 +1,7 @@
 /** Runs the real `tonearm` command without a terminal, pointed at one instance. */
 import { execFile } from 'node:child_process';
 import { COOKIE, type LocalInstance } from '../clusters/local-instance.ts';
-import { bareEnvironment, TONEARM } from '../programs.ts';
+import { bareEnvironment, tonearmCommand } from '../programs.ts';
 
 export interface CommandAnswer {
   readonly exitCode: number;
@@ -15,7 +15,7 @@ export function runTonearm(
   cookie = COOKIE,
 ): Promise<CommandAnswer> {
   const url = `http://127.0.0.1:${through.httpPort}/`;
-  const [program, ...command] = [...TONEARM, ...args, '--url', url];
+  const [program, ...command] = [...tonearmCommand(), ...args, '--url', url];
   const env = { ...bareEnvironment(), TONEARM_CLUSTER_COOKIE: cookie };
   return new Promise((resolve) => {
     const child = execFile(program, command, { env }, (error, output, problems) => {

@@ -1,0 +1,65 @@
+/**
+ * Measures the CPU time of every feature through each interface, and compares it with a baseline from the same run.
+ * A row that fails has no figure, and the other rows still run.
+ */
+import type { SuiteResult } from '../comparison.ts';
+import { describe, type Session } from '../session.ts';
+import { type Figure, figureOf, selectRows } from './figures.ts';
+import type { Measure, Row, Sample } from './row.ts';
+import { Systems } from './systems.ts';
+import { table, warmUpRows } from './table.ts';
+
+export interface FeaturesResult extends SuiteResult {
+  readonly comparisons: readonly Figure[];
+  readonly failures: readonly string[];
+}
+
+const FULL_SIZE = { warmUpRounds: 9, restSeconds: 10, customers: 2000 };
+const WARM_UP_SECONDS = 0.15;
+
+export async function runFeatures(session: Session, size = FULL_SIZE): Promise<FeaturesResult> {
+  const { only, rounds, rows, seconds } = session.options;
+  const systems = new Systems(session, { rounds, rows, seconds, ...size });
+  const selected = selectRows(table, only);
+  if (size.warmUpRounds > 0) await warmUp(systems);
+  const samples = new Map<string, readonly Sample[]>();
+  const comparisons: Figure[] = [];
+  const failures: string[] = [];
+  for (const row of selected) {
+    session.say(row.name);
+    try {
+      const ours = await run(row.measure, systems);
+      samples.set(row.name, ours);
+      comparisons.push(figureOf(row, ours, await baselineOf(row, systems, samples)));
+    } catch (error) {
+      const failure = `${row.name} has failed: ${describe(error)}`;
+      failures.push(failure);
+      session.note(failure);
+    }
+  }
+  return { comparisons, failures, samples: Object.fromEntries(samples) };
+}
+
+async function warmUp(systems: Systems): Promise<void> {
+  const { plan, session } = systems;
+  session.say('warming up');
+  systems.plan = { ...plan, rounds: 1, warmUpRounds: 0, seconds: WARM_UP_SECONDS };
+  // A row that fails here is reported when its own turn comes.
+  for (const { measure } of warmUpRows) await run(measure, systems).catch(() => undefined);
+  systems.plan = plan;
+}
+
+async function baselineOf(
+  { baseline }: Row,
+  systems: Systems,
+  samples: ReadonlyMap<string, readonly Sample[]>,
+): Promise<readonly Sample[]> {
+  if (typeof baseline === 'string') return samples.get(baseline) ?? [];
+  const { needs, measure } = baseline;
+  return needs === undefined || systems.session.takesPart(needs) ? run(measure, systems) : [];
+}
+
+async function run(measure: Measure, systems: Systems): Promise<readonly Sample[]> {
+  await using resources = new AsyncDisposableStack();
+  return await measure(systems, resources);
+}
