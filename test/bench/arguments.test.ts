@@ -15,6 +15,7 @@ const defaults: BenchOptions = {
   size: { mib: 600, rowBytes: 1024, memory: '8Gi', engine: 'memory', steps: stepNames },
   competitors: ['tonearm', 'tarantool', 'redis', 'postgresql'],
   only: [],
+  list: false,
   syncMs: undefined,
   output: 'table',
   json: undefined,
@@ -32,8 +33,14 @@ function refusal(...argv: readonly string[]): string | undefined {
 }
 
 describe('the arguments of the benchmark', () => {
-  it('default to the storage suite with a million rows', () => {
-    assert.deepEqual(parseArguments([]), { kind: 'run', options: defaults });
+  it('default to the suite of all features, which alone has a list', () => {
+    const options = { ...defaults, suite: 'features', rounds: 3, seconds: 0.15, rows: 200_000 };
+    assert.deepEqual(parseArguments([]), { kind: 'run', options });
+    assert.deepEqual(parseArguments(['--list']), {
+      kind: 'run',
+      options: { ...options, list: true },
+    });
+    assert.equal(refusal('shop', '--list'), '--list is for the suite features, not shop');
   });
 
   it('select a suite, which has its own defaults', () => {
@@ -77,6 +84,7 @@ describe('the arguments of the benchmark', () => {
         keep: 'logs',
         competitors: ['tarantool'],
         only: ['get', 'mix'],
+        list: false,
         output: 'json',
         json: 'a.json',
         compare: 'b.json',
@@ -100,9 +108,9 @@ describe('the arguments of the benchmark', () => {
       refusal('--targets=tarantool,mysql'),
       '--targets is one of tonearm, tarantool, redis, postgresql, not "mysql"',
     );
-    assert.equal(
-      refusal('speed'),
-      'the suite is one of storage, growth, replication, join, pauses, start, failover, rebalance, sharding, shards, backup, encryption, admin, footprint, fleet, tls, functions, shop, memory, transfer, capture, sustained, endurance, report, live, large-key, overload, develop, scale, size, ycsb, keys, disk, recovery, jobs, payments, payment-faults, client-load, not "speed"',
+    assert.match(
+      refusal('speed') ?? '',
+      /^the suite is one of features, storage, .*, not "speed"$/,
     );
     assert.equal(refusal('storage', 'growth'), 'one suite at a time, not storage growth');
     assert.match(refusal('--turbo') ?? '', /Unknown option '--turbo'/);

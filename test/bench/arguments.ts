@@ -3,28 +3,11 @@ import { parseArgs } from 'node:util';
 import { type SizeOptions, stepNames } from './size/size-options.ts';
 
 export const suiteNames = [
-  'features',
-  ...(['storage', 'growth', 'replication', 'join', 'pauses', 'start', 'failover'] as const),
-  ...(['rebalance', 'sharding', 'shards', 'backup', 'encryption', 'admin'] as const),
-  ...(['footprint', 'fleet', 'tls', 'functions', 'shop', 'memory', 'transfer'] as const),
-  'capture',
-  'sustained',
-  'endurance',
-  'report',
-  'live',
-  'large-key',
-  'overload',
-  'develop',
-  'scale',
-  'size',
-  'ycsb',
-  'keys',
-  'disk',
-  'recovery',
-  'jobs',
-  'payments',
-  'payment-faults',
-  'client-load',
+  ...(['features', 'storage', 'growth', 'replication', 'join', 'pauses', 'start'] as const),
+  ...(['failover', 'rebalance', 'shards', 'backup', 'encryption', 'admin', 'footprint'] as const),
+  ...(['fleet', 'tls', 'shop', 'memory', 'sustained', 'endurance', 'report', 'live'] as const),
+  ...(['large-key', 'overload', 'develop', 'scale', 'size', 'ycsb', 'keys', 'disk'] as const),
+  ...(['recovery', 'jobs', 'payments', 'payment-faults', 'client-load'] as const),
 ] as const;
 export type SuiteName = (typeof suiteNames)[number];
 
@@ -91,9 +74,7 @@ Suites
   rebalance     how long a second replica set takes until it has its share of 1500 buckets, under load
   large-key     the longest write pause of one key while its rows move to another replica set
   overload      what a storage completes at 3 and 10 times its capacity, and how soon it is normal afterwards
-  sharding      rows through a router, by crud.* and over HTTP, beside Tarantool without one
   tls           crud.* with TLS between the instances, beside plaintext
-  functions     CPU time of a mutation, queries, scans and YCSB E, beside the same logic in Lua on Tarantool
   shop          the shop's checkouts and reads over HTTP, from the Node client and one at a time, beside PostgreSQL and Redis
   payments      a payment with tx.call on one replica set and on two, beside an awaited mutation job and PostgreSQL
   payment-faults  minutes of payments among a few customers, through two leader kills and a scale-out: whether the books balance
@@ -102,23 +83,21 @@ Suites
   report        the shop's report over many orders: its time, how long other calls wait, and its exactness in a rebalance
   live          the delay from a write to its watcher, and the memory and CPU that idle watches cost a router
   memory        memory per row apart from the fixed cost, beside Tarantool
-  capture       inserts with a change stream on their space or on another, beside inserts without a stream
   shards        memory and latency of a router in front of 1 to 40 replica sets
   admin         the cost of metrics and auditing; a topology query and a config commit on 20 instances; writes beside a large batch
   backup        time and memory of a backup, inserts meanwhile, and a restore beside a recovery
   encryption    CPU time of a backup with and without encryption, for the first of --sizes
   jobs          jobs per second and the start latency of a due job, beside BullMQ on Redis
-  transfer      rows per CPU second of tonearm import and export, beside csv-parse
   start         how long \`npm start\` takes until the first write
   develop       in a new project: tonearm --help, the start of a test cluster, and save to new response
 
 Options
-  --rounds=N       measure everything N times and show medians (5; start, rebalance, large-key, backup, transfer, ycsb, keys, disk, shop, payments, memory: 3)
-  --seconds=N      of each measurement, after a warm-up (1; sustained: 180; payment-faults: 300; shop, payments: 5)
+  --rounds=N       measure everything N times and show medians (5; features, start, rebalance, large-key, backup, ycsb, keys, disk, shop, payments, memory: 3)
+  --seconds=N      of each measurement, after a warm-up (1; features: 0.15; sustained: 180; payment-faults: 300; shop, payments: 5)
   --sync-ms=N      shop, payments, sustained: every server syncs each commit, on a disk whose syncs take N ms longer; with off, none does (shop: 2; others: off)
   --minutes=N      endurance: the length of the run (180)
   --speed=N        endurance: make N times as many calls and operations a minute (1)
-  --rows=N         in the space before it is measured (1000000; replication, sharding, tls: 100000; rebalance, ycsb, keys: 200000; large-key: 300000; disk: 330000; transfer: 500000; report: 1500000; scale, live: 10000; jobs, functions: 20000; shop, sustained: 2000 customers; payments: 10000; endurance: 500; payment-faults: 100)
+  --rows=N         in the space before it is measured (1000000; features: 200000 to import, export and expire; replication, tls: 100000; rebalance, ycsb, keys: 200000; large-key: 300000; disk: 330000; report: 1500000; scale, live: 10000; jobs: 20000; shop, sustained: 2000 customers; payments: 10000; endurance: 500; payment-faults: 100)
   --sizes=N,N      growth, backup: numbers of rows (100000,1000000,10000000); fleet: of replica sets (50,500); shards: (1,5,10,20,40); failover: of idle instances (5,20,50)
   --instances=N    scale: the size of the cluster before it grows by a tenth; at least 6 (100)
   --keep=DIR       scale: keep all logs there, and CPU profiles of a router and a storage leader; size: keep the cluster there, and go on after the steps that it has finished
@@ -128,13 +107,13 @@ Options
   --engine=ENGINE  size: memory or disk (memory)
   --steps=A,B      size: the steps, in their order (${stepNames.join(',')})
   --targets=A,B    who is measured (tonearm,tarantool,redis,postgresql; who is not installed is left out)
-  --only=TEXT,…    storage, pauses, failover, admin, fleet, sharding, ycsb, keys, recovery, functions, shop, payments: only what has one of the texts in its name
+  --only=TEXT,…    features, storage, pauses, failover, admin, fleet, ycsb, keys, recovery, shop, payments: only what has one of the texts in its name
   --list           features: print the rows and their baselines, and run nothing
   --output=FORMAT  table or json (table)
   --json=FILE      write the results there as well
   --compare=FILE   show how the ratios have changed since an earlier --json
   --folder=DIR     where servers keep their data (a temporary folder)
-  --install        install Debian's redis-server, wrk and postgresql for the suites that use them, if missing (needs root)
+  --install        install Debian's tarantool, redis-server, wrk and postgresql for the suites that use them, if missing (needs root)
   --sources        run instances from the sources with a compile cache, not from the bundle as a pod does
   --cold           start: with an empty cache of compiled code each time
 `;
@@ -177,9 +156,7 @@ const ROWS: Readonly<Partial<Record<SuiteName, number>>> = {
   ycsb: 200_000,
   keys: 200_000,
   disk: 330_000,
-  sharding: 100_000,
   tls: 100_000,
-  functions: 20_000,
   shop: 2000,
   payments: 10_000,
   'payment-faults': 100,
@@ -187,7 +164,6 @@ const ROWS: Readonly<Partial<Record<SuiteName, number>>> = {
   endurance: 500,
   report: 1_500_000,
   live: 10_000,
-  transfer: 500_000,
   scale: 10_000,
   jobs: 20_000,
 };
@@ -201,7 +177,6 @@ const ROUNDS: Readonly<Partial<Record<SuiteName, number>>> = {
   keys: 3,
   disk: 3,
   backup: 3,
-  transfer: 3,
   shop: 3,
   payments: 3,
   memory: 3,
@@ -261,7 +236,7 @@ function build(
     json: given('json'),
     compare: given('compare'),
     folder: given('folder'),
-    list: values['list'] === true,
+    list: asksForList(suite, values['list'] === true),
     install: values['install'] === true,
     cold: values['cold'] === true,
     // The suite `start` never uses the bundle, because `npm start` runs from source.
@@ -289,6 +264,12 @@ function suiteOf(positionals: readonly string[]): BenchOptions['suite'] {
   if (positionals.length > 1)
     throw new Refusal(`one suite at a time, not ${positionals.join(' ')}`);
   return suite;
+}
+
+function asksForList(suite: SuiteName, isGiven: boolean): boolean {
+  if (isGiven && suite !== 'features')
+    throw new Refusal(`--list is for the suite features, not ${suite}`);
+  return isGiven;
 }
 
 /** Parses `--instances`. The minimum is 6: two routers, and two storage replica sets of two instances each. */

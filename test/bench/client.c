@@ -5,14 +5,13 @@
  * Each response is checked: it must succeed, match a request in flight, and contain the row that was requested or
  * written. A server that responds quickly but wrongly therefore shows errors.
  *
- *   client NAME=VALUE …     port, operation, connections, depth, seconds (or count), keys, next, kind, call, space, user, password
+ *   client NAME=VALUE …     port, operation, connections, depth, seconds (or count), keys, next, kind, space, user, password
  *
  * The operations are:
  *   ping, get, insert       single requests
  *   mix                     nine gets for each insert
  *   select                  ten rows by salary
  *   crud-get, crud-insert   calls of a router's crud functions
- *   deposit, checkout       calls of the shop's functions, for new and for existing customers; `call` names another one
  *   redis-get, redis-set    Redis commands
  *   ycsb-load, ycsb-a, …    the load phase and the workloads A, B, C and E of YCSB; see `ycsb.h`
  *   key-insert, key-select  rows whose primary key is of the given `kind`; see `keys.h`
@@ -38,18 +37,18 @@ enum { ID_BYTES = 16, REQUEST_BYTES_MAX = 1280, INPUT_BYTES = 1 << 20, RANGE_ROW
 /* The client gives up if the server sends no response for this long. */
 enum { PATIENCE_MS = 30000 };
 enum operation {
-  PING, GET, INSERT, MIX, SELECT, CRUD_GET, CRUD_INSERT, DEPOSIT, CHECKOUT,
+  PING, GET, INSERT, MIX, SELECT, CRUD_GET, CRUD_INSERT,
   YCSB_LOAD, YCSB_A, YCSB_B, YCSB_C, YCSB_E, KEY_INSERT, KEY_SELECT, REDIS_GET, REDIS_SET
 };
 static const char *const operation_names[] = {
-    "ping", "get", "insert", "mix", "select", "crud-get", "crud-insert", "deposit", "checkout",
+    "ping", "get", "insert", "mix", "select", "crud-get", "crud-insert",
     "ycsb-load", "ycsb-a", "ycsb-b", "ycsb-c", "ycsb-e", "key-insert", "key-select", "redis-get", "redis-set"};
 
 static struct {
   int port, operation, connections, depth, space, kind;
   double seconds, warm_up;
   uint64_t count, keys, next;
-  const char *operation_name, *call, *user, *password;
+  const char *operation_name, *user, *password;
 } options = {.operation = -1, .connections = 1, .depth = 1, .space = 512, .warm_up = 0.3,
              .keys = 1, .user = "", .password = ""};
 
@@ -101,8 +100,6 @@ static uint8_t *put_u16(uint8_t *at, uint32_t value) {
 }
 
 static int is_crud(void) { return options.operation == CRUD_GET || options.operation == CRUD_INSERT; }
-
-static int is_shop(void) { return options.operation == DEPOSIT || options.operation == CHECKOUT; }
 
 /* A row is [bucket_id, employee_id, name, department, position, salary], about 53 bytes. A router sets the bucket. */
 static uint8_t *put_row(uint8_t *at, uint64_t key, const char *id) {
@@ -262,22 +259,9 @@ static uint8_t *put_call(uint8_t *at, struct slot *slot, uint64_t key) {
   return is_get ? put_text(at, slot->id, ID_BYTES) : put_row(at, key, slot->id);
 }
 
-/* The one argument is {customer_id, amount}. */
-static uint8_t *put_shop_call(uint8_t *at, struct slot *slot) {
-  int is_deposit = slot->operation == DEPOSIT;
-  static char name[32];
-  if (!*name) snprintf(name, sizeof name, "bench.employees.%s", options.call ? options.call : options.operation_name);
-  *at++ = 0x82, *at++ = 0x22, at = put_text(at, name, strlen(name));
-  *at++ = 0x21, *at++ = 0x91, *at++ = 0x82;
-  at = put_text(at, "customer_id", 11), at = put_text(at, slot->id, ID_BYTES);
-  at = put_text(at, "amount", 6);
-  return put_u32(at, is_deposit ? 1000000000 : 450);
-}
-
 static uint8_t *put_iproto(uint8_t *at, struct slot *slot, uint64_t key) {
   if (is_ycsb()) return ycsb_put_body(at, &slot->ycsb, options.space);
   if (is_keys()) return keys_put_body(at, slot->operation == KEY_INSERT, options.kind, key);
-  if (is_shop()) return put_shop_call(at, slot);
   if (is_crud()) return put_call(at, slot, key);
   *at++ = slot->operation == PING ? 0x80 : slot->operation == INSERT ? 0x82 : 0x86;
   if (slot->operation == PING) return at;
@@ -309,13 +293,13 @@ static int is_redis(void) { return options.operation >= REDIS_GET; }
 static void put_request(struct connection *connection, double time) {
   static const uint8_t types[] = {[PING] = 0x40,   [GET] = 0x01,      [INSERT] = 0x02,
                                   [SELECT] = 0x01, [CRUD_GET] = 0x0a, [CRUD_INSERT] = 0x0a,
-                                  [DEPOSIT] = 0x0a, [CHECKOUT] = 0x0a, [KEY_INSERT] = 0x02, [KEY_SELECT] = 0x01};
+                                  [KEY_INSERT] = 0x02, [KEY_SELECT] = 0x01};
   uint32_t index = is_redis() ? connection->sent % options.depth : connection->free_slots[--connection->free_count];
   connection->sent++;
   struct slot *slot = &connection->slots[index];
   slot->sent_at = time, slot->outstanding = 1;
   slot->operation = options.operation != MIX ? options.operation : random_bits() % 10 == 0 ? INSERT : GET;
-  int is_write = slot->operation == INSERT || slot->operation == CRUD_INSERT || slot->operation == DEPOSIT ||
+  int is_write = slot->operation == INSERT || slot->operation == CRUD_INSERT ||
                  slot->operation == KEY_INSERT || slot->operation == REDIS_SET;
   uint64_t key = slot->key = is_write ? options.next++ : random_bits() % options.keys;
   uint8_t type = is_ycsb()    ? ycsb_choose(&slot->ycsb, ycsb_mixes[options.operation], options.keys, &options.next)
@@ -342,14 +326,6 @@ static int is_row_of(struct reader *reader, const struct slot *slot) {
   struct head row = read_head(reader);
   if (row.type != ARRAY || row.value != 6) return 0;
   skip_value(reader);
-  struct head id = read_head(reader);
-  if (reader->broken || id.type != TEXT || id.value != ID_BYTES || reader->end - reader->at < ID_BYTES) return 0;
-  return memcmp(reader->at, slot->id, ID_BYTES) == 0;
-}
-
-/* A function of the shop returns a list that starts with the customer's id. */
-static int is_receipt_of(struct reader *reader, const struct slot *slot) {
-  if (read_head(reader).type != ARRAY) return 0;
   struct head id = read_head(reader);
   if (reader->broken || id.type != TEXT || id.value != ID_BYTES || reader->end - reader->at < ID_BYTES) return 0;
   return memcmp(reader->at, slot->id, ID_BYTES) == 0;
@@ -419,10 +395,6 @@ static void check_iproto(struct connection *connection, struct reader reader, do
       int is_short = slot->operation == KEY_SELECT && head.value < RANGE_ROWS;
       if (!keys_is_answer(&value, head.value, options.kind, slot->key) || (is_short && !keys_may_end_at(slot->key)))
         count_fault("a response with other rows than requested");
-      return;
-    }
-    if (is_shop()) {
-      if (head.value != 1 || !is_receipt_of(&value, slot)) count_fault("a result for another customer");
       return;
     }
     if (is_crud()) {
@@ -608,7 +580,6 @@ static void read_options(int count, char **arguments) {
     else if (!strcmp(name, "count")) options.count = strtoull(value, NULL, 10);
     else if (!strcmp(name, "keys")) options.keys = strtoull(value, NULL, 10);
     else if (!strcmp(name, "next")) options.next = strtoull(value, NULL, 10);
-    else if (!strcmp(name, "call")) options.call = value;
     else if (!strcmp(name, "user")) options.user = value;
     else if (!strcmp(name, "password")) options.password = value;
     else if (!strcmp(name, "kind")) {

@@ -17,8 +17,6 @@ export type Operation =
   | 'select'
   | 'crud-get'
   | 'crud-insert'
-  | 'deposit'
-  | 'checkout'
   | `ycsb-${'load' | 'a' | 'b' | 'c' | 'e'}`
   | `key-${'insert' | 'select'}`
   | 'redis-get'
@@ -33,8 +31,6 @@ export interface Load {
   readonly operation: Operation;
   /** The form of the primary keys. Default: `hex`. Operations on employees support only `hex` and `customer`. */
   readonly kind?: KeyKind;
-  /** The function that `deposit` or `checkout` calls in place of the one of that name. */
-  readonly call?: string;
   readonly connections: number;
   readonly depth: number;
   /**

@@ -1,6 +1,5 @@
 /** Sends HTTP load to the employees example with wrk. Each route is warmed up before its first measurement. */
 import type { LocalCluster } from '../support/clusters/local-cluster.ts';
-import { cpuSecondsOf } from './targets/server-process.ts';
 import { runWrk } from './wrk.ts';
 
 export const HTTP_CALLERS = 64;
@@ -12,25 +11,19 @@ const KNOWN = 1000;
 const RANGE_ROWS = 10;
 const SALARIES = { high: 500_000, usual: 1000 };
 
-export type HttpOperation = 'post' | 'get' | 'range';
+type HttpOperation = 'get' | 'range';
 
 export interface HttpSample {
   readonly opsPerSecond: number;
   readonly p50Ms: number;
-  /** The CPU time per request of all threads of the router's data process. */
-  readonly routerCpuMicros: number;
-  /** The CPU time per request of all storages together. */
-  readonly storageCpuMicros: number;
 }
 
 export class HttpLoad {
-  readonly #cluster: LocalCluster;
   readonly #url: string;
   readonly #warm = new Set<HttpOperation>();
   #nextEmployee = 0;
 
   constructor(cluster: LocalCluster) {
-    this.#cluster = cluster;
     this.#url = `http://127.0.0.1:${cluster.router.httpPort}`;
   }
 
@@ -43,23 +36,7 @@ export class HttpLoad {
     await this.#addKnown();
     if (!this.#warm.has(operation)) await this.#wrk(operation, WARM_UP_SECONDS, HTTP_CALLERS);
     this.#warm.add(operation);
-    const before = this.#cpuSeconds();
-    const { requests, ...speed } = await this.#wrk(operation, seconds, callers);
-    const after = this.#cpuSeconds();
-    return {
-      ...speed,
-      routerCpuMicros: ((after.router - before.router) / requests) * 1e6,
-      storageCpuMicros: ((after.storages - before.storages) / requests) * 1e6,
-    };
-  }
-
-  #cpuSeconds(): { readonly router: number; readonly storages: number } {
-    const { router, instances } = this.#cluster;
-    const storages = instances.filter((instance) => instance !== router);
-    return {
-      router: cpuSecondsOf(router.dataPid),
-      storages: storages.reduce((sum, { dataPid }) => sum + cpuSecondsOf(dataPid), 0),
-    };
+    return this.#wrk(operation, seconds, callers);
   }
 
   /** Adds the employees with known IDs that gets and searches read. All of them are stored when this resolves. */
@@ -78,17 +55,9 @@ export class HttpLoad {
     await Promise.all(Array.from({ length: 16 }, add));
   }
 
-  async #wrk(
-    operation: HttpOperation,
-    seconds: number,
-    callers: number,
-  ): Promise<{ readonly requests: number } & Pick<HttpSample, 'opsPerSecond' | 'p50Ms'>> {
-    const script = ['employees.lua', operation, this.#nextEmployee, KNOWN, SALARIES.high] as const;
-    const load = { url: this.#url, script, callers, seconds };
-    const { requests, opsPerSecond, p50Ms } = await runWrk(load);
-    // When wrk stops, each caller may have one request in flight. wrk does not count it, but it may have added a row.
-    // One extra ID per caller is therefore skipped, so that no ID is used twice.
-    if (operation === 'post') this.#nextEmployee += requests + callers;
-    return { requests, opsPerSecond, p50Ms };
+  async #wrk(operation: HttpOperation, seconds: number, callers: number): Promise<HttpSample> {
+    const script = ['employees.lua', operation, KNOWN, SALARIES.high] as const;
+    const { opsPerSecond, p50Ms } = await runWrk({ url: this.#url, script, callers, seconds });
+    return { opsPerSecond, p50Ms };
   }
 }

@@ -17,7 +17,6 @@ const PACKAGES: Readonly<Partial<Record<SuiteName, readonly string[]>>> = {
   features: ['tarantool', 'wrk', 'postgresql', 'redis-server'],
   'payment-faults': [],
   payments: ['postgresql'],
-  sharding: ['wrk'],
   shards: ['wrk'],
   shop: ['wrk', 'postgresql', 'redis-server'],
 };

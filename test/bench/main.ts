@@ -4,8 +4,6 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { availableParallelism, cpus, release } from 'node:os';
 import { z } from 'zod';
 import { usePackedRuntime } from '../support/instance-command.ts';
-import { runCapture } from './application/capture.ts';
-import { runFunctions } from './application/functions.ts';
 import { runJobs } from './application/jobs.ts';
 import { runLive } from './application/live.ts';
 import { renderOverload, runOverload } from './application/overload.ts';
@@ -20,10 +18,8 @@ import { runBackup } from './cluster/backup.ts';
 import { runEncryption } from './cluster/encryption.ts';
 import { runJoin } from './cluster/join.ts';
 import { runReplication } from './cluster/replication.ts';
-import { runSharding } from './cluster/sharding.ts';
 import { runShards } from './cluster/shards.ts';
 import { runTls } from './cluster/tls.ts';
-import { runTransfer } from './cluster/transfer.ts';
 import { compareRuns, type EarlierRatio, type SuiteResult } from './comparison.ts';
 import { renderEndurance, runEndurance } from './endurance/endurance.ts';
 import { type FailoverReport, runFailover } from './failover/failover.ts';
@@ -88,9 +84,7 @@ const suites = {
   join: runJoin,
   backup: runBackup,
   encryption: runEncryption,
-  sharding: runSharding,
   tls: runTls,
-  functions: runFunctions,
   shop: runShop,
   payments: runPayments,
   'payment-faults': runPaymentFaults,
@@ -98,17 +92,27 @@ const suites = {
   sustained: runSustained,
   report: runReport,
   live: runLive,
-  capture: runCapture,
   jobs: runJobs,
-  transfer: runTransfer,
 } as const;
 
 const earlierSchema = z.object({
   comparisons: z.array(z.object({ id: z.string(), ratio: z.number().nullable() })),
 });
 
-async function measure(options: BenchOptions, suite: keyof typeof suites): Promise<Report> {
-  return withSession(options, suite, (session) => suites[suite](session));
+/** Runs a suite that compares ratios, and prints its table. */
+async function measure(
+  options: BenchOptions,
+  suite: keyof typeof suites | 'features',
+): Promise<Report> {
+  if (suite === 'features') {
+    const report = await withSession(options, suite, runFeatures);
+    print(report, renderFigures(report.comparisons));
+    if (report.failures.length > 0) process.exitCode = 1;
+    return report;
+  }
+  const report = await withSession(options, suite, (session) => suites[suite](session));
+  print(report, renderSuite(report));
+  return report;
 }
 
 async function measurePauses(options: BenchOptions): Promise<PausesReport> {
@@ -212,14 +216,6 @@ async function runUnderLoad(options: BenchOptions): Promise<void> {
 }
 
 async function run(options: BenchOptions): Promise<void> {
-  const earlier = options.compare === undefined ? undefined : readEarlier(options.compare);
-  if (options.suite === 'features') {
-    const report = await withSession(options, 'features', runFeatures);
-    print(report, renderFigures(report.comparisons));
-    if (earlier !== undefined) printChanges(report, earlier);
-    if (report.failures.length > 0) process.exitCode = 1;
-    return;
-  }
   if (options.suite === 'start') {
     await runStart(options);
     return;
@@ -265,8 +261,8 @@ async function run(options: BenchOptions): Promise<void> {
     print(report, `${renderFailover(report.failover)}${idle}`);
     return;
   }
+  const earlier = options.compare === undefined ? undefined : readEarlier(options.compare);
   const report = await measure(options, options.suite);
-  print(report, renderSuite(report));
   if (earlier !== undefined) printChanges(report, earlier);
 }
 

@@ -1,4 +1,4 @@
-/** Starts the example application with a router and one storage, and runs the suites' loads against it. */
+/** Starts the example application with a router and one storage, and sends it crud calls on the binary port. */
 
 import { SHORT_LEASE_SECONDS } from '../support/clusters/first-config.ts';
 import { LocalCluster, type LocalClusterOptions } from '../support/clusters/local-cluster.ts';
@@ -6,10 +6,7 @@ import { COOKIE } from '../support/clusters/local-instance.ts';
 import { startStateboard } from '../support/servers/stateboard.ts';
 import { despite, waitUntil } from '../support/wait-until.ts';
 import type { Address, Operation } from './client.ts';
-import { HttpLoad, type HttpOperation } from './http-load.ts';
 import type { Session } from './session.ts';
-import type { Sample } from './subject.ts';
-import { cpuSecondsOf } from './targets/server-process.ts';
 
 const BUCKETS = 3000;
 const LOAD = { connections: 16, depth: 16 };
@@ -18,21 +15,15 @@ export interface RouterLoad {
   readonly kind: 'get' | 'insert';
   readonly connections: number;
   readonly depth: number;
-  /** The HTTP operation to measure. By default, the load calls a crud function over the binary port. */
-  readonly http?: HttpOperation;
 }
 
 export class Router {
-  readonly http: HttpLoad;
   readonly #session: Session;
-  readonly #cluster: LocalCluster;
   readonly #address: Address;
   #next = 0;
 
   private constructor(session: Session, cluster: LocalCluster) {
     this.#session = session;
-    this.#cluster = cluster;
-    this.http = new HttpLoad(cluster);
     this.#address = { port: cluster.router.port, user: 'admin', password: COOKIE };
   }
 
@@ -62,28 +53,14 @@ export class Router {
   }
 
   /** Resolves with the requests per second. */
-  async measure(load: RouterLoad): Promise<number> {
-    const { http } = load;
-    if (http === undefined) return (await this.measureCrud(load)).opsPerSecond;
-    return (await this.http.measure(http, this.#session.options.seconds)).opsPerSecond;
-  }
-
-  /** Measures a crud load on the binary port. The CPU time is that of the router and the storage together. */
-  async measureCrud({
-    kind,
-    connections,
-    depth,
-  }: RouterLoad): Promise<Pick<Sample, 'opsPerSecond' | 'cpuSecondsPerMillion'>> {
+  async measure({ kind, connections, depth }: RouterLoad): Promise<number> {
     const { client, options } = this.#session;
     const operation: Operation = kind === 'get' ? 'crud-get' : 'crud-insert';
     const keys = { keys: options.rows, next: this.#next };
     const load = { operation, connections, depth, ...keys, seconds: options.seconds };
-    const pids = this.#cluster.instances.map(({ dataPid }) => dataPid);
-    const cpuSeconds = (): number => pids.reduce((sum, pid) => sum + cpuSecondsOf(pid), 0);
-    const before = cpuSeconds();
-    const { next, opsPerSecond, answers } = await client.run(this.#address, load);
+    const { next, opsPerSecond } = await client.run(this.#address, load);
     this.#next = next;
-    return { opsPerSecond, cpuSecondsPerMillion: ((cpuSeconds() - before) / answers) * 1e6 };
+    return opsPerSecond;
   }
 
   async #insert(count: number): Promise<void> {

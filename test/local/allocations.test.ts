@@ -1,6 +1,6 @@
 /**
  * Guards the speed of functions by the bytes that they allocate on the JavaScript heap. Unlike time, that figure repeats
- * on a busy machine. It does not see tree searches or copying, which `npm run bench -- functions` does.
+ * on a busy machine. It does not see tree searches or copying, which `npm run bench` does.
  */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';

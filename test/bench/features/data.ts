@@ -19,7 +19,6 @@ export const FEW = 2000;
 export const TARIFFS = 10_000;
 export const SMALL: Owners = { prefix: 'small', count: 100, rows: 100 };
 export const LARGE: Owners = { prefix: 'large', count: 20, rows: 1000 };
-/** Only these items are ever written, so the results of all other reads are known. */
 export const ROOM: Owners = { prefix: 'room', count: 1, rows: 100 };
 export const BOARDS: Owners = { prefix: 'board', count: 20, rows: 500 };
 export const ROOM_USERS = 200;

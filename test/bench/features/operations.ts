@@ -2,7 +2,12 @@
  * Describes operations apart from the interface that carries them, and lists those that several interfaces share. The
  * application imports this file too, to run operations inside a role.
  */
-import type { Crud, FunctionClient, MutationCallOptions, TypedSpace } from '@tonearm/runtime/role';
+import type {
+  FunctionClient,
+  MutationCallOptions,
+  RoleContext,
+  TypedSpace,
+} from '@tonearm/runtime/role';
 import type { FunctionsOf } from '../../../runtime/src/roles/api/function-client.ts';
 import { account, draft, item } from './app/spaces.ts';
 import type { store } from './app/store.ts';
@@ -46,7 +51,7 @@ export function callerOf(functions: object): Caller {
   return (name, input, options) => methods[name]!(input, options);
 }
 
-export function crudSpacesOf(crud: Pick<Crud, 'space'>): CrudSpaces {
+export function crudSpacesOf(crud: Pick<RoleContext['crud'], 'space'>): CrudSpaces {
   return { account: crud.space(account), item: crud.space(item), draft: crud.space(draft) };
 }
 

@@ -6,7 +6,7 @@
  */
 import { freePorts } from '../../../runtime/src/testing/free-ports.ts';
 import { titles } from '../build-target.ts';
-import { atMost, buildComparison, type Comparison, type SuiteResult } from '../comparison.ts';
+import { buildComparison, type Comparison, type SuiteResult } from '../comparison.ts';
 import { renderFigure } from '../render.ts';
 import type { Session } from '../session.ts';
 import { orderOfRound } from '../statistics.ts';
@@ -48,24 +48,6 @@ const measurements = workloads.flatMap(({ title, operation }) =>
  * so it is counted as this many rows.
  */
 const ROWS_PER_RECORD = 8;
-
-/** Measures the CPU time per request of workload E with pipelining, after one round that warms both servers up. */
-export async function measureScans(session: Session): Promise<readonly Comparison[]> {
-  const entrants = await openBoth(session);
-  const shape = { operation: 'ycsb-e', connections: 16, depth: 16 } as const;
-  for (const { subject } of entrants) await subject.measure(shape, session.options.seconds);
-  const { ours, theirs } = await measure(session, entrants, { name: 'YCSB E', shape });
-  const comparison = buildComparison({
-    id: 'YCSB E',
-    title: 'YCSB E, CPU per call',
-    against: 'Tarantool',
-    unit: 'microseconds',
-    goal: atMost(1.6),
-    ours: ours.map((sample) => sample.cpuSecondsPerMillion),
-    theirs: theirs.map((sample) => sample.cpuSecondsPerMillion),
-  });
-  return [comparison];
-}
 
 export async function runYcsb(session: Session): Promise<SuiteResult> {
   const { only } = session.options;

@@ -11,11 +11,11 @@ import { LocalCluster, type LocalClusterOptions } from '../../support/clusters/l
 import { COOKIE } from '../../support/clusters/local-instance.ts';
 import { eventually } from '../../support/wait-until.ts';
 import type { Session } from '../session.ts';
+import { cpuOfFamily } from './server-process.ts';
 import { poolOf } from './shop-postgres.ts';
 import { type Account, BALANCE } from './shop-store.ts';
 import {
   connectionsOf,
-  cpuOfFamily,
   hasSynchronousFollower,
   mapCustomers,
   startPostgresPair,

@@ -44,7 +44,11 @@ function sumOfPrices(tx: ReadTransaction): number {
 /** The number of jobs and stream events that this instance has handled. */
 let handled = 0;
 
-const task = job({ name: 'task', input: id, run: () => void handled++ });
+function countHandled(more: number): void {
+  handled += more;
+}
+
+const task = job({ name: 'task', input: id, run: () => countHandled(1) });
 const timer = job({ name: 'timer', input: id, run: () => undefined });
 export const outsideTask = externalJob({ name: 'outside-task', input: id });
 const credit = mutationJob({
@@ -52,7 +56,7 @@ const credit = mutationJob({
   ...byId,
   run(tx, input) {
     tx(account).update(input.id, ADD_ONE);
-    handled++;
+    countHandled(1);
   },
 });
 
@@ -239,7 +243,7 @@ export const store = defineRole({
       name: 'handled',
       spaces: [spaces.handledAccount],
       from: 'now',
-      run: (_context, events) => void (handled += events.length),
+      run: (_context, events) => countHandled(events.length),
     }),
     stream({ name: 'consumed', spaces: [spaces.consumedAccount], from: 'now' }),
   ],

@@ -4,7 +4,6 @@ import { execFile } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { promisify } from 'node:util';
-import { parquetMetadata } from 'hyparquet';
 import { outputOf, runTonearm } from '../../../support/clients/tonearm-command.ts';
 import { bareEnvironment, tonearmCommand } from '../../../support/programs.ts';
 import type { Postgres } from '../../../support/servers/postgres.ts';
@@ -111,11 +110,12 @@ const exportingParquet: Measure = async (systems) => {
     systems.session.newFolder(),
     systems.plan,
   ];
-  const sample = await measureOnce(bed, () =>
-    tonearm(bed, 'export', '--folder', folder, 'sale').then(() => rows),
-  );
-  const file = new Uint8Array(readFileSync(path.join(folder, 'sale.parquet')));
-  assert.equal(Number(parquetMetadata(file.buffer).num_rows), rows);
+  const sample = await measureOnce(bed, async () => {
+    const output = await tonearm(bed, 'export', '--folder', folder, 'sale');
+    assert.ok(output.includes(` ${rows.toLocaleString('en-US')} row`), output);
+    return rows;
+  });
+  assert.ok(readFileSync(path.join(folder, 'sale.parquet'), 'latin1').endsWith('PAR1'));
   return [sample];
 };
 

@@ -19,6 +19,7 @@ import type { Row } from '../row.ts';
 const BATCH = 1000;
 const SERVERS = ['router', 'storage'] as const;
 const PRICES = allItems().map(({ price }) => price);
+const TOTAL = PRICES.reduce((sum, price) => sum + price);
 const FROM_500 = PRICES.filter((price) => price >= 500).length;
 
 const ofSmallOwner = (at: number) => [['=', 'owner', ownerOf(SMALL, at)]] as const;
@@ -177,7 +178,11 @@ export const crudRows: readonly Row[] = [
     measure: inClientCrud({
       callers: 1,
       units: PRICES.length,
-      run: async ({ item }) => (await Array.fromAsync(item.pairs())).length === PRICES.length,
+      async run({ item }) {
+        let total = 0;
+        for await (const { price } of item.pairs()) total += price;
+        return total === TOTAL;
+      },
     }),
     baseline: 'fn-all-sum',
   },

@@ -199,7 +199,6 @@ export const browserRows: readonly Row[] = [
         'setPrice',
         (at) => ({ owner: ownerOf(ROOM, 0), n: at % ROOM.rows, price: at }),
         (price, at) => price === at,
-        { effect: { kind: 'stamps', space: 'item', field: 'price' } },
       ),
     ),
     baseline: 'route-get',
