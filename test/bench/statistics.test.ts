@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { median, orderOfRound } from './statistics.ts';
+import { hasSettled, median, orderOfRound } from './statistics.ts';
 
 describe('the median', () => {
   it('is the middle value, in any input order', () => {
@@ -28,5 +28,13 @@ describe('the order of a round', () => {
 
   it('is empty for an empty list', () => {
     assert.deepEqual(orderOfRound([], 3), []);
+  });
+});
+
+describe('a warm-up', () => {
+  it('is over when the last rounds are no cheaper than those before them', () => {
+    assert.equal(hasSettled([10, 10, 10], 2), false);
+    assert.equal(hasSettled([30, 20, 10, 10], 2), false);
+    assert.equal(hasSettled([30, 20, 10, 10, 9.9, 9.8], 2), true);
   });
 });

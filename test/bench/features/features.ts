@@ -7,15 +7,14 @@ import { describe, type Session } from '../session.ts';
 import { type Figure, figureOf, selectRows } from './figures.ts';
 import type { Measure, Row, Sample } from './row.ts';
 import { Systems } from './systems.ts';
-import { table, warmUpRows } from './table.ts';
+import { table, warmUps } from './table.ts';
 
 export interface FeaturesResult extends SuiteResult {
   readonly comparisons: readonly Figure[];
   readonly failures: readonly string[];
 }
 
-const FULL_SIZE = { warmUpRounds: 9, restSeconds: 10, customers: 2000 };
-const WARM_UP_SECONDS = 0.15;
+const FULL_SIZE = { warmUpRounds: 6, restSeconds: 10, customers: 2000 };
 
 export async function runFeatures(session: Session, size = FULL_SIZE): Promise<FeaturesResult> {
   const { only, rounds, rows, seconds } = session.options;
@@ -43,9 +42,11 @@ export async function runFeatures(session: Session, size = FULL_SIZE): Promise<F
 async function warmUp(systems: Systems): Promise<void> {
   const { plan, session } = systems;
   session.say('warming up');
-  systems.plan = { ...plan, rounds: 1, warmUpRounds: 0, seconds: WARM_UP_SECONDS };
-  // A row that fails here is reported when its own turn comes.
-  for (const { measure } of warmUpRows) await run(measure, systems).catch(() => undefined);
+  for (const { rows, seconds } of warmUps) {
+    systems.plan = { ...plan, rounds: 1, warmUpRounds: 0, seconds };
+    // A row that fails here is reported when its own turn comes.
+    for (const { measure } of rows) await run(measure, systems).catch(() => undefined);
+  }
   systems.plan = plan;
 }
 

@@ -25,7 +25,11 @@ export function selectRows(rows: readonly Row[], only: readonly string[]): reado
     if (found.length === 0) throw new Error(`--only: no row has "${text}" in its name; see --list`);
     return found;
   });
-  return rows.filter((row) => asked.some((one) => one === row || one.baseline === row.name));
+  const needed = new Set(asked.map(({ name }) => name));
+  // A baseline comes before the rows that name it, so one pass from the end finds them all.
+  for (const { name, baseline } of rows.toReversed())
+    if (needed.has(name) && typeof baseline === 'string') needed.add(baseline);
+  return rows.filter(({ name }) => needed.has(name));
 }
 
 export function figureOf(row: Row, ours: readonly Sample[], theirs: readonly Sample[]): Figure {

@@ -9,11 +9,27 @@ import { liveRows } from './rows/live.ts';
 import { browserRows, connectorRows, httpRows, roleRows } from './rows/other-interfaces.ts';
 import { stepRows } from './rows/steps.ts';
 
-/** These run briefly before any other work on the cluster, so that a row finds the same compiled code with `--only`. */
-export const warmUpRows: readonly Row[] = [...functionRows, ...crudRows];
-
 /** The rows run in this order. Those that know the prices of all items come first, and those that enable steps last. */
 export const table: readonly Row[] = [
-  ...[...warmUpRows, ...connectorRows, ...roleRows, ...httpRows, ...browserRows, ...liveRows],
+  ...[
+    ...functionRows,
+    ...crudRows,
+    ...connectorRows,
+    ...roleRows,
+    ...httpRows,
+    ...browserRows,
+    ...liveRows,
+  ],
   ...[...commandRows, ...backgroundRows, ...stepRows, statusRow, ...exampleRows],
+];
+
+const PLAIN_CASES = new Set(['fn-get', 'fn-update', 'crud-get', 'crud-insert', 'route-get']);
+
+/**
+ * These run before any measurement, also with `--only`. V8 first sees the variety of a real application, and then has the
+ * time to compile the paths that all rows share.
+ */
+export const warmUps: readonly { readonly rows: readonly Row[]; readonly seconds: number }[] = [
+  { rows: [...functionRows, ...crudRows], seconds: 0.1 },
+  { rows: table.filter(({ name }) => PLAIN_CASES.has(name)), seconds: 2 },
 ];

@@ -221,7 +221,6 @@ const checks = {
   handled: queryAll({ run: () => handled, merge: sum }),
   survey: queryAll({
     input: z.object({ space: z.string(), field: z.string() }),
-    sliced: true,
     run(tx, { space, field }) {
       const found = spaces.shardedSpaces.find(({ name }) => name === space);
       if (found === undefined) throw new Error(`There is no sharded space ${space}.`);
