@@ -71,9 +71,14 @@ const PLANNED = { judged: 'medianMs', mayFail: false } as const;
 
 const cases: readonly Case[] = [
   { title: 'process killed, launcher lives', fault: 'kill', ...TTL_2, goalMs: 500 },
-  { title: 'launcher and process killed', fault: 'crash', ...TTL_2, goalMs: LEASE_GOAL_MS },
-  { title: 'leader frozen', fault: 'freeze', ...TTL_2, goalMs: LEASE_GOAL_MS },
-  { title: 'link to etcd cut', fault: 'cut', ...TTL_2, goalMs: LEASE_GOAL_MS },
+  {
+    title: 'launcher and process killed (TTL 2 s)',
+    fault: 'crash',
+    ...TTL_2,
+    goalMs: LEASE_GOAL_MS,
+  },
+  { title: 'leader frozen (TTL 2 s)', fault: 'freeze', ...TTL_2, goalMs: LEASE_GOAL_MS },
+  { title: 'link to etcd cut (TTL 2 s)', fault: 'cut', ...TTL_2, goalMs: LEASE_GOAL_MS },
   { title: 'follower frozen', fault: 'freeze a follower', ...TTL_2, goalMs: 800 },
   {
     title: 'two leaders killed, of two sets',
@@ -98,9 +103,9 @@ const cases: readonly Case[] = [
     rowsPerCall: 10,
     goalMs: 30,
   },
-  { title: 'launcher and process killed, TTL 1 s', fault: 'crash', ...TTL_1, goalMs: 1600 },
-  { title: 'leader frozen, TTL 1 s', fault: 'freeze', ...TTL_1, goalMs: 1600 },
-  { title: 'link to etcd cut, TTL 1 s', fault: 'cut', ...TTL_1, goalMs: 1600 },
+  { title: 'launcher and process killed (TTL 1 s)', fault: 'crash', ...TTL_1, goalMs: 1600 },
+  { title: 'leader frozen (TTL 1 s)', fault: 'freeze', ...TTL_1, goalMs: 1600 },
+  { title: 'link to etcd cut (TTL 1 s)', fault: 'cut', ...TTL_1, goalMs: 1600 },
 ];
 
 const STOPPED = 'etcd stopped for a minute, 1000 writes/s';
