@@ -6,7 +6,6 @@ import { consumedAccount, login } from '../app/spaces.ts';
 import { outsideTask } from '../app/store.ts';
 import { type Bed, TIMEOUT_MS } from '../bed.ts';
 import { FEW, idOf, times } from '../data.ts';
-import { inClient, inConnector, through } from '../interfaces.ts';
 import { measureLoop, measureOnce } from '../measure.ts';
 import {
   ADDS_BALANCE,
@@ -18,6 +17,7 @@ import {
   writing,
 } from '../operations.ts';
 import type { Measure, Row } from '../row.ts';
+import { inClient, inConnector, through } from '../transports.ts';
 
 /** Works until `signal` aborts, and reports how many jobs or events it has handled. */
 type Consume = (bed: Bed, signal: AbortSignal, count: (more: number) => void) => Promise<void>;

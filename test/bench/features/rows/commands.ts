@@ -4,6 +4,7 @@ import { execFile } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { promisify } from 'node:util';
+import { parse } from 'csv-parse/sync';
 import { outputOf, runTonearm } from '../../../support/clients/tonearm-command.ts';
 import { bareEnvironment, tonearmCommand } from '../../../support/programs.ts';
 import type { Postgres } from '../../../support/servers/postgres.ts';
@@ -68,8 +69,15 @@ function writeSales({ plan, session }: Systems, format: Format): string {
   return file;
 }
 
-function assertSalesIn(file: string, rows: number): void {
-  assert.equal(readFileSync(file, 'latin1').match(/sale-\d/g)?.length, rows, `${file} lacks rows.`);
+/** Counts all rows of the file, but parses only the first, which must have every field. */
+function assertSalesIn(file: string, format: Format, rows: number): void {
+  const text = readFileSync(file, 'utf8');
+  assert.equal(text.match(/sale-\d/g)?.length, rows, `${file} lacks rows.`);
+  const first: unknown =
+    format === 'csv'
+      ? parse(text, { columns: true, to: 1 })[0]
+      : JSON.parse(text.slice(0, text.indexOf('\n')));
+  assert.partialDeepStrictEqual(Object.keys(first as object), Object.keys(saleOf(0)));
 }
 
 function importing(format: Format): Measure {
@@ -99,7 +107,7 @@ function exporting(format: Format): Measure {
     const sample = await measureOnce(bed, () =>
       tonearm(bed, 'export', 'sale', file).then(() => rows),
     );
-    assertSalesIn(file, rows);
+    assertSalesIn(file, format, rows);
     return [sample];
   };
 }
@@ -151,7 +159,7 @@ function postgresCopy(direction: 'from' | 'to'): Peer {
         copy(server, direction, file).then(() => rows),
       );
       assert.deepEqual(await server.rows('select count(*) from sale'), [{ count: rows }]);
-      assertSalesIn(file, rows);
+      assertSalesIn(file, 'csv', rows);
       return [sample];
     },
   };

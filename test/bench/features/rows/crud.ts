@@ -1,7 +1,6 @@
 /** Typed crud in the Node client. */
 import { atMost } from '../../comparison.ts';
 import { accountOf, allItems, idOf, LARGE, ownerOf, SMALL, times } from '../data.ts';
-import { inClientCrud, tarantool } from '../interfaces.ts';
 import {
   ADD_ONE,
   ADDS_BALANCE,
@@ -15,6 +14,7 @@ import {
   writing,
 } from '../operations.ts';
 import type { Row } from '../row.ts';
+import { inClientCrud, tarantool } from '../transports.ts';
 
 const BATCH = 1000;
 const SERVERS = ['router', 'storage'] as const;

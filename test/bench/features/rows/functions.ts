@@ -3,7 +3,6 @@ import { randomUUID } from 'node:crypto';
 import { atMost } from '../../comparison.ts';
 import * as data from '../data.ts';
 import type { Effect } from '../effect.ts';
-import { inClient, tarantool, through } from '../interfaces.ts';
 import {
   ADDS_BALANCE,
   aDraft,
@@ -22,6 +21,7 @@ import {
   writing,
 } from '../operations.ts';
 import type { Row } from '../row.ts';
+import { inClient, tarantool, through } from '../transports.ts';
 
 const { FEW, idOf, LARGE, ownerOf, SMALL, times } = data;
 const STORAGE = ['storage'] as const;

@@ -3,8 +3,8 @@ import { setMaxListeners } from 'node:events';
 import { atMost } from '../../comparison.ts';
 import type { Bed } from '../bed.ts';
 import { BOARDS, type Owners, ownerOf, ROOM, ROOM_USERS, SMALL, times, USER } from '../data.ts';
-import { openPage, through } from '../interfaces.ts';
 import type { Measure, Row } from '../row.ts';
+import { openPage, through } from '../transports.ts';
 
 type Result = { readonly price: number } | readonly { readonly price: number }[] | null | undefined;
 

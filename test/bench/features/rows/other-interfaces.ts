@@ -1,16 +1,6 @@
 /** Functions and crud through a connector, a role, HTTP and the browser client. */
 import { accountOf, idOf, ownerOf, ROOM, SMALL } from '../data.ts';
 import {
-  inBrowser,
-  inConnector,
-  inConnectorFunctions,
-  inRole,
-  inRoleCrud,
-  overHttp,
-  overHttpFunctions,
-  overRoutes,
-} from '../interfaces.ts';
-import {
   aSmallOwner,
   functionCalls,
   hasRows,
@@ -19,6 +9,16 @@ import {
   STAMPS_BALANCE,
 } from '../operations.ts';
 import type { Row } from '../row.ts';
+import {
+  inBrowser,
+  inConnector,
+  inConnectorFunctions,
+  inRole,
+  inRoleCrud,
+  overHttp,
+  overHttpFunctions,
+  overRoutes,
+} from '../transports.ts';
 
 const { get, list, refuse, update } = functionCalls;
 

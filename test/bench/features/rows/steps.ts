@@ -1,9 +1,9 @@
 /** Transactions across keys, and what other calls cost in a vshard group that has steps. */
 import { payments } from '../app/store.ts';
 import { idOf, times } from '../data.ts';
-import { inClient, inClientCrud, through } from '../interfaces.ts';
 import { ADDS_BALANCE, crudCalls, functionCalls } from '../operations.ts';
 import type { Measure, Row } from '../row.ts';
+import { inClient, inClientCrud, through } from '../transports.ts';
 
 const PAIRS = 900;
 
