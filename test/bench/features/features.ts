@@ -3,6 +3,7 @@
  * A row that fails has no figure, and the other rows still run.
  */
 import type { SuiteResult } from '../comparison.ts';
+import { renderFigure } from '../render.ts';
 import { describe, type Session } from '../session.ts';
 import { type Figure, figureOf, selectRows } from './figures.ts';
 import type { Measure, Row, Sample } from './row.ts';
@@ -25,11 +26,13 @@ export async function runFeatures(session: Session, size = FULL_SIZE): Promise<F
   const comparisons: Figure[] = [];
   const failures: string[] = [];
   for (const row of selected) {
-    session.say(row.name);
     try {
       const ours = await run(row.measure, systems);
       samples.set(row.name, ours);
-      comparisons.push(figureOf(row, ours, await baselineOf(row, systems, samples)));
+      const figure = figureOf(row, ours, await baselineOf(row, systems, samples));
+      comparisons.push(figure);
+      const both = [figure.ours, figure.theirs].map((each) => renderFigure(each, figure.unit));
+      session.say(`${row.name}: ${both.join(' against ')}`);
     } catch (error) {
       const failure = `${row.name} has failed: ${describe(error)}`;
       failures.push(failure);
