@@ -13,12 +13,13 @@ export function runTonearm(
   through: Pick<LocalInstance, 'httpPort'>,
   args: readonly string[],
   cookie = COOKIE,
+  cwd?: string,
 ): Promise<CommandAnswer> {
   const url = `http://127.0.0.1:${through.httpPort}/`;
   const [program, ...command] = [...tonearmCommand(), ...args, '--url', url];
   const env = { ...bareEnvironment(), TONEARM_CLUSTER_COOKIE: cookie };
   return new Promise((resolve) => {
-    const child = execFile(program, command, { env }, (error, output, problems) => {
+    const child = execFile(program, command, { env, cwd }, (error, output, problems) => {
       resolve({ exitCode: error === null ? 0 : Number(error.code ?? -1), output, problems });
     });
     child.stdin?.end();

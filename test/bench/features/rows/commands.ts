@@ -6,6 +6,7 @@ import path from 'node:path';
 import { promisify } from 'node:util';
 import { parse } from 'csv-parse/sync';
 import { outputOf, runTonearm } from '../../../support/clients/tonearm-command.ts';
+import { COOKIE } from '../../../support/clusters/local-instance.ts';
 import { bareEnvironment, tonearmCommand } from '../../../support/programs.ts';
 import type { Postgres } from '../../../support/servers/postgres.ts';
 import { atMost } from '../../comparison.ts';
@@ -26,8 +27,9 @@ const SALE_TABLE = `drop table if exists sale; create table sale (
 /** An empty Node takes only a few of the 10 ms ticks in which its time is reported. */
 const NODE_STARTS = 10;
 
+/** An import writes its checkpoint into the working directory, and an interrupted run must not leave it in the checkout. */
 async function tonearm({ cluster }: Bed, ...args: string[]): Promise<string> {
-  return outputOf(await runTonearm(cluster.router, args));
+  return outputOf(await runTonearm(cluster.router, args, COOKIE, cluster.folder));
 }
 
 /** Measures a short command. The first run fills the page cache and the compile cache, and does not count. */
