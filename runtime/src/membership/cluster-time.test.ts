@@ -221,7 +221,7 @@ describe('the time of a cluster', () => {
   });
 
   it('also keeps them when the time steps ahead without a tie', async (test) => {
-    const cluster = await start(test, 'abc', Array(3).fill(-3_600_000));
+    const cluster = await start(test, 'abc', [-3_600_000, -3_600_000, -3_600_000]);
     cluster.errors.fill(0);
     await cluster.after(3000);
     assert.deepEqual(errorsOf(cluster, 'receipts'), [-3600, -3600, -3600]);
