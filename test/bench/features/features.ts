@@ -26,6 +26,8 @@ export async function runFeatures(session: Session, size = FULL_SIZE): Promise<F
   const comparisons: Figure[] = [];
   const failures: string[] = [];
   for (const row of selected) {
+    // A signal has ended the session, and a later row would start servers that nothing stops.
+    if (session.resources.disposed) break;
     try {
       const ours = await run(row.measure, systems);
       samples.set(row.name, ours);
@@ -45,12 +47,18 @@ export async function runFeatures(session: Session, size = FULL_SIZE): Promise<F
 async function warmUp(systems: Systems): Promise<void> {
   const { plan, session } = systems;
   session.say('warming up');
-  for (const { rows, seconds } of warmUps) {
+  for (const { rows, seconds, operations } of warmUps) {
     systems.plan = { ...plan, rounds: 1, warmUpRounds: 0, seconds };
     // A row that fails here is reported when its own turn comes.
-    for (const { measure } of rows) await run(measure, systems).catch(() => undefined);
+    for (const { measure } of rows)
+      await repeat(measure, systems, operations).catch(() => undefined);
   }
   systems.plan = plan;
+}
+
+async function repeat(measure: Measure, systems: Systems, operations: number): Promise<void> {
+  const end = systems.next + operations;
+  while (systems.next < end) await run(measure, systems);
 }
 
 async function baselineOf(

@@ -25,11 +25,19 @@ export const table: readonly Row[] = [
 
 const PLAIN_CASES = new Set(['fn-get', 'fn-update', 'crud-get', 'crud-insert', 'route-get']);
 
+interface WarmUp {
+  readonly rows: readonly Row[];
+  /** Each row runs in rounds of `seconds`, until it has made this many operations. */
+  readonly operations: number;
+  readonly seconds: number;
+}
+
 /**
- * These run before any measurement, also with `--only`. V8 first sees the variety of a real application, and then has the
- * time to compile the paths that all rows share.
+ * These run before any measurement, also with `--only`. V8 first sees the variety of a real application, and then compiles
+ * the paths that all rows share. That takes a number of calls rather than a time, and a cold baseline would flatter every
+ * row that is compared with it.
  */
-export const warmUps: readonly { readonly rows: readonly Row[]; readonly seconds: number }[] = [
-  { rows: [...functionRows, ...crudRows], seconds: 0.1 },
-  { rows: table.filter(({ name }) => PLAIN_CASES.has(name)), seconds: 2 },
+export const warmUps: readonly WarmUp[] = [
+  { rows: [...functionRows, ...crudRows], operations: 1, seconds: 0.1 },
+  { rows: table.filter(({ name }) => PLAIN_CASES.has(name)), operations: 50_000, seconds: 0.5 },
 ];
