@@ -41,6 +41,12 @@ function sumOfPrices(tx: ReadTransaction): number {
   return total;
 }
 
+function archivedRows(tx: ReadTransaction): number {
+  let rows = 0;
+  for (const _ of tx(archive).pairs()) rows += 1;
+  return rows;
+}
+
 /** The number of jobs and stream events that this instance has handled. */
 let handled = 0;
 
@@ -108,6 +114,8 @@ const reads = {
   getCart: query({ ...byId, run: (tx, input) => tx(cart).get(input.id) }),
   getArchived: query({ ...byItem, run: (tx, { owner, n }) => tx(archive).get([owner, n]) }),
   listArchived: query({ ...byOwner, run: (tx) => tx(archive).select([], { first: 100 }) }),
+  archivedInAll: queryAll({ run: archivedRows, merge: sum }),
+  archivedInSlices: queryAll({ sliced: true, run: archivedRows, merge: sum }),
   quote: query({
     input: id.extend({ sku: z.string() }),
     by: 'id',

@@ -45,6 +45,10 @@ const twentyItems = (at: number) => ({
 const isAllPrices = equals(sumOfPrices(ITEMS));
 const ALL_ITEMS = { callers: 1, units: ITEMS.length };
 
+const ARCHIVED = SMALL.count * SMALL.rows;
+const allArchived = (name: string): Row['measure'] =>
+  inClient(reading(name, () => undefined, equals(ARCHIVED), { callers: 1, units: ARCHIVED }));
+
 const readRows: readonly Row[] = [
   {
     name: 'fn-get',
@@ -206,6 +210,18 @@ const readRows: readonly Row[] = [
     about: '100 rows from a disk space, or from vinyl',
     ...besideTarantool(reading('listArchived', aSmallOwner, hasRows(100, SMALL), SCANS)),
     goal: atMost(1.5),
+  },
+  {
+    name: 'fn-disk-all',
+    about: 'one row of a queryAll that scans a disk space',
+    measure: allArchived('archivedInAll'),
+    baseline: 'fn-all-sum',
+  },
+  {
+    name: 'fn-disk-all-sliced',
+    about: 'the same with `sliced`',
+    measure: allArchived('archivedInSlices'),
+    baseline: 'fn-disk-all',
   },
   {
     name: 'fn-reference-get',
