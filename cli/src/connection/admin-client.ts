@@ -66,6 +66,11 @@ export class NoResponse extends CommandError {
     this.code = code;
   }
 
+  /** Whether nothing listens at the address, so that the request has certainly not been carried out. */
+  get wasRefused(): boolean {
+    return this.code === 'ECONNREFUSED' || this.code === 'ENOENT';
+  }
+
   get isUntrusted(): boolean {
     return UNKNOWN_CA.test(this.code);
   }

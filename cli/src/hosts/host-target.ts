@@ -27,8 +27,6 @@ export interface Reached {
   readonly status: InstanceStatus;
 }
 
-const NOBODY_LISTENS = ['ECONNREFUSED', 'ENOENT'];
-
 export function socketTarget(socket: string): AdminTarget {
   return { url: `unix:${socket}:`, authorization: '', send: sendOverSocket(socket) };
 }
@@ -91,9 +89,7 @@ export async function reachInstances(
   const own = reached.filter(({ name, status }) => isSameInstance(application, name, status));
   if (own.length > 0) return own;
   const errors = results.flatMap((one) => (one.status === 'rejected' ? (one.reason as Error) : []));
-  const cause = errors.find(
-    (error) => !(error instanceof NoResponse && NOBODY_LISTENS.includes(error.code)),
-  );
+  const cause = errors.find((error) => !(error instanceof NoResponse && error.wasRefused));
   const who =
     names.length === 1
       ? `${names.join()} does not respond`

@@ -73,7 +73,7 @@ export async function callFunction(
         `${error.message}\n${JSON.stringify(error.body.details, undefined, 2)}`,
         error.body,
       );
-    if (!(error instanceof NoResponse)) throw error;
+    if (!(error instanceof NoResponse) || error.wasRefused || error.isUntrusted) throw error;
     throw new CommandError(
       `${error.message}\nIf a mutation reached the instance, it may have been applied. Check before you repeat it, unless it had an --idempotency-key.`,
     );
