@@ -1,4 +1,5 @@
 /** Writes the CLI's output as plain lines, with colour only on a terminal. */
+import { fstatSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { styleText } from 'node:util';
 
@@ -10,8 +11,7 @@ export interface Console {
 }
 
 export function openConsole(): Console {
-  // The command exits quietly if the program that reads its output closes the pipe early, as `head` does.
-  process.stdout.on('error', () => process.exit(0));
+  requireWholeOutput();
   const isColoured = process.stdout.isTTY && process.env['NO_COLOR'] === undefined;
   const style = (format: 'bold' | 'dim') => (text: string) =>
     isColoured ? styleText(format, text) : text;
@@ -20,6 +20,27 @@ export function openConsole(): Console {
     problem: (text) => void process.stderr.write(`tonearm: ${text}\n`),
     bold: style('bold'),
     dim: style('dim'),
+  };
+}
+
+/** Makes the command fail if its output cannot be written, unless the reader has closed the pipe early, as `head` does. */
+function requireWholeOutput(): void {
+  const { stdout, stderr } = process;
+  const end = ({ code, message }: NodeJS.ErrnoException): never => {
+    if (code === 'EPIPE') process.exit(0);
+    stderr.write(`tonearm: The output is incomplete: ${message}\n`);
+    process.exit(1);
+  };
+  stdout.on('error', end);
+  if (!fstatSync(stdout.fd).isFile()) return;
+  // Node's own stream ignores that a full disk has taken only a part of a chunk.
+  stdout._write = (chunk: Uint8Array, _encoding, done) => {
+    try {
+      writeFileSync(stdout.fd, chunk);
+    } catch (error) {
+      end(error as Error);
+    }
+    done();
   };
 }
 
