@@ -45,6 +45,6 @@ describe('JSON values', () => {
       '12345678.123456789',
     ];
     for (const text of changed) assert.ok(mayHaveInexactNumbers(`{"a": [1,\n ${text}]}`), text);
-    assert.ok(!mayHaveInexactNumbers('{"a":[10,-0.5,19.99,"1e3"]}'));
+    assert.ok(!mayHaveInexactNumbers('{"a":[10,-0.5,19.99,"1e3","12:00:00.000Z"]}'));
   });
 });

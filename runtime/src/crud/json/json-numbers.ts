@@ -17,7 +17,7 @@ export class JsonNumber {
  * Matches the numbers that `JSON.parse` may change: minus zero, and those with 16 or more digits, a trailing zero in
  * the fraction, or an exponent. A false match inside a string only causes slower parsing.
  */
-const MAY_BE_INEXACT = /[:,[]\s*(?:-0(?!\.)|-?(?:[\d.]{16}|\d+\.\d*0(?!\d)|[\d.]+[eE]))/;
+const MAY_BE_INEXACT = /[:,[]\s*(?:-0(?!\.)|-?(?:[\d.]{16}|\d+\.\d*0(?![^\s,\]}])|[\d.]+[eE]))/;
 
 /**
  * Returns whether the JSON may contain a number that `JSON.parse` would change. Most request bodies do not, and can

@@ -37,7 +37,7 @@ export type ManyChange = WriteManyRequest['change'];
 export interface ManyRow {
   readonly row: GivenRow;
   /** The update operations of an `upsert`. */
-  readonly operations?: Operations;
+  readonly operations?: Operations | undefined;
 }
 
 /** A row that was not written, and why. */
@@ -79,6 +79,8 @@ const leftOut: Reason = {
   code: 'REQUEST_INVALID',
   message: 'The row was not written, because another row of the request failed.',
 };
+
+const NO_CHANGES: Tuple = [];
 
 /** The placeholder for a replica set UUID when a bucket has no known owner. */
 const NOBODY = '';
@@ -185,7 +187,7 @@ class ManyWork {
   async write(rows: readonly ManyRow[]): Promise<void> {
     const { name, options, requests } = this.#options;
     this.#requireFewErrors();
-    this.#left = rows.map((row, at) => ({ ...row, at: this.#count + at }));
+    this.#left = rows.map(({ row, operations }, at) => ({ row, operations, at: this.#count + at }));
     this.#count += rows.length;
     if (this.#ended !== undefined) {
       this.#skip(this.#left, this.#ended);
@@ -271,9 +273,11 @@ class ManyWork {
     const pending: Pending[] = [];
     for (const one of this.#left) {
       try {
-        requireFewOperations(one.operations?.length ?? 0);
-        const placed = placeGivenRow(space, one.row, placing);
-        pending.push({ ...one, placed, changes: toValues(one.operations ?? [], 'operations') });
+        const { row, operations, at } = one;
+        requireFewOperations(operations?.length ?? 0);
+        const placed = placeGivenRow(space, row, placing);
+        const changes = operations === undefined ? NO_CHANGES : toValues(operations, 'operations');
+        pending.push({ row, operations, at, placed, changes });
       } catch (error) {
         if (!isLast || !(error instanceof ClusterError)) throw error;
         this.#errors.push(errorOf(one, error));
