@@ -87,6 +87,13 @@ describe('a cluster of tonearm start', () => {
     assert.match(await project.run('replicasets list-vshard-groups'), /^default +300 +yes$/m);
   });
 
+  it('prints a login link that a browser can open', async () => {
+    const link = new URL((await project.run('ui')).trim());
+    const ports = [...project.ports.values()].map(({ http }) => String(http));
+    assert.ok(link.protocol === 'http:' && ports.includes(link.port), link.href);
+    assert.match(link.hash, /^#\/login\?code=./);
+  });
+
   it('reports a position in box.info, which a write advances and the follower reaches', async () => {
     async function signatureOf(name: string): Promise<number> {
       const login = { user: 'admin', password: 'shop-cookie' };

@@ -34,12 +34,20 @@ export async function loginLinkAt(
   target: AdminTarget,
 ): Promise<{ url: string; expiresAt: string }> {
   const { session } = target;
+  const url = await browserUrlOf(target);
   if (session !== undefined) {
     const request = adminRequest('createSsoLoginCode', { ticket: await session.ticket() });
     const { code, expiresAt } = await callAdmin(target, request);
-    return { url: `${target.url}/admin#/login?sso=${code}`, expiresAt };
+    return { url: `${url}/admin#/login?sso=${code}`, expiresAt };
   }
   const { code, expiresAt } = await callAdmin(target, adminRequest('createLoginCode'));
   // The login code is in the URL fragment, which a browser does not send, so it stays out of access logs.
-  return { url: `${target.url}/admin#/login?code=${code}`, expiresAt };
+  return { url: `${url}/admin#/login?code=${code}`, expiresAt };
+}
+
+/** A browser cannot open the Unix socket of an instance that `tonearm start` runs. */
+async function browserUrlOf(target: AdminTarget): Promise<string> {
+  if (!target.url.startsWith('unix:')) return target.url;
+  const { httpUri, tls } = await callAdmin(target, adminRequest('getStatus', { extended: true }));
+  return `${tls === undefined ? 'http' : 'https'}://${httpUri}`;
 }
