@@ -42,9 +42,7 @@ function sumOfPrices(tx: ReadTransaction): number {
 }
 
 function archivedRows(tx: ReadTransaction): number {
-  let rows = 0;
-  for (const _ of tx(archive).pairs()) rows += 1;
-  return rows;
+  return Array.from(tx(archive).pairs()).length;
 }
 
 /** The number of jobs and stream events that this instance has handled. */
