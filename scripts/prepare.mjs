@@ -35,9 +35,9 @@ if (!isInCheckout || command === 'pack' || global === 'true') {
     const { status } = spawnSync(process.execPath, build, { cwd: root, stdio: 'inherit' });
     if (status !== 0) process.exit(status ?? 1);
   }
+  // npm packs a git dependency from a clone in its cache, and runs no `postpack` script for it. An earlier run of this script
+  // in that clone builds nothing, and must leave the condition, through which the CLI's bundle finds the sources.
+  if (root.split(path.sep).includes('_cacache'))
+    for (const name of ['runtime', 'client', 'operator', 'cli'])
+      dropSourceCondition(path.join(root, name, 'package.json'));
 }
-
-// npm packs a git dependency from a clone in its cache, and runs no `postpack` script for it.
-if (root.split(path.sep).includes('_cacache'))
-  for (const name of ['runtime', 'client', 'operator', 'cli'])
-    dropSourceCondition(path.join(root, name, 'package.json'));
