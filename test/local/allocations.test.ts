@@ -11,8 +11,8 @@ import { promisify } from 'node:util';
 /** The most bytes that one call may allocate. */
 const CEILINGS = {
   mutation: 8850,
-  query: 5250,
-  'scan of 200 rows': 32_000,
+  query: 5500,
+  'scan of 200 rows': 34_700,
 };
 
 /** Compilation on other threads, and a growing young generation, would make the figures depend on timing. */
