@@ -288,11 +288,11 @@ export function watch(): void {
     const span = spanOf(id, id === root?.id ? root : current);
     if (id === word(at.root)) root = span;
     else current = span;
-    if (span.seenMs === tickMs) return word(at.exiting) === 1 ? span : undefined;
+    if (span.seenMs === tickMs) return word(at.exiting) !== 0 ? span : undefined;
     measure(span, stepMs);
     const resident = residentBytes();
     condemn(span, resident);
-    const isNotable = resident - span.residentBefore > NOTABLE_BYTES || word(at.exiting) === 1;
+    const isNotable = resident - span.residentBefore > NOTABLE_BYTES || word(at.exiting) !== 0;
     return isNotable || spentMs(span) >= RUN_STALL_MS ? span : undefined;
   }
 

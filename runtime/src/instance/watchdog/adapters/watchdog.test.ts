@@ -173,8 +173,12 @@ describe('the watchdog', { concurrency: true }, () => {
     assert.equal(takeLastStall(workdir)?.name, 'job "spin"');
   });
 
-  it('records the call in which the process exits', async (t) => {
-    const { exited, workdir } = start(t, 'attempt(() => process.exit(3));');
+  it('records the call in which the process exits, also if exiting takes a while', async (t) => {
+    const { exited, workdir } = start(
+      t,
+      `process.on('exit', () => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 60));
+      attempt(() => process.exit(3));`,
+    );
     assert.deepEqual(await exited, [3, null]);
     assert.deepEqual(takeLastStall(workdir), { name: 'culprit', place: '', fingerprint: 7 });
   });
