@@ -241,7 +241,7 @@ describe('a client that applies changes', () => {
 
   it('gets changes after skipping results, unless outdated results fill their share of the memory', () => {
     const watched = watchedQuery(4 * 2500);
-    const results = times(4, (at) => encode(`${at}`.repeat(1000)));
+    const results = times(4, (at) => encode(`${at}`.repeat(1100)));
     const watches = results.slice(0, 3).map((result) => {
       const watch = watched.open(() => undefined);
       watched.publish(result);

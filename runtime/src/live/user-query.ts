@@ -7,6 +7,7 @@
 import type { ClusterError } from '../foundation/errors.ts';
 import { isSameBytes } from '../foundation/node/native-bytes.ts';
 import { ANY_CAUSE, causeOfClient } from '../storage/core/memory/buckets/changed-buckets.ts';
+import { RESULT_BYTES_MIN } from './core/result-changes.ts';
 import type { Watch, WatchCall, WatchUpdate } from './watch.ts';
 import type { WatchMemory } from './watch-memory.ts';
 
@@ -24,7 +25,7 @@ export class SharedWatch implements Watch {
   readonly client: string | undefined;
   readonly #options: SharedWatchOptions;
   #update: WatchUpdate | undefined;
-  /** The last result that the watcher has taken, unless there was no room to keep it. */
+  /** The last result that the watcher has taken, unless it is too small to refer to, or there was no room to keep it. */
   #taken: Uint8Array | undefined;
   #isBehind = false;
   /** Whether the watcher has been given, or can take, the query's current result. */
@@ -80,7 +81,7 @@ export class SharedWatch implements Watch {
     const previous = this.#taken;
     if (this.#isBehind && previous !== undefined) this.#options.memory.releaseOutdated(previous);
     this.#isBehind = false;
-    this.#taken = result;
+    this.#taken = (result?.length ?? 0) < RESULT_BYTES_MIN ? undefined : result;
     return previous;
   }
 }

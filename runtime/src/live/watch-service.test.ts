@@ -11,7 +11,7 @@ function world(test: TestContext, { isUpgraded = true, bytes = Infinity } = {}) 
   const clock = new SimulatedClock();
   const runs = new Map<string, PromiseWithResolvers<StampedResult>>();
   let feed = Promise.withResolvers<Changes>();
-  const callStamped = ({ user }: { user: string }, clients: WatchingClients) => {
+  const callStamped = ({ user, clients }: { user: string; clients: WatchingClients }) => {
     const run = Promise.withResolvers<StampedResult>();
     runs.set(typeof clients === 'object' && 'users' in clients ? clients.users.join() : user, run);
     return run.promise;

@@ -211,11 +211,13 @@ export class WatchService implements Watches {
     const { role, name, input, user, rule, group } = call;
     // A reload can change `by`.
     this.#table.refile(query, this.#locate(call).bucketId);
-    const clients = clientsOf(members);
-    return this.#options.functions.callStamped(
-      { role, name, input, user, rule, options: { group }, needsLeader: true },
-      members.length === 1 ? clients : { clients, users: members.map((one) => one.call.user) },
-    );
+    const listed = clientsOf(members);
+    const clients =
+      members.length === 1
+        ? listed
+        : { clients: listed, users: members.map((one) => one.call.user) };
+    const asked = { role, name, input, user, rule, options: { group }, needsLeader: true, clients };
+    return this.#options.functions.callStamped(asked);
   }
 
   #store(query: SharedQuery, members: readonly UserQuery[], reply: StampedResult): void {

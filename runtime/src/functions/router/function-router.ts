@@ -129,8 +129,8 @@ export class FunctionRouter {
   }
 
   /** Runs a keyed query, and reads in the same transaction which mutations of these browser clients its result includes. */
-  callStamped(call: FunctionCall, clients: WatchingClients | undefined): Promise<StampedResult> {
-    return this.call({ ...call, clients }).then(asStamped);
+  callStamped(call: FunctionCall & { readonly clients: WatchingClients }): Promise<StampedResult> {
+    return this.call(call).then(asStamped);
   }
 
   /** Throws if the function is unknown. */

@@ -39,7 +39,7 @@ export function runForWatchers(
   reader.markQueried();
   const spaces = reader.touchedNames;
   const turns = lastTurns(reader, request.bucketId, isShared ? watchers.clients : watchers);
-  return { ...outcome, spaces, turns };
+  return Object.assign(outcome, { spaces, turns });
 }
 
 class WatchedRun {
@@ -54,7 +54,8 @@ class WatchedRun {
   /** With `isGuardOnly`, the result is empty. */
   forOne(user: string, isGuardOnly = false): Outcome {
     const { runner, planOf, reader } = this.#options;
-    const request = { ...this.#options.request, user };
+    const { request: asked } = this.#options;
+    const request = asked.user === user ? asked : { ...asked, user };
     const plan = planOf(request);
     if (isGuardOnly && plan.guard === undefined) return { result: NO_RESULT, isShareable: true };
     let isShareable = true;

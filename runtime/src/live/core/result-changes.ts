@@ -28,7 +28,7 @@ interface Kept {
 }
 
 /** A smaller result is sent whole, and so is a smaller part of one. */
-const RESULT_BYTES_MIN = 1024;
+export const RESULT_BYTES_MIN = 1024;
 const PART_BYTES_MIN = 128;
 /** About what it costs to refer to a part of the previous result. */
 const REFERENCE_BYTES = 16;
