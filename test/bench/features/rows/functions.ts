@@ -46,7 +46,7 @@ const isAllPrices = equals(sumOfPrices(ITEMS));
 const ALL_ITEMS = { callers: 1, units: ITEMS.length };
 
 const ARCHIVED = SMALL.count * SMALL.rows;
-const allArchived = (name: string): Row['measure'] =>
+const allArchived = (name: 'archivedInAll' | 'archivedInSlices'): Row['measure'] =>
   inClient(reading(name, () => undefined, equals(ARCHIVED), { callers: 1, units: ARCHIVED }));
 
 const readRows: readonly Row[] = [
