@@ -124,8 +124,7 @@ interface Preloadable<Input, Result> {
 
 type Method<Kind, Input, Result> = Kind extends 'mutation'
   ? Call<Input, Result, MutationOptionsFor<Input>>
-  : Call<Input, Result, CallOptions> &
-      (Kind extends 'query' ? Watchable<Input, Result> & Preloadable<Input, Result> : unknown);
+  : Call<Input, Result, CallOptions> & Watchable<Input, Result> & Preloadable<Input, Result>;
 
 /** What `defineBrowserApi` returns, as far as the client's types need it. */
 export interface ApiTypes {

@@ -232,7 +232,13 @@ describe('a page for teams', () => {
       defineBrowserApi({ ...api, functions: { size: { guard: async () => true } } });
     assert.throws(waiting, /functions\.size has an async guard/);
     // @ts-expect-error The function's input has no team.
-    assert.throws(() => defineBrowserApi({ ...api, functions: { all: { guard } } }), /Use allow/);
+    for (const [functions, message] of [
+      [{ size: { guard, guardBy: 'team' } }, /which only a queryAll takes/],
+      [{ all: { allow: () => true, guardBy: 'team' } }, /has a guardBy, but no guard/],
+      [{ all: { guard, guardBy: 'taem' } }, /"guardBy" names the field "taem"/],
+      [{ all: { guard, guardBy: 1 } }, /neither a field name nor a function/],
+    ] as const)
+      assert.throws(() => defineBrowserApi({ ...api, functions: functions as never }), message);
     const size = { allow: () => true, guard: undefined as never };
     assert.throws(() => defineBrowserApi({ ...api, functions: { size } }), /no function/);
   });

@@ -3,6 +3,7 @@
  *
  * A result's stamp is read in the query's own transaction, so it says exactly which mutations the result includes. Where no
  * stamp tells, the watch is started again after the mutation's reply, because a first result is read after its watch starts.
+ * No stamp tells for a `queryAll`, so a result that may or may not include an optimistic update is held back for a while.
  */
 import type { Stamp } from '../contract/browser-protocol.ts';
 import { type ApiError, checkOptions } from './api-error.ts';
@@ -22,6 +23,13 @@ interface Update {
   readonly change: Change;
 }
 
+/** A result of the server, with the `started` of the watch that has read it. */
+interface Received {
+  readonly json: string;
+  readonly stamp: Stamp | undefined;
+  readonly started: number;
+}
+
 interface View extends WatchOptions {
   readonly name: string;
   readonly input: unknown;
@@ -32,8 +40,10 @@ interface View extends WatchOptions {
   stop?: () => void;
   /** The number of replies that had arrived when the watch was last started. */
   started: number;
-  /** The server's last result, with the `started` of the watch that has read it. */
-  last?: { readonly json: string; readonly stamp: Stamp | undefined; readonly started: number };
+  /** The server's newest result. */
+  newest?: Received;
+  /** The result that is shown, which is the newest unless that is held back. */
+  last?: Received | undefined;
   shown?: string | undefined;
   stale?: ApiError | undefined;
 }
@@ -134,7 +144,7 @@ export class OwnWrites {
     const onResult = (result: unknown, given: Stamp | undefined): void => {
       // A number that this client has not reached comes from somebody else who has sent its ID.
       const stamp = given !== undefined && given[1] <= this.#client.calls ? given : undefined;
-      view.last = { json: JSON.stringify(result), stamp, started };
+      view.newest = { json: JSON.stringify(result), stamp, started };
       if (view.stale !== undefined) view.shown = undefined;
       view.stale = undefined;
       this.#review([view], true);
@@ -173,7 +183,8 @@ export class OwnWrites {
 
   /** Drops the writes that have failed or are included, and returns whether one of them had changed the view. */
   #catchUp(view: View): boolean {
-    let hasChanged = false;
+    let hasChanged = view.last !== view.newest && !this.#holdsBack(view);
+    if (hasChanged) view.last = view.newest;
     for (const write of view.lacks) {
       if (!includes(view, write) && needsRestart(view, write)) this.#start(view);
       if (this.#writes.has(write.call) && !includes(view, write)) continue;
@@ -181,6 +192,19 @@ export class OwnWrites {
       hasChanged ||= changesOf(write, view).length > 0;
     }
     return hasChanged;
+  }
+
+  /** A result is shown anyway if it has a write that is older than `STAMP_MS`, so that constant writes cannot freeze the view. */
+  #holdsBack(view: View): boolean {
+    const { last, newest, lacks } = view;
+    if (last === undefined || newest?.stamp?.[0] !== 0) return false;
+    const writes = [...lacks].filter(
+      (write) => this.#writes.has(write.call) && changesOf(write, view).length > 0,
+    );
+    return (
+      writes.some(({ replied }) => replied > newest.started) &&
+      writes.every(({ replied, timer }) => replied > newest.started || timer !== undefined)
+    );
   }
 }
 
@@ -193,15 +217,16 @@ function includes(view: View, write: Write): boolean {
   if (turn === call.number) return true;
   if (lane === call.lane) return turn > call.number;
   if (replied === Infinity || typeof call.lane !== 'number') return false;
-  // Only the mutation's jobs can change another lane.
-  return write.options.waitFor !== 'mutationJobs' || changesOf(write, view).length === 0;
+  // Only the mutation's jobs can change another lane, but a `queryAll` reads all lanes.
+  const mayChange = lane === 0 || write.options.waitFor === 'mutationJobs';
+  return !mayChange || changesOf(write, view).length === 0;
 }
 
-function needsRestart({ last, started }: View, { call, replied, timer }: Write): boolean {
-  if (replied === Infinity) return false;
-  if (last === undefined) return timer === undefined;
+function needsRestart({ newest, started }: View, { call, replied, timer }: Write): boolean {
+  if (replied === Infinity || replied <= started) return false;
+  if (newest === undefined) return timer === undefined;
   // A watch that was started again at each reply might never get a result.
-  return last.started === started && (timer === undefined || last.stamp?.[0] !== call.lane);
+  return newest.started === started && (timer === undefined || newest.stamp?.[0] !== call.lane);
 }
 
 /** For an update, a missing input equals an empty one. */

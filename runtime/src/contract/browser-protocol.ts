@@ -21,7 +21,7 @@ export interface BrowserAttempt {
   readonly sentAt: number;
   /** Whether the client takes the function for a query. The router then refuses to run a mutation, and lists the queries. */
   readonly isQuery?: boolean | undefined;
-  /** Makes the router read as for a watch: only a keyed query, and on the leader. */
+  /** Makes the router read as for a watch: only a query, and on the leader. */
   readonly isPreload?: boolean | undefined;
   /** Asks the router to list the queries. */
   readonly needsQueries?: boolean | undefined;
@@ -42,7 +42,10 @@ export interface Turn {
   readonly after: number;
 }
 
-/** The lane of a watch, and the number of the client's last mutation in that lane that a result includes, or 0. */
+/**
+ * The lane of a watch, and the number of the client's last mutation in that lane that a result includes, or 0. Both are 0 for
+ * a `queryAll`, which has no lane.
+ */
 export type Stamp = readonly [lane: number, turn: number];
 
 /** The response to a call. It has the lane of a mutation that had a turn. */

@@ -41,7 +41,7 @@ function describeExposed({
 }: RoleDefinition): RoleDescription['exposed'] {
   const entries = Object.entries(functions).flatMap(([name, fn]) => {
     const guards = exposuresOf(fn, `${role}.${name}`).map(
-      ({ api, guard }) => [api, guard === undefined ? null : guardFingerprint(guard)] as const,
+      (exposure) => [exposure.api, guardFingerprint(exposure) ?? null] as const,
     );
     if (guards.length === 0) return [];
     const exposed = {

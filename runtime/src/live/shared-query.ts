@@ -1,11 +1,13 @@
 /** The users whose equal queries run together, and which of them need a run. A user whose result may be personal is alone in one. */
 import type { ClusterError } from '../foundation/errors.ts';
+import { ALL_BUCKETS } from '../functions/core/call-key.ts';
 import type { ListedClients } from '../functions/core/messages.ts';
+import { KEYED_INTERVAL_MS } from './core/watch-rules.ts';
 import type { UserQuery } from './user-query.ts';
 
 /** With more watching clients, a run reads the turns of all clients that have recently written to the bucket. */
 const LISTED_CLIENTS_MAX = 64;
-/** Further users wait for the next run. */
+/** Further users of a keyed query wait for the next run, which follows soon. */
 const RUN_USERS_MAX = 2000;
 
 export class SharedQuery {
@@ -22,8 +24,14 @@ export class SharedQuery {
   bucketId = 0;
   /** A query is `outdated` if another run was requested during the current one. */
   state: 'idle' | 'waiting' | 'running' | 'outdated' = 'idle';
-  /** The next run begins no earlier than this. */
-  restsUntilMs = 0;
+  /** The shortest time between the beginnings of two runs. */
+  intervalMs: number = KEYED_INTERVAL_MS;
+  /** When the last run began. */
+  ranMs: number = Number.NEGATIVE_INFINITY;
+  /** After an error, the next run begins no earlier than this. */
+  retryMs = 0;
+  /** Whether a watcher has no result yet, or a stale one. */
+  isAwaited = false;
   #isReading = false;
 
   constructor(key: string, call: SharedQuery['call']) {
@@ -33,7 +41,8 @@ export class SharedQuery {
 
   /** Begins a run, and returns the members for which it counts. */
   begin(): readonly UserQuery[] {
-    const members = this.due.values().take(RUN_USERS_MAX).toArray();
+    const most = this.bucketId === ALL_BUCKETS ? Infinity : RUN_USERS_MAX;
+    const members = this.due.values().take(most).toArray();
     for (const member of members) {
       this.due.delete(member);
       member.runs += 1;
@@ -49,11 +58,19 @@ export class SharedQuery {
   /** Marks the members that the `causes` affect as due, and returns whether a run must be requested now. */
   review(): boolean {
     if (this.#isReading) return false;
-    if (this.causes.size > 0)
-      for (const member of this.members.values())
-        if (member.isAffectedBy(this.causes)) this.due.add(member);
+    if (this.causes.size > 0 && this.due.size < this.members.size) this.#markAffected();
     this.causes.clear();
     return this.due.size > 0;
+  }
+
+  /** A `queryAll` is told of every write in its group, so its members' shared list of spaces is compared only once. */
+  #markAffected(): void {
+    let unaffected: readonly string[] | undefined;
+    for (const member of this.members.values()) {
+      if (unaffected !== undefined && member.spaces === unaffected) continue;
+      if (member.isAffectedBy(this.causes)) this.due.add(member);
+      else if (this.bucketId === ALL_BUCKETS) unaffected = member.spaces;
+    }
   }
 
   /** Leaves the state of running, and returns whether another run is needed. */

@@ -6,6 +6,7 @@
  */
 import type { ClusterError } from '../foundation/errors.ts';
 import { isSameBytes } from '../foundation/node/native-bytes.ts';
+import { ALL_BUCKETS } from '../functions/core/call-key.ts';
 import { ANY_CAUSE, causeOfClient } from '../storage/core/memory/buckets/changed-buckets.ts';
 import { RESULT_BYTES_MIN } from './core/result-changes.ts';
 import type { Watch, WatchCall, WatchUpdate } from './watch.ts';
@@ -103,7 +104,9 @@ export class UserQuery {
   runs = 0;
   result: Uint8Array | undefined;
   /** The spaces that the query and its guards have read for the result. A storage of 0.6.0 does not name them. */
-  #spaces: readonly string[] | undefined;
+  spaces: readonly string[] | undefined;
+  /** The stamp of a `queryAll` names no lane, so the turns of clients do not change it. */
+  #hasLane = true;
 
   constructor(key: string, call: UserQuery['call']) {
     this.key = key;
@@ -124,8 +127,9 @@ export class UserQuery {
   /** Returns whether changes of the bucket with these causes may have changed the result, or the stamp of a watch. */
   isAffectedBy(causes: ReadonlySet<string>): boolean {
     if (causes.size === 0) return false;
-    if (causes.has(ANY_CAUSE) || (this.#spaces?.some((space) => causes.has(space)) ?? true))
+    if (causes.has(ANY_CAUSE) || (this.spaces?.some((space) => causes.has(space)) ?? true))
       return true;
+    if (!this.#hasLane) return false;
     return this.watches
       .values()
       .some(({ client }) => client !== undefined && causes.has(causeOfClient(client)));
@@ -136,7 +140,8 @@ export class UserQuery {
     const known = this.has(reading.result) ? this.result : undefined;
     const result = known ?? reading.result;
     this.result = result;
-    this.#spaces = reading.spaces;
+    this.spaces = reading.spaces;
+    this.#hasLane = reading.bucketId !== ALL_BUCKETS;
     for (const watch of this.watches)
       if (watch.firstRun <= this.runs) watch.offerUnlessKnown(result, known !== undefined, reading);
   }

@@ -17,7 +17,11 @@ function world(test: TestContext, { isUpgraded = true, bytes = Infinity } = {}) 
     return run.promise;
   };
   const service = new WatchService({
-    functions: { callStamped, kindOf: () => 'query', locate: () => ({ group: 'g', bucketId: 1 }) },
+    functions: {
+      callStamped,
+      kindOf: () => 'query',
+      locate: () => ({ group: 'g', bucketId: 1, definition: { kind: 'query' } }),
+    },
     router: {
       ask: () => (feed = Promise.withResolvers()).promise,
       leaderOf: () => 'leader',

@@ -2,12 +2,14 @@
  * The router side of live queries.
  *
  * A keyed query reads only the rows of one bucket, so it must run again exactly when that bucket may have changed in a space
- * that the query or a guard has read. Each run is an ordinary call, with the queue, the budget and the routing of any other.
+ * that the query or a guard has read. A `queryAll` is filed under `ALL_BUCKETS`, and a change of any bucket counts for it.
+ * Each run is an ordinary call, with the queue, the budget and the routing of any other.
  * `docs/reference/live-queries.md` has the guarantees.
  *
  * Users who watch the same query run together. Nothing passes between them, because:
  *
- * - A user gets a result only from a run whose storage has admitted that user to it (see `functions/storage/watched-run.ts`).
+ * - A user gets a result only from a run whose storage has admitted that user to it (see `functions/storage/watched-run.ts`,
+ *   and `functions/router/guarded-read.ts` for a `queryAll`).
  *   What earlier runs have shown decides only who is asked for together.
  * - An error ends a watch only if the run was for that user alone. A user whom a run has not served gets such a run next.
  *
@@ -20,17 +22,19 @@ import { assert } from '../foundation/assert.ts';
 import type { Clock } from '../foundation/clock.ts';
 import type { ClusterError } from '../foundation/errors.ts';
 import { textOfBytes } from '../foundation/node/native-bytes.ts';
+import { ALL_BUCKETS } from '../functions/core/call-key.ts';
 import { encodeValue } from '../functions/core/function-values.ts';
 import type { StampedResult } from '../functions/core/messages.ts';
-import type { FunctionRouter } from '../functions/router/function-router.ts';
+import type { FunctionRouter, Location } from '../functions/router/function-router.ts';
 import { decode } from '../net/core/msgpack/decode.ts';
 import { asClusterError } from '../net/internal-calls.ts';
 import type { RouterService } from '../sharding/router/router-service.ts';
 import { ANY_CAUSE } from '../storage/core/memory/buckets/changed-buckets.ts';
 import { ChangeFeeds } from './change-feeds.ts';
 import {
+  intervalOf,
   isSurvivable,
-  requireKeyedQuery,
+  requireQuery,
   requireSmallInput,
   requireSmallResult,
   tooManyWatches,
@@ -74,7 +78,7 @@ export class WatchService implements Watches {
     this.#queue = new RunQueue({
       clock,
       laneOf: ({ call, bucketId }) =>
-        `${router.routes.of(call.group)?.ownerOf(bucketId)} ${call.role}.${call.name}`,
+        `${bucketId === ALL_BUCKETS ? call.group : router.routes.of(call.group)?.ownerOf(bucketId)} ${call.role}.${call.name}`,
       run: (query) => this.#run(query),
     });
     this.feeds = new ChangeFeeds({
@@ -82,11 +86,7 @@ export class WatchService implements Watches {
       clock,
       watchedGroups: () => this.#table.groups(),
       onChanges: (group, changes) => this.#changed(group, changes),
-      onSilence: (group, uuid) => {
-        const routes = router.routes.of(group);
-        for (const [bucketId, queries] of this.#table.bucketsOf(group) ?? [])
-          if ((routes?.ownerOf(bucketId) ?? uuid) === uuid) this.#runAgain(queries);
-      },
+      onSilence: (group, uuid) => this.#silent(group, uuid),
     });
   }
 
@@ -104,6 +104,7 @@ export class WatchService implements Watches {
     member.watches.add(watch);
     this.#watches += 1;
     query.due.add(member);
+    query.isAwaited = true;
     this.#queue.request(query);
     return watch;
   }
@@ -132,24 +133,26 @@ export class WatchService implements Watches {
     const bytes = encodeValue(asked.input, 'input', true);
     requireSmallInput(`${role}.${name}`, bytes.length);
     const call = { role, name, user, rule, input: decode(bytes), group: asked.group, isAnonymous };
-    const { group, bucketId } = this.#locate(call);
+    const { group, bucketId, definition } = this.#locate(call);
     const key = JSON.stringify([group, role, name, isAnonymous, rule]) + textOfBytes(bytes);
     const query = this.#table.find(key, user);
     const known = query?.members.get(user);
     if (query !== undefined && known !== undefined) return [query, known];
     const member = new UserQuery(key, { ...call, group });
     this.#memory.charge(isAnonymous, member.inputBytes);
-    return [this.#table.add(member, bucketId, !this.#mayShare()), member];
+    const joined = this.#table.add(member, bucketId, !this.#mayShare());
+    joined.intervalMs = intervalOf(definition);
+    return [joined, member];
   }
 
   #mayShare(): boolean {
     return this.#options.capabilities.has('shared-runs');
   }
 
-  #locate({ role, name, input, user, group }: WatchCall): ReturnType<FunctionRouter['locate']> {
+  #locate({ role, name, input, user, group }: WatchCall): Location {
     const { functions } = this.#options;
     const call = { role, name, input, user, options: { group } };
-    requireKeyedQuery(`${role}.${name}`, functions.kindOf(call));
+    requireQuery(`${role}.${name}`, functions.kindOf(call));
     return functions.locate(call);
   }
 
@@ -178,7 +181,20 @@ export class WatchService implements Watches {
     for (const id of buckets) note(id, ANY_CAUSE);
     for (const { first, last } of ranges)
       for (let id = first; id <= last; id++) note(id, ANY_CAUSE);
+    for (const [cause] of causes) note(ALL_BUCKETS, cause);
+    if (buckets.length + ranges.length > 0) note(ALL_BUCKETS, ANY_CAUSE);
     for (const query of changed) this.#review(query);
+  }
+
+  /** Runs the queries that may need a replica set whose changes are unknown. */
+  #silent(group: string, uuid: string): void {
+    const routes = this.#options.router.routes.of(group);
+    const mayOwn = (bucketId: number): boolean =>
+      bucketId === ALL_BUCKETS
+        ? (routes?.owners().has(uuid) ?? true)
+        : (routes?.ownerOf(bucketId) ?? uuid) === uuid;
+    for (const [bucketId, queries] of this.#table.bucketsOf(group) ?? [])
+      if (mayOwn(bucketId)) this.#runAgain(queries);
   }
 
   #runAgain(queries: Iterable<SharedQuery>): void {
@@ -209,8 +225,10 @@ export class WatchService implements Watches {
   #read(query: SharedQuery, members: readonly UserQuery[]): Promise<StampedResult> {
     const { call } = members[0] as UserQuery;
     const { role, name, input, user, rule, group } = call;
-    // A reload can change `by`.
-    this.#table.refile(query, this.#locate(call).bucketId);
+    // A reload can change `by` and `watchEveryMs`.
+    const { bucketId, definition } = this.#locate(call);
+    this.#table.refile(query, bucketId);
+    query.intervalMs = intervalOf(definition);
     const listed = clientsOf(members);
     const clients =
       members.length === 1
@@ -243,7 +261,7 @@ export class WatchService implements Watches {
     for (const member of within(query, served)) {
       if (isAlone === (query.key !== member.key)) continue;
       const next = this.#move(query, member, isAlone);
-      next.restsUntilMs = Math.max(next.restsUntilMs, query.restsUntilMs);
+      next.ranMs = Math.max(next.ranMs, query.ranMs);
       this.#review(next);
     }
   }
@@ -270,6 +288,7 @@ export class WatchService implements Watches {
       assert(query.key === member.key, 'a member that runs with others is not alone');
       const own = this.#move(query, member, true);
       own.due.add(member);
+      own.isAwaited = true;
       this.#queue.request(own);
     }
   }
@@ -278,7 +297,9 @@ export class WatchService implements Watches {
   #move(from: SharedQuery, member: UserQuery, isAlone: boolean): SharedQuery {
     const isDue = from.due.has(member) || member.isAffectedBy(from.causes);
     const to = this.#table.add(member, from.bucketId, isAlone);
+    to.intervalMs = from.intervalMs;
     if (isDue) to.due.add(member);
+    if (isDue && from.isAwaited) to.isAwaited = true;
     this.#table.remove(from, member);
     return to;
   }

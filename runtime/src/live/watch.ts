@@ -41,9 +41,9 @@ export interface Watch {
 
 export interface Watches {
   /**
-   * Starts to watch a keyed query. The first result is read after this call, so a watcher that comes from another
+   * Starts to watch a query. The first result is read after this call, so a watcher that comes from another
    * router does not go back in time. `onUpdate` is called whenever `take` has something new, but never before `open`
-   * has returned. This throws if the function is not a keyed query, the input is invalid, or a limit is reached.
+   * has returned. This throws if the function is a mutation, the input is invalid, or a limit is reached.
    */
   open(call: WatchCall, onUpdate: () => void): Watch;
 }

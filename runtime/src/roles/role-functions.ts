@@ -25,7 +25,7 @@ const REQUIRED: Readonly<Record<FunctionKind, readonly ('by' | 'run' | 'merge')[
 const OPTIONAL: Readonly<Record<FunctionKind, readonly string[]>> = {
   mutation: [],
   query: ['preferReplica'],
-  queryAll: ['preferReplica', 'sliced'],
+  queryAll: ['preferReplica', 'sliced', 'watchEveryMs'],
 };
 
 /**
@@ -94,6 +94,8 @@ function faultOfOptions(definition: Partial<AnyFunction>, kind: FunctionKind): s
     return '"budget" may only have timeMs, writtenBytes, memoryBytes and resultBytes, each a positive number';
   if (!z.int().positive().optional().safeParse(definition.version).success)
     return '"version" must be a positive integer';
+  if (!z.number().min(50).optional().safeParse(definition.watchEveryMs).success)
+    return '"watchEveryMs" must be a number of milliseconds, at least 50';
   const ofKind = ['version', ...OPTIONAL[kind]];
   const known = ['kind', 'input', 'output', 'description', 'budget', ...REQUIRED[kind], ...ofKind];
   const other = Object.keys(definition).find((key) => !known.includes(key));

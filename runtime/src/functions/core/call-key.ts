@@ -80,3 +80,6 @@ export function isSameKey(a: readonly unknown[], b: CallKey): boolean {
 export function showKey(key: readonly unknown[]): string {
   return key.length === 1 ? showValue(key[0]) : `[${key.map(showValue).join(', ')}]`;
 }
+
+/** Stands for the bucket of a `queryAll`. Real buckets count from 1. */
+export const ALL_BUCKETS = 0;

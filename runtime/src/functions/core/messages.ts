@@ -26,12 +26,17 @@ const sliceRequestSchema = z.object({ buckets: z.array(z.int().min(1)).optional(
 export const queryAllRequestSchema = requestSchema.extend({
   /** A storage on which the function is not sliced ignores this, and replies with its whole part. */
   slice: sliceRequestSchema.optional(),
+  /** Asks for the `spaces` and `isShareable` of the part. It needs the capability `watched-query-all`. */
+  isWatched: z.boolean().optional(),
 });
 
 /** One replica set's part of a `queryAll`. */
 export const partSchema = z.object({
   part: z.custom<Uint8Array>((value) => value instanceof Uint8Array),
   origin: originSchema,
+  /** The part of a watch has these two, as a `StampedResult` does. */
+  spaces: z.array(z.string()).optional(),
+  isShareable: z.boolean().optional(),
 });
 
 /** The reply to a request for a slice. It is null if the storage found the slice too long. */
@@ -172,6 +177,11 @@ export function openOutcome([isSuccess, bytes]: Outcome): Uint8Array {
  */
 export function storageName(kind: string, name: string): string {
   return `${kind}.${name}`;
+}
+
+/** Returns the name of the keyed query that runs only the guard of a `queryAll`. */
+export function guardName(name: string): string {
+  return storageName('query', `${name}.guard`);
 }
 
 /** Returns the name for a call that has a guard. */

@@ -112,8 +112,9 @@ export class CallPlan {
   ): ClusterError | Other {
     if (asksForTerms(error)) return this.addTerms(request, timeoutMs);
     const isAbsent = functionOf(error, 'ROLE_FUNCTION_UNKNOWN') === fn;
-    if (!isAbsent || call.key !== undefined) return error;
     const { kind } = this.definition;
+    // The runtime's own calls bring their key, and so does the guard of a `queryAll`.
+    if (!isAbsent || (call.key !== undefined && kind !== 'queryAll')) return error;
     const what = call.rule?.guard === undefined ? kind : `guarded ${kind}`;
     return waitForCode(this.full, `has no ${what} "${this.name}"`);
   }

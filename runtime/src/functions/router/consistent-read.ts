@@ -117,8 +117,9 @@ export class ConsistentRead {
   /** Only the first replica set makes reads wait for their turn, so two reads never wait for each other. */
   async #pause(readId: string, forMs: number): Promise<readonly Mark[] | Setback> {
     const { router, route } = this.#options;
+    const isWatched = this.#options.request.isWatched === true;
     const pause = (set: string, turnWaitMs: number | null): Promise<Mark | null> => {
-      const request = { replicaSetUuid: set, readId, forMs, turnWaitMs };
+      const request = { replicaSetUuid: set, readId, forMs, turnWaitMs, isWatched };
       const timeoutMs = (turnWaitMs ?? 0) + REPLY_MS;
       return router.ask(set, stepMethods.pause, request, Math.min(timeoutMs, this.#leftMs()));
     };

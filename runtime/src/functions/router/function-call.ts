@@ -34,7 +34,7 @@ export interface FunctionCall {
   readonly key?: CallKey;
   /** Makes a query ignore `preferReplica`. A follower's rows could take a watcher back in time. */
   readonly needsLeader?: boolean;
-  /** Makes a query also return which mutations of these browser clients its result includes. */
+  /** Set for the run of a watch. A keyed query then also returns which mutations of these browser clients its result includes. */
   readonly clients?: WatchingClients | undefined;
 }
 

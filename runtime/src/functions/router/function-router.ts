@@ -13,9 +13,11 @@ import { didYouMean } from '../../foundation/suggest.ts';
 import type { CopyWaits } from '../../reference/copy-waits.ts';
 import type { AnyFunction } from '../../roles/api/define-function.ts';
 import type { RoleHost } from '../../roles/role-host.ts';
-import { type CallKey, callKeyOf, isReferenceKey } from '../core/call-key.ts';
+import { ALL_BUCKETS, type CallKey, callKeyOf, isReferenceKey } from '../core/call-key.ts';
 import { readCallOptions } from '../core/call-options.ts';
 import type { SpentReceipt } from '../core/client-protocol.ts';
+import { endUserOf } from '../core/end-user.ts';
+import { readInput } from '../core/function-values.ts';
 import {
   asStamped,
   guardedName,
@@ -26,6 +28,7 @@ import { ownVersionOf } from '../core/versions/describe-function.ts';
 import { FunctionBudgets } from '../function-budgets.ts';
 import { CallPlan, type PlannedCall } from './call-plan.ts';
 import { encodedInput, type FunctionCall, failureOf } from './function-call.ts';
+import { GuardedRead } from './guarded-read.ts';
 import { KeyedCall, type KeyedServices } from './keyed-call.ts';
 import type { ReceiptReleases } from './receipt-releases.ts';
 import { SpreadReads, type SpreadReadsOptions } from './spread-reads.ts';
@@ -46,6 +49,13 @@ export interface FunctionRouterOptions extends Pick<SpreadReadsOptions, 'capabil
   readonly jobWaits?: () => JobWaits;
   /** Default: there are no copies to wait for. */
   readonly copyWaits?: Pick<CopyWaits, 'after'>;
+}
+
+export interface Location {
+  readonly group: string;
+  /** It is `ALL_BUCKETS` for a `queryAll`. */
+  readonly bucketId: number;
+  readonly definition: AnyFunction;
 }
 
 export interface AppliedMutation {
@@ -114,7 +124,11 @@ export class FunctionRouter {
       definition ??= this.find(call.role, call.name) ?? this.#unknown(call);
       rejectRounded(definition.input, call.input);
       const planned = this.#planned(call, definition);
-      if (definition.kind === 'queryAll') return completeWith(this.#spread.queryAll(planned), done);
+      if (definition.kind === 'queryAll')
+        return completeWith(
+          this.#queryAll(planned, [call.user]).then(({ result }) => result),
+          done,
+        );
       const keyed = new KeyedCall(planned, this.#keyed);
       const special =
         definition.kind === 'mutation' ? this.#waiting(keyed) : this.#spreading(keyed);
@@ -128,9 +142,30 @@ export class FunctionRouter {
     }
   }
 
-  /** Runs a keyed query, and reads in the same transaction which mutations of these browser clients its result includes. */
-  callStamped(call: FunctionCall & { readonly clients: WatchingClients }): Promise<StampedResult> {
-    return this.call(call).then(asStamped);
+  /** Runs a query for its watchers. A keyed one also reads which mutations of these browser clients its result includes. */
+  async callStamped(
+    call: FunctionCall & { readonly clients: WatchingClients },
+  ): Promise<StampedResult> {
+    const definition = this.find(call.role, call.name);
+    if (definition?.kind !== 'queryAll') return asStamped(await this.call(call));
+    const { clients, user } = call;
+    const users = typeof clients === 'object' && 'users' in clients ? clients.users : [user];
+    return this.#queryAll(this.#planned(call, definition), users);
+  }
+
+  /** Throws at once if the input is invalid. */
+  #queryAll(planned: PlannedCall, users: readonly string[]): Promise<StampedResult> {
+    const { call } = planned;
+    const read = (own: PlannedCall): Promise<StampedResult> => this.#spread.queryAll(own);
+    if (call.rule?.guard !== undefined)
+      return new GuardedRead(planned, users, this.#keyed).run(read);
+    if (users.length === 1) return read(planned);
+    // A storage that has a newer guard makes only the calls of end users wait for it.
+    const user = users.find((one) => endUserOf(one) !== undefined) ?? call.user;
+    return read({ ...planned, call: { ...call, user } }).then((reply) => ({
+      ...reply,
+      admitted: users.map((one) => reply.isShareable === true || one === user),
+    }));
   }
 
   /** Throws if the function is unknown. */
@@ -138,11 +173,15 @@ export class FunctionRouter {
     return (this.find(call.role, call.name) ?? this.#unknown(call)).kind;
   }
 
-  /** Validates a call of a keyed function without sending it, and returns where it would go. */
-  locate(call: FunctionCall): { readonly group: string; readonly bucketId: number } {
+  /** Validates a call without sending it, and returns where it would go. */
+  locate(call: FunctionCall): Location {
     const definition = this.find(call.role, call.name) ?? this.#unknown(call);
-    const { group, bucketId } = new KeyedCall(this.#planned(call, definition), this.#keyed);
-    return { group, bucketId };
+    const planned = this.#planned(call, definition);
+    const { group, plan, timeoutMs } = planned;
+    if (definition.kind !== 'queryAll')
+      return { group, definition, bucketId: new KeyedCall(planned, this.#keyed).bucketId };
+    plan.ofApplication(timeoutMs, () => readInput(definition.input, encodedInput(call)));
+    return { group, definition, bucketId: ALL_BUCKETS };
   }
 
   /** Returns the sharding key of a call, or undefined for a `queryAll`. It runs `by` again, and throws if the input is invalid. */

@@ -118,7 +118,8 @@ export class SlicedRead {
 
   #keep(reply: SliceReply): SliceReply {
     if (reply === null || reply.buckets.length === 0) return reply;
-    this.#parts.push({ part: reply.part, origin: reply.origin });
+    const { part, origin, spaces, isShareable } = reply;
+    this.#parts.push({ part, origin, spaces, isShareable });
     this.#bucketsRead += reply.buckets.length;
     this.#bytes += reply.part.length;
     if (this.#bytes <= PARTS_MIB_MAX * 2 ** 20) return reply;
@@ -134,11 +135,16 @@ export class SlicedRead {
   }
 
   #outOfTime(cause: unknown): ClusterError {
-    const { fn, route, router } = this.#options;
+    const { fn, route, router, request } = this.#options;
     const progress = `${this.#bucketsRead} of ${router.bucketCount(route.group)} buckets`;
-    return new ClusterError('BUDGET_EXCEEDED', {
-      message: `${fn} read only ${progress} within its timeout of ${route.timeoutMs} ms. Call it with a longer timeout.`,
-      cause,
-    });
+    const problem = `${fn} read only ${progress} within its timeout of ${route.timeoutMs} ms.`;
+    // A failover may have taken the time, and a watch must survive that.
+    if (request.isWatched === true)
+      return new ClusterError('OVERLOADED', {
+        message: `${problem} The watch tries again.`,
+        cause,
+      });
+    const message = `${problem} Call it with a longer timeout.`;
+    return new ClusterError('BUDGET_EXCEEDED', { message, cause });
   }
 }

@@ -6,13 +6,19 @@ import type { Capabilities } from '../../contract/shared-capabilities.ts';
 import { isOwnError } from '../../foundation/app-error.ts';
 import { backoffMs } from '../../foundation/backoff.ts';
 import type { Clock } from '../../foundation/clock.ts';
+import { ClusterError } from '../../foundation/errors.ts';
 import { withEffect } from '../../net/core/effects.ts';
 import { decode } from '../../net/core/msgpack/decode.ts';
 import type { RoleHost } from '../../roles/role-host.ts';
 import { isWorthRepeating } from '../../sharding/router/core/call-timeout.ts';
 import type { RouterService } from '../../sharding/router/router-service.ts';
 import { encodeResult, readInput } from '../core/function-values.ts';
-import { type Part, partSchema, type QueryAllRequest } from '../core/messages.ts';
+import {
+  type Part,
+  partSchema,
+  type QueryAllRequest,
+  type StampedResult,
+} from '../core/messages.ts';
 import { isWaitForCode, waitForCode } from '../core/versions/other-version.ts';
 import { firstUnlike, isSameCode, originOf } from '../core/versions/part-origins.ts';
 import type { CallPlan, PlannedCall } from './call-plan.ts';
@@ -53,17 +59,24 @@ export class SpreadReads {
   }
 
   /** Throws at once if the input is invalid. */
-  queryAll(planned: PlannedCall): Promise<Uint8Array> {
+  queryAll(planned: PlannedCall): Promise<StampedResult> {
     const { call, plan } = planned;
     const input = encodedInput(call);
     const parsed = plan.ofApplication(planned.timeoutMs, () =>
       readInput(plan.definition.input, input),
     );
     const request = { input, user: call.user, fingerprint: plan.fingerprint };
+    if (call.rule !== undefined) Object.assign(request, { rule: call.rule });
+    const isWatched = call.clients !== undefined;
+    if (isWatched && this.#options.capabilities?.isKnownToLack('watched-query-all') === true)
+      throw watchAwaitsUpgrade(plan.full);
+    if (isWatched) Object.assign(request, { isWatched });
     plan.addTermsIfAsked(request, planned.timeoutMs);
-    return this.#repeating(planned, request, async (timeoutMs) =>
-      this.#merge(planned, await this.#readParts(planned, request, timeoutMs), parsed),
-    ).catch((error: unknown) => {
+    return this.#repeating(planned, request, async (timeoutMs) => {
+      const parts = await this.#readParts(planned, request, timeoutMs);
+      const watched = isWatched ? readingOf(plan.full, parts) : undefined;
+      return { result: this.#merge(planned, parts, parsed), ...watched };
+    }).catch((error: unknown) => {
       throw withEffect(error, 'none');
     });
   }
@@ -92,14 +105,15 @@ export class SpreadReads {
   }
 
   async #readParts(
-    { plan, group, fn }: PlannedCall,
+    { call, plan, group, fn }: PlannedCall,
     request: QueryAllRequest,
     timeoutMs: number,
   ): Promise<readonly Part[]> {
     const { router, clock, newId } = this.#options;
     const { definition, role, full } = plan;
     const route = { role, fn, timeoutMs, group };
-    const choice = definition.preferReplica === true ? FOLLOWERS_FIRST : undefined;
+    const prefersReplica = definition.preferReplica === true && call.needsLeader !== true;
+    const choice = prefersReplica ? FOLLOWERS_FIRST : undefined;
     if (definition.sliced === true)
       return new SlicedRead({ router, clock, fn: full, route, request, choice }).parts();
     if (choice === undefined) {
@@ -146,4 +160,21 @@ export class SpreadReads {
       );
     }
   }
+}
+
+/** Returns what the parts of a watch have read. It lists no turns, because a client has one in each bucket. */
+function readingOf(fn: string, parts: readonly Part[]): Omit<StampedResult, 'result'> {
+  if (parts.some(({ spaces }) => spaces === undefined)) throw watchAwaitsUpgrade(fn);
+  return {
+    spaces: [...new Set(parts.flatMap(({ spaces = [] }) => spaces))],
+    isShareable: parts.every(({ isShareable }) => isShareable),
+    turns: [],
+  };
+}
+
+/** A storage of 0.6.0 would not report later writes, so its result could go out of date unnoticed. */
+function watchAwaitsUpgrade(fn: string): ClusterError {
+  return new ClusterError('SCHEMA_STALE', {
+    message: `${fn} is a queryAll, so its watch waits until no instance runs Tonearm 0.6.0. Finish the upgrade, or call the function instead.`,
+  });
 }

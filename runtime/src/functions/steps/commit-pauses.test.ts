@@ -35,6 +35,20 @@ describe('the pauses of commits', () => {
     assert.equal(pauses.isPaused, true);
   });
 
+  it('take a fifth of the time for watches, which delay no other read and cannot join its turns', async () => {
+    const { clock, pauses } = open();
+    await pauses.pauseInTurn('first', 100, 0, true);
+    const second = pauses.pauseInTurn('second', 100, 1000, true);
+    await clock.advance(10);
+    pauses.resume('first');
+    await clock.advance(10);
+    assert.equal(await pauses.pauseInTurn('call', 5, 0), true);
+    await clock.advance(29);
+    assert.equal(pauses.isPaused, false);
+    await clock.advance(1);
+    assert.deepEqual([pauses.isPaused, await second], [true, true]);
+  });
+
   it('do not begin for a read that has stopped waiting', async () => {
     const { clock, pauses } = open();
     pauses.pause('first', 100);

@@ -30,6 +30,8 @@ const pauseSchema = resumeSchema.extend({
   forMs: z.number().min(1).max(PAUSE_MS_MAX),
   /** How long the read may wait for its turn, or null if another replica set has given it one. */
   turnWaitMs: z.number().min(0).max(PAUSE_MS_MAX).nullable(),
+  /** The reads of watches get fewer turns. */
+  isWatched: z.boolean().optional(),
 });
 
 /** Whether a hold has ended. An orphaned one is gone, but may have been lost instead of applied (see `losses.ts`). */

@@ -57,10 +57,10 @@ export class ReadMarks {
   }
 
   readonly pause = async (request: PeerRequest<typeof stepMethods.pause>): Promise<Mark | null> => {
-    const { replicaSetUuid, readId, forMs, turnWaitMs } = request;
+    const { replicaSetUuid, readId, forMs, turnWaitMs, isWatched } = request;
     requireSettling(this.#host, replicaSetUuid);
     if (turnWaitMs === null) this.pauses.pause(readId, forMs);
-    else if (!(await this.pauses.pauseInTurn(readId, forMs, turnWaitMs))) return null;
+    else if (!(await this.pauses.pauseInTurn(readId, forMs, turnWaitMs, isWatched))) return null;
     return this.#host.storage().read((reader) => this.#mark(reader), AS_LEADER);
   };
 

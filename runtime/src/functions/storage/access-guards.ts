@@ -9,8 +9,9 @@
 import { ClusterError } from '../../foundation/errors.ts';
 import type { Logger } from '../../foundation/logger.ts';
 import type { AnyFunction } from '../../roles/api/define-function.ts';
-import { type Exposure, exposuresOf, type Guard } from '../../roles/api/exposures.ts';
+import { type Exposure, exposuresOf } from '../../roles/api/exposures.ts';
 import type { ReadTransaction } from '../../roles/api/transaction.ts';
+import { keyFieldsOf } from '../../roles/core/key-fields.ts';
 import { ANONYMOUS, endUserOf } from '../core/end-user.ts';
 import type { CallRule } from '../core/messages.ts';
 import { parsedFingerprint } from '../core/versions/describe-function.ts';
@@ -33,16 +34,20 @@ const NOT_BOOLEAN = 'a guard must return true or false, and not a row or a promi
 const fingerprints = new WeakMap<object, string>();
 const warnings = new WeakMap<AnyFunction, Set<string>>();
 
-export function guardFingerprint(guard: Guard<never>): string {
-  const fingerprint = fingerprints.get(guard) ?? parsedFingerprint(guard);
-  fingerprints.set(guard, fingerprint);
-  return fingerprint;
+/** Returns undefined if the rule has no guard. */
+export function guardFingerprint({ guard, guardBy }: Exposure): string | undefined {
+  if (guard === undefined) return undefined;
+  const own = fingerprints.getOrInsertComputed(guard, parsedFingerprint);
+  if (guardBy === undefined) return own;
+  const by =
+    keyFieldsOf(guardBy)?.join() ?? fingerprints.getOrInsertComputed(guardBy, parsedFingerprint);
+  return `${own} by ${by}`;
 }
 
 /** Returns what a router tells the storage. That is nothing if no API guards the function, so its calls stay compact. */
 export function callRuleOf(definition: AnyFunction, exposure: Exposure): CallRule | undefined {
   const { fn, api, guard } = exposure;
-  if (guard !== undefined) return { api, guard: guardFingerprint(guard) };
+  if (guard !== undefined) return { api, guard: guardFingerprint(exposure) };
   return exposuresOf(definition, fn).some(isGuarded) ? { api } : undefined;
 }
 
@@ -56,10 +61,9 @@ export function accessCheckOf(
   if (rule === undefined && sub === undefined && user !== ANONYMOUS) return undefined;
   const possible = possibleRules(called, rule);
   if (!possible.some(isGuarded)) return undefined;
-  const stale = (): ClusterError => waitForCode(called.fn, 'has a guard that the router lacks');
   if (sub === undefined) {
     if (possible.some(({ isPublic }) => isPublic)) return undefined;
-    throw stale();
+    throw lacksGuard(called.fn);
   }
   const guards = new Set(possible.filter(({ isPublic }) => !isPublic).map(({ guard }) => guard));
   // A router that has no guards does not name its API, and the rule of another API might admit this user.
@@ -67,9 +71,13 @@ export function accessCheckOf(
   return (tx, input) => {
     for (const guard of guards) {
       if (guard === undefined || admits(called, guard(tx, userOf(sub), input as never))) continue;
-      throw isInDoubt ? stale() : refusal(called.fn);
+      throw isInDoubt ? lacksGuard(called.fn) : refusal(called.fn);
     }
   };
+}
+
+export function lacksGuard(fn: string): ClusterError {
+  return waitForCode(fn, 'has a guard that the router lacks');
 }
 
 /** Returns those of this storage's rules under which the call may have been made. */
@@ -77,7 +85,7 @@ function possibleRules(called: Called, rule: CallRule | undefined): readonly Exp
   const all = exposuresOf(called.definition, called.fn);
   if (rule === undefined) return all;
   const ofApi = all.filter(({ api }) => api === rule.api);
-  const same = ofApi.filter(({ guard }) => (guard && guardFingerprint(guard)) === rule.guard);
+  const same = ofApi.filter((one) => guardFingerprint(one) === rule.guard);
   if (same.length > 0) return same;
   if (rule.guard === undefined) return ofApi;
   if (ofApi.length === 0) warnOnce(called, LACKS_GUARD);

@@ -89,7 +89,7 @@ export interface RunPlan extends Omit<ServedFunction, 'section'> {
   readonly call: Transaction['call'] | undefined;
   readonly rows: ReturnedRows | undefined;
   readonly guard: AccessCheck | undefined;
-  /** Makes a run end after the guard, because the call has a receipt or shares another user's result. */
+  /** Makes a run end after the guard, because the call has a receipt, shares another user's result, or is the check of a `queryAll`. */
   readonly isReplay: boolean;
   /** Called whenever the function reads its user. */
   readonly onUserRead: (() => void) | undefined;
@@ -231,7 +231,8 @@ export class FunctionRunner {
     );
     if (!('key' in request)) return this.#runPart(plan, request, input, metered);
     const keyed = { fn, key: request.key, bucketId: request.bucketId, user: request.user };
-    requireSameKey(plan, input, request);
+    if (definition.kind !== 'queryAll') requireSameKey(plan, input, request);
+    else Object.assign(keyed, { isOfGuardBy: true });
     if (plan.guard !== undefined) this.#runGuard(plan, keyed, input, metered);
     if (plan.isReplay) return new Uint8Array();
     const encoded = this.#runKeyed(plan, keyed, input, metered);

@@ -17,8 +17,10 @@ import type { BucketStorage } from '../../sharding/buckets/bucket-storage.ts';
 import type { MemoryTransaction } from '../../storage/core/memory/memory-transaction.ts';
 import { readInput } from '../core/function-values.ts';
 import {
+  type CallRule,
   callRuleSchema,
   guardedName,
+  guardName,
   type MutationRequest,
   mutationRequestSchema,
   type Outcome,
@@ -42,7 +44,7 @@ import { StepCalls } from '../steps/step-calls.ts';
 import { hasSteps } from '../steps/step-catalog.ts';
 import type { StepHost } from '../steps/step-host.ts';
 import { StepService } from '../steps/step-service.ts';
-import { type AccessCheck, accessCheckOf } from './access-guards.ts';
+import { type AccessCheck, accessCheckOf, lacksGuard } from './access-guards.ts';
 import { CallerVersions } from './caller-versions.ts';
 import { cancelCall } from './cancel-call.ts';
 import {
@@ -62,7 +64,7 @@ import { ReadSlice } from './read-slice.ts';
 import { type ReceiptLimits, Receipts } from './receipts.ts';
 import { ReturnedRows, type ReturnedRowsOptions } from './returned-rows.ts';
 import { Turns } from './turns.ts';
-import { runForWatchers } from './watched-run.ts';
+import { runForWatchers, runWatchedPart } from './watched-run.ts';
 
 export interface FunctionStorageOptions extends FunctionRunnerOptions {
   /** The storage of the replica set that the instance has joined. */
@@ -230,28 +232,34 @@ export class FunctionStorage {
     steps = {},
   }: RoleDefinition): Map<string, RoleEntry> {
     const entries = Object.entries(functions).flatMap(([name, definition]) => {
-      const entry = this.#entryOf({ fn: `${role}.${name}`, definition, section });
+      const named = { fn: `${role}.${name}`, definition, section };
+      const entry = this.#entryOf(named);
       const served = storageName(definition.kind, name);
-      return [served, guardedName(served)].map((each) => [each, entry] as const);
+      const own = [served, guardedName(served)].map((each) => [each, entry] as const);
+      if (definition.kind === 'queryAll')
+        own.push([guardName(name), this.#entryOf(named, 'guard')]);
+      return own;
     });
     for (const [name, definition] of Object.entries(steps)) {
-      const entry = this.#entryOf({ fn: `${role}.${name}`, definition, section }, true);
+      const entry = this.#entryOf({ fn: `${role}.${name}`, definition, section }, 'step');
       entries.push([stepName(name), entry]);
     }
     return new Map(entries);
   }
 
-  #entryOf(named: Omit<ServedFunction, 'context'>, isStep = false): RoleEntry {
+  #entryOf(named: Omit<ServedFunction, 'context'>, use?: 'step' | 'guard'): RoleEntry {
     const { definition } = named;
     let served: Served | undefined;
     return roleEntry((context, request, done) => {
       if (served?.plan.context !== context) {
         const callers = served?.callers ?? this.#callersOf(definition);
-        served = { plan: this.#runner.planOf({ ...named, context }), callers };
+        const plan = this.#runner.planOf({ ...named, context });
+        served = { plan: use === 'guard' ? { ...plan, isReplay: true } : plan, callers };
       }
-      if (isStep) this.#startStep(served, request, done);
+      if (use === 'step') this.#startStep(served, request, done);
       else if (definition.kind === 'mutation') this.#startMutation(served, request, done);
-      else if (definition.kind === 'query') this.#startQuery(served, request, done);
+      else if (definition.kind === 'query' || use === 'guard')
+        this.#startQuery(served, request, done);
       else this.#startPart(served, request, done);
     });
   }
@@ -304,6 +312,8 @@ export class FunctionStorage {
   #startPart(served: Served, given: unknown, done: Completion<unknown>): void {
     const request = queryAllRequestSchema.parse(given);
     const plan = planOfCall(served, given, request, undefined);
+    // Only a router that knows the guard runs it, because a part has no key whose rows it could read.
+    if (plan.guard !== undefined && ruleOf(given)?.guard === undefined) throw lacksGuard(plan.fn);
     const { wantsMark, awaitedHolds } = markedRequestSchema.parse(given);
     const read = (reader: MemoryTransaction): unknown => {
       const mark = wantsMark === true ? this.steps?.marks.markIfNeeded(reader) : undefined;
@@ -327,9 +337,12 @@ export class FunctionStorage {
     const slice = plan.definition.sliced === true ? request.slice : undefined;
     const readSlice = slice && new ReadSlice(slice, storage().buckets, clock);
     const opened = new Set<DefinedSpace>();
-    const part = this.#runner.run(plan, { ...request, readSlice, opened }, reader);
+    const run = (own: RunPlan): Uint8Array =>
+      this.#runner.run(own, { ...request, readSlice, opened }, reader);
+    const { result: part, ...watched } =
+      request.isWatched === true ? runWatchedPart(plan, run, reader) : { result: run(plan) };
     const reply = readSlice === undefined ? { part } : readSlice.reply(part);
-    return reply && { ...reply, origin: originOf(plan.definition, opened) };
+    return reply && { ...reply, ...watched, origin: originOf(plan.definition, opened) };
   }
 }
 
@@ -340,14 +353,14 @@ function planOfCall(
   request: QueryAllRequest,
   noteFor: ReturnedRowsOptions['noteFor'],
 ): RunPlan {
-  // The request's `rule` is not in its schema, because one more field there makes every parsed request larger.
-  const { rule } = given as { readonly rule?: unknown };
-  const guard = accessCheckOf(
-    served.plan,
-    request.user,
-    rule === undefined ? undefined : callRuleSchema.parse(rule),
-  );
+  const guard = accessCheckOf(served.plan, request.user, ruleOf(given));
   return planOfCaller(served, request, noteFor, guard);
+}
+
+/** The request's `rule` is not in its schema, because one more field there makes every parsed request larger. */
+function ruleOf(given: unknown): CallRule | undefined {
+  const { rule } = given as { readonly rule?: unknown };
+  return rule === undefined ? undefined : callRuleSchema.parse(rule);
 }
 
 function planOfCaller(

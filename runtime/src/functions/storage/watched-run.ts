@@ -42,6 +42,21 @@ export function runForWatchers(
   return Object.assign(outcome, { spaces, turns });
 }
 
+/** Runs one part of a watched `queryAll`. The router runs the guards (see `../router/guarded-read.ts`). */
+export function runWatchedPart(
+  plan: RunPlan,
+  run: (plan: RunPlan) => Uint8Array,
+  reader: MemoryTransaction,
+): StampedResult {
+  let isShareable = true;
+  const onUserRead = (): void => {
+    isShareable = false;
+  };
+  const result = run({ ...plan, onUserRead });
+  reader.markQueried();
+  return { result, isShareable, spaces: reader.touchedNames };
+}
+
 class WatchedRun {
   readonly #options: WatchedRunOptions;
   /** The input as no guard has seen it. */
@@ -63,16 +78,18 @@ class WatchedRun {
       isShareable = false;
     };
     const guard = plan.guard && this.#observed(plan, onUserRead);
-    const watched = { ...plan, guard, onUserRead, isReplay: isGuardOnly };
+    const watched = { ...plan, guard, onUserRead, isReplay: isGuardOnly || plan.isReplay };
     // The run encodes the result, so a getter or an output schema that reads the user has done so when it returns.
     const result = runner.run(watched, request, reader);
     return { result, isShareable };
   }
 
   forAll(users: readonly string[]): Outcome {
-    const { clock } = this.#options.runner.budgets;
+    const { runner, planOf, request } = this.#options;
+    const { clock } = runner.budgets;
     const admitted: boolean[] = [];
-    let shared: Outcome | undefined;
+    // The guard of a `queryAll` has no query to run.
+    let shared: Outcome | undefined = planOf(request).isReplay ? { result: NO_RESULT } : undefined;
     let untilMs = clock.monotonicMs() + GUARDS_MS;
     for (const user of users) {
       const isAdmitted = this.#attempt(user, true)?.isShareable === true;

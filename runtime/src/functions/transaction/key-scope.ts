@@ -21,6 +21,8 @@ export interface KeyedCall {
   readonly fn: string;
   readonly key: CallKey;
   readonly bucketId: number;
+  /** Set for the guard of a `queryAll`, whose key comes from its rule. */
+  readonly isOfGuardBy?: true;
 }
 
 const AS_STORED =
@@ -127,9 +129,13 @@ export class KeyScope {
   }
 
   #wrongKey(what: string): ClusterError {
-    const { fn, key } = this.call;
+    const { fn, key, isOfGuardBy } = this.call;
+    const { name, stored } = this.#layout;
     return new ClusterError('WRONG_SHARDING_KEY', {
-      message: `${fn} was called for the sharding key ${showKey(key)}, but ${what}`,
+      message: isOfGuardBy
+        ? `The guard of ${fn} may read only the sharding key ${showKey(key)}, but uses another in space "${name}". ` +
+          `Set the rule's "guardBy" to the key that the guard needs (${stored.sharding.key.join(', ')}), with the type that the rows store. Its default is the user's ID, as a string.`
+        : `${fn} was called for the sharding key ${showKey(key)}, but ${what}`,
     });
   }
 }

@@ -243,7 +243,7 @@ describe('live queries', { timeout: 120_000 }, () => {
           code: 'REQUEST_INVALID',
           message,
         });
-      await rejects('total', [], /app\.total is a queryAll.*periodically/);
+      await rejects('total', [7], /input/);
       await rejects('set', [{ id: 'j', value: 1 }], /app\.set is a mutation/);
       await rejects('value', ['j', () => undefined], /for await/);
       await rejects('value', [7], /^input: /);

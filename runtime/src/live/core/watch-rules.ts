@@ -2,6 +2,7 @@
 import { ClusterError, obstacleOf } from '../../foundation/errors.ts';
 import { didYouMean } from '../../foundation/suggest.ts';
 import { isNotExecuted } from '../../net/core/execution-proof.ts';
+import type { AnyFunction } from '../../roles/api/define-function.ts';
 
 export interface WatchLimits {
   readonly watches: number;
@@ -9,6 +10,8 @@ export interface WatchLimits {
   readonly bytes: number;
 }
 
+export const KEYED_INTERVAL_MS = 50;
+const QUERY_ALL_INTERVAL_MS = 1000;
 const INPUT_BYTES_MAX = 16 * 1024;
 const RESULT_BYTES_MAX = 1024 * 1024;
 const OPTIONS = ['signal', 'onStale', 'group'];
@@ -29,12 +32,17 @@ export function checkWatchOptions(options: object): void {
   throw new ClusterError('REQUEST_INVALID', { field, message });
 }
 
-export function requireKeyedQuery(fn: string, kind: string): void {
-  if (kind === 'query') return;
-  const advice = kind === 'queryAll' ? ' Call it periodically instead.' : '';
+export function requireQuery(fn: string, kind: string): void {
+  if (kind !== 'mutation') return;
   throw new ClusterError('REQUEST_INVALID', {
-    message: `${fn} is a ${kind}, and only a query with "by" can be watched.${advice}`,
+    message: `${fn} is a mutation, and only a query or a queryAll can be watched.`,
   });
+}
+
+/** Returns the shortest time between the beginnings of two runs of one query. */
+export function intervalOf(definition: Pick<AnyFunction, 'kind' | 'watchEveryMs'>): number {
+  if (definition.kind !== 'queryAll') return KEYED_INTERVAL_MS;
+  return definition.watchEveryMs ?? QUERY_ALL_INTERVAL_MS;
 }
 
 export function requireSmallInput(fn: string, bytes: number): void {

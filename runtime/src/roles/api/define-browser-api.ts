@@ -2,11 +2,13 @@
 import type { FastifyRequest } from 'fastify';
 import { rejectUnknownKeys, unknownKeys } from '../../foundation/check-options.ts';
 import { didYouMean } from '../../foundation/suggest.ts';
+import { faultOfKeyFields, withKeyReader } from '../core/key-fields.ts';
 import {
   type AnyFunction,
   type AnyFunctions,
   type DefinedFunction,
   reference,
+  type ShardingKey,
 } from './define-function.ts';
 import { type Exposure, type Guard, recordExposure } from './exposures.ts';
 import type { RoleWithFunctions } from './function-client.ts';
@@ -27,6 +29,10 @@ export interface UserRule<User, Input> {
   readonly allow?: (user: User, input: Input) => boolean | Promise<boolean>;
   /** Decides from the rows of the call's key, and again with each result of a watch. It replaces the check of the key. */
   readonly guard?: Guard<Input>;
+  /** The sharding key whose rows the guard of a `queryAll` reads: a field of the input, or a function. Default: the user's ID. */
+  readonly guardBy?:
+    | (keyof NonNullable<Input> & string)
+    | ((input: Input, user: { readonly sub: string }) => ShardingKey);
 }
 
 type RulesFor<Functions, User> = {
@@ -151,8 +157,12 @@ function recordExposures(functions: Iterable<ExposedFunction>): void {
 }
 
 function exposureOf(api: string, fn: string, rule: AnyRule): Exposure {
-  const isPublic = rule === 'public';
-  return { fn, api, isPublic, guard: isPublic ? undefined : rule.guard };
+  if (rule === 'public') return { fn, api, isPublic: true, guard: undefined };
+  return { fn, api, isPublic: false, guard: rule.guard, guardBy: keyReaderOf(rule.guardBy) };
+}
+
+function keyReaderOf(by: unknown): Exposure['guardBy'] {
+  return withKeyReader({ by }).by as Exposure['guardBy'];
 }
 
 function problemOfRule(
@@ -163,11 +173,14 @@ function problemOfRule(
   if (rule === 'public') return undefined;
   if (typeof rule !== 'object' || rule === null)
     return 'must be "public", or an object with userField, guard or allow.';
-  const { userField, allow, guard, ...others } = rule as Readonly<Record<string, unknown>>;
+  const { userField, allow, guard, guardBy, ...others } = rule as Readonly<Record<string, unknown>>;
   const [other] = Object.keys(others);
-  if (other !== undefined) return `has "${other}", but a rule has only userField, guard and allow.`;
+  if (other !== undefined)
+    return `has "${other}", but a rule has only userField, guard, guardBy and allow.`;
   if (!authenticates) return 'is not public, so the API needs authenticate.';
-  const problem = problemOfChecks('guard' in rule ? { allow, guard } : { allow }, definition);
+  const problem =
+    problemOfChecks('guard' in rule ? { allow, guard } : { allow }, definition) ??
+    problemOfGuardBy(guardBy, guard, definition);
   if (problem !== undefined || userField === undefined) return problem;
   return problemOfUserField(userField, definition.input);
 }
@@ -184,13 +197,26 @@ function problemOfChecks(
   if (typeof guard !== 'function') return 'has a guard that is no function.';
   if (guard.constructor.name === 'AsyncFunction')
     return 'has an async guard, but a transaction cannot wait. Do asynchronous checks in allow.';
-  if (definition.kind === 'queryAll')
-    return 'has no sharding key whose rows a guard could read. Use allow.';
   return undefined;
 }
 
+function problemOfGuardBy(
+  given: unknown,
+  guard: unknown,
+  definition: AnyFunction,
+): string | undefined {
+  if (given === undefined) return undefined;
+  if (guard === undefined) return 'has a guardBy, but no guard.';
+  if (definition.kind !== 'queryAll')
+    return 'has a guardBy, which only a queryAll takes. Other guards read the key of their function.';
+  const by = keyReaderOf(given);
+  if (typeof by !== 'function') return 'has a guardBy that is neither a field name nor a function.';
+  const fault = faultOfKeyFields({ ...definition, by });
+  return fault && `has a guardBy that is wrong: ${fault.replaceAll('"by', '"guardBy')}.`;
+}
+
 function whyAllowIsNeeded({ kind, by }: AnyFunction): string | undefined {
-  if (kind === 'queryAll') return 'reads the rows of all users, so it needs allow.';
+  if (kind === 'queryAll') return 'reads the rows of all users, so it needs allow or guard.';
   if (by === reference)
     return 'runs on the reference spaces, which belong to no user, so it needs allow or guard.';
   return undefined;

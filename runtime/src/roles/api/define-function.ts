@@ -103,6 +103,8 @@ export interface QueryAllOptions<Schema extends z.ZodType, Part, Result> extends
    * each slice, and sees all the rows of some sharding keys. Default: false.
    */
   readonly sliced?: boolean;
+  /** The shortest time between two runs for a watch, in milliseconds, at least 50. Default: 1000. */
+  readonly watchEveryMs?: number;
   /** Lets followers serve the query. They may not have the latest writes. Default: false. */
   readonly preferReplica?: boolean;
   /** Runs on every replica set, and reads the rows of all its keys, or of one slice. */
@@ -137,6 +139,7 @@ export interface AnyFunction {
   readonly budget?: Budget;
   readonly preferReplica?: boolean;
   readonly sliced?: boolean;
+  readonly watchEveryMs?: number;
   readonly by?: (input: unknown) => unknown;
   readonly run: (tx: Transaction, input: unknown, context: FunctionContext) => unknown;
   readonly merge?: (parts: readonly unknown[], input: unknown) => unknown;

@@ -7,7 +7,8 @@ import type { ReadTransaction } from './transaction.ts';
 
 /**
  * Returns whether a user may make a call. It runs on the storage, in the function's transaction, and reads the rows of the
- * call's sharding key. It gets the validated input, and only the ID of the user.
+ * call's sharding key. For a `queryAll`, it reads those of the rule's `guardBy`, in a transaction of its own. It gets the
+ * validated input, and only the ID of the user.
  */
 export type Guard<Input = unknown> = (
   tx: ReadTransaction,
@@ -21,6 +22,7 @@ export interface Exposure {
   readonly api: string;
   readonly isPublic: boolean;
   readonly guard: Guard<never> | undefined;
+  readonly guardBy?: ((input: never, user: { readonly sub: string }) => unknown) | undefined;
 }
 
 /** A hot reload creates new definitions, so each version of the code has its own entries. */

@@ -81,7 +81,7 @@ export type FunctionClient<Functions, More = unknown> = {
         Result,
         (Kind extends 'mutation' ? MutationCallOptions : QueryCallOptions) & More
       > &
-        (Kind extends 'query' ? Watchable<Input, Result> : unknown)
+        (Kind extends 'mutation' ? unknown : Watchable<Input, Result>)
     : never;
 };
 

@@ -14,7 +14,7 @@ export function stepName(name: string): string {
 }
 
 export const stepRequestSchema = z.compile(
-  queryAllRequestSchema.omit({ slice: true }).extend({
+  queryAllRequestSchema.omit({ slice: true, isWatched: true }).extend({
     key: callKeySchema,
     bucketId: z.int().min(1),
     /** The full name of the mutation. */

@@ -17,7 +17,7 @@ import { readCallOptions } from '../../../functions/core/call-options.ts';
 import { turnSchema } from '../../../functions/core/messages.ts';
 import type { FunctionCall } from '../../../functions/router/function-call.ts';
 import type { FunctionRouter } from '../../../functions/router/function-router.ts';
-import { requireKeyedQuery } from '../../../live/core/watch-rules.ts';
+import { requireQuery } from '../../../live/core/watch-rules.ts';
 import { maySucceedSoon } from '../../../net/core/execution-proof.ts';
 import { asClusterError } from '../../../net/internal-calls.ts';
 import type { BrowserApi } from '../../../roles/api/define-browser-api.ts';
@@ -128,7 +128,7 @@ function scopedCall(
 ): FunctionCall {
   readCallOptions(options, definition.kind);
   const needsLeader = attempt?.isPreload === true;
-  if (needsLeader) requireKeyedQuery(name, definition.kind);
+  if (needsLeader) requireQuery(name, definition.kind);
   const key = options.idempotencyKey;
   if (key !== undefined && endUser === undefined)
     throw new ClusterError('REQUEST_INVALID', {
