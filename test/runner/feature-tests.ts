@@ -74,7 +74,7 @@ export const FEATURE_TESTS: FeatureTests = {
   ],
   'A queryAll beside mutations across keys': [
     'test/local/direct-client.test.ts',
-    'a queryAll sees each transfer between two replica sets whole',
+    'a queryAll sees each transfer between two replica sets whole, also in a watch',
   ],
   'Globally unique values': [
     'test/local/documented-roles.test.ts',

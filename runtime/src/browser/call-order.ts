@@ -80,17 +80,13 @@ export class CallOrder {
     if (failed.after > 0) this.#reportOverdue(call);
     const over = new AbortController();
     const timer = setTimeout(() => over.abort(), delayMs);
-    await this.#until(
-      call,
-      over.signal,
-      (after) => (failed.after > 0 && after === undefined) || undefined,
-    );
+    await this.#until(call, over.signal, (after) => (failed.after > 0 && !after) || undefined);
     clearTimeout(timer);
   }
 
   /** An attempt that is slow and too old has waited for a connection. With as many on their way, its retry would too. */
   expired(sent: Sent | undefined): void {
-    if (sent !== undefined && performance.now() - sent.atMs > LOST_MS) this.#window = NARROW_WINDOW;
+    if (sent && performance.now() - sent.atMs > LOST_MS) this.#window = NARROW_WINDOW;
   }
 
   changed(): void {
@@ -128,7 +124,7 @@ export class CallOrder {
     for (const call of this.#calls) {
       if (call === later) return;
       const { lane, sent, wasOverdue = false } = call;
-      if (lane !== later.lane || sent === undefined || wasOverdue) continue;
+      if (lane !== later.lane || !sent || wasOverdue) continue;
       call.wasOverdue = performance.now() - sent.atMs > LOST_MS;
       if (call.wasOverdue) sent.onOverdue();
     }
@@ -154,12 +150,12 @@ function offerTurns(calls: readonly OpenCall[], width: number): void {
     const { lane } = call;
     if (typeof lane !== 'number') {
       // A rejected call is sent to get its error. It cannot overtake the previous call, whichever lane that is in.
-      if (previous === undefined || lane === null) call.offer?.(previous);
+      if (!previous || lane === null) call.offer?.(previous);
       areKnown = false;
     } else if (areKnown) {
       const { last, room } = lanes.get(lane) ?? { room: width };
       if (room > 0) call.offer?.(last);
-      lanes.set(lane, { last: call, room: call.sent === undefined ? 0 : room - 1 });
+      lanes.set(lane, { last: call, room: !call.sent ? 0 : room - 1 });
     }
     previous = call;
   }

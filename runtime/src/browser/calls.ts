@@ -134,7 +134,7 @@ export class Calls {
       // All attempts use one token. A retry in the name of another user would not find the receipt.
       call.login = { token: await this.#transport.token(waiting.signal) };
       const answer = await this.#send(sending);
-      if (answer === undefined || 'verdict' in answer) throw this.#errorOf(sending, answer);
+      if (!answer || 'verdict' in answer) throw this.#errorOf(sending, answer);
       this.#writes.applied(call, answer.lane);
       return [answer.result, call.login.token, sending.id];
     } catch (error) {
@@ -158,11 +158,11 @@ export class Calls {
       const overdue = new Promise<undefined>((resolve) => (onOverdue = () => resolve(undefined)));
       const turn = await this.#order.turn(call, onOverdue, waiting);
       // A first attempt is made even with the shortest timeout, but not after a laptop has slept through it.
-      if (turn === undefined || leftMs() <= (failures === 0 ? -REPLY_MS : 0)) return last;
+      if (!turn || leftMs() <= (failures === 0 ? -REPLY_MS : 0)) return last;
       const attempt = this.#sendOnce(sending, turn);
       const answer = await Promise.race([attempt, overdue]);
-      if (answer === undefined) return this.#sendBeside(sending, attempt);
-      if (!('verdict' in answer) || answer.verdict === 'final') return answer;
+      if (!answer) return this.#sendBeside(sending, attempt);
+      if (isFinal(answer)) return answer;
       last = answer;
       const delayMs = retryDelayMs(failures, RETRY_DELAY_MS_MAX);
       if (answer.verdict === 'refused' || waiting.aborted || leftMs() <= delayMs) return last;
@@ -181,7 +181,7 @@ export class Calls {
       if (!('verdict' in answer) || (answer.verdict === 'final' && answer.lane !== undefined))
         return answer;
       const other = await repeats;
-      return other !== undefined && (isFinal(other) || sending.mayHaveRun) ? other : answer;
+      return other && (isFinal(other) || sending.mayHaveRun) ? other : answer;
     });
     const ofRepeats = repeats.then((answer) => (answer && isFinal(answer) ? answer : ofSlow));
     return Promise.race([ofSlow, ofRepeats]);
@@ -269,7 +269,9 @@ export class Calls {
   }
 }
 
-function isFinal(answer: CallAnswer): boolean {
+function isFinal(
+  answer: CallAnswer,
+): answer is Exclude<CallAnswer, FailedAttempt> | (FailedAttempt & { verdict: 'final' }) {
   return !('verdict' in answer) || answer.verdict === 'final';
 }
 

@@ -66,7 +66,7 @@ function batchesOf(calls: readonly OpenCall[], size: number): OpenCall[][] {
   const batches: OpenCall[][] = [];
   let length = 0;
   for (const call of calls) {
-    if (call.login === undefined || call.lane !== undefined) continue;
+    if (!call.login || call.lane !== undefined) continue;
     const batch = batches.at(-1) ?? [];
     const login = batch[0]?.login;
     const own = JSON.stringify(call.input).length;

@@ -97,7 +97,7 @@ export class OwnWrites {
   }
 
   begin(call: OpenCall, input: unknown, options: MutationOptionsFor<unknown>): void {
-    if (options.optimistic === undefined && options.onIncluded === undefined) return;
+    if (!options.optimistic && !options.onIncluded) return;
     const updates: Update[] = [];
     const update = (query: unknown, ...rest: unknown[]): void => {
       const [name, change] = [this.#nameOf(query), rest.pop()];
@@ -115,26 +115,26 @@ export class OwnWrites {
     const write = { call, options: { ...options }, updates, replied: Infinity };
     this.#writes.set(call, write);
     for (const view of this.#views) view.lacks.add(write);
-    for (const view of this.#views) if (changesOf(write, view).length > 0) show(view);
+    for (const view of this.#views) if (changes(write, view)) show(view);
   }
 
   /** Takes note that a mutation has been applied. The reply has a lane only if the router has passed on the call's turn. */
   applied(call: OpenCall, lane: number | undefined): void {
     const write = this.#writes.get(call);
-    if (write === undefined) return;
+    if (!write) return;
     write.replied = ++this.#replies;
     if (lane !== undefined) {
       call.lane = lane;
       write.timer = setTimeout(() => {
         write.timer = undefined;
-        this.#review(this.#views);
+        this.#review();
       }, STAMP_MS);
     }
-    this.#review(this.#views);
+    this.#review();
   }
 
   failed(call: OpenCall): void {
-    if (this.#writes.delete(call)) this.#review(this.#views);
+    if (this.#writes.delete(call)) this.#review();
   }
 
   #start(view: View): void {
@@ -143,16 +143,16 @@ export class OwnWrites {
     view.stop?.();
     const onResult = (result: unknown, given: Stamp | undefined): void => {
       // A number that this client has not reached comes from somebody else who has sent its ID.
-      const stamp = given !== undefined && given[1] <= this.#client.calls ? given : undefined;
+      const stamp = given && given[1] <= this.#client.calls ? given : undefined;
       view.newest = { json: JSON.stringify(result), stamp, started };
-      if (view.stale !== undefined) view.shown = undefined;
+      if (view.stale) view.shown = undefined;
       view.stale = undefined;
       this.#review([view], true);
     };
     view.stop = this.#watches.add(view.name, view.input, onResult, {
       client: this.#client.id,
       onStale: (error) => {
-        if (view.stale !== undefined) return;
+        if (view.stale) return;
         view.stale = error;
         view.onStale?.(error);
       },
@@ -170,8 +170,8 @@ export class OwnWrites {
     this.#review([]);
   }
 
-  #review(views: Iterable<View>, hasNewResult = false): void {
-    for (const view of views) if (this.#catchUp(view) || hasNewResult) show(view);
+  #review(views: Iterable<View> = this.#views, hasNewResult = false): void {
+    for (const view of views) if (this.#catchUp(view, hasNewResult) || hasNewResult) show(view);
     for (const write of this.#writes.values()) {
       if (write.replied === Infinity || [...this.#views].some(({ lacks }) => lacks.has(write)))
         continue;
@@ -182,36 +182,40 @@ export class OwnWrites {
   }
 
   /** Drops the writes that have failed or are included, and returns whether one of them had changed the view. */
-  #catchUp(view: View): boolean {
-    let hasChanged = view.last !== view.newest && !this.#holdsBack(view);
+  #catchUp(view: View, hasNewResult: boolean): boolean {
+    let hasChanged = view.last !== view.newest && !this.#holdsBack(view, hasNewResult);
     if (hasChanged) view.last = view.newest;
     for (const write of view.lacks) {
       if (!includes(view, write) && needsRestart(view, write)) this.#start(view);
       if (this.#writes.has(write.call) && !includes(view, write)) continue;
       view.lacks.delete(write);
-      hasChanged ||= changesOf(write, view).length > 0;
+      hasChanged ||= changes(write, view);
     }
     return hasChanged;
   }
 
-  /** A result is shown anyway if it has a write that is older than `STAMP_MS`, so that constant writes cannot freeze the view. */
-  #holdsBack(view: View): boolean {
+  /**
+   * Constant writes must not freeze a view, so once one has waited for `STAMP_MS`, a new result is shown anyway. It probably
+   * includes the writes whose replies came before it.
+   */
+  #holdsBack(view: View, isNew: boolean): boolean {
     const { last, newest, lacks } = view;
-    if (last === undefined || newest?.stamp?.[0] !== 0) return false;
+    if (!last || newest?.stamp?.[0] !== 0) return false;
     const writes = [...lacks].filter(
-      (write) => this.#writes.has(write.call) && changesOf(write, view).length > 0,
+      (write) => this.#writes.has(write.call) && changes(write, view),
     );
-    return (
-      writes.some(({ replied }) => replied > newest.started) &&
-      writes.every(({ replied, timer }) => replied > newest.started || timer !== undefined)
-    );
+    const applied = writes.filter(({ replied }) => replied < Infinity);
+    if (!isNew || applied.every(({ timer }) => timer))
+      return writes.some(({ replied }) => replied > newest.started);
+    for (const write of applied) lacks.delete(write);
+    return false;
   }
 }
 
 function includes(view: View, write: Write): boolean {
   const { call, replied } = write;
   if ((view.last ?? view).started >= replied) return true;
-  if (view.last?.stamp === undefined) return false;
+  if (!view.last?.stamp) return false;
   const [lane, turn] = view.last.stamp;
   // A result can arrive before the reply that names the call's lane.
   if (turn === call.number) return true;
@@ -219,14 +223,14 @@ function includes(view: View, write: Write): boolean {
   if (replied === Infinity || typeof call.lane !== 'number') return false;
   // Only the mutation's jobs can change another lane, but a `queryAll` reads all lanes.
   const mayChange = lane === 0 || write.options.waitFor === 'mutationJobs';
-  return !mayChange || changesOf(write, view).length === 0;
+  return !mayChange || !changes(write, view);
 }
 
 function needsRestart({ newest, started }: View, { call, replied, timer }: Write): boolean {
   if (replied === Infinity || replied <= started) return false;
-  if (newest === undefined) return timer === undefined;
+  if (!newest) return !timer;
   // A watch that was started again at each reply might never get a result.
-  return newest.started === started && (timer === undefined || newest.stamp?.[0] !== call.lane);
+  return newest.started === started && (!timer || newest.stamp?.[0] !== call.lane);
 }
 
 /** For an update, a missing input equals an empty one. */
@@ -240,8 +244,12 @@ function changesOf({ updates }: Write, view: View): readonly Update[] {
   );
 }
 
+function changes(write: Write, view: View): boolean {
+  return changesOf(write, view).length > 0;
+}
+
 function show(view: View): void {
-  if (view.last === undefined) return;
+  if (!view.last) return;
   // Each time starts from a copy, in case an update or the application changes the result in place.
   let result: unknown = JSON.parse(view.last.json);
   const updates = [...view.lacks].flatMap((write) => changesOf(write, view));

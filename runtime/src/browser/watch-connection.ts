@@ -86,7 +86,7 @@ export class WatchConnection {
     const missing = new Set(wanted);
     const stop: number[] = [];
     for (const [at, watcher] of this.#slots)
-      if (watcher === undefined || !missing.delete(watcher)) stop.push(at);
+      if (!watcher || !missing.delete(watcher)) stop.push(at);
     return { start: [...missing], stop };
   }
 
@@ -126,7 +126,7 @@ export class WatchConnection {
     this.#closed.signal.throwIfAborted();
     if ('heartbeatMs' in event) return this.#heartbeat(event);
     const watcher = this.#slots.get(event.at);
-    if (watcher === undefined) return;
+    if (!watcher) return;
     if ('failed' in event) {
       this.#free(event.at);
       this.#listener.onFailed(watcher, new ApiError(event.failed));

@@ -66,7 +66,7 @@ export class Watches {
   #reconcile(): void {
     const connection = this.#connection;
     if (this.#watchers.size === 0) this.#disconnect();
-    else if (connection === undefined) void this.#connect();
+    else if (!connection) void this.#connect();
     else if (connection.openedMs !== undefined && !connection.isChanging) {
       const { start, stop } = connection.differenceTo(this.#watchers);
       if (start.length + stop.length === 0) return;
@@ -132,7 +132,7 @@ export class Watches {
     this.#reconnect(retryDelayMs(this.#failures++, RETRY_DELAY_MS_MAX));
     // A stream that worked until now was probably ended by a proxy or a rollout, and the next one will soon be there.
     if (wasStable && !isSilent) this.#responseTimeout.connectionEnded(nowMs - requestedMs);
-    else if (error !== undefined) this.#report(asked, error);
+    else if (error) this.#report(asked, error);
   }
 
   /** A load balancer may respond with 404 while it has no router, so only other refusals end the watches. */
@@ -176,7 +176,7 @@ export class Watches {
   #endLargest(watchers: readonly Watcher[], error: ApiError): void {
     const sizeOf = ({ asked }: Watcher): number => JSON.stringify(asked).length;
     const [largest] = watchers.toSorted((a, b) => sizeOf(b) - sizeOf(a));
-    if (largest !== undefined) this.#end(largest, error);
+    if (largest) this.#end(largest, error);
   }
 }
 

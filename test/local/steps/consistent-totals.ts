@@ -10,7 +10,7 @@ const SALARY = 1000;
 const TRANSFERS = 40;
 
 export function consistentTotals(shared: SharedCluster): void {
-  it('a queryAll sees each transfer between two replica sets whole', async () => {
+  it('a queryAll sees each transfer between two replica sets whole, also in a watch', async () => {
     const cluster = shared();
     const addresses = `127.0.0.1:${cluster.router.port}`;
     await using client = await connect({ addresses, password: COOKIE, timeoutMs: 120_000 });
@@ -28,8 +28,13 @@ export function consistentTotals(shared: SharedCluster): void {
     const read = async (): Promise<void> => {
       while (!load.isOver) assert.equal(await role.payroll('pooled'), 2 * SALARY);
     };
+    const watched = role.payroll.watch('pooled')[Symbol.asyncIterator]();
+    assert.equal((await watched.next()).value, 2 * SALARY);
     const transfers = Promise.all([transfer(one, other), transfer(other, one)]);
     await Promise.all([read(), read(), transfers.finally(() => (load.isOver = true))]);
-    for (const id of [one, other]) await staff.delete(id);
+    for (const [at, id] of [one, other].entries()) {
+      await staff.delete(id);
+      assert.equal((await watched.next()).value, (1 - at) * SALARY);
+    }
   });
 }

@@ -1,12 +1,10 @@
 /** Tests that a `queryAll` sees all or nothing of each mutation across keys, and what that costs the mutations. */
 import assert from 'node:assert/strict';
-import { AsyncResource } from 'node:async_hooks';
 import { after, before, beforeEach, it, type TestContext } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Client, connect } from '@tonearm/runtime/client';
 import { OLDEST_LEVEL, type RebalancerOverview } from '@tonearm/runtime/internal/contract';
 import { CommitPauses } from '../../../runtime/src/functions/steps/commit-pauses.ts';
-import type { MarkedRequest } from '../../../runtime/src/functions/steps/core/marks.ts';
 import { Intents } from '../../../runtime/src/functions/steps/intents.ts';
 import { LEVEL_KEY } from '../../../runtime/src/membership/core/capability-level.ts';
 import { BucketReferences } from '../../../runtime/src/sharding/buckets/bucket-references.ts';
@@ -16,6 +14,7 @@ import { bodyOf } from '../../../runtime/src/testing/admin-request.ts';
 import { waitUntil } from '../../support/wait-until.ts';
 import { bank, bankWithoutSteps } from './fixtures/bank-role.ts';
 import { type SimulatedCluster, startCluster } from './support/clusters.ts';
+import { delayParts } from './support/delay-parts.ts';
 import { ReleaseCluster } from './support/release-cluster.ts';
 import { describeSimulated, world } from './support/simulated-suite.ts';
 
@@ -31,21 +30,6 @@ function accountIn(bucketId: number): string {
 const [ANN, AL, BOB, BEA] = [1, 2, 11, 12].map(accountIn) as [string, string, string, string];
 const ALL = [ANN, AL, BOB, BEA];
 const TOTAL = ALL.length * START;
-
-/** Lets each request for a part that follows the marks wait for `delay` before it is sent. */
-function delayParts(
-  { mock }: TestContext,
-  delay: (set: string) => Promise<void> | undefined,
-): void {
-  // eslint-disable-next-line @typescript-eslint/unbound-method -- It is called with its receiver.
-  const { callWhole } = RouterService.prototype;
-  const delayed: RouterService['callWhole'] = async function (this: RouterService, set, call) {
-    const send = AsyncResource.bind(() => callWhole.call(this, set, call));
-    if ((call.args[0] as MarkedRequest).awaitedHolds !== undefined) await delay(this.nameOf(set));
-    return send();
-  };
-  mock.method(RouterService.prototype, 'callWhole', delayed);
-}
 
 function countPauses({ mock }: TestContext): () => number {
   const spies = (['pause', 'pauseInTurn'] as const).map((name) =>

@@ -16,9 +16,11 @@ import {
 } from '@tonearm/runtime/role';
 import { z } from 'zod';
 import { LEVEL_KEY } from '../../../runtime/src/membership/core/capability-level.ts';
+import { bucketIdStrCrc32 } from '../../../runtime/src/sharding/core/bucket-id.ts';
 import { bodyOf } from '../../../runtime/src/testing/admin-request.ts';
 import { waitUntil } from '../../support/wait-until.ts';
 import { type SimulatedCluster, startCluster } from './support/clusters.ts';
+import { delayParts } from './support/delay-parts.ts';
 import { ReleaseCluster } from './support/release-cluster.ts';
 import { describeSimulated } from './support/simulated-suite.ts';
 
@@ -33,6 +35,10 @@ const spaces = { score: spaceOf('score'), ban: spaceOf('ban'), note: spaceOf('no
 const { score, ban } = spaces;
 const BUCKETS = 12;
 const PLAYERS = Array.from('abcdefgh');
+/** The first half of the buckets start on the first storage. */
+const { true: ON_A = [], false: ON_B = [] } = Object.groupBy(PLAYERS, (id) =>
+  String(bucketIdStrCrc32([id], BUCKETS) <= BUCKETS / 2),
+);
 const counts = { runs: 0 };
 
 const sum = (parts: readonly number[]): number => parts.reduce((a, b) => a + b, 0);
@@ -290,19 +296,39 @@ describeSimulated('a watched queryAll', () => {
     }
   });
 
+  it("shows others' writes although the page's own never end", async (test) => {
+    const page = pageOf('eve');
+    const start = await role().total();
+    let shown = 0;
+    test.after(page.total.watch(undefined, (total) => (shown = total - start)));
+    await sleep(2000);
+    await role().add({ id: 'a', points: 100 });
+    const click = async (): Promise<void> => {
+      await page.add(
+        { id: 'b' },
+        { optimistic: (local) => local.update(page.total, (n) => n + 1) },
+      );
+      await sleep(300);
+    };
+    await click();
+    await role().add({ id: 'a', points: 100 });
+    const clicks = await during(sleep(5000), [click]);
+    assert.equal(shown, 201 + clicks);
+  });
+
   it('leaves busy steps most of their throughput, however many watches there are', async (test) => {
-    const gifts = [0, 2, 4].map(
-      (at) => () => role().give({ from: PLAYERS[at]!, to: PLAYERS[at + 1]! }),
-    );
-    const alone = await during(sleep(1000), gifts);
+    const gifts = [0, 1].map((at) => () => role().give({ from: ON_A[at]!, to: ON_B[at]! }));
+    // With reads this slow, the watches ask for more time than there is.
+    delayParts(test, () => sleep(100));
+    const alone = await during(sleep(2000), gifts);
     const start = await role().total();
     const watches = Array.from({ length: 100 }, (_, at) =>
       follow(test, (options) => role().total.watch(`${at}`, options)),
     );
     await sleep(2000);
-    const beside = await during(sleep(1000), gifts);
+    const beside = await during(sleep(2000), gifts);
     test.diagnostic(`${beside} mutations beside the watches, and ${alone} without`);
-    assert.ok(beside > 0.7 * alone, `${beside} of ${alone}`);
+    assert.ok(beside > 0.75 * alone, `${beside} of ${alone}`);
     await role().add({ id: 'a' });
     const haveAll = () => watches.every((seen) => seen.length > 1);
     await during(waitUntil('each watch has a new result', haveAll, 5000, 10), gifts);
@@ -320,7 +346,11 @@ describeSimulated('a watched queryAll', () => {
       follow(test, (options) => role()[name].watch(undefined, options)),
     );
     const write = async (): Promise<void> => {
-      await Promise.all([role().add({ id: 'h' }), role().give({ from: 'a', to: 'd' }), sleep(300)]);
+      await Promise.all([
+        role().add({ id: 'h' }),
+        role().give({ from: ON_A[0]!, to: ON_B[0]! }),
+        sleep(300),
+      ]);
     };
     for (const [weight, set] of [
       [0, 'a'],

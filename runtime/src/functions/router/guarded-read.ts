@@ -83,7 +83,9 @@ export class GuardedRead {
         const given = guardBy(input as never, { sub: endUserOf(user) ?? '' });
         const key = callKeyOf(given, `the guard of ${plan.full}`);
         const id = textOfBytes(encodeValue(key, 'input'));
-        parties.getOrInsert(id, { key, users: [] }).users.push(user);
+        const party = parties.get(id) ?? { key, users: [] };
+        party.users.push(user);
+        parties.set(id, party);
       }
     });
     return [...parties.values()];

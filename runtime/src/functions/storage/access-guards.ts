@@ -37,11 +37,14 @@ const warnings = new WeakMap<AnyFunction, Set<string>>();
 /** Returns undefined if the rule has no guard. */
 export function guardFingerprint({ guard, guardBy }: Exposure): string | undefined {
   if (guard === undefined) return undefined;
-  const own = fingerprints.getOrInsertComputed(guard, parsedFingerprint);
-  if (guardBy === undefined) return own;
-  const by =
-    keyFieldsOf(guardBy)?.join() ?? fingerprints.getOrInsertComputed(guardBy, parsedFingerprint);
-  return `${own} by ${by}`;
+  const own = fingerprintOf(guard);
+  return guardBy ? `${own} by ${keyFieldsOf(guardBy)?.join() ?? fingerprintOf(guardBy)}` : own;
+}
+
+function fingerprintOf(callback: object): string {
+  const fingerprint = fingerprints.get(callback) ?? parsedFingerprint(callback);
+  fingerprints.set(callback, fingerprint);
+  return fingerprint;
 }
 
 /** Returns what a router tells the storage. That is nothing if no API guards the function, so its calls stay compact. */
