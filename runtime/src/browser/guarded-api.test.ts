@@ -231,7 +231,6 @@ describe('a page for teams', () => {
       // @ts-expect-error A guard is synchronous.
       defineBrowserApi({ ...api, functions: { size: { guard: async () => true } } });
     assert.throws(waiting, /functions\.size has an async guard/);
-    // @ts-expect-error The function's input has no team.
     for (const [functions, message] of [
       [{ size: { guard, guardBy: 'team' } }, /which only a queryAll takes/],
       [{ all: { allow: () => true, guardBy: 'team' } }, /has a guardBy, but no guard/],

@@ -13,7 +13,12 @@ export const browserApi = defineBrowserApi({
   name: 'pages',
   role: store,
   authenticate: ({ headers }) => ({ sub: headers.authorization?.replace('Bearer ', '') ?? '' }),
-  functions: { getItem: { guard }, list: { guard }, setPrice: { guard } },
+  functions: {
+    getItem: { guard },
+    list: { guard },
+    setPrice: { guard },
+    priceInAll: { guard, guardBy: 'owner' },
+  },
 });
 
 /** Resolves with the number of runs whose result was right. */

@@ -123,6 +123,12 @@ const reads = {
     run: (tx) => tx(item).select([['>=', 'price', 50]], { first: 10 }),
     merge: (parts) => parts.flat().slice(0, 10),
   }),
+  priceInAll: queryAll({
+    input: byItem.input,
+    watchEveryMs: 50,
+    run: (tx, { owner, n }) => tx(item).get([owner, n]),
+    merge: (parts) => parts.find((part) => part !== null),
+  }),
   totalOfAll: queryAll({ run: sumOfPrices, merge: sum }),
   totalInSlices: queryAll({ sliced: true, run: sumOfPrices, merge: sum }),
 };

@@ -19,7 +19,7 @@ interface Watcher {
 interface Audience {
   readonly watchers: number;
   readonly owners: Owners;
-  readonly query: 'getItem' | 'list';
+  readonly query: 'getItem' | 'list' | 'priceInAll';
   readonly watch: (bed: Bed, query: Audience['query'], watcher: Watcher) => void;
   readonly hasManyUsers?: boolean;
 }
@@ -85,6 +85,12 @@ export const liveRows: readonly Row[] = [
     baseline: 'fn-get',
   },
   {
+    name: 'live-query-all',
+    about: 'the same through a queryAll',
+    measure: watched({ watchers: 1000, owners: ROOM, query: 'priceInAll', watch: inClient }),
+    baseline: 'live-one-key',
+  },
+  {
     name: 'live-many-keys',
     about: 'a change of one of 100 watched rows, and its delivery',
     measure: watched({ watchers: SMALL.count, owners: SMALL, query: 'getItem', watch: inClient }),
@@ -115,6 +121,18 @@ export const liveRows: readonly Row[] = [
       hasManyUsers: true,
     }),
     baseline: 'live-browser-one-user',
+  },
+  {
+    name: 'live-browser-room-all',
+    about: 'the same through a queryAll',
+    measure: watched({
+      watchers: ROOM_USERS,
+      owners: ROOM,
+      query: 'priceInAll',
+      watch: inPage,
+      hasManyUsers: true,
+    }),
+    baseline: 'live-browser-room',
   },
   {
     name: 'live-browser-room-list',
