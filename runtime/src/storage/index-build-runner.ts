@@ -6,7 +6,7 @@
 import type { TaskRegistry } from '../foundation/async/task-registry.ts';
 import type { Clock } from '../foundation/clock.ts';
 import type { MemoryEngine } from './core/memory/memory-engine.ts';
-import type { PendingIndex } from './core/spaces/pending-index.ts';
+import type { PendingBuild } from './core/spaces/pending-index.ts';
 import type { RunningWork, WorkProgress } from './work-progress.ts';
 
 export interface BuildRunnerOptions {
@@ -39,7 +39,7 @@ export class IndexBuildRunner {
   /** Increases whenever a build is added or removed. */
   version = 0;
   readonly #options: BuildRunnerOptions;
-  readonly #entries = new Map<PendingIndex, Entry>();
+  readonly #entries = new Map<PendingBuild, Entry>();
   #isRunning = false;
 
   constructor(options: BuildRunnerOptions) {
@@ -50,12 +50,12 @@ export class IndexBuildRunner {
     return this.#entries.size === 0;
   }
 
-  get builds(): readonly PendingIndex[] {
+  get builds(): readonly PendingBuild[] {
     return [...this.#entries.keys()];
   }
 
   /** Runs these builds of the current engine. Repeat the call for as long as they are needed. */
-  keep(builds: readonly PendingIndex[]): void {
+  keep(builds: readonly PendingBuild[]): void {
     const untilMs = this.#options.clock.monotonicMs() + KEEP_MS;
     for (const build of builds) (this.#entries.get(build) ?? this.#add(build)).untilMs = untilMs;
     if (this.#isRunning || this.isEmpty) return;
@@ -64,7 +64,7 @@ export class IndexBuildRunner {
   }
 
   /** Frees the indexes of these builds, except those that were created. */
-  end(builds: readonly PendingIndex[]): void {
+  end(builds: readonly PendingBuild[]): void {
     for (const build of builds) {
       const entry = this.#entries.get(build);
       if (entry === undefined) continue;
@@ -75,7 +75,7 @@ export class IndexBuildRunner {
     }
   }
 
-  #add(build: PendingIndex): Entry {
+  #add(build: PendingBuild): Entry {
     const { progress, current, onBegin } = this.#options;
     const work = progress?.begin('index build', `${build.space.name}.${build.definition.name}`);
     const entry = { engine: current(), work, untilMs: 0 };

@@ -1,5 +1,5 @@
 /**
- * Builds the new indexes of a non-empty space in time slices, ahead of the transaction that creates them. A new format
+ * Builds the new indexes and totals of a non-empty space in time slices, ahead of the transaction that creates them. A new format
  * of the space is checked against the existing rows in the same way.
  *
  * A build writes nothing to the WAL, and a restart discards it. The later transaction writes the create-index WAL row,
@@ -11,14 +11,17 @@ import type { Clock } from '../foundation/clock.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import { explainNoRoom } from './core/disk/index-room.ts';
 import type { MemoryEngine } from './core/memory/memory-engine.ts';
-import type { PendingIndex } from './core/spaces/pending-index.ts';
+import type { PendingBuild, PendingIndex } from './core/spaces/pending-index.ts';
 import type { FieldOptions, IndexOptions } from './core/spaces/space-definition.ts';
+import type { TotalOptions } from './core/spaces/total-definition.ts';
 import type { IndexBuildRunner } from './index-build-runner.ts';
 import type { WorkProgress } from './work-progress.ts';
 
 /** The changes that a transaction is about to make to a space. */
 export interface SpacePlan {
   readonly indexes?: readonly IndexOptions[];
+  /** Their fields must be in the current format. */
+  readonly totals?: readonly TotalOptions[];
   readonly format?: readonly FieldOptions[];
 }
 
@@ -56,18 +59,18 @@ export const BUILD_POLL_MS = 20;
  */
 export async function makeReady(
   space: string,
-  { indexes = [], format }: SpacePlan,
+  plan: SpacePlan,
   options: IndexBuildOptions,
 ): Promise<() => void> {
-  const endCheck = format && (await checkFormat(space, format, options));
-  const builds = new Set<PendingIndex>();
+  const endCheck = plan.format && (await checkFormat(space, plan.format, options));
+  const builds = new Set<PendingBuild>();
   const release = (): void => {
     endCheck?.();
     // After a loss of leadership, the builds go on for the next leader.
     if (builds.size > 0 && isWritable(options)) options.runner.end([...builds]);
   };
   try {
-    while (!areBuilt(space, indexes, builds, options)) await options.clock.sleep(BUILD_POLL_MS);
+    while (!areBuilt(space, plan, builds, options)) await options.clock.sleep(BUILD_POLL_MS);
   } catch (error) {
     release();
     throw error;
@@ -78,20 +81,23 @@ export async function makeReady(
 /** Adds the builds to `begun`. They are looked up each time, because a truncation or a new format may end them. */
 function areBuilt(
   space: string,
-  indexes: readonly IndexOptions[],
-  begun: Set<PendingIndex>,
+  { indexes = [], totals = [] }: SpacePlan,
+  begun: Set<PendingBuild>,
   options: IndexBuildOptions,
 ): boolean {
   const engine = options.engine();
-  const builds = indexes.flatMap((index) => {
-    const build = engine.beginIndex(space, index, options.limits.indexRowsAtOnce);
+  const rows = options.limits.indexRowsAtOnce;
+  const keep = <Build extends PendingBuild>(build: Build | undefined): Build[] => {
     if (build === undefined) return [];
     begun.add(build);
     options.runner.keep([build]);
     build.requirePossible();
-    return build;
-  });
-  requireDiskRoom(space, builds, options);
+    return [build];
+  };
+  const ofIndexes = indexes.flatMap((index) => keep(engine.beginIndex(space, index, rows)));
+  requireDiskRoom(space, ofIndexes, options);
+  const ofTotals = totals.flatMap((total) => keep(engine.beginTotal(space, total, rows)));
+  const builds = [...ofIndexes, ...ofTotals];
   return builds.every(({ share }) => share === 1 && options.areOthersReady?.() !== false);
 }
 

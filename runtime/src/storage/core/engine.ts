@@ -22,6 +22,7 @@ import type {
   SpaceEngine,
 } from './spaces/space-definition.ts';
 import type { SpaceIds } from './spaces/space-ids.ts';
+import type { TotalDefinition, TotalOptions } from './spaces/total-definition.ts';
 
 /**
  * Tarantool's iterator types. EQ, GE, GT and ALL return rows in ascending order; REQ, LE and LT in descending order.
@@ -59,7 +60,8 @@ export type RawVisitor = (bytes: Uint8Array, start: number, end: number, item?: 
 
 /**
  * Reads the rows of spaces, which are addressed by name. Except in `get`, a key may have fewer parts than its index,
- * and then matches any values in the remaining parts.
+ * and then matches any values in the remaining parts. A total is read as the space `<space>.<total>`, which `spaces` does
+ * not list.
  */
 export interface Reader {
   spaces(): readonly SpaceDefinition[];
@@ -151,6 +153,9 @@ export interface Transaction extends Reader {
   dropSpace(name: string): void;
   createIndex(space: string, options: IndexOptions & CreateOptions): IndexDefinition;
   dropIndex(space: string, index: string): void;
+  /** Adds a total over the existing rows. A sharded space must already have its `bucket_id` index. */
+  createTotal(space: string, options: TotalOptions & CreateOptions): TotalDefinition;
+  dropTotal(space: string, name: string): void;
   createSequence(name: string, options?: SequenceOptions & CreateOptions): SequenceDefinition;
   /** Drops a sequence. It fails while an index uses the sequence. */
   dropSequence(name: string): void;

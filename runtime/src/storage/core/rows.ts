@@ -15,6 +15,7 @@ import type { FieldFormat } from './spaces/field-types.ts';
 import { hasPaths } from './spaces/index-paths.ts';
 import type { Integer, SequenceDefinition } from './spaces/sequences.ts';
 import type { IndexDefinition, SpaceDefinition } from './spaces/space-definition.ts';
+import type { TotalDefinition } from './spaces/total-definition.ts';
 
 export type Row =
   /**
@@ -35,6 +36,8 @@ export type Row =
       readonly hasExtendedKey?: true;
     }
   | { readonly kind: 'drop-index'; readonly space: number; readonly index: number }
+  | { readonly kind: 'create-total'; readonly space: number; readonly total: TotalDefinition }
+  | { readonly kind: 'drop-total'; readonly space: number; readonly total: string }
   | { readonly kind: 'create-sequence'; readonly definition: SequenceDefinition }
   | { readonly kind: 'drop-sequence'; readonly name: string }
   /** `value` is the last value that the sequence returned, or null to restart it. */
@@ -55,6 +58,7 @@ export const rowKinds = {
   createIndex: 5,
   createPathIndex: 14,
   createExtendedIndex: 17,
+  createTotal: 19,
 } as const;
 
 const REPLACE = rowKinds.replace;
@@ -77,6 +81,10 @@ const CREATE_INTENT_SPACE = 15;
 /** These two are `CREATE_SPACE` and `CREATE_INDEX` with an extended key. 0.6.0 stops at them, instead of misplacing rows. */
 const CREATE_EXTENDED_SPACE = 16;
 const CREATE_EXTENDED_INDEX = rowKinds.createExtendedIndex;
+/** This is `CREATE_SPACE` with totals, which an earlier release would ignore. */
+const CREATE_TOTALS_SPACE = 18;
+const CREATE_TOTAL = rowKinds.createTotal;
+const DROP_TOTAL = 20;
 
 /**
  * Converts between `Row` objects and MessagePack. A UUID is a string in JavaScript, and only its field's type marks it
@@ -147,7 +155,8 @@ function toArray(row: Row): readonly Value[] {
 }
 
 function kindToCreate(space: SpaceDefinition): number {
-  const { name, indexes } = space;
+  const { name, indexes, totals } = space;
+  if (totals !== undefined) return CREATE_TOTALS_SPACE;
   if (indexes.some((index) => findExtendedPart(space, index))) return CREATE_EXTENDED_SPACE;
   if (name === INTENT_SPACE) return CREATE_INTENT_SPACE;
   return indexes.some(hasPaths) ? CREATE_PATH_SPACE : CREATE_SPACE;
@@ -158,7 +167,7 @@ type OtherRow = Extract<
   {
     readonly kind:
       | ('create-sequence' | 'drop-sequence' | 'set-sequence')
-      | ('truncate' | 'alter-space');
+      | ('truncate' | 'alter-space' | 'create-total' | 'drop-total');
   }
 >;
 
@@ -170,6 +179,10 @@ function otherToArray(row: OtherRow): readonly Value[] {
       return [DROP_SEQUENCE, row.name];
     case 'set-sequence':
       return [SET_SEQUENCE, row.name, row.value];
+    case 'create-total':
+      return [CREATE_TOTAL, row.space, row.total as unknown as Value];
+    case 'drop-total':
+      return [DROP_TOTAL, row.space, row.total];
     case 'truncate':
       return [TRUNCATE, row.space];
     case 'alter-space':
@@ -188,6 +201,7 @@ function fromArray(row: readonly unknown[]): Row {
     case CREATE_PATH_SPACE:
     case CREATE_INTENT_SPACE:
     case CREATE_EXTENDED_SPACE:
+    case CREATE_TOTALS_SPACE:
       return { kind: 'create-space', definition: first as SpaceDefinition };
     case DROP_SPACE:
       return { kind: 'drop-space', space: first as number };
@@ -218,6 +232,10 @@ function otherFromArray(row: readonly unknown[]): Row {
       return { kind: 'drop-sequence', name: first as string };
     case SET_SEQUENCE:
       return { kind: 'set-sequence', name: first as string, value: second as Integer | null };
+    case CREATE_TOTAL:
+      return { kind: 'create-total', space: first as number, total: second as TotalDefinition };
+    case DROP_TOTAL:
+      return { kind: 'drop-total', space: first as number, total: second as string };
     case TRUNCATE:
       return { kind: 'truncate', space: first as number };
     case ALTER_SPACE: {

@@ -275,6 +275,14 @@ export class ReferenceTransaction implements OpenTransaction {
     );
   }
 
+  createTotal(): never {
+    assert(false, 'the reference engine has no totals: `findTotalDifferences` is their model');
+  }
+
+  dropTotal(): never {
+    return this.createTotal();
+  }
+
   sequences(): readonly SequenceDefinition[] {
     return this.#sequences.definitions();
   }

@@ -77,6 +77,8 @@ export class ReferenceEngine implements Engine {
   #apply(row: Row): void {
     switch (row.kind) {
       case 'begin-term':
+      case 'create-total':
+      case 'drop-total':
         return;
       case 'create-space':
         this.#catalog.add(new ReferenceSpace(row.definition));

@@ -127,7 +127,7 @@ export class KeyReplay {
   }
 
   #applyOther(row: Row): void {
-    if (row.kind === 'set-sequence') return;
+    if (row.kind === 'set-sequence' || row.kind === 'create-total') return;
     if (row.kind === 'alter-space') this.#requireFollowed(row);
     this.#patterns.clear();
     if (row.kind !== 'create-space') this.#engine.apply(this.#codec.encode([row]));
@@ -135,6 +135,7 @@ export class KeyReplay {
     else if (row.definition.name !== BUCKET_SPACE) {
       const definition = { ...row.definition };
       delete definition.engine;
+      delete definition.totals;
       this.#engine.apply(this.#codec.encode([{ ...row, definition }]));
     }
   }

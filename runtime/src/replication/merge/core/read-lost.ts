@@ -172,7 +172,7 @@ class LostReader {
     const id = row.kind === 'create-space' ? row.definition.id : row.space;
     let name = row.kind === 'create-space' ? row.definition.name : this.#name(id);
     if (row.kind === 'alter-space') ({ name } = row);
-    if (row.kind !== 'create-index' && row.kind !== 'drop-index')
+    if (!['create-index', 'drop-index', 'create-total', 'drop-total'].includes(row.kind))
       this.state = { ...this.state, changed: { ...this.state.changed, [id]: name } };
     if (!isOwnSpace(name)) this.#schema(row.kind, name, id);
   }

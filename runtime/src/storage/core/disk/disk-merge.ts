@@ -15,8 +15,8 @@ export interface MergedRange {
   readonly index: MemoryIndex;
   readonly range: Range;
   readonly limit: number;
-  /** A bucket whose rows are visited even if it is arriving or was sent away. */
-  readonly seen?: number;
+  /** A bucket whose rows are visited even if it is arriving or was sent away, or `all`. */
+  readonly seen?: number | 'all';
 }
 
 /** The tuple is valid only during the call. `handle` is 0 unless the row is in memory. False ends the scan. */
@@ -57,7 +57,8 @@ export function mergeDisk(options: MergedRange, visit: MergedVisitor): void {
     overlay.walkUnchanged(where, { from, to, isDownward, expected: limit }, (entryKey, tuple) => {
       for (; key !== undefined && compareKeys(key, entryKey) * sign < 0; key = nextKey())
         if (!passChanged()) return false;
-      return sharding?.hidesTuple(tuple, seen) === true || pass(tuple, 0, tuple.length, 0);
+      const isHidden = seen !== 'all' && sharding?.hidesTuple(tuple, seen) === true;
+      return isHidden || pass(tuple, 0, tuple.length, 0);
     });
   }
   while (left > 0 && next < changed.length) passChanged();
@@ -66,13 +67,10 @@ export function mergeDisk(options: MergedRange, visit: MergedVisitor): void {
 /** Returns the first visible rows of the range that are in memory. Throws if the index does not support the range. */
 function changedRows({ space, index, range, limit, seen }: MergedRange): readonly number[] {
   const selection = new Selection();
-  selection.start(space, index, range, seen);
+  selection.start(space, index, range, seen === 'all' ? 0 : seen);
+  const next = (): number => (seen === 'all' ? selection.nextOfAll() : selection.next());
   const handles: number[] = [];
-  for (
-    let handle = selection.next();
-    handle !== 0 && handles.length < limit;
-    handle = selection.next()
-  )
+  for (let handle = next(); handle !== 0 && handles.length < limit; handle = next())
     handles.push(handle);
   return handles;
 }

@@ -189,6 +189,21 @@ export class DiskOverlay implements SpaceOverlay {
     return !this.#changed.has(text) && !this.#warm.has(text);
   }
 
+  storedVersionOf(handle: number): Uint8Array | undefined {
+    return this.#storedVersion(this.primaryKeyAt(handle));
+  }
+
+  storedVersionOfKey(bytes: Uint8Array, keyAt: number): Uint8Array | undefined {
+    const primary = this.space.primary();
+    return this.#storedVersion(this.#keysOf(primary).ofKey(bytes, keyAt, primary.order.ownParts));
+  }
+
+  #storedVersion(key: Uint8Array): Uint8Array | undefined {
+    const { stored } = this;
+    if (stored === undefined || stored.rows === 0 || !this.isOfStore(key)) return undefined;
+    return this.context.stored.tupleOf(stored, key);
+  }
+
   primaryKeyAt(handle: number): Uint8Array {
     const { arena } = this.context;
     return this.primaryKeyOf(arena.chunkOf(handle), arena.startOf(handle));

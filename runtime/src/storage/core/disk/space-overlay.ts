@@ -85,6 +85,10 @@ export interface SpaceOverlay {
   ): void;
   /** Whether the row with this primary key must be read from disk, because it is neither changed nor cached. */
   isOfStore(key: Uint8Array): boolean;
+  /** Returns the on-disk row with the primary key of this tuple, unless that key has changed or is cached. */
+  storedVersionOf(handle: number): Uint8Array | undefined;
+  /** Like `storedVersionOf`, for a primary key in MessagePack. */
+  storedVersionOfKey(bytes: Uint8Array, keyAt: number): Uint8Array | undefined;
   primaryKeyAt(handle: number): Uint8Array;
   primaryKeyOf(tuple: Uint8Array, at: number): Uint8Array;
 }

@@ -58,8 +58,9 @@ export class Catalog {
     if (this.#highestId === space.id) this.#highestId -= 1;
   }
 
+  /** Finds a space or a total. Only a name finds a total, and no list of spaces has one. */
   find(name: string): MemorySpace | undefined {
-    return this.#byName.get(name);
+    return this.#byName.get(name) ?? this.#findTotal(name);
   }
 
   findId(id: number): MemorySpace | undefined {
@@ -67,7 +68,7 @@ export class Catalog {
   }
 
   byName(name: string): MemorySpace {
-    return this.#byName.get(name) ?? refuse(`"${name}"`, name);
+    return this.find(name) ?? refuse(`"${name}"`, name);
   }
 
   byId(id: number): MemorySpace {
@@ -89,12 +90,26 @@ export class Catalog {
     return this.#byId.values();
   }
 
+  /** Returns everything that takes memory: each space, followed by its totals. */
+  withTotals(): readonly MemorySpace[] {
+    return this.inOrder().flatMap((space) => [
+      space,
+      ...(space.totals?.all.map((total) => total.space) ?? []),
+    ]);
+  }
+
   inOrder(): readonly MemorySpace[] {
     return [...this.#byId.values()].toSorted((a, b) => a.id - b.id);
   }
 
   definitions(): readonly SpaceDefinition[] {
     return this.inOrder().map((space) => space.definition);
+  }
+
+  #findTotal(name: string): MemorySpace | undefined {
+    const dot = name.lastIndexOf('.');
+    if (dot < 0) return undefined;
+    return this.#byName.get(name.slice(0, dot))?.totals?.find(name.slice(dot + 1))?.space;
   }
 }
 

@@ -3,6 +3,7 @@
 import { errorNumber } from '../../../foundation/error-numbers.ts';
 import { ClusterError } from '../../../foundation/errors.ts';
 import { obeysLocks } from '../buckets/lock-spaces.ts';
+import { bucketFieldIn } from '../buckets/sharding-metadata.ts';
 import { findExtendedPart, refusalOfExtendedKey } from '../disk/extended-keys.ts';
 import { requireKeptOrder } from '../disk/index-keys.ts';
 import type { CreateOptions, ScanCursor, ScannedRows, SpaceOptions } from '../engine.ts';
@@ -32,12 +33,21 @@ import {
   spaceFormat,
   spaceReference,
 } from '../spaces/space-definition.ts';
+import {
+  sameTotal,
+  type TotalDefinition,
+  type TotalOptions,
+  totalDefinition,
+  totalSpaceName,
+} from '../spaces/total-definition.ts';
 import { hasHeldWrites } from './buckets/held-rows.ts';
 import type { Sequence } from './catalog.ts';
 import { FormatCheck } from './format-check.ts';
 import type { MemoryRows } from './memory-rows.ts';
 import type { MemorySpace } from './memory-space.ts';
 import { scanSpaces } from './scan.ts';
+import { SpaceTotals } from './totals/space-totals.ts';
+import type { Total } from './totals/total.ts';
 
 export class MemorySchema {
   /** Whether a change was rejected because buckets are locked. */
@@ -77,6 +87,7 @@ export class MemorySchema {
     if (existing !== undefined) {
       const same =
         options.ifNotExists === true &&
+        existing.totalOf === undefined &&
         admitsFormat(existing.format, format) &&
         existing.engine === engine.engine &&
         existing.isReference === reference.isReference &&
@@ -123,11 +134,17 @@ export class MemorySchema {
   }
 
   renameSpace(space: MemorySpace, name: string): void {
-    if (this.#engine.catalog.find(name) !== undefined) refuseExisting(`Space "${name}"`);
+    this.#requireFree(name);
+    for (const total of space.definition.totals ?? [])
+      this.#requireFree(totalSpaceName(name, total.name));
     this.requireUnlocked(space);
     this.#engine.capture.leaving(space);
     this.#alter(space, { name, format: space.definition.format });
     this.#engine.capture.arrived(space);
+  }
+
+  #requireFree(name: string): void {
+    if (this.#engine.catalog.find(name) !== undefined) refuseExisting(`Space "${name}"`);
   }
 
   #alter(space: MemorySpace, change: Pick<SpaceDefinition, 'name' | 'format'>): SpaceDefinition {
@@ -152,6 +169,7 @@ export class MemorySchema {
     catalog.add(empty);
     const undo = (): void => {
       catalog.add(space);
+      empty.totals?.discard();
       for (const index of empty.indexes) index.dispose();
     };
     this.#engine.changedSchema(
@@ -173,6 +191,7 @@ export class MemorySchema {
       return same ? existing : refuseExisting(`Index "${space.name}.${options.name}"`);
     }
     requireSupported(this.#engine, space, index);
+    requireSameSharding(space.definition, [...indexes, index]);
     this.requireUnlocked(space);
     if (index.sequence !== undefined) this.#engine.catalog.sequence(index.sequence);
     space.overlay?.cool();
@@ -201,6 +220,10 @@ export class MemorySchema {
         message: `"${space.name}.${name}" is the primary index: drop the space instead.`,
       });
     }
+    requireSameSharding(
+      space.definition,
+      space.definition.indexes.filter(({ id }) => id !== definition.id),
+    );
     this.requireUnlocked(space);
     // A disk space evicts its cached rows before the index is detached. If they were evicted afterwards, the detached
     // index would still refer to them, and a rollback would restore an index with dangling entries.
@@ -213,6 +236,48 @@ export class MemorySchema {
     this.#engine.changedSchema(
       { kind: 'drop-index', space: space.id, index: definition.id },
       { undo, settle: () => index.dispose() },
+    );
+  }
+
+  /** A total rejects no write, so unlike an index, it need not wait for locks. */
+  createTotal(space: MemorySpace, options: TotalOptions & CreateOptions): TotalDefinition {
+    const definition = totalDefinition(space.definition, options);
+    const name = totalSpaceName(space.name, definition.name);
+    const existing = space.totals?.find(definition.name)?.definition;
+    if (existing !== undefined) {
+      const same = options.ifNotExists === true && sameTotal(existing, definition);
+      return same ? existing : refuseExisting(`Total "${name}"`);
+    }
+    this.#requireFree(name);
+    const total = SpaceTotals.of(this.#engine, space).create(definition, true);
+    space.defineTotal(definition.name, definition);
+    const undo = (): void => {
+      detachTotal(space, total);
+      this.#engine.discard(total.space);
+    };
+    this.#engine.changedSchema(
+      { kind: 'create-total', space: space.id, total: definition },
+      { undo },
+    );
+    return definition;
+  }
+
+  dropTotal(space: MemorySpace, name: string): void {
+    const total = space.totals?.find(name);
+    if (total === undefined) {
+      throw new ClusterError('SCHEMA_MISSING', {
+        message: `Space "${space.name}" has no total "${name}".`,
+        details: { space: space.name, total: name },
+      });
+    }
+    detachTotal(space, total);
+    const undo = (): void => {
+      SpaceTotals.of(this.#engine, space).restore(total);
+      space.defineTotal(name, total.definition);
+    };
+    this.#engine.changedSchema(
+      { kind: 'drop-total', space: space.id, total: name },
+      { undo, settle: () => this.#engine.discard(total.space) },
     );
   }
 
@@ -318,6 +383,20 @@ export function requireSupported(
   requireKeptOrder(space.definition, index);
   const refusal = refusalOfExtendedKey(space.definition, index, capabilities);
   if (refusal !== undefined) throw refusal;
+}
+
+function detachTotal(space: MemorySpace, total: Total): void {
+  space.totals?.detach(total);
+  space.defineTotal(total.definition.name, undefined);
+}
+
+/** The groups of a total carry their buckets, so a space with totals cannot start or stop being sharded. */
+function requireSameSharding(space: SpaceDefinition, indexes: readonly IndexDefinition[]): void {
+  const [total] = space.totals ?? [];
+  if (total === undefined || bucketFieldIn({ ...space, indexes }) === total.bucketField) return;
+  throw new ClusterError('SCHEMA_CONFLICT', {
+    message: `This index decides whether "${space.name}" is sharded, on which its total "${total.name}" depends: drop that total first.`,
+  });
 }
 
 function isSameSequence(a: SequenceDefinition, b: SequenceDefinition): boolean {

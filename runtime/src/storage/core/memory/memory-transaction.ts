@@ -32,6 +32,11 @@ import {
   storedTuple,
 } from '../spaces/space-definition.ts';
 import { SpaceIds } from '../spaces/space-ids.ts';
+import {
+  refuseTotalWrite,
+  type TotalDefinition,
+  type TotalOptions,
+} from '../spaces/total-definition.ts';
 import { encodeKey, encodeTuple } from '../spaces/tuple-bytes.ts';
 import { writeKey, writeTuple } from '../spaces/write-values.ts';
 import type { Arena } from './allocation/arena.ts';
@@ -51,6 +56,7 @@ import { PathScan } from './paths/path-scan.ts';
 import { ReferenceRows } from './reference-rows.ts';
 import { iterators, noOrder, Selection } from './selection.ts';
 import { type StableRange, StableScan } from './stable-scan.ts';
+import type { GroupChange, Total } from './totals/total.ts';
 import { encodedOperations } from './tuples/encoded-operations.ts';
 import { fieldCount } from './tuples/raw-values.ts';
 import { type SimpleUpdate, writeSimpleUpdate } from './tuples/simple-update.ts';
@@ -68,6 +74,8 @@ export class MemoryTransaction implements OpenTransaction {
   /** True while a caller's row is being encoded into `#writer`. A getter of that row may use the transaction too. */
   #isEncoding = false;
   #ended = false;
+  /** The totals that keep their old groups for an open scan. */
+  #scannedTotals: Set<Total> | undefined;
 
   constructor(engine: MemoryRows) {
     this.#engine = engine;
@@ -76,15 +84,25 @@ export class MemoryTransaction implements OpenTransaction {
   }
 
   commit(): number {
-    this.#ended = true;
-    this.#engine.memory.references.endTransaction();
+    this.#finish();
     return this.#engine.commitChanges();
   }
 
   rollback(): void {
+    this.#finish();
+    this.#engine.rollbackChanges();
+  }
+
+  #finish(): void {
     this.#ended = true;
     this.#engine.memory.references.endTransaction();
-    this.#engine.rollbackChanges();
+    if (this.#scannedTotals !== undefined)
+      for (const total of this.#scannedTotals) total.endJournal();
+  }
+
+  journalOf(total: Total): readonly GroupChange[] {
+    (this.#scannedTotals ??= new Set()).add(total);
+    return total.journal();
   }
 
   /** The operations that bucket transfers use. */
@@ -122,7 +140,7 @@ export class MemoryTransaction implements OpenTransaction {
 
   /** The operations on a system space whose rows the runtime encodes itself. */
   encodedRows(name: string): EncodedRows {
-    return new EncodedRows(this.#engine, this.#space(name), this.#writer);
+    return new EncodedRows(this.#engine, this.#changeable(name), this.#writer);
   }
 
   /**
@@ -130,7 +148,7 @@ export class MemoryTransaction implements OpenTransaction {
    * if this instance loses leadership and then applies a write to the space from the new leader.
    */
   makeReadOnly(name: string): () => void {
-    const space = this.#space(name);
+    const space = this.#changeable(name);
     this.#schema.requireUnlocked(space);
     space.isReadOnly = true;
     return () => {
@@ -240,6 +258,8 @@ export class MemoryTransaction implements OpenTransaction {
     this.#engine.operations.select += 1;
     const space = this.#space(spaceName);
     const handle = this.#find(space, space.indexByName(indexName), key);
+    if (space.total !== undefined && handle !== 0)
+      return space.total.visibleGroup(handle, this.seen);
     return handle === 0 || space.sharding?.isHidden(handle, this.seen) === true ? 0 : handle;
   }
 
@@ -262,7 +282,7 @@ export class MemoryTransaction implements OpenTransaction {
   /** Like `insert` or `replace`, for a row with one value for each field of the format. Returns the row's handle. */
   put(spaceName: string, values: readonly unknown[], how: 'insert' | 'replace'): number {
     this.#engine.operations[how] += 1;
-    const space = this.#space(spaceName);
+    const space = this.#changeable(spaceName);
     const filled = space.sequenceField < 0 ? values : this.#stored(space, values);
     const writer = this.scratch();
     const wasEncoding = this.#isEncoding;
@@ -284,7 +304,7 @@ export class MemoryTransaction implements OpenTransaction {
     kept: readonly number[],
   ): number {
     this.#engine.operations.update += 1;
-    const space = this.#space(spaceName);
+    const space = this.#changeable(spaceName);
     const writer = this.scratch();
     if (this.#writeUpdate(space, handle, { operations, kept, writer })) {
       const { bytes, length } = writer;
@@ -299,7 +319,7 @@ export class MemoryTransaction implements OpenTransaction {
   /** Deletes the row that `find` has just returned. */
   deleteAt(spaceName: string, handle: number): void {
     this.#engine.operations.delete += 1;
-    this.#engine.remove(this.#space(spaceName), handle);
+    this.#engine.remove(this.#changeable(spaceName), handle);
   }
 
   /** The handle of the old tuple, right after `updateAt`. The handle that was passed to it may now name the new one. */
@@ -311,7 +331,7 @@ export class MemoryTransaction implements OpenTransaction {
 
   /** Stores a tuple again that this transaction has replaced. */
   putBack(spaceName: string, handle: number): void {
-    const space = this.#space(spaceName);
+    const space = this.#changeable(spaceName);
     const { arena } = this;
     const start = arena.startOf(handle);
     const writer = this.scratch();
@@ -378,7 +398,7 @@ export class MemoryTransaction implements OpenTransaction {
 
   insert(spaceName: string, values: readonly unknown[]): Tuple {
     this.#engine.operations.insert += 1;
-    const space = this.#space(spaceName);
+    const space = this.#changeable(spaceName);
     const tuple = this.#stored(space, values);
     const { bytes, length } = this.#encoded(space, tuple);
     this.#engine.insert(space, bytes, 0, length);
@@ -387,7 +407,7 @@ export class MemoryTransaction implements OpenTransaction {
 
   replace(spaceName: string, values: readonly unknown[]): Tuple {
     this.#engine.operations.replace += 1;
-    const space = this.#space(spaceName);
+    const space = this.#changeable(spaceName);
     const tuple = this.#stored(space, values);
     const { bytes, length } = this.#encoded(space, tuple);
     this.#engine.replace(space, bytes, 0, length);
@@ -401,7 +421,7 @@ export class MemoryTransaction implements OpenTransaction {
     kept: readonly number[] = [],
     decoder?: TupleDecoder,
   ): Tuple | undefined {
-    const space = this.#space(spaceName);
+    const space = this.#changeable(spaceName);
     const handle = this.#find(space, space.primary(), key);
     if (handle !== 0)
       return this.#tuple(this.updateAt(spaceName, handle, operations, kept), decoder);
@@ -416,7 +436,7 @@ export class MemoryTransaction implements OpenTransaction {
     kept: readonly number[] = [],
   ): void {
     this.#engine.operations.upsert += 1;
-    const space = this.#space(spaceName);
+    const space = this.#changeable(spaceName);
     const tuple = this.#stored(space, values);
     const encoded = encodedOperations(space, operations, () => {
       const key = space.primary().definition.parts.map(({ field }) => tuple[field]);
@@ -430,7 +450,7 @@ export class MemoryTransaction implements OpenTransaction {
 
   delete(spaceName: string, key: readonly unknown[], decoder?: TupleDecoder): Tuple | undefined {
     this.#engine.operations.delete += 1;
-    const space = this.#space(spaceName);
+    const space = this.#changeable(spaceName);
     const handle = this.#find(space, space.primary(), key);
     if (handle === 0) return undefined;
     const tuple = this.#tuple(handle, decoder);
@@ -445,27 +465,35 @@ export class MemoryTransaction implements OpenTransaction {
   }
 
   alterSpace(name: string, format: readonly FieldOptions[]): SpaceDefinition {
-    return this.#schema.alterSpace(this.#space(name), format);
+    return this.#schema.alterSpace(this.#changeable(name), format);
   }
 
   renameSpace(name: string, to: string): void {
-    this.#schema.renameSpace(this.#space(name), to);
+    this.#schema.renameSpace(this.#changeable(name), to);
   }
 
   dropSpace(name: string): void {
-    this.#schema.dropSpace(this.#space(name));
+    this.#schema.dropSpace(this.#changeable(name));
   }
 
   truncate(name: string): void {
-    this.#schema.truncate(this.#space(name));
+    this.#schema.truncate(this.#changeable(name));
   }
 
   createIndex(spaceName: string, options: IndexOptions & CreateOptions): IndexDefinition {
-    return this.#schema.createIndex(this.#space(spaceName), options);
+    return this.#schema.createIndex(this.#changeable(spaceName), options);
   }
 
   dropIndex(spaceName: string, indexName: string): void {
-    this.#schema.dropIndex(this.#space(spaceName), indexName);
+    this.#schema.dropIndex(this.#changeable(spaceName), indexName);
+  }
+
+  createTotal(spaceName: string, options: TotalOptions & CreateOptions): TotalDefinition {
+    return this.#schema.createTotal(this.#changeable(spaceName), options);
+  }
+
+  dropTotal(spaceName: string, name: string): void {
+    this.#schema.dropTotal(this.#changeable(spaceName), name);
   }
 
   sequences(): readonly SequenceDefinition[] {
@@ -496,6 +524,12 @@ export class MemoryTransaction implements OpenTransaction {
     assert(!this.#ended, 'a transaction must not be used after it ends');
     const space = this.#engine.catalog.byName(name);
     this.touched.add(space.id);
+    return space;
+  }
+
+  #changeable(name: string): MemorySpace {
+    const space = this.#space(name);
+    if (space.total !== undefined) refuseTotalWrite(space.definition);
     return space;
   }
 

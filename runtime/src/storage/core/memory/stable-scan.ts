@@ -17,6 +17,7 @@ import type { MemoryIndex } from './indexes/memory-index.ts';
 import type { MemoryRows } from './memory-rows.ts';
 import type { MemorySpace } from './memory-space.ts';
 import { iterators, type Range, Selection } from './selection.ts';
+import type { GroupChange, Total } from './totals/total.ts';
 import type { RawValue } from './tuples/raw-values.ts';
 
 export interface StableRange {
@@ -39,6 +40,8 @@ export interface ScanOwner {
   readonly seen: number;
   /** Returns an empty writer that is valid until the transaction's next operation. */
   scratch(): MsgpackWriter;
+  /** Lists the changes of a total, which the transaction's own changes leave out, from the first call on. */
+  journalOf(total: Total): readonly GroupChange[];
 }
 
 /** A batch ends early once it has looked at this many bytes. */
@@ -75,10 +78,11 @@ export class StableScan {
     assert(limit > 0 && !this.isOver, 'a batch must be able to return a row');
     const range = this.#range();
     this.#engine.operations.select += 1;
-    this.#catchUp(range);
+    if (this.#known >= 0) this.#catchUp(range);
     this.#rowsLeft = limit;
     this.#bytesLeft = BATCH_BYTES;
     if (this.#walk(range, sink) && this.#passRemoved(0, range, sink)) this.isOver = true;
+    else this.#known = this.#changes().length;
     return limit - this.#rowsLeft;
   }
 
@@ -179,9 +183,16 @@ export class StableScan {
     return false;
   }
 
+  #changes(): MemoryRows['openChanges'] | readonly GroupChange[] {
+    const { total } = this.#space;
+    return total === undefined || this.isOver
+      ? this.#engine.openChanges
+      : this.#owner.journalOf(total);
+  }
+
   #catchUp(range: Range): void {
-    const changes = this.#engine.openChanges;
-    for (let at = this.#known; at >= 0 && at < changes.length; at++) {
+    const changes = this.#changes();
+    for (let at = this.#known; at < changes.length; at++) {
       const change = changes[at];
       if (change === undefined || 'undo' in change || change.space !== this.#space) continue;
       this.#stored ??= new Set();
@@ -189,7 +200,6 @@ export class StableScan {
       if (to !== 0) this.#stored.add(to);
       if (from !== 0 && !this.#stored.has(from) && this.#isAhead(from, range)) this.#keep(from);
     }
-    this.#known = changes.length;
   }
 
   /** Whether a removed tuple was in the part of the range that is still to be read. */

@@ -8,6 +8,7 @@
 import { ClusterError } from '../../../foundation/errors.ts';
 import type { FieldFormat, FieldType } from './field-types.ts';
 import { type FieldOptions, type SpaceDefinition, spaceFormat } from './space-definition.ts';
+import { requireKeptTotals } from './total-definition.ts';
 
 const SCALARS: readonly FieldType[] = ['scalar', 'any'];
 
@@ -57,6 +58,7 @@ export function alteredFormat(
     if (isSame || user === undefined) continue;
     throw refusal(space, index, `${what} is in the index "${user.name}": drop that index first.`);
   }
+  requireKeptTotals(space, format);
   const needed = format.findIndex((field, at) => at >= space.format.length && !mayBeMissing(field));
   if (needed === -1) return format;
   throw refusal(

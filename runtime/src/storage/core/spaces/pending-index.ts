@@ -5,6 +5,7 @@ import { decode } from '../../../net/core/msgpack/decode.ts';
 import { locateField } from '../memory/tuples/raw-values.ts';
 import { showValue } from './show-value.ts';
 import type { IndexDefinition, SpaceDefinition } from './space-definition.ts';
+import type { TotalDefinition } from './total-definition.ts';
 
 /** An index that is built in steps, and kept up to date with writes, until `createIndex` attaches it. */
 export interface PendingIndex {
@@ -21,6 +22,13 @@ export interface PendingIndex {
   requirePossible(): void;
   giveUp(): void;
 }
+
+/** A total that is built in the same way, until `createTotal` attaches it. */
+export interface PendingTotal extends Omit<PendingIndex, 'definition'> {
+  readonly definition: TotalDefinition;
+}
+
+export type PendingBuild = PendingIndex | PendingTotal;
 
 /** Whether the format guarantees the types that the index compares. Parts with a path check their own values. */
 export function fitsFormat({ format }: SpaceDefinition, { parts }: IndexDefinition): boolean {

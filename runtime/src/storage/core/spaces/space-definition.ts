@@ -28,6 +28,7 @@ import {
   pathOf,
   splitPartName,
 } from './index-paths.ts';
+import type { TotalDefinition } from './total-definition.ts';
 
 export interface IndexPart {
   /** The zero-based position of the field in the tuple. */
@@ -55,6 +56,11 @@ export interface IndexDefinition {
   readonly type?: 'hash';
   /** The sequence that fills the first part of the primary key if a row has nil there. */
   readonly sequence?: string;
+  /**
+   * The bucket id, in the primary index of a sharded total. Rows of one key that were written with different bucket ids
+   * form a group in each bucket, and this part orders those groups.
+   */
+  readonly tieBreaker?: IndexPart;
 }
 
 /**
@@ -80,6 +86,10 @@ export interface SpaceDefinition extends SpaceAcknowledgement {
   readonly engine?: 'disk';
   /** Set for a space that every storage has a copy of. See `reference-spaces.ts`. */
   readonly isReference?: true;
+  /** The totals of the space, in the order of their names. It is absent if there are none. */
+  readonly totals?: readonly TotalDefinition[];
+  /** Set only in the definition under which a total is read (`totalSpace`), which is never stored. */
+  readonly totalOf?: { readonly space: string; readonly total: string };
 }
 
 export interface AcknowledgementOptions {
@@ -464,7 +474,9 @@ export function orderParts(index: IndexDefinition, primary: IndexDefinition): re
       ({ field, collation }) =>
         field === part.field && (collation === undefined || collation === part.collation),
     );
-  return [...index.parts, ...primary.parts.filter((part) => !isCompared(part))];
+  const { parts, tieBreaker } = primary;
+  const appended = tieBreaker === undefined ? parts : [...parts, tieBreaker];
+  return [...index.parts, ...appended.filter((part) => !isCompared(part))];
 }
 
 /** Whether the index contains the row, which it does not if the row has nil in an `excludeNull` part. */

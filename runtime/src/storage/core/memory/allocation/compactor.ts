@@ -74,7 +74,7 @@ export class Compactor {
 
   #reclaimableBytes(): number {
     let bytes = this.#engine.memory.arena.reclaimableBytes;
-    for (const { indexes } of this.#engine.catalog.all()) {
+    for (const { indexes } of this.#engine.catalog.withTotals()) {
       for (const index of indexes) bytes += index.reclaimableBytes;
     }
     return bytes;
@@ -85,12 +85,12 @@ export class Compactor {
     const { arena } = memory;
     const before = this.#reclaimableBytes();
     arena.closeSparsePages(Math.max(PASS_PAGES_MIN, (PASS_SHARE * arena.usedBytes) / PAGE_BYTES));
-    for (const space of catalog.inOrder()) {
+    for (const space of catalog.withTotals()) {
       // A disk space keeps the handles of its cached rows. They are few, and are evicted soon.
       if (space.overlay === undefined && space.indexes.length > 0) yield* this.#moveTuples(space);
     }
     arena.reopenPages();
-    for (const space of catalog.inOrder()) {
+    for (const space of catalog.withTotals()) {
       for (const index of space.indexes) yield* this.#shrink(space, index);
     }
     const left = this.#reclaimableBytes();
@@ -126,6 +126,8 @@ export class Compactor {
 
   /** Whether the index is still in use. A space or an index may be dropped between two steps. */
   #holds(space: MemorySpace, index: MemoryIndex): boolean {
-    return this.#engine.catalog.findId(space.id) === space && space.indexes.includes(index);
+    const found = this.#engine.catalog.findId(space.id);
+    const isKept = space.total ? found?.totals?.all.includes(space.total) : found === space;
+    return isKept === true && space.indexes.includes(index);
   }
 }

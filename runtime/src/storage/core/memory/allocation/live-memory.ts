@@ -11,7 +11,7 @@ const PRIMARY_ENTRY_BYTES = 33;
 export function liveMemoryBytes({ memory, catalog }: MemoryRows): number {
   const { arena, budget } = memory;
   let holes = arena.usedBytes - arena.liveBytes;
-  for (const { indexes } of catalog.all()) {
+  for (const { indexes } of catalog.withTotals()) {
     for (const index of indexes) holes += index.reclaimableBytes;
   }
   return budget.usedBytes - holes;

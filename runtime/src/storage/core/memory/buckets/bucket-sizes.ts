@@ -16,7 +16,7 @@ export function shardedShare({ catalog }: Pick<MemoryRows, 'catalog'>): number {
     tupleBytes + (overlay === undefined ? size * OVERHEAD_BYTES * (1 + indexes.length) : 0);
   const sum = (spaces: readonly MemorySpace[]): number =>
     spaces.reduce((total, space) => total + bytesOf(space), 0);
-  const all = catalog.inOrder();
+  const all = catalog.withTotals();
   const sharded = all.filter(
     (space) => space.sharding !== undefined && space.overlay === undefined,
   );

@@ -32,11 +32,11 @@ export function nanosecondsAt(bytes: Uint8Array, at: number): number {
  * Returns the offset of a MessagePack extension's payload. Only the ext 8 and fixext encodings are handled, because
  * indexed fields accept no others.
  */
-function contentStart(bytes: Uint8Array, at: number): number {
+export function contentStart(bytes: Uint8Array, at: number): number {
   return bytes[at] === 0xc7 ? at + 3 : at + 2;
 }
 
-function contentLength(bytes: Uint8Array, at: number): number {
+export function contentLength(bytes: Uint8Array, at: number): number {
   const head = bytes[at] as number;
   return head === 0xc7 ? (bytes[at + 1] as number) : 1 << (head - 0xd4);
 }
