@@ -14,11 +14,9 @@ import {
   transact,
 } from '../../../test-doubles/reference-engine/random-steps.ts';
 import { ReferenceEngine } from '../../../test-doubles/reference-engine/reference-engine.ts';
-import { SimulatedRowDatabase } from '../../../test-doubles/simulated/simulated-row-database.ts';
-import type { Batch } from '../../wal/core/log-format.ts';
+import { type Limits, LoggedEngine } from '../../../test-doubles/storages/logged-engine.ts';
 import type { Engine, UpdateOperation } from '../engine.ts';
 import { engineStats, type SpaceStats } from '../memory/engine-stats.ts';
-import { MemoryEngine } from '../memory/memory-engine.ts';
 import type { FieldOptions, IndexOptions } from '../spaces/space-definition.ts';
 import { encodeTuple } from '../spaces/tuple-bytes.ts';
 
@@ -163,101 +161,6 @@ function content(engine: Engine): unknown {
   );
 }
 
-interface Limits {
-  readonly changeBytes: number;
-  readonly waitingBytes: number;
-  readonly pageBytes: number;
-}
-
-/** An engine with a WAL and snapshots, as in an instance. */
-class Instance {
-  engine: MemoryEngine;
-  readonly #limits: Limits;
-  #store = new SimulatedRowDatabase();
-  #log: Batch[] = [];
-  #snapshot = { start: 0, blocks: [] as Uint8Array[] };
-
-  constructor(limits: Limits) {
-    this.#limits = limits;
-    this.engine = this.#newEngine();
-  }
-
-  get end(): number {
-    const last = this.#log.at(-1);
-    return last === undefined ? 0 : last.firstSequence + last.rowCount - 1;
-  }
-
-  get batches(): readonly Batch[] {
-    return this.#log;
-  }
-
-  write(): Batch | undefined {
-    if (this.engine.rows.count === 0) return undefined;
-    const batch = { term: 1, firstSequence: this.end + 1, ...this.engine.rows.take() };
-    this.#log.push(batch);
-    this.engine.disk?.note(batch);
-    return batch;
-  }
-
-  follow(batch: Batch | undefined): void {
-    if (batch === undefined) return;
-    this.#log.push(batch);
-    this.engine.applyBatch(batch);
-  }
-
-  flush(part: number): void {
-    this.engine.disk?.flush(Math.floor(this.end * part));
-    this.engine.disk?.stored.collectGarbage();
-  }
-
-  snapshot(): void {
-    const blocks: Uint8Array[] = [];
-    let next: Parameters<MemoryEngine['scan']>[0];
-    do {
-      const scanned = this.engine.scan(next, 64);
-      blocks.push(scanned.payload.slice());
-      ({ next } = scanned);
-    } while (next !== undefined);
-    this.#snapshot = { start: this.end, blocks };
-  }
-
-  restart({ keepsStore }: { readonly keepsStore: boolean }): void {
-    const { start, blocks } = this.#snapshot;
-    const position = { term: 1, sequence: start };
-    if (!keepsStore) this.#store = new SimulatedRowDatabase();
-    let engine = this.#newEngine();
-    if (engine.disk?.hasAllBefore(position) === false) {
-      this.#store = new SimulatedRowDatabase();
-      engine = this.#newEngine();
-    }
-    engine.beginLoad(position);
-    for (const block of blocks) {
-      // The reader of a snapshot reuses its buffer, so the engine must keep no view of a block.
-      const lent = block.slice();
-      engine.apply(lent);
-      lent.fill(0xc1);
-    }
-    for (const batch of this.#log) if (batch.firstSequence > start) engine.applyBatch(batch);
-    engine.endLoad();
-    this.engine = engine;
-  }
-
-  /** Drops every space and returns how many entries remain in the on-disk store, including its metadata record. */
-  sizeWithoutSpaces(): number {
-    transact(this.engine, (tx) => {
-      for (const { name } of tx.spaces()) tx.dropSpace(name);
-    });
-    this.write();
-    this.flush(1);
-    while (this.engine.disk?.stored.collectGarbage());
-    return this.#store.size;
-  }
-
-  #newEngine(): MemoryEngine {
-    return new MemoryEngine({ store: this.#store, diskLimits: { ...this.#limits, rowBytes: 0 } });
-  }
-}
-
 const turnOf = (step: fc.Arbitrary<Step>) =>
   fc.oneof(
     {
@@ -323,8 +226,8 @@ async function checkHistories(layout: Layout, runs: number): Promise<void> {
       }),
       fc.array(turnOf(stepOf(layout)), { maxLength: 40, size: 'max' }),
       ({ primary, limits: chosen, more }, turns) => {
-        const leader = new Instance(chosen);
-        const follower = new Instance(chosen);
+        const leader = new LoggedEngine(chosen);
+        const follower = new LoggedEngine(chosen);
         const oracle = new ReferenceEngine();
         for (const target of [leader.engine, oracle]) {
           transact(target, (tx) => {

@@ -90,12 +90,14 @@ export class Catalog {
     return this.#byId.values();
   }
 
-  /** Returns everything that takes memory: each space, followed by its totals. */
+  /** Returns everything that takes memory: the spaces in no particular order, each followed by its totals. */
   withTotals(): readonly MemorySpace[] {
-    return this.inOrder().flatMap((space) => [
-      space,
-      ...(space.totals?.all.map((total) => total.space) ?? []),
-    ]);
+    const all: MemorySpace[] = [];
+    for (const space of this.#byId.values()) {
+      all.push(space);
+      if (space.totals !== undefined) for (const total of space.totals.all) all.push(total.space);
+    }
+    return all;
   }
 
   inOrder(): readonly MemorySpace[] {

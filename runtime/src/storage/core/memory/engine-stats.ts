@@ -15,7 +15,7 @@ export interface EngineStats {
   readonly tuplePageBytes: number;
   /** How many bytes of `tuplePageBytes` are occupied by tuples. */
   readonly tupleLiveBytes: number;
-  /** The application's in-memory spaces. */
+  /** The application's in-memory spaces, and the totals of all its spaces. */
   readonly spaces: readonly SpaceStats[];
   /** The application's disk spaces. Their bytes are not memory, and their indexes are not measured. */
   readonly diskSpaces: readonly SpaceStats[];
@@ -34,7 +34,8 @@ export function engineStats(engine: MemoryRows): EngineStats {
 
 export function memorySpaceStats({ catalog }: MemoryRows): readonly SpaceStats[] {
   return catalog
-    .inOrder()
+    .withTotals()
+    .toSorted((a, b) => a.id - b.id)
     .filter(({ name, overlay }) => overlay === undefined && !isOwnSpace(name))
     .map(({ name, size, tupleBytes, indexes }) => ({
       name,

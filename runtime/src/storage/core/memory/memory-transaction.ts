@@ -177,7 +177,7 @@ export class MemoryTransaction implements OpenTransaction {
     return { liveBytes: liveMemoryBytes(this.#engine), limitBytes: memory.budget.limitBytes };
   }
 
-  /** The sizes of the application's in-memory spaces. */
+  /** The sizes of the application's in-memory spaces and totals. */
   get spaceStats(): readonly SpaceStats[] {
     return memorySpaceStats(this.#engine);
   }
