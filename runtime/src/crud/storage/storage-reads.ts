@@ -13,7 +13,10 @@ import type { IndexDefinition } from '../../storage/core/spaces/space-definition
 import { bucketFilter } from '../core/choose-bucket.ts';
 import type { CrudSpace } from '../core/crud-space.ts';
 import { readFilter } from '../core/filters/filter-messages.ts';
+import { countRange } from '../core/select/plan-count.ts';
+import { hasAllRows } from '../core/select/range-rows.ts';
 import { RowScan } from '../core/select/scan-rows.ts';
+import type { IndexRange } from '../core/select/split-range.ts';
 import type {
   BorderRequest,
   CountRequest,
@@ -70,6 +73,7 @@ export class StorageReads {
   }
 
   async select(request: SelectRequest): Promise<SelectResult | Stale> {
+    this.#options.crudKeys?.read(request);
     const { after, fields, rowsMax, patienceMs } = request;
     const limits = { fields: fields ?? undefined, rowsMax, bytesMax: RANGE_BYTES_MAX };
     const scan = await this.#scan(request, { ...limits, after: after ?? undefined }, patienceMs);
@@ -79,19 +83,13 @@ export class StorageReads {
   }
 
   async count(request: CountRequest): Promise<CountResult | Stale> {
-    const isWhole =
-      request.filters.length === 0 && (decodeAs(exactKeys, request.key) as Tuple).length === 0;
-    if (isWhole) {
-      const known = await this.#read(request, (reader, space) => {
-        // A count without conditions is normally the size of the space. An index that excludes nil may have fewer rows
-        // than that, and so may a multikey index, so it must be scanned instead.
-        const index = indexOf(space, request.index);
-        if (isMultikey(index) || index.parts.some(({ excludeNull }) => excludeNull))
-          return undefined;
-        return { count: reader.count(space.definition.name), seen: 0, isCut: false };
-      });
-      if (known !== undefined) return known;
-    }
+    this.#options.crudKeys?.read(request);
+    const known = await this.#read(request, (reader, space) => {
+      this.#requireBuckets(request.buckets);
+      const count = countWithoutScan(reader, space, scanOf(space, request));
+      return count === undefined ? undefined : { count, seen: 0, isCut: false };
+    });
+    if (known !== undefined) return known;
     const unlimited = { rowsMax: Number.POSITIVE_INFINITY, bytesMax: RANGE_BYTES_MAX };
     const limits = { ...unlimited, fields: 'none', after: undefined } as const;
     const { seenMax, patienceMs = Number.POSITIVE_INFINITY } = request;
@@ -118,8 +116,7 @@ export class StorageReads {
     >,
     patienceMs: number,
   ): Promise<RowScan | Stale> {
-    const { clock, crudKeys } = this.#options;
-    crudKeys?.read(request);
+    const { clock } = this.#options;
     const deadlineMs = clock.monotonicMs() + patienceMs;
     const seenMax = request.seenMax ?? Number.POSITIVE_INFINITY;
     let scan: RowScan | undefined;
@@ -175,6 +172,13 @@ export class StorageReads {
       return 'kind' in space ? space : work(reader, space);
     });
   }
+}
+
+function countWithoutScan(reader: Reader, space: CrudSpace, range: IndexRange): number | undefined {
+  const { index, key, filters } = range;
+  // Even a disk space knows its size. An index that excludes nil may have fewer rows, and so may a multikey index.
+  const isWhole = key.length + filters.length === 0 && !isMultikey(index) && hasAllRows(index, []);
+  return isWhole ? reader.count(space.definition.name) : countRange(reader, space, range);
 }
 
 interface FirstRow {

@@ -14,6 +14,7 @@ import {
   isDownward,
   isSamePlace,
 } from '../../crud/core/select/narrow-range.ts';
+import { filtersOfRange } from '../../crud/core/select/range-rows.ts';
 import { type IndexRange, isSplit } from '../../crud/core/select/split-range.ts';
 import { isMultikey, isMultikeyPart } from '../../storage/core/spaces/index-paths.ts';
 import {
@@ -21,7 +22,7 @@ import {
   type IndexPart,
   orderParts,
 } from '../../storage/core/spaces/space-definition.ts';
-import { filtersOfRange, rangeOfFilters } from './index-ranges.ts';
+import { rangeOfFilters } from './index-ranges.ts';
 
 export interface KeyedSpace {
   readonly primary: IndexDefinition;

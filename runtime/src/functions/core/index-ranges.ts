@@ -1,6 +1,6 @@
 /** Carries a scan over from one index to another: its range, its filters, and the position at which it starts. */
 
-import { keysIn, notNil, type RowFilter } from '../../crud/core/filters/row-filters.ts';
+import type { RowFilter } from '../../crud/core/filters/row-filters.ts';
 import {
   equalValue,
   fixedPrefix,
@@ -9,35 +9,16 @@ import {
   rangeFilters,
 } from '../../crud/core/select/narrow-range.ts';
 import { positionOfValues } from '../../crud/core/select/page-position.ts';
-import { isSameValue } from '../../crud/core/select/plan-cache.ts';
+import { hasAllRows, isOnEntry } from '../../crud/core/select/range-rows.ts';
 import type { IndexRange } from '../../crud/core/select/split-range.ts';
 import { decodeAs, exactKeys } from '../../net/core/msgpack/decode-exact.ts';
 import type { Tuple } from '../../net/core/values/values.ts';
 import { isMultikey, partValue } from '../../storage/core/spaces/index-paths.ts';
 import {
   type IndexDefinition,
-  type IndexPart,
   orderParts,
   type SpaceDefinition,
 } from '../../storage/core/spaces/space-definition.ts';
-
-/** Returns filters that match exactly the rows of the range, in a scan of any index. The range must not be multikey. */
-export function filtersOfRange(range: IndexRange): readonly RowFilter[] {
-  const { index } = range;
-  const prefix = fixedPrefix(index, range);
-  const indexed = index.parts.filter(({ excludeNull }) => excludeNull).map(notNil);
-  return [...rangeFilters(index, range), ...range.filters, ...indexed].map((filter) => {
-    const { operator, parts, values } = filter;
-    // A bound repeats the prefix of its index, which another index need not share.
-    const isRepeated = (at: number): boolean =>
-      at < prefix.length &&
-      isSamePlace(index.parts[at], parts[at] as IndexPart) &&
-      isSameValue(values[at] ?? null, prefix[at] ?? null);
-    let from = 0;
-    if (/^[<>]/.test(operator)) while (from < values.length - 1 && isRepeated(from)) from++;
-    return { ...filter, parts: parts.slice(from), values: values.slice(from), along: null };
-  });
-}
 
 /** Returns the range of the index with the rows that pass the filters, or undefined if the index may lack some. */
 export function rangeOfFilters(
@@ -47,8 +28,7 @@ export function rangeOfFilters(
   isDownward: boolean,
 ): IndexRange | undefined {
   const filters = isMultikey(index) ? onEntries(index, given) : given;
-  if (filters === undefined) return undefined;
-  if (index.parts.some((part) => part.excludeNull && !rejectsNil(part, filters))) return undefined;
+  if (filters === undefined || !hasAllRows(index, filters)) return undefined;
   const whole = { iterator: isDownward ? 'LE' : 'GE', key: [], filters } as const;
   const prefix = fixedPrefix(index, whole);
   if (index.type === 'hash') {
@@ -95,20 +75,4 @@ function onEntries(
     chosen &&
     filters.map((one) => (one.group === chosen.group ? { ...one, group: undefined } : one))
   );
-}
-
-function rejectsNil(part: IndexPart, filters: readonly RowFilter[]): boolean {
-  return filters.filter(isOnEntry).some((filter) => {
-    const { operator, parts, values } = filter;
-    const at = parts.findIndex((own) => isSamePlace(own, part));
-    if (operator === '=' || operator === 'in')
-      return at >= 0 && keysIn(filter).every((key) => (key[at] ?? null) !== null);
-    // Nil sorts before every other value.
-    if (at !== 0 || !operator.startsWith('>')) return false;
-    return values[0] !== null || (operator === '>' && values.length === 1);
-  });
-}
-
-function isOnEntry({ group }: RowFilter): boolean {
-  return group === undefined;
 }

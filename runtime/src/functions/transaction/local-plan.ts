@@ -5,6 +5,12 @@ import { type RowFilter, type RowJudge, rowJudge } from '../../crud/core/filters
 import { rowComparison } from '../../crud/core/select/compare-rows.ts';
 import { bindRange, fixedPrefix } from '../../crud/core/select/narrow-range.ts';
 import { type Compared, PlanCache } from '../../crud/core/select/plan-cache.ts';
+import {
+  type CountPlan,
+  countPlanned,
+  countRange,
+  planCount,
+} from '../../crud/core/select/plan-count.ts';
 import { positionOf, type SelectPlan } from '../../crud/core/select/plan-select.ts';
 import {
   addShapes,
@@ -66,7 +72,17 @@ interface KnownPlan
   readonly startsAtBound: boolean;
   /** Whether the range to read has an `in` or a multikey index. */
   readonly isRanged: boolean;
+  /** How to count the rows without a scan, if the plan is for a count and the range has no `in`. */
+  readonly counted: CountPlan | undefined;
 }
+
+/** A plan with the values of one call. */
+interface GivenPlan {
+  readonly plan: KnownPlan;
+  readonly given: readonly Compared[];
+}
+
+const COUNT: LocalQuery = { use: 'count' };
 
 /** The iterator that finds the rows on the other side of a bound. */
 const OUTSIDE: Partial<Record<IteratorType, IteratorType>> = {
@@ -80,15 +96,37 @@ const OUTSIDE: Partial<Record<IteratorType, IteratorType>> = {
 const plansOf = perOwner((_: SpaceLayout) => new PlanCache<KnownPlan>());
 
 export function planScan(
-  { engine, layout, scope }: PlannedScope,
+  planned: PlannedScope,
   asked: readonly Condition[],
   query: LocalQuery,
 ): LocalPlan {
+  return bindPlan(planned, findPlan(planned, asked, query), query);
+}
+
+/** Returns the number of matching rows if an index knows it, and otherwise the plan of a scan that counts them. */
+export function countOrPlan(
+  planned: PlannedScope,
+  asked: readonly Condition[],
+): number | LocalPlan {
+  const { engine, layout } = planned;
+  const found = findPlan(planned, asked, COUNT);
+  const { plan, given } = found;
+  const { ordered, counted } = plan;
+  const count = plan.isRanged
+    ? countRange(engine, layout.stored, { index: ordered.index, ...bindRange(ordered, given) })
+    : counted && countPlanned(engine, layout.stored, counted, given);
+  return count ?? bindPlan(planned, found, COUNT);
+}
+
+function findPlan(
+  { layout, scope }: PlannedScope,
+  asked: readonly Condition[],
+  query: LocalQuery,
+): GivenPlan {
   const { stored } = layout;
   requireOrder(query.order);
   const conditions = resolveConditions(stored.definition, asked, false);
   const given: Compared[] = conditions.slice();
-  const bucketId = scope?.call.bucketId;
   if (scope !== undefined) {
     requireOwnKey(layout, scope, asked, conditions);
     given.push(
@@ -96,7 +134,16 @@ export function planScan(
       { operator: '=', values: [scope.call.bucketId] },
     );
   }
-  const plan = knownPlan(layout, conditions, given, query);
+  return { plan: knownPlan(layout, conditions, given, query), given };
+}
+
+function bindPlan(
+  { engine, layout, scope }: PlannedScope,
+  { plan, given }: GivenPlan,
+  query: LocalQuery,
+): LocalPlan {
+  const { stored } = layout;
+  const bucketId = scope?.call.bucketId;
   const { ordered, substitute, suggestion } = plan;
   const { index, order } = ordered;
   const after =
@@ -153,6 +200,7 @@ function knownPlan(
       substitute,
       startsAtBound,
       isRanged,
+      counted: use === 'count' ? planCount(layout.stored, ordered) : undefined,
       suggestion: layout.suggestionOf(suggested),
     };
   });

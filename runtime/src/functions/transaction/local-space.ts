@@ -27,7 +27,13 @@ import type { ScanUse } from '../core/scan-shape.ts';
 import type { SpaceMarks } from '../core/space-marks.ts';
 import type { CallMeter } from './call-meter.ts';
 import { type KeyedCall, KeyScope } from './key-scope.ts';
-import { type LocalPlan, type LocalQuery, planScan } from './local-plan.ts';
+import {
+  countOrPlan,
+  type LocalPlan,
+  type LocalQuery,
+  type PlannedScope,
+  planScan,
+} from './local-plan.ts';
 import { LocalScan } from './local-scan.ts';
 import { openRows } from './ranged-rows.ts';
 import type { Row, RowReader } from './row-decoder.ts';
@@ -234,7 +240,10 @@ class LocalSpace {
     const conditions = this.#conditions(given);
     if (conditions.length === 0 && (this.#scope ?? this.#slice) === undefined)
       return this.#engine.count(this.#layout.name);
-    return this.#scan(this.#plan(conditions, {}, 'count')).count();
+    // An index does not know how many of its rows are in the buckets of a slice.
+    if (this.#slice !== undefined) return this.#scan(this.#plan(conditions, {}, 'count')).count();
+    const found = this.#planning(conditions, countOrPlan, undefined);
+    return typeof found === 'number' ? found : this.#scan(found).count();
   }
 
   insert(row: Row): Row {
@@ -371,6 +380,14 @@ class LocalSpace {
   }
 
   #storedPlan(conditions: readonly Condition[], query: LocalQuery): LocalPlan {
+    return this.#planning(conditions, planScan, query);
+  }
+
+  #planning<Query, Plan>(
+    conditions: readonly Condition[],
+    plan: (planned: PlannedScope, asked: readonly Condition[], query: Query) => Plan,
+    query: Query,
+  ): Plan {
     const { view, access, stored } = this.#layout;
     if (access.staleIndexes.length > 0) {
       const operands = conditions.map(({ operand }) => operand);
@@ -378,7 +395,7 @@ class LocalSpace {
       if (stale !== undefined) throw this.#staleIndex(stale);
     }
     try {
-      return planScan(
+      return plan(
         { engine: this.#engine, layout: this.#layout, scope: this.#scope },
         conditions,
         query,

@@ -9,7 +9,7 @@
  * same content. Replication to followers and recovery from a snapshot (`../snapshot`) both rely on this.
  */
 
-import type { Tuple } from '../../net/core/values/values.ts';
+import type { Tuple, Value } from '../../net/core/values/values.ts';
 import type { RowWriter } from './row-writer.ts';
 import type { SpaceName } from './spaces/own-spaces.ts';
 import type { Integer, SequenceDefinition, SequenceOptions } from './spaces/sequences.ts';
@@ -38,6 +38,15 @@ export interface SelectOptions {
   readonly offset?: number;
   /** The last row of the previous page. The result starts after that row's index position, even if it was deleted. */
   readonly after?: readonly unknown[];
+}
+
+/**
+ * The entries of an index that an iterator finds from a key. The key is not validated. It may have nil in any part, and
+ * unless the index has paths, it may go on with the primary key parts that order equal entries.
+ */
+export interface KeyRange {
+  readonly iterator: IteratorType;
+  readonly key: readonly Value[];
 }
 
 /** An index range in MessagePack, for callers that read rows without decoding them. */
@@ -69,7 +78,10 @@ export interface Reader {
   /** Finds a row by the full key of a unique index. The default index is the primary one. */
   get(space: string, key: readonly unknown[], index?: string): Tuple | undefined;
   select(space: string, key: readonly unknown[], options?: SelectOptions): readonly Tuple[];
+  /** In a memory space, this needs no scan unless `after` is set. */
   count(space: string, key?: readonly unknown[], options?: SelectOptions): number;
+  /** Counts the entries of an index that are in all the ranges. Returns undefined if only a scan could count them. */
+  countWithin(space: string, index: string, ranges: readonly KeyRange[]): number | undefined;
   visit(space: string, range: RawRange, visitor: RawVisitor): void;
   /** Returns the first row in index order among those that match the key. Hash indexes do not support it. */
   min(space: string, key?: readonly unknown[], index?: string): Tuple | undefined;

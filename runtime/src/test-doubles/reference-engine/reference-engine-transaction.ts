@@ -104,6 +104,10 @@ export class ReferenceTransaction implements OpenTransaction {
     return this.select(space, key, options).length;
   }
 
+  countWithin(): undefined {
+    return undefined;
+  }
+
   visit(name: string, { key, after, limit, ...range }: RawRange, visitor: RawVisitor): void {
     const space = this.#space(name);
     const behind = after === undefined ? undefined : (decode(after) as Tuple);

@@ -13,6 +13,7 @@ import { type WalkOptions, walkDisk } from '../disk/disk-walk.ts';
 import type {
   CreateOptions,
   IteratorType,
+  KeyRange,
   OpenTransaction,
   RawRange,
   RawVisitor,
@@ -41,7 +42,6 @@ import { encodeKey, encodeTuple } from '../spaces/tuple-bytes.ts';
 import { writeKey, writeTuple } from '../spaces/write-values.ts';
 import type { Arena } from './allocation/arena.ts';
 import { liveMemoryBytes } from './allocation/live-memory.ts';
-import { countHidden } from './buckets/bucket-walk.ts';
 import { causeOfClient } from './buckets/changed-buckets.ts';
 import { HeldRows } from './buckets/held-rows.ts';
 import { MovingRows } from './buckets/moving-rows.ts';
@@ -53,6 +53,7 @@ import { MemorySchema } from './memory-schema.ts';
 import type { MemorySpace } from './memory-space.ts';
 import { PathIndex } from './paths/path-index.ts';
 import { PathScan } from './paths/path-scan.ts';
+import { countOfKey, countRanges, countSpace } from './range-count.ts';
 import { ReferenceRows } from './reference-rows.ts';
 import { iterators, noOrder, Selection } from './selection.ts';
 import { type StableRange, StableScan } from './stable-scan.ts';
@@ -347,16 +348,25 @@ export class MemoryTransaction implements OpenTransaction {
   }
 
   count(space: string, key: readonly unknown[] = [], options: SelectOptions = {}): number {
-    // A count without a key or options uses the stored row count of the space, instead of scanning its rows.
-    if (key.length === 0 && Object.keys(options).length === 0) {
-      const counted = this.#space(space);
-      return (counted.overlay?.count() ?? counted.primary().size) - countHidden(counted, this.seen);
+    const counted = this.#space(space);
+    if (key.length === 0 && Object.keys(options).length === 0)
+      return countSpace(counted, this.seen);
+    if (counted.overlay === undefined && options.after === undefined) {
+      this.#engine.operations.select += 1;
+      return countOfKey(counted, key, options, this);
     }
     let count = 0;
     this.#walk(space, key, options, () => {
       count += 1;
     });
     return count;
+  }
+
+  countWithin(spaceName: string, index: string, ranges: readonly KeyRange[]): number | undefined {
+    const space = this.#space(spaceName);
+    if (space.overlay !== undefined) return undefined;
+    this.#engine.operations.select += 1;
+    return countRanges(space, space.indexByName(index), ranges, this);
   }
 
   visit(spaceName: string, given: RawRange, visitor: RawVisitor): void {

@@ -34,7 +34,7 @@ export function startsBehindKey(iterator: number): boolean {
   return iterator === iterators.GT || iterator === iterators.LE || iterator === iterators.REQ;
 }
 
-function isDownward(iterator: number): boolean {
+export function isDownward(iterator: number): boolean {
   return iterator === iterators.REQ || iterator === iterators.LE || iterator === iterators.LT;
 }
 
@@ -57,11 +57,16 @@ export class Selection {
    * moved to another replica set. `seen` is the id of one bucket to exempt from that, or 0 for none.
    */
   start(space: MemorySpace, index: MemoryIndex, range: Range, seen = 0): void {
+    if (index.definition.type === 'hash') checkHashRange(space, index, range);
+    this.startUnchecked(space, index, range, seen);
+  }
+
+  /** Like `start`, but accepts any range of a hash index, whose tree is ordered like any other. */
+  startUnchecked(space: MemorySpace, index: MemoryIndex, range: Range, seen = 0): void {
     const { iterator, keyParts } = range;
     this.#seen = seen;
     this.#prefetched = 0;
     this.#hiding = space.sharding?.hidesSome === true ? space.sharding : undefined;
-    if (index.definition.type === 'hash') checkHashRange(space, index, range);
     this.#index = index;
     this.#paths = index instanceof PathIndex ? index : undefined;
     this.#isDownward = isDownward(iterator);
@@ -188,18 +193,22 @@ export function entryAfter({ check }: MemorySpace, index: PathIndex, range: Rang
 }
 
 export function isInRange(index: PathIndex, range: Range, entry: RawValue): boolean {
-  const { bytes, keyAt, keyParts, iterator } = range;
-  const side = index.entries.compareKeys(entry, { bytes, at: keyAt }, keyParts);
+  const { bytes, keyAt, keyParts } = range;
+  return admitsSide(range, index.entries.compareKeys(entry, { bytes, at: keyAt }, keyParts));
+}
+
+/** Whether a range has the entries that are before (negative), at or after its key. */
+export function admitsSide({ iterator, keyParts }: Range, side: number): boolean {
   if (side === 0) return keyParts === 0 || (iterator !== iterators.GT && iterator !== iterators.LT);
   if (iterator === iterators.EQ || iterator === iterators.REQ) return false;
   return isDownward(iterator) ? side < 0 : side > 0;
 }
 
 /** Rejects anything but a full-key lookup or a full scan, because a hash index guarantees no order. */
-function checkHashRange(
+export function checkHashRange(
   space: MemorySpace,
   { definition }: MemoryIndex,
-  { iterator, keyParts }: Range,
+  { iterator, keyParts }: Pick<Range, 'iterator' | 'keyParts'>,
 ): void {
   const { EQ, ALL, GT } = iterators;
   const isAll = keyParts === 0 && (iterator === EQ || iterator === ALL || iterator === GT);

@@ -39,20 +39,3 @@ export function walkBucket(
     if (handle === 0 || visit(handle) === false) return;
   }
 }
-
-/**
- * Counts the rows of a space that are hidden from reads because their bucket is arriving or has been sent away. Rows of
- * the bucket `seen` are not counted.
- */
-export function countHidden(space: MemorySpace, seen: number): number {
-  const { sharding } = space;
-  if (sharding?.hidesSome !== true) return 0;
-  let count = 0;
-  for (const bucketId of sharding.buckets.hiddenIds()) {
-    if (bucketId === seen) continue;
-    walkBucket(space, { bucketId }, () => {
-      count += 1;
-    });
-  }
-  return count;
-}

@@ -17,6 +17,7 @@ import type { SpaceIds } from '../../spaces/space-ids.ts';
 import type { MemoryRows } from '../memory-rows.ts';
 import { MemorySchema } from '../memory-schema.ts';
 import type { MemorySpace } from '../memory-space.ts';
+import { countBuckets } from '../range-count.ts';
 import { RowGroup } from '../row-group.ts';
 import { locateField } from '../tuples/raw-values.ts';
 import { walkBucket } from './bucket-walk.ts';
@@ -220,14 +221,14 @@ export class MovingRows {
 
   /** Counts the rows of a bucket in all sharded spaces. */
   count(bucketId: number): number {
-    return this.#spaces().reduce((sum, space) => sum + countIn(space, [bucketId]), 0);
+    return this.#spaces().reduce((sum, space) => sum + countBuckets(space, [bucketId]), 0);
   }
 
   /** Counts the rows of buckets in each memory space. Counting those of a disk space would mean reading them all. */
   countInMemory(bucketIds: readonly number[]): readonly SpaceCount[] {
     return this.#spaces()
       .filter(({ overlay }) => overlay === undefined)
-      .map((space) => ({ space: space.name, rows: countIn(space, bucketIds) }));
+      .map((space) => ({ space: space.name, rows: countBuckets(space, bucketIds) }));
   }
 
   /** The ids of the sharded spaces. An id is never reused. */
@@ -295,16 +296,6 @@ export class MovingRows {
     }
     return { rows: writer.take(), rowCount: taken.rowCount };
   }
-}
-
-function countIn(space: MemorySpace, bucketIds: readonly number[]): number {
-  let count = 0;
-  for (const bucketId of bucketIds) {
-    walkBucket(space, { bucketId }, () => {
-      count += 1;
-    });
-  }
-  return count;
 }
 
 const schemas = new WeakMap<SpaceDefinition, number>();

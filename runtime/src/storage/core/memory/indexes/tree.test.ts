@@ -107,8 +107,8 @@ class SortedRows {
     if (this.rows[at] === row) this.rows.splice(at, 1);
   }
 
-  /** Returns the first two pages of a select whose key is the first `partCount` index parts of `row`. */
-  select(row: Tuple, partCount: number, iterator: IteratorType): readonly Tuple[] {
+  /** Returns the positions of the rows for a key that is the first `partCount` index parts of `row`. */
+  range(row: Tuple, partCount: number, iterator: IteratorType): readonly [number, number] {
     const parts = this.parts.slice(0, partCount);
     const start = countWhile(this.rows, (each) => compareBy(parts, each, row) < 0);
     const end = countWhile(this.rows, (each) => compareBy(parts, each, row) <= 0);
@@ -122,7 +122,12 @@ class SortedRows {
       LT: [0, start],
       ALL: [0, length],
     } as const;
-    const [from, to] = ranges[iterator];
+    return ranges[iterator];
+  }
+
+  /** Returns the first two pages of a select. */
+  select(row: Tuple, partCount: number, iterator: IteratorType): readonly Tuple[] {
+    const [from, to] = this.range(row, partCount, iterator);
     return ['REQ', 'LE', 'LT'].includes(iterator)
       ? this.rows.slice(Math.max(from, to - 2 * PAGE), to).reverse()
       : this.rows.slice(from, Math.min(to, from + 2 * PAGE));
@@ -225,6 +230,8 @@ class Trial {
         serials([...first, ...second]),
         serials(index.select(row, key.length, options.iterator)),
       );
+      const [from, to] = index.range(row, key.length, options.iterator);
+      assert.equal(tx.count('rows', key, { ...options, limit: Infinity }), to - from);
     }
   }
 
