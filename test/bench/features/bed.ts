@@ -108,6 +108,7 @@ export class Bed implements Server {
       times(data.ACCOUNTS, (at) => data.accountOf(at, 0)),
     );
     await this.load(spaces.item, data.allItems());
+    await this.load(spaces.score, data.allScores());
     await this.load(spaces.archive, data.itemsOf(SMALL));
     await this.load(
       spaces.invoice,

@@ -64,6 +64,11 @@ export function allItems(): NewRow<'item'>[] {
   return [SMALL, LARGE, ROOM, BOARDS].flatMap(itemsOf);
 }
 
+/** Each of the large owners has one row for every number of points below 1,000. */
+export function allScores(): NewRow<'score'>[] {
+  return itemsOf(LARGE).map(({ owner, n, price }) => ({ owner, n, points: price }));
+}
+
 export function invoiceOf(owner: string, n: number): NewRow<'invoice'> {
   const token = `6f1c2a9e-4b7d-4e31-9a55-${String(n).padStart(12, '0')}`;
   const money = { amount: decimal(`${1 + (n % 9000)}.95`), fee: decimal('0.30') };

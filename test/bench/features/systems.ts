@@ -1,4 +1,5 @@
 /** Starts each system when a row first needs it, and keeps it until the session ends. */
+import assert from 'node:assert/strict';
 import { freePorts } from '../../../runtime/src/testing/free-ports.ts';
 import { IprotoClient } from '../../support/clients/iproto-client.ts';
 import { EXAMPLE } from '../../support/clusters/operated-cluster.ts';
@@ -6,10 +7,12 @@ import { TonearmUp } from '../../support/clusters/tonearm-up.ts';
 import { type Postgres, startPostgres } from '../../support/servers/postgres.ts';
 import { despite, waitUntil } from '../../support/wait-until.ts';
 import type { Session } from '../session.ts';
+import { Redis } from '../targets/redis.ts';
+import { connectRedis, type RedisConnection } from '../targets/shop-redis.ts';
 import { Tarantool } from '../targets/tarantool.ts';
 import { Bed, type Server } from './bed.ts';
 import { connectorOf } from './connector.ts';
-import { ACCOUNTS, accountOf, allItems, itemsOf, SMALL, times } from './data.ts';
+import { ACCOUNTS, accountOf, allItems, allScores, itemsOf, SMALL, times } from './data.ts';
 import type { Survey } from './effect.ts';
 import type { Caller } from './operations.ts';
 
@@ -31,6 +34,10 @@ export interface LuaServer extends Server {
   readonly call: Caller;
 }
 
+export interface RedisServer extends Server {
+  readonly connection: RedisConnection;
+}
+
 const POSTGRES_SETTINGS = [
   ...['shared_buffers=256MB', 'max_wal_size=4GB'],
   // Tonearm does not sync its WAL here, and has no background work that a vacuum would correspond to.
@@ -45,6 +52,7 @@ export class Systems {
   next = 1_000_000;
   #bed: Promise<Bed> | undefined;
   #tarantool: Promise<LuaServer> | undefined;
+  #redis: Promise<RedisServer> | undefined;
   #postgres: Promise<Postgres> | undefined;
   #example: Promise<TonearmUp> | undefined;
 
@@ -59,6 +67,11 @@ export class Systems {
 
   tarantool(): Promise<LuaServer> {
     return (this.#tarantool ??= startTarantool(this.session));
+  }
+
+  /** A Redis with a sorted set for each leaderboard, in which a member is named by its points. */
+  redis(): Promise<RedisServer> {
+    return (this.#redis ??= startRedis(this.session));
   }
 
   postgres(): Promise<Postgres> {
@@ -78,6 +91,20 @@ async function startExample({ resources }: Session): Promise<TonearmUp> {
   up.start('-f', `${EXAMPLE}/cluster.yaml`);
   await up.address('employees-router');
   return up;
+}
+
+async function startRedis(session: Session): Promise<RedisServer> {
+  const [port = 0] = await freePorts(1);
+  const server = new Redis({ name: 'Redis', port, folder: session.newFolder(), appendFile: 'no' });
+  assert.ok(await session.open(server), 'Redis has not started.');
+  const connection = connectRedis(port);
+  session.resources.defer(() => connection.disconnect());
+  await Promise.all(allScores().map(({ owner, points }) => connection.zadd(owner, points, points)));
+  return {
+    pids: { storage: [server.pid] },
+    connection,
+    survey: () => Promise.reject(new Error('No row surveys the writes to Redis.')),
+  };
 }
 
 async function startTarantool(session: Session): Promise<LuaServer> {

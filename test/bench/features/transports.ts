@@ -3,6 +3,7 @@ import { type BrowserClient, connect as connectPage } from '@tonearm/runtime/bro
 import { Pool } from 'undici';
 import { IprotoClient } from '../../support/clients/iproto-client.ts';
 import { COOKIE } from '../../support/clusters/local-instance.ts';
+import type { RedisConnection } from '../targets/shop-redis.ts';
 import { type browserApi, front } from './app/front.ts';
 import { store } from './app/store.ts';
 import type { Bed } from './bed.ts';
@@ -74,6 +75,17 @@ export function tarantool(operation: Operation<Caller>): Peer {
     async measure(systems) {
       const server = await systems.tarantool();
       return measureLoop(systems, { server, via: server.call, operation });
+    },
+  };
+}
+
+export function redis(operation: Operation<RedisConnection>): Peer {
+  return {
+    name: 'Redis',
+    needs: 'redis',
+    async measure(systems) {
+      const server = await systems.redis();
+      return measureLoop(systems, { server, via: server.connection, operation });
     },
   };
 }

@@ -25,7 +25,7 @@ const ACCOUNT_SCRIPT = `return { redis.call('get', KEYS[1]), redis.call('llen', 
 type Argument = string | number;
 
 /** The part of ioredis that the suite uses. It is no dependency of the project, so its own types are not available. */
-interface Connection {
+export interface RedisConnection {
   script(subcommand: 'load', source: string): Promise<string>;
   evalsha(digest: string, keyCount: number, ...args: Argument[]): Promise<string | null>;
   eval(source: string, keyCount: number, ...args: Argument[]): Promise<unknown>;
@@ -33,11 +33,26 @@ interface Connection {
   lrange(key: string, first: number, last: number): Promise<string[]>;
   hset(key: string, fields: Readonly<Record<string, Argument>>): Promise<number>;
   set(key: string, value: Argument): Promise<unknown>;
+  zadd(key: string, score: number, member: Argument): Promise<number>;
+  zrevrank(key: string, member: Argument): Promise<number | null>;
   disconnect(): void;
 }
 
 interface IoRedis {
-  readonly Redis: new (options: object) => Connection;
+  readonly Redis: new (options: object) => RedisConnection;
+}
+
+export function connectRedis(port: number): RedisConnection {
+  const folder = installFromNpm('ioredis', IOREDIS_VERSION);
+  const { Redis } = createRequire(path.join(folder, 'package.json'))('ioredis') as IoRedis;
+  const options = {
+    host: '127.0.0.1',
+    port,
+    enableAutoPipelining: true,
+    // After reconnecting, ioredis would send checkouts again, and WAIT would not cover those of the old connection.
+    retryStrategy: () => null,
+  };
+  return new Redis(options);
 }
 
 export class RedisStore implements ShopStore<string, string>, Disposable {
@@ -48,30 +63,21 @@ export class RedisStore implements ShopStore<string, string>, Disposable {
     lastOrders: async (customer) => JSON.parse(await this.lastOrders(customer)) as Order[],
   };
   /** The connection for everything but checkouts. */
-  readonly #redis: Connection;
-  readonly #connections: readonly Connection[];
+  readonly #redis: RedisConnection;
+  readonly #connections: readonly RedisConnection[];
   readonly #checkoutDigest: string;
   #turns = 0;
   /** What the checkouts of this turn of the event loop share. */
-  #turn: { readonly connection: Connection; readonly wait: Promise<void> } | undefined;
+  #turn: { readonly connection: RedisConnection; readonly wait: Promise<void> } | undefined;
 
-  private constructor(connections: readonly Connection[], checkoutDigest: string) {
+  private constructor(connections: readonly RedisConnection[], checkoutDigest: string) {
     this.#redis = connections[0]!;
     this.#connections = connections;
     this.#checkoutDigest = checkoutDigest;
   }
 
   static async connect(port: number, count: number): Promise<RedisStore> {
-    const folder = installFromNpm('ioredis', IOREDIS_VERSION);
-    const { Redis } = createRequire(path.join(folder, 'package.json'))('ioredis') as IoRedis;
-    const options = {
-      host: '127.0.0.1',
-      port,
-      enableAutoPipelining: true,
-      // After reconnecting, ioredis would send checkouts again, and WAIT would not cover those of the old connection.
-      retryStrategy: () => null,
-    };
-    const connections = Array.from({ length: count }, () => new Redis(options));
+    const connections = Array.from({ length: count }, () => connectRedis(port));
     const source = readFileSync(path.join(import.meta.dirname, 'shop-redis.lua'), 'utf8');
     return new RedisStore(connections, await connections[0]!.script('load', source));
   }
@@ -114,13 +120,13 @@ export class RedisStore implements ShopStore<string, string>, Disposable {
     for (const connection of this.#connections) connection.disconnect();
   }
 
-  #beginTurn(): { readonly connection: Connection; readonly wait: Promise<void> } {
+  #beginTurn(): { readonly connection: RedisConnection; readonly wait: Promise<void> } {
     const connection = this.#connections[this.#turns++ % this.#connections.length]!;
     this.#turn = { connection, wait: this.#waitForReplica(connection) };
     return this.#turn;
   }
 
-  async #waitForReplica(connection: Connection): Promise<void> {
+  async #waitForReplica(connection: RedisConnection): Promise<void> {
     await nextTurn();
     this.#turn = undefined;
     const replicas = await connection.wait(1, REPLICA_PATIENCE_MS);

@@ -336,7 +336,15 @@ export const faultCases = {
       gives: error('SelectError', 'REQUEST_INVALID', /fullscan/),
     },
     {
-      call: ['count', S, [['>=', 'id', 0]], { timeout: 30 }],
+      call: [
+        'count',
+        S,
+        [
+          ['>=', 'id', 0],
+          ['==', 'name', 'Nobody'],
+        ],
+        { timeout: 30 },
+      ],
       gives: error('CountError', 'REQUEST_INVALID', /fullscan/),
     },
   ],

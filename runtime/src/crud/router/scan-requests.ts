@@ -12,6 +12,7 @@ import type { CountRequest } from '../core/storage-messages.ts';
 /**
  * The most rows that a select or count may scan on one replica set. A longer scan is usually a mistake, such as an
  * unindexed condition on a space that has grown. The limit does not apply with an indexed equality or `fullscan`.
+ * A count of an index range scans no rows (see `plan-count.ts`).
  */
 export const SCANNED_ROWS_MAX = 100_000;
 

@@ -127,7 +127,7 @@ describe('select', () => {
     await assert.rejects(backwards.next(), { code: 'REQUEST_INVALID', field: 'first' });
   });
 
-  it('rejects a scan of too many rows, unless fullscan is set', async () => {
+  it('rejects a scan of too many rows, unless fullscan is set, but counts an index range of any size', async () => {
     const { crud, storages } = await start(0);
     const [{ storage } = assert.fail()] = storages.sets;
     await storage.write((transaction) => {
@@ -139,11 +139,19 @@ describe('select', () => {
       ['>', 'id', 0],
     ];
     await assert.rejects(select(crud, [['>=', 'id', 0], ...never]), { field: 'fullscan' });
-    await assert.rejects(crud.whole.count('goods', parseConditions([['>=', 'price', 0]]), {}), {
-      field: 'fullscan',
-    });
+    const count = (conditions: unknown): Promise<number> =>
+      crud.whole.count('goods', parseConditions(conditions), {});
+    await assert.rejects(count([['!=', 'price', 5]]), { field: 'fullscan' });
+    assert.equal(await count([['>=', 'price', 0]]), SCANNED_ROWS_MAX + 1);
+    assert.equal(
+      await count([
+        ['>', 'id', -1],
+        ['=', 'price', 0],
+      ]),
+      SCANNED_ROWS_MAX + 1,
+    );
     assert.deepEqual(await select(crud, [['>=', 'id', 0], ...never], { fullscan: true }), []);
-    assert.equal(await crud.whole.count('goods', parseConditions(all), {}), SCANNED_ROWS_MAX);
+    assert.equal(await count(all), SCANNED_ROWS_MAX);
   });
 
   const hasty: readonly (readonly [string, CrudOptions, number])[] = [

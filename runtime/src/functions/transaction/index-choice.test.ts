@@ -150,7 +150,8 @@ for (const engine of ['memory', 'disk'] as const) {
         await run((space) => space.select(late, { index: 'assigned' }).length),
         narrow,
       );
-      assert.deepEqual(await run((space) => space.count(late)), narrow);
+      const counted = engine === 'memory' ? { ...narrow, scanned: 0 } : narrow;
+      assert.deepEqual(await run((space) => space.count(late)), counted);
     });
 
     it('returns what the ordering index returns, and scans no more', async () => {

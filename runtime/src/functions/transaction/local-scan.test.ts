@@ -97,7 +97,8 @@ for (const engine of ['memory', 'disk'] as const) {
       for (const [rows, read] of reads) {
         const [found, scanned] = await run((tx, meter) => [read(tx), meter.scannedRows] as const);
         assert.equal(found, rows, String(read));
-        assert.ok(scanned >= rows && scanned <= rows + 1, `${scanned} rows: ${String(read)}`);
+        const least = engine === 'memory' && String(read).includes('.count(') ? 0 : rows;
+        assert.ok(scanned >= least && scanned <= least + 1, `${scanned} rows: ${String(read)}`);
       }
     });
 

@@ -27,6 +27,14 @@ export const item = defineSpace({
 /** Takes the inserts, so that the other spaces keep their sizes. */
 export const draft = defineSpace({ name: 'draft', fields: ITEM, ...BY_OWNER });
 
+/** Each owner is a leaderboard. */
+export const score = defineSpace({
+  name: 'score',
+  fields: { owner: 'string', n: 'unsigned', points: 'unsigned' },
+  ...BY_OWNER,
+  indexes: { by_points: ['owner', 'points'] },
+});
+
 export const archive = defineSpace({ name: 'archive', fields: ITEM, ...BY_OWNER, engine: 'disk' });
 
 export const invoice = defineSpace({
@@ -116,5 +124,5 @@ export const sale = defineSpace({
 
 export const shardedSpaces = [
   ...[account, item, draft, archive, invoice, cart, article, contact],
-  ...[handledAccount, consumedAccount, member, login, sale],
+  ...[handledAccount, consumedAccount, member, login, sale, score],
 ];

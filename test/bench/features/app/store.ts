@@ -20,7 +20,7 @@ import { itemOf } from '../data.ts';
 import { mergeSurveys, surveyOf } from '../effect.ts';
 import * as spaces from './spaces.ts';
 
-const { account, archive, article, cart, contact, draft, invoice, item, tariff } = spaces;
+const { account, archive, article, cart, contact, draft, invoice, item, score, tariff } = spaces;
 
 const id = z.object({ id: z.string() });
 const owner = z.object({ owner: z.string() });
@@ -128,6 +128,12 @@ const reads = {
     watchEveryMs: 50,
     run: (tx, { owner, n }) => tx(item).get([owner, n]),
     merge: (parts) => parts.find((part) => part !== null),
+  }),
+  rank: query({ ...byItem, run: (tx, { n }) => tx(score).count([['>', 'points', n]]) }),
+  rankInAll: queryAll({
+    input: z.int(),
+    run: (tx, price) => tx(item).count([['>', 'price', price]]),
+    merge: sum,
   }),
   totalOfAll: queryAll({ run: sumOfPrices, merge: sum }),
   totalInSlices: queryAll({ sliced: true, run: sumOfPrices, merge: sum }),

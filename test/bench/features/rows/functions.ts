@@ -21,7 +21,7 @@ import {
   writing,
 } from '../operations.ts';
 import type { Row } from '../row.ts';
-import { inClient, tarantool, through } from '../transports.ts';
+import { inClient, redis, tarantool, through } from '../transports.ts';
 
 const { FEW, idOf, LARGE, ownerOf, SMALL, times } = data;
 const STORAGE = ['storage'] as const;
@@ -44,6 +44,12 @@ const twentyItems = (at: number) => ({
 });
 const isAllPrices = equals(sumOfPrices(ITEMS));
 const ALL_ITEMS = { callers: 1, units: ITEMS.length };
+
+const aScore = (at: number) => ({ ...aLargeOwner(at), n: (7 * at) % LARGE.rows });
+const isRank = (rank: unknown, at: number): boolean => rank === LARGE.rows - 1 - aScore(at).n;
+const rank = inClient(reading('rank', aScore, isRank));
+const PRICES = Uint16Array.from(ITEMS, ({ price }) => price).sort();
+const DEARER = times(1000, (price) => PRICES.length - 1 - PRICES.lastIndexOf(price));
 
 const ARCHIVED = SMALL.count * SMALL.rows;
 const allArchived = (name: 'archivedInAll' | 'archivedInSlices'): Row['measure'] =>
@@ -158,6 +164,37 @@ const readRows: readonly Row[] = [
     name: 'fn-count-index',
     about: 'counting 100 of them by a secondary index',
     ...besideTarantool(reading('countPaid', aLargeOwner, equals(100))),
+  },
+  {
+    name: 'fn-rank',
+    about: "a rank among a key's 1,000 rows",
+    measure: rank,
+    baseline: 'fn-get',
+    compares: STORAGE,
+    goal: atMost(2),
+  },
+  {
+    name: 'fn-rank-redis',
+    about: 'the same beside ZREVRANK',
+    measure: rank,
+    baseline: redis({
+      run: async (connection, at) => {
+        const { owner, n } = aScore(at);
+        return isRank(await connection.zrevrank(owner, n), at);
+      },
+    }),
+  },
+  {
+    name: 'fn-rank-all',
+    about: 'a rank among about 40,000 rows of all keys, by a queryAll',
+    measure: inClient(
+      reading(
+        'rankInAll',
+        (at) => at % 1000,
+        (count, at) => count === DEARER[at % 1000],
+      ),
+    ),
+    baseline: 'fn-all-10',
   },
   {
     name: 'fn-filter-1000',

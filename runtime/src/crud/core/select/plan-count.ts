@@ -29,7 +29,7 @@ interface Entries {
 
 export interface CountPlan extends Entries {
   /**
-   * Set if the entries ignore a filter on the bucket. That filter removes nothing if the sharding key has as many rows
+   * Set if the entries ignore a filter on the bucket, as every function with a key has. It removes nothing if the sharding key has as many rows
    * in the bucket as it has in all, which is so unless a write has named another bucket.
    */
   readonly ifEqual?: readonly [ofKey: Entries, inBucket: Entries];
@@ -39,8 +39,6 @@ interface Comparison extends RowFilter {
   readonly operator: Operator;
 }
 
-/** A longer `in` is scanned, because a scan lets other requests run in between. */
-const LISTED_KEYS_MAX = 1000;
 /** No entry comes before nil. */
 const NO_ENTRIES: readonly KeyRange[] = [{ iterator: 'LT', key: [null] }];
 
@@ -90,7 +88,6 @@ function countListed(
   list: RowFilter,
   others: readonly RowFilter[],
 ): number | undefined {
-  if (list.values.length > LISTED_KEYS_MAX) return undefined;
   const plans = new PlanCache<CountPlan | undefined>();
   const planKey = ([values = []]: readonly (readonly Value[])[]): CountPlan | undefined =>
     planFilters(space, [...others, { ...list, operator: '=', values }]);
