@@ -105,9 +105,10 @@ export class Crud {
     return new Map(all.map(([name, space]) => [name, descriptionOf(space)]));
   }
 
-  async describe(name: string): Promise<readonly [SpaceDescription, SpaceRoutes]> {
+  /** With `read`, the name may also be that of a total. */
+  async describe(name: string, use: 'read' | 'write'): Promise<readonly [SpaceDescription, SpaceRoutes]> {
     const spaces = await this.spaces();
-    const description = spaces.get(name);
+    const description = spaces.get(name) ?? (await this.#describeTotal(name, use));
     if (description === undefined) {
       const known = spaces.size === 0 ? 'none' : [...spaces.keys()].toSorted().join(', ');
       throw new CommandError(
@@ -115,6 +116,18 @@ export class Crud {
       );
     }
     return [description, spaceRoutesSchema.parse(decode(await this.read('routes', [name])))];
+  }
+
+  /** The list of spaces leaves out totals, so a name that only the cluster knows is one. */
+  async #describeTotal(name: string, use: 'read' | 'write'): Promise<SpaceDescription | undefined> {
+    const dot = name.lastIndexOf('.');
+    if (dot < 0) return undefined;
+    const { result, errors } = await this.call('schema', [name]);
+    if (errors.length > 0) return undefined;
+    if (use === 'read') return descriptionOf(decode(result));
+    throw new CommandError(
+      `"${name}" is a total, which cannot be written. It follows the rows of "${name.slice(0, dot)}", so import those.`,
+    );
   }
 }
 

@@ -51,7 +51,7 @@ export async function importFile(
   const notes = new Notes();
   await using input = await TextInput.open(file, options.encoding);
   const crud = new Crud(await findTarget(options, process.env), options.group);
-  const space = await RemoteSpace.open(crud, name);
+  const space = await RemoteSpace.open(crud, name, 'write');
   const format = chooseFormat(input, options.format);
   if (format.value === 'jsonl') requireNoCsvOptions(input, options);
   const source =

@@ -34,8 +34,8 @@ export class RemoteSpace extends SpaceLayout {
     this.#crud = crud;
   }
 
-  static async open(crud: Crud, name: string): Promise<RemoteSpace> {
-    return new RemoteSpace(crud, name, ...(await crud.describe(name)));
+  static async open(crud: Crud, name: string, use: 'read' | 'write' = 'read'): Promise<RemoteSpace> {
+    return new RemoteSpace(crud, name, ...(await crud.describe(name, use)));
   }
 
   async length(): Promise<number> {

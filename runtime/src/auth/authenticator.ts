@@ -12,7 +12,7 @@ import type { AuthCrypto } from './auth-crypto.ts';
 import type { AuthStore } from './auth-store.ts';
 import { accessOf, type Refused } from './core/backend-access.ts';
 import { findToken } from './core/edit-acl.ts';
-import { Grants } from './core/grants.ts';
+import { GrantCache } from './core/grants.ts';
 import { ANONYMOUS, type Identity } from './core/identity.ts';
 import { ssoOf } from './sso/core/sso-section.ts';
 
@@ -46,8 +46,10 @@ const ticketSchema = z.tuple([z.string(), z.string(), z.number()]);
 export class Authenticator {
   readonly #parts: AuthParts;
   readonly #keyring: Keyring;
+  readonly #grants: GrantCache;
 
-  constructor(parts: AuthParts, clusterCookie: string | Keyring) {
+  constructor(parts: AuthParts, clusterCookie: string | Keyring, grants = new GrantCache()) {
+    this.#grants = grants;
     this.#parts = parts;
     this.#keyring = keyringOf(clusterCookie);
   }
@@ -106,8 +108,17 @@ export class Authenticator {
       name: `token:${token.name}`,
       role: token.role,
       via: 'token',
-      ...compiled(token.grants),
+      ...this.#compiled(token.grants),
     };
+  }
+
+  identityOf({ user }: Account, via: 'session' | 'password'): Identity {
+    const { username: name, role, fullname, grants } = user;
+    return { name, role, via, ...(fullname === null ? {} : { fullname }), ...this.#compiled(grants) };
+  }
+
+  #compiled(lists: GrantLists | undefined): Pick<Identity, 'grants'> {
+    return lists === undefined ? {} : { grants: this.#grants.of(lists) };
   }
 
   /** Creates the value of a session cookie. Sessions are signed instead of stored, so any instance can verify them. */
@@ -157,19 +168,4 @@ export function toUser(found: BackendUser, backend: AuthBackend): User {
     builtIn: false,
     ...(access.grants !== undefined && { grants: access.grants }),
   };
-}
-
-/** A stored token's lists stay the same object until the config changes, so they are compiled once. */
-const compiledGrants = new WeakMap<GrantLists, Grants>();
-
-function compiled(lists: GrantLists | undefined): Pick<Identity, 'grants'> {
-  if (lists === undefined) return {};
-  const grants = compiledGrants.get(lists) ?? new Grants(lists);
-  compiledGrants.set(lists, grants);
-  return { grants };
-}
-
-export function identityOf({ user }: Account, via: 'session' | 'password'): Identity {
-  const { username: name, role, fullname } = user;
-  return { name, role, via, ...(fullname === null ? {} : { fullname }), ...compiled(user.grants) };
 }

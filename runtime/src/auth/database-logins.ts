@@ -4,7 +4,7 @@ import { previousPassword } from '../config/core/database-users.ts';
 import type { Clock } from '../foundation/clock.ts';
 import { chapSha1, provesHash, SALT_SIZE } from '../net/core/iproto/greeting.ts';
 import type { Acl } from './core/auth-sections.ts';
-import { type Grantee, Grants, NO_GRANTS } from './core/grants.ts';
+import { GrantCache, type Grantee, type Grants, NO_GRANTS } from './core/grants.ts';
 
 /**
  * A dummy hash to check the password against if the user does not exist. The check then takes the usual time, so that
@@ -19,6 +19,7 @@ export class DatabaseLogins {
   readonly confirm: () => Promise<void> | undefined;
   readonly #acl: () => Acl;
   readonly #clock: Pick<Clock, 'wallMs'>;
+  readonly #grants: GrantCache;
 
   /**
    * @param acl Returns the current users. It must return the same object until the config changes, because grants are
@@ -28,7 +29,9 @@ export class DatabaseLogins {
     acl: () => Acl,
     clock: Pick<Clock, 'wallMs'>,
     confirm: DatabaseLogins['confirm'] = () => undefined,
+    grants = new GrantCache(),
   ) {
+    this.#grants = grants;
     this.confirm = confirm;
     this.#acl = acl;
     this.#clock = clock;
@@ -42,7 +45,7 @@ export class DatabaseLogins {
       provesHash(hexToBytes(HASH.test(hash) ? hash : NO_HASH), salt, scramble),
     );
     if (user === undefined || !proofs.includes(true)) return undefined;
-    return new LoggedIn(name, user.id, this.#acl);
+    return new LoggedIn(name, user.id, this.#acl, this.#grants);
   }
 
   byPassword(name: string, password: string): Grantee | undefined {
@@ -50,17 +53,16 @@ export class DatabaseLogins {
   }
 }
 
-/** A cache of grants that all connections of a user share. */
-const compiled = new WeakMap<object, Grants>();
-
 class LoggedIn implements Grantee {
   readonly name: string;
   readonly #id: string;
   readonly #acl: () => Acl;
+  readonly #cache: GrantCache;
   #seen: Acl | undefined;
   #grants = NO_GRANTS;
 
-  constructor(name: string, id: string, acl: () => Acl) {
+  constructor(name: string, id: string, acl: () => Acl, cache: GrantCache) {
+    this.#cache = cache;
     this.name = name;
     this.#id = id;
     this.#acl = acl;
@@ -71,9 +73,7 @@ class LoggedIn implements Grantee {
     if (acl === this.#seen) return this.#grants;
     this.#seen = acl;
     const user = acl.database_users?.find(({ name, id }) => name === this.name && id === this.#id);
-    if (user === undefined) return (this.#grants = NO_GRANTS);
-    this.#grants = compiled.get(user) ?? new Grants(user.grants);
-    compiled.set(user, this.#grants);
+    this.#grants = user === undefined ? NO_GRANTS : this.#cache.of(user.grants);
     return this.#grants;
   }
 }

@@ -10,10 +10,11 @@ import type {
   FunctionsOf,
   RoleWithFunctions,
 } from '../roles/api/function-client.ts';
-import type { DefinedSpace } from '../roles/api/spaces/define-space.ts';
+import type { DeclaredTotal, DefinedSpace } from '../roles/api/spaces/define-space.ts';
 import {
   type TypedSpace,
   type TypedSpaceOptions,
+  type TypedTotal,
   typedSpace,
 } from '../roles/api/spaces/typed-space.ts';
 import type { DeclaredRows } from '../streams/declared-events.ts';
@@ -43,6 +44,8 @@ export type ClientRole<R> = FunctionClient<FunctionsOf<R>, Pick<CallOptions, 'si
  * and `job` have overloads: TypeScript compares those without their type parameters, which it could not relate.
  */
 export interface Client extends AsyncDisposable {
+  /** Returns the reads of a total, such as `events.totals.monthly`. */
+  space<S extends DeclaredTotal>(total: S, options?: TypedSpaceOptions): TypedTotal<S, Pick<CallOptions, 'signal'>>;
   /** Returns the operations on a space, typed by its declaration. */
   space<S extends DefinedSpace>(space: S): ClientSpace<S>;
   // eslint-disable-next-line @typescript-eslint/unified-signatures -- The comment on this interface has the reason.

@@ -99,6 +99,7 @@ async function checkSpaces(
   const plan = {
     ...{ replicaSet: name, state, memory, known, pending, rehearsal, refusals, next: declared },
     disk,
+    hasTotals: deployment.hasTotals === true,
     running: running.flatMap(({ spaces }) => spaces),
   };
   const rejected = (rehearsal?.unenforced ?? []).filter(

@@ -1,6 +1,7 @@
 /** Derives the `RowTerms` of a function from the declarations of the application's roles. */
 import type { AnyFunction } from '../roles/api/define-function.ts';
 import type { RoleDefinition } from '../roles/api/define-role.ts';
+import { totalsOf } from '../roles/api/spaces/define-space.ts';
 import type { DefinedSpace } from '../roles/api/spaces/defined-space.ts';
 import { RowView } from '../roles/api/spaces/row-view.ts';
 import { fingerprintOf } from '../roles/core/describe-input.ts';
@@ -47,7 +48,8 @@ export function describeRows(definition: AnyFunction, roles: Iterable<RoleDefini
   const all = [...roles];
   const spaces = all
     .toSorted((one, other) => rank(one) - rank(other))
-    .flatMap(({ spaces: own = [] }) => own.map(describeSpaceRows));
+    .flatMap(({ spaces: own = [] }) => own.flatMap((space) => [space, ...totalsOf(space)]))
+    .map(describeSpaceRows);
   return { spaces, output, stepKeys: definition.kind === 'mutation' ? stepKeysOf(all) : undefined };
 }
 

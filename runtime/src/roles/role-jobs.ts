@@ -7,6 +7,7 @@ import { BUCKET_ID } from '../storage/core/buckets/sharding-metadata.ts';
 import type { RoleDefinition } from './api/define-role.ts';
 import type { AnyStream } from './api/define-stream.ts';
 import type { AnyJob } from './api/defined-job.ts';
+import { isTotal } from './api/spaces/define-space.ts';
 import { namesOf, queuesOf } from './core/job-names.ts';
 import { faultOfKeyFields, NAMES_INSTEAD } from './core/key-fields.ts';
 import { budgetSchema } from './role-functions.ts';
@@ -182,6 +183,9 @@ function faultOfSchedule({ kind, cron, timeZone, input, by }: AnyJob): string | 
 function faultOfStream(stream: AnyStream): string | undefined {
   const fault = faultOfShape(streamShape, stream);
   if (fault !== undefined) return fault;
+  const total = stream.spaces.find(isTotal);
+  if (total !== undefined)
+    return `"${total.name}" is a total, which has no events. Capture its space, "${total.totalOf}"`;
   const plain = stream.spaces.find(
     ({ indexes }) => !indexes.some(({ name }) => name === BUCKET_ID),
   );

@@ -3,7 +3,7 @@ import { isSharded } from '../storage/core/buckets/sharding-metadata.ts';
 import { REFERENCE_SPACES_MAX } from '../storage/core/spaces/reference-spaces.ts';
 import { completeDefinition } from '../storage/core/spaces/space-definition.ts';
 import type { RoleDefinition } from './api/define-role.ts';
-import { type DeclaredSpace, isDeclaredSpace } from './api/spaces/define-space.ts';
+import { type DeclaredSpace, type DeclaredTotal, isDeclaredSpace, isTotal, totalsOf } from './api/spaces/define-space.ts';
 
 type Declaring = Pick<RoleDefinition, 'name' | 'spaces'>;
 
@@ -18,12 +18,20 @@ export function unshardedAmong(spaces: readonly DeclaredSpace[]): readonly strin
     .map(({ name }) => name);
 }
 
+/** Finds the declaration of a space or a total. */
 export function findSpace(roles: Iterable<Declaring>, name: string): DeclaredSpace | undefined {
-  for (const { spaces } of roles) {
-    const found = spaces?.find((space) => space.name === name);
-    if (found !== undefined) return found;
-  }
+  for (const { spaces = [] } of roles)
+    for (const space of spaces) {
+      if (space.name === name) return space;
+      const total = name.startsWith(space.name) && totalsOf(space).find((each) => each.name === name);
+      if (total) return total;
+    }
   return undefined;
+}
+
+export function findTotal(roles: Iterable<Declaring>, name: string): DeclaredTotal | undefined {
+  const found = findSpace(roles, name);
+  return isTotal(found) ? found : undefined;
 }
 
 /** Validates the spaces that the roles declare, and throws a `TypeError` for the first mistake. */
@@ -36,6 +44,11 @@ export function checkSpaces(roles: readonly Declaring[]): void {
           `role "${role}", spaces[${at}]: it must come from defineSpace({ name, fields, primaryKey, shardingKey })`,
         );
       }
+      if (isTotal(space)) {
+        throw new TypeError(
+          `role "${role}", spaces[${at}]: "${space.name}" is a total. List only its space, "${space.totalOf}".`,
+        );
+      }
       const other = seen.get(space.name);
       if (other !== undefined && other.space !== space) {
         throw new TypeError(
@@ -45,6 +58,15 @@ export function checkSpaces(roles: readonly Declaring[]): void {
       seen.set(space.name, { role, space });
     }
   }
+  const totals = new Set<string>();
+  for (const { role, space } of seen.values())
+    for (const { name } of totalsOf(space)) {
+      if (seen.has(name) || totals.has(name))
+        throw new TypeError(
+          `role "${role}", space "${space.name}": its total is read under the name "${name}", which is taken. Rename the total.`,
+        );
+      totals.add(name);
+    }
   const extra = [...seen.values()].filter(({ space }) => space.isReference)[REFERENCE_SPACES_MAX];
   if (extra === undefined) return;
   throw new TypeError(

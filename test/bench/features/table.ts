@@ -8,11 +8,13 @@ import { functionRows } from './rows/functions.ts';
 import { liveRows } from './rows/live.ts';
 import { browserRows, connectorRows, httpRows, roleRows } from './rows/other-interfaces.ts';
 import { stepRows } from './rows/steps.ts';
+import { totalRows } from './rows/totals.ts';
 
 /** The rows run in this order. Those that know the prices of all items come first, and those that enable steps last. */
 export const table: readonly Row[] = [
   ...[
     ...functionRows,
+    ...totalRows,
     ...crudRows,
     ...connectorRows,
     ...roleRows,
@@ -38,6 +40,6 @@ interface WarmUp {
  * row that is compared with it.
  */
 export const warmUps: readonly WarmUp[] = [
-  { rows: [...functionRows, ...crudRows], operations: 1, seconds: 0.1 },
+  { rows: [...functionRows, ...totalRows, ...crudRows], operations: 1, seconds: 0.1 },
   { rows: table.filter(({ name }) => PLAIN_CASES.has(name)), operations: 50_000, seconds: 0.5 },
 ];

@@ -35,6 +35,7 @@ export interface RedisConnection {
   set(key: string, value: Argument): Promise<unknown>;
   zadd(key: string, score: number, member: Argument): Promise<number>;
   zrevrank(key: string, member: Argument): Promise<number | null>;
+  zincrby(key: string, increment: number, member: string): Promise<string>;
   disconnect(): void;
 }
 

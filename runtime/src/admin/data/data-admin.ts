@@ -138,10 +138,11 @@ function describe(
   const renamed = fields.flatMap(({ name, stored }) =>
     name === stored ? [] : [[stored, name] as const],
   );
-  const { name, format, indexes, engine = 'memory' } = definition;
+  const { name, format, indexes, engine = 'memory', totalOf } = definition;
   return {
     name,
     engine,
+    ...(totalOf && { totalOf: totalOf.space }),
     group,
     shardingKey: shardingKey && [...shardingKey],
     isRouted: group !== null,

@@ -14,6 +14,7 @@ import { parseConditions } from '../../storage/core/conditions.ts';
 import type { Reader } from '../../storage/core/engine.ts';
 import { isOwnSpace } from '../../storage/core/spaces/own-spaces.ts';
 import type { SpaceDefinition } from '../../storage/core/spaces/space-definition.ts';
+import { withTotals } from '../../storage/core/spaces/total-definition.ts';
 import type { FoundRows, LocalSpace } from '../peer-methods.ts';
 import { adminMethods } from '../peer-methods.ts';
 
@@ -38,8 +39,7 @@ function listSpaces(storage: Storage): Promise<readonly LocalSpace[]> {
   const { spaces, diskSpaces } = storage.engineStats();
   const sizes = new Map([...spaces, ...diskSpaces].map((one) => [one.name, one]));
   return storage.read((reader) =>
-    reader
-      .spaces()
+    withTotals(reader.spaces())
       .filter(({ name }) => !isOwnSpace(name))
       .map((definition) => ({
         definition,

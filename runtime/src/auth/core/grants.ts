@@ -45,6 +45,9 @@ function holdsPayloads(space: string): boolean {
   return reveals === 'payloads' || reveals === 'results';
 }
 
+/** Returns the space that a total sums, or undefined for any other name. A space may have a dot in its name too. */
+export type SourceOf = (name: string) => string | undefined;
+
 export class Grants {
   /** True only for the cluster's own user, whose requests need no check of their space. */
   readonly hasAllSpaces: boolean;
@@ -53,8 +56,14 @@ export class Grants {
   readonly #read: ReadonlySet<string>;
   readonly #write: ReadonlySet<string>;
   readonly #execute: ReadonlySet<string>;
+  readonly #sourceOf: SourceOf | undefined;
 
-  constructor({ read = [], write = [], execute = [] }: Partial<GrantLists>, hasAllSpaces = false) {
+  constructor(
+    { read = [], write = [], execute = [] }: Partial<GrantLists>,
+    hasAllSpaces = false,
+    sourceOf?: SourceOf,
+  ) {
+    this.#sourceOf = sourceOf;
     this.#read = new Set(read);
     this.#write = new Set(write);
     this.#execute = new Set(execute);
@@ -63,12 +72,14 @@ export class Grants {
     this.hasAllSpaces = hasAllSpaces;
   }
 
-  /** Returns the grant that is missing, if any. */
+  /** Returns the grant that is missing, if any. The read grant for a space covers its totals. */
   lacks(access: SpaceAccess, space: string): 'Read' | 'Write' | undefined {
     if (this.hasAllSpaces) return undefined;
     if (access !== 'read' && !this.#writesAll && !this.#write.has(space)) return 'Write';
     if (access === 'write' || (this.#readsAll && !holdsPayloads(space))) return undefined;
-    return this.#read.has(space) ? undefined : 'Read';
+    if (this.#read.has(space)) return undefined;
+    const source = this.#sourceOf?.(space);
+    return source !== undefined && this.#read.has(source) ? undefined : 'Read';
   }
 
   /** The grant `*` does not cover streams, because a consumer sees whole rows and deletes the events that it acknowledges. */
@@ -102,6 +113,22 @@ export class Grants {
 }
 
 export const NO_GRANTS = new Grants({});
+
+/** Stored lists stay the same object until the config changes, so they are compiled once for all their logins. */
+export class GrantCache {
+  readonly #compiled = new WeakMap<object, Grants>();
+  readonly #sourceOf: SourceOf | undefined;
+
+  constructor(sourceOf?: SourceOf) {
+    this.#sourceOf = sourceOf;
+  }
+
+  of(lists: Partial<GrantLists>): Grants {
+    const grants = this.#compiled.get(lists) ?? new Grants(lists, false, this.#sourceOf);
+    this.#compiled.set(lists, grants);
+    return grants;
+  }
+}
 
 /** A caller who has grants. */
 export interface Grantee {

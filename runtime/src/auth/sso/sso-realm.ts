@@ -17,7 +17,7 @@ import type { Capabilities } from '../../contract/shared-capabilities.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import type { AuthCrypto } from '../auth-crypto.ts';
-import { Grants } from '../core/grants.ts';
+import type { GrantCache } from '../core/grants.ts';
 import type { Identity } from '../core/identity.ts';
 import {
   type Claims,
@@ -48,6 +48,7 @@ export interface SsoRealmOptions {
   readonly clock: Clock;
   readonly capabilities: Pick<Capabilities, 'has'>;
   readonly openProvider: OpenIdentityProvider;
+  readonly grants: GrantCache;
 }
 
 export type HeldSession = SsoSession & { readonly credentials: SsoCredentials };
@@ -147,7 +148,7 @@ export class SsoRealm {
     const identity: Identity = {
       ...{ name, role: access.role, via: 'sso' },
       ...(fullname !== undefined && { fullname }),
-      ...(access.grants !== undefined && { grants: new Grants(access.grants) }),
+      ...(access.grants !== undefined && { grants: this.#options.grants.of(access.grants) }),
     };
     return { identity, leftMs: this.#leftMs(ticket) };
   }

@@ -6,6 +6,7 @@ import type { SsoSettings, StoredSso } from '../../contract/security/sso.ts';
 import type { Capabilities } from '../../contract/shared-capabilities.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import type { AuthParts } from '../authenticator.ts';
+import type { GrantCache } from '../core/grants.ts';
 import type { Identity } from '../core/identity.ts';
 import { ssoOf } from './core/sso-section.ts';
 import type { OpenIdentityProvider } from './identity-provider.ts';
@@ -15,6 +16,7 @@ export interface SsoServiceOptions extends Pick<AuthParts, 'store' | 'crypto' | 
   readonly clusterUuid: () => string;
   readonly capabilities: Capabilities;
   readonly openProvider: OpenIdentityProvider;
+  readonly grants: GrantCache;
 }
 
 export class SsoService {

@@ -5,6 +5,8 @@ import { uuidSchema } from '../cluster-config.ts';
 export const spaceOverviewSchema = z.object({
   name: z.string(),
   engine: z.enum(['memory', 'disk']),
+  /** For a total, the space whose rows it sums. Its rows are its groups. */
+  totalOf: z.string().optional(),
   /** `group` and `shardingKey` are null unless the space is sharded. */
   group: z.string().nullable(),
   shardingKey: z.array(z.string()).nullable(),

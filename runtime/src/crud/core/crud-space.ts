@@ -35,6 +35,11 @@ export function bucketFieldOf({ definition }: CrudSpace): number {
   return field;
 }
 
+/** Whether plain requests can name the space. A total has the id of its source, so they would reach that instead. */
+export function hasOwnId({ definition }: CrudSpace): boolean {
+  return definition.totalOf === undefined;
+}
+
 export function fieldNumberOf(
   { format }: Pick<SpaceDefinition, 'format'>,
   name: string,
@@ -61,8 +66,8 @@ interface KnownHashes {
 const hashes = new WeakMap<SpaceDefinition, KnownHashes>();
 
 /**
- * Hashes everything that a request depends on: the format, the primary key, the sharding, and the index that it uses,
- * if any. Creating or dropping other indexes does not change the hash.
+ * Hashes everything that a request depends on: the format, the primary key, the sharding, a total's groups, and the index
+ * that it uses, if any. Creating or dropping other indexes does not change the hash.
  */
 export function schemaHash({ definition, sharding }: CrudSpace, indexName = ''): number {
   let known = hashes.get(definition);
@@ -90,6 +95,7 @@ function computeHash({ definition, sharding }: CrudSpace, indexName: string): nu
     partsOf(indexName),
     sharding.key,
     sharding.func,
+    ...(definition.totalOf ? [definition.totalOf.groups] : []),
   ];
   return crc32(new TextEncoder().encode(JSON.stringify(all)));
 }

@@ -11,7 +11,7 @@ import { bucketOfCrc } from '../../sharding/core/bucket-id.ts';
 import { DEFAULT_SHARDING_FUNCTION } from '../../sharding/core/sharding-functions.ts';
 import { fieldCount, firstField, isNil } from '../../storage/core/memory/tuples/raw-values.ts';
 import type { FieldType } from '../../storage/core/spaces/field-types.ts';
-import { bucketFieldOf, type CrudSpace, primaryOf } from './crud-space.ts';
+import { bucketFieldOf, type CrudSpace, hasOwnId, primaryOf } from './crud-space.ts';
 import { FastPathOptions } from './fast-path-options.ts';
 import { FastPathRow } from './fast-path-row.ts';
 import { type PlainOperations, plainOperationsOf } from './plain-operations.ts';
@@ -68,7 +68,7 @@ export class FastPathSpace {
     const { format } = space.definition;
     const fields = shardingFieldsOf(space);
     const isPlain = fields.every((field) => plainTypes.has(format[field]?.type ?? 'any'));
-    return isPlain && space.definition.indexes.length > 0
+    return isPlain && space.definition.indexes.length > 0 && hasOwnId(space)
       ? new FastPathSpace(space, notNull)
       : undefined;
   }

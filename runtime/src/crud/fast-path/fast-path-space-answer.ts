@@ -3,6 +3,7 @@
 import type { PeerRequest, PeerResult } from '../../net/peer-method.ts';
 import { hasLockSpaces } from '../../sharding/locks/lock-spaces.ts';
 import type { SpaceStorage } from '../../sharding/spaces/space-access.ts';
+import { hasOwnId } from '../core/crud-space.ts';
 import { crudMethods } from '../peer-methods.ts';
 import { openCrudSpace } from '../storage/storage-spaces.ts';
 
@@ -24,7 +25,7 @@ export function answerFastPathSpace(
     storage.read((reader) => {
       const space = openCrudSpace(reader, request);
       const hasLocks = hasLockSpaces(reader);
-      if ('kind' in space || (hasLocks && request.canWait !== true)) return null;
+      if ('kind' in space || !hasOwnId(space) || (hasLocks && request.canWait !== true)) return null;
       return { id: space.definition.id, schemaVersion: schemaVersion(), hasLocks };
     });
 }

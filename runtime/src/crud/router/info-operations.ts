@@ -53,12 +53,12 @@ export class InfoOperations {
     );
   }
 
-  /** The application's sharded spaces in a group. */
+  /** The application's sharded spaces in a group, without their totals. */
   async spaces(options: CrudOptions): Promise<readonly CrudSpace[]> {
     const { group = DEFAULT_GROUP, timeoutMs = TIMEOUT_MS_DEFAULT, cached = false } = options;
     if (!cached || this.#spaces.all(group).size === 0) await this.#spaces.load(group, timeoutMs);
     return [...this.#spaces.all(group).values()].filter(
-      ({ definition }) => !isOwnSpace(definition.name),
+      ({ definition }) => !isOwnSpace(definition.name) && definition.totalOf === undefined,
     );
   }
 

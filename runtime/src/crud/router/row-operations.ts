@@ -9,10 +9,11 @@ import { pooledCopy } from '../../net/core/msgpack/pooled-copy.ts';
 import type { Tuple } from '../../net/core/values/values.ts';
 import { copyFields } from '../../storage/core/memory/tuples/copy-fields.ts';
 import type { FieldType } from '../../storage/core/spaces/field-types.ts';
+import { refuseTotalWrite } from '../../storage/core/spaces/total-definition.ts';
 import type { EncodedTuple } from '../../storage/core/tuple-update.ts';
 import { requireFewOperations } from '../../storage/core/tuple-update-operations.ts';
 import { type CrudOptions, TIMEOUT_MS_DEFAULT } from '../core/call-options.ts';
-import { type CrudSpace, primaryOf, schemaHash } from '../core/crud-space.ts';
+import { type CrudSpace, hasOwnId, primaryOf, schemaHash } from '../core/crud-space.ts';
 import { operationNamed } from '../core/fast-path-operations.ts';
 import { plainOperationsOf } from '../core/plain-operations.ts';
 import { type RowTerms, rowTermsOf } from '../core/row-terms.ts';
@@ -135,7 +136,7 @@ export class RowOperations {
   #plainRequest(prepared: Prepared, options: CrudOptions): RowRequest | undefined {
     const { change, space, bucketId, terms, values, changes } = prepared;
     // A plain request cannot carry a trace context.
-    if (!terms.isPlain || !arePlain(space, changes) || this.#isTraced?.() === true)
+    if (!terms.isPlain || !hasOwnId(space) || !arePlain(space, changes) || this.#isTraced?.() === true)
       return undefined;
     const { group = DEFAULT_GROUP, timeoutMs = TIMEOUT_MS_DEFAULT } = options;
     const owner = this.#calls.ownerOf(group, bucketId);
@@ -159,6 +160,7 @@ export class RowOperations {
   }
 
   #prepare(space: CrudSpace, { change, given, operations }: Asked, options: CrudOptions): Prepared {
+    if (change !== 'get') refuseTotalWrite(space.definition);
     const { group = DEFAULT_GROUP, skipsNullability } = options;
     const bucketCount = this.#calls.bucketCount(group);
     const checksBucket = this.#calls.checksBucket();

@@ -16,7 +16,7 @@ import type { BucketCover } from '../../storage/core/buckets/bucket-cover.ts';
 import { isMultikey } from '../../storage/core/spaces/index-paths.ts';
 import type { CrudOptions } from '../core/call-options.ts';
 import { type CommonSpace, commonOf } from '../core/common-space.ts';
-import { type CrudSpace, schemaHash } from '../core/crud-space.ts';
+import { type CrudSpace, hasOwnId, schemaHash } from '../core/crud-space.ts';
 import { FirstEntry } from '../core/select/first-entry.ts';
 import { RowMerge, type RowSlice, rowOrderOf } from '../core/select/merge-rows.ts';
 import { planSelect, type SelectPlan, type SelectQuery } from '../core/select/plan-select.ts';
@@ -235,7 +235,7 @@ export class SelectCursor {
     };
     const batch = { request, replicaSet, bucketId, options, timeoutMs };
     // A plain request would return a row once for each of its entries in a multikey index.
-    return shortcut === undefined || isMultikey(scan.plan.index)
+    return shortcut === undefined || isMultikey(scan.plan.index) || !hasOwnId(scan.space)
       ? usual(timeoutMs)
       : shortcut.fetch(batch, usual);
   }

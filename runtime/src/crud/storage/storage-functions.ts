@@ -20,7 +20,7 @@ import {
 } from '../core/storage-messages.ts';
 import type { CrudKeys } from '../top/crud-keys.ts';
 import { StorageReads } from './storage-reads.ts';
-import { shardedSpaces } from './storage-spaces.ts';
+import { readableSpaces } from './storage-spaces.ts';
 import { StorageWrites } from './storage-writes.ts';
 import { WaitingRequest } from './waiting-request.ts';
 
@@ -67,7 +67,7 @@ export function crudStorageFunctions({
       writes.truncate(spaceRequestSchema.parse(request).space),
     spaces: answering((request) => {
       const name = spaceRequestSchema.nullable().parse(request)?.space;
-      return storage().read((reader) => shardedSpaces(reader, name));
+      return storage().read((reader) => readableSpaces(reader, name));
     }),
     info: () => ({ status: 'running' }),
   };

@@ -8,12 +8,18 @@
 import { readSharding } from '../../sharding/core/space-sharding.ts';
 import type { Reader } from '../../storage/core/engine.ts';
 import type { SpaceDefinition } from '../../storage/core/spaces/space-definition.ts';
+import { withTotals } from '../../storage/core/spaces/total-definition.ts';
 import { type CrudSpace, schemaHash } from '../core/crud-space.ts';
 import type { Stale } from '../core/storage-messages.ts';
 
-/** Returns all sharded spaces, or only the named one. */
-export function shardedSpaces(reader: Reader, name?: string): readonly CrudSpace[] {
-  const definitions = name === undefined ? reader.spaces() : [reader.space(name)];
+/** Returns all sharded spaces, without their totals. */
+export function shardedSpaces(reader: Reader): readonly CrudSpace[] {
+  return reader.spaces().flatMap((one) => crudSpace(reader, one) ?? []);
+}
+
+/** Returns all sharded spaces and their totals, or only the named one. */
+export function readableSpaces(reader: Reader, name?: string): readonly CrudSpace[] {
+  const definitions = name === undefined ? withTotals(reader.spaces()) : [reader.space(name)];
   return definitions.flatMap((one) => (one && crudSpace(reader, one)) ?? []);
 }
 

@@ -69,6 +69,8 @@ export const deploymentSchema = z.object({
     /** False if an instance lacks the capability `extended-disk-keys`. Version 0.6.0 leaves it out. */
     hasExtendedKeys: z.boolean().optional(),
   }),
+  /** False if an instance lacks the capability `totals`. Version 0.6.0 leaves it out. */
+  hasTotals: z.boolean().optional(),
   jobs: z.array(z.custom<StoredJobs>()).readonly(),
 });
 export type Deployment = z.infer<typeof deploymentSchema>;

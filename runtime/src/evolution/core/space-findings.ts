@@ -20,9 +20,12 @@ import { spaceFormat } from '../../storage/core/spaces/space-definition.ts';
 import type { Finding, Note } from './check-report.ts';
 import type { DeclarationDescription } from './deployment.ts';
 import { buildNotes, diskTypeNotes, type IndexRoom } from './index-findings.ts';
+import { totalNotes } from './total-findings.ts';
 
 export interface SpacePlan extends IndexRoom {
   readonly state: SchemaState;
+  /** Whether every instance can store totals. */
+  readonly hasTotals: boolean;
   /** The declarations of the roles that the replica set runs, before and after the rollout. */
   readonly running: readonly DeclarationDescription[];
   readonly next: readonly DeclarationDescription[];
@@ -99,6 +102,7 @@ function notesOf(plan: SpacePlan, name: string): readonly Note[] {
   const notes = [
     ...ofSteps,
     ...declarationNotes(plan, after),
+    ...totalNotes(plan, { before: before?.shape, migrated: storedAfter(plan, name), after: after.shape }),
     ...defaultNotes(plan, before, after),
     ...(before === undefined
       ? []
@@ -126,6 +130,8 @@ function stepNotes(plan: SpacePlan, step: RowStep): readonly Note[] {
       ];
     case 'drop-index':
       return [['online', `${by} drops an index.`]];
+    case 'drop-total':
+      return [['online', `${by} drops a total.`]];
     default: {
       const what = step.kind === 'rename' ? `renames it to "${step.to}"` : 'drops it with its rows';
       return named(plan.running, step.space) === undefined
@@ -201,14 +207,14 @@ function rollbackNotes({ kind, reasons }: Access): readonly Note[] {
 }
 
 function additionNotes(plan: SpacePlan, stored: SpaceShape, wanted: SpaceShape): readonly Note[] {
-  const { fields, indexes } = compareShapes(stored, wanted);
+  const { fields, indexes, totals } = compareShapes(stored, wanted);
   const notes = fields.map(
     ({ name }): Note => [
       'online',
       `Field "${name}" is ${named(stored.format, name) ? 'widened' : 'added'}.`,
     ],
   );
-  const isChanged = notes.length + indexes.length > 0;
+  const isChanged = notes.length + indexes.length + totals.length > 0;
   return isChanged && plan.pending.length > 0 ? [...notes, ['waits', NOT_SPREAD]] : notes;
 }
 

@@ -3,6 +3,7 @@ import { ClusterError } from '../../foundation/errors.ts';
 import type { DefinedSpace } from '../../roles/api/spaces/defined-space.ts';
 import type { Transaction } from '../../roles/api/transaction.ts';
 import type { MemoryTransaction } from '../../storage/core/memory/memory-transaction.ts';
+import { refuseTotalWrite } from '../../storage/core/spaces/total-definition.ts';
 import type { CallMeter } from './call-meter.ts';
 import { type KeyedCall, KeyScope } from './key-scope.ts';
 import { SpaceLayout } from './space-layout.ts';
@@ -37,6 +38,7 @@ function layoutsOf({ engine, call, meter }: ErasingRun, given: unknown): readonl
   }
   return [...new Map(given.map((space) => [space.name, space])).values()].map((space) => {
     const layout = SpaceLayout.of(engine, space);
+    refuseTotalWrite(layout.stored.definition);
     const refusal = layout.refusal(engine);
     if (refusal !== undefined) throw meter.fail(refusal);
     if (layout.bucketField === undefined) {

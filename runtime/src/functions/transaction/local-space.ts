@@ -22,6 +22,7 @@ import type { UpdateOperation } from '../../storage/core/engine.ts';
 import type { MemoryTransaction } from '../../storage/core/memory/memory-transaction.ts';
 import { hasPaths } from '../../storage/core/spaces/index-paths.ts';
 import { REFERENCE_KEY } from '../../storage/core/spaces/reference-spaces.ts';
+import { refuseTotalWrite } from '../../storage/core/spaces/total-definition.ts';
 import { isSameKey, showKey } from '../core/call-key.ts';
 import type { ScanUse } from '../core/scan-shape.ts';
 import type { SpaceMarks } from '../core/space-marks.ts';
@@ -142,7 +143,11 @@ class LocalSpace {
   constructor(engine: MemoryTransaction, call: RunningCall, space: DefinedSpace) {
     this.#engine = engine;
     this.#call = call;
-    this.#layout = SpaceLayout.of(engine, space);
+    try {
+      this.#layout = SpaceLayout.of(engine, space);
+    } catch (error) {
+      throw this.#failing(error);
+    }
     this.#decoder = call.readerOf?.(this.#layout) ?? this.#layout.decoder;
     const refusal = this.#layout.refusal(engine);
     if (refusal !== undefined) throw call.meter.fail(refusal);
@@ -461,7 +466,8 @@ class LocalSpace {
   /** Returns the sharding key's scope for a write, or throws if the call may not write. A reference space has no scope. */
   #writeScope(): KeyScope | undefined {
     const { fn, mayWrite } = this.#call;
-    const { name } = this.#layout;
+    const { name, stored } = this.#layout;
+    refuseTotalWrite(stored.definition);
     if (!mayWrite) {
       const message = this.#call.isGuard
         ? `The guard of ${fn} cannot write to space "${name}".`

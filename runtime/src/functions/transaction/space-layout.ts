@@ -7,7 +7,7 @@ import type { SuggestedIndexes } from '../../contract/admin/function-stats.ts';
 import type { CrudSpace } from '../../crud/core/crud-space.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import { exactItem, isRemembered } from '../../net/core/values/remembered.ts';
-import { type DefinedSpace, isDeclaredSpace } from '../../roles/api/spaces/define-space.ts';
+import { type DefinedSpace, isDeclaredSpace, isTotal } from '../../roles/api/spaces/define-space.ts';
 import { RowView } from '../../roles/api/spaces/row-view.ts';
 import { type Repeat, withDefaults } from '../../roles/api/spaces/space-validator.ts';
 import { readRecords } from '../../sharding/core/migration-record.ts';
@@ -36,7 +36,7 @@ export class SpaceLayout {
   /** The position of the bucket id field, or undefined if the space is not sharded. */
   readonly bucketField: number | undefined;
   readonly isReference: boolean;
-  /** What a job or a receipt records of a run that uses only this space. */
+  /** What a job or a receipt records of a run that uses only this space. A total counts as its source. */
   readonly marks: SpaceMarks;
   /** The positions of the sharding key's fields. */
   readonly keyFields: readonly number[];
@@ -56,8 +56,9 @@ export class SpaceLayout {
   static of(reader: Reader, declared: DefinedSpace): SpaceLayout {
     const definition = reader.space(declared.name);
     if (definition === undefined) {
+      if (isTotal(declared) && reader.space(declared.totalOf) !== undefined) throw notBuilt(declared.name);
       throw new ClusterError('SCHEMA_MISSING', {
-        message: `Space "${declared.name}" does not exist on this storage. List it in the "spaces" of the role.`,
+        message: `Space "${isTotal(declared) ? declared.totalOf : declared.name}" does not exist on this storage. List it in the "spaces" of the role.`,
       });
     }
     const known = layouts.get(definition)?.get(declared);
@@ -83,7 +84,7 @@ export class SpaceLayout {
     this.stored = { definition, sharding };
     this.name = definition.name;
     this.bucketField = bucketFieldIn(definition);
-    this.marks = [spaceMarkOf(this.name)];
+    this.marks = [spaceMarkOf(definition.totalOf?.space ?? this.name)];
     this.isReference = definition.isReference === true;
     this.keyFields = sharding.key.map((name) => stored.indexOf(name));
     this.fixedFields = this.bucketField === undefined ? [] : [this.bucketField, ...this.keyFields];
@@ -159,4 +160,10 @@ export class SpaceLayout {
       message: `Space "${this.name}" has no field "${name}".`,
     });
   }
+}
+
+function notBuilt(total: string): ClusterError {
+  return new ClusterError('SCHEMA_STALE', {
+    message: `Total "${total}" has not been built yet, or has been dropped. Retry when the rollout, the migration or the upgrade of Tonearm has ended.`,
+  });
 }

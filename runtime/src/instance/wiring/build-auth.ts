@@ -6,6 +6,7 @@ import { AuthService } from '../../auth/auth-service.ts';
 import { AuthStore } from '../../auth/auth-store.ts';
 import { Authenticator } from '../../auth/authenticator.ts';
 import { configBackend } from '../../auth/config-backend.ts';
+import { GrantCache } from '../../auth/core/grants.ts';
 import { DatabaseLogins } from '../../auth/database-logins.ts';
 import { DatabaseUserService } from '../../auth/database-user-service.ts';
 import { FailedLogins } from '../../auth/failed-logins.ts';
@@ -17,6 +18,8 @@ import type { ConfigService } from '../../config/config-service.ts';
 import { enabledParticipants } from '../../config/core/read-sections.ts';
 import { NONCE_HEADER } from '../../contract/clock-skew.ts';
 import type { EventService } from '../../events/event-service.ts';
+import type { RoleHost } from '../../roles/role-host.ts';
+import { findTotal } from '../../roles/role-spaces.ts';
 import { Cookies } from '../../server/http/auth/cookies.ts';
 import { HttpAuth } from '../../server/http/auth/http-auth.ts';
 import type { Auth } from '../../server/http/auth/session-handlers.ts';
@@ -39,11 +42,12 @@ interface Needs {
   readonly peers: PeerServices;
   readonly events: EventService;
   readonly config: ConfigService;
+  readonly roles: RoleHost;
 }
 
 export function buildAuth(
   context: InstanceContext,
-  { membership, peers, events, config }: Needs,
+  { membership, peers, events, config, roles }: Needs,
 ): AuthServices {
   const { platform, clock, logger, keyring } = context;
   const { authBackend } = context.started;
@@ -54,7 +58,8 @@ export function buildAuth(
   const crypto = new ScryptAuthCrypto(keyring, platform);
   const backend = authBackend ?? configBackend(store, crypto);
   const parts = { store, crypto, backend, clock };
-  const databaseLogins = new DatabaseLogins(() => store.acl, clock, config.confirm);
+  const grants = new GrantCache((name) => findTotal(roles.definitions.values(), name)?.totalOf);
+  const databaseLogins = new DatabaseLogins(() => store.acl, clock, config.confirm, grants);
   const keyDigests = new KeyDigests({ store, crypto });
   const mayCommit = (): boolean => {
     const alive = membership.service.entries().filter(({ status }) => status === 'alive');
@@ -64,7 +69,7 @@ export function buildAuth(
   const hashesKeys = context.settings.auditKeyHashes;
   const sessionSeconds = (): number => store.settings.cookie_max_age;
   const sso = new SsoService({
-    ...{ store, crypto, clock },
+    ...{ store, crypto, clock, grants },
     capabilities: context.capabilities,
     clusterUuid: () => config.active?.meta.clusterUuid ?? '',
     openProvider: (settings) => platform.network.identityProvider(settings, clock),
@@ -88,7 +93,7 @@ export function buildAuth(
     http: new HttpAuth({
       clusterIdentity: (header, reply) =>
         peers.credentials.identify(header, (nonce) => void reply.header(NONCE_HEADER, nonce)),
-      authenticator: new Authenticator(parts, keyring),
+      authenticator: new Authenticator(parts, keyring, grants),
       confirmConfig: config.confirm,
       databaseUsers: databaseLogins,
       failures: failedLogins,

@@ -143,6 +143,7 @@ export class IncomingCalls {
       isEventual: this.#context.topology().failover.mode === 'eventual',
       storage,
       hasExtendedKeys: !this.#context.capabilities.isKnownToLack('extended-disk-keys'),
+      hasTotals: !this.#context.capabilities.isKnownToLack('totals'),
       countJobs: async () => (work.hasJobs ? work.jobs.survey.countStored(signal) : []),
     });
   }

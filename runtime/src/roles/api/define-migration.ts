@@ -54,6 +54,8 @@ export interface MigrationContext {
    */
   createIndex(space: string, index: IndexOptions): Promise<void>;
   dropIndex(space: string, index: string): Promise<void>;
+  /** Drops a total, such as `monthly`, and keeps the rows. If the space still declares it, it is built again afterwards. */
+  dropTotal(space: string, total: string): Promise<void>;
   /**
    * Rebuilds a space for a change that `alterSpace` rejects, passing each row through `remake`. Until all rows are
    * copied, reads see the old space, and writes are rejected with SCHEMA_STALE.

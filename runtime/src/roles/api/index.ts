@@ -80,11 +80,13 @@ export type { RoleRoutes, ZodTypeProvider } from './role-http.ts';
 export type { RoleTask, TaskRun } from './role-task.ts';
 export {
   type DeclaredSpace,
+  type DeclaredTotal,
   type DefinedSpace,
   defineSpace,
   type FieldDeclaration,
   type IndexDeclaration,
   type InferredSpace,
+  type InferredTotal,
 } from './spaces/define-space.ts';
 export { keyOfRow } from './spaces/key-of-row.ts';
 export type {
@@ -98,7 +100,7 @@ export type {
   ShardingKeyOf,
 } from './spaces/row-types.ts';
 export type { FormatOf, IndexListOf } from './spaces/space-declaration.ts';
-export type { TypedSpace, TypedSpaceOptions } from './spaces/typed-space.ts';
+export type { TypedSpace, TypedSpaceOptions, TypedTotal } from './spaces/typed-space.ts';
 export {
   bigIntegerSchema,
   binarySchema,

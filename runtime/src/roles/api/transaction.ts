@@ -2,7 +2,7 @@
 
 import type { DefinedJob, EnqueueArguments, InsideEnqueueOptions } from './defined-job.ts';
 import type { Page, PageOptions } from './pages.ts';
-import type { DefinedSpace } from './spaces/define-space.ts';
+import type { DeclaredTotal, DefinedSpace } from './spaces/define-space.ts';
 import type {
   ConditionOf,
   IndexKeyOf,
@@ -82,6 +82,8 @@ interface Step<Input, Result> {
 }
 
 export interface Transaction {
+  /** A total follows the writes to its space, including those of this transaction, and cannot be written itself. */
+  <S extends DeclaredTotal>(total: S): SpaceReader<S>;
   <S extends DefinedSpace>(space: S): SpaceWriter<S>;
   /**
    * Runs one of the application's `steps` on the rows of its own sharding key, as a part of this transaction, and returns

@@ -110,6 +110,15 @@ export function makeMigrationContext(options: MigrationContextOptions): Migratio
         details: [index],
         work: (transaction, space) => dropIndex(transaction, space, index),
       }),
+    dropTotal: (name, total) =>
+      change({
+        name,
+        what: 'drop-total',
+        details: [total],
+        work(transaction, { totals = [] }) {
+          if (totals.some((each) => each.name === total)) transaction.dropTotal(name, total);
+        },
+      }),
     renameSpace: (name, to) =>
       change({
         name,

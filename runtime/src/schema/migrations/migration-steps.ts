@@ -18,6 +18,7 @@ import { isLockRefusal } from '../../storage/core/buckets/lock-spaces.ts';
 import type { Reader } from '../../storage/core/engine.ts';
 import type { MemoryTransaction } from '../../storage/core/memory/memory-transaction.ts';
 import type { SpaceDefinition } from '../../storage/core/spaces/space-definition.ts';
+import { refuseTotalWrite } from '../../storage/core/spaces/total-definition.ts';
 import { appliesTo } from './core/withdrawal.ts';
 
 export interface MigrationStepsOptions {
@@ -97,6 +98,7 @@ export class MigrationSteps {
   find(reader: Reader, name: string): SpaceDefinition | undefined {
     const space = reader.space(name);
     if (space === undefined) return undefined;
+    refuseTotalWrite(space);
     return appliesTo(reader, this.#record(reader), space) ? space : undefined;
   }
 

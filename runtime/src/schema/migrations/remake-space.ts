@@ -10,6 +10,7 @@
 import { ClusterError } from '../../foundation/errors.ts';
 import type { RemakeRow } from '../../roles/api/define-migration.ts';
 import type { SpaceDefinition } from '../../roles/api/role-context.ts';
+import { totalsOf } from '../../roles/api/spaces/define-space.ts';
 import type { BucketStorage } from '../../sharding/buckets/bucket-storage.ts';
 import { readSharding } from '../../sharding/core/space-sharding.ts';
 import { requireSpace, toTuple } from '../../sharding/spaces/atomic-rows.ts';
@@ -50,9 +51,13 @@ export async function copySpace(
   try {
     await steps.change((transaction, record) => {
       dropCopy(transaction, name);
-      const sharding = readSharding(transaction, requireSpace(transaction, name));
+      const space = requireSpace(transaction, name);
+      const sharding = readSharding(transaction, space);
       const kept = sharding === undefined ? {} : { shardingKey: sharding.key };
       createSpaceIn(transaction, { ...kept, ...definition, name: copy });
+      // The first totals of a space may have to wait for an upgrade, so they are built afterwards, like any new ones.
+      if (space.totals !== undefined)
+        for (const { stored } of totalsOf(definition)) transaction.createTotal(copy, stored.options);
       requireBucket = keepBuckets(transaction, { name, copy });
       release = transaction.makeReadOnly(name);
       const created = transaction.space(copy)?.id ?? 0;

@@ -2,7 +2,7 @@
  * Compares the spaces that roles declare with the stored ones, on leaders and followers alike.
  *
  * A role whose declaration cannot be applied fails, which stops a rollout at its first instance. A follower is not
- * ready until the leader has added the fields and indexes that the follower's code declares.
+ * ready until the leader has added the fields, indexes and totals that the follower's code declares.
  *
  * Declarations are compared with stored spaces by name. Before the first automatic addition, the leader records the
  * space's *baseline* in `_space_history`. A declaration between the baseline and the stored space is older code, and
@@ -17,7 +17,7 @@ import type { Logger } from '../../foundation/logger.ts';
 import type { DeclaredSpace } from '../../roles/api/spaces/define-space.ts';
 import type { BucketStorage } from '../../sharding/buckets/bucket-storage.ts';
 import type { Reader } from '../../storage/core/engine.ts';
-import { named } from './core/compare-shapes.ts';
+import { named, totalsIn } from './core/compare-shapes.ts';
 import {
   defaultedAdditions,
   judgeDeclaration,
@@ -52,6 +52,8 @@ const BUSY_MS = 200;
 const IDLE_MS = 5000;
 /** Other replica sets look for additions every few seconds. One that takes longer must not stop a rollout. */
 const SPREAD_MS = 30_000;
+/** The instances of a new cluster have heard of each other's versions by then. */
+const VERSIONS_MS = 10_000;
 
 export class DeclaredSpaces {
   readonly #options: DeclaredSpacesOptions;
@@ -61,8 +63,10 @@ export class DeclaredSpaces {
   readonly #work = new Exclusive();
   #refusal: string | undefined;
   #warnings: readonly string[] = [];
-  /** The space to which the leader is currently adding fields or indexes. */
+  /** The space to which the leader is currently adding fields, indexes or totals. */
   #adding: string | undefined;
+  /** The totals that wait for the end of an upgrade, and since when. */
+  #postponed: { readonly totals: readonly string[]; readonly sinceMs: number } | undefined;
   /** Why the last addition failed. */
   #failure: string | undefined;
   /** The name of the migration that was in the failed state when this instance was last the leader, if any. */
@@ -89,15 +93,30 @@ export class DeclaredSpaces {
     if (this.#refusal !== undefined) return 'the declared spaces conflict with the stored ones';
     if (this.#isSpreading) return 'other replica sets are adding the new fields of declared spaces';
     const space = this.#adding;
-    return space && 'the leader is adding fields or indexes to a space';
+    return space && 'the leader is adding fields, indexes or totals to a space';
   }
 
   issues(): readonly RaisedIssue[] {
-    if (!this.#options.storage.isWritable) return [];
+    const postponed = this.#postponedIssues();
+    if (!this.#options.storage.isWritable) return postponed;
     const newer = this.#warnings.map((message) => raise('warning', 'space-newer', message));
-    if (this.#adding === undefined) return newer;
-    const message = `Fields or indexes are being added to space "${this.#adding}". Requests that need them fail until then.`;
-    return [raise('warning', 'space-changing', message), ...newer];
+    if (this.#adding === undefined) return [...postponed, ...newer];
+    const message = `Fields, indexes or totals are being added to space "${this.#adding}". Requests that need them fail until then.`;
+    return [raise('warning', 'space-changing', message), ...postponed, ...newer];
+  }
+
+  /** Followers report it too, because their leader may still run 0.6.0. */
+  #postponedIssues(): readonly RaisedIssue[] {
+    const { capabilities, clock } = this.#options;
+    if (this.#postponed === undefined || capabilities?.has('totals') !== false) return [];
+    const { totals, sinceMs } = this.#postponed;
+    const isOld = capabilities.isKnownToLack('totals');
+    if (!isOld && clock.monotonicMs() - sinceMs < VERSIONS_MS) return [];
+    const advice = isOld
+      ? 'Finish the upgrade from 0.6.0.'
+      : 'Some instance has not reported its version. Start or disable any instance that is down.';
+    const message = `Totals are built only when every instance runs Tonearm 0.7.0 or later, and calls that read them fail until then: ${totals.join(', ')}. ${advice}`;
+    return [raise('warning', 'space-changing', message)];
   }
 
   /**
@@ -135,10 +154,10 @@ export class DeclaredSpaces {
     const { declared, isServing, onRefusal, logger } = this.#options;
     while (!signal.aborted) {
       const isBusy =
-        !this.#isChecked || this.#isMigrating || this.#isSpreading || this.#adding !== undefined;
+        !this.#isChecked || this.#isMigrating || this.#isSpreading || (this.#adding ?? this.#postponed) !== undefined;
       await this.#wakeUp.sleep(isBusy && declared().length > 0 ? BUSY_MS : IDLE_MS, signal);
       if (declared().length === 0) {
-        [this.#warnings, this.#adding] = [[], undefined];
+        [this.#warnings, this.#adding, this.#postponed] = [[], undefined, undefined];
         continue;
       }
       const before = this.#refusal;
@@ -175,6 +194,7 @@ export class DeclaredSpaces {
       const state = await this.#state();
       const shapes = spaces.map(wantedShape);
       this.#isMigrating = pendingMigrations(state, this.#known).length > 0;
+      this.#notePostponed(state, shapes);
       this.#warnings = shapes.flatMap((wanted) =>
         warningsOf(judgeDeclaration(state, wanted, this.#known)),
       );
@@ -190,6 +210,15 @@ export class DeclaredSpaces {
       this.#refusal = refusal;
       this.#isChecked ||= mayAsk;
     });
+  }
+
+  #notePostponed(state: SchemaState, shapes: readonly SpaceShape[]): void {
+    const namesIn = (all: readonly SpaceShape[]): readonly string[] =>
+      all.flatMap((shape) => totalsIn(shape).map(({ name }) => `"${shape.name}.${name}"`));
+    const storable = namesIn(this.#judge.storable(state, shapes));
+    const totals = namesIn(shapes).filter((name) => !storable.includes(name));
+    const sinceMs = this.#postponed?.sinceMs ?? this.#options.clock.monotonicMs();
+    this.#postponed = totals.length === 0 ? undefined : { totals, sinceMs };
   }
 
   /**
@@ -217,7 +246,7 @@ export class DeclaredSpaces {
       // No space is created until all migrations are recorded. A migration converts every space that exists when it is
       // recorded. If this space came first, the migration would try to convert it although it has the latest format.
       if (!this.#known.every((name) => named(state.migrations, name))) return [];
-      return shapes.filter(
+      return this.#judge.storable(state, shapes).filter(
         (wanted) => judgeDeclaration(state, wanted, this.#known).kind === 'missing',
       );
     };

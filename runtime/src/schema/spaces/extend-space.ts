@@ -1,4 +1,4 @@
-/** Adds fields and indexes to a stored space while it is in use. */
+/** Adds fields, indexes and totals to a stored space while it is in use. */
 import type { BucketStorage } from '../../sharding/buckets/bucket-storage.ts';
 import type { Reader, Transaction } from '../../storage/core/engine.ts';
 import { withFields } from '../../storage/core/spaces/altered-format.ts';
@@ -15,6 +15,7 @@ import type { SpaceShape } from './core/space-shape.ts';
 
 export interface Extension {
   readonly wanted: SpaceShape;
+  /** Totals are built together with the indexes. */
   readonly part: 'fields' | 'indexes';
   /**
    * Whether the addition may go ahead. It is checked again in the transaction, because a migration may have started
@@ -39,6 +40,7 @@ export async function extendSpace(storage: BucketStorage, extension: Extension):
       keepBaseline(transaction, name);
       if (now.format !== undefined) transaction.alterSpace(name, now.format);
       for (const index of now.indexes ?? []) transaction.createIndex(name, index);
+      for (const total of now.totals ?? []) transaction.createTotal(name, total);
     });
   } finally {
     release();
@@ -60,8 +62,9 @@ function planOf(reader: Reader, { wanted, part, isAllowed }: Extension): SpacePl
   const state = readSchemaState(reader);
   const stored = named(state.spaces, wanted.name);
   if (stored === undefined || !isAllowed(state)) return undefined;
-  const { fields, indexes } = compareShapes(stored, wanted);
-  if (part === 'indexes') return indexes.length === 0 ? undefined : { indexes };
+  const { fields, indexes, totals } = compareShapes(stored, wanted);
+  if (part === 'indexes')
+    return indexes.length + totals.length === 0 ? undefined : { indexes, totals };
   return fields.length === 0 ? undefined : { format: withFields(stored.format, fields) };
 }
 

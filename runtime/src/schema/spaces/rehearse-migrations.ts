@@ -16,7 +16,7 @@ import { type IndexChange, type NewIndex, newIndexesOf } from '../indexes/core/n
 import type { RowStep } from '../migrations/core/memory-fit.ts';
 import { UNFINISHED } from './core/advise-change.ts';
 import { named } from './core/compare-shapes.ts';
-import { type SpaceOptions, type SpaceShape } from './core/space-shape.ts';
+import type { SpaceOptions, SpaceShape, TotalShape } from './core/space-shape.ts';
 import { wantedShape } from './wanted-shape.ts';
 
 const REHEARSAL_LIMIT_MS = 2000;
@@ -34,7 +34,7 @@ export type RehearsedStep = RowStep & {
 export interface Rehearsal {
   /** The definitions after the migrations. */
   readonly spaces: readonly SpaceShape[];
-  /** The steps that remake, rename or drop an existing space, drop an index of it or change its rows, in order. */
+  /** The steps that remake, rename or drop an existing space, drop an index or a total of it or change its rows, in order. */
   readonly steps: readonly RehearsedStep[];
   /** The unique indexes that the migrations add although sharding cannot enforce them. */
   readonly unenforced: readonly NewIndex[];
@@ -135,6 +135,10 @@ function noting(
       note({ kind: 'drop-index', migration, space });
       return context.dropIndex(space, index);
     },
+    dropTotal(space, total) {
+      note({ kind: 'drop-total', migration, space });
+      return context.dropTotal(space, total);
+    },
     dropSpace(space) {
       note({ kind: 'drop', migration, space });
       return context.dropSpace(space);
@@ -155,28 +159,34 @@ function noting(
 
 type SchemaSteps = Pick<
   MigrationContext,
-  `${'create' | 'alter' | 'remake' | 'rename' | 'drop'}Space` | `${'create' | 'drop'}Index`
+  `${'create' | 'alter' | 'remake' | 'rename' | 'drop'}Space` | `${'create' | 'drop'}Index` | 'dropTotal'
 >;
+
+type Totals = readonly TotalShape[];
 
 function schemaSteps(shapes: Map<string, SpaceShape>): SchemaSteps {
   const change = async (
     name: string,
     to: (shape: SpaceShape) => Partial<SpaceOptions>,
+    totalsAfter = (before: Totals, _declared: Totals): Totals => before,
   ): Promise<void> => {
-    const shape = shapes.get(name);
-    if (shape === undefined) return;
+    const found = shapes.get(name);
+    if (found === undefined) return;
+    const { totals: before = [], ...shape } = found;
     // The existing sharding key and function are kept, because no migration step can change them.
     const {
       shardingKey: _key,
       shardingFunction: _function,
       isReference: _isReference,
+      totals: declared = [],
       ...changed
     } = wantedShape({ ...shape, ...to(shape) });
     const { shardingKey, shardingFunction, isReference } = shape;
     const sharding = shardingKey &&
       shardingFunction !== undefined && { shardingKey, shardingFunction };
+    const totals = totalsAfter(before, declared);
     shapes.delete(name);
-    shapes.set(changed.name, { ...changed, ...sharding, ...(isReference && { isReference }) });
+    shapes.set(changed.name, { ...changed, ...sharding, ...(isReference && { isReference }), ...(totals.length > 0 && { totals }) });
   };
   const createIndex: SchemaSteps['createIndex'] = (name, index) =>
     change(name, ({ indexes }) => ({
@@ -192,13 +202,15 @@ function schemaSteps(shapes: Map<string, SpaceShape>): SchemaSteps {
       change(name, ({ format }) => ({ format: withFields(format, fields) })),
     dropIndex: (name, index) =>
       change(name, ({ indexes }) => ({ indexes: indexes.filter((each) => each.name !== index) })),
+    dropTotal: (name, total) =>
+      change(name, () => ({}), (before) => before.filter((each) => each.name !== total)),
     remakeSpace: (definition) =>
       change(definition.name, () => ({
         engine: 'memory',
         ack: undefined,
         isSync: false,
         ...definition,
-      })),
+      }), (before, declared) => (before.length > 0 ? declared : [])),
     renameSpace: (name, to) => change(name, () => ({ name: to })),
     dropSpace: async (name) => void shapes.delete(name),
   };

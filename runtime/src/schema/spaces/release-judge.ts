@@ -16,6 +16,7 @@ import {
   explainRefusal,
   judgeDeclaration,
   withoutDefaults,
+  withoutNewTotals,
 } from './core/plan-declared.ts';
 import { pendingMigrations, type SchemaState } from './core/schema-state.ts';
 import type { SpaceShape } from './core/space-shape.ts';
@@ -116,10 +117,20 @@ export class ReleaseJudge {
   }
 
   /**
+   * Returns the shapes without the totals that must wait, because some instance could not read their definitions. The
+   * release is not rejected for them, so that its rollout can replace that instance.
+   */
+  storable(state: SchemaState, shapes: readonly SpaceShape[]): readonly SpaceShape[] {
+    if (this.#options.capabilities?.has('totals') !== false) return shapes;
+    return shapes.map((wanted) => withoutNewTotals(state, wanted));
+  }
+
+  /**
    * Returns the shapes from which fields may be added now. A new field does not get its default before a migration that
    * may rebuild its space, because that migration may compute other values. Code would read the default meanwhile.
    */
-  async addable(state: SchemaState, shapes: readonly SpaceShape[]): Promise<readonly SpaceShape[]> {
+  async addable(state: SchemaState, wanted: readonly SpaceShape[]): Promise<readonly SpaceShape[]> {
+    const shapes = this.storable(state, wanted);
     const pending = pendingMigrations(state, this.#known);
     if (
       pending.length === 0 ||
@@ -127,14 +138,14 @@ export class ReleaseJudge {
     )
       return shapes;
     const rehearsal = await this.rehearse(state, pending);
-    return shapes.map((wanted) => {
-      const added = defaultedAdditions(state, wanted);
+    return shapes.map((shape) => {
+      const added = defaultedAdditions(state, shape);
       const isClear =
         rehearsal !== undefined &&
         rehearsal.unfinished === undefined &&
-        !rehearsal.steps.some(({ kind, space }) => kind === 'remake' && space === wanted.name) &&
-        defaultedAdditions({ ...state, spaces: rehearsal.spaces }, wanted).length === added.length;
-      return isClear ? wanted : withoutDefaults(wanted);
+        !rehearsal.steps.some(({ kind, space }) => kind === 'remake' && space === shape.name) &&
+        defaultedAdditions({ ...state, spaces: rehearsal.spaces }, shape).length === added.length;
+      return isClear ? shape : withoutDefaults(shape);
     });
   }
 

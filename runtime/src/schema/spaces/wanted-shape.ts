@@ -1,10 +1,10 @@
-import { isDeclaredSpace } from '../../roles/api/spaces/define-space.ts';
+import { isDeclaredSpace, totalsOf } from '../../roles/api/spaces/define-space.ts';
 import { RowView } from '../../roles/api/spaces/row-view.ts';
 import { type SpaceOptions, type SpaceShape, shapeOfOptions } from './core/space-shape.ts';
 
-/** Returns the shape that code asks for. That of a declared space includes its constant defaults and renamed fields. */
+/** Returns the shape that code asks for. That of a declared space includes its totals, constant defaults and renamed fields. */
 export function wantedShape(options: SpaceOptions): SpaceShape {
-  const shape = shapeOfOptions(options);
+  const shape = shapeOfOptions(options, totalsOf(options).map(({ stored }) => stored.options));
   if (!isDeclaredSpace(options)) return shape;
   const view = RowView.of(options);
   const defaults = view.constantDefaults();

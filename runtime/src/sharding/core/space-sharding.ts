@@ -135,9 +135,11 @@ function refuseBuckets(place: string, space: SpaceDefinition): void {
   );
 }
 
-/** Returns a space's sharding, or undefined if it is not sharded. The sharding key defaults to the primary key. */
+/** Returns a space's sharding, or undefined if it is not sharded. The key defaults to the primary key, and a total has its source's. */
 export function readSharding(reader: Reader, space: SpaceDefinition): Sharding | undefined {
   if (!isSharded(space)) return undefined;
+  const source = space.totalOf && reader.space(space.totalOf.space);
+  if (source !== undefined) return readSharding(reader, source);
   const primary = space.indexes[0]?.parts ?? [];
   const key = metadataOf(reader, shardingKeySpace, space.name)?.[1] as
     | readonly string[]

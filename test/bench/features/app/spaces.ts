@@ -122,7 +122,27 @@ export const sale = defineSpace({
   ...BY_ID,
 });
 
+const SCORE = { owner: 'string', n: 'unsigned', points: 'unsigned' } as const;
+
+export const score = defineSpace({
+  name: 'score',
+  fields: SCORE,
+  ...BY_OWNER,
+  totals: { owners: { by: ['owner'], sum: ['points'], indexes: { points: ['points'] } } },
+});
+
+/** These two hold the same as `score` and its total, and a mutation writes both. */
+export const plainScore = defineSpace({ name: 'plain_score', fields: SCORE, ...BY_OWNER });
+export const scoreSum = defineSpace({
+  name: 'score_sum',
+  fields: { owner: 'string', count: 'unsigned', points: 'unsigned' },
+  primaryKey: ['owner'],
+  shardingKey: ['owner'],
+  indexes: { points: ['points'] },
+});
+
 export const shardedSpaces = [
+  ...[score, plainScore, scoreSum],
   ...[account, item, draft, archive, invoice, cart, article, contact],
   ...[handledAccount, consumedAccount, member, login, sale, score],
 ];

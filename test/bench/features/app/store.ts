@@ -28,6 +28,7 @@ const byId = { input: id, by: 'id' } as const;
 const byOwner = { input: owner, by: 'owner' } as const;
 const byItem = { input: owner.extend({ n: z.int() }), by: 'owner' } as const;
 const byItems = { input: owner.extend({ ns: z.array(z.int()) }), by: 'owner' } as const;
+const byScore = { input: spaces.score.validator, by: 'owner' } as const;
 const byPair = { input: id.extend({ to: z.string() }), by: 'id' } as const;
 
 const ADD_ONE = [['+', 'balance', 1]] as const;
@@ -155,6 +156,17 @@ const writes = {
     ...byItem,
     run: (tx, { owner, n }) => void tx(draft).insert(itemOf(owner, n)),
   }),
+  score: mutation({ ...byScore, run: (tx, row) => void tx(spaces.score).insert(row) }),
+  scoreByHand: mutation({
+    ...byScore,
+    run(tx, row) {
+      const { owner, points } = tx(spaces.plainScore).insert(row);
+      tx(spaces.scoreSum).upsert({ owner, count: 1, points }, [
+        ['+', 'count', 1],
+        ['+', 'points', points],
+      ]);
+    },
+  }),
   replaceMany: mutation({
     input: owner.extend({ price: z.int() }),
     by: 'owner',
@@ -240,7 +252,7 @@ const checks = {
   survey: queryAll({
     input: z.object({ space: z.string(), field: z.string() }),
     run(tx, { space, field }) {
-      const found = spaces.shardedSpaces.find(({ name }) => name === space);
+      const found = [...spaces.shardedSpaces, spaces.score.totals.owners].find(({ name }) => name === space);
       if (found === undefined) throw new Error(`There is no sharded space ${space}.`);
       return surveyOf(tx(found).pairs(), field);
     },

@@ -91,7 +91,7 @@ function SpaceList({
   chosen: SpaceOverview;
 }): ReactNode {
   return (
-    <Card title={plural(spaces.length, 'space')}>
+    <Card title={plural(spaces.filter(({ totalOf }) => totalOf === undefined).length, 'space')}>
       <nav className="tree" aria-label="Spaces">
         {spaces.map((space) => {
           const group = space.group === 'default' ? null : space.group;
@@ -123,9 +123,9 @@ function Space({ space }: { space: SpaceOverview }): ReactNode {
       <Card title={space.name}>
         <dl className="stats">
           <Stat
-            label="Rows"
+            label={space.totalOf === undefined ? 'Rows' : 'Groups'}
             value={count(rowsOf(space))}
-            note={`in ${plural(space.replicaSets.length, 'replica set')}`}
+            note={`${space.totalOf === undefined ? '' : `of ${space.totalOf}, `}in ${plural(space.replicaSets.length, 'replica set')}`}
           />
           <Stat
             label="Size"
@@ -148,7 +148,7 @@ function Space({ space }: { space: SpaceOverview }): ReactNode {
       {view === 'rows' &&
         (space.isReadable === false ? (
           <Empty icon="lock" title="Your grants do not cover this space">
-            Its rows need the read grant for {space.name}.
+            Its rows need the read grant for {space.totalOf ?? space.name}.
           </Empty>
         ) : (
           <Rows space={space} />

@@ -4,6 +4,9 @@
  * The declaration provides the stored format, the types of rows, keys and conditions (`row-types.ts`), and a validator.
  */
 import type { z } from 'zod';
+import type { SpaceDefinition as StoredDefinition } from '../../../storage/core/spaces/space-definition.ts';
+import type { TotalOptions } from '../../../storage/core/spaces/total-definition.ts';
+import { declaredTotals } from './declared-totals.ts';
 import type { DefinedSpace, FieldDeclaration, IndexDeclaration } from './defined-space.ts';
 import type { NewRowOf } from './row-types.ts';
 import type {
@@ -22,6 +25,7 @@ import type {
 import type { SpaceDefinition } from './space-definition.ts';
 import { rowValidator } from './space-validator.ts';
 import { splitFields, storedSpace } from './stored-space.ts';
+import type { CheckedTotals, TotalFormatOf, TotalIndexesOf, TotalSpecs } from './total-declaration.ts';
 
 export type { DefinedSpace, FieldDeclaration, IndexDeclaration };
 
@@ -40,6 +44,16 @@ export interface DeclaredSpace<
   readonly storedIndexNames?: Readonly<Record<string, string>>;
   /** Validates a new row and fills in its defaults. It also accepts the row's JSON, and rejects undeclared fields. */
   readonly validator: z.ZodType;
+  /** It is present only if the declaration has `totals`. */
+  readonly totals?: Readonly<Record<string, DeclaredTotal>>;
+}
+
+/** An entry in the `totals` of a declared space. It is read like a space named `<space>.<total>`, and cannot be written. */
+export interface DeclaredTotal extends DeclaredSpace {
+  /** The name of the space whose rows it sums. */
+  readonly totalOf: string;
+  /** What the runtime creates the total from, and what it then is. Do not rely on it. */
+  readonly stored: { readonly options: TotalOptions; readonly definition: StoredDefinition };
 }
 
 /** A schema for each field of a row. The two parameters of `z.ZodType` are the output and the input. */
@@ -58,6 +72,20 @@ export interface InferredSpace<
 > extends DeclaredSpace<Format, Indexes> {
   readonly validator: z.ZodObject<ShapeOf<NewRowOf<DefinedSpace<Format>>>, z.core.$strict>;
 }
+
+/** A total with inferred types. */
+export interface InferredTotal<
+  Format extends readonly FieldDeclaration[],
+  Indexes extends readonly IndexDeclaration[],
+> extends InferredSpace<Format, Indexes>, Pick<DeclaredTotal, 'totalOf' | 'stored'> {}
+
+type WithTotals<Fields, Totals extends TotalSpecs> = [keyof Totals] extends [never]
+  ? unknown
+  : {
+      readonly totals: {
+        readonly [Name in keyof Totals]: InferredTotal<TotalFormatOf<Fields, Totals[Name]>, TotalIndexesOf<Totals[Name]>>;
+      };
+    };
 
 type NameOf<Format extends readonly FieldDeclaration[]> = Format[number]['name'];
 
@@ -93,24 +121,37 @@ export function defineSpace<
   const Sharding extends ShardingKeySpec<keyof Fields & string>,
   // eslint-disable-next-line @typescript-eslint/no-generated-empty-object-type -- Without `indexes` there are no names.
   const Indexes extends IndexSpecs<keyof Fields & string> = Record<never, never>,
+  // eslint-disable-next-line @typescript-eslint/no-generated-empty-object-type -- The same holds for `totals`.
+  const Totals extends TotalSpecs<keyof Fields & string> = Record<never, never>,
 >(
   declaration: SpaceDeclaration<
     Fields & NoInfer<CheckedFields<Fields>>,
     Primary & NoInfer<CheckedPrimaryKey<Primary, Sharding>>,
     Sharding,
-    Indexes & NoInfer<CheckedIndexes<Indexes, Sharding> & CheckedPaths<Indexes, Fields>>
+    Indexes & NoInfer<CheckedIndexes<Indexes, Sharding> & CheckedPaths<Indexes, Fields>>,
+    Totals & NoInfer<CheckedTotals<Totals, Fields>>
   >,
 ): InferredSpace<FormatOf<Fields>, IndexListOf<Primary, Indexes>> &
-  (Sharding extends string ? unknown : { readonly shardingKey: Sharding });
+  (Sharding extends string ? unknown : { readonly shardingKey: Sharding }) &
+  WithTotals<Fields, Totals>;
 export function defineSpace(given: SpaceDefinition | SpaceDeclaration): SpaceDefinition {
   if ('format' in given) return given;
   const stored = storedSpace(given);
   const fields = splitFields(given.fields);
   const validator = rowValidator({ name: given.name, fields: fields.fields });
-  const space: DeclaredSpace = { ...stored, ...fields, validator };
+  const totals = given.totals !== undefined && { totals: declaredTotals(given, stored) };
+  const space: DeclaredSpace = { ...stored, ...fields, validator, ...totals };
   return space;
 }
 
 export function isDeclaredSpace(space: unknown): space is DeclaredSpace {
   return typeof space === 'object' && space !== null && 'fields' in space && 'validator' in space;
+}
+
+export function isTotal(space: unknown): space is DeclaredTotal {
+  return isDeclaredSpace(space) && 'totalOf' in space;
+}
+
+export function totalsOf(space: unknown): readonly DeclaredTotal[] {
+  return isDeclaredSpace(space) ? Object.values(space.totals ?? {}) : [];
 }

@@ -17,7 +17,7 @@ import {
   completeDefinition,
   type SpaceDefinition,
 } from '../../../storage/core/spaces/space-definition.ts';
-import { type DeclaredSpace, type DefinedSpace, isDeclaredSpace } from './define-space.ts';
+import { type DeclaredSpace, type DefinedSpace, isDeclaredSpace, isTotal } from './define-space.ts';
 import type { FieldSpec, FieldSpecs } from './space-declaration.ts';
 import { withDefaults } from './space-validator.ts';
 import { fieldSpec } from './stored-space.ts';
@@ -65,7 +65,7 @@ export class RowView {
   }
 
   private constructor(space: DefinedSpace) {
-    const definition = completeDefinition(space);
+    const definition = isTotal(space) ? space.stored.definition : completeDefinition(space);
     const { format } = definition;
     const listed = (specs: FieldSpecs): ViewField[] =>
       Object.entries(specs).flatMap(([name, given]) => {

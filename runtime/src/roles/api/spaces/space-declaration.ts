@@ -6,6 +6,7 @@ import type { Collation } from '../../../net/core/values/collations.ts';
 import type { FieldType } from '../../../storage/core/spaces/field-types.ts';
 import type { PathFrom, WrongPaths } from './path-types.ts';
 import type { SpaceDefinition } from './space-definition.ts';
+import type { TotalSpecs } from './total-declaration.ts';
 import type { ValueOf } from './value-types.ts';
 
 /**
@@ -79,6 +80,7 @@ export interface SpaceDeclaration<
   Primary = PrimaryKeySpec,
   Sharding = ShardingKeySpec,
   Indexes = IndexSpecs,
+  Totals = TotalSpecs,
 > extends Pick<SpaceDefinition, 'name' | 'engine' | 'ack' | 'isSync'> {
   /** The fields by name. Each is a type, or an object with a type and options. Tonearm adds `bucket_id` itself. */
   readonly fields: Fields;
@@ -93,6 +95,8 @@ export interface SpaceDeclaration<
   readonly waitsForUpgrade?: boolean;
   /** Secondary indexes by name. A part may be a path, such as `address.city`, or `tags[*]` for every item of an array. */
   readonly indexes?: Indexes;
+  /** Counts and sums by group, by name. Each follows every write, and is read like a space: `tx(space.totals.name)`. */
+  readonly totals?: Totals;
 }
 
 type PartsIn<Index> = Index extends { readonly parts: infer Parts } ? Parts : Index;

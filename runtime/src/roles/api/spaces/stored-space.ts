@@ -29,6 +29,7 @@ const SPACE_KEYS = [
   'primaryKey',
   'shardingKey',
   'indexes',
+  'totals',
   'engine',
   'ack',
   'isSync',
@@ -70,20 +71,28 @@ type RenamedSpace = SpaceDefinition & {
  * depend on how many fields the space had when it was created.
  */
 export function storedSpace(declaration: SpaceDeclaration): RenamedSpace {
-  try {
+  return explained(declaration, () => {
     const space = withStoredNames(derive(declaration), declaration.fields);
     completeDefinition(space);
     return space;
+  });
+}
+
+/** Turns a mistake that `check` finds into a `TypeError` that says where it is. */
+export function explained<T>({ name }: SpaceDeclaration, check: () => T): T {
+  try {
+    return check();
   } catch (error) {
     if (!(error instanceof ClusterError)) throw error;
-    const place = error.field === undefined ? '' : `, ${error.field}`;
-    throw new TypeError(`space "${declaration.name}"${place}: ${error.message}`, { cause: error });
+    const field = error.field?.replace(`${name}.totals.`, 'totals.');
+    const place = field === undefined ? '' : `, ${field}`;
+    throw new TypeError(`space "${name}"${place}: ${error.message}`, { cause: error });
   }
 }
 
 function derive(declaration: SpaceDeclaration): SpaceDefinition {
   requireOptions(undefined, declaration, SPACE_KEYS);
-  const { fields, primaryKey, shardingKey: _key, indexes = {}, ...options } = declaration;
+  const { fields, primaryKey, shardingKey: _key, indexes = {}, totals: _totals, ...options } = declaration;
   if (typeof options.name !== 'string' || options.name === '' || isOwnSpace(options.name))
     throw mistake('name', 'A space needs a name that does not start with "_".');
   requireObject('fields', fields);
@@ -117,7 +126,7 @@ function derive(declaration: SpaceDeclaration): SpaceDefinition {
  * Replaces the declared names in a definition with the stored ones. An index that is named after its first field takes
  * that field's stored name, so that renaming both changes nothing in the database.
  */
-function withStoredNames(space: SpaceDefinition, fields: FieldSpecs): RenamedSpace {
+export function withStoredNames(space: SpaceDefinition, fields: FieldSpecs): RenamedSpace {
   const specs = new Map(Object.entries(fields).map(([name, spec]) => [name, fieldSpec(spec)]));
   for (const [name, spec] of specs) if (spec.isRetired === true) checkRetired(space, name, spec);
   if (![...specs.values()].some(({ storedAs }) => storedAs !== undefined)) return space;
@@ -234,7 +243,7 @@ interface IndexContext {
   readonly shardingKey: readonly string[] | undefined;
 }
 
-function storedIndex(
+export function storedIndex(
   place: string,
   defaults: { readonly name: string; readonly unique: boolean },
   spec: IndexSpec | PrimaryKeySpec,
@@ -302,24 +311,24 @@ function requireUnambiguous(
 
 const OPT_IN = `To accept duplicates on different replica sets, which block bucket moves, write { parts: […], unique: 'per-replica-set' }.`;
 
-function requireField(place: string, name: string, format: readonly FieldOptions[]): FieldOptions {
+export function requireField(place: string, name: string, format: readonly FieldOptions[]): FieldOptions {
   const field = format.find((each) => each.name === name);
   if (field !== undefined) return field;
   const names = format.map((each) => each.name);
   throw mistake(place, `There is no field "${name}"${didYouMean(name, names)}`);
 }
 
-function requireObject(place: string | undefined, given: unknown): asserts given is object {
+export function requireObject(place: string | undefined, given: unknown): asserts given is object {
   if (typeof given !== 'object' || given === null) throw mistake(place, 'It is missing.');
 }
 
-function requireOptions(place: string | undefined, given: unknown, known: readonly string[]): void {
+export function requireOptions(place: string | undefined, given: unknown, known: readonly string[]): void {
   requireObject(place, given);
   const key = Object.keys(given).find((each) => !known.includes(each));
   if (key !== undefined)
     throw mistake(place, `There is no option "${key}"${didYouMean(key, known)}`);
 }
 
-function mistake(field: string | undefined, message: string): ClusterError {
+export function mistake(field: string | undefined, message: string): ClusterError {
   return new ClusterError('REQUEST_INVALID', { ...(field && { field }), message });
 }

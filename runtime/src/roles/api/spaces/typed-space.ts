@@ -20,7 +20,7 @@ import { getMany, selectPage } from '../crud-pages.ts';
 import { withDeclaration } from '../declared-crud.ts';
 import type { PageOptions, Page as RowPage } from '../pages.ts';
 import type { OrderOptions } from '../transaction.ts';
-import { type DefinedSpace, isDeclaredSpace } from './define-space.ts';
+import { type DeclaredTotal, type DefinedSpace, isDeclaredSpace } from './define-space.ts';
 import type {
   ConditionOf,
   FieldNameOf,
@@ -116,12 +116,20 @@ export interface TypedSpace<S extends DefinedSpace, More = unknown> {
   ): Promise<CrudPlan>;
 }
 
+/** The operations of `TypedSpace` that only read, which are all that a total has. */
+export type TypedTotal<S extends DefinedSpace, More = unknown> = Pick<
+  TypedSpace<S, More>,
+  'get' | 'getMany' | 'select' | 'page' | 'pairs' | 'min' | 'max' | 'count' | 'len' | 'explain'
+>;
+
 export interface TypedSpaceOptions {
   /** Returned rows also have the stored fields that the declaration omits, although their type does not. Default: false. */
   readonly keepUndeclared?: boolean | undefined;
 }
 
 export interface TypedSpaces {
+  /** Returns the typed reads of a total, such as `events.totals.monthly`. */
+  space<S extends DeclaredTotal>(total: S, options?: TypedSpaceOptions): TypedTotal<S>;
   /** Returns typed operations for a space that was declared with `defineSpace`. */
   space<S extends DefinedSpace>(space: S, options?: TypedSpaceOptions): TypedSpace<S>;
 }
@@ -160,5 +168,7 @@ export function typedSpace<S extends DefinedSpace, More>(
 
 /** Builds `context.crud` by adding the `space` method. */
 export function withSpaces(crud: Crud): Crud & TypedSpaces {
-  return { ...crud, space: (space, options) => typedSpace(crud, space, options) };
+  const space = <S extends DefinedSpace>(given: S, options?: TypedSpaceOptions): TypedSpace<S> =>
+    typedSpace(crud, given, options);
+  return { ...crud, space };
 }

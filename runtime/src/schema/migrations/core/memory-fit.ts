@@ -15,6 +15,7 @@ import {
 import { isHashable } from '../../../storage/core/memory/indexes/raw-hash.ts';
 import type { MemoryTransaction } from '../../../storage/core/memory/memory-transaction.ts';
 import { completeDefinition } from '../../../storage/core/spaces/space-definition.ts';
+import { totalSpaceName } from '../../../storage/core/spaces/total-definition.ts';
 import type { SpaceShape } from '../../spaces/core/space-shape.ts';
 
 export const memoryFiguresSchema = z.object({
@@ -22,7 +23,7 @@ export const memoryFiguresSchema = z.object({
   limitBytes: z.number().nullable(),
   /** What all rows and indexes take, without the reusable memory of deleted rows. */
   usedBytes: z.number(),
-  /** The application's in-memory spaces. */
+  /** The application's in-memory spaces, and its totals. */
   spaces: z.array(
     z.object({
       name: z.string(),
@@ -48,7 +49,7 @@ export type RowStep = { readonly migration: string; readonly space: string } & (
       /** The size of the converted rows. Default: all rows are kept, and keep their size. */
       readonly measured?: RowsSize | undefined;
     }
-  | { readonly kind: 'change-rows' | 'drop' | 'drop-index' }
+  | { readonly kind: 'change-rows' | 'drop' | 'drop-index' | 'drop-total' }
   | { readonly kind: 'rename'; readonly to: string }
 );
 
@@ -109,12 +110,17 @@ export function judgeMemoryFit(
     const before = sizes.get(space) ?? EMPTY;
     if (step.kind === 'remake') {
       const copy = copySize(step.shape, step.measured ?? before);
-      const [neededBytes, availableBytes] = [totalOf(copy), Math.max(0, Math.floor(freeBytes))];
+      // A total of the copy is taken to have as many groups as the present one of its name.
+      const totalBytes = (step.shape.totals ?? [])
+        .map(({ name }) => totalOf(sizes.get(totalSpaceName(space, name)) ?? EMPTY))
+        .reduce((sum, bytes) => sum + bytes, 0);
+      const neededBytes = totalOf(copy) + totalBytes;
+      const availableBytes = Math.max(0, Math.floor(freeBytes));
       const fits = neededBytes <= availableBytes;
       isCertain &&= step.measured !== undefined;
       copies.push({ fits, migration, space, neededBytes, availableBytes, limitBytes, isCertain });
       sizes.set(space, copy);
-      freeBytes += totalOf(before) - neededBytes;
+      freeBytes += totalOf(before) - totalOf(copy);
     } else if (step.kind === 'drop') {
       sizes.delete(space);
       freeBytes += totalOf(before);

@@ -63,9 +63,9 @@ export function stepsFor(
   differences: readonly ShapeDifference[],
 ): readonly string[] {
   const space = wanted.name;
-  if (differences.every(({ dropIndexes }) => dropIndexes !== undefined)) {
-    const indexes = new Set(differences.flatMap(({ dropIndexes = [] }) => dropIndexes));
-    return [...indexes].map((index) => `await context.dropIndex('${space}', '${index}');`);
+  if (differences.every(({ drops }) => drops !== undefined)) {
+    const all = differences.flatMap(({ drops = [] }) => drops);
+    return [...new Set(all.map(([step, name]) => `await context.${step}('${space}', '${name}');`))];
   }
   const remake = (convert: string): string =>
     `await context.remakeSpace(${space.replaceAll(/\W/g, '_')}Space, ${convert});`;

@@ -1,20 +1,22 @@
-/** Compares the desired definition (shape) of a space with the stored one. Fields and indexes are matched by name. */
+/** Compares the desired definition (shape) of a space with the stored one. Fields, indexes and totals are matched by name. */
 
 import { BUCKET_ID } from '../../../storage/core/buckets/sharding-metadata.ts';
 import { admitsFormat, mayBeMissing } from '../../../storage/core/spaces/altered-format.ts';
 import type { FieldFormat } from '../../../storage/core/spaces/field-types.ts';
 import { valueOfNil } from '../../../storage/core/spaces/missing-values.ts';
 import { showValue } from '../../../storage/core/spaces/show-value.ts';
-import type { IndexShape, SpaceShape } from './space-shape.ts';
+import { groupFieldOf, keepsGroups, showGroups } from '../../../storage/core/spaces/total-definition.ts';
+import type { IndexShape, SpaceShape, TotalShape } from './space-shape.ts';
+
+/** A migration step that removes something which is derived from the rows. */
+export type Drop = readonly [step: 'dropIndex' | 'dropTotal', name: string];
 
 export interface ShapeDifference {
   readonly what: string;
   readonly stored: string;
   readonly wanted: string;
-  /**
-   * The secondary indexes that a migration can drop to resolve this difference. If absent, the space must be rebuilt.
-   */
-  readonly dropIndexes?: readonly string[];
+  /** The secondary indexes and totals that a migration can drop to resolve this. If absent, the space must be rebuilt. */
+  readonly drops?: readonly Drop[];
   /** True if no migration step can resolve the difference. */
   readonly isFinal?: true;
   /** For a stored field that is not wanted: that field, and all wanted fields that are not stored. */
@@ -26,10 +28,11 @@ export interface ShapeDifference {
 export interface ShapeComparison {
   /** New or wider fields as they will be stored, which can be applied online. */
   readonly fields: readonly FieldFormat[];
-  /** New indexes, which can be built online. */
+  /** New indexes and totals, which can be built online. */
   readonly indexes: readonly IndexShape[];
+  readonly totals: readonly TotalShape[];
   /**
-   * What the stored space has beyond the desired definition: extra indexes, wider fields, and extra fields that rows
+   * What the stored space has beyond the desired definition: extra indexes and totals, wider fields, and extra fields that rows
    * may omit. Code that uses the desired definition can still write its rows to such a space.
    */
   readonly surplus: readonly ShapeDifference[];
@@ -41,6 +44,7 @@ export interface ShapeComparison {
 interface Found {
   readonly fields: FieldFormat[];
   readonly indexes: IndexShape[];
+  readonly totals: TotalShape[];
   readonly surplus: ShapeDifference[];
   readonly conflicts: ShapeDifference[];
 }
@@ -51,6 +55,7 @@ export function compareShapes(stored: SpaceShape, wanted: SpaceShape): ShapeComp
   const found: Found = {
     fields: [],
     indexes: [],
+    totals: [],
     surplus: [],
     conflicts: optionConflicts(stored, wanted),
   };
@@ -59,17 +64,20 @@ export function compareShapes(stored: SpaceShape, wanted: SpaceShape): ShapeComp
   const [storedSecondary, wantedSecondary] = [stored.indexes.slice(1), wanted.indexes.slice(1)];
   for (const name of namesIn(storedSecondary, wantedSecondary))
     compareIndex(name, named(storedSecondary, name), named(wantedSecondary, name), found);
+  for (const name of new Set([...totalsIn(stored), ...totalsIn(wanted)].map((each) => each.name)))
+    compareTotal(name, named(totalsIn(stored), name), named(totalsIn(wanted), name), found);
   const isReordered = stored.format.some(
     ({ name }, at) => name !== (wanted.format[at]?.name ?? name),
   );
   return { ...found, isReordered };
 }
 
-export function hasAdditions({
-  fields,
-  indexes,
-}: Pick<ShapeComparison, 'fields' | 'indexes'>): boolean {
-  return fields.length > 0 || indexes.length > 0;
+export function hasAdditions({ fields, indexes, totals }: ShapeComparison): boolean {
+  return fields.length + indexes.length + totals.length > 0;
+}
+
+export function totalsIn({ totals = [] }: SpaceShape): readonly TotalShape[] {
+  return totals;
 }
 
 function optionConflicts(stored: SpaceShape, wanted: SpaceShape): ShapeDifference[] {
@@ -116,6 +124,13 @@ function indexesOn({ indexes }: SpaceShape, name: string): readonly IndexShape[]
   return indexes.filter(({ parts }) => parts.some(({ field }) => field === name));
 }
 
+function totalsOn(shape: SpaceShape, name: string): readonly TotalShape[] {
+  return totalsIn(shape).filter(
+    ({ by, sum }) =>
+      sum.includes(name) || by.map(groupFieldOf).includes(name),
+  );
+}
+
 function fieldDifference(space: SpaceShape, shape: SpaceShape, name: string): ShapeDifference {
   const stored = named(space.format, name);
   const wanted = asStored(shape, name, stored);
@@ -139,11 +154,16 @@ function compareField(space: SpaceShape, shape: SpaceShape, name: string, found:
   else if (admitsFormat(before, after)) found.surplus.push(difference);
   else if (!admitsFormat(after, before)) found.conflicts.push(difference);
   else {
-    // An index stores the types of its parts, so an indexed field cannot be widened in place.
-    const users = indexesOn(space, name);
-    if (users.length === 0) found.fields.push(...after);
-    else if (users[0] === space.indexes[0]) found.conflicts.push(difference);
-    else found.conflicts.push({ ...difference, dropIndexes: users.map((index) => index.name) });
+    // An index stores the types of its parts, so an indexed field cannot be widened in place. Nor can most in a total.
+    const totals = keepsGroups(stored, wanted) ? [] : totalsOn(space, name);
+    const indexes = indexesOn(space, name);
+    const drops = [
+      ...indexes.map((index): Drop => ['dropIndex', index.name]),
+      ...totals.map((total): Drop => ['dropTotal', total.name]),
+    ];
+    if (drops.length === 0) found.fields.push(...after);
+    else if (indexes[0] === space.indexes[0]) found.conflicts.push(difference);
+    else found.conflicts.push({ ...difference, drops });
   }
 }
 
@@ -164,9 +184,23 @@ function compareIndex(
 ): void {
   const shown = { stored: showIndex(stored), wanted: showIndex(wanted) };
   if (shown.stored === shown.wanted) return;
-  const difference = { what: `index "${name}"`, ...shown, dropIndexes: [name] };
+  const difference = { what: `index "${name}"`, ...shown, drops: [['dropIndex', name]] } as const;
   if (wanted === undefined) found.surplus.push(difference);
   else if (stored === undefined) found.indexes.push(wanted);
+  else found.conflicts.push(difference);
+}
+
+function compareTotal(
+  name: string,
+  stored: TotalShape | undefined,
+  wanted: TotalShape | undefined,
+  found: Found,
+): void {
+  const shown = { stored: showTotal(stored), wanted: showTotal(wanted) };
+  if (shown.stored === shown.wanted) return;
+  const difference = { what: `total "${name}"`, ...shown, drops: [['dropTotal', name]] } as const;
+  if (wanted === undefined) found.surplus.push(difference);
+  else if (stored === undefined) found.totals.push(wanted);
   else found.conflicts.push(difference);
 }
 
@@ -205,6 +239,16 @@ function showIndex(index: IndexShape | undefined): string {
   );
   const sequence = index.sequence !== undefined && `with the sequence "${index.sequence}"`;
   return words(index.unique && 'unique', index.type, `(${parts.join(', ')})`, sequence);
+}
+
+function showTotal(total: TotalShape | undefined): string {
+  if (total === undefined) return ABSENT;
+  const indexes = total.indexes.map((index) => `"${index.name}" ${showIndex(index)}`).toSorted();
+  return words(
+    `by ${showGroups(total.by)}`,
+    total.sum.length > 0 && `with the sums (${total.sum.join(', ')})`,
+    indexes.length > 0 && `and the indexes ${indexes.join(', ')}`,
+  );
 }
 
 function words(...all: readonly (string | false | undefined)[]): string {

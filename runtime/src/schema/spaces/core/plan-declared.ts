@@ -66,7 +66,7 @@ export function judgeDeclaration(
 /**
  * Returns whether this part of a declared space may be added now. New fields are added before the pending migrations
  * run, because a migration may fill them. New indexes are added afterwards, because a migration may first remove
- * duplicates.
+ * duplicates. Totals count as indexes.
  */
 export function mayAdd(
   part: 'space' | 'fields' | 'indexes',
@@ -80,15 +80,15 @@ export function mayAdd(
   if (stored === undefined)
     return part === 'space' && verdict.kind === 'missing' && pending.length === 0;
   if (part === 'space') return false;
-  const additions = compareShapes(stored, wanted)[part];
-  if (additions.length === 0) return false;
+  const { fields, indexes, totals } = compareShapes(stored, wanted);
+  if ((part === 'fields' ? fields.length : indexes.length + totals.length) === 0) return false;
   if (pending.length === 0) return verdict.kind === 'extend';
   // Nothing is added while a migration is running, because that migration may be copying the space.
   const isRunning = state.migrations.some((each) => each.state === 'running');
   if (part === 'indexes' || isRunning) return false;
   return (
     verdict.kind === 'extend' ||
-    (verdict.kind === 'incompatible' && verdict.differences.every(({ dropIndexes }) => dropIndexes))
+    (verdict.kind === 'incompatible' && verdict.differences.every(({ drops }) => drops))
   );
 }
 
@@ -104,6 +104,14 @@ export function defaultedAdditions(state: SchemaState, wanted: SpaceShape): read
 /** Returns the shape as if its fields had no defaults, so that a new one that is not nullable needs a migration. */
 export function withoutDefaults({ defaults: _defaults, ...shape }: SpaceShape): SpaceShape {
   return shape;
+}
+
+/** Returns the shape with only those of its totals that the stored space has too. */
+export function withoutNewTotals(state: SchemaState, wanted: SpaceShape): SpaceShape {
+  const { totals: declared = [], ...shape } = wanted;
+  const stored = named(state.spaces, wanted.name)?.totals ?? [];
+  const totals = declared.filter(({ name }) => named(stored, name) !== undefined);
+  return totals.length === 0 ? shape : { ...shape, totals };
 }
 
 export function showDifferences(

@@ -53,8 +53,8 @@ export function readSchemaState(reader: Reader): SchemaState {
   };
 }
 
-/** Extracts the kind and the space or index names from the key of a migration step (see `MigrationSteps.keyOf`). */
-const SCHEMA_STEP = /^([a-z]+-(?:space|index)) ("(?:[^"\\]|\\.)*")(?: ("(?:[^"\\]|\\.)*"))?/;
+/** Extracts the kind and the names from the key of a migration step (see `MigrationSteps.keyOf`). */
+const SCHEMA_STEP = /^([a-z]+-(?:space|index|total)) ("(?:[^"\\]|\\.)*")(?: ("(?:[^"\\]|\\.)*"))?/;
 
 function migrationState({ name, state, steps }: MigrationRecord): MigrationState {
   const found: MigrationState = { name, state, changed: [], created: [], replaced: [] };

@@ -28,10 +28,24 @@ import {
   type SpaceDefinition,
   type SpaceEngine,
 } from '../../../storage/core/spaces/space-definition.ts';
+import {
+  type Period,
+  periods,
+  type TotalDefinition,
+  type TotalOptions,
+  totalDefinition,
+  totalOptions,
+} from '../../../storage/core/spaces/total-definition.ts';
 
 export interface IndexShape extends IndexOptions {
   readonly unique: boolean;
   readonly parts: readonly PartOptions[];
+}
+
+export interface TotalShape extends TotalOptions {
+  readonly by: readonly (string | { readonly field: string; readonly per: Period; readonly zone?: string })[];
+  readonly sum: readonly string[];
+  readonly indexes: readonly IndexShape[];
 }
 
 export interface SpaceShape {
@@ -42,6 +56,8 @@ export interface SpaceShape {
   readonly isReference?: true;
   readonly format: readonly FieldFormat[];
   readonly indexes: readonly IndexShape[];
+  /** It is absent if there are none, so that the records of other spaces stay as 0.6.0 stores them. */
+  readonly totals?: readonly TotalShape[];
   readonly shardingKey?: readonly string[];
   readonly shardingFunction?: string;
   /** The constant defaults of a declaration, as missing values by field name. A stored space has none. */
@@ -56,6 +72,32 @@ export type SpaceOptions = Parameters<typeof completeDefinition>[0] & {
 };
 
 const collation = z.enum(collations).exactOptional();
+
+const indexSchema = z.object({
+  name: z.string(),
+  unique: z.boolean(),
+  parts: z.array(
+    z.object({
+      field: z.string(),
+      path: z.string().exactOptional(),
+      type: z.enum(fieldTypes).exactOptional(),
+      isNullable: z.boolean().exactOptional(),
+      collation,
+      excludeNull: z.boolean().exactOptional(),
+    }),
+  ),
+  type: z.enum(['tree', 'hash']).exactOptional(),
+  sequence: z.string().exactOptional(),
+});
+
+const periodSchema = z.object({ field: z.string(), per: z.enum(periods), zone: z.string().exactOptional() });
+
+const totalSchema = z.object({
+  name: z.string(),
+  by: z.array(z.union([z.string(), periodSchema])),
+  sum: z.array(z.string()),
+  indexes: z.array(indexSchema),
+});
 
 export const spaceShapeSchema: z.ZodType<SpaceShape, SpaceShape> = z.object({
   name: z.string(),
@@ -72,24 +114,8 @@ export const spaceShapeSchema: z.ZodType<SpaceShape, SpaceShape> = z.object({
       missingValue: z.string().exactOptional(),
     }),
   ),
-  indexes: z.array(
-    z.object({
-      name: z.string(),
-      unique: z.boolean(),
-      parts: z.array(
-        z.object({
-          field: z.string(),
-          path: z.string().exactOptional(),
-          type: z.enum(fieldTypes).exactOptional(),
-          isNullable: z.boolean().exactOptional(),
-          collation,
-          excludeNull: z.boolean().exactOptional(),
-        }),
-      ),
-      type: z.enum(['tree', 'hash']).exactOptional(),
-      sequence: z.string().exactOptional(),
-    }),
-  ),
+  indexes: z.array(indexSchema),
+  totals: z.array(totalSchema).exactOptional(),
   shardingKey: z.array(z.string()).exactOptional(),
   shardingFunction: z.string().exactOptional(),
   defaults: z.record(z.string(), z.string()).exactOptional(),
@@ -100,15 +126,16 @@ export function storedShape(reader: Reader, space: SpaceDefinition): SpaceShape 
 }
 
 /** The shape of a space that is created with these options. */
-export function shapeOfOptions(options: SpaceOptions): SpaceShape {
-  const space = completeDefinition(options);
+export function shapeOfOptions(options: SpaceOptions, totals: readonly TotalOptions[] = []): SpaceShape {
+  const bare = completeDefinition(options);
+  const space = { ...bare, totals: totals.map((total) => totalDefinition(bare, total)) };
   const primary = shapeOf(space, undefined).indexes[0]?.parts ?? [];
   const key = options.shardingKey ?? primary.map(({ field }) => field);
   return shapeOf(space, isSharded(space) ? { key, func: DEFAULT_SHARDING_FUNCTION } : undefined);
 }
 
 function shapeOf(space: SpaceDefinition, sharding: Sharding | undefined): SpaceShape {
-  const { name, engine = 'memory', ack, isSync = false, format } = space;
+  const { name, engine = 'memory', ack, isSync = false, format, totals = [] } = space;
   const indexes = space.indexes.map((index): IndexShape => {
     const parts = index.parts.map((part): PartOptions => {
       const field = format[part.field];
@@ -137,7 +164,26 @@ function shapeOf(space: SpaceDefinition, sharding: Sharding | undefined): SpaceS
     ...(space.isReference && { isReference: true }),
     format,
     indexes,
+    ...(totals.length > 0 && { totals: totals.map((total) => totalShapeOf(space, total)) }),
     ...(sharding && { shardingKey: sharding.key, shardingFunction: sharding.func }),
+  };
+}
+
+function totalShapeOf(space: SpaceDefinition, total: TotalDefinition): TotalShape {
+  const { name, by, sum = [], indexes = [] } = totalOptions(space, total);
+  return {
+    name,
+    by: by.map((part) => {
+      if (typeof part === 'string') return part;
+      const { zone, ...period } = part;
+      return zone === undefined ? period : { ...period, zone };
+    }),
+    sum,
+    indexes: indexes.map((index) => ({
+      name: index.name,
+      unique: false,
+      parts: index.parts.map((part) => (typeof part === 'string' ? { field: part } : part)),
+    })),
   };
 }
 
@@ -149,6 +195,7 @@ export function createShape(transaction: Transaction, shape: SpaceShape): void {
   const { name, format, engine, ack, isSync, shardingKey: key, shardingFunction = '' } = shape;
   transaction.createSpace(name, { format, engine, ack, isSync, isReference: shape.isReference });
   for (const index of shape.indexes) transaction.createIndex(name, index);
+  for (const total of shape.totals ?? []) transaction.createTotal(name, total);
   const func = shardingFunctionName(shardingFunction) ?? DEFAULT_SHARDING_FUNCTION;
   if (key !== undefined) storeSharding(transaction, name, { key, func });
 }

@@ -6,7 +6,6 @@ import {
   type Account,
   type Authenticator,
   BUILT_IN_ADMIN,
-  identityOf,
   TOKEN_PREFIX,
 } from '../../../auth/authenticator.ts';
 import { auditActorOf } from '../../../auth/core/audit-actor.ts';
@@ -114,11 +113,11 @@ export class HttpAuth {
     await this.#options.cookies.clear({ request, reply }, SSO_COOKIE);
     const reported = request.headers[KUBERNETES_USER_HEADER];
     const { actor, details: about } = auditActorOf(
-      withKubernetesUser(identityOf(account, 'session'), reported),
+      withKubernetesUser(this.#options.authenticator.identityOf(account, 'session'), reported),
     );
     const details = { ...about, address: addressOf(request) };
     this.#options.record({ kind: 'auth.login', actor, message: `${actor} logged in`, details });
-    return identityOf(account, 'session');
+    return this.#options.authenticator.identityOf(account, 'session');
   }
 
   async logout(request: FastifyRequest, reply: FastifyReply): Promise<void> {
@@ -227,7 +226,7 @@ export class HttpAuth {
         ? await this.#options.authenticator.account(known.name)
         : await this.#byPassword(request, reply, login);
     if (account === undefined) return undefined;
-    if (!('grants' in account)) return identityOf(account, 'password');
+    if (!('grants' in account)) return this.#options.authenticator.identityOf(account, 'password');
     return {
       name: account.name,
       role: null,
@@ -246,7 +245,7 @@ export class HttpAuth {
     const session = await this.#options.authenticator.byTicket(ticket);
     if (session === undefined || session.needsRenewal)
       await this.#setSession(request, reply, session?.account);
-    return session === undefined ? undefined : identityOf(session.account, 'session');
+    return session === undefined ? undefined : this.#options.authenticator.identityOf(session.account, 'session');
   }
 
   async #byPassword(

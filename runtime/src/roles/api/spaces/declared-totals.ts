@@ -1,0 +1,153 @@
+/**
+ * Validates the `totals` of a declaration, and derives from each a declaration of its own, so that code reads it like a
+ * space. A total uses the declared names of its space's fields, and is stored with their stored names.
+ */
+import { BUCKET_ID } from '../../../storage/core/buckets/sharding-metadata.ts';
+import {
+  completeDefinition,
+  type FieldOptions,
+  type IndexOptions,
+  type SpaceDefinition as StoredDefinition,
+} from '../../../storage/core/spaces/space-definition.ts';
+import {
+  COUNT_FIELD,
+  groupFieldOf,
+  type TotalOptions,
+  totalDefinition,
+  totalSpace,
+} from '../../../storage/core/spaces/total-definition.ts';
+import type { DeclaredTotal } from './define-space.ts';
+import type { FieldSpec, FieldSpecs, SpaceDeclaration } from './space-declaration.ts';
+import type { SpaceDefinition } from './space-definition.ts';
+import { rowValidator } from './space-validator.ts';
+import {
+  explained,
+  fieldSpec,
+  mistake,
+  requireField,
+  requireObject,
+  requireOptions,
+  storedIndex,
+  withStoredNames,
+} from './stored-space.ts';
+import type { TotalSpec } from './total-declaration.ts';
+
+const TOTAL_KEYS = ['by', 'sum', 'indexes'];
+const PERIOD_KEYS = ['field', 'per', 'zone'];
+
+interface Source {
+  readonly declaration: SpaceDeclaration;
+  readonly stored: StoredDefinition;
+  /** The same with the declared names of its fields, which errors must use. */
+  readonly named: StoredDefinition;
+}
+
+/** Throws a `TypeError` that names the first mistake. */
+export function declaredTotals(
+  declaration: SpaceDeclaration,
+  space: SpaceDefinition,
+): Readonly<Record<string, DeclaredTotal>> {
+  return explained(declaration, () => {
+    const { fields, totals } = declaration;
+    if (typeof totals !== 'object' || Array.isArray(totals))
+      throw mistake('totals', 'Give the totals by name, as in { monthly: { by: […], sum: […] } }.');
+    requireObject('totals', totals);
+    const stored = completeDefinition(space);
+    const names = [BUCKET_ID, ...Object.keys(fields)];
+    const format = stored.format.map((field, at) => ({ ...field, name: names[at] ?? '' }));
+    const source = { declaration, stored, named: { ...stored, format } };
+    return Object.fromEntries(
+      Object.entries(totals).map(([name, spec]) => [name, declaredTotal(source, name, spec)]),
+    );
+  });
+}
+
+function declaredTotal(source: Source, name: string, spec: TotalSpec): DeclaredTotal {
+  const { declaration, named, stored } = source;
+  const place = `totals.${name}`;
+  const shardingKey = checkedGroups(source, place, spec);
+  const { by, sum = [], indexes: given = {} } = spec;
+  const own = totalSpace(named, totalDefinition(named, { name, by, sum }));
+  const fields = fieldsOf(declaration.fields, own, spec);
+  if (Array.isArray(given))
+    throw mistake(`${place}.indexes`, "Give the indexes by name, as in { top: ['count'] }.");
+  requireObject(`${place}.indexes`, given);
+  const context = { fields, format: own.format, shardingKey };
+  const indexes = Object.entries(given).map(([index, parts]) =>
+    storedIndex(`${place}.indexes.${index}`, { name: index, unique: false }, parts, context),
+  );
+  const all = [...own.indexes.map((index) => optionsOf(index, own.format)), ...indexes];
+  const space = withStoredNames({ name: own.name, format: own.format, indexes: all, shardingKey }, fields);
+  const storedOf = (field: string): string => fields[field]?.storedAs ?? field;
+  const options: TotalOptions = {
+    name,
+    by: by.map((part) =>
+      typeof part === 'string' ? storedOf(part) : { ...part, field: storedOf(part.field) },
+    ),
+    sum: sum.map(storedOf),
+    indexes: space.indexes.slice(own.indexes.length),
+  };
+  const definition = totalSpace(stored, totalDefinition(stored, options));
+  const validator = rowValidator({ name: own.name, fields });
+  return { ...space, fields, validator, totalOf: stored.name, stored: { options, definition } };
+}
+
+/** Checks `by` and `sum` as far as the engine cannot, and returns the sharding key. */
+function checkedGroups(
+  { declaration: { fields, shardingKey }, named }: Source,
+  place: string,
+  spec: TotalSpec,
+): readonly string[] {
+  if (typeof shardingKey === 'string')
+    throw mistake(place, `Only a sharded space can have totals, and this one has shardingKey: '${shardingKey}'.`);
+  requireOptions(place, spec, TOTAL_KEYS);
+  const { by, sum = [] } = spec;
+  for (const [key, list] of Object.entries({ by, sum }))
+    if (!Array.isArray(list)) throw mistake(`${place}.${key}`, 'It must be a list of fields.');
+  for (const part of by)
+    if (typeof part !== 'string') requireOptions(`${place}.by`, part, PERIOD_KEYS);
+  const declared = named.format.filter(({ name }) => name !== BUCKET_ID);
+  for (const [key, names] of Object.entries({ by: by.map(groupFieldOf), sum }))
+    for (const name of names) {
+      if (key === 'sum' && name === COUNT_FIELD && !Object.hasOwn(fields, name))
+        throw mistake(`${place}.sum`, `Every total has "${COUNT_FIELD}". Remove it from "sum".`);
+      requireField(`${place}.${key}`, name, declared);
+      if (fieldSpec(fields[name] ?? 'any').isRetired === true)
+        throw mistake(`${place}.${key}`, `"${name}" is retired. Drop the total with dropTotal first.`);
+    }
+  const first = by.slice(0, shardingKey.length);
+  const lacking = shardingKey.find((name) => !first.includes(name));
+  if (lacking === undefined) return shardingKey;
+  throw mistake(
+    `${place}.by`,
+    `It must start with "${shardingKey.join('", "')}", the sharding key, because each group is stored with its rows. To add up the groups of all keys, use a queryAll.`,
+  );
+}
+
+/** A field's `schema` describes the values in rows, and so neither the start of a period nor a sum. */
+function fieldsOf(
+  source: FieldSpecs,
+  { format }: StoredDefinition,
+  { by }: TotalSpec,
+): Readonly<Record<string, FieldSpec>> {
+  const entries = format.flatMap(({ name, type, isNullable }) => {
+    if (name === BUCKET_ID) return [];
+    const { isBigint, storedAs, schema } = fieldSpec(name === COUNT_FIELD ? type : (source[name] ?? type));
+    const spec: FieldSpec = {
+      type,
+      ...(isNullable && { isNullable }),
+      ...(isBigint && { isBigint }),
+      ...(storedAs !== undefined && { storedAs }),
+      ...(schema !== undefined && by.includes(name) && { schema }),
+    };
+    return [[name, spec] as const];
+  });
+  return Object.fromEntries(entries);
+}
+
+function optionsOf(
+  { name, unique, parts }: StoredDefinition['indexes'][number],
+  format: readonly FieldOptions[],
+): IndexOptions {
+  return { name, unique, parts: parts.map(({ field }) => format[field]?.name ?? '') };
+}
