@@ -106,7 +106,10 @@ export class Crud {
   }
 
   /** With `read`, the name may also be that of a total. */
-  async describe(name: string, use: 'read' | 'write'): Promise<readonly [SpaceDescription, SpaceRoutes]> {
+  async describe(
+    name: string,
+    use: 'read' | 'write',
+  ): Promise<readonly [SpaceDescription, SpaceRoutes]> {
     const spaces = await this.spaces();
     const description = spaces.get(name) ?? (await this.#describeTotal(name, use));
     if (description === undefined) {

@@ -34,7 +34,11 @@ export class RemoteSpace extends SpaceLayout {
     this.#crud = crud;
   }
 
-  static async open(crud: Crud, name: string, use: 'read' | 'write' = 'read'): Promise<RemoteSpace> {
+  static async open(
+    crud: Crud,
+    name: string,
+    use: 'read' | 'write' = 'read',
+  ): Promise<RemoteSpace> {
     return new RemoteSpace(crud, name, ...(await crud.describe(name, use)));
   }
 

@@ -114,7 +114,13 @@ export class Authenticator {
 
   identityOf({ user }: Account, via: 'session' | 'password'): Identity {
     const { username: name, role, fullname, grants } = user;
-    return { name, role, via, ...(fullname === null ? {} : { fullname }), ...this.#compiled(grants) };
+    return {
+      name,
+      role,
+      via,
+      ...(fullname === null ? {} : { fullname }),
+      ...this.#compiled(grants),
+    };
   }
 
   #compiled(lists: GrantLists | undefined): Pick<Identity, 'grants'> {

@@ -45,7 +45,10 @@ export type ClientRole<R> = FunctionClient<FunctionsOf<R>, Pick<CallOptions, 'si
  */
 export interface Client extends AsyncDisposable {
   /** Returns the reads of a total, such as `events.totals.monthly`. */
-  space<S extends DeclaredTotal>(total: S, options?: TypedSpaceOptions): TypedTotal<S, Pick<CallOptions, 'signal'>>;
+  space<S extends DeclaredTotal>(
+    total: S,
+    options?: TypedSpaceOptions,
+  ): TypedTotal<S, Pick<CallOptions, 'signal'>>;
   /** Returns the operations on a space, typed by its declaration. */
   space<S extends DefinedSpace>(space: S): ClientSpace<S>;
   // eslint-disable-next-line @typescript-eslint/unified-signatures -- The comment on this interface has the reason.

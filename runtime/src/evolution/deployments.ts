@@ -27,7 +27,8 @@ export interface ClusterDeployments {
   }[];
 }
 
-export interface OwnDeployment extends Pick<Deployment, 'builtIn' | 'asked' | 'isEventual' | 'hasTotals'> {
+export interface OwnDeployment
+  extends Pick<Deployment, 'builtIn' | 'asked' | 'isEventual' | 'hasTotals'> {
   readonly roles: Iterable<RoleDefinition>;
   readonly storage: BucketStorage & { roomForIndexes(): number };
   readonly hasExtendedKeys: boolean;

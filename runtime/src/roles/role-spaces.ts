@@ -3,7 +3,13 @@ import { isSharded } from '../storage/core/buckets/sharding-metadata.ts';
 import { REFERENCE_SPACES_MAX } from '../storage/core/spaces/reference-spaces.ts';
 import { completeDefinition } from '../storage/core/spaces/space-definition.ts';
 import type { RoleDefinition } from './api/define-role.ts';
-import { type DeclaredSpace, type DeclaredTotal, isDeclaredSpace, isTotal, totalsOf } from './api/spaces/define-space.ts';
+import {
+  type DeclaredSpace,
+  type DeclaredTotal,
+  isDeclaredSpace,
+  isTotal,
+  totalsOf,
+} from './api/spaces/define-space.ts';
 
 type Declaring = Pick<RoleDefinition, 'name' | 'spaces'>;
 
@@ -23,7 +29,8 @@ export function findSpace(roles: Iterable<Declaring>, name: string): DeclaredSpa
   for (const { spaces = [] } of roles)
     for (const space of spaces) {
       if (space.name === name) return space;
-      const total = name.startsWith(space.name) && totalsOf(space).find((each) => each.name === name);
+      const total =
+        name.startsWith(space.name) && totalsOf(space).find((each) => each.name === name);
       if (total) return total;
     }
   return undefined;

@@ -25,7 +25,8 @@ export function answerFastPathSpace(
     storage.read((reader) => {
       const space = openCrudSpace(reader, request);
       const hasLocks = hasLockSpaces(reader);
-      if ('kind' in space || !hasOwnId(space) || (hasLocks && request.canWait !== true)) return null;
+      if ('kind' in space || !hasOwnId(space) || (hasLocks && request.canWait !== true))
+        return null;
       return { id: space.definition.id, schemaVersion: schemaVersion(), hasLocks };
     });
 }

@@ -10,7 +10,7 @@ import { CallsInFlight } from '../../sharding/router/core/calls-in-flight.ts';
 import type { ReplicaSetGate } from '../../sharding/router/replica-set-gate.ts';
 import { LockedEngine } from '../../test-doubles/storages/locked-engine.ts';
 import { crudMethods } from '../peer-methods.ts';
-import { shardedSpaces } from '../storage/storage-spaces.ts';
+import { readableSpaces } from '../storage/storage-spaces.ts';
 import { answerFastPathSpace } from './fast-path-space-answer.ts';
 import { FastPathTargets, type KnownSpace } from './fast-path-targets.ts';
 
@@ -31,7 +31,7 @@ async function learn(hasSteps: boolean, hasCapability: boolean): Promise<KnownSp
     gateOf: () => ({ isCalm: true, leader: { uuid: 'leader', term: 1 } }) as ReplicaSetGate,
   });
   const target = targets.of('set');
-  const [space] = storage.now((rows) => shardedSpaces(rows, 'wallets'));
+  const [space] = storage.now((rows) => readableSpaces(rows, 'wallets'));
   assert.ok(target !== undefined && space !== undefined);
   targets.learn(target, space);
   await turn();

@@ -10,8 +10,8 @@ import { assert } from '../../foundation/assert.ts';
 import type { Turns } from '../../foundation/async/turns.ts';
 import { ClusterError, type ErrorCode } from '../../foundation/errors.ts';
 import { encode, MsgpackWriter } from '../../net/core/msgpack/encode.ts';
-import { refuseTotalWrite } from '../../storage/core/spaces/total-definition.ts';
 import type { Tuple } from '../../net/core/values/values.ts';
+import { refuseTotalWrite } from '../../storage/core/spaces/total-definition.ts';
 import { requireFewOperations } from '../../storage/core/tuple-update-operations.ts';
 import { FAILED_ROWS_MAX, requireRollbackSize } from '../core/batch-limits.ts';
 import type { CrudOptions } from '../core/call-options.ts';
@@ -196,9 +196,9 @@ class ManyWork {
     }
     try {
       await requests.run(name, options, (space, isLast) => {
- refuseTotalWrite(space.definition);
- return this.#make(space, isLast);
-});
+        refuseTotalWrite(space.definition);
+        return this.#make(space, isLast);
+      });
     } catch (error) {
       if (this.#space === undefined || !(error instanceof ClusterError)) throw error;
       this.#giveUp(error);

@@ -136,7 +136,12 @@ export class RowOperations {
   #plainRequest(prepared: Prepared, options: CrudOptions): RowRequest | undefined {
     const { change, space, bucketId, terms, values, changes } = prepared;
     // A plain request cannot carry a trace context.
-    if (!terms.isPlain || !hasOwnId(space) || !arePlain(space, changes) || this.#isTraced?.() === true)
+    if (
+      !terms.isPlain ||
+      !hasOwnId(space) ||
+      !arePlain(space, changes) ||
+      this.#isTraced?.() === true
+    )
       return undefined;
     const { group = DEFAULT_GROUP, timeoutMs = TIMEOUT_MS_DEFAULT } = options;
     const owner = this.#calls.ownerOf(group, bucketId);

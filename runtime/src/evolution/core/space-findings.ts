@@ -102,7 +102,11 @@ function notesOf(plan: SpacePlan, name: string): readonly Note[] {
   const notes = [
     ...ofSteps,
     ...declarationNotes(plan, after),
-    ...totalNotes(plan, { before: before?.shape, migrated: storedAfter(plan, name), after: after.shape }),
+    ...totalNotes(plan, {
+      before: before?.shape,
+      migrated: storedAfter(plan, name),
+      after: after.shape,
+    }),
     ...defaultNotes(plan, before, after),
     ...(before === undefined
       ? []

@@ -22,9 +22,13 @@ interface Versions {
   readonly after: SpaceShape;
 }
 
-export function totalNotes(plan: TotalPlan, { before, migrated, after }: Versions): readonly Note[] {
+export function totalNotes(
+  plan: TotalPlan,
+  { before, migrated, after }: Versions,
+): readonly Note[] {
   if (migrated === undefined) return plan.hasTotals ? [] : totalsIn(after).map(upgradeNote);
-  const isOlder = judgeDeclaration({ ...plan.state, spaces: [migrated] }, after, plan.known).kind === 'older';
+  const isOlder =
+    judgeDeclaration({ ...plan.state, spaces: [migrated] }, after, plan.known).kind === 'older';
   if (isOlder)
     return unreadable(after, totalsIn(migrated)).map(({ name }) => [
       'waits',
@@ -49,7 +53,10 @@ function buildNote({ hasTotals, pending }: TotalPlan, total: TotalShape): Note {
   const built = `Total "${total.name}" is built, with a row in memory for each group`;
   return pending.length === 0
     ? ['online', `${built}.`]
-    : ['waits', `${built}. That begins after the migrations, and the calls that read it wait until it ends.`];
+    : [
+        'waits',
+        `${built}. That begins after the migrations, and the calls that read it wait until it ends.`,
+      ];
 }
 
 function upgradeNote({ name }: TotalShape): Note {
@@ -67,7 +74,10 @@ function unreadable(declared: SpaceShape, stored: readonly TotalShape[]): readon
       own === undefined ||
       showGroups(own.by) !== showGroups(by) ||
       !sum.every((field) => own.sum.includes(field)) ||
-      !indexes.every((index) => JSON.stringify(named(own.indexes, index.name)?.parts) === JSON.stringify(index.parts))
+      !indexes.every(
+        (index) =>
+          JSON.stringify(named(own.indexes, index.name)?.parts) === JSON.stringify(index.parts),
+      )
     );
   });
 }

@@ -5,7 +5,7 @@ import { inspect } from 'node:util';
 import type { CrudSpace } from '../../crud/core/crud-space.ts';
 import { planSelect, type SelectQuery } from '../../crud/core/select/plan-select.ts';
 import { RowScan } from '../../crud/core/select/scan-rows.ts';
-import { shardedSpaces } from '../../crud/storage/storage-spaces.ts';
+import { readableSpaces } from '../../crud/storage/storage-spaces.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import type { Page } from '../../roles/api/pages.ts';
 import { type DefinedSpace, defineSpace } from '../../roles/api/spaces/define-space.ts';
@@ -148,7 +148,7 @@ describe('a remembered plan', () => {
     };
     const compareAll = (): Promise<void> =>
       storage.read((engine) => {
-        const space = shardedSpaces(engine, SPACE)[0] ?? assert.fail();
+        const space = readableSpaces(engine, SPACE)[0] ?? assert.fail();
         for (const shape of shapes)
           for (let call = 0; call < CALLS; call++) compare(engine, space, shape);
       });

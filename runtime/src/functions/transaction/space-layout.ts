@@ -7,7 +7,11 @@ import type { SuggestedIndexes } from '../../contract/admin/function-stats.ts';
 import type { CrudSpace } from '../../crud/core/crud-space.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import { exactItem, isRemembered } from '../../net/core/values/remembered.ts';
-import { type DefinedSpace, isDeclaredSpace, isTotal } from '../../roles/api/spaces/define-space.ts';
+import {
+  type DefinedSpace,
+  isDeclaredSpace,
+  isTotal,
+} from '../../roles/api/spaces/define-space.ts';
 import { RowView } from '../../roles/api/spaces/row-view.ts';
 import { type Repeat, withDefaults } from '../../roles/api/spaces/space-validator.ts';
 import { readRecords } from '../../sharding/core/migration-record.ts';
@@ -56,7 +60,8 @@ export class SpaceLayout {
   static of(reader: Reader, declared: DefinedSpace): SpaceLayout {
     const definition = reader.space(declared.name);
     if (definition === undefined) {
-      if (isTotal(declared) && reader.space(declared.totalOf) !== undefined) throw notBuilt(declared.name);
+      if (isTotal(declared) && reader.space(declared.totalOf) !== undefined)
+        throw notBuilt(declared.name);
       throw new ClusterError('SCHEMA_MISSING', {
         message: `Space "${isTotal(declared) ? declared.totalOf : declared.name}" does not exist on this storage. List it in the "spaces" of the role.`,
       });

@@ -57,7 +57,8 @@ export async function copySpace(
       createSpaceIn(transaction, { ...kept, ...definition, name: copy });
       // The first totals of a space may have to wait for an upgrade, so they are built afterwards, like any new ones.
       if (space.totals !== undefined)
-        for (const { stored } of totalsOf(definition)) transaction.createTotal(copy, stored.options);
+        for (const { stored } of totalsOf(definition))
+          transaction.createTotal(copy, stored.options);
       requireBucket = keepBuckets(transaction, { name, copy });
       release = transaction.makeReadOnly(name);
       const created = transaction.space(copy)?.id ?? 0;

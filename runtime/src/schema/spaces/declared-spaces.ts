@@ -154,7 +154,10 @@ export class DeclaredSpaces {
     const { declared, isServing, onRefusal, logger } = this.#options;
     while (!signal.aborted) {
       const isBusy =
-        !this.#isChecked || this.#isMigrating || this.#isSpreading || (this.#adding ?? this.#postponed) !== undefined;
+        !this.#isChecked ||
+        this.#isMigrating ||
+        this.#isSpreading ||
+        (this.#adding ?? this.#postponed) !== undefined;
       await this.#wakeUp.sleep(isBusy && declared().length > 0 ? BUSY_MS : IDLE_MS, signal);
       if (declared().length === 0) {
         [this.#warnings, this.#adding, this.#postponed] = [[], undefined, undefined];
@@ -246,9 +249,9 @@ export class DeclaredSpaces {
       // No space is created until all migrations are recorded. A migration converts every space that exists when it is
       // recorded. If this space came first, the migration would try to convert it although it has the latest format.
       if (!this.#known.every((name) => named(state.migrations, name))) return [];
-      return this.#judge.storable(state, shapes).filter(
-        (wanted) => judgeDeclaration(state, wanted, this.#known).kind === 'missing',
-      );
+      return this.#judge
+        .storable(state, shapes)
+        .filter((wanted) => judgeDeclaration(state, wanted, this.#known).kind === 'missing');
     };
     if ((await storage.read(missingIn)).length === 0) return;
     await storage.write((transaction) => {

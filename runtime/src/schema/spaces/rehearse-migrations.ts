@@ -159,7 +159,9 @@ function noting(
 
 type SchemaSteps = Pick<
   MigrationContext,
-  `${'create' | 'alter' | 'remake' | 'rename' | 'drop'}Space` | `${'create' | 'drop'}Index` | 'dropTotal'
+  | `${'create' | 'alter' | 'remake' | 'rename' | 'drop'}Space`
+  | `${'create' | 'drop'}Index`
+  | 'dropTotal'
 >;
 
 type Totals = readonly TotalShape[];
@@ -186,7 +188,12 @@ function schemaSteps(shapes: Map<string, SpaceShape>): SchemaSteps {
       shardingFunction !== undefined && { shardingKey, shardingFunction };
     const totals = totalsAfter(before, declared);
     shapes.delete(name);
-    shapes.set(changed.name, { ...changed, ...sharding, ...(isReference && { isReference }), ...(totals.length > 0 && { totals }) });
+    shapes.set(changed.name, {
+      ...changed,
+      ...sharding,
+      ...(isReference && { isReference }),
+      ...(totals.length > 0 && { totals }),
+    });
   };
   const createIndex: SchemaSteps['createIndex'] = (name, index) =>
     change(name, ({ indexes }) => ({
@@ -203,14 +210,22 @@ function schemaSteps(shapes: Map<string, SpaceShape>): SchemaSteps {
     dropIndex: (name, index) =>
       change(name, ({ indexes }) => ({ indexes: indexes.filter((each) => each.name !== index) })),
     dropTotal: (name, total) =>
-      change(name, () => ({}), (before) => before.filter((each) => each.name !== total)),
+      change(
+        name,
+        () => ({}),
+        (before) => before.filter((each) => each.name !== total),
+      ),
     remakeSpace: (definition) =>
-      change(definition.name, () => ({
-        engine: 'memory',
-        ack: undefined,
-        isSync: false,
-        ...definition,
-      }), (before, declared) => (before.length > 0 ? declared : [])),
+      change(
+        definition.name,
+        () => ({
+          engine: 'memory',
+          ack: undefined,
+          isSync: false,
+          ...definition,
+        }),
+        (before, declared) => (before.length > 0 ? declared : []),
+      ),
     renameSpace: (name, to) => change(name, () => ({ name: to })),
     dropSpace: async (name) => void shapes.delete(name),
   };

@@ -4,7 +4,10 @@ import { type SpaceOptions, type SpaceShape, shapeOfOptions } from './core/space
 
 /** Returns the shape that code asks for. That of a declared space includes its totals, constant defaults and renamed fields. */
 export function wantedShape(options: SpaceOptions): SpaceShape {
-  const shape = shapeOfOptions(options, totalsOf(options).map(({ stored }) => stored.options));
+  const shape = shapeOfOptions(
+    options,
+    totalsOf(options).map(({ stored }) => stored.options),
+  );
   if (!isDeclaredSpace(options)) return shape;
   const view = RowView.of(options);
   const defaults = view.constantDefaults();

@@ -252,7 +252,9 @@ const checks = {
   survey: queryAll({
     input: z.object({ space: z.string(), field: z.string() }),
     run(tx, { space, field }) {
-      const found = [...spaces.shardedSpaces, spaces.score.totals.owners].find(({ name }) => name === space);
+      const found = [...spaces.shardedSpaces, spaces.score.totals.owners].find(
+        ({ name }) => name === space,
+      );
       if (found === undefined) throw new Error(`There is no sharded space ${space}.`);
       return surveyOf(tx(found).pairs(), field);
     },

@@ -25,7 +25,11 @@ const inSortedSet: Measure = async (systems, resources) => {
   const connection = connectRedis(port);
   resources.defer(() => connection.disconnect());
   const survey = async () => {
-    const pairs = await connection.eval("return redis.call('zrange', KEYS[1], 0, -1, 'withscores')", 1, 'owners');
+    const pairs = await connection.eval(
+      "return redis.call('zrange', KEYS[1], 0, -1, 'withscores')",
+      1,
+      'owners',
+    );
     const rows = (pairs as string[]).flatMap((points, at) => (at % 2 === 1 ? { points } : []));
     return surveyOf(rows, 'points');
   };

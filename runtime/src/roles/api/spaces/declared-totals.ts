@@ -77,7 +77,10 @@ function declaredTotal(source: Source, name: string, spec: TotalSpec): DeclaredT
     storedIndex(`${place}.indexes.${index}`, { name: index, unique: false }, parts, context),
   );
   const all = [...own.indexes.map((index) => optionsOf(index, own.format)), ...indexes];
-  const space = withStoredNames({ name: own.name, format: own.format, indexes: all, shardingKey }, fields);
+  const space = withStoredNames(
+    { name: own.name, format: own.format, indexes: all, shardingKey },
+    fields,
+  );
   const storedOf = (field: string): string => fields[field]?.storedAs ?? field;
   const options: TotalOptions = {
     name,
@@ -99,7 +102,10 @@ function checkedGroups(
   spec: TotalSpec,
 ): readonly string[] {
   if (typeof shardingKey === 'string')
-    throw mistake(place, `Only a sharded space can have totals, and this one has shardingKey: '${shardingKey}'.`);
+    throw mistake(
+      place,
+      `Only a sharded space can have totals, and this one has shardingKey: '${shardingKey}'.`,
+    );
   requireOptions(place, spec, TOTAL_KEYS);
   const { by, sum = [] } = spec;
   for (const [key, list] of Object.entries({ by, sum }))
@@ -113,7 +119,10 @@ function checkedGroups(
         throw mistake(`${place}.sum`, `Every total has "${COUNT_FIELD}". Remove it from "sum".`);
       requireField(`${place}.${key}`, name, declared);
       if (fieldSpec(fields[name] ?? 'any').isRetired === true)
-        throw mistake(`${place}.${key}`, `"${name}" is retired. Drop the total with dropTotal first.`);
+        throw mistake(
+          `${place}.${key}`,
+          `"${name}" is retired. Drop the total with dropTotal first.`,
+        );
     }
   const first = by.slice(0, shardingKey.length);
   const lacking = shardingKey.find((name) => !first.includes(name));
@@ -132,7 +141,9 @@ function fieldsOf(
 ): Readonly<Record<string, FieldSpec>> {
   const entries = format.flatMap(({ name, type, isNullable }) => {
     if (name === BUCKET_ID) return [];
-    const { isBigint, storedAs, schema } = fieldSpec(name === COUNT_FIELD ? type : (source[name] ?? type));
+    const { isBigint, storedAs, schema } = fieldSpec(
+      name === COUNT_FIELD ? type : (source[name] ?? type),
+    );
     const spec: FieldSpec = {
       type,
       ...(isNullable && { isNullable }),

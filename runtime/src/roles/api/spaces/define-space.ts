@@ -25,7 +25,12 @@ import type {
 import type { SpaceDefinition } from './space-definition.ts';
 import { rowValidator } from './space-validator.ts';
 import { splitFields, storedSpace } from './stored-space.ts';
-import type { CheckedTotals, TotalFormatOf, TotalIndexesOf, TotalSpecs } from './total-declaration.ts';
+import type {
+  CheckedTotals,
+  TotalFormatOf,
+  TotalIndexesOf,
+  TotalSpecs,
+} from './total-declaration.ts';
 
 export type { DefinedSpace, FieldDeclaration, IndexDeclaration };
 
@@ -77,13 +82,17 @@ export interface InferredSpace<
 export interface InferredTotal<
   Format extends readonly FieldDeclaration[],
   Indexes extends readonly IndexDeclaration[],
-> extends InferredSpace<Format, Indexes>, Pick<DeclaredTotal, 'totalOf' | 'stored'> {}
+> extends InferredSpace<Format, Indexes>,
+    Pick<DeclaredTotal, 'totalOf' | 'stored'> {}
 
 type WithTotals<Fields, Totals extends TotalSpecs> = [keyof Totals] extends [never]
   ? unknown
   : {
       readonly totals: {
-        readonly [Name in keyof Totals]: InferredTotal<TotalFormatOf<Fields, Totals[Name]>, TotalIndexesOf<Totals[Name]>>;
+        readonly [Name in keyof Totals]: InferredTotal<
+          TotalFormatOf<Fields, Totals[Name]>,
+          TotalIndexesOf<Totals[Name]>
+        >;
       };
     };
 

@@ -92,7 +92,14 @@ export function explained<T>({ name }: SpaceDeclaration, check: () => T): T {
 
 function derive(declaration: SpaceDeclaration): SpaceDefinition {
   requireOptions(undefined, declaration, SPACE_KEYS);
-  const { fields, primaryKey, shardingKey: _key, indexes = {}, totals: _totals, ...options } = declaration;
+  const {
+    fields,
+    primaryKey,
+    shardingKey: _key,
+    indexes = {},
+    totals: _totals,
+    ...options
+  } = declaration;
   if (typeof options.name !== 'string' || options.name === '' || isOwnSpace(options.name))
     throw mistake('name', 'A space needs a name that does not start with "_".');
   requireObject('fields', fields);
@@ -311,7 +318,11 @@ function requireUnambiguous(
 
 const OPT_IN = `To accept duplicates on different replica sets, which block bucket moves, write { parts: […], unique: 'per-replica-set' }.`;
 
-export function requireField(place: string, name: string, format: readonly FieldOptions[]): FieldOptions {
+export function requireField(
+  place: string,
+  name: string,
+  format: readonly FieldOptions[],
+): FieldOptions {
   const field = format.find((each) => each.name === name);
   if (field !== undefined) return field;
   const names = format.map((each) => each.name);
@@ -322,7 +333,11 @@ export function requireObject(place: string | undefined, given: unknown): assert
   if (typeof given !== 'object' || given === null) throw mistake(place, 'It is missing.');
 }
 
-export function requireOptions(place: string | undefined, given: unknown, known: readonly string[]): void {
+export function requireOptions(
+  place: string | undefined,
+  given: unknown,
+  known: readonly string[],
+): void {
   requireObject(place, given);
   const key = Object.keys(given).find((each) => !known.includes(each));
   if (key !== undefined)

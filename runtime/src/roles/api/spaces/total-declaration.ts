@@ -1,6 +1,12 @@
 /** The types behind the `totals` of `defineSpace`: their shape, and the rows and indexes that are inferred from them. */
 import type { Period } from '../../../storage/core/spaces/total-definition.ts';
-import type { FieldSpec, FieldSpecs, FormatOf, IndexListOf, IndexSpec } from './space-declaration.ts';
+import type {
+  FieldSpec,
+  FieldSpecs,
+  FormatOf,
+  IndexListOf,
+  IndexSpec,
+} from './space-declaration.ts';
 
 /** Groups rows by the period in which a `datetime` field, or an integer field of milliseconds since 1970, falls. */
 interface PeriodSpec<Name> {

@@ -5,7 +5,11 @@ import { admitsFormat, mayBeMissing } from '../../../storage/core/spaces/altered
 import type { FieldFormat } from '../../../storage/core/spaces/field-types.ts';
 import { valueOfNil } from '../../../storage/core/spaces/missing-values.ts';
 import { showValue } from '../../../storage/core/spaces/show-value.ts';
-import { groupFieldOf, keepsGroups, showGroups } from '../../../storage/core/spaces/total-definition.ts';
+import {
+  groupFieldOf,
+  keepsGroups,
+  showGroups,
+} from '../../../storage/core/spaces/total-definition.ts';
 import type { IndexShape, SpaceShape, TotalShape } from './space-shape.ts';
 
 /** A migration step that removes something which is derived from the rows. */
@@ -126,8 +130,7 @@ function indexesOn({ indexes }: SpaceShape, name: string): readonly IndexShape[]
 
 function totalsOn(shape: SpaceShape, name: string): readonly TotalShape[] {
   return totalsIn(shape).filter(
-    ({ by, sum }) =>
-      sum.includes(name) || by.map(groupFieldOf).includes(name),
+    ({ by, sum }) => sum.includes(name) || by.map(groupFieldOf).includes(name),
   );
 }
 

@@ -43,7 +43,10 @@ export interface IndexShape extends IndexOptions {
 }
 
 export interface TotalShape extends TotalOptions {
-  readonly by: readonly (string | { readonly field: string; readonly per: Period; readonly zone?: string })[];
+  readonly by: readonly (
+    | string
+    | { readonly field: string; readonly per: Period; readonly zone?: string }
+  )[];
   readonly sum: readonly string[];
   readonly indexes: readonly IndexShape[];
 }
@@ -90,7 +93,11 @@ const indexSchema = z.object({
   sequence: z.string().exactOptional(),
 });
 
-const periodSchema = z.object({ field: z.string(), per: z.enum(periods), zone: z.string().exactOptional() });
+const periodSchema = z.object({
+  field: z.string(),
+  per: z.enum(periods),
+  zone: z.string().exactOptional(),
+});
 
 const totalSchema = z.object({
   name: z.string(),
@@ -126,7 +133,10 @@ export function storedShape(reader: Reader, space: SpaceDefinition): SpaceShape 
 }
 
 /** The shape of a space that is created with these options. */
-export function shapeOfOptions(options: SpaceOptions, totals: readonly TotalOptions[] = []): SpaceShape {
+export function shapeOfOptions(
+  options: SpaceOptions,
+  totals: readonly TotalOptions[] = [],
+): SpaceShape {
   const bare = completeDefinition(options);
   const space = { ...bare, totals: totals.map((total) => totalDefinition(bare, total)) };
   const primary = shapeOf(space, undefined).indexes[0]?.parts ?? [];

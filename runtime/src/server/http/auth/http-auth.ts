@@ -245,7 +245,9 @@ export class HttpAuth {
     const session = await this.#options.authenticator.byTicket(ticket);
     if (session === undefined || session.needsRenewal)
       await this.#setSession(request, reply, session?.account);
-    return session === undefined ? undefined : this.#options.authenticator.identityOf(session.account, 'session');
+    return session === undefined
+      ? undefined
+      : this.#options.authenticator.identityOf(session.account, 'session');
   }
 
   async #byPassword(

@@ -14,6 +14,7 @@ export interface AccessShape {
     readonly name: string;
     readonly parts: readonly { readonly field: string }[];
   }[];
+  readonly totalOf?: SpaceDefinition['totalOf'];
 }
 
 export interface Access {
@@ -73,9 +74,10 @@ export function judgeAccess(
   return { kind: partial.length > 0 ? 'some' : 'always', reasons: partial, ...found };
 }
 
-export function accessShapeOf({ format, indexes }: SpaceDefinition): AccessShape {
+export function accessShapeOf({ format, indexes, totalOf }: SpaceDefinition): AccessShape {
   return {
     format,
+    totalOf,
     indexes: indexes.map(({ name, parts }) => ({
       name,
       parts: parts.map(({ field, type: _type, isNullable: _isNullable, ...options }) => ({
@@ -112,6 +114,11 @@ function isUnusable(field: FieldFormat, own: FieldFormat): boolean {
 }
 
 function keyReasons(stored: AccessShape, declared: AccessShape): readonly string[] {
+  const [groups, wantedGroups] = [stored, declared].map(
+    ({ totalOf }) => totalOf?.groups ?? 'nothing',
+  );
+  if (declared.totalOf !== undefined && groups !== wantedGroups)
+    return [`it groups by ${groups} in the database and by ${wantedGroups} in the code`];
   const [held, wanted] = [stored, declared].map(({ indexes: [primary] }) =>
     primary?.parts.flatMap(({ field }) => (field === BUCKET_ID ? [] : field)).join(', '),
   );

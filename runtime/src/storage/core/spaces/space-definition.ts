@@ -89,7 +89,12 @@ export interface SpaceDefinition extends SpaceAcknowledgement {
   /** The totals of the space, in the order of their names. It is absent if there are none. */
   readonly totals?: readonly TotalDefinition[];
   /** Set only in the definition under which a total is read (`totalSpace`), which is never stored. */
-  readonly totalOf?: { readonly space: string; readonly total: string };
+  readonly totalOf?: {
+    readonly space: string;
+    readonly total: string;
+    /** Its `by` as text. The format alone does not tell days from months. */
+    readonly groups: string;
+  };
 }
 
 export interface AcknowledgementOptions {

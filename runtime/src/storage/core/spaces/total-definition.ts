@@ -122,9 +122,7 @@ export function totalOptions(source: SpaceDefinition, total: TotalDefinition): T
   const own = totalSpace(source, total);
   return {
     name: total.name,
-    by: total.by.map(({ field, per, zone }) =>
-      per === undefined ? nameOf(field) : { field: nameOf(field), per, zone },
-    ),
+    by: groupsOf(source, total),
     sum: total.sum.map(nameOf),
     indexes: total.indexes.map(({ name, parts }) => ({
       name,
@@ -178,8 +176,35 @@ export function totalSpace(source: SpaceDefinition, total: TotalDefinition): Spa
     name: totalSpaceName(source.name, total.name),
     format,
     indexes,
-    totalOf: { space: source.name, total: total.name },
+    totalOf: { space: source.name, total: total.name, groups: showGroups(groupsOf(source, total)) },
   };
+}
+
+/** Returns each of the spaces, followed by the definitions under which its totals are read. */
+export function withTotals(spaces: readonly SpaceDefinition[]): readonly SpaceDefinition[] {
+  return spaces.flatMap((space) => [
+    space,
+    ...(space.totals ?? []).map((total) => totalSpace(space, total)),
+  ]);
+}
+
+export function groupFieldOf(part: string | PeriodOptions): string {
+  return typeof part === 'string' ? part : part.field;
+}
+
+/** Returns a text such as `(customer, month of at in Europe/Berlin)`. */
+export function showGroups(by: TotalOptions['by']): string {
+  const parts = by.map((part) =>
+    typeof part === 'string' ? part : `${part.per} of ${part.field} in ${part.zone ?? 'UTC'}`,
+  );
+  return `(${parts.join(', ')})`;
+}
+
+function groupsOf(source: SpaceDefinition, { by }: TotalDefinition): TotalOptions['by'] {
+  return by.map(({ field, per, zone }) => {
+    const { name } = fieldOf(source, field);
+    return per === undefined ? name : { field: name, per, zone };
+  });
 }
 
 /** Throws unless the totals of a space can keep their groups when it gets this format. */
@@ -200,11 +225,19 @@ export function findRetypedField(
   before: readonly FieldFormat[],
   after: readonly FieldFormat[],
 ): number | undefined {
+  return [...by.map(({ field }) => field), ...sum].find(
+    (field) => !keepsGroups(before[field], after[field]),
+  );
+}
+
+/** Whether a field of a total can change in this way while the total exists. */
+export function keepsGroups(
+  before: FieldFormat | undefined,
+  after: FieldFormat | undefined,
+): boolean {
   const kindOf = (format: FieldFormat | undefined): FieldType | undefined =>
     format?.type === 'unsigned' ? 'integer' : format?.type;
-  return [...by.map(({ field }) => field), ...sum].find(
-    (field) => kindOf(before[field]) !== kindOf(after[field]),
-  );
+  return kindOf(before) === kindOf(after);
 }
 
 /** Rejects a write or a schema change whose target is a total. */
