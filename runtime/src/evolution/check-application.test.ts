@@ -57,6 +57,35 @@ async function check(sets: readonly Deployment[], role: AnyRole, migrations: Mig
 }
 
 describe('checkApplication', () => {
+  it('predicts what happens to totals', async () => {
+    const summed = defineSpace({
+      ...key,
+      fields,
+      totals: { all: { by: ['id'], sum: ['credit'] } },
+    });
+    const counted = defineSpace({ ...key, fields, totals: { all: { by: ['id'] } } });
+    const drop = defineMigration({
+      name: '1-drop',
+      up: (context) => context.dropTotal('wallet', 'all'),
+    });
+    const [old, plain] = [deployment(1000), deployment(1000, { hasTotals: true })];
+    const schema = { ...plain.schema, spaces: [wantedShape(summed)] };
+    const running = { ...plain, schema, roles: [describeRole(bank(summed))] };
+    const cases = [
+      [plain, summed, [], 'online', /^Total "all" is built, with/],
+      [old, summed, [], 'waits', /only when every instance runs Tonearm 0.7.0/],
+      [running, summed, [], 'unchanged', /^$/],
+      [running, wallets, [], 'unsafe', /dropTotal\('wallet', 'all'\)/],
+      [running, wallets, [drop], 'waits', /running code that read total "all" wait/],
+      [running, counted, [drop], 'waits', /after the migrations[^]*running code that read/],
+    ] as const;
+    for (const [set, space, migrations, verdict, reasons] of cases) {
+      const found = await check([set], bank(space), [...migrations]);
+      assert.match(found.reasons, reasons);
+      assert.equal(found.verdict, verdict);
+    }
+  });
+
   it('rejects a completed migration under a new name', async () => {
     const running = deployment(1000);
     const migrations = [

@@ -50,6 +50,8 @@ const instance = { uuid: 'a', name: 'a', replicaSetUuid: 'a' };
 class ReplicaSet {
   readonly storage = new EngineStorage();
   other: ReplicaSet | undefined;
+  /** Whether an instance of 0.6.0 is a member of the cluster. */
+  isUpgrading = false;
   peers = this.#services([], []).peers;
 
   async lead(
@@ -129,6 +131,7 @@ class ReplicaSet {
     const declared = new DeclaredSpaces({
       ...common,
       additions,
+      capabilities: { has: () => !this.isUpgrading, isKnownToLack: () => this.isUpgrading },
       declared: () => spaces,
       hasFollowed: () => true,
       onRefusal: () => undefined,
@@ -150,6 +153,89 @@ async function setWith(space = item(), ...migrations: readonly Migration[]): Pro
 const migration = (up: Migration['up'], name = '0007-change'): Migration => ({ name, up });
 const dropCity = migration((context) => context.dropIndex('item', 'city'));
 const { note: _note, ...withoutNote } = fields;
+
+describe('a declared total', () => {
+  const total = { by: ['id', 'note'], sum: ['amount'] } as const;
+  const summed = item({ totals: { notes: total } });
+  const totalsOf = async (set: ReplicaSet) =>
+    (await set.shapes())[0]?.totals?.map(({ name }) => name);
+  const sumsOf = (set: ReplicaSet, name = 'item.notes') =>
+    set.storage.read((reader) =>
+      reader.select(name, []).map(([id, , , amount]) => [id, Number(amount)]),
+    );
+  async function filled(space: DeclaredSpace): Promise<ReplicaSet> {
+    const set = await setWith(space);
+    await openSpace(set.storage, 'item').insert({ bucket_id: 1, id: 7, city: 'a', amount: 5 });
+    return set;
+  }
+
+  it('is built over the rows, spreads to other storages, and outlasts a rollback', async () => {
+    const [set, other] = [await filled(item()), await filled(item())];
+    assert.doesNotMatch(JSON.stringify(await set.storage.read(readSchemaState)), /total/);
+    await set.lead([summed]);
+    other.other = set;
+    await other.peers.align();
+    assert.match((await set.lead([item()])).issues()[0]?.message ?? '', /total "notes" is by/);
+    for (const each of [set, other]) assert.deepEqual(await sumsOf(each), [[7, 5]]);
+  });
+
+  it('waits for the end of an upgrade, and says so', async () => {
+    for (const set of [new ReplicaSet(), await filled(item())]) {
+      set.isUpgrading = true;
+      const declared = await set.lead([summed]);
+      assert.match(
+        declared.issues()[0]?.message ?? '',
+        /"item.notes". Finish the upgrade from 0.6.0/,
+      );
+      assert.doesNotMatch(JSON.stringify(await set.storage.read(readSchemaState)), /total/);
+      set.isUpgrading = false;
+      await declared.apply(true);
+      assert.deepEqual([declared.issues(), await totalsOf(set)], [[], ['notes']]);
+    }
+  });
+
+  it('is removed or changed by the migration that the message suggests', async () => {
+    const drop = migration((context) => context.dropTotal('item', 'notes'));
+    const changes: readonly Partial<SpaceDeclaration>[] = [
+      {},
+      { totals: { notes: { ...total, indexes: { top: ['amount'] } } } },
+      { fields: { ...fields, amount: 'number' } },
+    ];
+    for (const next of changes.map(item)) {
+      const set = await filled(summed);
+      assert.match(
+        (await set.refusal(next)) ?? '',
+        /\{ await context.dropTotal\('item', 'notes'\); \}/,
+      );
+      assert.equal(await set.refusal(next, drop), undefined);
+      assert.deepEqual((await set.lead([next], drop)).issues(), []);
+      await set.lead([summed]);
+      assert.deepEqual(await set.shapes(), await (await setWith(next)).shapes());
+    }
+  });
+
+  it('follows renamed, nullable and new fields, a copy of its space, and a new name', async () => {
+    const set = await filled(summed);
+    const { amount: _amount, ...others } = fields;
+    const cents = { type: 'integer', isNullable: true, storedAs: 'amount' } as const;
+    const more = { ...others, cents, fee: { type: 'unsigned', default: 3 } } as const;
+    const totals = {
+      notes: { ...total, sum: ['cents'] },
+      fees: { ...total, sum: ['fee'] },
+    } as const;
+    await set.lead([item({ fields: more, totals })]);
+    assert.deepEqual([await sumsOf(set), await sumsOf(set, 'item.fees')], [[[7, 5]], [[7, 3]]]);
+    const copied = item({ fields: more, totals, isSync: true });
+    const remake = migration(async (context) => {
+      await context.remakeSpace(copied, (row) => ({ ...row, cents: 6 }));
+      assert.deepEqual(await sumsOf(set), [[7, 6]], 'readers have no pause');
+    });
+    assert.deepEqual((await set.lead([copied], remake)).issues(), []);
+    const rename = migration((context) => context.renameSpace('item', 'thing'), '0008-rename');
+    await set.lead([item({ name: 'thing', fields: more, totals, isSync: true })], remake, rename);
+    assert.deepEqual(await sumsOf(set, 'thing.notes'), [[7, 6]]);
+  });
+});
 
 describe('a changed declaration', () => {
   const incompatible: Record<string, readonly [Partial<SpaceDeclaration>, RegExp]> = {
