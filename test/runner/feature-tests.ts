@@ -52,6 +52,10 @@ export const FEATURE_TESTS: FeatureTests = {
     'test/integration/client-package.test.ts',
     "hydrates a Next.js page without a change, and then shows another user's write",
   ],
+  Totals: [
+    'test/local/totals.test.ts',
+    'a total that a rollout adds follows an import and the buckets',
+  ],
   Jobs: [
     'test/integration/up/jobs-and-streams.test.ts',
     'bring every committed job and no other to the ledger, in order for each key',

@@ -122,19 +122,19 @@ export const sale = defineSpace({
   ...BY_ID,
 });
 
-const SCORE = { owner: 'string', n: 'unsigned', points: 'unsigned' } as const;
+const AWARD = { owner: 'string', n: 'unsigned', points: 'unsigned' } as const;
 
-export const score = defineSpace({
-  name: 'score',
-  fields: SCORE,
+export const award = defineSpace({
+  name: 'award',
+  fields: AWARD,
   ...BY_OWNER,
   totals: { owners: { by: ['owner'], sum: ['points'], indexes: { points: ['points'] } } },
 });
 
-/** These two hold the same as `score` and its total, and a mutation writes both. */
-export const plainScore = defineSpace({ name: 'plain_score', fields: SCORE, ...BY_OWNER });
-export const scoreSum = defineSpace({
-  name: 'score_sum',
+/** These two hold the same as `award` and its total, and a mutation writes both. */
+export const plainAward = defineSpace({ name: 'plain_award', fields: AWARD, ...BY_OWNER });
+export const awardSum = defineSpace({
+  name: 'award_sum',
   fields: { owner: 'string', count: 'unsigned', points: 'unsigned' },
   primaryKey: ['owner'],
   shardingKey: ['owner'],
@@ -142,7 +142,7 @@ export const scoreSum = defineSpace({
 });
 
 export const shardedSpaces = [
-  ...[score, plainScore, scoreSum],
+  ...[award, plainAward, awardSum],
   ...[account, item, draft, archive, invoice, cart, article, contact],
   ...[handledAccount, consumedAccount, member, login, sale, score],
 ];

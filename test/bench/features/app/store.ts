@@ -28,7 +28,7 @@ const byId = { input: id, by: 'id' } as const;
 const byOwner = { input: owner, by: 'owner' } as const;
 const byItem = { input: owner.extend({ n: z.int() }), by: 'owner' } as const;
 const byItems = { input: owner.extend({ ns: z.array(z.int()) }), by: 'owner' } as const;
-const byScore = { input: spaces.score.validator, by: 'owner' } as const;
+const byAward = { input: spaces.award.validator, by: 'owner' } as const;
 const byPair = { input: id.extend({ to: z.string() }), by: 'id' } as const;
 
 const ADD_ONE = [['+', 'balance', 1]] as const;
@@ -156,12 +156,12 @@ const writes = {
     ...byItem,
     run: (tx, { owner, n }) => void tx(draft).insert(itemOf(owner, n)),
   }),
-  score: mutation({ ...byScore, run: (tx, row) => void tx(spaces.score).insert(row) }),
-  scoreByHand: mutation({
-    ...byScore,
+  award: mutation({ ...byAward, run: (tx, row) => void tx(spaces.award).insert(row) }),
+  awardByHand: mutation({
+    ...byAward,
     run(tx, row) {
-      const { owner, points } = tx(spaces.plainScore).insert(row);
-      tx(spaces.scoreSum).upsert({ owner, count: 1, points }, [
+      const { owner, points } = tx(spaces.plainAward).insert(row);
+      tx(spaces.awardSum).upsert({ owner, count: 1, points }, [
         ['+', 'count', 1],
         ['+', 'points', points],
       ]);
@@ -252,7 +252,7 @@ const checks = {
   survey: queryAll({
     input: z.object({ space: z.string(), field: z.string() }),
     run(tx, { space, field }) {
-      const found = [...spaces.shardedSpaces, spaces.score.totals.owners].find(
+      const found = [...spaces.shardedSpaces, spaces.award.totals.owners].find(
         ({ name }) => name === space,
       );
       if (found === undefined) throw new Error(`There is no sharded space ${space}.`);
