@@ -1,6 +1,7 @@
 /** Compares the counts that need no scan with a recomputation. The environment variable `RUNS` sets the number of seeds. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { inspect } from 'node:util';
 import { decimal } from '../../net/core/values/decimal.ts';
 import { compareValues, type Value } from '../../net/core/values/values.ts';
 import { defineSpace } from '../../roles/api/spaces/define-space.ts';
@@ -172,7 +173,7 @@ class Trial {
         .filter((row) => !team || (row['team'] === team && row['bucket_id'] === bucketOf(team)))
         .reduce((sum, row) => sum + Number(conditions.every((one) => matches(row, one))), 0);
       const scanned = team === STRAYING ? 0 : meter.scannedRows;
-      assert.deepEqual([count, scanned], [expected, 0], `${team} ${conditions.join(' ')}`);
+      assert.deepEqual([count, scanned], [expected, 0], inspect([team, conditions], { depth: 4 }));
     }
     tx.seen = 0;
   }
@@ -182,7 +183,7 @@ class Trial {
       this.check(tx, queries);
       const sums = new Map<string, number>();
       for (const { team, score, bucket_id: bucketId, board } of this.rows.values()) {
-        const group = `${team} ${score} ${bucketId}`;
+        const group = JSON.stringify([team, score, bucketId]);
         if (!this.hidden.has(bucketId as number))
           sums.set(group, (sums.get(group) ?? 0) + (board as number));
       }

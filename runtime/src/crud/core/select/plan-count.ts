@@ -4,20 +4,16 @@
  * A count has no order, so any index will do. One qualifies if equalities fix its leading parts, and every other filter
  * bounds the next part. The engine then finds the rank of each bound. Values may be parameters (see `plan-cache.ts`).
  */
-import { plainValue } from '../../../net/core/msgpack/decode-exact.ts';
-import { compareValues, type Value } from '../../../net/core/values/values.ts';
+import type { Value } from '../../../net/core/values/values.ts';
 import { bucketFieldIn } from '../../../storage/core/buckets/sharding-metadata.ts';
-import type { Operator } from '../../../storage/core/conditions.ts';
 import type { KeyRange, Reader } from '../../../storage/core/engine.ts';
-import { kindOf } from '../../../storage/core/memory/tuples/kind-of.ts';
-import { kinds } from '../../../storage/core/memory/tuples/raw-values.ts';
 import { hasPaths, isMultikey } from '../../../storage/core/spaces/index-paths.ts';
-import { type IndexPart, orderParts } from '../../../storage/core/spaces/space-definition.ts';
+import { orderParts } from '../../../storage/core/spaces/space-definition.ts';
 import { type CrudSpace, fieldNumberOf, primaryOf } from '../crud-space.ts';
 import { missingValueIn } from '../filters/missing-filters.ts';
 import { keysIn, type RowFilter } from '../filters/row-filters.ts';
-import { isSamePlace, iteratorOf } from './narrow-range.ts';
-import { about, bindKey, type Compared, isSameValue, PlanCache } from './plan-cache.ts';
+import { type Comparison, rangesIn } from './key-ranges.ts';
+import { bindKey, type Compared, PlanCache } from './plan-cache.ts';
 import { filtersOfRange, hasAllRows } from './range-rows.ts';
 import type { IndexRange } from './split-range.ts';
 
@@ -34,13 +30,6 @@ export interface CountPlan extends Entries {
    */
   readonly ifEqual?: readonly [ofKey: Entries, inBucket: Entries];
 }
-
-interface Comparison extends RowFilter {
-  readonly operator: Operator;
-}
-
-/** No entry comes before nil. */
-const NO_ENTRIES: readonly KeyRange[] = [{ iterator: 'LT', key: [null] }];
 
 /** Returns undefined if the rows have to be scanned. The range must have no parameters. */
 export function countRange(
@@ -159,79 +148,4 @@ function findEntries(space: CrudSpace, filters: readonly Comparison[]): Entries 
     if (ranges !== undefined) return { index: index.name, ranges };
   }
   return undefined;
-}
-
-/** Returns the ranges that together have the entries which pass the filters, in an index with this order. */
-function rangesIn(
-  order: readonly IndexPart[],
-  given: readonly Comparison[],
-): readonly KeyRange[] | undefined {
-  const filters: Comparison[] = [];
-  for (const filter of given) {
-    const own = asKeyOf(order, filter);
-    if (own === 'none') return NO_ENTRIES;
-    if (own !== 'all') filters.push(own);
-  }
-  const prefix: Value[] = [];
-  for (const part of order) {
-    const equal = filters.find((one) => one.operator === '=' && isAlike(part, one.parts[0]));
-    if (equal === undefined) break;
-    prefix.push(equal.values[0] as Value);
-    filters.splice(filters.indexOf(equal), 1);
-  }
-  const ranges: KeyRange[] = [];
-  // A bound on the part after the prefix makes the search for that end of the prefix needless.
-  const isBounded = { '<': prefix.length === 0, '>': prefix.length === 0 };
-  for (const { operator, parts, values } of filters) {
-    const at = order.findIndex((_, from) =>
-      values.every((_value, n) => isAlike(order[from + n], parts[n])),
-    );
-    if (at < 0 || at > prefix.length) return undefined;
-    if (operator === '=' && isSameValue(prefix[at] as Value, values[0] as Value)) continue;
-    if (at === prefix.length) isBounded[operator.startsWith('<') ? '<' : '>'] = true;
-    ranges.push({ iterator: iteratorOf[operator], key: [...prefix.slice(0, at), ...values] });
-  }
-  if (!isBounded['>'] && !isBounded['<']) ranges.push({ iterator: 'EQ', key: prefix });
-  else if (!isBounded['>']) ranges.push({ iterator: 'GE', key: prefix });
-  else if (!isBounded['<']) ranges.push({ iterator: 'LE', key: prefix });
-  return ranges;
-}
-
-/** Whether a filter's part reads the same value as an index part, and compares it in the same way. */
-function isAlike(part: IndexPart | undefined, compared: IndexPart | undefined): boolean {
-  if (part === undefined || compared === undefined || !isSamePlace(part, compared)) return false;
-  if (part.type === compared.type) return true;
-  return part.path === undefined && compared.type !== 'any' && kindOf(part) === kindOf(compared);
-}
-
-/**
- * Restates a filter whose value is no key of the index, such as `> -1` for an unsigned part. Returns `all` or `none`
- * if the filter accepts every entry of the index, or no entry.
- */
-function asKeyOf(order: readonly IndexPart[], filter: Comparison): Comparison | 'all' | 'none' {
-  const { operator, parts, values } = filter;
-  const [compared] = parts;
-  const [value = null] = values;
-  const part = compared && order.find((each) => isSamePlace(each, compared));
-  if (compared === undefined || part === undefined || values.length !== 1) return filter;
-  if (value === null) return operator === '>' && part.excludeNull === true ? 'all' : filter;
-  if (compared.type !== 'number' || kindOf(part) !== kinds.integer) return filter;
-  const place = about(value, part.type === 'unsigned' ? 0n : -(2n ** 63n), placeAmong);
-  if (operator === '=') return place === 'whole' ? filter : 'none';
-  if (place === 'above') return operator.startsWith('<') ? 'all' : 'none';
-  if (place !== 'below') return filter;
-  return {
-    ...filter,
-    operator: operator.startsWith('<') ? '<=' : '>',
-    parts: [part],
-    values: [null],
-  };
-}
-
-/** Places a number among the integers from `least` up to the greatest that can be stored. */
-function placeAmong(given: Value, least: Value): 'below' | 'above' | 'fraction' | 'whole' {
-  const value = plainValue(given);
-  if (compareValues(value, least) < 0) return 'below';
-  if (compareValues(value, 2n ** 64n - 1n) > 0) return 'above';
-  return typeof value === 'number' && !Number.isInteger(value) ? 'fraction' : 'whole';
 }

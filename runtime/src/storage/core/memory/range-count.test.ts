@@ -64,10 +64,10 @@ describe('the count of a range in a deep tree', () => {
     check();
     const { usedBytes } = primary;
     const missing = keys.filter((key) => isStored[key] === 0);
-    let steps = 0;
-    for (const _ of primary.shrinkInSteps()) {
+    const steps = primary.shrinkInSteps();
+    for (let step = 0; steps.next().done !== true; step++) {
       insert(missing.splice(-5));
-      if (steps++ % 50 === 0) check();
+      if (step % 50 === 0) check();
     }
     assert.ok(primary.usedBytes < usedBytes);
     check();
