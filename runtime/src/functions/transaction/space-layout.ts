@@ -169,6 +169,6 @@ export class SpaceLayout {
 
 function notBuilt(total: string): ClusterError {
   return new ClusterError('SCHEMA_STALE', {
-    message: `Total "${total}" has not been built yet, or has been dropped. Retry when the rollout, the migration or the upgrade of Tonearm has ended.`,
+    message: `Total "${total}" has not been built yet, or has been dropped. Retry when the rollout, the migration or the upgrade of Tonearm has ended. A role must list its space in "spaces".`,
   });
 }

@@ -32,12 +32,18 @@ const EXACT: readonly unknown[] = [undefined, 'EQ', 'REQ', 0, 1];
 const known = new WeakMap<SpaceDefinition, readonly number[]>();
 
 /** Returns the field numbers of a sharded space's key. Unlike `readSharding`, it needs no transaction. */
-export function keyFieldsOf(
-  { catalog, memory: { arena } }: KeyedEngine,
-  space: SpaceDefinition,
-): readonly number[] {
+export function keyFieldsOf(engine: KeyedEngine, space: SpaceDefinition): readonly number[] {
   const cached = known.get(space);
   if (cached !== undefined) return cached;
+  const {
+    catalog,
+    memory: { arena },
+  } = engine;
+  const source = space.totalOf && catalog.find(space.totalOf.space)?.definition;
+  if (source !== undefined)
+    return keyFieldsOf(engine, source).map((field) =>
+      space.format.findIndex(({ name }) => name === source.format[field]?.name),
+    );
   const handle = catalog.find(shardingKeySpace.name)?.indexes[0]?.findKey(encode([space.name]), 0);
   if (!handle) return space.indexes[0]?.parts.map(({ field }) => field) ?? [];
   const [, names] = decode(arena.chunkOf(handle), arena.startOf(handle)) as [string, string[]];
