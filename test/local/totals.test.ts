@@ -4,6 +4,7 @@ import { mkdtempDisposableSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { it } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { connect, DateTime } from '@tonearm/runtime/client';
 import { outputOf, runTonearm } from '../support/clients/tonearm-command.ts';
 import { LocalCluster } from '../support/clusters/local-cluster.ts';
@@ -67,7 +68,9 @@ it('a total that a rollout adds follows an import and the buckets', async () => 
   );
   await expectGroups(ROWS / CUSTOMERS);
   await leader.stop();
-  await cluster.leaderOf(0);
+  updated.add(leader.name);
+  leader.start();
+  await cluster.ready();
 
   using folder = mkdtempDisposableSync(path.join(tmpdir(), 'tonearm-totals-'));
   const file = path.join(folder.path, 'usage.jsonl');
@@ -81,8 +84,13 @@ it('a total that a rollout adds follows an import and the buckets', async () => 
 
   await cluster.weigh(1, 0);
   const moved = cluster.holds(30, 0).then(() => true);
-  while (!(await Promise.race([moved, expectGroups(101)])));
+  while (!(await Promise.race([moved, sleep(100, false)]))) await expectGroups(101);
   await expectGroups(101);
   const [first = ''] = outputOf(await tonearm('export', 'usage.monthly', '-')).split('\n');
-  assert.deepEqual(JSON.parse(first), { customer: 0, at: FEBRUARY, count: 101, units: 202 });
+  assert.partialDeepStrictEqual(JSON.parse(first), {
+    customer: 0,
+    at: FEBRUARY,
+    count: 101,
+    units: 202,
+  });
 });

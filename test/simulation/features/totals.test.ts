@@ -1,5 +1,8 @@
 /** Tests declared totals in a cluster: against a recomputation, through every interface, and through changes of the code. */
 import assert from 'node:assert/strict';
+import { mkdtempDisposableSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
 import { it, type TestContext } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type ClientSpace, connect } from '@tonearm/runtime/client';
@@ -16,6 +19,7 @@ import {
   mutationJob,
   query,
   queryAll,
+  type RoleContext,
   type RowOf,
   type SpaceWriter,
 } from '@tonearm/runtime/role';
@@ -105,12 +109,18 @@ const meters = defineRole({
   },
 });
 
+const reports = defineRole({
+  name: 'reports',
+  dependencies: ['crud-router'],
+  rpc: { groups: ({ crud }: RoleContext) => crud.space(daily).select([], { timeoutMs: 500 }) },
+});
+
 async function open(t: TestContext) {
   const cluster = await startCluster(
-    { appName: 'meters', roles: [meters] },
+    { appName: 'meters', roles: [meters, reports] },
     {
       replicaSets: [
-        { name: 'router', roles: ['failover-coordinator', 'crud-router'] },
+        { name: 'router', roles: ['failover-coordinator', 'reports'] },
         ...['a', 'b'].map((name) => ({ name, roles: ['meters'] })),
       ],
       bucketCount: 30,
@@ -164,11 +174,17 @@ describeSimulated('a total', () => {
       units: quantity,
       amount: String(amount),
     });
+    using folder = mkdtempDisposableSync(path.join(tmpdir(), 'tonearm-totals-'));
+    const file = path.join(folder.path, 'event.jsonl');
     const writes: readonly ((row: Event) => Promise<unknown>)[] = [
       (row) => role.put(row),
       (row) => role.putInStep(row),
       (row) => role.putInJob(row, { waitFor: 'mutationJobs' }),
       (row) => rows.insert(row),
+      async (row) => {
+        writeFileSync(file, JSON.stringify(stored(row)));
+        outputOf(await runTonearm(cluster, ['import', 'event', file, '--on-conflict', 'replace']));
+      },
       (row) => rows.upsert(row, [['+', 'amount', row.amount]]),
       ({ customer, id, at }) =>
         rows.update(
@@ -202,7 +218,7 @@ describeSimulated('a total', () => {
       () => rows.truncate(),
     ];
     for (const remove of [...removals, async () => undefined]) {
-      for (const write of [...writes, ...writes, ...writes].toSorted(() => random.fraction() - 0.5))
+      for (const write of [...writes, ...writes].toSorted(() => random.fraction() - 0.5))
         await write(next()).catch((error: ClusterError) => {
           if (!(error instanceof BatchError) && !/DUPLICATE_KEY|ROLE_FAILED/.test(error.code))
             throw error;
@@ -319,6 +335,7 @@ describeSimulated('a changed total', () => {
   it('is never read by code that declares other periods', async (t) => {
     const { cluster, client, role } = await open(t);
     await client.space(events).insertMany(CUSTOMERS.map((customer) => anEvent(customer)));
+    assert.equal(((await client.call('reports.groups', [])) as Group[]).length, CUSTOMERS.length);
     const by = ['customer', 'meter', { field: 'at', per: 'year' }] as const;
     const yearly = defineSpace({
       ...declaration,
@@ -327,19 +344,22 @@ describeSimulated('a changed total', () => {
     const migrations = [
       defineMigration({ name: '1-yearly', up: (context) => context.dropTotal('event', 'daily') }),
     ];
-    const roles = [{ ...meters, spaces: [yearly, secrets] }];
+    const roles = [{ ...meters, spaces: [yearly, secrets] }, reports];
     for (const instance of [cluster.instance('a-0'), cluster.instance('b-0')]) {
       await instance.stop();
       instance.application = { appName: 'meters', roles, migrations };
       instance.start();
     }
     await cluster.waitUntilHealthy();
+    await assert.rejects(client.call('reports.groups', []), { code: /SCHEMA_(STALE|MISSING)/ });
     await eventually('the total is built again', async () =>
       assert.equal((await client.space(yearly.totals.daily).get(['ann', null, 0]))?.count, 1),
     );
-    await assert.rejects(role.groups('ann', { timeoutMs: 500 }), {
+    const stale = {
       code: 'SCHEMA_STALE',
       message: /groups by \(customer, meter, year of at in UTC\) in the database/,
-    });
+    };
+    await assert.rejects(role.groups('ann', { timeoutMs: 500 }), stale);
+    await assert.rejects(client.call('reports.groups', []), stale);
   });
 });

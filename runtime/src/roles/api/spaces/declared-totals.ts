@@ -2,6 +2,7 @@
  * Validates the `totals` of a declaration, and derives from each a declaration of its own, so that code reads it like a
  * space. A total uses the declared names of its space's fields, and is stored with their stored names.
  */
+import type { z } from 'zod';
 import { BUCKET_ID } from '../../../storage/core/buckets/sharding-metadata.ts';
 import {
   completeDefinition,
@@ -16,8 +17,7 @@ import {
   totalDefinition,
   totalSpace,
 } from '../../../storage/core/spaces/total-definition.ts';
-import type { DeclaredTotal } from './define-space.ts';
-import type { FieldSpec, FieldSpecs, SpaceDeclaration } from './space-declaration.ts';
+import type { FieldSpec, FieldSpecs, SpaceDeclaration, TotalSpec } from './space-declaration.ts';
 import type { SpaceDefinition } from './space-definition.ts';
 import { rowValidator } from './space-validator.ts';
 import {
@@ -30,10 +30,22 @@ import {
   storedIndex,
   withStoredNames,
 } from './stored-space.ts';
-import type { TotalSpec } from './total-declaration.ts';
 
 const TOTAL_KEYS = ['by', 'sum', 'indexes'];
 const PERIOD_KEYS = ['field', 'per', 'zone'];
+
+/** What tells the declaration of a total from that of a space. */
+export interface TotalOrigin {
+  /** The name of the space whose rows it sums. */
+  readonly totalOf: string;
+  /** What the runtime creates the total from, and what it then is. Do not rely on it. */
+  readonly stored: { readonly options: TotalOptions; readonly definition: StoredDefinition };
+}
+
+interface DerivedTotal extends SpaceDefinition, TotalOrigin {
+  readonly fields: FieldSpecs;
+  readonly validator: z.ZodType;
+}
 
 interface Source {
   readonly declaration: SpaceDeclaration;
@@ -46,7 +58,7 @@ interface Source {
 export function declaredTotals(
   declaration: SpaceDeclaration,
   space: SpaceDefinition,
-): Readonly<Record<string, DeclaredTotal>> {
+): Readonly<Record<string, DerivedTotal>> {
   return explained(declaration, () => {
     const { fields, totals } = declaration;
     if (typeof totals !== 'object' || Array.isArray(totals))
@@ -62,7 +74,7 @@ export function declaredTotals(
   });
 }
 
-function declaredTotal(source: Source, name: string, spec: TotalSpec): DeclaredTotal {
+function declaredTotal(source: Source, name: string, spec: TotalSpec): DerivedTotal {
   const { declaration, named, stored } = source;
   const place = `totals.${name}`;
   const shardingKey = checkedGroups(source, place, spec);

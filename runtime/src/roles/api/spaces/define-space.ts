@@ -4,9 +4,7 @@
  * The declaration provides the stored format, the types of rows, keys and conditions (`row-types.ts`), and a validator.
  */
 import type { z } from 'zod';
-import type { SpaceDefinition as StoredDefinition } from '../../../storage/core/spaces/space-definition.ts';
-import type { TotalOptions } from '../../../storage/core/spaces/total-definition.ts';
-import { declaredTotals } from './declared-totals.ts';
+import { declaredTotals, type TotalOrigin } from './declared-totals.ts';
 import type { DefinedSpace, FieldDeclaration, IndexDeclaration } from './defined-space.ts';
 import type { NewRowOf } from './row-types.ts';
 import type {
@@ -21,16 +19,12 @@ import type {
   PrimaryKeySpec,
   ShardingKeySpec,
   SpaceDeclaration,
+  TotalSpecs,
 } from './space-declaration.ts';
 import type { SpaceDefinition } from './space-definition.ts';
 import { rowValidator } from './space-validator.ts';
 import { splitFields, storedSpace } from './stored-space.ts';
-import type {
-  CheckedTotals,
-  TotalFormatOf,
-  TotalIndexesOf,
-  TotalSpecs,
-} from './total-declaration.ts';
+import type { CheckedTotals, TotalFormatOf, TotalIndexesOf } from './total-declaration.ts';
 
 export type { DefinedSpace, FieldDeclaration, IndexDeclaration };
 
@@ -54,12 +48,7 @@ export interface DeclaredSpace<
 }
 
 /** An entry in the `totals` of a declared space. It is read like a space named `<space>.<total>`, and cannot be written. */
-export interface DeclaredTotal extends DeclaredSpace {
-  /** The name of the space whose rows it sums. */
-  readonly totalOf: string;
-  /** What the runtime creates the total from, and what it then is. Do not rely on it. */
-  readonly stored: { readonly options: TotalOptions; readonly definition: StoredDefinition };
-}
+export interface DeclaredTotal extends DeclaredSpace, TotalOrigin {}
 
 /** A schema for each field of a row. The two parameters of `z.ZodType` are the output and the input. */
 type ShapeOf<Row> = {
@@ -83,7 +72,7 @@ export interface InferredTotal<
   Format extends readonly FieldDeclaration[],
   Indexes extends readonly IndexDeclaration[],
 > extends InferredSpace<Format, Indexes>,
-    Pick<DeclaredTotal, 'totalOf' | 'stored'> {}
+    TotalOrigin {}
 
 type WithTotals<Fields, Totals extends TotalSpecs> = [keyof Totals] extends [never]
   ? unknown

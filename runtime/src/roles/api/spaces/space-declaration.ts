@@ -4,9 +4,9 @@
  */
 import type { Collation } from '../../../net/core/values/collations.ts';
 import type { FieldType } from '../../../storage/core/spaces/field-types.ts';
+import type { Period } from '../../../storage/core/spaces/total-definition.ts';
 import type { PathFrom, WrongPaths } from './path-types.ts';
 import type { SpaceDefinition } from './space-definition.ts';
-import type { TotalSpecs } from './total-declaration.ts';
 import type { ValueOf } from './value-types.ts';
 
 /**
@@ -74,6 +74,27 @@ export type IndexSpecs<Name = string> = Readonly<
   Record<string, IndexSpec<Name | PathFrom<Name & string>>>
 >;
 export type ShardingKeySpec<Name = string> = readonly [Name, ...Name[]] | 'none' | 'everywhere';
+
+/** Groups rows by the period in which a `datetime` field, or an integer field of milliseconds since 1970, falls. */
+interface PeriodSpec<Name> {
+  readonly field: Name;
+  readonly per: Period;
+  /** The IANA name of the time zone in which periods start, such as `Europe/Berlin`. Default: UTC. */
+  readonly zone?: string;
+}
+
+type GroupSpec<Name> = Name | PeriodSpec<Name>;
+
+export interface TotalSpec<Name = string> {
+  /** The fields that make a group, starting with the sharding key. They are the total's primary key. */
+  readonly by: readonly [GroupSpec<Name>, ...GroupSpec<Name>[]];
+  /** The integer and decimal fields to add up. Each sum has its field's name, and `count` is always there. */
+  readonly sum?: readonly Name[];
+  /** Indexes by name, each as a list of the total's fields. */
+  readonly indexes?: Readonly<Record<string, IndexSpec<Name | 'count'>>>;
+}
+
+export type TotalSpecs<Name = string> = Readonly<Record<string, TotalSpec<Name>>>;
 
 export interface SpaceDeclaration<
   Fields = FieldSpecs,

@@ -1,33 +1,13 @@
-/** The types behind the `totals` of `defineSpace`: their shape, and the rows and indexes that are inferred from them. */
-import type { Period } from '../../../storage/core/spaces/total-definition.ts';
+/** The compile-time checks of the `totals` of `defineSpace`, and the rows and indexes that are inferred from them. */
 import type {
   FieldSpec,
   FieldSpecs,
   FormatOf,
   IndexListOf,
   IndexSpec,
+  TotalSpec,
+  TotalSpecs,
 } from './space-declaration.ts';
-
-/** Groups rows by the period in which a `datetime` field, or an integer field of milliseconds since 1970, falls. */
-interface PeriodSpec<Name> {
-  readonly field: Name;
-  readonly per: Period;
-  /** The IANA name of the time zone in which periods start, such as `Europe/Berlin`. Default: UTC. */
-  readonly zone?: string;
-}
-
-type GroupSpec<Name> = Name | PeriodSpec<Name>;
-
-export interface TotalSpec<Name = string> {
-  /** The fields that make a group, starting with the sharding key. They are the total's primary key. */
-  readonly by: readonly [GroupSpec<Name>, ...GroupSpec<Name>[]];
-  /** The integer and decimal fields to add up. Each sum has its field's name, and `count` is always there. */
-  readonly sum?: readonly Name[];
-  /** Indexes by name, each as a list of the total's fields. */
-  readonly indexes?: Readonly<Record<string, IndexSpec<Name | 'count'>>>;
-}
-
-export type TotalSpecs<Name = string> = Readonly<Record<string, TotalSpec<Name>>>;
 
 type NameIn<Group> = Group extends { readonly field: infer Name } ? Name : Group;
 type GroupNames<By> = { readonly [At in keyof By]: NameIn<By[At]> };
