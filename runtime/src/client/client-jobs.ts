@@ -3,8 +3,13 @@
 import type { JobKind } from '../contract/admin/jobs.ts';
 import { checkOptions } from '../foundation/check-options.ts';
 import type { Clock } from '../foundation/clock.ts';
-import { JOB_CALLS } from '../jobs/core/worker-protocol.ts';
-import type { EnqueueArguments, OutsideEnqueueOptions } from '../roles/api/defined-job.ts';
+import { ClusterError } from '../foundation/errors.ts';
+import { JOB_CALLS, WORKER_WAIT_MS } from '../jobs/core/worker-protocol.ts';
+import type {
+  EnqueueArguments,
+  JobWaitOptions,
+  OutsideEnqueueOptions,
+} from '../roles/api/defined-job.ts';
 import type { CallOptions, Calls } from './calls.ts';
 import { type JobHandler, JobWorker, type WorkOptions } from './job-worker.ts';
 import { callFrame } from './question.ts';
@@ -21,12 +26,23 @@ type ParsedInputOf<J> = J extends { readonly '~types'?: { readonly parsed: infer
   ? Parsed
   : never;
 type ClientEnqueueOptions = OutsideEnqueueOptions & Pick<CallOptions, 'signal'>;
+type ClientWaitOptions = JobWaitOptions & Pick<CallOptions, 'signal'>;
+
+/** How long a request of a wait may take beyond the time for which it is held. */
+const REPLY_MS = 10_000;
+/** With less time left, the wait is not repeated. */
+const REPEAT_MS = 100;
 
 export interface ClientJob<J> {
   /** Resolves with the job's ID once the job is stored. Like a mutation, the call takes effect once. */
   enqueue(...rest: EnqueueArguments<InputOf<J>, ClientEnqueueOptions>): Promise<string>;
-  /** Resolves with true if the job was removed, and with false if it is running or has ended. */
+  /** Resolves with true if the job was removed, and with false if it has ended, or is running and has no `forEach`. */
   cancel(id: string, options?: CallOptions): Promise<boolean>;
+  /**
+   * Resolves once a job with `forEach` has visited all rows, also up to an hour later. It fails with JOB_DEAD if the job is dead,
+   * and with JOB_OUTCOME_UNKNOWN if it was cancelled.
+   */
+  wait(id: string, options?: ClientWaitOptions): Promise<void>;
   /**
    * Runs `handler` for each job of an `externalJob`, at least once. Resolves when `signal` has aborted or the client is
    * closing, and the running handlers have ended.
@@ -55,6 +71,7 @@ export class ClientJobs {
         checkOptions('cancel', options, ['timeoutMs', 'signal']);
         return (await this.#call(`${prefix}.cancel`, id, { ...options, isRead: false })) === true;
       },
+      wait: (id, options = {}) => this.#wait(prefix, id, options),
       work: (handler, options = {}) => this.#work(prefix, handler as JobHandler<unknown>, options),
     };
   }
@@ -70,6 +87,26 @@ export class ClientJobs {
     const call = { idempotencyKey, timeoutMs, group, signal };
     const request = { input: input ?? null, options };
     return (await this.#functions.call(`${prefix}.enqueue`, request, call)) as string;
+  }
+
+  async #wait(prefix: string, id: string, options: ClientWaitOptions): Promise<void> {
+    checkOptions('wait', options, ['timeoutMs', 'signal']);
+    const { timeoutMs: totalMs = Number.POSITIVE_INFINITY, signal } = options;
+    const deadlineMs = this.#clock.monotonicMs() + totalMs;
+    for (let leftMs = totalMs; ;) {
+      const timeoutMs = Math.min(leftMs, WORKER_WAIT_MS);
+      try {
+        const call = { timeoutMs: Math.ceil(timeoutMs) + REPLY_MS, signal, isRead: true };
+        await this.#call(`${prefix}.wait`, { id, timeoutMs }, call);
+        return;
+      } catch (error) {
+        leftMs = deadlineMs - this.#clock.monotonicMs();
+        const isRunning = error instanceof ClusterError && error.code === 'JOB_STILL_RUNNING';
+        if (!isRunning || leftMs < REPEAT_MS) throw error;
+      }
+      // An instance that is stopping responds at once.
+      await this.#clock.sleep(REPEAT_MS / 2);
+    }
   }
 
   async #work(prefix: string, handler: JobHandler<unknown>, options: WorkOptions): Promise<void> {

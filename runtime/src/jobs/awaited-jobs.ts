@@ -17,6 +17,7 @@ import { AWAITED_MAX, isConclusive, type JobProgress, jobProgressOf } from './co
 import { JOB_SPACE, type Job, jobId, readJobId } from './core/job-row.ts';
 import type { ProgressRequest } from './core/messages.ts';
 import { pausedBy } from './core/paused.ts';
+import { isWalk, WALK_END_MS } from './for-each/core/walk.ts';
 import type { JobCatalog } from './job-catalog.ts';
 import { JobTable } from './job-table.ts';
 import type { WorkHost } from './work-host.ts';
@@ -74,8 +75,10 @@ export class AwaitedJobs {
   };
 
   recordSuccess(rows: MemoryTransaction, job: Job, enqueued: readonly string[]): void {
-    if (job.awaitedUntil === null || job.awaitedUntil < this.#host.clock.wallMs()) return;
-    const end = { bucketId: job.bucketId, jobId: jobId(job), expires: job.awaitedUntil };
+    const now = Math.floor(this.#host.clock.wallMs());
+    const expires = Math.max(job.awaitedUntil ?? 0, isWalk(job) ? now + WALK_END_MS : 0);
+    if (expires < now) return;
+    const end = { bucketId: job.bucketId, jobId: jobId(job), expires };
     const [group, , key = []] = job.target ?? [];
     this.#receipts.recordJobEnd(rows, end, enqueued, isReferenceKey(key) ? group : undefined);
   }

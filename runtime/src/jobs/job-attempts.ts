@@ -27,16 +27,21 @@ import {
 import { RUNNER_LEASE_MS } from './core/new-job.ts';
 import { backoffOf, isSuspect } from './core/transitions.ts';
 import { askAgainMs, WAITS_FOR_TARGET } from './core/waiting.ts';
+import { firstWalkState, walkStateOf } from './for-each/core/walk.ts';
+import { WalkAttempt } from './for-each/walk-attempt.ts';
 import type { JobCalls, Patience } from './job-calls.ts';
 import type { JobCatalog } from './job-catalog.ts';
 import { whenFree } from './job-locks.ts';
 import type { JobStorage } from './job-storage.ts';
 import { ownCause } from './record-cause.ts';
 import { runHandler } from './run-handler.ts';
-import { loggedError, scrubbedFailure, type WorkHost } from './work-host.ts';
+import { type Declared, loggedError, scrubbedFailure, type WorkHost } from './work-host.ts';
 
 /** What to tell the job's storage. Undefined leaves the job to the end of its lease. */
 export type Report = JobAction | undefined;
+
+type AttemptStorage = Pick<JobStorage, 'act' | 'isPaused' | 'isRunning'>;
+type Release = Extract<JobAction, { readonly kind: 'release' }>;
 
 const TIMEOUT_MS = 60_000;
 /** A handler is aborted this long before a lease that could not be renewed ends. */
@@ -53,16 +58,11 @@ export class JobAttempts {
   readonly #host: WorkHost;
   readonly #calls: JobCalls;
   readonly #catalog: JobCatalog;
-  readonly #storage: Pick<JobStorage, 'act'>;
+  readonly #storage: AttemptStorage;
   /** The reports of handlers that a read-only cluster has rejected. No attempt starts meanwhile, so they are few. */
   readonly #held: (readonly [Job, Report])[] = [];
 
-  constructor(
-    host: WorkHost,
-    calls: JobCalls,
-    storage: Pick<JobStorage, 'act'>,
-    catalog: JobCatalog,
-  ) {
+  constructor(host: WorkHost, calls: JobCalls, storage: AttemptStorage, catalog: JobCatalog) {
     this.#catalog = catalog;
     this.#storage = storage;
     this.#host = host;
@@ -131,8 +131,44 @@ export class JobAttempts {
     }
   }
 
+  /** Lets a job with `forEach` visit rows for a while. `stopping` aborts when the instance begins to stop. */
+  async walk(
+    job: Job,
+    { role, definition }: Declared<AnyJob>,
+    stopping: AbortSignal,
+  ): Promise<Report> {
+    const { attempt, target } = job;
+    const host = this.#host;
+    if (!host.capabilities.has('for-each-jobs')) {
+      const error =
+        'The job waits until every instance runs a version of Tonearm that has "forEach".';
+      return { kind: 'release', attempt, error, delayMs: askAgainMs(job, host.clock.wallMs()) };
+    }
+    const bucketCount = this.#catalog.placement.bucketCount(target?.[0] ?? host.group());
+    if (bucketCount === 0) return this.#postponed(job, new ClusterError('NOT_READY'));
+    const state = walkStateOf(job) ?? firstWalkState(definition.forEach?.name ?? '', bucketCount);
+    const isWanted = async (): Promise<boolean> =>
+      !(stopping.aborted || host.signal().aborted || this.#storage.isPaused(job.name)) &&
+      this.#storage.isRunning(job);
+    const options = { host, calls: this.#calls, job, role: role.name, state, isWanted };
+    const { walk, isComplete, failure, errors } = await new WalkAttempt(options).run();
+    // The jobs that the rows enqueue are too many to wait for.
+    if (isComplete) return { kind: 'finish', attempt, walk, enqueued: [] };
+    if (failure !== undefined) {
+      const { place: _place, ...described } = failure;
+      return { kind: 'fail', attempt, ...described, walk };
+    }
+    // The delay grows with the attempts since the last one that went well, and not with all of them.
+    const since = { ...job, failures: job.excused };
+    const releases = errors.map((thrown) => this.#postponed(since, thrown));
+    const worst = releases.find(({ isUnanswered }) => isUnanswered) ?? releases[0];
+    // Other replica sets should not wait for the one that has failed.
+    const delay = walk.state.rows > state.rows && { delayMs: 0 };
+    return { ...worst, ...delay, kind: 'release', attempt, walk };
+  }
+
   /** Gives back a job whose attempt has no outcome. It counts no failure. */
-  #postponed(job: Job, thrown: unknown): Report {
+  #postponed(job: Job, thrown: unknown): Release {
     const { clock, random } = this.#host;
     const { attempt, failures } = job;
     const { error } = failureOf(thrown);

@@ -11,6 +11,7 @@ import { failureOf } from './core/failure.ts';
 import type { Compensation, Job, JobTarget } from './core/job-row.ts';
 import { type CheckedInput, checkInput, newJob } from './core/new-job.ts';
 import { type Reading, readStored } from './core/stored-input.ts';
+import { isWalk, walkStateOf, walkTarget } from './for-each/core/walk.ts';
 import { Declarations, type Declared, type WorkHost } from './work-host.ts';
 
 const REASON_LENGTH_MAX = 200;
@@ -97,7 +98,21 @@ export class JobCatalog extends Declarations<AnyJob> {
   /** Returns why this code must not run a job, or undefined if it may. */
   objectionTo(job: Job): string | undefined {
     const reading = this.read(job, job.target !== null);
-    return 'reason' in reading ? reading.reason : undefined;
+    return 'reason' in reading ? reading.reason : this.objectionToKind(job);
+  }
+
+  /** Returns how a stored mutation job differs from its definition in `forEach`, if it does. */
+  objectionToKind(job: Job): string | undefined {
+    const space = this.find(job.name)?.definition.forEach?.name;
+    if (isWalk(job) !== (space !== undefined))
+      return `it was enqueued ${space === undefined ? 'with' : 'without'} "forEach".`;
+    const begun = walkStateOf(job)?.space ?? space;
+    return begun === space ? undefined : `it has begun to visit "${begun}", and not "${space}".`;
+  }
+
+  /** Whether storages need the space for cursors. */
+  get hasWalks(): boolean {
+    return this.all.values().some(({ definition }) => definition.forEach !== undefined);
   }
 
   require(job: Partial<AnyJob> | undefined): Declared<AnyJob> {
@@ -126,9 +141,9 @@ export class JobCatalog extends Declarations<AnyJob> {
     key: CallKey | undefined,
     group: string | undefined,
   ): JobTarget | null {
-    if (definition.kind !== 'mutation' || key === undefined) return null;
+    if (definition.kind !== 'mutation') return null;
     const chosen = group ?? this.placement.groupOf(role.name);
-    return [chosen, this.bucketOf(key, chosen), key];
+    return key === undefined ? walkTarget(chosen) : [chosen, this.bucketOf(key, chosen), key];
   }
 
   /** Returns the `onDead` of a new job with this input. It runs in `group` if that has its role. */

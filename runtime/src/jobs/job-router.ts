@@ -1,5 +1,6 @@
 /** Reaches the jobs of the whole cluster from any instance: for roles, for workers outside the cluster, and for the admin API. */
 
+import { parseBody } from '../contract/parsing/parse-body.ts';
 import type { Clock } from '../foundation/clock.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import { runGuarded } from '../foundation/guards/running-code.ts';
@@ -10,13 +11,17 @@ import { decode } from '../net/core/msgpack/decode.ts';
 import type { AnyFunction } from '../roles/api/define-function.ts';
 import type { AnyJob, Jobs, OutsideEnqueueOptions } from '../roles/api/defined-job.ts';
 import type { MutationCallOptions } from '../roles/api/function-client.ts';
+import { storedNameOf } from '../roles/core/job-names.ts';
 import type { RouterService } from '../sharding/router/router-service.ts';
 import { compareTurns, type Job, placeOf, type QueuePlace, readJobId } from './core/job-row.ts';
 import { COUNT, LIST, type ListRequest, type NewJob, PUT, STORAGE_ROLE } from './core/messages.ts';
 import { checkInput, newJob } from './core/new-job.ts';
+import { waitOptionsSchema } from './core/worker-protocol.ts';
+import { isWalk } from './for-each/core/walk.ts';
 import type { JobCalls } from './job-calls.ts';
 import type { JobCatalog } from './job-catalog.ts';
 import type { JobCounts, JobTable } from './job-table.ts';
+import type { JobWaiter } from './job-waiter.ts';
 import { HELD_MS, LeaderSearch, type Search } from './leader-search.ts';
 import { LostClaims } from './lost-claims.ts';
 import { jobMethods } from './peer-methods.ts';
@@ -35,6 +40,7 @@ export interface JobRouterOptions extends Storages {
   readonly catalog: JobCatalog;
   readonly calls: JobCalls;
   readonly functions: Pick<FunctionRouter, 'call'>;
+  readonly waiter: Pick<JobWaiter, 'untilDone'>;
 }
 
 type ListedPart = ReturnType<JobTable['list']>;
@@ -52,6 +58,7 @@ interface Origin {
 
 const READ_TIMEOUT_MS = 10_000;
 const RESPOND_MS = 5000;
+const PEEK_MS = 500;
 /** A held request may take this much longer than it waits. */
 export const ASK_SLACK_MS = 2000;
 
@@ -123,7 +130,21 @@ export class JobRouter {
       enqueue: async (job, ...[input, options]) => this.enqueue(job, input, { ...options, user }),
       cancel: async (id) =>
         (await this.act(readJobId(id), { kind: 'cancel' })).outcome === 'removed',
+      wait: (id, options) => this.wait(id, options),
     };
+  }
+
+  /** Waits for the end of a job with `forEach`. With `names`, a job of any other name counts as missing. */
+  async wait(id: string, options: unknown = {}, names?: readonly string[]): Promise<void> {
+    const { timeoutMs = Number.POSITIVE_INFINITY } = parseBody(waitOptionsSchema, options);
+    const ref = readJobId(id);
+    const patience = { timeoutMs: Math.ceil(Math.min(timeoutMs, PEEK_MS)) };
+    const found = names
+      ? undefined
+      : await this.act(ref, { kind: 'peek' }, patience).catch(() => undefined);
+    if (found?.job != null && !isWalk(found.job))
+      throw cannotWait(this.#options.catalog.currentName(found.job.name));
+    return this.#options.waiter.untilDone(id, timeoutMs, names);
   }
 
   async enqueue(
@@ -140,14 +161,17 @@ export class JobRouter {
       mark,
       key: own,
     } = runGuarded(`job "${definition.name}"`, () => checkInput(definition, input));
-    if (own === undefined && (definition.ordered ?? false) !== false) {
+    const { ordered = false, forEach } = definition;
+    if (own === undefined && ordered !== false && forEach === undefined) {
       const message = `Job "${definition.name}" is ordered by key, so it needs "by" to be enqueued outside a mutation.`;
       throw new ClusterError('ROLE_FAILED', { message });
     }
     const group = catalog.groupFor(role.name, chosen);
     // A repeat must reach the bucket that has the receipt of the first call.
     const callId = typeof idempotencyKey === 'string' ? idempotencyKey : attempt?.id;
-    const key = own ?? [callId ?? random.uuid()];
+    // Jobs with `forEach` have no key, so the name of their order serves as one.
+    const order = ordered === true ? storedNameOf(definition) : ordered || undefined;
+    const key = own ?? [order ?? callId ?? random.uuid()];
     const target = catalog.targetOf(declared, own, group);
     const onDead =
       definition.onDead &&
@@ -261,6 +285,11 @@ function pageOf(parts: readonly ListedPart[], first: number): Listed {
   const last = jobs.at(-1);
   const hasMore = ends.length > 0 || jobs.length < all.length;
   return { jobs, next: hasMore && last !== undefined ? placeOf(last) : null };
+}
+
+export function cannotWait(name: string): ClusterError {
+  const message = `Job "${name}" has no "forEach", so its end is not recorded. To wait for a mutation job, call the mutation that enqueues it with waitFor: 'mutationJobs'.`;
+  return new ClusterError('REQUEST_INVALID', { field: 'id', message });
 }
 
 function mayHaveClaimed(error: unknown): boolean {

@@ -19,6 +19,7 @@ import {
   type Next,
   woken as stateAfterWaking,
 } from './core/transitions.ts';
+import { isWalk } from './for-each/core/walk.ts';
 import { ASK_AGAIN_MS, type Leave } from './isolation.ts';
 import { type JobAttempts, type Report, STOP_MS } from './job-attempts.ts';
 import type { JobCatalog } from './job-catalog.ts';
@@ -56,6 +57,8 @@ interface Pass {
 }
 
 const CONCURRENCY = { handler: 16, mutation: 256, external: 0 } as const;
+/** Walks share the time that a storage gives them, so more at once would not be faster. */
+const WALK_CONCURRENCY = 4;
 /** How long a stopping instance waits for the reports of its handlers. */
 const REPORTS_MS = 2000;
 
@@ -68,7 +71,7 @@ export class JobRunner {
   readonly #running = new Map<string, number>();
   /** These promises never reject. */
   readonly #background = new Set<Promise<void>>();
-  /** The attempts of handlers among them. */
+  /** The attempts of handlers and walks among them, which a stopping instance waits for. */
   readonly #handlers = new Set<Promise<void>>();
   readonly #draining = new AbortController();
   /** For each role's signal, one that also aborts when the instance begins to stop. */
@@ -153,7 +156,8 @@ export class JobRunner {
     const claims: Claim[] = [];
     let nextAt = Number.POSITIVE_INFINITY;
     for (const declared of catalog.all.values()) {
-      const { name, kind, concurrency = CONCURRENCY[kind] } = declared.definition;
+      const { name, kind, forEach } = declared.definition;
+      const { concurrency = forEach ? WALK_CONCURRENCY : CONCURRENCY[kind] } = declared.definition;
       if (storage.isPaused(name)) continue;
       nextAt = Math.min(nextAt, this.#schedule(table, rows, declared));
       const start = this.#starterOf(declared);
@@ -197,6 +201,8 @@ export class JobRunner {
   /** A mutation job runs elsewhere, so this instance sends it even if it does not run the job's role. */
   #starterOf({ role, definition }: Declared<AnyJob>): Claim['start'] | undefined {
     const { host, attempts } = this.#options;
+    if (definition.forEach !== undefined)
+      return (job) => attempts.walk(job, { role, definition }, this.#draining.signal);
     if (definition.kind === 'mutation') return (job) => attempts.deliver(job, role.name);
     const context = host.roles().contextOf(role.name);
     if (definition.kind === 'external' || context === undefined) return undefined;
@@ -237,7 +243,8 @@ export class JobRunner {
       if (job.state === 'done') this.#track(this.#options.attempts.settle(job));
       if (job.state === 'running') this.#expired(job, next);
     }
-    for (const claim of claims) this.#track(this.#attempt(claim), claim.leave !== undefined);
+    for (const claim of claims)
+      this.#track(this.#attempt(claim), claim.leave !== undefined || isWalk(claim.job));
   }
 
   #expired(job: Job, next: Next): void {

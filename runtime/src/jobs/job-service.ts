@@ -38,6 +38,9 @@ import {
   STORAGE_ROLE,
 } from './core/messages.ts';
 import { pausedBy } from './core/paused.ts';
+import { VISIT, visitRequestSchema } from './for-each/core/visit-messages.ts';
+import { CursorSweep } from './for-each/cursor-sweep.ts';
+import { WalkTargets } from './for-each/walk-targets.ts';
 import { JobAttempts } from './job-attempts.ts';
 import type { JobCalls } from './job-calls.ts';
 import type { JobCatalog } from './job-catalog.ts';
@@ -72,9 +75,13 @@ export class JobService {
   readonly awaited: AwaitedJobs;
   readonly runner: JobRunner;
   readonly survey: JobSurvey;
+  readonly walks: WalkTargets;
+  readonly cursors: CursorSweep;
   readonly #options: JobServiceOptions;
   readonly #entries: ReadonlyMap<string, RoleFunction>;
   readonly #deliver: RoleFunction;
+  readonly #visit: RoleFunction = (context, given: unknown) =>
+    this.walks.visit(context, visitRequestSchema.parse(given));
 
   constructor(options: JobServiceOptions) {
     this.#options = options;
@@ -84,6 +91,8 @@ export class JobService {
     const targets = new JobTargets(host, catalog, functions, awaited);
     const attempts = new JobAttempts(host, calls, storage, catalog);
     this.survey = new JobSurvey(host, catalog, storage);
+    this.walks = new WalkTargets({ host, catalog, storage, functions });
+    this.cursors = new CursorSweep(host, calls);
     this.storage = storage;
     this.awaited = awaited;
     this.runner = new JobRunner({ host, catalog, storage, attempts, nextCronTime });
@@ -103,6 +112,7 @@ export class JobService {
   /** What the role host runs for a call by bucket. */
   entryOf(role: RoleDefinition, name: string): RoleFunction | undefined {
     if (name === DELIVER) return this.#deliver;
+    if (name === VISIT) return this.#visit;
     return role.name === STORAGE_ROLE ? this.#entries.get(name) : undefined;
   }
 

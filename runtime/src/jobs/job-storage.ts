@@ -17,20 +17,14 @@ import type { MemoryTransaction } from '../storage/core/memory/memory-transactio
 import type { AwaitedJobs } from './awaited-jobs.ts';
 import { buriedBySetRestore } from './core/after-restore.ts';
 import { isAtMostOnce } from './core/at-most-once.ts';
-import {
-  JOB_SPACE,
-  type Job,
-  type JobTarget,
-  jobId,
-  jobSpace,
-  readJobId,
-  tagOf,
-} from './core/job-row.ts';
+import { JOB_SPACE, type Job, jobId, jobSpace, readJobId, tagOf } from './core/job-row.ts';
 import type { ActRequest, ActResult, ListRequest, NewJob } from './core/messages.ts';
 import { checkInput, newJob, readAwaited } from './core/new-job.ts';
 import { pausedBy } from './core/paused.ts';
 import { acted, backoffOf } from './core/transitions.ts';
 import { isWaitForTarget } from './core/waiting.ts';
+import { cursorSpace, hasCursors } from './for-each/core/cursors.ts';
+import { isWalk } from './for-each/core/walk.ts';
 import type { JobCatalog } from './job-catalog.ts';
 import { JobLocks } from './job-locks.ts';
 import { type JobCounts, type JobOrigin, JobTable, type TableHooks } from './job-table.ts';
@@ -59,6 +53,8 @@ export class JobStorage implements TransactionJobs {
   readonly tubeCalls = new TubeCounters();
   /** Whether this replica set had the space for jobs when this instance last prepared to lead. */
   isUsed = false;
+  /** The same for the space of cursors. */
+  hasCursors = false;
   /** Increases whenever a job turns out to need other code. */
   waits = 0;
   readonly #host: WorkHost;
@@ -87,6 +83,10 @@ export class JobStorage implements TransactionJobs {
     if (isNeeded && !exists) await storage.write((rows) => createSpaceIn(rows, jobSpace));
     this.isUsed = exists || isNeeded;
     if (this.isUsed) this.locks.follow();
+    this.hasCursors = await storage.read(hasCursors, { consistency: 'local' });
+    if (this.hasCursors || !this.#catalog.hasWalks) return;
+    await storage.write((rows) => createSpaceIn(rows, cursorSpace));
+    this.hasCursors = true;
   }
 
   /** Returns the name that the running code gives the jobs of a queue. */
@@ -102,10 +102,11 @@ export class JobStorage implements TransactionJobs {
   buryIfRestored(table: JobTable, job: Job): boolean {
     if (job.target === null) return false;
     const host = this.#host;
-    const isHere = ([group, bucketId]: JobTarget): boolean =>
+    const isHere = ([group, bucketId]: readonly [string, number, ...unknown[]]): boolean =>
       group === host.group() && host.storage().buckets.isReadable(bucketId);
     // An effect on this replica set was undone by the same restore, so the job has to run again.
-    if (isHere(job.target) && (job.onDead === null || isHere(job.onDead[1]))) return false;
+    const isUndone = !isWalk(job) && isHere(job.target);
+    if (isUndone && (job.onDead === null || isHere(job.onDead[1]))) return false;
     const buried = this.#buriedByRestore(job);
     // The job may have had its effect, so there may be nothing to compensate.
     if (buried !== undefined) table.changeUncompensated(job, buried);
@@ -220,11 +221,15 @@ export class JobStorage implements TransactionJobs {
       if (next === undefined) return { outcome: 'refused', job };
       if (next !== job) table.change(job, withinMemory(rows, job, next));
       if (action.kind === 'finish') this.#recordFinish(rows, job, action);
+      for (const cause of 'walk' in action ? (action.walk?.causes ?? []) : [])
+        recordCause(this.#host, rows, bucketId, cause);
       this.tubeCalls.changed(job, next, action.kind);
       return { outcome: next === null ? 'removed' : 'changed', job: next ?? job };
     });
     if (action.kind === 'release' && isWaitForTarget(action.error)) this.waits += 1;
-    const outcome = OUTCOMES[action.kind];
+    // A walk gives its job back every second, which postpones nothing.
+    const goesOn = action.kind === 'release' && action.walk != null && action.error == null;
+    const outcome = goesOn ? undefined : OUTCOMES[action.kind];
     if (outcome !== undefined && result.job !== null && result.outcome !== 'refused')
       this.count(result.job.name, outcome);
     return result;
@@ -299,6 +304,15 @@ export class JobStorage implements TransactionJobs {
       return this.#host.storage().read(hasReady, { consistency: 'local' });
     };
     return this.changes.until(isMet, waitMs, this.#host.signal());
+  }
+
+  /** Whether this attempt of a job may go on, as far as this instance knows. */
+  isRunning(job: Job): Promise<boolean> {
+    const read = (rows: MemoryTransaction): boolean => {
+      const stored = this.table(rows).get(job);
+      return stored?.state === 'running' && stored.attempt === job.attempt;
+    };
+    return this.#host.storage().read(read, { consistency: 'local' });
   }
 
   list(request: ListRequest): Promise<ReturnType<JobTable['list']>> {

@@ -93,8 +93,10 @@ export class JobSurvey {
     return reason === undefined;
   }
 
-  #obstacleOf({ name, target }: Job): Obstacle {
+  #obstacleOf(job: Job): Obstacle {
+    const { name, target } = job;
     const kind = this.#catalog.find(name)?.definition.kind;
+    if (kind !== undefined && this.#catalog.objectionToKind(job) !== undefined) return 'kind';
     if (kind !== undefined) return (kind === 'mutation') === (target !== null) ? 'input' : 'kind';
     return this.#catalog.find(readQueueName(name).name) === undefined ? 'name' : 'version';
   }

@@ -1,5 +1,5 @@
 /** The rows of `_job` within one transaction. Every change passes through here, which keeps the order of each key intact. */
-import { type JobState, jobStates } from '../contract/admin/jobs.ts';
+import { type JobState, jobStates, type WalkProgress } from '../contract/admin/jobs.ts';
 import { NO_SPACES, type SpaceMarks } from '../functions/core/space-marks.ts';
 import { encode } from '../net/core/msgpack/encode.ts';
 import type { Tuple } from '../net/core/values/values.ts';
@@ -22,6 +22,7 @@ import {
   JOB_SPACE,
   type Job,
   type JobRef,
+  jobId,
   jobOf,
   jobTuple,
   ORDER_INDEX,
@@ -41,12 +42,15 @@ import {
   woken,
 } from './core/transitions.ts';
 import { heldForOtherCode, withoutHold } from './core/waiting.ts';
+import { isWalk, progressOf } from './for-each/core/walk.ts';
 import { isTask, lowestNumberOf } from './tubes/core/tube-task.ts';
 
 /** A transaction rewrites about this much at most, so that other requests can run between two of them. */
 const BATCH_ROWS = 500;
 const BATCH_BYTES = 1024 * 1024;
 const PAGE_ROWS_MAX = 64;
+const LISTED_WALKS = 10;
+const STARTED_FIRST: readonly JobState[] = ['running', 'dead', 'ready', 'delayed', 'blocked'];
 /** What a change of a job may allocate beyond the size of its rows, because memory comes in pages. */
 const SLACK_BYTES = 2 * PAGE_BYTES;
 
@@ -54,6 +58,13 @@ export interface JobCounts {
   readonly name: string;
   readonly counts: Record<JobState, number>;
   readonly oldestReadyMs: number;
+  /** Of a queue of jobs with `forEach`: the first few. */
+  readonly progress?: readonly ListedWalk[];
+}
+
+interface ListedWalk extends WalkProgress {
+  readonly id: string;
+  readonly state: JobState;
 }
 
 export interface JobOrigin {
@@ -183,7 +194,7 @@ export class JobTable {
   changeUncompensated(job: Job, next: Next): void {
     this.#hasChanged = true;
     const hasEnded = next === null || next.state === 'done' || next.state === 'dead';
-    if (hasEnded && job.awaitedUntil !== null) this.#hooks?.onAwaitedEnd(job);
+    if (hasEnded && (job.awaitedUntil !== null || isWalk(job))) this.#hooks?.onAwaitedEnd(job);
     if (next === null) this.#rows.delete(JOB_SPACE, [job.bucketId, job.number], () => []);
     else this.#rows.replace(JOB_SPACE, jobTuple(next));
     if (next?.order != null) return;
@@ -320,9 +331,24 @@ export class JobTable {
     const all: JobCounts[] = [];
     for (let job = this.#after([]); job !== undefined; job = this.#after([job.name])) {
       const { name } = job;
-      all.push({ name, counts: this.countsOf(name), oldestReadyMs: this.#oldestReadyMs(name) });
+      const counts = {
+        name,
+        counts: this.countsOf(name),
+        oldestReadyMs: this.#oldestReadyMs(name),
+      };
+      all.push(isWalk(job) ? { ...counts, progress: this.#walksOf(name) } : counts);
     }
     return all;
+  }
+
+  #walksOf(name: string): ListedWalk[] {
+    return STARTED_FIRST.flatMap((state) =>
+      this.list({ name, state, first: LISTED_WALKS, after: null }).jobs.map((job) => ({
+        id: jobId(job),
+        state,
+        ...progressOf(job),
+      })),
+    ).slice(0, LISTED_WALKS);
   }
 
   countsOf(name: string): JobCounts['counts'] {

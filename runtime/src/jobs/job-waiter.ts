@@ -58,10 +58,7 @@ export class JobWaiter implements JobWaits {
     mutate: () => Promise<AppliedMutation>,
     referenceGroups?: Set<string>,
   ): Promise<Uint8Array> {
-    if (this.#count >= WAITS_MAX) {
-      const message = `${WAITS_MAX} calls on this instance are already waiting for their jobs, so ${fn} was not run. Look for paused or late jobs with "tonearm job list", or add routers.`;
-      throw new ClusterError('OVERLOADED', { message, details: { retryAfter: 1 } });
-    }
+    this.#requireRoom(fn);
     const applied = mutate();
     this.#count += 1;
     this.#warnNearLimit();
@@ -74,6 +71,31 @@ export class JobWaiter implements JobWaits {
       .finally(() => {
         this.#count -= 1;
       });
+  }
+
+  /** Resolves once a job with `forEach` is done. With `names`, a job of any other name counts as missing. */
+  async untilDone(id: string, timeoutMs: number, names?: readonly string[]): Promise<void> {
+    this.#requireRoom('the wait');
+    this.#count += 1;
+    try {
+      const why = await this.#outcomeOf(
+        [id],
+        this.#options.clock.monotonicMs() + timeoutMs,
+        undefined,
+      );
+      if (why === undefined) return;
+      const name = 'name' in why ? why.name : null;
+      const isOther = name !== null && names?.includes(name) === false;
+      throw unfinishedError('The enqueue', undefined, isOther ? { kind: 'missing', id } : why);
+    } finally {
+      this.#count -= 1;
+    }
+  }
+
+  #requireRoom(fn: string): void {
+    if (this.#count < WAITS_MAX) return;
+    const message = `${WAITS_MAX} calls on this instance are already waiting for their jobs, so ${fn} was not run. Look for paused or late jobs with "tonearm job list", or add routers.`;
+    throw new ClusterError('OVERLOADED', { message, details: { retryAfter: 1 } });
   }
 
   /** Each wait ends after its current request, as it would at its deadline. */

@@ -17,10 +17,11 @@ import {
   enqueueRequestSchema,
   type TakenJob,
   WORKER_WAIT_MS,
+  waitForEndSchema,
   workRequestSchema,
 } from './core/worker-protocol.ts';
 import type { JobCatalog } from './job-catalog.ts';
-import type { JobRouter } from './job-router.ts';
+import { cannotWait, type JobRouter } from './job-router.ts';
 import type { Declared } from './work-host.ts';
 
 export class JobWorkers {
@@ -50,6 +51,14 @@ export class JobWorkers {
   async cancel(name: string, id: unknown): Promise<boolean> {
     this.#require(name);
     return (await this.#act(name, id, { kind: 'cancel' })) === 'removed';
+  }
+
+  async wait(name: string, given: unknown): Promise<true> {
+    const { definition } = this.#require(name);
+    if (definition.forEach === undefined) throw cannotWait(name);
+    const { id, timeoutMs } = parseBody(waitForEndSchema, given);
+    await this.#router.wait(id, { timeoutMs }, this.#catalog.namesOf(name));
+    return true;
   }
 
   /** Resolves with a boolean for `wait`, with jobs for `take`, and with the outcome for a report. */

@@ -4,6 +4,7 @@ import { scrubSecrets } from '../config/core/secret-sections.ts';
 import type { Sections } from '../contract/cluster-config.ts';
 import type { Position } from '../contract/instance-status.ts';
 import { isReadOnly } from '../contract/recovery/read-only.ts';
+import type { Capabilities } from '../contract/shared-capabilities.ts';
 import type { Clock } from '../foundation/clock.ts';
 import type { ClockTrust } from '../foundation/clock-trust.ts';
 import { ClusterError } from '../foundation/errors.ts';
@@ -24,6 +25,7 @@ export interface WorkHost {
   readonly random: Random;
   readonly logger: Logger;
   readonly isolation: Isolation;
+  readonly capabilities: Pick<Capabilities, 'has'>;
   /** The limits on the part of a handler before its first `await`. Undefined means the defaults. */
   readonly handlerLimits: (timeoutMs: number | undefined) => RunLimits | undefined;
   readonly roles: () => Pick<

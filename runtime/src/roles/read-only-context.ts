@@ -40,7 +40,10 @@ export function readOnlyContexts(base: RoleContext, reader: Reader): Restriction
     ...guarded(base, ['createSpace'], reader, () => 'create a space'),
     ...guarded(base, ['once'], reader, () => 'use once'),
     call: readOnlyClients(base.call, reader),
-    jobs: guarded(base.jobs, ['enqueue', 'cancel'], reader, (name) => `${name} a job`),
+    jobs: {
+      ...base.jobs,
+      ...guarded(base.jobs, ['enqueue', 'cancel'], reader, (name) => `${name} a job`),
+    },
     vshard: readOnlyVshard(base.vshard, reader),
     crud: withSpaces({
       ...base.crud,

@@ -56,6 +56,15 @@ const jobShapes: Readonly<Record<JobKind, z.ZodRawShape>> = {
   external: { ...common, leaseMs: duration },
 };
 
+const forEachShape: z.ZodRawShape = {
+  ...jobShapes.mutation,
+  by: z.undefined('must be left out, because each row gives its own key').optional(),
+  forEach: z.object(
+    { name: z.string(), indexes: z.array(z.unknown()) },
+    'must come from defineSpace()',
+  ),
+};
+
 const streamShape: z.ZodRawShape = {
   name: workNameSchema,
   spaces: z.array(z.object({ name: z.string(), indexes: z.array(z.unknown()) })).min(1),
@@ -124,15 +133,23 @@ function checkQueues(roles: readonly Declaring[]): void {
 function faultOfJob(job: AnyJob): string | undefined {
   if (!Object.hasOwn(jobShapes, job.kind))
     return 'it must come from job(), mutationJob() or externalJob()';
-  const fault = faultOfShape(jobShapes[job.kind], job);
+  const hasForEach = job.kind === 'mutation' && 'forEach' in job;
+  const fault = faultOfShape(hasForEach ? forEachShape : jobShapes[job.kind], job);
   return (
     fault ??
+    faultOfForEach(job) ??
     faultOfNames(job) ??
     faultOfCallbacks(job) ??
     faultOfKeyFields(job) ??
     faultOfSchedule(job) ??
     faultOfRepeats(job)
   );
+}
+
+function faultOfForEach({ forEach }: AnyJob): string | undefined {
+  if (forEach === undefined || forEach.indexes.some(({ name }) => name === BUCKET_ID))
+    return undefined;
+  return `"forEach" needs a sharded space, and "${forEach.name}" is not sharded`;
 }
 
 function faultOfRepeats({ kind, atMostOnce, attempts = 1 }: AnyJob): string | undefined {
@@ -150,6 +167,7 @@ function faultOfCompensation({ onDead, cron }: AnyJob, all: readonly AnyJob[]): 
   const its = `its compensation "${onDead.name}"`;
   if (listed === undefined) return `${its} must be listed in the "jobs" of a role`;
   if (listed.kind !== 'mutation') return `${its} must come from mutationJob()`;
+  if (listed.forEach !== undefined) return `${its} cannot have "forEach"`;
   return listed.onDead === undefined ? undefined : `${its} cannot have "onDead" itself`;
 }
 

@@ -24,13 +24,17 @@ export class ShiftedClock implements Clock {
 }
 
 export function jobHelpers(
-  services: () => Pick<JobServices, 'wake' | 'isIdle' | 'nextAt'>,
+  services: () => Pick<JobServices, 'wake' | 'isIdle' | 'nextAt' | 'visitedBatches'>,
   clock: ShiftedClock,
 ): JobHelpers {
   const runDueJobs = async (): Promise<void> => {
-    const endMs = performance.now() + IDLE_LIMIT_MS;
+    let endMs = performance.now() + IDLE_LIMIT_MS;
+    let batches = services().visitedBatches;
     services().wake();
     while (!services().isIdle) {
+      // A job with `forEach` may take as long as its space is large.
+      if (services().visitedBatches > batches) endMs = performance.now() + IDLE_LIMIT_MS;
+      batches = services().visitedBatches;
       if (performance.now() > endMs)
         throw new Error(`jobs or stream handlers are still running after ${IDLE_LIMIT_MS} ms`);
       await sleep(1);

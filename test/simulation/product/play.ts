@@ -12,12 +12,14 @@ import { Kubernetes } from '../world/kubernetes/kubernetes.ts';
 import type { VirtualTime } from '../world/virtual-time.ts';
 import { inWorld, type World } from '../world/world.ts';
 import { bank } from './bank/role.ts';
+import { censusOf } from './census-role.ts';
 import { checksOf } from './checks/all.ts';
 import { Atomic, hasBank } from './checks/atomic.ts';
 import { INSTANCE_ENVIRONMENT } from './checks/bounds.ts';
 import { Consistent } from './checks/consistent.ts';
 import { Identical } from './checks/identical.ts';
 import { hadWrongClock, membersOf } from './checks/truth.ts';
+import { Visited } from './checks/visited.ts';
 import { FAULT_ERRORS } from './clients/calls.ts';
 import { MISSING_IMAGE } from './edits/edit.ts';
 import { awaitCopies } from './events.ts';
@@ -103,6 +105,7 @@ class ProductRun implements Run {
   readonly #consistent: Consistent;
   readonly #atomic = new Atomic(this, (work) => this.#blame('Atomic', () => work));
   readonly #identical = new Identical(this);
+  readonly #visited = new Visited(this);
   #checks: readonly Check[] = [];
   hasAllowedLoss = false;
   #loadTimer: NodeJS.Timeout | undefined;
@@ -112,11 +115,12 @@ class ProductRun implements Run {
     this.time = time;
     this.world = world;
     this.settings = settings;
+    const roles = hasBank(settings) ? [bank, censusOf(true)] : [censusOf(false)];
     this.kube = Kubernetes.start({
       world,
       nodes: settings.nodes,
       images: (image, environment) =>
-        image === MISSING_IMAGE ? undefined : shopOf(environment, hasBank(settings) ? [bank] : []),
+        image === MISSING_IMAGE ? undefined : shopOf(environment, roles),
       environment: INSTANCE_ENVIRONMENT,
     });
     this.lifecycle = new Lifecycle(time.seed, time.trace, {
@@ -135,7 +139,7 @@ class ProductRun implements Run {
       observer,
       active: this.active,
       burst: () => this.#burst(),
-      rush: () => this.#atomic.rush(),
+      rush: () => this.#rush(),
     });
     traceConditions(this);
   }
@@ -152,13 +156,21 @@ class ProductRun implements Run {
     this.reach('a round may lose writes');
     workload.allowLoss(sinceMs);
     this.#atomic.allowLoss(sinceMs);
+    this.#visited.allowLoss();
     this.hasAllowedLoss = true;
   }
 
   async play(): Promise<void> {
     const items = this.#items;
     await this.#blame('The start', () => this.#begin(items[0]));
-    this.#checks = [safe(this), ...checksOf(this), this.#atomic, this.#consistent, this.#identical];
+    this.#checks = [
+      safe(this),
+      ...checksOf(this),
+      this.#visited,
+      this.#atomic,
+      this.#consistent,
+      this.#identical,
+    ];
     for (const check of this.#checks) void this.#blame(check.name, () => check.watch?.());
     for (const [index, item] of items.entries()) {
       this.time.trace(`ITEM ${index + 1}: ${item.text}`);
@@ -193,8 +205,10 @@ class ProductRun implements Run {
     if (argument !== item.argument)
       this.time.trace('earlier times cannot be checked, so this restores the latest point instead');
     await playStep(this.lifecycle, { ...item, step: withLocks(step), argument }, async () => {
-      if (fault === undefined) this.time.count(step.name);
-      else await this.#startFault(fault);
+      if (fault === undefined) {
+        this.time.count(step.name);
+        this.#visited.rush();
+      } else await this.#startFault(fault);
       if (step.name === 'regain') await awaitCopies(this);
       if (step.name === 'restore')
         await this.#blame('Identical', async () => this.#compareRestore());
@@ -209,7 +223,9 @@ class ProductRun implements Run {
     if (startsWork === true && !isInOutage) {
       await this.#consistent.start();
       this.#atomic.start(this.#consistent.callers);
+      await this.#visited.start();
     } else if (REPLACING.includes(name)) {
+      await this.#visited.interrupt(name);
       await this.#atomic.interrupt();
       await this.#consistent.interrupt();
     }
@@ -240,9 +256,14 @@ class ProductRun implements Run {
     this.#faults.push(this.#blame(name, () => this.#injector.inject(fault, set)));
   }
 
+  #rush(): void {
+    this.#atomic.rush();
+    this.#visited.rush();
+  }
+
   #burst(): void {
     this.#consistent.hurry();
-    this.#atomic.rush();
+    this.#rush();
     this.#faults.push(this.#blame('Safe', () => this.lifecycle.workload.burst()));
   }
 

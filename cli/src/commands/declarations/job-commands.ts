@@ -79,7 +79,7 @@ Statuses:
 
 const EXAMPLES = `
 Examples:
-  # Count the jobs of each name.
+  # Count the jobs of each name, and show the progress of those with forEach.
   tonearm job list
   # Show why confirm-order jobs have died, and run them again.
   tonearm job list confirm-order

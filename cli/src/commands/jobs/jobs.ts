@@ -177,15 +177,31 @@ function renderCounts({ pausedBy, jobs: all }: JobsOverview): readonly string[] 
       paused === null ? 'no' : 'yes',
     ]),
   );
-  return [...table, ...explainPause('job', pausedBy)];
+  return [...table, ...renderProgress(all), ...explainPause('job', pausedBy)];
+}
+
+function renderProgress(all: readonly NamedJobs[]): readonly string[] {
+  const lines = all.flatMap(({ name, forEach = '-', pausedBy, progress = [] }) =>
+    progress.map(({ id, state, rows, percent }) => {
+      const status = pausedBy !== null && state === 'ready' ? 'paused' : state;
+      return [name, id, status, forEach, String(rows), `${percent}%`];
+    }),
+  );
+  if (lines.length === 0) return [];
+  return [
+    '',
+    ...columns(['NAME', 'ID', 'STATUS', 'FOR EACH', 'ROWS VISITED', 'BUCKETS DONE'], lines),
+  ];
 }
 
 function renderPage({ jobs: all, next }: JobPage): readonly string[] {
+  const hasProgress = all.some(({ progress }) => progress !== undefined);
   const table = columns(
-    ['ID', 'DUE', 'FAILURES', 'INPUT', 'ERROR'],
-    all.map(({ id, dueAt, failures, input, error }) => [
+    ['ID', 'DUE', ...(hasProgress ? ['PROGRESS'] : []), 'FAILURES', 'INPUT', 'ERROR'],
+    all.map(({ id, dueAt, progress, failures, input, error }) => [
       id,
       dueAt,
+      ...(hasProgress ? [progress ? `${progress.rows} rows, ${progress.percent}%` : '-'] : []),
       String(failures),
       shorten(JSON.stringify(input)),
       error ?? '-',

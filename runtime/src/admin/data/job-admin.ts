@@ -19,6 +19,7 @@ import { didYouMean } from '../../foundation/suggest.ts';
 import { type Job, jobId, type QueuePlace, readJobId } from '../../jobs/core/job-row.ts';
 import { type JobAction, listRequestSchema } from '../../jobs/core/messages.ts';
 import { pausedBy, type Work, withoutPause, withPause } from '../../jobs/core/paused.ts';
+import { isWalk, progressOf } from '../../jobs/for-each/core/walk.ts';
 import type { JobCatalog } from '../../jobs/job-catalog.ts';
 import type { JobRouter } from '../../jobs/job-router.ts';
 import type { Declarations } from '../../jobs/work-host.ts';
@@ -62,6 +63,7 @@ export class JobAdmin {
       const own = parts.filter((part) => part.name === name);
       const { role, definition } = declared.jobs.all.get(name) ?? {};
       const counts = jobStates.map((state) => [state, sum(own, (part) => part.counts[state])]);
+      const progress = own.flatMap((part) => part.progress ?? []);
       return {
         name,
         kind: definition?.kind ?? null,
@@ -70,6 +72,8 @@ export class JobAdmin {
         pausedBy: pausedBy(sections(), 'jobs', declared.jobs.namesOf(name)),
         counts: Object.fromEntries(counts) as Record<JobState, number>,
         oldestReadyMs: Math.max(0, ...own.map((part) => part.oldestReadyMs)),
+        ...(definition?.forEach && { forEach: definition.forEach.name }),
+        ...(progress.length > 0 && { progress }),
       };
     });
     return {
@@ -238,6 +242,7 @@ function describeJob(job: Job, state: JobState): JobPage['jobs'][number] {
     input: valueToJson(decode(job.input)),
     enqueuedAt: new Date(job.enqueuedAt).toISOString(),
     dueAt: new Date(job.dueAt).toISOString(),
+    ...(isWalk(job) && { progress: progressOf(job) }),
   };
 }
 

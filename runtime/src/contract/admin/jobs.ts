@@ -24,6 +24,13 @@ const missingSchema = z
   .describe('The replica sets that did not respond. Unless it is empty, the result is incomplete.');
 export type MissingSets = z.infer<typeof missingSchema>;
 
+/** How far a job with `forEach` has got. */
+const walkProgressSchema = z.object({
+  rows: z.number().describe('The number of rows that it has visited.'),
+  percent: z.number().describe('The share of the buckets that it has finished.'),
+});
+export type WalkProgress = z.infer<typeof walkProgressSchema>;
+
 export const jobsOverviewSchema = z.object({
   missing: missingSchema,
   /** Why all jobs are paused, or null if they are not. */
@@ -39,6 +46,11 @@ export const jobsOverviewSchema = z.object({
       counts: z.record(z.enum(jobStates), z.number()),
       /** How long ago the oldest job in state `ready` first became due. */
       oldestReadyMs: z.number(),
+      /** Of a job with `forEach`: the space, and up to ten of its jobs from each replica set, started ones first. */
+      forEach: z.string().optional(),
+      progress: z
+        .array(walkProgressSchema.extend({ id: z.string(), state: z.enum(jobStates) }))
+        .optional(),
       /** What the caller's grants let them do with these jobs. Absent for a caller without grants. */
       granted: z.object({ list: z.boolean(), retry: z.boolean(), cancel: z.boolean() }).optional(),
     }),
@@ -64,6 +76,7 @@ export const jobPageSchema = z.object({
       stack: z.string().nullable(),
       enqueuedAt: z.string(),
       dueAt: z.string(),
+      progress: walkProgressSchema.optional(),
     }),
   ),
   /** Pass it as `after` to get the next page. It is null on the last one. */

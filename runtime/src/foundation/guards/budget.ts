@@ -46,9 +46,11 @@ export function budgetExceeded(
   name: string,
   limit: Limit,
   allowed: number,
-  cause?: unknown,
+  { cause, advice }: { readonly cause?: unknown; readonly advice?: string | undefined } = {},
 ): ClusterError {
-  const message = `${name} was stopped, because it ${EXCESS[limit](allowed)}`;
+  const usual = EXCESS[limit](allowed);
+  const text = advice === undefined ? usual : `${usual.slice(0, usual.indexOf('. '))}. ${advice}`;
+  const message = `${name} was stopped, because it ${text}`;
   return new ClusterError('BUDGET_EXCEEDED', { message, details: { fn: name, limit }, cause });
 }
 

@@ -69,6 +69,8 @@ export class CallMeter {
   stepSpaces: SpaceMarks = NO_SPACES;
   /** Runs at every report, and may throw to end the run. */
   checkpoint: (() => void) | undefined;
+  /** Replaces the usual advice in the error of a limit, while an operation knows better. */
+  advice: string | undefined;
   readonly #run: MeteredRun | undefined;
   readonly #bufferedBefore: number;
   #exceeded: ClusterError | undefined;
@@ -89,6 +91,10 @@ export class CallMeter {
   /** The error of the limit that the run has exceeded, or the one that was passed to `fail`. */
   get exceeded(): ClusterError | undefined {
     return this.#exceeded;
+  }
+
+  get timeLimitMs(): number {
+    return this.#run?.limits.timeMs ?? Number.POSITIVE_INFINITY;
   }
 
   /** The suggestion of the scans that have skipped the most rows. */
@@ -189,7 +195,8 @@ export class CallMeter {
   }
 
   #exceed(limit: Limit, allowed: number): void {
-    if (this.#run !== undefined) this.#exceeded ??= budgetExceeded(this.#run.fn, limit, allowed);
+    if (this.#run === undefined) return;
+    this.#exceeded ??= budgetExceeded(this.#run.fn, limit, allowed, { advice: this.advice });
   }
 }
 

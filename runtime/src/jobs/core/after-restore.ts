@@ -10,6 +10,7 @@ import {
   type SetRestoreRecord,
   setRestoreRecordsOf,
 } from '../../contract/recovery/replica-set-restore.ts';
+import { isWalk } from '../for-each/core/walk.ts';
 import type { Job } from './job-row.ts';
 
 const setRestores = new WeakMap<Sections, readonly SetRestoreRecord[]>();
@@ -29,7 +30,8 @@ export function buriedBySetRestore(
   const restore = records.find(({ uuid }) => uuid === replicaSetUuid);
   if (restore === undefined || job.dueAt >= Date.parse(restore.restoredAt)) return undefined;
   const what = job.onDead === null ? 'This job' : 'This job, or its compensation,';
-  const check = job.target === null ? 'Check its effects' : 'Check the rows of its key';
+  const hasKey = job.target !== null && !isWalk(job);
+  const check = hasKey ? 'Check the rows of its key' : 'Check its effects';
   const error = `${what} may already have taken effect: its replica set "${restore.name}" was restored to ${restore.time}, and has lost what happened later. ${check}. Then cancel the job if it has, or retry it if it has not.`;
   return { ...job, state: 'dead', isInDoubt: false, error };
 }

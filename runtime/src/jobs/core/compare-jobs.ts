@@ -16,6 +16,7 @@ interface Definition extends JobNames {
   readonly ordered?: boolean | string;
   readonly cron?: string;
   readonly onDead?: JobNames;
+  readonly forEach?: { readonly name: string };
 }
 
 export interface JobDescription {
@@ -31,6 +32,8 @@ export interface JobDescription {
   readonly cron: string | null;
   /** The stored name of its compensation, if it has one. */
   readonly onDead?: string;
+  /** The space whose rows it visits, if it has `forEach`. */
+  readonly forEach?: string;
 }
 
 /** A stored job does not say whether it is for a handler or for a worker, and either can run it. */
@@ -62,7 +65,19 @@ export function describeJob(job: Definition): JobDescription {
   const input = describeInput(job.input);
   const hasUpgrade = job.upgrade !== undefined;
   const onDead = job.onDead && { onDead: storedNameOf(job.onDead) };
-  return { name, formerNames, storedAs, kind, version, hasUpgrade, input, order, cron, ...onDead };
+  const optional = { ...onDead, ...(job.forEach && { forEach: job.forEach.name }) };
+  return {
+    name,
+    formerNames,
+    storedAs,
+    kind,
+    version,
+    hasUpgrade,
+    input,
+    order,
+    cron,
+    ...optional,
+  };
 }
 
 /** Returns an item for each job of `next`, and for each other name that is running or stored. `stored` may repeat a name. */
@@ -102,8 +117,10 @@ export function compareJobs(
  */
 function probableRename(old: JobDescription, fresh: readonly JobDescription[]): Finding[] {
   const twin = fresh.find(
-    ({ kind, input }) =>
-      kind === old.kind && ['same', 'compatible'].includes(compareInputs(old.input, input).verdict),
+    ({ kind, input, forEach }) =>
+      kind === old.kind &&
+      forEach === old.forEach &&
+      ['same', 'compatible'].includes(compareInputs(old.input, input).verdict),
   );
   if (twin === undefined || old.cron !== null) return [];
   const names = [...old.formerNames, old.name].map((name) => `'${name}'`).join(', ');
@@ -140,10 +157,11 @@ function summary(name: string, findings: readonly Finding[]): JobComparison {
   return { name, verdict: sorted[0]?.[0] ?? 'unchanged', reasons };
 }
 
-function added({ kind }: JobDescription, stored: readonly StoredJobs[]): Finding[] {
+function added({ kind, forEach }: JobDescription, stored: readonly StoredJobs[]): Finding[] {
+  const storage = forEach === undefined ? 'the storage of its key' : 'every storage';
   const findings: Finding[] = [
     kind === 'mutation'
-      ? ['waits', 'The job is new. It waits until the storage of its key has the new code.']
+      ? ['waits', `The job is new. It waits until ${storage} has the new code.`]
       : ['online', 'The job is new.'],
   ];
   if (stored.length > 0)
@@ -179,6 +197,11 @@ function changesOf(old: JobDescription, job: JobDescription): Finding[] {
   if ((old.kind === 'mutation') !== (job.kind === 'mutation')) {
     const reason =
       'The kind changes to or from a mutation job, so the jobs that the running code enqueues would never start. Keep the job, and give the new kind a new name.';
+    return [['unsafe', reason]];
+  }
+  if (old.forEach !== job.forEach) {
+    const reason =
+      'Its "forEach" changes, so the jobs that the running code enqueues would never end. Keep the job, and give the new one a new name.';
     return [['unsafe', reason]];
   }
   const findings = [...nameChanges(old, job), ...inputChanges(old, job)];

@@ -9,6 +9,7 @@ import { BUCKET_ID } from '../../storage/core/buckets/sharding-metadata.ts';
 import type { OwnSpace } from '../../storage/core/spaces/own-spaces.ts';
 import { showValue } from '../../storage/core/spaces/show-value.ts';
 import type { FieldOptions, IndexOptions } from '../../storage/core/spaces/space-definition.ts';
+import type { WalkState } from '../for-each/core/walk-state.ts';
 
 export const JOB_SPACE = '_job' satisfies OwnSpace;
 export const QUEUE_INDEX = 'queue';
@@ -17,6 +18,9 @@ export const ORDER_INDEX = 'order';
 
 /** Where a mutation job runs. It is fixed at enqueue, so that every attempt looks for the receipt in the same bucket. */
 export type JobTarget = readonly [group: string, bucketId: number, key: CallKey];
+
+/** The target of a job with `forEach`, once an attempt has reported (see `../for-each/core/walk.ts`). */
+type WalkTarget = readonly [...JobTarget, state: WalkState];
 
 /** The priority, time to live and lease with which a job starts again under another name. */
 export interface MovedTerms {
@@ -73,7 +77,7 @@ export interface Job {
   readonly leaseMs: number;
   readonly leaseUntil: number;
   readonly error: string | null;
-  readonly target: JobTarget | null;
+  readonly target: JobTarget | WalkTarget | null;
   /** True if an attempt of a mutation job may have taken effect, or may still arrive. */
   readonly isInDoubt: boolean;
   /** How many attempts in a row were lost with their process, or stopped for exceeding their budget. */

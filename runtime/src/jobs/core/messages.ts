@@ -2,6 +2,7 @@
 import { z } from 'zod';
 import { jobStates, workNameSchema } from '../../contract/admin/jobs.ts';
 import { callKeySchema } from '../../functions/core/call-key.ts';
+import { walkReportSchema } from '../for-each/core/walk-state.ts';
 import { type Cause, causeSchema } from './causes.ts';
 import type { Job } from './job-row.ts';
 
@@ -73,9 +74,12 @@ const error = z.string().nullish();
 /** What an attempt did to its storage: the process was `lost` during it, or it was `stopped` for exceeding its budget. */
 const harm = z.enum(['lost', 'stopped']).nullish();
 
+/** How far the attempt of a job with `forEach` has got. */
+const walk = walkReportSchema.nullish();
+
 const actionSchema = z.discriminatedUnion('kind', [
   /** `cause` is that of a mutation job's effect. */
-  z.object({ kind: z.literal('finish'), ...fenced, cause: causeSchema.nullish(), enqueued }),
+  z.object({ kind: z.literal('finish'), ...fenced, cause: causeSchema.nullish(), enqueued, walk }),
   /** Counts a failure. Without `delayMs`, the backoff of the job's definition applies. */
   z.object({
     kind: z.literal('fail'),
@@ -85,6 +89,7 @@ const actionSchema = z.discriminatedUnion('kind', [
     /** The code of an awaited job's `AppError`. */
     errorCode: z.string().max(128).nullish(),
     harm,
+    walk,
     isFinal: z.boolean().nullish(),
     delayMs: duration.nullish(),
   }),
@@ -97,6 +102,7 @@ const actionSchema = z.discriminatedUnion('kind', [
     isUnanswered: z.boolean().nullish(),
     /** True if no handler has seen the attempt. */
     isUnstarted: z.boolean().nullish(),
+    walk,
   }),
   /** Renews the lease. `extendMs` instead adds to the lease, its length and the time to live. */
   z.object({ kind: z.literal('touch'), ...fenced, extendMs: duration.nullish() }),

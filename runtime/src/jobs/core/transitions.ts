@@ -7,13 +7,15 @@
  *                               └── dead ◀─┘ the last allowed failure
  *
  * A mutation job is in doubt from its claim until its target reports an outcome. It neither dies nor can be cancelled in
- * that time, so a dead or cancelled mutation job has had no effect.
+ * that time, so a dead or cancelled mutation job has had no effect. One with `forEach` takes effect row by row instead. It can
+ * always be cancelled, and is never `done`, because it has no receipt.
  *
  * An attempt that is lost with its process is no failure, because anything may have ended that process. But a job that loses
  * attempts becomes a suspect and runs alone, and is dead when it has lost three in a row.
  */
 
 import { backoffMs } from '../../foundation/backoff.ts';
+import { advanced, isWalk } from '../for-each/core/walk.ts';
 import { notRepeatedError } from './at-most-once.ts';
 import { withErrorCode } from './error-code.ts';
 import { ERROR_LENGTH_MAX, STACK_LENGTH_MAX } from './failure.ts';
@@ -100,11 +102,14 @@ export function acted(
     case 'retry':
       return retried(job, now);
     case 'cancel':
-      return action.force === true || (job.state !== 'running' && !job.isInDoubt)
+      return action.force === true || isWalk(job) || (job.state !== 'running' && !job.isInDoubt)
         ? null
         : undefined;
-    default:
-      return mayReport(job, action.attempt) ? reported(job, action, now, delayAfter) : undefined;
+    default: {
+      if (!mayReport(job, action.attempt)) return undefined;
+      const walk = 'walk' in action ? action.walk : undefined;
+      return reported(walk == null ? job : advanced(job, walk, now), action, now, delayAfter);
+    }
   }
 }
 
@@ -163,7 +168,7 @@ function harmed(before: Job, harm: 'lost' | 'stopped', dueAt: number, now: numbe
 }
 
 function finished(job: Job, now: number): Next {
-  if (job.target === null) return null;
+  if (job.target === null || isWalk(job)) return null;
   return { ...job, state: 'done', order: null, input: new Uint8Array(), dueAt: now };
 }
 

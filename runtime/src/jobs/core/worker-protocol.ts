@@ -1,6 +1,6 @@
 /**
  * How the TypeScript client enqueues jobs and works on them. It calls `tonearm.jobs.<job>.<verb>`, so that execute grants
- * can allow one verb of one job. The verbs are `enqueue`, `cancel` and `work`.
+ * can allow one verb of one job. The verbs are `enqueue`, `cancel`, `wait` and `work`.
  */
 import { z } from 'zod';
 
@@ -8,6 +8,15 @@ export const JOB_CALLS = 'tonearm.jobs.';
 export const WORKER_WAIT_MS = 10_000;
 
 export const enqueueRequestSchema = z.object({ input: z.unknown(), options: z.looseObject({}) });
+
+export const waitOptionsSchema = z.strictObject({
+  timeoutMs: z.union([z.number().min(1), z.literal(Number.POSITIVE_INFINITY)]).optional(),
+});
+/** The client repeats this request for a longer wait. */
+export const waitForEndSchema = z.object({
+  id: z.string(),
+  timeoutMs: z.number().min(1).max(WORKER_WAIT_MS),
+});
 
 const search = { group: z.string().nullish() };
 /** A report applies only while this attempt of the job is running. */

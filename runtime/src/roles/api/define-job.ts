@@ -5,6 +5,8 @@ import { withKeyReader } from '../core/key-fields.ts';
 import type { FunctionContext, KeyOfInput, Synchronous } from './define-function.ts';
 import type { AnyJob, Backoff, CompensationFor, DefinedJob, ExternalJob } from './defined-job.ts';
 import type { RoleContext } from './role-context.ts';
+import type { DefinedSpace } from './spaces/defined-space.ts';
+import type { RowOf } from './spaces/row-types.ts';
 import type { Transaction } from './transaction.ts';
 
 export interface JobInfo {
@@ -89,6 +91,23 @@ export interface MutationJobOptions<Schema extends z.ZodType> extends CommonOpti
   ) => Synchronous;
 }
 
+export interface ForEachJobOptions<Schema extends z.ZodType, S extends DefinedSpace>
+  extends CommonOptions<Schema> {
+  /** The sharded space whose rows the job visits. Each row that exists throughout the job is visited exactly once. */
+  readonly forEach: S;
+  /** The limits on the run for one row. Default: those of the application, from the options `function_*_limit`. */
+  readonly budget?: Budget;
+  /** How many of these jobs the leader of each replica set drives at once. Others take turns with them. Default: 4. */
+  readonly concurrency?: number;
+  /** Runs in a transaction on the row's sharding key. */
+  readonly run: (
+    tx: Transaction,
+    row: RowOf<S>,
+    input: z.output<Schema>,
+    context: FunctionContext & { readonly job: JobInfo },
+  ) => Synchronous;
+}
+
 export interface ExternalJobOptions<Schema extends z.ZodType>
   extends CommonOptions<Schema>,
     WithKey<Schema>,
@@ -104,10 +123,15 @@ export function job<Schema extends z.ZodType = z.ZodVoid>(
   return defined('handler', options);
 }
 
+/** Defines a job that runs one transaction for each row of a space. Each takes effect exactly once. */
+export function mutationJob<S extends DefinedSpace, Schema extends z.ZodType = z.ZodVoid>(
+  options: ForEachJobOptions<Schema, S>,
+): DefinedJob<z.input<Schema>>;
 /** Defines a job that is one transaction on a sharding key. It takes effect exactly once. */
 export function mutationJob<Schema extends z.ZodType = z.ZodVoid>(
   options: MutationJobOptions<Schema>,
-): DefinedJob<z.input<Schema>> {
+): DefinedJob<z.input<Schema>>;
+export function mutationJob(options: object): AnyJob {
   return defined('mutation', options);
 }
 

@@ -1,6 +1,7 @@
 /** A defined job, and the types with which it is enqueued. */
 import type { z } from 'zod';
 import type { JobKind } from '../../contract/admin/jobs.ts';
+import type { DefinedSpace } from './spaces/defined-space.ts';
 
 export interface Backoff {
   /** The delay after the first failure. It doubles with each further one. Default: 1000. */
@@ -19,6 +20,7 @@ export interface AnyJob {
   readonly upgrade?: (input: unknown, version: number) => unknown;
   readonly input?: z.ZodType;
   readonly by?: (input: unknown) => unknown;
+  readonly forEach?: DefinedSpace;
   readonly run?: (first: never, input: unknown, third: never) => unknown;
   readonly ordered?: boolean | string;
   readonly attempts?: number;
@@ -79,13 +81,23 @@ export interface OutsideEnqueueOptions extends EnqueueOptions {
   readonly group?: string | undefined;
 }
 
-/** Enqueues and cancels jobs outside a mutation, on any instance. */
+export interface JobWaitOptions {
+  /** After this time the wait fails with JOB_STILL_RUNNING, and the job goes on. Default: no limit. */
+  readonly timeoutMs?: number | undefined;
+}
+
+/** Enqueues, cancels and awaits jobs outside a mutation, on any instance. */
 export interface Jobs {
   /** Resolves with the job's ID once the job is stored. Like a mutation, the call takes effect once. */
   enqueue<Input>(
     job: DefinedJob<Input>,
     ...rest: EnqueueArguments<NoInfer<Input>, OutsideEnqueueOptions>
   ): Promise<string>;
-  /** Resolves with true if the job was removed, and with false if it is running or has ended. */
+  /** Resolves with true if the job was removed, and with false if it has ended, or is running and has no `forEach`. */
   cancel(id: string): Promise<boolean>;
+  /**
+   * Resolves once a job with `forEach` has visited all rows, also up to an hour later. It fails with JOB_DEAD if the job is dead,
+   * and with JOB_OUTCOME_UNKNOWN if it was cancelled.
+   */
+  wait(id: string, options?: JobWaitOptions): Promise<void>;
 }

@@ -85,6 +85,7 @@ class Leader {
       ...{ clock, random, logger: silentLogger, roles: () => roles, signal: () => context.signal },
       handlerLimits: () => undefined,
       isolation: new Isolation(clock),
+      capabilities: { has: () => world.isUpgraded },
       sections: () => world.sections,
       storage: () => this.storage,
       locks: () => locks,
@@ -243,6 +244,8 @@ export class JobWorld implements Disposable {
   readonly random: SeededRandom;
   readonly sets: readonly [JobSet, JobSet];
   sections: Sections = {};
+  /** Whether every instance has every capability. */
+  isUpgraded = true;
   /** Carries a call between leaders. A test replaces it to lose, delay or repeat calls. */
   network = (_call: BucketCall, deliver: () => Promise<unknown>): Promise<unknown> => deliver();
 

@@ -154,12 +154,12 @@ function drawJob(job: Job, may: Omit<Granted, 'list'>): ReactNode {
             Run now
           </button>
         )}{' '}
-        {may.cancel && state !== 'running' && (
+        {may.cancel && (state !== 'running' || job.progress !== undefined) && (
           <button
             type="button"
             className="button small dangerous"
             aria-label={`Delete ${id}`}
-            onClick={() => askToDelete(id)}
+            onClick={() => askToDelete(job)}
           >
             Delete…
           </button>
@@ -169,7 +169,8 @@ function drawJob(job: Job, may: Omit<Granted, 'list'>): ReactNode {
   );
 }
 
-function show({ id, key, input, user, priority, attempt, enqueuedAt, error, stack }: Job): void {
+function show(job: Job): void {
+  const { id, key, input, user, priority, attempt, enqueuedAt, error, stack, progress } = job;
   const json = (value: unknown): ReactNode => (
     <pre className="wraps-text">{JSON.stringify(value, undefined, 2)}</pre>
   );
@@ -178,21 +179,27 @@ function show({ id, key, input, user, priority, attempt, enqueuedAt, error, stac
     'Sharding key': json(key),
     Enqueued: `${dateTime(enqueuedAt)} by ${user}`,
     Priority: priority,
-    Attempts: attempt,
+    ...(progress === undefined
+      ? { Attempts: attempt }
+      : { Progress: `${plural(progress.rows, 'row')}, ${progress.percent}% of the buckets` }),
     'Last error': error,
     ...(stack != null && { Stack: <pre className="wraps-text">{stack}</pre> }),
   };
   inform(`Job ${id}`, <Facts of={facts} />);
 }
 
-function askToDelete(id: string): void {
+function askToDelete({ id, progress }: Job): void {
+  const effect =
+    progress === undefined
+      ? 'The job will never run.'
+      : 'The job will visit no more rows. Its changes so far stay.';
   ask({
     title: `Delete job ${id}?`,
     action: 'Delete',
     isDangerous: true,
     done: 'The job was deleted',
     onSubmit: () => request('POST', 'jobs/cancel', { id }),
-    children: <p>The job will never run. Jobs that are ordered behind it go ahead without it.</p>,
+    children: <p>{effect} Jobs that are ordered behind it go ahead without it.</p>,
   });
 }
 

@@ -25,6 +25,7 @@ const COLUMNS = [
   '>Oldest ready',
   '_Actions',
 ];
+const PROGRESS_COLUMNS = ['Name', 'ID', 'Space', 'State', '>Rows visited', '>Buckets done'];
 const CRON_COLUMNS = ['Name', 'Schedule', 'Last run', 'Next run'];
 /** Counting walks an index on every storage, so this page is refreshed less often than others. */
 const COUNT_MS = 5000;
@@ -60,6 +61,13 @@ function Counts({ pausedBy, jobs }: JobsOverview): ReactNode {
           {jobs.map((job) => drawCounts(job, runs && (runsOf.get(job.name)?.completed ?? 0)))}
         </Table>
       </Card>
+      {jobs.some(({ progress }) => progress !== undefined) && (
+        <Card title="Progress" subtitle="These jobs visit each row of a space.">
+          <Table label="Progress of jobs" columns={PROGRESS_COLUMNS}>
+            {jobs.flatMap(drawProgress)}
+          </Table>
+        </Card>
+      )}
       {chosen && (
         <JobList
           key={`${chosen.name} ${state}`}
@@ -87,6 +95,24 @@ function Counts({ pausedBy, jobs }: JobsOverview): ReactNode {
       )}
     </>
   );
+}
+
+function drawProgress(job: JobsOverview['jobs'][number]): ReactNode[] {
+  const { name, forEach = NONE, pausedBy, progress = [] } = job;
+  return progress.map(({ id, state, rows, percent }) => (
+    <tr key={id}>
+      <th scope="row">{name}</th>
+      <td className="mono">{id}</td>
+      <td>{forEach}</td>
+      <td>
+        <a href={withParams({ name, state })}>
+          {pausedBy !== null && state === 'ready' ? 'paused' : state}
+        </a>
+      </td>
+      <td className="number">{count(rows)}</td>
+      <td className="number">{percent}%</td>
+    </tr>
+  ));
 }
 
 function drawCounts(job: JobsOverview['jobs'][number], completed: number | undefined): ReactNode {

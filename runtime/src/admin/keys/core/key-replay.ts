@@ -20,6 +20,7 @@ import {
   firstField,
   integerAt,
 } from '../../../storage/core/memory/tuples/raw-values.ts';
+import { writeKeyOf } from '../../../storage/core/memory/tuples/write-key-of.ts';
 import { type Row, RowCodec, rowKinds } from '../../../storage/core/rows.ts';
 import { ERASURE_SPACE, isOwnSpace } from '../../../storage/core/spaces/own-spaces.ts';
 import type { SpaceDefinition } from '../../../storage/core/spaces/space-definition.ts';
@@ -32,7 +33,6 @@ import {
   type Pattern,
   type WantedKey,
 } from './keyed-space.ts';
-import { writeKeyOf } from './restore-rows.ts';
 
 export interface PastRows {
   /** The rows of each requested space, in the order of the request. */

@@ -4,12 +4,11 @@ import { primaryOf } from '../../../crud/core/crud-space.ts';
 import { ClusterError } from '../../../foundation/errors.ts';
 import { isSameBytes, textOfBytes } from '../../../foundation/node/native-bytes.ts';
 import { decodeAs, exactKeys, exactTuple } from '../../../net/core/msgpack/decode-exact.ts';
-import { encodeWith, type MsgpackWriter } from '../../../net/core/msgpack/encode.ts';
-import { checkedEnd, isArrayAt, skip } from '../../../net/core/msgpack/skip.ts';
+import { encodeWith } from '../../../net/core/msgpack/encode.ts';
+import { checkedEnd, isArrayAt } from '../../../net/core/msgpack/skip.ts';
 import type { Tuple } from '../../../net/core/values/values.ts';
 import type { Transaction } from '../../../storage/core/engine.ts';
-import { locateField, MISSING } from '../../../storage/core/memory/tuples/raw-values.ts';
-import type { IndexDefinition } from '../../../storage/core/spaces/space-definition.ts';
+import { writeKeyOf } from '../../../storage/core/memory/tuples/write-key-of.ts';
 import { damagedCopy, type SpaceRows } from './key-rows.ts';
 import { type KeyedSpace, matches } from './keyed-space.ts';
 
@@ -81,18 +80,4 @@ function byPrimaryKey(
 
 function primaryKeyOf(space: KeyedSpace, row: Uint8Array): Uint8Array {
   return encodeWith((writer) => writeKeyOf(primaryOf(space), row, 0, writer));
-}
-
-export function writeKeyOf(
-  { parts }: IndexDefinition,
-  bytes: Uint8Array,
-  start: number,
-  writer: MsgpackWriter,
-): void {
-  writer.arrayHeader(parts.length);
-  for (const { field } of parts) {
-    const at = locateField(bytes, start, field);
-    if (at === MISSING) writer.value(null);
-    else writer.raw(bytes, at, skip(bytes, at));
-  }
 }

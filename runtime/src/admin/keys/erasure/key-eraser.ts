@@ -17,6 +17,7 @@ import type { ErasingRun, TransactionEraser } from '../../../functions/transacti
 import type { KeyedCall } from '../../../functions/transaction/key-scope.ts';
 import type { SpaceLayout } from '../../../functions/transaction/space-layout.ts';
 import { JOB_SPACE, type Job, jobId, jobOf } from '../../../jobs/core/job-row.ts';
+import { isWalk } from '../../../jobs/for-each/core/walk.ts';
 import type { JobStorage } from '../../../jobs/job-storage.ts';
 import { RolledBack } from '../../../net/core/execution-proof.ts';
 import { decode } from '../../../net/core/msgpack/decode.ts';
@@ -41,6 +42,7 @@ import {
 } from './core/erase-key.ts';
 import { Erasures, erasureSpace } from './core/erasure-rows.ts';
 import { ErasureScope } from './core/erasure-scope.ts';
+import { requireErasable, tooLargeAdvice } from './core/erasure-size.ts';
 
 export interface KeyEraserOptions {
   readonly storage: () => Pick<BucketStorage, 'read' | 'write' | 'buckets'>;
@@ -121,15 +123,20 @@ export class KeyEraser implements TransactionEraser {
     const key = { bucketId: call.bucketId, spaces, callKeys: [call.key] };
     const fresh = jobsEnqueuedIn(engine, call.bucketId);
     // The running job cannot wait for itself, and two that erase one key must not wait for each other.
-    const isErasing = ({ name, target }: Job): boolean =>
-      this.#options.jobs().currentName(name) === running && isSameKey(target?.[2] ?? [], call.key);
+    const isErasing = (job: Job): boolean =>
+      this.#options.jobs().currentName(job.name) === running &&
+      (isWalk(job) || isSameKey(job.target?.[2] ?? [], call.key));
     this.#requireNoJobs(engine, key, (job) => fresh.has(jobId(job)) || isErasing(job));
     try {
       this.#requirePrepared(engine);
+      requireErasable(engine, spaces, { fn: call.fn, timeMs: meter.timeLimitMs });
+      let erased = 0;
       const { counts } = this.#erase(engine, key, {
         isFresh: (job) => fresh.has(jobId(job)),
         jobs: () => this.#options.jobs().table(engine),
-        mayGoOn(examined) {
+        mayGoOn(examined, found) {
+          erased += found;
+          meter.advice = tooLargeAdvice(erased);
           meter.scanned(examined, 0);
           return true;
         },
@@ -138,6 +145,8 @@ export class KeyEraser implements TransactionEraser {
     } catch (error) {
       // The mutation must not catch the error, and commit half an erasure.
       throw meter.fail(asRoleError(error));
+    } finally {
+      meter.advice = undefined;
     }
   }
 

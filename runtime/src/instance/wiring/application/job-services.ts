@@ -11,6 +11,7 @@ import type { FunctionStorage } from '../../../functions/storage/function-storag
 import { JOB_SPACE } from '../../../jobs/core/job-row.ts';
 import { describeMissingRoles } from '../../../jobs/core/uneven-roles.ts';
 import { nextCronTime } from '../../../jobs/cron.ts';
+import { SWEEP_EVERY_MS } from '../../../jobs/for-each/cursor-sweep.ts';
 import { Isolation } from '../../../jobs/isolation.ts';
 import { JobCalls } from '../../../jobs/job-calls.ts';
 import { JobCatalog } from '../../../jobs/job-catalog.ts';
@@ -85,12 +86,12 @@ export class JobServices implements StorageWork {
       (name, lease) => router.ask(host.replicaSetUuid(), streamMethods.giveBack, { name, lease }),
     );
     const storages = this.#storages(clock);
+    this.waiter = new JobWaiter({ clock, logger, router });
     this.jobRouter = new JobRouter({
-      ...{ ...storages, catalog, calls, random },
+      ...{ ...storages, catalog, calls, random, waiter: this.waiter },
       functions: instance.functions.router,
     });
     this.workers = new JobWorkers(this.jobRouter, catalog, clock);
-    this.waiter = new JobWaiter({ clock, logger, router });
     this.tubes = new TubeRouter({
       ...{ clock, router, random, jobs: this.jobRouter, placement: catalog.placement },
       section: new TubeSection({
@@ -118,6 +119,10 @@ export class JobServices implements StorageWork {
   readonly tasks: StorageWork['tasks'] = {
     'run jobs': { run: (_context, { signal }) => this.jobs.runner.run(signal) },
     'survey jobs': { run: (_context, { signal }) => this.jobs.survey.run(signal) },
+    'sweep job cursors': {
+      everyMs: () => (this.jobs.storage.hasCursors ? SWEEP_EVERY_MS : Number.POSITIVE_INFINITY),
+      run: (_context, { signal }) => this.jobs.cursors.run(signal),
+    },
     'deliver streams': { run: (_context, { signal }) => this.streams.consumers.run(signal) },
     'check streams': {
       everyMs: () => this.streams.storage.checkEveryMs,
@@ -178,6 +183,11 @@ export class JobServices implements StorageWork {
     return this.jobs.runner.isIdle && this.streams.consumers.isIdle;
   }
 
+  /** Increases while a job with `forEach` makes progress here. */
+  get visitedBatches(): number {
+    return this.jobs.walks.batches;
+  }
+
   /** When a job or a retry is next due, on the wall clock. */
   get nextAt(): number {
     return Math.min(this.jobs.runner.nextAt, this.streams.consumers.nextAt);
@@ -191,6 +201,7 @@ export class JobServices implements StorageWork {
     return {
       ...{ clock, random, logger },
       clockTrust: this.#context.clockTrust,
+      capabilities: this.#context.capabilities,
       roles: () => instance.roles,
       handlerLimits: (timeoutMs) => instance.guards.budgets.handlerLimits(timeoutMs),
       isolation: new Isolation(clock),

@@ -42,7 +42,13 @@ export interface SpaceRules {
     | 'bucket'
     | 'migration';
   /** What the erasure of a key does here. `waits` means that it fails or waits until the rows have ended. */
-  readonly onErase: 'deletes rows' | 'deletes jobs' | 'blanks results' | 'waits' | 'nothing';
+  readonly onErase:
+    | 'deletes rows'
+    | 'deletes jobs'
+    | 'moves cursors'
+    | 'blanks results'
+    | 'waits'
+    | 'nothing';
   /** Where the guide to erasure says that a key's data can remain in this space, or null if none can. */
   readonly remainsAs: string | null;
   /**
@@ -123,6 +129,19 @@ export const OWN_SPACES = {
     reveals: 'payloads',
   },
   _job_schedule: { ...METADATA, onMove: 'moves', whenFull: 'rejected', onMerge: 'local' },
+  _job_cursor: {
+    whenLocked: 'rejected',
+    whenReadOnly: 'rejected',
+    // A job that deletes rows is a way out of a full memory.
+    whenFull: 'reserve',
+    onMove: 'moves',
+    // The surviving side visits the same rows again.
+    onMerge: 'local',
+    onErase: 'moves cursors',
+    remainsAs: null,
+    // A cursor has primary keys of any space.
+    reveals: 'payloads',
+  },
   _intent: {
     whenLocked: 'accepted',
     whenReadOnly: 'accepted',

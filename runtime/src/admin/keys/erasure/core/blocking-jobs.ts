@@ -54,7 +54,7 @@ export class BlockingJobs implements FoundJobs {
       this.first.push({ name: job.name, state: job.state, id: jobId(job) });
   }
 
-  #isKey(target: JobTarget | null): boolean {
+  #isKey(target: Job['target']): boolean {
     const { group, bucketId, values } = this.#wanted;
     return target?.[0] === group && target[1] === bucketId && isSameKey(values, target[2]);
   }

@@ -21,16 +21,17 @@ import {
 import { type SpaceMarks, spaceMarkOf } from '../../../../functions/core/space-marks.ts';
 import { withoutErrorText } from '../../../../jobs/core/job-receipt.ts';
 import { type Job, jobOf } from '../../../../jobs/core/job-row.ts';
+import { forgetDeletedKeys } from '../../../../jobs/for-each/core/cursors.ts';
 import { decode } from '../../../../net/core/msgpack/decode.ts';
 import { decodeAs, exactKeys } from '../../../../net/core/msgpack/decode-exact.ts';
 import { encode, encodeWith } from '../../../../net/core/msgpack/encode.ts';
 import type { Tuple } from '../../../../net/core/values/values.ts';
 import { BUCKET_ID } from '../../../../storage/core/buckets/sharding-metadata.ts';
 import type { RawVisitor, Reader, Transaction } from '../../../../storage/core/engine.ts';
+import { writeKeyOf } from '../../../../storage/core/memory/tuples/write-key-of.ts';
 import { OWN_SPACES, type SpaceRules } from '../../../../storage/core/spaces/own-spaces.ts';
 import { scanKey } from '../../core/key-rows.ts';
 import { type KeyedSpace, spacesForValues } from '../../core/keyed-space.ts';
-import { writeKeyOf } from '../../core/restore-rows.ts';
 import { mayCarryMoney } from './blocking-jobs.ts';
 import { ErasureScope, spacesOfJob } from './erasure-scope.ts';
 import { Unrecorded } from './unrecorded.ts';
@@ -109,6 +110,7 @@ export class KeyErasure {
   /** Returns where another transaction must continue, or undefined if nothing is left. If it throws, the caller must roll back. */
   run(): ErasureCursor | undefined {
     const next = this.#runParts();
+    if (this.#options.isDryRun !== true) forgetDeletedKeys(this.#rows, this.#key.bucketId);
     const erased = this.#key.spaces.map(({ name }) => name);
     this.#unrecorded.requireNone(erased, this.#others ?? []);
     return next;
