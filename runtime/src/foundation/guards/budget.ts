@@ -46,12 +46,16 @@ export function budgetExceeded(
   name: string,
   limit: Limit,
   allowed: number,
-  { cause, advice }: { readonly cause?: unknown; readonly advice?: string | undefined } = {},
+  cause?: unknown,
 ): ClusterError {
-  const usual = EXCESS[limit](allowed);
-  const text = advice === undefined ? usual : `${usual.slice(0, usual.indexOf('. '))}. ${advice}`;
-  const message = `${name} was stopped, because it ${text}`;
+  const message = `${name} was stopped, because it ${EXCESS[limit](allowed)}`;
   return new ClusterError('BUDGET_EXCEEDED', { message, details: { fn: name, limit }, cause });
+}
+
+/** Returns a `budgetExceeded` with other advice after its first sentence. */
+export function withAdvice({ message, details }: ClusterError, advice: string): ClusterError {
+  const [reason] = message.split(/\.(?: |$)/);
+  return new ClusterError('BUDGET_EXCEEDED', { message: `${reason}. ${advice}`, ...(details && { details }) });
 }
 
 /** The time in which stopping a starved run saves the lease, in milliseconds from now. */

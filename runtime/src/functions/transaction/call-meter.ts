@@ -69,7 +69,7 @@ export class CallMeter {
   stepSpaces: SpaceMarks = NO_SPACES;
   /** Runs at every report, and may throw to end the run. */
   checkpoint: (() => void) | undefined;
-  /** Replaces the usual advice in the error of a limit, while an operation knows better. */
+  /** Replaces the usual advice if the run ends for its budget while this is set. */
   advice: string | undefined;
   readonly #run: MeteredRun | undefined;
   readonly #bufferedBefore: number;
@@ -195,8 +195,7 @@ export class CallMeter {
   }
 
   #exceed(limit: Limit, allowed: number): void {
-    if (this.#run === undefined) return;
-    this.#exceeded ??= budgetExceeded(this.#run.fn, limit, allowed, { advice: this.advice });
+    if (this.#run !== undefined) this.#exceeded ??= budgetExceeded(this.#run.fn, limit, allowed);
   }
 }
 

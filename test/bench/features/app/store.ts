@@ -65,6 +65,12 @@ const credit = mutationJob({
   },
 });
 
+export const creditAll = mutationJob({
+  name: 'credit-all',
+  forEach: item,
+  run: (tx, { owner, n, price }) => void tx(item).update([owner, n], [['=', 'price', price]]),
+});
+
 const reads = {
   get: query({ ...byId, run: (tx, input) => tx(account).get(input.id) }),
   getOrThrow: query({ ...byId, run: (tx, input) => tx(account).getOrThrow(input.id) }),
@@ -268,7 +274,7 @@ export const store = defineRole({
   dependencies: ['crud-storage', 'expiration', 'sharded_queue.storage'],
   spaces: [...spaces.shardedSpaces, tariff],
   functions: { ...reads, ...writes, ...backgroundWork, ...checks },
-  jobs: [task, timer, outsideTask, credit],
+  jobs: [task, timer, outsideTask, credit, creditAll],
   streams: [
     stream({
       name: 'handled',

@@ -42,7 +42,7 @@ import {
 } from './core/erase-key.ts';
 import { Erasures, erasureSpace } from './core/erasure-rows.ts';
 import { ErasureScope } from './core/erasure-scope.ts';
-import { requireErasable, tooLargeAdvice } from './core/erasure-size.ts';
+import { requireErasable } from './core/erasure-size.ts';
 
 export interface KeyEraserOptions {
   readonly storage: () => Pick<BucketStorage, 'read' | 'write' | 'buckets'>;
@@ -129,24 +129,20 @@ export class KeyEraser implements TransactionEraser {
     this.#requireNoJobs(engine, key, (job) => fresh.has(jobId(job)) || isErasing(job));
     try {
       this.#requirePrepared(engine);
-      requireErasable(engine, spaces, { fn: call.fn, timeMs: meter.timeLimitMs });
-      let erased = 0;
+      requireErasable(engine, spaces, call.fn, meter);
       const { counts } = this.#erase(engine, key, {
         isFresh: (job) => fresh.has(jobId(job)),
         jobs: () => this.#options.jobs().table(engine),
-        mayGoOn(examined, found) {
-          erased += found;
-          meter.advice = tooLargeAdvice(erased);
+        mayGoOn(examined) {
           meter.scanned(examined, 0);
           return true;
         },
       });
+      meter.advice = undefined;
       return counts.rows.reduce((sum, rows) => sum + rows, 0);
     } catch (error) {
       // The mutation must not catch the error, and commit half an erasure.
       throw meter.fail(asRoleError(error));
-    } finally {
-      meter.advice = undefined;
     }
   }
 

@@ -1,23 +1,27 @@
 /** Keeps `tx.erase` from blocking its instance with a key that one transaction cannot delete, and says what to use instead. */
 import { ClusterError } from '../../../../foundation/errors.ts';
+import type { CallMeter } from '../../../../functions/transaction/call-meter.ts';
 import type { Reader } from '../../../../storage/core/engine.ts';
 import { LIMITS, scanKey } from '../../core/key-rows.ts';
 import type { KeyedSpace } from '../../core/keyed-space.ts';
 
-const INSTEAD =
-  'Use "tonearm key erase", which works in parts. In code, first delete the rows in a mutation job with "forEach", and then call tx.erase.';
+const ADVICE =
+  'Nothing was erased. For a key that is too large for one transaction, use "tonearm key erase", which works in parts. In code, first delete its rows in a mutation job with "forEach", and then call tx.erase.';
 
-/** More rows than any machine erases in a millisecond. A key below this is tried, and may still exceed its budget. */
+/** More rows than we expect a machine to erase in a millisecond. A key below this is tried, and may still exceed its budget. */
 const ROWS_PER_MS = { memory: 500, disk: 100 } as const;
-const PAGE_ROWS = 5000;
-/** A run that exceeds its budget after fewer erased rows has spent it on something else. */
-const BLAMED_ROWS = 500;
+/** A run that exceeds its budget with a key of less than one page has spent it on something else. */
+const PAGE_ROWS = 500;
 
-/** Throws if the key has too many rows for the time limit. It counts them only up to that number. */
+/**
+ * Throws if the key has too many rows for the time limit, and counts them only up to that number. For any large key, it
+ * sets the meter's advice.
+ */
 export function requireErasable(
   reader: Reader,
   spaces: readonly KeyedSpace[],
-  { fn, timeMs }: { readonly fn: string; readonly timeMs: number },
+  fn: string,
+  meter: Pick<CallMeter, 'timeLimitMs' | 'advice' | 'scanned'>,
 ): void {
   let [rows, neededMs] = [0, 0];
   for (const space of spaces) {
@@ -29,17 +33,14 @@ export function requireErasable(
     let after: Uint8Array | undefined;
     do {
       after = scanKey(reader, space, { after, limit: PAGE_ROWS }, count);
-      if (neededMs <= timeMs || rows <= LIMITS.restore.rows) continue;
+      if (rows >= PAGE_ROWS) meter.advice = ADVICE;
+      // The rows are reported when they are erased, so this only checks the limits.
+      meter.scanned(0, 0);
+      if (neededMs <= meter.timeLimitMs || rows <= LIMITS.restore.rows) continue;
       throw new ClusterError('BUDGET_EXCEEDED', {
-        message: `${fn} erased nothing, because its key has at least ${rows} rows, which are too many for one transaction of ${Math.round(timeMs)} ms. ${INSTEAD}`,
+        message: `${fn} was stopped, because it cannot erase ${rows} or more rows within its time limit of ${Math.round(meter.timeLimitMs)} ms.`,
         details: { fn, limit: 'erasedRows' },
       });
     } while (after !== undefined);
   }
-}
-
-/** Returns the advice for a run that exceeds its budget when it has erased this many rows. */
-export function tooLargeAdvice(erasedRows: number): string | undefined {
-  if (erasedRows < BLAMED_ROWS) return undefined;
-  return `Nothing was erased, because the key is too large for one transaction. ${INSTEAD}`;
 }
