@@ -100,6 +100,10 @@ export const FEATURE_TESTS: FeatureTests = {
     'test/integration/three-instances.test.ts',
     'has every row on every member',
   ],
+  'Jobs for every row': [
+    'test/local/for-each.test.ts',
+    'visits each row once, although it is paused and a leader is killed',
+  ],
 
   // Clients and tools
   'The TypeScript client': [

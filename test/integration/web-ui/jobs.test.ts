@@ -1,7 +1,15 @@
 /** Tests the pages for jobs, streams and functions, in a browser against one real instance. */
 import assert from 'node:assert/strict';
 import { after, before, describe } from 'node:test';
-import { defineRole, defineSpace, job, mutation, query, stream } from '@tonearm/runtime/role';
+import {
+  defineRole,
+  defineSpace,
+  job,
+  mutation,
+  mutationJob,
+  query,
+  stream,
+} from '@tonearm/runtime/role';
 import { type StartedInstance, startInstance } from '@tonearm/runtime/testing';
 import type { Browser } from 'playwright-core';
 import { z } from 'zod';
@@ -26,10 +34,18 @@ const mail = job({
     sent.push(id);
   },
 });
+const review = mutationJob({
+  name: 'review',
+  forEach: notes,
+  attempts: 1,
+  run(_tx, { id }) {
+    if (id === 'c') throw new Error('unreadable');
+  },
+});
 const app = defineRole({
   name: 'app',
   spaces: [notes],
-  jobs: [mail, job({ name: 'tidy', cron: '0 * * * *', run: () => undefined })],
+  jobs: [mail, review, job({ name: 'tidy', cron: '0 * * * *', run: () => undefined })],
   streams: [stream({ name: 'search', spaces: [notes], from: 'now' })],
   functions: {
     write: mutation({
@@ -50,10 +66,12 @@ const app = defineRole({
     }),
   },
 });
+let startReview: () => Promise<string>;
 let write: (id: string) => Promise<unknown>;
 const caller = defineRole({
   name: 'caller',
   init(context) {
+    startReview = () => context.jobs.enqueue(review);
     write = (id) => context.call(app).write(id, { timeoutMs: 60_000 });
   },
 });
@@ -119,6 +137,18 @@ describe('the Jobs and Functions pages', { skip: !prepareBrowser() && 'needs chr
     await tab.sees('There are no dead jobs');
     await instance.runDueJobs();
     assert.deepEqual(sent.toSorted(), ['b', 'c', 'd']);
+  });
+
+  step('shows the progress of a job with forEach, and the row at which it has failed', async () => {
+    const id = await startReview();
+    await instance.runDueJobs();
+    const progress = tab.field('Progress of jobs');
+    await tab.sees(id, progress);
+    await progress.getByRole('link', { name: 'dead' }).click();
+    await tab.sees('Row "c" of "note" failed: unreadable', tab.field('Listed jobs'));
+    await tab.press(`Delete ${id}`);
+    await tab.submit('Delete');
+    await progress.waitFor({ state: 'detached' });
   });
 
   step('pauses and resumes jobs', async () => {

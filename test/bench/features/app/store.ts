@@ -65,10 +65,13 @@ const credit = mutationJob({
   },
 });
 
-export const creditAll = mutationJob({
-  name: 'credit-all',
+export const rewriteItems = mutationJob({
+  name: 'rewrite-items',
   forEach: item,
-  run: (tx, { owner, n, price }) => void tx(item).update([owner, n], [['=', 'price', price]]),
+  run(tx, row) {
+    tx(item).update([row.owner, row.n], [['=', 'price', row.price]]);
+    countHandled(1);
+  },
 });
 
 const reads = {
@@ -274,7 +277,7 @@ export const store = defineRole({
   dependencies: ['crud-storage', 'expiration', 'sharded_queue.storage'],
   spaces: [...spaces.shardedSpaces, tariff],
   functions: { ...reads, ...writes, ...backgroundWork, ...checks },
-  jobs: [task, timer, outsideTask, credit, creditAll],
+  jobs: [task, timer, outsideTask, credit, rewriteItems],
   streams: [
     stream({
       name: 'handled',

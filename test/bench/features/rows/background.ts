@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { waitUntil } from '../../../support/wait-until.ts';
 import { atMost } from '../../comparison.ts';
-import { consumedAccount, login } from '../app/spaces.ts';
-import { outsideTask } from '../app/store.ts';
+import { consumedAccount, item, login } from '../app/spaces.ts';
+import { outsideTask, rewriteItems } from '../app/store.ts';
 import { type Bed, TIMEOUT_MS } from '../bed.ts';
 import { FEW, idOf, times } from '../data.ts';
 import { measureLoop, measureOnce } from '../measure.ts';
@@ -98,6 +98,18 @@ const expiry: Measure = async (systems, resources) => {
   return [sample];
 };
 
+const everyRow: Measure = async (systems) => {
+  const bed = await systems.bed();
+  const jobs = bed.client.job<typeof rewriteItems>(rewriteItems.name);
+  const [rows, before] = [await bed.client.space(item).len(), await bed.store.handled()];
+  const sample = await measureOnce(bed, async () => {
+    await jobs.wait(await jobs.enqueue(), { timeoutMs: TIMEOUT_MS });
+    return rows;
+  });
+  assert.equal((await bed.store.handled()) - before, rows);
+  return [sample];
+};
+
 export const backgroundRows: readonly Row[] = [
   {
     name: 'expire',
@@ -159,6 +171,12 @@ export const backgroundRows: readonly Row[] = [
     baseline: 'job-outside',
   },
   // These come last, because the storages delete their receipts about 40 seconds later.
+  {
+    name: 'job-for-each',
+    about: 'a row that a job with `forEach` updates',
+    measure: everyRow,
+    baseline: 'fn-update',
+  },
   {
     name: 'job-mutation',
     about: 'a mutation job that updates another key',
