@@ -147,6 +147,8 @@ function faultOfJob(job: AnyJob): string | undefined {
 }
 
 function faultOfForEach({ forEach }: AnyJob): string | undefined {
+  if (isTotal(forEach))
+    return `"forEach" cannot visit the total "${forEach.name}". Visit a space with its sharding key, and read the total in "run"`;
   if (forEach === undefined || forEach.indexes.some(({ name }) => name === BUCKET_ID))
     return undefined;
   return `"forEach" needs a sharded space, and "${forEach.name}" is not sharded`;

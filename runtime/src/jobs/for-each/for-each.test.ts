@@ -21,6 +21,7 @@ function appOn(engine: 'memory' | 'disk') {
     fields: { owner: 'string', id: 'unsigned', visits: 'unsigned' },
     primaryKey: ['owner', 'id'],
     shardingKey: ['owner'],
+    totals: { owners: { by: ['owner'] } },
   });
   const broken = new Set<string>();
   const add = mutationJob({
@@ -37,7 +38,9 @@ function appOn(engine: 'memory' | 'disk') {
     name: 'yearly',
     forEach: items,
     cron: '0 0 1 1 *',
-    run: (tx, row) => void tx.enqueue(mark, row),
+    run(tx, row) {
+      if (tx(items.totals.owners).select()[0]?.count === 3) tx.enqueue(mark, row);
+    },
   });
   const mark = mutationJob({
     name: 'mark',
@@ -115,18 +118,18 @@ for (const engine of ['memory', 'disk'] as const) {
     });
 
     it('can be awaited by a role, the caller of a mutation, and a program', async () => {
-      await Promise.all([fill('ada', 700), fill('bob', 1), fill('copied', 3)]);
+      await Promise.all([fill('ada', 70), fill('bob', 1), fill('copied', 3)]);
       const id = await role.context.jobs.enqueue(add, 1);
       await role.context.jobs.wait(id);
-      assert.deepEqual(await role.functions.visits(), { 1: 704, 100: 3 });
+      assert.deepEqual(await role.functions.visits(), { 1: 74, 100: 3 });
       await role.context.jobs.wait(id, { timeoutMs: 5000 });
       await role.functions.erase('copied');
       await role.functions.add('admin', { waitFor: 'mutationJobs' });
-      assert.deepEqual(await role.functions.visits(), { 2: 701 });
+      assert.deepEqual(await role.functions.visits(), { 2: 71 });
       await using client = await connect(role);
       const adds = client.job<typeof add>('add');
       await adds.wait(await adds.enqueue(3));
-      assert.deepEqual(await role.functions.visits(), { 5: 701 });
+      assert.deepEqual(await role.functions.visits(), { 5: 71 });
     });
 
     it('tells a waiter about a timeout, a cancellation and another kind of job', async () => {
@@ -185,11 +188,11 @@ for (const engine of ['memory', 'disk'] as const) {
       await role.functions.erase('whale');
     });
 
-    it('runs by cron, and enqueues jobs', async () => {
+    it('runs by cron, reads totals and enqueues jobs', async () => {
       await Promise.all([fill('ada', 3), fill('bob', 2)]);
       const now = new Date();
       await role.advanceTime(Date.UTC(now.getUTCFullYear() + 1, 0, 2) - now.getTime());
-      assert.deepEqual(await role.functions.visits(), { 7: 5 });
+      assert.deepEqual(await role.functions.visits(), { 0: 2, 7: 3 });
     });
   });
 }

@@ -4,6 +4,7 @@ import { describe, it } from 'node:test';
 import { z } from 'zod';
 import { AppError } from '../../foundation/app-error.ts';
 import { ClusterError } from '../../foundation/errors.ts';
+import { encode } from '../../net/core/msgpack/encode.ts';
 import { mutation } from '../../roles/api/define-function.ts';
 import { mutationJob } from '../../roles/api/define-job.ts';
 import { defineRole } from '../../roles/api/define-role.ts';
@@ -267,6 +268,53 @@ describe('a job with forEach', () => {
     assert.deepEqual(await visitsOf(world), { 1: 4000 });
   });
 
+  it('goes on from a job and a cursor as version 0.7.0 has stored them', async () => {
+    using world = await filled(appWith(), [5]);
+    const [[bucketId]] = (await world.select('item')) as [[number]];
+    const left = Uint8Array.of(0xfe, 0x01);
+    const state = { space: 'item', bucketCount: 8, left, finishedRows: 0, rows: 2, failedAt: null };
+    const head = [
+      bucketId,
+      1,
+      'count',
+      'ready',
+      0,
+      0,
+      null,
+      null,
+      'tag',
+      ['admin'],
+      encode(null),
+      'test',
+    ];
+    const job = [
+      ...head,
+      0,
+      0,
+      null,
+      1,
+      0,
+      3,
+      'bury',
+      10_000,
+      0,
+      null,
+      ['default', 1, [], state],
+      true,
+    ];
+    const position = ['item', 'owner:,id:', encode(['owner-0', 10]), encode(['owner-0', 40])];
+    await world.ownerOf(bucketId).write((rows) => {
+      rows.insert(JOB_SPACE, job);
+      rows.insert(CURSOR_SPACE, [bucketId, `${bucketId}-1-tag`, new Uint8Array(), 2, position]);
+      rows.insert(CURSOR_SPACE, [bucketId, `${bucketId}-1-tag`, encode(['owner-0', 30]), 0, null]);
+    });
+    await world.clock.advance(1000);
+    assert.deepEqual(
+      (await world.select('item')).map((row) => row.at(-1)),
+      [0, 0, 1, 0, 1],
+    );
+  });
+
   it('is checked at startup and before a rollout', () => {
     const run = (): void => undefined;
     const check = (options: object) => () => {
@@ -277,6 +325,8 @@ describe('a job with forEach', () => {
     assert.throws(check({ forEach: 'item' }), /forEach: must come from defineSpace/);
     const plans = defineSpace({ name: 'plan', ...shape, shardingKey: 'everywhere' });
     assert.throws(check({ forEach: plans }), /"plan" is not sharded/);
+    const summed = defineSpace({ name: 'sum', ...shape, totals: { all: { by: ['owner'] } } });
+    assert.throws(check({ forEach: summed.totals.all }), /cannot visit the total/);
     const over = (forEach: typeof items) => [
       describeJob(mutationJob({ name: 'walk', forEach, run })),
     ];
