@@ -164,11 +164,13 @@ for (const engine of ['memory', 'disk'] as const) {
       const { jobs } = await get<JobsOverview>('jobs');
       const listed = { forEach: 'item', progress: [{ id, state: 'dead', ...dead?.progress }] };
       assert.partialDeepStrictEqual(jobs[0], listed);
-      const cursors = async () =>
-        Buffer.from(encode(await role.context.space('_job_cursor').select([])));
-      assert.ok((await cursors()).includes('\xa3ada', 0, 'latin1'));
+      const hasKey = async (): Promise<boolean> => {
+        const cursors = await role.context.space('_job_cursor').select();
+        return Buffer.from(encode(cursors as never)).includes('\xa3ada', 0, 'latin1');
+      };
+      assert.ok(await hasKey());
       assert.equal(await role.functions.erase('ada'), 5);
-      assert.ok(!(await cursors()).includes('\xa3ada', 0, 'latin1'));
+      assert.ok(!(await hasKey()));
       await role.request('POST', '/admin/jobs/retry', { id });
       await role.context.jobs.wait(id);
       assert.deepEqual(await role.functions.visits(), { 1: 5 });
