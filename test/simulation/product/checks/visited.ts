@@ -71,6 +71,7 @@ export class Visited implements Check {
   /** The jobs end before Atomic looks for locks. */
   async recover(): Promise<void> {
     await this.interrupt('');
+    if (this.#run.lifecycle.workload.mayLoseWrites) this.allowLoss();
     if (this.#run.lifecycle.shape.isStalled) return;
     await untilPasses('the jobs with forEach to end', () => this.#requireEnded(), END_MS);
   }
