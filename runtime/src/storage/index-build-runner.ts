@@ -1,12 +1,12 @@
 /**
- * Runs an instance's index builds in time slices, taking turns. It has no task or timer while there are none.
+ * Runs an instance's builds of indexes and totals in time slices, taking turns. It has no task or timer while there are none.
  *
  * A build outlives the request that began it for a while, so that a new leader continues where it was as a follower.
  */
 import type { TaskRegistry } from '../foundation/async/task-registry.ts';
 import type { Clock } from '../foundation/clock.ts';
 import type { MemoryEngine } from './core/memory/memory-engine.ts';
-import type { PendingBuild } from './core/spaces/pending-index.ts';
+import { isPendingTotal, type PendingBuild } from './core/spaces/pending-index.ts';
 import type { RunningWork, WorkProgress } from './work-progress.ts';
 
 export interface BuildRunnerOptions {
@@ -103,9 +103,7 @@ export class IndexBuildRunner {
     const { clock, limits, lacksDiskRoom } = this.#options;
     const build = this.builds
       .toSorted((a, b) => a.share - b.share)
-      .find(
-        ({ share, space }) => share < 1 && (space.engine !== 'disk' || lacksDiskRoom?.() !== true),
-      );
+      .find((each) => each.share < 1 && !(writesToDisk(each) && lacksDiskRoom?.() === true));
     if (build === undefined) return undefined;
     const beganMs = clock.monotonicMs();
     const rows = STEP_ROWS[build.space.engine ?? 'memory'];
@@ -121,4 +119,8 @@ export class IndexBuildRunner {
       else work?.[Symbol.dispose]();
     }
   }
+}
+
+function writesToDisk(build: PendingBuild): boolean {
+  return build.space.engine === 'disk' && !isPendingTotal(build);
 }

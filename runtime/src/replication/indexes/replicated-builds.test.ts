@@ -4,6 +4,7 @@ import type { Seat } from '../../contract/provider-records.ts';
 import { silentLogger } from '../../foundation/logger.ts';
 import type { Peers } from '../../net/peers.ts';
 import { createSpace } from '../../sharding/spaces/space-access.ts';
+import { findTotalDifferences } from '../../storage/core/memory/totals/total-differences.ts';
 import { RowCodec } from '../../storage/core/rows.ts';
 import { indexDefinition } from '../../storage/core/spaces/space-definition.ts';
 import { WorkProgress } from '../../storage/work-progress.ts';
@@ -186,6 +187,36 @@ for (const engine of ['memory', 'disk'] as const) {
       assert.deepEqual(await b.storage.read((tx) => tx.get('s', [99], 'n')), [0, 99]);
       await pair.clock.advance(200);
       assert.deepEqual([a.proposals, a.progress.view(), b.progress.view()], [[], [], []]);
+    });
+
+    it('is built like a new total, which both members keep current meanwhile', async () => {
+      const pair = await new Pair().start(engine);
+      const { a, b } = pair;
+      const total = { name: 'sums', by: ['n'], sum: ['id'] };
+      const write = (from: number, to: number) =>
+        a.storage.write((tx) => {
+          for (let id = from; id < to; id++) tx.replace('s', [id, id % 3]);
+        });
+      await pair.finish(write(0, 1000));
+      b.rowMs = 400;
+      const ready = a.storage.makeReady('s', { totals: [total] });
+      await pair.clock.advance(1000);
+      await pair.finish(write(990, 1010));
+      await pair.finish(a.storage.write((tx) => tx.delete('s', [1])));
+      for (const { progress } of [a, b]) {
+        const [work] = progress.view();
+        assert.ok(work?.subject === 's.sums' && work.percent > 0 && work.percent < 100);
+      }
+      const release = await pair.finish(ready);
+      await pair.finish(a.storage.write((tx) => tx.createTotal('s', total)));
+      release();
+      await pair.clock.advance(1000);
+      assert.deepEqual(await b.storage.read((tx) => tx.get('s.sums', [1])), [1, 336, 170_184]);
+      for (const { storage, progress, proposals } of [a, b])
+        assert.deepEqual(
+          [findTotalDifferences(storage.copies.store.engine), progress.view(), proposals],
+          [[], [], []],
+        );
     });
 
     it('is continued by a new leader, which is writable before that', async () => {

@@ -30,6 +30,10 @@ export interface PendingTotal extends Omit<PendingIndex, 'definition'> {
 
 export type PendingBuild = PendingIndex | PendingTotal;
 
+export function isPendingTotal(build: PendingBuild): build is PendingTotal {
+  return 'by' in build.definition;
+}
+
 /** Whether the format guarantees the types that the index compares. Parts with a path check their own values. */
 export function fitsFormat({ format }: SpaceDefinition, { parts }: IndexDefinition): boolean {
   return parts.every(({ field, path, type, isNullable }) => {

@@ -321,6 +321,8 @@ function totalIndex(own: SpaceDefinition, indexesPath: string, options: IndexOpt
     const message = `Index "${name}" of the total "${own.name}" must be a tree that is not unique, because a total never rejects a write.`;
     throw invalid(`${indexesPath}.${name}`, message);
   }
+  if (name === BUCKET_ID)
+    throw invalid(`${indexesPath}.${name}`, `The index name "${name}" is reserved for sharding.`);
   const { parts } = indexDefinition(own, { ...options, unique });
   return {
     name,

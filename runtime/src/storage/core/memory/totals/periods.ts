@@ -38,6 +38,8 @@ export class Periods {
   constructor(per: Period, zone?: string) {
     this.#per = per;
     this.#zone = zone;
+    // An unknown zone must throw here, and not in the middle of a write.
+    this.startOf(0);
   }
 
   startOf(time: number): number {

@@ -12,6 +12,9 @@ import { iterators } from '../selection.ts';
 import { locateField } from '../tuples/raw-values.ts';
 import type { Total } from './total.ts';
 
+/** A step ends early once it has read this many bytes of a disk space. */
+const STEP_BYTES = 1024 * 1024;
+
 export class TotalBuild implements PendingTotal {
   readonly total: Total;
   isOver = false;
@@ -50,7 +53,6 @@ export class TotalBuild implements PendingTotal {
   step(rows: number): boolean {
     if (this.#isFilled || this.isOver) return false;
     const last = this.#source.overlay === undefined ? this.#readMemory(rows) : this.#readDisk(rows);
-    this.#scanned += rows;
     this.#isFilled = last === undefined;
     if (last === undefined) return false;
     this.#last = last;
@@ -76,6 +78,11 @@ export class TotalBuild implements PendingTotal {
     this.#source.totals?.giveUp(this);
   }
 
+  #add(bytes: Uint8Array, start: number): void {
+    this.total.add(bytes, start);
+    this.#scanned += 1;
+  }
+
   /** Counts the next rows. Returns a copy of the last one, or undefined at the end of the space. */
   #readMemory(rows: number): Uint8Array | undefined {
     const { arena } = this.#memory;
@@ -90,7 +97,7 @@ export class TotalBuild implements PendingTotal {
       const handle = tree.handleAt(place);
       if (handle === 0) return undefined;
       const start = arena.startOf(handle);
-      this.total.add(arena.chunkOf(handle), start);
+      this.#add(arena.chunkOf(handle), start);
       if (--left <= 0) return arena.chunkOf(handle).slice(start, start + arena.sizeOf(handle));
     }
   }
@@ -102,13 +109,14 @@ export class TotalBuild implements PendingTotal {
     const afterAt = this.#last === undefined ? -1 : 0;
     const range = { bytes, iterator: iterators.GE, keyAt: 0, keyParts: 0, afterAt };
     let last: Uint8Array | undefined;
-    let left = rows;
+    let [left, bytesLeft] = [rows, STEP_BYTES];
     mergeDisk(
       { space, index: space.primary(), range, limit: rows, seen: 'all' },
       (tuple, start, end) => {
-        this.total.add(tuple, start);
-        if (--left <= 0) last = new Uint8Array(tuple.subarray(start, end));
-        return left > 0;
+        this.#add(tuple, start);
+        bytesLeft -= end - start;
+        if (--left <= 0 || bytesLeft <= 0) last = new Uint8Array(tuple.subarray(start, end));
+        return last === undefined;
       },
     );
     return last;

@@ -101,7 +101,8 @@ export class Total {
    */
   visibleGroup(first: number, seen: number): number {
     const { sharding } = this.space;
-    if (sharding === undefined || sharding.bucketAt(first) === seen) return first;
+    if (sharding === undefined) return first;
+    if (seen === 0 ? !sharding.isHidden(first) : sharding.bucketAt(first) === seen) return first;
     const { order, tree } = this.space.primary();
     order.probeHandle(first);
     order.narrowToOwnParts();
@@ -159,6 +160,8 @@ export class Total {
     writer.uint(count);
     this.#writeSums(old, countAt, leaving, entering);
     writer.raw(key.bytes, byEnd, key.length);
+    // An update of other fields changes nothing.
+    if (leaving !== undefined && entering !== undefined && this.#isWritten(handle)) return;
     if (count === 0) this.#exchange(handle, 0);
     else if (handle === 0 || !this.#overwrite(handle))
       this.#exchange(handle, arena.store(writer.bytes, 0, writer.length));
@@ -187,6 +190,16 @@ export class Total {
     }
     if (after !== undefined) this.#longSums.set(textOf(group), after);
     else if (before !== undefined) this.#longSums.delete(textOf(group));
+  }
+
+  /** No tuple is a prefix of another, so the sizes need no comparison. */
+  #isWritten(handle: number): boolean {
+    const { arena } = this.#memory;
+    const stored = arena.chunkOf(handle);
+    const start = arena.startOf(handle);
+    const { bytes, length } = writer;
+    for (let at = 0; at < length; at++) if (stored[start + at] !== bytes[at]) return false;
+    return true;
   }
 
   /** Copies the written tuple over the old one if it can, so that only the indexes on counts and sums change. */
