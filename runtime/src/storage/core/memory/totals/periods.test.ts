@@ -32,7 +32,7 @@ test('a period starts where the clocks of its zone say', () => {
     );
 });
 
-test('the period of a time does not depend on the times before it, also beyond the range of dates', () => {
+test('the period of a time does not depend on the times before it, also beyond the range of dates', async () => {
   const near = fc
     .tuple(
       fc.constantFrom(...cases.map(([, , time]) => Date.parse(time))),
@@ -58,5 +58,5 @@ test('the period of a time does not depend on the times before it, also beyond t
       }
     },
   );
-  fc.assert(property, { seed: 103, numRuns: 60 });
+  await fc.assert(property, { seed: 103, numRuns: 60 });
 });

@@ -31,10 +31,12 @@ export class Sum {
   #scale = 0;
   #wide: bigint | undefined;
 
-  reset(to?: Digits): void {
+  /** Starts from the value that `write` has returned, or else from the one that it has written at `at`. */
+  reset(exact: Digits | undefined, bytes: Uint8Array, at: number): void {
     this.#short = 0;
-    this.#scale = to?.scale ?? 0;
-    this.#wide = to?.unscaled;
+    this.#scale = exact?.scale ?? 0;
+    this.#wide = exact?.unscaled;
+    if (exact === undefined) this.add(bytes, at, 1);
   }
 
   /** Adds an integer or a decimal, or subtracts it if `sign` is -1. Nil counts as nothing. */
@@ -94,7 +96,7 @@ export class Sum {
 }
 
 /** Rounds the fraction until the value is a decimal. If its integer part alone is too long, returns a double. */
-export function nearest({ unscaled, scale }: Digits): Decimal | number {
+function nearest({ unscaled, scale }: Digits): Decimal | number {
   for (let dropped = 0; dropped <= scale; dropped++) {
     const unit = tenTo(dropped);
     const half = unscaled < 0n ? -unit / 2n : unit / 2n;

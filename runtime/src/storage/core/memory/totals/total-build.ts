@@ -93,12 +93,13 @@ export class TotalBuild implements PendingTotal {
       order.probeTuple(this.#last, this.#lastPositions);
       tree.seek(true, place);
     }
-    for (let left = rows; ; tree.forward(place)) {
+    for (let left = rows; ;) {
       const handle = tree.handleAt(place);
       if (handle === 0) return undefined;
       const start = arena.startOf(handle);
       this.#add(arena.chunkOf(handle), start);
       if (--left <= 0) return arena.chunkOf(handle).slice(start, start + arena.sizeOf(handle));
+      tree.forward(place);
     }
   }
 

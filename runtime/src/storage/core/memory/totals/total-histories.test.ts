@@ -334,7 +334,7 @@ const turn: fc.Arbitrary<Turn> = fc.oneof(
 );
 
 for (const engine of ['memory', 'disk'] as const) {
-  it(`the totals of a ${engine} space equal its rows after any history, on the leader and on a follower`, () => {
+  it(`the totals of a ${engine} space equal its rows after any history, on the leader and on a follower`, async () => {
     const history = fc.array(turn, { maxLength: 40, size: 'max' });
     const property = fc.property(
       fc.subarray([...totals]),
@@ -393,7 +393,7 @@ for (const engine of ['memory', 'disk'] as const) {
         }
       },
     );
-    fc.assert(property, {
+    await fc.assert(property, {
       seed: Number(process.env['SEED'] ?? 103),
       numRuns: Number(process.env['RUNS'] ?? 40),
     });

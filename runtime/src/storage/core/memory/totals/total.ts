@@ -107,11 +107,13 @@ export class Total {
     order.probeHandle(first);
     order.narrowToOwnParts();
     let found = 0;
-    for (tree.seek(false, place); ; tree.forward(place)) {
+    tree.seek(false, place);
+    for (;;) {
       const handle = tree.handleAt(place);
       if (handle === 0 || order.compare(handle) !== 0) return found;
       if (sharding.bucketAt(handle) === seen) return handle;
       if (found === 0 && !sharding.isHidden(handle)) found = handle;
+      tree.forward(place);
     }
   }
 
@@ -160,11 +162,14 @@ export class Total {
     writer.uint(count);
     this.#writeSums(old, countAt, leaving, entering);
     writer.raw(key.bytes, byEnd, key.length);
-    // An update of other fields changes nothing.
-    if (leaving !== undefined && entering !== undefined && this.#isWritten(handle)) return;
     if (count === 0) this.#exchange(handle, 0);
-    else if (handle === 0 || !this.#overwrite(handle))
-      this.#exchange(handle, arena.store(writer.bytes, 0, writer.length));
+    else this.#store(handle);
+  }
+
+  /** Makes the written tuple the group's. `handle` is its old tuple, or 0. An update of other fields changes nothing. */
+  #store(handle: number): void {
+    if (handle !== 0 && (this.#isWritten(handle) || this.#overwrite(handle))) return;
+    this.#exchange(handle, this.#memory.arena.store(writer.bytes, 0, writer.length));
   }
 
   /** `countAt` is the offset of the count in the group's old tuple, or `MISSING` for a new group. */
@@ -181,15 +186,14 @@ export class Total {
     for (let i = 0, at = countAt; i < fields.length; i++) {
       const field = fields[i] as number;
       if (at !== MISSING) at = skip(old, at);
-      sum.reset(before?.[i]);
-      if (before?.[i] === undefined) sum.add(old, at, 1);
+      sum.reset(before?.[i], old, at);
       if (leaving !== undefined) sum.add(leaving.bytes, leaving.positions[field] as number, -1);
       if (entering !== undefined) sum.add(entering.bytes, entering.positions[field] as number, 1);
       const long = sum.write(writer, this.#isDecimal[i] as boolean);
       if (long !== undefined) (after ??= [])[i] = long;
     }
+    if (before !== undefined) this.#longSums.delete(textOf(group));
     if (after !== undefined) this.#longSums.set(textOf(group), after);
-    else if (before !== undefined) this.#longSums.delete(textOf(group));
   }
 
   /** No tuple is a prefix of another, so the sizes need no comparison. */
