@@ -252,6 +252,16 @@ describeSimulated('a watched queryAll', () => {
     await assert.rejects(misplaced(), { code: 'WRONG_SHARDING_KEY' });
   });
 
+  it('makes the call of a router that lacks the guard wait', async () => {
+    const { router } = cluster.replicaSet('router')[0]!.inside!.functions;
+    const call = { role: 'store', name: 'total', input: undefined, user: 'end-user:outsider' };
+    for (const rule of [undefined, { api: 'game' }])
+      await assert.rejects(router.call({ ...call, rule, options: { timeoutMs: 100 } }), {
+        code: 'SCHEMA_STALE',
+        message: /has a guard that the router lacks/,
+      });
+  });
+
   it('runs a guard on the key that guardBy names', async (test) => {
     const start = await role().total();
     const told = await openPages(test, ['outsider', 'a', 'b'], 'league', { league: 'gold' });
