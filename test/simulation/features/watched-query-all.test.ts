@@ -11,6 +11,7 @@ import {
   defineSpace,
   type Guard,
   mutation,
+  query,
   queryAll,
   type ReadTransaction,
 } from '@tonearm/runtime/role';
@@ -418,4 +419,48 @@ describeSimulated('a watched queryAll during rollouts', () => {
       await waitUntil('the write has arrived', () => seen.at(-1) === 2 * (PLAYERS.length + at + 1));
     }
   });
+});
+
+describeSimulated('watches of a total', () => {
+  for (const engine of ['memory', 'disk'] as const)
+    it(`follow the writes to its ${engine} space, and rest otherwise`, async (test) => {
+      const sales = defineSpace({
+        name: 'sale',
+        engine,
+        fields: { seller: 'string', id: 'unsigned', amount: 'unsigned' },
+        primaryKey: ['seller', 'id'],
+        shardingKey: ['seller'],
+        totals: { own: { by: ['seller'], sum: ['amount'], indexes: { top: ['amount'] } } },
+      });
+      const { own } = sales.totals;
+      const shop = defineRole({
+        name: 'store',
+        spaces: [sales],
+        functions: {
+          sell: mutation({
+            input: sales.validator,
+            by: 'seller',
+            run: (tx, row) => tx(sales).insert(row),
+          }),
+          amount: query({
+            input: z.string(),
+            by: (seller) => seller,
+            run: (tx, seller) => tx(own).get(seller)?.amount ?? 0,
+          }),
+          ahead: queryAll({ run: (tx) => tx(own).count([['>', 'amount', 5]]), merge: counted }),
+        },
+      });
+      await using cluster = await ReleaseCluster.start({ roles: [shop] });
+      const role = cluster.on(0).call(shop);
+      const sellers = [ON_A[0]!, ON_B[0]!];
+      const amounts = follow(test, (options) => role.amount.watch(sellers[0]!, options));
+      const ahead = follow(test, (options) => role.ahead.watch(undefined, options));
+      for (const id of [1, 2])
+        for (const seller of sellers)
+          await sleep(1500).then(() => role.sell({ seller, id, amount: 3 }));
+      await sleep(1500);
+      counts.runs = 0;
+      await sleep(5000);
+      assert.deepEqual([amounts.map(Number), ahead, counts.runs], [[0, 3, 6], [0, 1, 2], 0]);
+    });
 });
