@@ -5,6 +5,7 @@
  * backups therefore carry it like any other row. A claim gives it a lease and an attempt number, and is acknowledged before
  * anyone acts on it. Reports name the bucket and that number, so they find a new owner, and a stale one is refused.
  */
+import { isOwnError } from '../foundation/app-error.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import { isSameKey, showKey } from '../functions/core/call-key.ts';
 import type { SpaceMarks } from '../functions/core/space-marks.ts';
@@ -85,8 +86,13 @@ export class JobStorage implements TransactionJobs {
     if (this.isUsed) this.locks.follow();
     this.hasCursors = await storage.read(hasCursors, { consistency: 'local' });
     if (this.hasCursors || !this.#catalog.hasWalks) return;
-    await storage.write((rows) => createSpaceIn(rows, cursorSpace));
-    this.hasCursors = true;
+    try {
+      await storage.write((rows) => createSpaceIn(rows, cursorSpace));
+      this.hasCursors = true;
+    } catch (error) {
+      // A standby gets new code before its primary. The config that makes it writable repeats this.
+      if (!isOwnError(error, 'READ_ONLY')) throw error;
+    }
   }
 
   /** Returns the name that the running code gives the jobs of a queue. */
