@@ -33,7 +33,7 @@ describe('a job with forEach', () => {
     await jobs.wait(id, { timeoutMs });
     assert.equal(await app.visited(1, { timeoutMs }), METERS * READINGS);
 
-    await cluster.instances.find(({ isRunning }) => !isRunning)?.start();
+    cluster.instances.find(({ isRunning }) => !isRunning)?.start();
     await cluster.waitUntilHealthy();
     const next = await jobs.enqueue();
     await waitUntil('the next rows', async () => (await app.visited(2)) > 0, timeoutMs);

@@ -5,6 +5,7 @@ import type { Clock } from '../foundation/clock.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import { runGuarded } from '../foundation/guards/running-code.ts';
 import type { Random } from '../foundation/random.ts';
+import type { CallKey } from '../functions/core/call-key.ts';
 import type { FunctionCall } from '../functions/router/function-call.ts';
 import type { FunctionRouter } from '../functions/router/function-router.ts';
 import { decode } from '../net/core/msgpack/decode.ts';
@@ -161,17 +162,11 @@ export class JobRouter {
       mark,
       key: own,
     } = runGuarded(`job "${definition.name}"`, () => checkInput(definition, input));
-    const { ordered = false, forEach } = definition;
-    if (own === undefined && ordered !== false && forEach === undefined) {
-      const message = `Job "${definition.name}" is ordered by key, so it needs "by" to be enqueued outside a mutation.`;
-      throw new ClusterError('ROLE_FAILED', { message });
-    }
+    const orderKey = own ?? orderKeyOf(definition);
     const group = catalog.groupFor(role.name, chosen);
     // A repeat must reach the bucket that has the receipt of the first call.
     const callId = typeof idempotencyKey === 'string' ? idempotencyKey : attempt?.id;
-    // Jobs with `forEach` have no key, so the name of their order serves as one.
-    const order = ordered === true ? storedNameOf(definition) : ordered || undefined;
-    const key = own ?? [order ?? callId ?? random.uuid()];
+    const key = orderKey ?? [callId ?? random.uuid()];
     const target = catalog.targetOf(declared, own, group);
     const onDead =
       definition.onDead &&
@@ -285,6 +280,15 @@ function pageOf(parts: readonly ListedPart[], first: number): Listed {
   const last = jobs.at(-1);
   const hasMore = ends.length > 0 || jobs.length < all.length;
   return { jobs, next: hasMore && last !== undefined ? placeOf(last) : null };
+}
+
+/** Returns the key of an ordered job without `by`. One with `forEach` can have no `by`, so the name of its order serves. */
+function orderKeyOf(job: AnyJob): CallKey | undefined {
+  const { name, ordered = false, forEach } = job;
+  if (ordered === false) return undefined;
+  if (forEach !== undefined) return [ordered === true ? storedNameOf(job) : ordered];
+  const message = `Job "${name}" is ordered by key, so it needs "by" to be enqueued outside a mutation.`;
+  throw new ClusterError('ROLE_FAILED', { message });
 }
 
 export function cannotWait(name: string): ClusterError {

@@ -156,13 +156,12 @@ export class JobRunner {
     const claims: Claim[] = [];
     let nextAt = Number.POSITIVE_INFINITY;
     for (const declared of catalog.all.values()) {
-      const { name, kind, forEach } = declared.definition;
-      const { concurrency = forEach ? WALK_CONCURRENCY : CONCURRENCY[kind] } = declared.definition;
+      const { name, kind } = declared.definition;
       if (storage.isPaused(name)) continue;
       nextAt = Math.min(nextAt, this.#schedule(table, rows, declared));
       const start = this.#starterOf(declared);
       if (start === undefined) continue;
-      const free = concurrency - (this.#running.get(name) ?? 0);
+      const free = concurrencyOf(declared.definition) - (this.#running.get(name) ?? 0);
       const first = admitted.length;
       const admits = (job: Job): boolean => {
         const leave = host.isolation.admit(isSuspect(job));
@@ -287,4 +286,8 @@ export class JobRunner {
     this.#background.add(tracked);
     if (isHandler) this.#handlers.add(tracked);
   }
+}
+
+function concurrencyOf({ kind, forEach, concurrency }: AnyJob): number {
+  return concurrency ?? (forEach === undefined ? CONCURRENCY[kind] : WALK_CONCURRENCY);
 }

@@ -226,9 +226,7 @@ export class JobStorage implements TransactionJobs {
       const next = acted(job, action, table.now, (failures) => this.#backoffMs(job, failures));
       if (next === undefined) return { outcome: 'refused', job };
       if (next !== job) table.change(job, withinMemory(rows, job, next));
-      if (action.kind === 'finish') this.#recordFinish(rows, job, action);
-      for (const cause of 'walk' in action ? (action.walk?.causes ?? []) : [])
-        recordCause(this.#host, rows, bucketId, cause);
+      this.#recordReport(rows, job, action);
       this.tubeCalls.changed(job, next, action.kind);
       return { outcome: next === null ? 'removed' : 'changed', job: next ?? job };
     });
@@ -241,11 +239,11 @@ export class JobStorage implements TransactionJobs {
     return result;
   }
 
-  #recordFinish(
-    rows: MemoryTransaction,
-    job: Job,
-    { cause, enqueued }: Extract<ActRequest['action'], { readonly kind: 'finish' }>,
-  ): void {
+  #recordReport(rows: MemoryTransaction, job: Job, action: ActRequest['action']): void {
+    const walk = 'walk' in action ? action.walk : undefined;
+    for (const cause of walk?.causes ?? []) recordCause(this.#host, rows, job.bucketId, cause);
+    if (action.kind !== 'finish') return;
+    const { cause, enqueued } = action;
     if (cause != null) recordCause(this.#host, rows, job.bucketId, cause);
     if (enqueued != null) this.#awaited.recordSuccess(rows, job, enqueued);
   }

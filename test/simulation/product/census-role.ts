@@ -24,8 +24,7 @@ const neighbours = query({
   run: (tx) => tx(residents).count(),
 });
 
-/** Mode `eventual` rejects steps. */
-export function censusOf(hasSteps: boolean) {
+function censusOf(hasSteps: boolean) {
   const count = mutationJob({
     name: CENSUS_JOB,
     forEach: residents,
@@ -53,3 +52,7 @@ export function censusOf(hasSteps: boolean) {
     },
   });
 }
+
+export const census = censusOf(true);
+/** Mode `eventual` rejects steps. */
+export const censusWithoutSteps = censusOf(false);

@@ -12,7 +12,7 @@ import { Kubernetes } from '../world/kubernetes/kubernetes.ts';
 import type { VirtualTime } from '../world/virtual-time.ts';
 import { inWorld, type World } from '../world/world.ts';
 import { bank } from './bank/role.ts';
-import { censusOf } from './census-role.ts';
+import { census, censusWithoutSteps } from './census-role.ts';
 import { checksOf } from './checks/all.ts';
 import { Atomic, hasBank } from './checks/atomic.ts';
 import { INSTANCE_ENVIRONMENT } from './checks/bounds.ts';
@@ -115,7 +115,7 @@ class ProductRun implements Run {
     this.time = time;
     this.world = world;
     this.settings = settings;
-    const roles = hasBank(settings) ? [bank, censusOf(true)] : [censusOf(false)];
+    const roles = hasBank(settings) ? [bank, census] : [censusWithoutSteps];
     this.kube = Kubernetes.start({
       world,
       nodes: settings.nodes,

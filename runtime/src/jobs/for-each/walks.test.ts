@@ -243,7 +243,7 @@ describe('a job with forEach', () => {
     await world.mutate('start', undefined);
     await world.clock.advance(1000);
     world.sections = { 'tonearm.paused': { jobs: { all: true } } };
-    for (const _ of upTo(3)) {
+    for (let hours = 0; hours < 3; hours++) {
       await sweep(world);
       await world.clock.advance(3_600_000);
     }
@@ -260,7 +260,7 @@ describe('a job with forEach', () => {
     assert.deepEqual(await world.select(CURSOR_SPACE), []);
     world.isUpgraded = true;
     while (progressOf((await jobsOf(world))[0] as Job).rows === 0) await world.clock.advance(100);
-    for (const set of world.sets) await set.failOver(appWith(undefined, others as never));
+    for (const set of world.sets) await set.failOver(appWith(undefined, others));
     await world.clock.advance(20_000);
     assert.match((await jobsOf(world))[0]?.error ?? '', /begun to visit "item", and not "other"/);
     for (const set of world.sets) await set.failOver(appWith());

@@ -2,11 +2,11 @@
 import assert from 'node:assert/strict';
 import { JOB_SPACE, type Job, jobId, jobOf } from '../../../../runtime/src/jobs/core/job-row.ts';
 import { CLIENT_TIMEOUT_MS, untilPasses } from '../../../lifecycle/patience.ts';
-import { CENSUS_JOB, type censusOf } from '../census-role.ts';
+import { CENSUS_JOB, type census as censusRole } from '../census-role.ts';
 import type { Check, Run } from '../run.ts';
 import { membersOf } from './truth.ts';
 
-type Census = ReturnType<typeof censusOf>;
+type Census = typeof censusRole;
 
 interface Walk {
   readonly round: number;

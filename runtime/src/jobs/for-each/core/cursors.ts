@@ -53,6 +53,12 @@ type Row<State> = readonly [
 ];
 type CursorRow = Row<Position | null>;
 
+interface NextRow {
+  readonly row: Uint8Array;
+  readonly key: Uint8Array;
+  readonly isLast: boolean;
+}
+
 export interface Step {
   /** The rows that have been visited in the bucket so far. */
   readonly visited: number;
@@ -82,18 +88,14 @@ export class Cursor {
 
   /** Moves past one row, and visits it unless the walk has inserted it. `before` is the number of earlier visits. */
   step(visit: (row: Uint8Array, key: Uint8Array, before: number) => void): Step {
-    const bucket = this.#bucket;
     const cursor = this.#read() ?? this.#begin();
     if (cursor === undefined) return { visited: 0, finishedBelow: this.#nextUsedBucket() };
     const [, , , before, position] = cursor;
     if (position === null) return this.#stepOf(before, null);
-    const [space, order, after, last] = position;
-    if (space !== this.#space.name || order !== bucket.order) throw orderChanged(space);
-    const row = bucket.next(after);
-    const key = row && bucket.keyOf(row);
-    const isLast = key !== undefined && isSameBytes(key, last);
-    if (row === undefined || key === undefined || (!isLast && bucket.compare(key, last) > 0))
-      return this.#write(before, null);
+    const found = this.#rowAfter(position);
+    if (found === undefined) return this.#write(before, null);
+    const [space, order, , last] = position;
+    const { row, key, isLast } = found;
     const next: Position | null = isLast ? null : [space, order, key, last];
     if (this.#rows.delete(CURSOR_SPACE, this.#keyOf(key)) !== undefined)
       return this.#write(before, next);
@@ -103,6 +105,17 @@ export class Cursor {
     visit(row, key, before);
     if (!isLast) this.#markInserted(firstChange);
     return step;
+  }
+
+  /** Returns undefined if no row is left up to the position's last key. */
+  #rowAfter([space, order, after, last]: Position): NextRow | undefined {
+    const bucket = this.#bucket;
+    if (space !== this.#space.name || order !== bucket.order) throw orderChanged(space);
+    const row = bucket.next(after);
+    if (row === undefined) return undefined;
+    const key = bucket.keyOf(row);
+    const isLast = isSameBytes(key, last);
+    return isLast || bucket.compare(key, last) <= 0 ? { row, key, isLast } : undefined;
   }
 
   #begin(): CursorRow | undefined {
@@ -188,14 +201,19 @@ export function forgetDeletedKeys(rows: Transaction, bucketId: number): void {
         rows.delete(CURSOR_SPACE, [bucketId, job, item]);
       continue;
     }
-    const space = position === null ? undefined : rows.space(position[0]);
-    bucket = space && new BucketRows(rows, space, bucketId);
+    bucket = position === null ? undefined : rowsAt(rows, bucketId, position);
     if (position === null) continue;
-    // Under another order the walk cannot go on, and an empty key keeps it so.
-    if (bucket?.order !== position[1]) bucket = undefined;
+    // Under another order the walk cannot go on, and an empty order keeps it so.
     const next = bucket ? onExistingRows(bucket, position) : [position[0], '', null, CURSOR];
     rows.replace(CURSOR_SPACE, [bucketId, job, item, visited, next]);
   }
+}
+
+/** Returns undefined if the space no longer has the order of the position. */
+function rowsAt(reader: Reader, bucketId: number, [name, order]: Position): BucketRows | undefined {
+  const space = reader.space(name);
+  const bucket = space && new BucketRows(reader, space, bucketId);
+  return bucket?.order === order ? bucket : undefined;
 }
 
 function onExistingRows(bucket: BucketRows, position: Position): Position | null {
