@@ -6,6 +6,7 @@ import path from 'node:path';
 import { after, before, beforeEach, describe, it } from 'node:test';
 import { SessionFile, toSaved } from '../../cli/src/connection/session-file.ts';
 import { withSession } from '../../cli/src/connection/sso-session.ts';
+import { GrantCache } from '../../runtime/src/auth/core/grants.ts';
 import { ScryptAuthCrypto } from '../../runtime/src/auth/scrypt-auth-crypto.ts';
 import { OpenIdProvider } from '../../runtime/src/auth/sso/adapters/openid-provider.ts';
 import { type HeldSession, SsoRealm } from '../../runtime/src/auth/sso/sso-realm.ts';
@@ -36,6 +37,7 @@ describe('a session of single sign-on', () => {
   function configure(changes: object = {}, isUpgraded = true): void {
     const clock = Object.assign(new SimulatedClock(), { wallMs: () => minutes * 60_000 });
     realm = new SsoRealm({
+      grants: new GrantCache(),
       ...{ crypto, clock, clusterUuid: 'cluster', sessionSeconds: () => 86_400 },
       settings: ssoSettingsSchema.parse({ ...SETTINGS, issuer: provider.issuer, ...changes }),
       capabilities: { has: () => isUpgraded },

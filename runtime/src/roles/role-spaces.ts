@@ -13,6 +13,11 @@ import {
 
 type Declaring = Pick<RoleDefinition, 'name' | 'spaces'>;
 
+interface Listed {
+  readonly role: string;
+  readonly space: DeclaredSpace;
+}
+
 export function spacesOf(roles: readonly (Declaring | undefined)[]): readonly DeclaredSpace[] {
   return [...new Set(roles.flatMap((role) => role?.spaces ?? []))];
 }
@@ -43,7 +48,7 @@ export function findTotal(roles: Iterable<Declaring>, name: string): DeclaredTot
 
 /** Validates the spaces that the roles declare, and throws a `TypeError` for the first mistake. */
 export function checkSpaces(roles: readonly Declaring[]): void {
-  const seen = new Map<string, { readonly role: string; readonly space: DeclaredSpace }>();
+  const seen = new Map<string, Listed>();
   for (const { name: role, spaces = [] } of roles) {
     for (const [at, space] of spaces.entries()) {
       if (!isDeclaredSpace(space)) {
@@ -65,6 +70,15 @@ export function checkSpaces(roles: readonly Declaring[]): void {
       seen.set(space.name, { role, space });
     }
   }
+  checkTotalNames(seen);
+  const extra = [...seen.values()].filter(({ space }) => space.isReference)[REFERENCE_SPACES_MAX];
+  if (extra === undefined) return;
+  throw new TypeError(
+    `role "${extra.role}", space "${extra.space.name}": an application can have at most ${REFERENCE_SPACES_MAX} reference spaces. Combine some, or give them a sharding key.`,
+  );
+}
+
+function checkTotalNames(seen: ReadonlyMap<string, Listed>): void {
   const totals = new Set<string>();
   for (const { role, space } of seen.values())
     for (const { name } of totalsOf(space)) {
@@ -74,9 +88,4 @@ export function checkSpaces(roles: readonly Declaring[]): void {
         );
       totals.add(name);
     }
-  const extra = [...seen.values()].filter(({ space }) => space.isReference)[REFERENCE_SPACES_MAX];
-  if (extra === undefined) return;
-  throw new TypeError(
-    `role "${extra.role}", space "${extra.space.name}": an application can have at most ${REFERENCE_SPACES_MAX} reference spaces. Combine some, or give them a sharding key.`,
-  );
 }

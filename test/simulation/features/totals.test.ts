@@ -8,6 +8,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { type ClientSpace, connect } from '@tonearm/runtime/client';
 import type { SpacesOverview } from '@tonearm/runtime/internal/contract';
 import {
+  AppError,
   BatchError,
   type ClusterError,
   Decimal,
@@ -17,11 +18,13 @@ import {
   defineSpace,
   mutation,
   mutationJob,
+  type NewRowOf,
   query,
   queryAll,
   type RoleContext,
   type RowOf,
   type SpaceWriter,
+  type Transaction,
 } from '@tonearm/runtime/role';
 import { z } from 'zod';
 import { bodyOf } from '../../../runtime/src/testing/admin-request.ts';
@@ -68,15 +71,13 @@ const byRow = { input: events.validator, by: 'customer' } as const;
 const byCustomer = { input: z.string(), by: (customer: string) => customer };
 const countOf = (groups: readonly Group[]): number =>
   groups.reduce((all, { count }) => all + count, 0);
-const put = mutation({
-  ...byRow,
-  run(tx, row) {
-    tx(events).replace(row);
-    assert.equal(countOf(tx(daily).select()), tx(events).count());
-    if (row.quantity === 0) throw new Error('This write is rolled back.');
-  },
-});
-const putLater = mutationJob({ name: 'put', ...byRow, run: put.run });
+function putRow(tx: Transaction, row: NewRowOf<typeof events>): void {
+  tx(events).replace(row);
+  assert.equal(countOf(tx(daily).select()), tx(events).count());
+  if (row.quantity === 0) throw new AppError('ROLLED_BACK');
+}
+const put = mutation({ ...byRow, run: putRow });
+const putLater = mutationJob({ name: 'put', ...byRow, run: putRow });
 const meters = defineRole({
   name: 'meters',
   dependencies: ['crud-storage', 'crud-router', 'expiration'],
@@ -84,7 +85,7 @@ const meters = defineRole({
   jobs: [putLater],
   steps: { putStep: put },
   functions: {
-    put: mutation({ ...byRow, run: put.run }),
+    put: mutation({ ...byRow, run: putRow }),
     putInStep: mutation({
       input: events.validator,
       by: () => 'other',
@@ -219,8 +220,11 @@ describeSimulated('a total', () => {
     ];
     for (const remove of [...removals, async () => undefined]) {
       for (const write of [...writes, ...writes].toSorted(() => random.fraction() - 0.5))
-        await write(next()).catch((error: ClusterError) => {
-          if (!(error instanceof BatchError) && !/DUPLICATE_KEY|ROLE_FAILED/.test(error.code))
+        await write(next()).catch((error: unknown) => {
+          if (
+            !(error instanceof BatchError) &&
+            !/DUPLICATE_KEY|ROLLED_BACK/.test((error as ClusterError).code)
+          )
             throw error;
         });
       await remove();

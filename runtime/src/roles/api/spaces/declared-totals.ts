@@ -108,34 +108,19 @@ function declaredTotal(source: Source, name: string, spec: TotalSpec): DerivedTo
 }
 
 /** Checks `by` and `sum` as far as the engine cannot, and returns the sharding key. */
-function checkedGroups(
-  { declaration: { fields, shardingKey }, named }: Source,
-  place: string,
-  spec: TotalSpec,
-): readonly string[] {
+function checkedGroups(source: Source, place: string, spec: TotalSpec): readonly string[] {
+  const { fields, shardingKey } = source.declaration;
   if (typeof shardingKey === 'string')
     throw mistake(
       place,
       `Only a sharded space can have totals, and this one has shardingKey: '${shardingKey}'.`,
     );
-  requireOptions(place, spec, TOTAL_KEYS);
+  checkShape(place, spec);
   const { by, sum = [] } = spec;
-  for (const [key, list] of Object.entries({ by, sum }))
-    if (!Array.isArray(list)) throw mistake(`${place}.${key}`, 'It must be a list of fields.');
-  for (const part of by)
-    if (typeof part !== 'string') requireOptions(`${place}.by`, part, PERIOD_KEYS);
-  const declared = named.format.filter(({ name }) => name !== BUCKET_ID);
-  for (const [key, names] of Object.entries({ by: by.map(groupFieldOf), sum }))
-    for (const name of names) {
-      if (key === 'sum' && name === COUNT_FIELD && !Object.hasOwn(fields, name))
-        throw mistake(`${place}.sum`, `Every total has "${COUNT_FIELD}". Remove it from "sum".`);
-      requireField(`${place}.${key}`, name, declared);
-      if (fieldSpec(fields[name] ?? 'any').isRetired === true)
-        throw mistake(
-          `${place}.${key}`,
-          `"${name}" is retired. Drop the total with dropTotal first.`,
-        );
-    }
+  for (const part of by) checkField(source, `${place}.by`, groupFieldOf(part));
+  if (sum.includes(COUNT_FIELD) && !Object.hasOwn(fields, COUNT_FIELD))
+    throw mistake(`${place}.sum`, `Every total has "${COUNT_FIELD}". Remove it from "sum".`);
+  for (const name of sum) checkField(source, `${place}.sum`, name);
   const first = by.slice(0, shardingKey.length);
   const lacking = shardingKey.find((name) => !first.includes(name));
   if (lacking === undefined) return shardingKey;
@@ -143,6 +128,22 @@ function checkedGroups(
     `${place}.by`,
     `It must start with "${shardingKey.join('", "')}", the sharding key, because each group is stored with its rows. To add up the groups of all keys, use a queryAll.`,
   );
+}
+
+function checkShape(place: string, spec: TotalSpec): void {
+  requireOptions(place, spec, TOTAL_KEYS);
+  const { by, sum = [] } = spec;
+  for (const [key, list] of Object.entries({ by, sum }))
+    if (!Array.isArray(list)) throw mistake(`${place}.${key}`, 'It must be a list of fields.');
+  for (const part of by)
+    if (typeof part !== 'string') requireOptions(`${place}.by`, part, PERIOD_KEYS);
+}
+
+function checkField({ declaration, named }: Source, place: string, name: string): void {
+  const declared = named.format.filter((field) => field.name !== BUCKET_ID);
+  requireField(place, name, declared);
+  if (fieldSpec(declaration.fields[name] ?? 'any').isRetired === true)
+    throw mistake(place, `"${name}" is retired. Remove it from the total, or retire it later.`);
 }
 
 /** A field's `schema` describes the values in rows, and so neither the start of a period nor a sum. */
