@@ -22,6 +22,8 @@ import type { Isolation } from './isolation.ts';
 export interface WorkHost {
   readonly clock: Clock;
   readonly clockTrust?: ClockTrust;
+  /** Returns the time for which this thread was ready to run, but had no CPU core. Default: 0. */
+  readonly coreWaitMs?: () => number;
   readonly random: Random;
   readonly logger: Logger;
   readonly isolation: Isolation;

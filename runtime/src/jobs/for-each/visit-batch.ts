@@ -67,24 +67,28 @@ export class VisitBatch {
   }
 
   /** Works through these buckets of this replica set in ascending order. Only the acknowledgements are asynchronous. */
-  run(ids: readonly number[]): Promise<BatchResult> {
-    const { clock } = this.#options.host;
-    const endMs = clock.monotonicMs() + BATCH_MS;
-    let at = 0;
-    while (at < ids.length && this.#written.length < BATCH_STEPS) {
-      const bucketId = ids[at] as number;
-      if (!this.#isOpen(bucketId)) {
-        at += 1;
+  run(own: BucketSet): Promise<BatchResult> {
+    const { host, finished } = this.#options;
+    const endMs = ownMs(host) + BATCH_MS;
+    let checkAtMs = host.clock.monotonicMs() + BATCH_MS;
+    let id = own.first();
+    while (id < Infinity && this.#written.length < BATCH_STEPS) {
+      if (!this.#isOpen(id)) {
+        id = own.first(id + 1);
         continue;
       }
-      const { step, written } = this.#start(bucketId);
-      if (step === undefined) return this.#end({ bucketId, written });
+      const { step, written } = this.#start(id);
+      if (step === undefined) return this.#end({ bucketId: id, written });
       this.#written.push(written);
       this.#count(step);
-      for (; (ids[at] ?? Infinity) < (step.finishedBelow ?? 0); at++)
-        // A locked bucket may hold a row that has committed, although it looks empty.
-        if (this.#isOpen(ids[at] as number)) this.#options.finished.add(ids[at] as number);
-      if (clock.monotonicMs() >= endMs) break;
+      // A locked bucket may hold a row that has committed, although it looks empty.
+      for (; id < (step.finishedBelow ?? 0); id = own.first(id + 1))
+        if (this.#isOpen(id)) finished.add(id);
+      // Reading the own time takes a system call.
+      if (host.clock.monotonicMs() < checkAtMs) continue;
+      const leftMs = endMs - ownMs(host);
+      if (leftMs <= 0) break;
+      checkAtMs = host.clock.monotonicMs() + leftMs;
     }
     return this.#end(undefined);
   }
@@ -169,6 +173,11 @@ export class VisitBatch {
     const failed = { ...request, name: job.definition.name, prefix, isAwaited: true };
     return { ...describeFailure(host, context, failed, thrown), place: current?.place ?? null };
   }
+}
+
+/** Returns a time that stands still while other processes have the CPU. A rest for that time would only leave more to them. */
+export function ownMs({ clock, coreWaitMs }: WorkHost): number {
+  return clock.monotonicMs() - (coreWaitMs?.() ?? 0);
 }
 
 function fieldOf(tuple: Uint8Array, field: number): unknown {

@@ -18,7 +18,7 @@ import type { WorkHost } from '../work-host.ts';
 import { BucketSet } from './core/bucket-set.ts';
 import { hasCursors, markRunning, runningMarks, unmarkRunning } from './core/cursors.ts';
 import type { VisitFailure, VisitReply, VisitRequest } from './core/visit-messages.ts';
-import { type BatchResult, VisitBatch } from './visit-batch.ts';
+import { type BatchResult, ownMs, VisitBatch } from './visit-batch.ts';
 
 export interface WalkTargetsOptions {
   readonly host: WorkHost;
@@ -39,6 +39,8 @@ export class WalkTargets {
   batches = 0;
   readonly #options: WalkTargetsOptions;
   #process: string | undefined;
+  /** The buckets of this replica set, as of a version of its table. */
+  #owned: { readonly table: object; readonly version: number; readonly set: BucketSet } | undefined;
   #restsUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: WalkTargetsOptions) {
@@ -51,17 +53,20 @@ export class WalkTargets {
     const job = runnableJob(catalog, request, request.space);
     const space = job.definition.forEach as NonNullable<typeof job.definition.forEach>;
     const buckets = new BucketSet(request.buckets);
-    const [finished, elsewhere] = [buckets.blank(), buckets.blank()];
+    const finished = buckets.blank();
+    let elsewhere = buckets.blank();
     const batch = new VisitBatch({ host, functions, context, job, space, request, finished });
     const work = async (): Promise<BatchResult> => {
       if (isTooLate(request.deadline, host.clock.wallMs()))
         throw new ClusterError('REQUEST_EXPIRED');
-      const startedMs = host.clock.monotonicMs();
-      const own = this.#ownOf(buckets, elsewhere);
+      const startedMs = ownMs(host);
+      elsewhere = buckets.copy();
+      elsewhere.remove(this.#ownedLike(buckets));
+      const own = buckets.copy();
+      own.remove(elsewhere);
       if (this.#restMs() > 0 || storage.isPaused(request.name)) return NO_WORK;
       const result = batch.run(own);
-      const nowMs = host.clock.monotonicMs();
-      this.#restsUntilMs = nowMs + REST_FACTOR * (nowMs - startedMs);
+      this.#restsUntilMs = host.clock.monotonicMs() + REST_FACTOR * (ownMs(host) - startedMs);
       return result;
     };
     const paced = async (): Promise<BatchResult> => {
@@ -75,13 +80,15 @@ export class WalkTargets {
     return { ...result, ...sets, restMs, cause: ownCause(host) };
   }
 
-  /** Returns the buckets that this replica set owns, and adds the others to `elsewhere`. */
-  #ownOf(requested: BucketSet, elsewhere: BucketSet): number[] {
-    const { buckets } = this.#options.host.storage();
-    return requested.ids().filter((id) => {
-      if (!buckets.isReadable(id)) elsewhere.add(id);
-      return buckets.isReadable(id);
-    });
+  /** Returns the buckets that this replica set owns, in a set of this size. */
+  #ownedLike(like: BucketSet): BucketSet {
+    const { buckets: table } = this.#options.host.storage();
+    const { version } = table;
+    if (this.#owned?.table === table && this.#owned.version === version) return this.#owned.set;
+    const set = like.blank();
+    for (let id = 1; id < 8 * set.bytes.length; id++) if (table.isReadable(id)) set.add(id);
+    this.#owned = { table, version, set };
+    return set;
   }
 
   #restMs(): number {

@@ -202,6 +202,7 @@ export class JobServices implements StorageWork {
       ...{ clock, random, logger },
       clockTrust: this.#context.clockTrust,
       capabilities: this.#context.capabilities,
+      coreWaitMs: () => this.#context.platform.machine.coreWaitMs(),
       roles: () => instance.roles,
       handlerLimits: (timeoutMs) => instance.guards.budgets.handlerLimits(timeoutMs),
       isolation: new Isolation(clock),

@@ -32,23 +32,22 @@ export class BucketSet {
   }
 
   get isEmpty(): boolean {
-    return this.bytes.every((byte) => byte === 0);
+    return this.first() === Number.POSITIVE_INFINITY;
   }
 
   /** Returns the IDs in ascending order. */
   ids(): number[] {
-    const { bytes } = this;
     const ids: number[] = [];
-    for (let at = 0; at < bytes.length; at++)
-      for (let bits = bytes[at] as number; bits !== 0; bits &= bits - 1)
-        ids.push(8 * at + 31 - Math.clz32(bits & -bits));
+    for (let id = this.first(); id < Infinity; id = this.first(id + 1)) ids.push(id);
     return ids;
   }
 
-  /** Returns the lowest ID. The set must not be empty. */
-  first(): number {
-    const at = this.bytes.findIndex((byte) => byte !== 0);
-    const bits = this.bytes[at] as number;
-    return 8 * at + 31 - Math.clz32(bits & -bits);
+  /** Returns the lowest ID from `from` on, or Infinity. */
+  first(from = 0): number {
+    const { bytes } = this;
+    let at = from >> 3;
+    let bits = (bytes[at] ?? 0) & (0xff << (from & 7));
+    while (bits === 0 && ++at < bytes.length) bits = bytes[at] as number;
+    return bits === 0 ? Number.POSITIVE_INFINITY : 8 * at + 31 - Math.clz32(bits & -bits);
   }
 }
