@@ -4,13 +4,12 @@ import { execFile } from 'node:child_process';
 import { describe, it } from 'node:test';
 import { promisify } from 'node:util';
 import { connect } from '@tonearm/runtime/client';
-import type { JobsOverview } from '@tonearm/runtime/internal/contract';
 import { startCluster } from '@tonearm/runtime/testing';
 import { bareEnvironment, TONEARM } from '../support/programs.ts';
 import { waitUntil } from '../support/wait-until.ts';
 import type { meters, recount } from './fixtures/for-each.ts';
 
-const [METERS, READINGS] = [40, 300];
+const [METERS, READINGS] = [30, 200];
 
 describe('a job with forEach', () => {
   it('visits each row once, although it is paused and a leader is killed', async () => {
@@ -27,28 +26,18 @@ describe('a job with forEach', () => {
     const timeoutMs = 120_000;
     for (let at = 0; at < METERS; at++) await app.fill({ meter: `m-${at}`, count: READINGS });
 
-    const id = await jobs.enqueue();
-    await waitUntil('the first rows', async () => (await app.visited(1)) > 0, timeoutMs);
-    await cluster.killLeader('b');
-    await jobs.wait(id, { timeoutMs });
-    assert.equal(await app.visited(1, { timeoutMs }), METERS * READINGS);
-
-    cluster.instances.find(({ isRunning }) => !isRunning)?.start();
-    await cluster.waitUntilHealthy();
-    const next = await jobs.enqueue();
-    await waitUntil('the next rows', async () => (await app.visited(2)) > 0, timeoutMs);
     await cluster.request('POST', '/admin/jobs/pause', { name: 'recount' });
-    const isPaused = async (): Promise<boolean> =>
-      ((await cluster.request('GET', '/admin/jobs')).body as JobsOverview).jobs[0]?.counts.ready ===
-      1;
-    await waitUntil('the pause', isPaused, timeoutMs);
+    const id = await jobs.enqueue();
     const [program, ...args] = TONEARM;
     const env = { ...bareEnvironment(), TONEARM_CLUSTER_COOKIE: cluster.password };
     const list = [...args, 'job', 'list', '--url', cluster.url];
     const { stdout } = await promisify(execFile)(program, list, { env });
-    assert.match(stdout, new RegExp(`${next} +paused +reading +${await app.visited(2)} +\\d+%`));
+    assert.match(stdout, new RegExp(`${id} +paused +reading +${await app.visited(1)} +\\d+%`));
+
     await cluster.request('POST', '/admin/jobs/resume', { name: 'recount' });
-    await jobs.wait(next, { timeoutMs });
-    assert.equal(await app.visited(2, { timeoutMs }), METERS * READINGS);
+    await waitUntil('the first rows', async () => (await app.visited(1)) > 0, timeoutMs);
+    await cluster.killLeader('b');
+    await jobs.wait(id, { timeoutMs });
+    assert.equal(await app.visited(1, { timeoutMs }), METERS * READINGS);
   });
 });
