@@ -203,6 +203,40 @@ it('across keys: a gift is never seen half done, and a donation is credited or r
   await assert.rejects(call('game.addCoins', { id: KEYS[0], coins: 1 }), /addCoins/);
 });
 
+it('totals and ranks: usage, a live ranking, a correction and invoices need no table of sums', async () => {
+  const call = (name: string, input: object): Promise<unknown> =>
+    client.call(`app.roles.metering.${name}`, [input]);
+  const at = Date.UTC(2020, 0);
+  const event = (customer: string, id: string, quantity: number) =>
+    ({ customer, id, meter: 'api', at: at + quantity, quantity, cents: 2 * quantity }) as const;
+  for (const [index, customer] of KEYS.entries()) {
+    await call('register', { customer });
+    await call('record', event(customer, 'a', index));
+    await insert('usage_event', event(customer, 'b', 1));
+  }
+  await assertSpread('usage_event');
+  const customer = 'key-4';
+  const january = { customer, at, meter: 'api', count: 2, quantity: 5, cents: 10 };
+  assert.deepEqual(await call('usage', { customer, at }), [january]);
+  assert.equal(await call('rank', { at, cents: await call('spent', { customer, at }) }), 16);
+
+  const reprice = client.job('reprice');
+  const firsts = [];
+  for await (const top of client.role<any>('app.roles.metering').top.watch({ at })) {
+    firsts.push(top[0].cents);
+    if (firsts.length === 1) await reprice.wait(await reprice.enqueue({ meter: 'api', price: 3 }));
+    if (top.every(({ cents }, place) => cents === 3 * (KEYS.length - place))) break;
+  }
+  assert.deepEqual([firsts[0], firsts.at(-1)], [40, 60]);
+
+  const close = client.job('close-months');
+  await close.wait(await close.enqueue());
+  await send('POST', '/crud/delete', { space: 'usage_event', key: [customer, 'a'] });
+  assert.equal(await call('spent', { customer, at }), 3);
+  const invoice = await client.space('invoice').get([customer, at]);
+  assert.equal(invoice?.['cents'], 15);
+});
+
 it('unique values: an address has one owner, also while users race for it', async () => {
   const users = KEYS.map((key) => `user-${key}`);
   const emailOf = (user: string): Promise<unknown> =>

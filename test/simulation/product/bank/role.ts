@@ -29,14 +29,16 @@ const entries = defineSpace({
   fields: { key: 'string', version: 'unsigned', order: 'unsigned' },
   primaryKey: ['key', 'version'],
   shardingKey: ['key'],
+  totals: { perKey: { by: ['key'], sum: ['order'] } },
 });
 
 const posting = z.object({ key: z.string(), order: z.int(), amount: z.int() });
 const claiming = z.object({ key: z.string(), order: z.int(), owner: z.string().nullable() });
 
+/** It reads the version from a total, and `record` counts rows, so a wrong total or count breaks the serial order. */
 function read(tx: ReadTransaction, key: string): Seen {
   const balance = tx(wallets).get(key)?.balance ?? START;
-  return { key, version: tx(entries).count([['=', 'key', key]]), balance };
+  return { key, version: tx(entries.totals.perKey).get(key)?.count ?? 0, balance };
 }
 
 function record(tx: Transaction, key: string, order: number): number {

@@ -1,10 +1,12 @@
 /**
  * Identical: after each round every member has exactly its leader's rows, and a restore to such a quiet time has exactly
  * the rows that the cluster had then. The rows are read from the engines, so the receipts are compared too.
+ * Each member's totals equal its rows.
  */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { inspect } from 'node:util';
+import { findTotalDifferences } from '../../../../runtime/src/storage/core/memory/totals/total-differences.ts';
 import { registers } from '../../../lifecycle/fixtures/contended.ts';
 import { CLIENT_TIMEOUT_MS, STATUS_LAG_MS, untilPasses } from '../../../lifecycle/patience.ts';
 import type { Shape } from '../../../lifecycle/shape.ts';
@@ -107,6 +109,7 @@ export class Identical implements Check {
       ({ isStorage }) => isStorage,
     )) {
       assert.ok(leader !== undefined, `${name} has no leader.`);
+      for (const member of members) requireTrueTotals(member);
       const rows = rowsOf(leader);
       for (const member of members.filter((one) => one !== leader)) {
         assert.deepEqual(
@@ -142,6 +145,11 @@ function rowsOf({ container, storage }: Member): Rows {
     ),
   );
   return new Set(lines);
+}
+
+function requireTrueTotals({ container, storage, pod }: Member): void {
+  const found = container.process.run(() => findTotalDifferences(storage.copies.store.engine));
+  assert.deepEqual(found, [], `The totals of ${pod} differ from its rows: ${found.join('; ')}`);
 }
 
 function textOf(row: unknown): string {
