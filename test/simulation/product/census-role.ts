@@ -18,6 +18,16 @@ const residents = defineSpace({
   shardingKey: ['house'],
 });
 
+/** It is a disk space, whose total must survive the restarts and moves that the job meets. */
+const forms = defineSpace({
+  name: 'census_form',
+  engine: 'disk',
+  fields: { house: 'string', id: 'unsigned', walk: 'unsigned' },
+  primaryKey: ['house', 'id'],
+  shardingKey: ['house'],
+  totals: { perWalk: { by: ['house', 'walk'], sum: ['id'] } },
+});
+
 const neighbours = query({
   input: z.string(),
   by: (house) => house,
@@ -33,11 +43,12 @@ function censusOf(hasSteps: boolean) {
       if (row.round !== round) return;
       if (hasSteps && row.id === 1) tx.call(neighbours, `next to ${row.house}`);
       tx(residents).replace({ ...row, visits: `${row.visits} ${walk}` });
+      tx(forms).replace({ house: row.house, id: row.id, walk });
     },
   });
   return defineRole({
     name: 'census',
-    spaces: [residents],
+    spaces: [residents, forms],
     ...(hasSteps && { steps: { neighbours } }),
     jobs: [count],
     functions: {
