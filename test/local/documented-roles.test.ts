@@ -6,7 +6,9 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, before, it } from 'node:test';
 import { AppError, type Client, connect } from '@tonearm/runtime/client';
+import { defineRole, queryAll } from '@tonearm/runtime/role';
 import { startCluster, type TestCluster } from '@tonearm/runtime/testing';
+import { z } from 'zod';
 import { bodyOf } from '../../runtime/src/testing/admin-request.ts';
 import { outputOf, runTonearm } from '../support/clients/tonearm-command.ts';
 import { pagesWithExamples } from '../support/manual/pages.ts';
@@ -203,6 +205,19 @@ it('across keys: a gift is never seen half done, and a donation is credited or r
   await assert.rejects(call('game.addCoins', { id: KEYS[0], coins: 1 }), /addCoins/);
 });
 
+/** These give the client the types of the guide's job and of its `top`. */
+type JobWith<Input> = { kind: 'mutationJob'; name: string; '~types'?: { input: Input } };
+const ranking = defineRole({
+  name: 'ranking',
+  functions: {
+    top: queryAll({
+      input: z.object({ at: z.int() }),
+      run: (): { cents: number }[] => [],
+      merge: (parts) => parts.flat(),
+    }),
+  },
+});
+
 it('totals and ranks: usage, a live ranking, a correction and invoices need no table of sums', async () => {
   const call = (name: string, input: object): Promise<unknown> =>
     client.call(`app.roles.metering.${name}`, [input]);
@@ -220,21 +235,21 @@ it('totals and ranks: usage, a live ranking, a correction and invoices need no t
   assert.deepEqual(await call('usage', { customer, at }), [january]);
   assert.equal(await call('rank', { at, cents: await call('spent', { customer, at }) }), 16);
 
-  const reprice = client.job('reprice');
-  const firsts = [];
-  for await (const top of client.role<any>('app.roles.metering').top.watch({ at })) {
-    firsts.push(top[0].cents);
+  const reprice = client.job<JobWith<object>>('reprice');
+  const firsts: unknown[] = [];
+  for await (const top of client.role<typeof ranking>('app.roles.metering').top.watch({ at })) {
+    firsts.push(top[0]?.cents);
     if (firsts.length === 1) await reprice.wait(await reprice.enqueue({ meter: 'api', price: 3 }));
     if (top.every(({ cents }, place) => cents === 3 * (KEYS.length - place))) break;
   }
   assert.deepEqual([firsts[0], firsts.at(-1)], [40, 60]);
 
-  const close = client.job('close-months');
-  await close.wait(await close.enqueue());
+  const close = client.job<JobWith<undefined>>('close-months');
+  await close.wait(await close.enqueue(undefined));
   await send('POST', '/crud/delete', { space: 'usage_event', key: [customer, 'a'] });
   assert.equal(await call('spent', { customer, at }), 3);
-  const invoice = await client.space('invoice').get([customer, at]);
-  assert.equal(invoice?.['cents'], 15);
+  const invoice = await send('POST', '/crud/get', { space: 'invoice', key: [customer, at] });
+  assert.deepEqual((invoice as { rows: unknown[][] }).rows[0]?.slice(0, 3), [customer, at, 15]);
 });
 
 it('unique values: an address has one owner, also while users race for it', async () => {

@@ -55,7 +55,10 @@ export function budgetExceeded(
 /** Returns a `budgetExceeded` with other advice after its first sentence. */
 export function withAdvice({ message, details }: ClusterError, advice: string): ClusterError {
   const [reason] = message.split(/\.(?: |$)/);
-  return new ClusterError('BUDGET_EXCEEDED', { message: `${reason}. ${advice}`, ...(details && { details }) });
+  return new ClusterError('BUDGET_EXCEEDED', {
+    message: `${reason}. ${advice}`,
+    ...(details && { details }),
+  });
 }
 
 /** The time in which stopping a starved run saves the lease, in milliseconds from now. */

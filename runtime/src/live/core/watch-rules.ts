@@ -2,7 +2,6 @@
 import { ClusterError, obstacleOf } from '../../foundation/errors.ts';
 import { didYouMean } from '../../foundation/suggest.ts';
 import { isNotExecuted } from '../../net/core/execution-proof.ts';
-import type { AnyFunction } from '../../roles/api/define-function.ts';
 
 export interface WatchLimits {
   readonly watches: number;
@@ -40,7 +39,10 @@ export function requireQuery(fn: string, kind: string): void {
 }
 
 /** Returns the shortest time between the beginnings of two runs of one query. */
-export function intervalOf(definition: Pick<AnyFunction, 'kind' | 'watchEveryMs'>): number {
+export function intervalOf(definition: {
+  readonly kind: string;
+  readonly watchEveryMs?: number | undefined;
+}): number {
   if (definition.kind !== 'queryAll') return KEYED_INTERVAL_MS;
   return definition.watchEveryMs ?? QUERY_ALL_INTERVAL_MS;
 }

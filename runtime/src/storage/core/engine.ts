@@ -21,8 +21,9 @@ import type {
   SpaceDefinition,
   SpaceEngine,
 } from './spaces/space-definition.ts';
+import { type TotalDefinition } from './spaces/space-definition.ts';
 import type { SpaceIds } from './spaces/space-ids.ts';
-import type { TotalDefinition, TotalOptions } from './spaces/total-definition.ts';
+import { type TotalOptions } from './spaces/total-definition.ts';
 
 /**
  * Tarantool's iterator types. EQ, GE, GT and ALL return rows in ascending order; REQ, LE and LT in descending order.

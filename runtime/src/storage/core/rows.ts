@@ -15,7 +15,7 @@ import type { FieldFormat } from './spaces/field-types.ts';
 import { hasPaths } from './spaces/index-paths.ts';
 import type { Integer, SequenceDefinition } from './spaces/sequences.ts';
 import type { IndexDefinition, SpaceDefinition } from './spaces/space-definition.ts';
-import type { TotalDefinition } from './spaces/total-definition.ts';
+import { type TotalDefinition } from './spaces/space-definition.ts';
 
 export type Row =
   /**

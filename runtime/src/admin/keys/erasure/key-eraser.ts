@@ -42,7 +42,7 @@ import {
 } from './core/erase-key.ts';
 import { Erasures, erasureSpace } from './core/erasure-rows.ts';
 import { ErasureScope } from './core/erasure-scope.ts';
-import { requireErasable } from './core/erasure-size.ts';
+import { requireErasable } from './erasure-size.ts';
 
 export interface KeyEraserOptions {
   readonly storage: () => Pick<BucketStorage, 'read' | 'write' | 'buckets'>;

@@ -4,7 +4,7 @@
  */
 import type { Collation } from '../../../net/core/values/collations.ts';
 import type { FieldType } from '../../../storage/core/spaces/field-types.ts';
-import type { Period } from '../../../storage/core/spaces/total-definition.ts';
+import { type Period } from '../../../storage/core/spaces/space-definition.ts';
 import type { PathFrom, WrongPaths } from './path-types.ts';
 import type { SpaceDefinition } from './space-definition.ts';
 import type { ValueOf } from './value-types.ts';

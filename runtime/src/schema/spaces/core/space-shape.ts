@@ -25,13 +25,13 @@ import {
   type IndexOptions,
   isUnique,
   type PartOptions,
-  type SpaceDefinition,
-  type SpaceEngine,
-} from '../../../storage/core/spaces/space-definition.ts';
-import {
   type Period,
   periods,
+  type SpaceDefinition,
+  type SpaceEngine,
   type TotalDefinition,
+} from '../../../storage/core/spaces/space-definition.ts';
+import {
   type TotalOptions,
   totalDefinition,
   totalOptions,

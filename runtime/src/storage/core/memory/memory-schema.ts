@@ -32,10 +32,10 @@ import {
   spaceEngine,
   spaceFormat,
   spaceReference,
+  type TotalDefinition,
 } from '../spaces/space-definition.ts';
 import {
   sameTotal,
-  type TotalDefinition,
   type TotalOptions,
   totalDefinition,
   totalSpaceName,
@@ -46,8 +46,8 @@ import { FormatCheck } from './format-check.ts';
 import type { MemoryRows } from './memory-rows.ts';
 import type { MemorySpace } from './memory-space.ts';
 import { scanSpaces } from './scan.ts';
+import type { KeptTotal } from './totals/kept-totals.ts';
 import { SpaceTotals } from './totals/space-totals.ts';
-import type { Total } from './totals/total.ts';
 
 export class MemorySchema {
   /** Whether a change was rejected because buckets are locked. */
@@ -385,7 +385,7 @@ export function requireSupported(
   if (refusal !== undefined) throw refusal;
 }
 
-function detachTotal(space: MemorySpace, total: Total): void {
+function detachTotal(space: MemorySpace, total: KeptTotal<MemorySpace>): void {
   space.totals?.detach(total);
   space.defineTotal(total.definition.name, undefined);
 }

@@ -31,13 +31,10 @@ import {
   type SpaceDefinition,
   storedKey,
   storedTuple,
+  type TotalDefinition,
 } from '../spaces/space-definition.ts';
 import { SpaceIds } from '../spaces/space-ids.ts';
-import {
-  refuseTotalWrite,
-  type TotalDefinition,
-  type TotalOptions,
-} from '../spaces/total-definition.ts';
+import { refuseTotalWrite, type TotalOptions } from '../spaces/total-definition.ts';
 import { encodeKey, encodeTuple } from '../spaces/tuple-bytes.ts';
 import { writeKey, writeTuple } from '../spaces/write-values.ts';
 import type { Arena } from './allocation/arena.ts';
@@ -57,7 +54,7 @@ import { countOfKey, countRanges, countSpace } from './range-count.ts';
 import { ReferenceRows } from './reference-rows.ts';
 import { iterators, noOrder, Selection } from './selection.ts';
 import { type StableRange, StableScan } from './stable-scan.ts';
-import type { GroupChange, Total } from './totals/total.ts';
+import type { GroupChange, KeptTotal } from './totals/kept-totals.ts';
 import { encodedOperations } from './tuples/encoded-operations.ts';
 import { fieldCount } from './tuples/raw-values.ts';
 import { type SimpleUpdate, writeSimpleUpdate } from './tuples/simple-update.ts';
@@ -76,7 +73,7 @@ export class MemoryTransaction implements OpenTransaction {
   #isEncoding = false;
   #ended = false;
   /** The totals that keep their old groups for an open scan. */
-  #scannedTotals: Set<Total> | undefined;
+  #scannedTotals: Set<KeptTotal<MemorySpace>> | undefined;
 
   constructor(engine: MemoryRows) {
     this.#engine = engine;
@@ -101,7 +98,7 @@ export class MemoryTransaction implements OpenTransaction {
       for (const total of this.#scannedTotals) total.endJournal();
   }
 
-  journalOf(total: Total): readonly GroupChange[] {
+  journalOf(total: KeptTotal<MemorySpace>): readonly GroupChange<MemorySpace>[] {
     (this.#scannedTotals ??= new Set()).add(total);
     return total.journal();
   }

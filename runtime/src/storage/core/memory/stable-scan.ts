@@ -17,7 +17,7 @@ import type { MemoryIndex } from './indexes/memory-index.ts';
 import type { MemoryRows } from './memory-rows.ts';
 import type { MemorySpace } from './memory-space.ts';
 import { iterators, type Range, Selection } from './selection.ts';
-import type { GroupChange, Total } from './totals/total.ts';
+import type { GroupChange, KeptTotal } from './totals/kept-totals.ts';
 import type { RawValue } from './tuples/raw-values.ts';
 
 export interface StableRange {
@@ -41,7 +41,7 @@ export interface ScanOwner {
   /** Returns an empty writer that is valid until the transaction's next operation. */
   scratch(): MsgpackWriter;
   /** Lists the changes of a total, which the transaction's own changes leave out, from the first call on. */
-  journalOf(total: Total): readonly GroupChange[];
+  journalOf(total: KeptTotal<MemorySpace>): readonly GroupChange<MemorySpace>[];
 }
 
 /** A batch ends early once it has looked at this many bytes. */
@@ -183,7 +183,7 @@ export class StableScan {
     return false;
   }
 
-  #changes(): MemoryRows['openChanges'] | readonly GroupChange[] {
+  #changes(): MemoryRows['openChanges'] | readonly GroupChange<MemorySpace>[] {
     const { total } = this.#space;
     return total === undefined || this.isOver
       ? this.#engine.openChanges

@@ -5,7 +5,7 @@ import { decode } from '../../../net/core/msgpack/decode.ts';
 import { locateField } from '../memory/tuples/raw-values.ts';
 import { showValue } from './show-value.ts';
 import type { IndexDefinition, SpaceDefinition } from './space-definition.ts';
-import type { TotalDefinition } from './total-definition.ts';
+import { type TotalDefinition } from './space-definition.ts';
 
 /** An index that is built in steps, and kept up to date with writes, until `createIndex` attaches it. */
 export interface PendingIndex {

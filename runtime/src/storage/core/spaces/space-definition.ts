@@ -28,7 +28,6 @@ import {
   pathOf,
   splitPartName,
 } from './index-paths.ts';
-import type { TotalDefinition } from './total-definition.ts';
 
 export interface IndexPart {
   /** The zero-based position of the field in the tuple. */
@@ -61,6 +60,31 @@ export interface IndexDefinition {
    * form a group in each bucket, and this part orders those groups.
    */
   readonly tieBreaker?: IndexPart;
+}
+
+export const periods = ['hour', 'day', 'month', 'year'] as const;
+export type Period = (typeof periods)[number];
+
+export interface GroupPart {
+  readonly field: number;
+  readonly per?: Period;
+  readonly zone?: string;
+}
+
+export interface TotalIndex {
+  readonly name: string;
+  /** These field numbers are those of the total, and not of its source. */
+  readonly parts: readonly Pick<IndexPart, 'field' | 'collation' | 'excludeNull'>[];
+}
+
+/** See `total-definition.ts`. */
+export interface TotalDefinition {
+  readonly name: string;
+  readonly by: readonly GroupPart[];
+  readonly sum: readonly number[];
+  /** The field with the bucket id, if the source is sharded. */
+  readonly bucketField?: number;
+  readonly indexes: readonly TotalIndex[];
 }
 
 /**

@@ -1,22 +1,24 @@
 /**
- * Total definitions: the options that users write, their validation, the stored form, and the space that a total is read as.
+ * Total definitions: the options that users write, their validation, and the space that a total is read as.
  *
- * A *total* is the `GROUP BY` of a space, its *source*. The stored form has field numbers, but no names or types. Those
+ * A *total* is the `GROUP BY` of a space, its *source*. The stored form (`TotalDefinition`) has field numbers, but no names or types. Those
  * come from the source's current format.
  */
 import { ClusterError } from '../../../foundation/errors.ts';
 import { BUCKET_ID, bucketFieldIn } from '../buckets/sharding-metadata.ts';
 import type { FieldFormat, FieldType } from './field-types.ts';
 import {
+  type GroupPart,
   type IndexDefinition,
   type IndexOptions,
   type IndexPart,
   indexDefinition,
+  type Period,
+  periods,
   type SpaceDefinition,
+  type TotalDefinition,
+  type TotalIndex,
 } from './space-definition.ts';
-
-export const periods = ['hour', 'day', 'month', 'year'] as const;
-export type Period = (typeof periods)[number];
 
 /** The field of a total that has the number of rows in the group. */
 export const COUNT_FIELD = 'count';
@@ -37,27 +39,6 @@ export interface TotalOptions {
   readonly sum?: readonly string[] | undefined;
   /** Indexes on the fields of the total. They are never unique. */
   readonly indexes?: readonly IndexOptions[] | undefined;
-}
-
-export interface GroupPart {
-  readonly field: number;
-  readonly per?: Period;
-  readonly zone?: string;
-}
-
-export interface TotalIndex {
-  readonly name: string;
-  /** These field numbers are those of the total, and not of its source. */
-  readonly parts: readonly Pick<IndexPart, 'field' | 'collation' | 'excludeNull'>[];
-}
-
-export interface TotalDefinition {
-  readonly name: string;
-  readonly by: readonly GroupPart[];
-  readonly sum: readonly number[];
-  /** The field with the bucket id, if the source is sharded. */
-  readonly bucketField?: number;
-  readonly indexes: readonly TotalIndex[];
 }
 
 const INTEGERS: readonly FieldType[] = ['unsigned', 'integer'];

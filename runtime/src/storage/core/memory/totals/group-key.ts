@@ -9,7 +9,7 @@ import { compareValues } from '../../../../net/core/values/values.ts';
 import type { FieldFormat, FieldType } from '../../spaces/field-types.ts';
 import { withMissingValues } from '../../spaces/missing-values.ts';
 import type { SpaceDefinition } from '../../spaces/space-definition.ts';
-import type { GroupPart, TotalDefinition } from '../../spaces/total-definition.ts';
+import { type GroupPart, type TotalDefinition } from '../../spaces/space-definition.ts';
 import { nanosecondsAt, secondsAt } from '../tuples/raw-extensions.ts';
 import {
   doubleAt,

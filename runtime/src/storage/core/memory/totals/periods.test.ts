@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import * as fc from 'fast-check';
-import { periods } from '../../spaces/total-definition.ts';
+import { periods } from '../../spaces/space-definition.ts';
 import { Periods } from './periods.ts';
 
 const cases = [

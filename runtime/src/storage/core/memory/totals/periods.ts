@@ -5,7 +5,7 @@
  * changes, so an hour that the clocks repeat is two periods. Instants outside the range of dates fall into the first or
  * the last period.
  */
-import type { Period } from '../../spaces/total-definition.ts';
+import { type Period } from '../../spaces/space-definition.ts';
 
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;

@@ -1,14 +1,12 @@
 /** The totals of one space, both finished and being built. Every change of the space's rows is reported here. */
 
 import { bucketFieldIn } from '../../buckets/sharding-metadata.ts';
+import type { PendingTotal } from '../../spaces/pending-index.ts';
 import type { SpaceDefinition } from '../../spaces/space-definition.ts';
-import {
-  findRetypedField,
-  sameTotal,
-  type TotalDefinition,
-  totalSpace,
-} from '../../spaces/total-definition.ts';
+import { type TotalDefinition } from '../../spaces/space-definition.ts';
+import { findRetypedField, sameTotal, totalSpace } from '../../spaces/total-definition.ts';
 import type { MemorySpace, SpaceMemory } from '../memory-space.ts';
+import type { KeptTotal, KeptTotals } from './kept-totals.ts';
 import { Total } from './total.ts';
 import { TotalBuild } from './total-build.ts';
 
@@ -21,9 +19,9 @@ export interface TotalsOwner {
 /** A step of this many rows takes about a millisecond. */
 const STEP_ROWS = 512;
 
-export class SpaceTotals {
+export class SpaceTotals implements KeptTotals<MemorySpace> {
   /** The totals that can be read. */
-  all: readonly Total[] = [];
+  all: readonly KeptTotal<MemorySpace>[] = [];
   readonly #engine: TotalsOwner;
   readonly #source: MemorySpace;
   #builds: readonly TotalBuild[] = [];
@@ -35,8 +33,10 @@ export class SpaceTotals {
 
   /** A space has this object only while it has a total or a build, so that the writes to others do not call it. */
   static of(engine: TotalsOwner, source: MemorySpace): SpaceTotals {
-    source.totals ??= new SpaceTotals(engine, source);
-    return source.totals;
+    const totals =
+      source.totals instanceof SpaceTotals ? source.totals : new SpaceTotals(engine, source);
+    source.totals = totals;
+    return totals;
   }
 
   /** Builds the totals in the definition of a space that is new, or has just been loaded. */
@@ -49,7 +49,7 @@ export class SpaceTotals {
     }
   }
 
-  find(name: string): Total | undefined {
+  find(name: string): KeptTotal<MemorySpace> | undefined {
     return this.all.find(({ definition }) => definition.name === name);
   }
 
@@ -92,17 +92,18 @@ export class SpaceTotals {
   }
 
   /** Stops updating a total, and leaves it intact, so that a rollback can restore it. */
-  detach(total: Total): void {
+  detach(total: KeptTotal<MemorySpace>): void {
     this.all = this.all.filter((other) => other !== total);
     this.#leaveIfEmpty();
   }
 
-  restore(total: Total): void {
+  restore(total: KeptTotal<MemorySpace>): void {
     this.all = [...this.all, total];
   }
 
-  giveUp(build: TotalBuild): void {
-    if (build.isOver) return;
+  giveUp(pending: PendingTotal): void {
+    const build = this.#builds.find((other) => other === pending);
+    if (build === undefined) return;
     this.#end(build);
     this.#engine.discard(build.total.space);
   }

@@ -5,7 +5,7 @@
 import { mergeDisk } from '../../disk/disk-merge.ts';
 import type { PendingTotal } from '../../spaces/pending-index.ts';
 import type { SpaceDefinition } from '../../spaces/space-definition.ts';
-import type { TotalDefinition } from '../../spaces/total-definition.ts';
+import { type TotalDefinition } from '../../spaces/space-definition.ts';
 import { KeyOrder } from '../indexes/key-order.ts';
 import type { MemorySpace, SpaceMemory } from '../memory-space.ts';
 import { iterators } from '../selection.ts';

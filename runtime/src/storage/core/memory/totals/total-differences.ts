@@ -8,7 +8,7 @@ import { Decimal } from '../../../../net/core/values/decimal.ts';
 import type { Tuple, Value } from '../../../../net/core/values/values.ts';
 import { mergeDisk } from '../../disk/disk-merge.ts';
 import { valueOfNil } from '../../spaces/missing-values.ts';
-import type { GroupPart, TotalDefinition } from '../../spaces/total-definition.ts';
+import { type GroupPart, type TotalDefinition } from '../../spaces/space-definition.ts';
 import type { MemoryRows } from '../memory-rows.ts';
 import type { MemorySpace } from '../memory-space.ts';
 import { iterators } from '../selection.ts';

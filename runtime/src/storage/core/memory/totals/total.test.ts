@@ -10,6 +10,7 @@ import { sameTotal, type TotalOptions, totalOptions } from '../../spaces/total-d
 import { engineStats } from '../engine-stats.ts';
 import { MemoryEngine } from '../memory-engine.ts';
 import type { MemoryTransaction } from '../memory-transaction.ts';
+import type { Total } from './total.ts';
 import { findTotalDifferences } from './total-differences.ts';
 
 const at = (text: string) => DateTime.parse(text) as DateTime;
@@ -277,7 +278,7 @@ test('the checker finds a total that differs from its rows', () => {
   write(engine, (tx) => tx.insert('events', [1, 7, 'ann', null, 1]));
   const { totals } = engine.catalog.byName('events');
   for (const customer of ['ann', 'bob'])
-    totals?.find('monthly')?.add(encode([2, 7, customer, null, 1]), 0);
+    (totals?.find('monthly') as Total | undefined)?.add(encode([2, 7, customer, null, 1]), 0);
   assert.deepEqual(findTotalDifferences(engine), [
     'events.monthly: group ["ann",null,"7"] is 2, 2, 0, 7, but should be 1, 1, 0',
     'events.monthly: group ["bob",null,"7"] is 1, 1, 0, 7, but should be absent',

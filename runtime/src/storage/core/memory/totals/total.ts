@@ -9,25 +9,20 @@ import { base64OfBytes } from '../../../../foundation/node/native-bytes.ts';
 import { MsgpackWriter } from '../../../../net/core/msgpack/encode.ts';
 import { skip } from '../../../../net/core/msgpack/skip.ts';
 import type { SpaceDefinition } from '../../spaces/space-definition.ts';
-import { type TotalDefinition, totalSpace } from '../../spaces/total-definition.ts';
+import { type TotalDefinition } from '../../spaces/space-definition.ts';
+import { totalSpace } from '../../spaces/total-definition.ts';
 import type { MemoryIndex } from '../indexes/memory-index.ts';
 import type { MemorySpace, SpaceMemory } from '../memory-space.ts';
 import { firstField, integerAt, MISSING } from '../tuples/raw-values.ts';
 import { GroupKey } from './group-key.ts';
+import type { GroupChange, KeptTotal } from './kept-totals.ts';
 import { type Digits, Sum } from './sums.ts';
-
-/** A group's tuple before and after a change. 0 means that there is none. */
-export interface GroupChange {
-  readonly space: MemorySpace;
-  readonly from: number;
-  readonly to: number;
-}
 
 const place = { leaf: 0, slot: 0 };
 const writer = new MsgpackWriter();
 const sum = new Sum();
 
-export class Total {
+export class Total implements KeptTotal<MemorySpace> {
   readonly definition: TotalDefinition;
   readonly space: MemorySpace;
   readonly #memory: SpaceMemory;
@@ -39,7 +34,7 @@ export class Total {
   readonly #valueIndexes: readonly MemoryIndex[];
   /** The exact sums that have too many digits for their tuples, by the key of their group. It is almost always empty. */
   readonly #longSums = new Map<string, readonly (Digits | undefined)[]>();
-  #journal: GroupChange[] | undefined;
+  #journal: GroupChange<MemorySpace>[] | undefined;
 
   constructor(
     memory: SpaceMemory,
@@ -118,7 +113,7 @@ export class Total {
   }
 
   /** Lists the changes of groups from the first call on, and keeps their old tuples until `endJournal`. */
-  journal(): readonly GroupChange[] {
+  journal(): readonly GroupChange<MemorySpace>[] {
     this.#journal ??= [];
     return this.#journal;
   }

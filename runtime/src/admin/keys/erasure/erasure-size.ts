@@ -1,9 +1,9 @@
 /** Keeps `tx.erase` from blocking its instance with a key that one transaction cannot delete, and says what to use instead. */
-import { ClusterError } from '../../../../foundation/errors.ts';
-import type { CallMeter } from '../../../../functions/transaction/call-meter.ts';
-import type { Reader } from '../../../../storage/core/engine.ts';
-import { LIMITS, scanKey } from '../../core/key-rows.ts';
-import type { KeyedSpace } from '../../core/keyed-space.ts';
+import { ClusterError } from '../../../foundation/errors.ts';
+import type { CallMeter } from '../../../functions/transaction/call-meter.ts';
+import type { Reader } from '../../../storage/core/engine.ts';
+import { LIMITS, scanKey } from '../core/key-rows.ts';
+import type { KeyedSpace } from '../core/keyed-space.ts';
 
 const ADVICE =
   'Nothing was erased. For a key that is too large for one transaction, use "tonearm key erase", which works in parts. In code, first delete its rows in a mutation job with "forEach", and then call tx.erase.';
