@@ -249,7 +249,7 @@ it('totals and ranks: usage, a live ranking, a correction and invoices need no t
   await send('POST', '/crud/delete', { space: 'usage_event', key: [customer, 'a'] });
   assert.equal(await call('spent', { customer, at }), 3);
   const invoice = await send('POST', '/crud/get', { space: 'invoice', key: [customer, at] });
-  assert.deepEqual((invoice as { rows: unknown[][] }).rows[0]?.slice(0, 3), [customer, at, 15]);
+  assert.equal((invoice as { rows: { cents: number }[] }).rows[0]?.cents, 15);
 });
 
 it('unique values: an address has one owner, also while users race for it', async () => {
