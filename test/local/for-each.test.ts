@@ -30,7 +30,7 @@ describe('a job with forEach', () => {
     const id = await jobs.enqueue();
     const [program, ...args] = TONEARM;
     const env = { ...bareEnvironment(), TONEARM_CLUSTER_COOKIE: cluster.password };
-    const list = [...args, 'job', 'list', '--url', cluster.url];
+    const list = [...args, 'job', 'list', 'recount', '--url', cluster.url];
     const { stdout } = await promisify(execFile)(program, list, { env });
     assert.match(stdout, new RegExp(`${id} +paused +reading +${await app.visited(1)} +\\d+%`));
 

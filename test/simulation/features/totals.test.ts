@@ -102,6 +102,7 @@ const meters = defineRole({
       run: (tx, customer) => (tx(daily) as SpaceWriter<typeof daily>).delete([customer, null, 0]),
     }),
     groups: query({ ...byCustomer, run: (tx) => tx(daily).select() }),
+    used: query({ ...byCustomer, run: (tx) => tx(daily).select([['>', 'quantity', 0]]) }),
     all: queryAll({
       sliced: true,
       run: (tx) => tx(daily).select(),
@@ -256,6 +257,29 @@ describeSimulated('a total', () => {
         paged.push(group);
       assert.deepEqual(shown(paged), shown(expected));
     }
+  });
+});
+
+describeSimulated('a scan of a total', () => {
+  it("has each group once over many steps, and stays within a function's key", async (t) => {
+    const { client, role } = await open(t);
+    const many = Array.from({ length: 700 }, (_, id) => ({
+      ...anEvent(CUSTOMERS[id % 5]!, id),
+      ...{ at: id * DAY_MS, quantity: 700 - id },
+    }));
+    await client.space(events).insertMany(many);
+    const groups = client.space(daily);
+    const expected = shown(recompute(many));
+    assert.deepEqual(shown(await groups.select()), expected);
+    assert.deepEqual(shown(await groups.select([['>', 'quantity', 0]])), expected);
+    assert.deepEqual(shown((await groups.page([], { first: 900 })).rows), expected);
+    assert.equal(await groups.count([['>=', 'count', 1]]), many.length);
+    // The index on the quantities of all customers has the opposite order.
+    const own = many.filter(({ customer }) => customer === 'ann').map(({ at }) => at);
+    assert.deepEqual(
+      (await role.used('ann')).map(({ at }) => at),
+      own,
+    );
   });
 });
 

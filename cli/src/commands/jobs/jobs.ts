@@ -63,8 +63,12 @@ export async function listJobs(
   const state = status ?? 'dead';
   const page = await callAdmin(target, adminRequest('listJobs', name, { state, first, after }));
   const where = page.missing.length === 0 ? '' : ' on the replica sets that responded';
-  const lines =
-    page.jobs.length === 0 ? [`No "${name}" job is ${state}${where}.`] : renderPage(page);
+  const isSummary = status === undefined && after === undefined && options.output !== 'json';
+  const named = isSummary ? (await callAdmin(target, adminRequest('getJobs'))).jobs : [];
+  const lines = [
+    ...(page.jobs.length === 0 ? [`No "${name}" job is ${state}${where}.`] : renderPage(page)),
+    ...renderProgress(named.filter((one) => one.name === name)),
+  ];
   print(page, stacks === true ? [...lines, ...renderStacks(page)] : lines, options, console);
   requireComplete(page);
 }
@@ -97,7 +101,10 @@ export async function cancelJobs(
   requireOneSelection(name, options);
   const { id, status: state, force } = options;
   if (name !== undefined && state === undefined)
-    throw new CommandError('say which jobs to delete, as in --status dead', USAGE);
+    throw new CommandError(
+      'say which jobs to delete, as in --status dead, or give one job with --id instead of the name',
+      USAGE,
+    );
   const target = await findTarget(options, process.env);
   let count = 1;
   if (name !== undefined && state !== undefined) {

@@ -83,8 +83,11 @@ export class SpaceCache {
     await this.load(group, timeoutMs, name);
     const found = this.#known.get(group)?.get(name);
     if (found !== undefined) return found;
+    const advice = name.includes('.')
+      ? 'A total is named SPACE.TOTAL, and can be read once it is built.'
+      : 'A reference space is read and written in functions.';
     throw new ClusterError('SCHEMA_MISSING', {
-      message: `Space "${name}" doesn't exist on the storages, or is not sharded. A reference space is read and written in functions.`,
+      message: `Space "${name}" doesn't exist on the storages, or is not sharded. ${advice}`,
       details: { space: name },
     });
   }

@@ -74,7 +74,14 @@ function orderedRange(
   const bucket = { bucketId: own?.bucketId, isBound: own !== undefined };
   const planFor = (query: QueryShape): RangePlan =>
     planRange(space.stored, query, conditions, bucket);
-  if (index === undefined || order !== undefined) return planFor({ index, order });
+  if (index === undefined) {
+    const plan = planFor({ order });
+    // A total's other indexes rank the groups of all keys, so one key's groups are read from the primary index.
+    const isOfTotal = own !== undefined && space.stored.definition.totalOf !== undefined;
+    if (!isOfTotal || isKeyed(space, plan.index)) return plan;
+    return planFor({ index: primaryOf(space.stored).name, order: order ?? 'asc' });
+  }
+  if (order !== undefined) return planFor({ index, order });
   // Only the index that the conditions choose takes its default direction from them.
   const chosen = planFor({});
   return chosen.index.name === index ? chosen : planFor({ index, order: 'asc' });

@@ -8,10 +8,11 @@ import { encodeWith, MsgpackWriter } from '../../../net/core/msgpack/encode.ts';
 import type { Value } from '../../../net/core/values/values.ts';
 import type { IteratorType, Reader } from '../../../storage/core/engine.ts';
 import { copyFields, copySortFields } from '../../../storage/core/memory/tuples/copy-fields.ts';
-import type {
-  IndexDefinition,
-  IndexPart,
-  SpaceDefinition,
+import {
+  type IndexDefinition,
+  type IndexPart,
+  orderParts,
+  type SpaceDefinition,
 } from '../../../storage/core/spaces/space-definition.ts';
 import { encodeKey } from '../../../storage/core/spaces/tuple-bytes.ts';
 import { type Judgement, judgement, type RowFilter } from '../filters/row-filters.ts';
@@ -94,6 +95,7 @@ export class RowScan {
   /** Returns how many more rows the step may scan. */
   #walkRange(reader: Reader, range: JudgedRange, limit: number, rows: MsgpackWriter): number {
     const { space, index } = this.#options;
+    const primary = space.indexes[0] as IndexDefinition;
     const { iterator, after, judge } = range;
     const key = encodeWith((writer) => encodeKey(index, range.key, writer));
     let left = limit;
@@ -107,7 +109,7 @@ export class RowScan {
       if (isPassed) return;
       left = this.isOver ? 0 : left - 1;
       if (left > 0) return;
-      const order = [...index.parts, ...(space.indexes[0]?.parts ?? [])];
+      const order = [...index.parts, ...orderParts(primary, primary)];
       this.#place = placeOfEntry(order, { bytes, start, item });
     });
     return left;

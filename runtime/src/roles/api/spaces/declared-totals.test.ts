@@ -90,6 +90,16 @@ describe('a declared total', () => {
     assert.equal('totals' in defineSpace(base), false);
   });
 
+  it("finds the start of a time's period, in its zone and in its field's type", () => {
+    const newYear = Date.parse('2026-12-31T23:30:00Z');
+    assert.equal(monthly.startOf('at', newYear).toString(), '2026-12-01T00:00:00Z');
+    const by = ['customer', { field: 'id', per: 'month', zone: 'Europe/Berlin' }] as const;
+    const { berlin } = defineSpace({ ...base, totals: { berlin: { by } } }).totals;
+    assert.equal(berlin.startOf('id', new Date(newYear)), Date.parse('2026-12-31T23:00:00Z'));
+    assert.throws(() => berlin.startOf('customer', newYear), /no "per" for a field "customer"/);
+    assert.throws(() => berlin.startOf('id', Number.NaN), /needs a Date/);
+  });
+
   it('does not compile with a mistake that the types can show', () => {
     const by = ['customer'] as const;
     // @ts-expect-error Doubles cannot be summed.
@@ -109,7 +119,7 @@ describe('a declared total', () => {
     [{ by: [...by, 'bucket_id'] }, /no field "bucket_id"/],
     [{ by: [...by, { field: 'at' }] }, /by\[1\]\.per: "per" must be one of/],
     [{ by: [...by, { field: 'at', per: 'week' }] }, /hour, day, month, year, not "week"/],
-    [{ by: [...by, { field: 'at', per: 'day', timeZone: 'UTC' }] }, /no option "timeZone"/],
+    [{ by: [...by, { field: 'at', per: 'day', timeZone: 'UTC' }] }, /no option "timeZone".*"zone"/],
     [
       { by: [...by, { field: 'at', per: 'day', zone: 'Berlin' }] },
       /zone: "Berlin" is not a time zone/,

@@ -3,7 +3,9 @@
  * space. A total uses the declared names of its space's fields, and is stored with their stored names.
  */
 import type { z } from 'zod';
+import { DateTime } from '../../../net/core/values/datetime.ts';
 import { BUCKET_ID } from '../../../storage/core/buckets/sharding-metadata.ts';
+import { Periods } from '../../../storage/core/memory/totals/periods.ts';
 import {
   completeDefinition,
   type FieldOptions,
@@ -42,7 +44,11 @@ export interface TotalOrigin {
   readonly stored: { readonly options: TotalOptions; readonly definition: StoredDefinition };
 }
 
+/** A time in milliseconds since 1970, or as an object. */
+export type AnyTime = number | Date | DateTime;
+
 interface DerivedTotal extends SpaceDefinition, TotalOrigin {
+  startOf(field: string, time: AnyTime): number | DateTime;
   readonly fields: FieldSpecs;
   readonly validator: z.ZodType;
 }
@@ -104,7 +110,28 @@ function declaredTotal(source: Source, name: string, spec: TotalSpec): DerivedTo
   };
   const definition = totalSpace(stored, totalDefinition(stored, options));
   const validator = rowValidator({ name: own.name, fields });
-  return { ...space, fields, validator, totalOf: stored.name, stored: { options, definition } };
+  const origin = { totalOf: stored.name, stored: { options, definition } };
+  return { ...space, fields, validator, startOf: periodStarts(own, spec), ...origin };
+}
+
+function periodStarts(
+  { name, format }: StoredDefinition,
+  spec: TotalSpec,
+): DerivedTotal['startOf'] {
+  const known = new Map<string, Periods>();
+  return (field, time) => {
+    const at = spec.by.findIndex((part) => typeof part !== 'string' && part.field === field);
+    const part = spec.by[at];
+    if (typeof part !== 'object')
+      throw new TypeError(`The total "${name}" has no "per" for a field "${field}".`);
+    const ms = Number(time instanceof DateTime ? time.toDate() : time);
+    if (!Number.isFinite(ms))
+      throw new TypeError('startOf needs a Date, a DateTime or milliseconds since 1970.');
+    const periods = known.get(field) ?? new Periods(part.per, part.zone);
+    known.set(field, periods);
+    const start = periods.startOf(ms);
+    return format[at]?.type === 'datetime' ? DateTime.fromDate(new Date(start)) : start;
+  };
 }
 
 /** Checks `by` and `sum` as far as the engine cannot, and returns the sharding key. */
@@ -135,8 +162,13 @@ function checkShape(place: string, spec: TotalSpec): void {
   const { by, sum = [] } = spec;
   for (const [key, list] of Object.entries({ by, sum }))
     if (!Array.isArray(list)) throw mistake(`${place}.${key}`, 'It must be a list of fields.');
-  for (const part of by)
-    if (typeof part !== 'string') requireOptions(`${place}.by`, part, PERIOD_KEYS);
+  for (const part of by) {
+    if (typeof part === 'string') continue;
+    requireObject(`${place}.by`, part);
+    if ('timeZone' in part)
+      throw mistake(`${place}.by`, 'There is no option "timeZone"; did you mean "zone"?');
+    requireOptions(`${place}.by`, part, PERIOD_KEYS);
+  }
 }
 
 function checkField({ declaration, named }: Source, place: string, name: string): void {

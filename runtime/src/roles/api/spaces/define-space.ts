@@ -4,9 +4,9 @@
  * The declaration provides the stored format, the types of rows, keys and conditions (`row-types.ts`), and a validator.
  */
 import type { z } from 'zod';
-import { declaredTotals, type TotalOrigin } from './declared-totals.ts';
+import { type AnyTime, declaredTotals, type TotalOrigin } from './declared-totals.ts';
 import type { DefinedSpace, FieldDeclaration, IndexDeclaration } from './defined-space.ts';
-import type { NewRowOf } from './row-types.ts';
+import type { NewRowOf, RowOf } from './row-types.ts';
 import type {
   CheckedFields,
   CheckedIndexes,
@@ -72,7 +72,13 @@ export interface InferredTotal<
   Format extends readonly FieldDeclaration[],
   Indexes extends readonly IndexDeclaration[],
 > extends InferredSpace<Format, Indexes>,
-    TotalOrigin {}
+    TotalOrigin {
+  /** Returns the value that a field with `per` has in the groups of this time: the start of its period, in the total's zone. */
+  startOf<Name extends keyof RowOf<DefinedSpace<Format>>>(
+    field: Name,
+    time: AnyTime,
+  ): NonNullable<RowOf<DefinedSpace<Format>>[Name]>;
+}
 
 type WithTotals<Fields, Totals extends TotalSpecs> = [keyof Totals] extends [never]
   ? unknown
