@@ -206,7 +206,7 @@ it('across keys: a gift is never seen half done, and a donation is credited or r
 });
 
 /** These give the client the types of the guide's job and of its `top`. */
-type JobWith<Input> = { kind: 'mutationJob'; name: string; '~types'?: { input: Input } };
+type JobWith<Input> = { kind: 'mutation'; name: string; '~types'?: { input: Input } };
 const ranking = defineRole({
   name: 'ranking',
   functions: {

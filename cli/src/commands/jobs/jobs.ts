@@ -63,14 +63,23 @@ export async function listJobs(
   const state = status ?? 'dead';
   const page = await callAdmin(target, adminRequest('listJobs', name, { state, first, after }));
   const where = page.missing.length === 0 ? '' : ' on the replica sets that responded';
-  const isSummary = status === undefined && after === undefined && options.output !== 'json';
-  const named = isSummary ? (await callAdmin(target, adminRequest('getJobs'))).jobs : [];
   const lines = [
     ...(page.jobs.length === 0 ? [`No "${name}" job is ${state}${where}.`] : renderPage(page)),
-    ...renderProgress(named.filter((one) => one.name === name)),
+    ...(await progressOf(target, name, options)),
   ];
   print(page, stacks === true ? [...lines, ...renderStacks(page)] : lines, options, console);
   requireComplete(page);
+}
+
+/** Without `--status`, the list has only dead jobs, so it also shows how far the unfinished ones with `forEach` are. */
+async function progressOf(
+  target: AdminTarget,
+  name: string,
+  { status, after, output }: ListOptions,
+): Promise<readonly string[]> {
+  if ((status ?? after) !== undefined || output === 'json') return [];
+  const overview = await callAdmin(target, adminRequest('getJobs'));
+  return renderProgress(overview.jobs.filter((one) => one.name === name));
 }
 
 export async function retryJobs(
