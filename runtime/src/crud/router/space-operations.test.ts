@@ -101,7 +101,8 @@ describe('a count', () => {
 
   it('fails with a clear error when its time runs out', async () => {
     const crud = await start();
-    const conditions = parseConditions([['>=', 'id', 1]]);
+    // No index can count the rows that pass this filter.
+    const conditions = parseConditions([['!=', 'id', 0]]);
     assert.equal(await crud.whole.count('people', conditions, {}), 9);
     // The scan pauses after every row, so it cannot finish within a millisecond.
     const options = { timeoutMs: 1, yieldEvery: 1 };
