@@ -185,18 +185,6 @@ const readRows: readonly Row[] = [
     }),
   },
   {
-    name: 'fn-rank-all',
-    about: 'a rank among about 40,000 rows of all keys, by a queryAll',
-    measure: inClient(
-      reading(
-        'rankInAll',
-        (at) => at % 1000,
-        (count, at) => count === DEARER[at % 1000],
-      ),
-    ),
-    baseline: 'fn-all-10',
-  },
-  {
     name: 'fn-filter-1000',
     about: 'finding ten of them without an index',
     ...besideTarantool(reading('filter', aLargeOwner, hasRows(10, LARGE), SCANS)),
@@ -223,6 +211,18 @@ const readRows: readonly Row[] = [
         (rows) => Array.isArray(rows) && rows.length === 10,
       ),
     ),
+  },
+  {
+    name: 'fn-rank-all',
+    about: 'a rank among about 40,000 rows of all keys, by a queryAll',
+    measure: inClient(
+      reading(
+        'rankInAll',
+        (at) => at % 1000,
+        (count, at) => count === DEARER[at % 1000],
+      ),
+    ),
+    baseline: 'fn-all-10',
   },
   {
     name: 'fn-all-sum',
