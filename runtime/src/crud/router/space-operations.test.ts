@@ -103,9 +103,11 @@ describe('a count', () => {
     const crud = await start();
     // No index can count the rows that pass this filter.
     const conditions = parseConditions([['!=', 'id', 0]]);
-    assert.equal(await crud.whole.count('people', conditions, {}), 9);
-    // The scan pauses after every row, so it cannot finish within a millisecond.
-    const options = { timeoutMs: 1, yieldEvery: 1 };
+    for (let id = 10; id <= 3000; id++)
+      await crud.rows.put('insert', 'people', [id, null, null], {});
+    assert.equal(await crud.whole.count('people', conditions, {}), 3000);
+    // The scan pauses for a timer after every row, so it cannot finish in time. A busy machine still begins it in time.
+    const options = { timeoutMs: 500, yieldEvery: 1 };
     await assert.rejects(crud.whole.count('people', conditions, options), {
       code: 'REQUEST_INVALID',
       field: 'timeout',
