@@ -39,6 +39,7 @@ import { SetRestores } from './controller/set-restores.ts';
 import { StatusPublisher } from './controller/status-publisher.ts';
 import { TlsObserver } from './controller/tls/observe-tls.ts';
 import { SigningKeys } from './controller/tls/signing-keys.ts';
+import { VolumeReach } from './controller/volume-reach.ts';
 import { VolumeStates } from './controller/volume-states.ts';
 import { WorkQueue } from './controller/work-queue.ts';
 import type { DefaultStateProvider } from './core/snapshot.ts';
@@ -263,6 +264,7 @@ class Operator {
         tls: { observer: new TlsObserver(kube, new X509Certificates(clock)), registry: admin },
         nodeStates: new NodeStates({ kube, clock, logger }),
         volumeStates: new VolumeStates(kube, clock),
+        volumeReach: new VolumeReach(kube, clock),
         podRejections: new PodRejections({ kube, clock, logger }),
         nodeZones: settings.nodeZones ? new NodeZones({ kube, clock, logger }) : undefined,
       }),

@@ -114,6 +114,19 @@ export interface PodVolume {
   readonly persistentVolumeClaim?: { readonly claimName: string } | undefined;
 }
 
+export interface Toleration {
+  readonly key?: string | undefined;
+  readonly operator?: string | undefined;
+  readonly value?: string | undefined;
+  readonly effect?: string | undefined;
+}
+
+interface NodeAffinity {
+  readonly requiredDuringSchedulingIgnoredDuringExecution?: {
+    readonly nodeSelectorTerms?: readonly NodeSelectorTerm[];
+  };
+}
+
 export interface PodSpec {
   readonly containers: readonly Container[];
   readonly initContainers?: readonly Container[] | undefined;
@@ -126,7 +139,11 @@ export interface PodSpec {
   readonly automountServiceAccountToken?: boolean | undefined;
   readonly imagePullSecrets?: readonly { readonly name: string }[] | undefined;
   readonly securityContext?: Readonly<Record<string, unknown>> | undefined;
-  readonly affinity?: Readonly<Record<string, unknown>> | undefined;
+  readonly nodeSelector?: Readonly<Record<string, string>> | undefined;
+  readonly tolerations?: readonly Toleration[] | undefined;
+  readonly affinity?:
+    | (Readonly<Record<string, unknown>> & { readonly nodeAffinity?: NodeAffinity | undefined })
+    | undefined;
   readonly topologySpreadConstraints?: readonly Readonly<Record<string, unknown>>[] | undefined;
 }
 
@@ -187,7 +204,7 @@ export interface PersistentVolumeClaim extends KubeObject {
     | undefined;
 }
 
-interface NodeRequirement {
+export interface NodeRequirement {
   readonly key: string;
   readonly operator: string;
   readonly values?: readonly string[];
@@ -201,6 +218,10 @@ export interface NodeSelectorTerm {
 export interface PersistentVolume extends KubeObject {
   readonly spec: {
     readonly persistentVolumeReclaimPolicy?: string;
+    readonly csi?: {
+      readonly driver: string;
+      readonly volumeAttributes?: Readonly<Record<string, string>>;
+    };
     readonly nodeAffinity?: {
       readonly required?: { readonly nodeSelectorTerms: readonly NodeSelectorTerm[] };
     };
@@ -313,7 +334,9 @@ export interface Node extends KubeObject {
   readonly spec?:
     | {
         readonly unschedulable?: boolean | undefined;
-        readonly taints?: readonly { readonly key: string }[] | undefined;
+        readonly taints?:
+          | readonly { readonly key: string; readonly value?: string; readonly effect?: string }[]
+          | undefined;
       }
     | undefined;
   readonly status?: { readonly conditions?: readonly StatusCondition[] | undefined } | undefined;

@@ -358,7 +358,9 @@ export class PlanApplier {
     const { kube } = this.#options;
     const { name, uid } = action;
     try {
-      if (action.kind === 'evict-pod') {
+      if (action.kind === 'evict-pod' && action.ignoresBudget === true) {
+        await kube.delete(RESOURCES.pods, { namespace, name }, { preconditions: { uid } });
+      } else if (action.kind === 'evict-pod') {
         await kube.evict({ namespace, name }, { preconditions: { uid } });
       } else {
         const preconditions = { uid, resourceVersion: action.resourceVersion };

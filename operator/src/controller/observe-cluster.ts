@@ -39,6 +39,7 @@ import { RowCounts } from './row-counts.ts';
 import { etcdAccess, instanceAccess } from './tls/access.ts';
 import type { TlsObserver } from './tls/observe-tls.ts';
 import { readUserPasswords } from './user-passwords.ts';
+import type { VolumeReach } from './volume-reach.ts';
 import type { VolumeStates } from './volume-states.ts';
 
 export interface ClusterObserverOptions {
@@ -55,6 +56,7 @@ export interface ClusterObserverOptions {
   readonly nodeZones?: NodeZones | undefined;
   readonly nodeStates?: NodeStates | undefined;
   readonly volumeStates?: VolumeStates | undefined;
+  readonly volumeReach?: VolumeReach | undefined;
   readonly podRejections?: PodRejections | undefined;
 }
 
@@ -101,12 +103,16 @@ export class ClusterObserver {
   }
 
   /** Adds the facts whose need follows from the rest of the snapshot. */
-  async #complete(snapshot: ClusterSnapshot): Promise<ClusterSnapshot> {
+  async #complete(seen: ClusterSnapshot): Promise<ClusterSnapshot> {
+    const unreachableVolumes = await this.#options.volumeReach?.of(seen);
+    const snapshot = { ...seen, unreachableVolumes };
+    const volumes = await this.#options.volumeStates?.withMisfits(snapshot);
     const offer = (await this.#options.tls?.observer.offer(snapshot)) ?? {};
     const localVolumes = await this.#options.volumeStates?.localOnes(snapshot);
     const countedSpaces = await this.#rowCounts.of(snapshot);
     return {
       ...snapshot,
+      volumes,
       localVolumes,
       countedSpaces,
       tls: { stored: snapshot.tls?.stored, offer },

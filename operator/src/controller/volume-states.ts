@@ -19,6 +19,8 @@ import {
 } from '../core/repair/volume-facts.ts';
 import { pvcName } from '../core/resources/names.ts';
 import { type ClusterSnapshot, statusOf } from '../core/snapshot.ts';
+import { volumeGroups } from '../core/volumes/misfits.ts';
+import { moveOf } from '../core/volumes/temporary-members.ts';
 import { type Kube, KubeError } from '../ports/kube.ts';
 
 type Seen = Pick<ClusterSnapshot, 'cluster' | 'claims' | 'pods' | 'instances' | 'etcdStatuses'>;
@@ -33,9 +35,9 @@ const FORBIDDEN = 403;
 export class VolumeStates {
   readonly #kube: Pick<Kube, 'get' | 'list'>;
   readonly #clock: Clock;
-  /** A deletion never rests on these: a lost volume is not kept here, and a requested one is read again. */
+  /** A deletion never rests on these: a lost volume is not kept here, and one that is due is read again. */
   readonly #known: Kept<VolumeFacts> = new Map();
-  readonly #affinities: Kept<PersistentVolume['spec'] | 'forbidden'> = new Map();
+  readonly #affinities: Kept<Pick<PersistentVolume, 'metadata' | 'spec'> | 'forbidden'> = new Map();
 
   constructor(kube: Pick<Kube, 'get' | 'list'>, clock: Clock) {
     this.#kube = kube;
@@ -50,6 +52,23 @@ export class VolumeStates {
       await this.#factsOf(claim, seen),
     ];
     return new Map(await pLimit(CALLS_MAX).map(suspects(seen), read));
+  }
+
+  /** Returns `snapshot.volumes` together with the volumes that are to be replaced because they do not match the spec. */
+  async withMisfits(snapshot: ClusterSnapshot): Promise<ClusterSnapshot['volumes']> {
+    if (snapshot.cluster.spec.rollout?.replaceVolumes !== true) return snapshot.volumes;
+    const misfits = volumeGroups(snapshot).flatMap(({ name, misfits: own, temporaryMisfits }) =>
+      [...own, ...temporaryMisfits].map(({ claim }) => ({
+        claim,
+        isDue: !!moveOf(snapshot, name),
+      })),
+    );
+    const facts = await pLimit(CALLS_MAX).map(
+      misfits,
+      async ({ claim, isDue }) =>
+        [claim.metadata.name, await this.#factsOf(claim, snapshot, isDue)] as const,
+    );
+    return new Map([...(snapshot.volumes ?? []), ...facts]);
   }
 
   /** Returns the value of `ClusterSnapshot.localVolumes`. */
@@ -75,15 +94,21 @@ export class VolumeStates {
     const name = claim.spec.volumeName ?? '';
     let value = this.#affinities.get(name)?.value;
     if (value === undefined) {
-      const reading = this.#kube.get(RESOURCES.volumes, { name }).then((one) => one?.spec ?? {});
+      const reading = this.#kube
+        .get(RESOURCES.volumes, { name })
+        .then((one) => one ?? { metadata: { name }, spec: {} });
       value = (await reading.catch(ignoreForbidden)) ?? 'forbidden';
       this.#affinities.set(name, { value, untilMs: this.#clock.monotonicMs() + AFFINITY_KEPT_MS });
     }
     if (value === 'forbidden') return !isCloudDisk(claim);
-    return pinnedHost({ spec: value }, cluster.spec.repair?.localVolumeLabels) !== undefined;
+    return pinnedHost(value, cluster.spec.repair?.localVolumeLabels) !== undefined;
   }
 
-  async #factsOf(claim: PersistentVolumeClaim, seen: Seen): Promise<VolumeFacts> {
+  async #factsOf(
+    claim: PersistentVolumeClaim,
+    seen: Seen,
+    isDue = isReplacementRequested(claim),
+  ): Promise<VolumeFacts> {
     const name = claim.spec.volumeName;
     if (!name) return { reclaim: 'absent' };
     const waiting = seen.pods.find(
@@ -93,7 +118,7 @@ export class VolumeStates {
     );
     const key = waiting === undefined ? name : `${name}/${waiting.metadata.uid}`;
     const known = this.#known.get(key);
-    if (known !== undefined && !isReplacementRequested(claim)) return known.value;
+    if (known !== undefined && !isDue) return known.value;
     const volume = await this.#read(name, seen).catch(ignoreForbidden);
     const mountFailure = waiting && (await this.#readMountFailure(waiting, name));
     const value: VolumeFacts = {

@@ -65,9 +65,9 @@ import { joinInstances } from './rules/topology/join-instances.ts';
 import { removeReplicaSets } from './rules/topology/remove-replica-sets.ts';
 import { tellExpelled } from './rules/topology/tell-expelled.ts';
 import { withdrawAcceptedLoss } from './rules/topology/withdraw-accepted-loss.ts';
-import { correctStorageClasses } from './rules/volumes/correct-storage-classes.ts';
 import { growVolumes } from './rules/volumes/grow-volumes.ts';
 import { resizeVolumes } from './rules/volumes/resize-volumes.ts';
+import { updatePvcTemplates } from './rules/volumes/update-pvc-templates.ts';
 import { awaitReadOnly } from './site/conditions.ts';
 import { reportSite } from './site/following.ts';
 import { hibernate, withoutHibernationNoise } from './site/hibernate.ts';
@@ -80,6 +80,7 @@ import { buildReplicaSetStatuses } from './status/build-replica-set-status.ts';
 import { explainReplicaSet, isReplicaSetMoving } from './status/replica-set-facts.ts';
 import { reconcileCertificates } from './tls/keep-tls.ts';
 import { type Action, POLL_MS, type Rule, type Verdict } from './verdict.ts';
+import { moveVolumes } from './volumes/plan-moves.ts';
 import { withholdRefused } from './withhold-refused.ts';
 
 const rules: readonly Rule[] = [
@@ -107,7 +108,7 @@ const rules: readonly Rule[] = [
   startEtcdMembers,
   keepCookie,
   reconcileCertificates,
-  correctStorageClasses,
+  updatePvcTemplates,
   keepStateProvider,
   keepNetworkPolicy,
   keepServices,
@@ -124,6 +125,7 @@ const rules: readonly Rule[] = [
   // These rules replace pods and move leaders.
   releaseStrandedPods,
   replaceVolumes,
+  moveVolumes,
   rollPods,
   leaveCordonedNodes,
 

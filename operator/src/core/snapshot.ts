@@ -242,6 +242,8 @@ export interface ClusterSnapshot {
   readonly volumes?: ReadonlyMap<string, VolumeFacts> | undefined;
   /** The PVCs of only copies whose volumes are node-local, or may be because the operator may not read them. */
   readonly localVolumes?: ReadonlySet<string> | undefined;
+  /** Where the volumes are that their pods could not reach with new settings, as a predicate, by the name of the PVC. */
+  readonly unreachableVolumes?: ReadonlyMap<string, string> | undefined;
   /** The spaces with rows, by ReplicaSet, for leaders that do not say so in their status and were asked just now. */
   readonly countedSpaces?: ReadonlyMap<string, readonly string[]> | undefined;
   /** Why Kubernetes did not create a missing pod, in its own words, by the name of the StatefulSet. */

@@ -120,7 +120,13 @@ export type Action =
       readonly name: string;
       readonly uid: string;
     }
-  | { readonly kind: 'evict-pod'; readonly name: string; readonly uid: string }
+  | {
+      readonly kind: 'evict-pod';
+      readonly name: string;
+      readonly uid: string;
+      /** Set for an only copy, whose PodDisruptionBudget would forbid the eviction forever. */
+      readonly ignoresBudget?: true;
+    }
   /** Deletes a pod regardless of its PodDisruptionBudget, but only if it is unchanged since it was seen to be down. */
   | {
       readonly kind: 'delete-pod';

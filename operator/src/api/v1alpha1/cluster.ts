@@ -28,6 +28,7 @@ import { standbySchema, standbyStatusSchema } from './standby.ts';
 import { failoverSchema } from './state-provider.ts';
 import { tlsSpecSchema, tlsStatusSchema } from './tls.ts';
 import { usersSchema } from './users.ts';
+import { volumeMovesSchema } from './volume-moves.ts';
 
 export const CLUSTER_NAME_LENGTH_MAX = 40;
 
@@ -238,6 +239,12 @@ export const clusterSpecSchema = z
     tls: tlsSpecSchema.optional(),
     rollout: rolloutSpecSchema.optional(),
     repair: repairSpecSchema.optional(),
+    evictOnlyCopies: z
+      .boolean()
+      .optional()
+      .describe(
+        'Lets a node drain evict the only member of a storage, whose data is unavailable until the pod is back. Default: false.',
+      ),
     config: configSchema.optional(),
     configFrom: z
       .array(configSourceSchema)
@@ -347,6 +354,7 @@ export const clusterStatusSchema = z
     progress: progressSchema.optional(),
     work: workStatusSchema.optional(),
     repairs: repairsStatusSchema.optional(),
+    volumeMoves: volumeMovesSchema.optional(),
     tls: tlsStatusSchema.optional(),
     standby: standbyStatusSchema.optional(),
     conditions: conditionsSchema.optional(),

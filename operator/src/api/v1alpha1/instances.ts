@@ -113,7 +113,7 @@ export const volumeSchema = z.object({
     .max(253)
     .optional()
     .describe(
-      'The storage class. Defaults to that of the Kubernetes cluster. It can be corrected until a PVC is bound.',
+      'The storage class. Defaults to that of the Kubernetes cluster. Once a PVC is bound, a change needs spec.rollout.replaceVolumes.',
     ),
 });
 

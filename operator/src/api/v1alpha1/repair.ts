@@ -60,6 +60,11 @@ const repairSchema = z.object({
     ),
   message: z.string().max(4096).describe('What the repair does or waits for.'),
   requested: z.boolean().describe('Whether a person asked for the replacement.'),
+  mismatch: z
+    .string()
+    .max(2048)
+    .optional()
+    .describe('How the volume differs from the spec, if that is why it is replaced.'),
   since: z.string().max(40).meta({
     format: 'date-time',
     description: 'When the need was first seen or, in phase Replacing, when the PVC was deleted.',

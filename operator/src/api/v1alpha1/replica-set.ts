@@ -11,6 +11,7 @@ import { conditionsSchema } from './conditions.ts';
 import { DNS_LABEL, INSTANCES_RULES, instancesShape, replicasSchema } from './instances.ts';
 import { progressSchema } from './long-work.ts';
 import { metadataSchema } from './metadata.ts';
+import { declaredSizesSchema } from './volume-moves.ts';
 
 /**
  * The longest name of a ReplicaSet. Kubernetes labels each pod with this name plus 11 characters, and a label value may
@@ -108,6 +109,12 @@ export const replicaSetStatusSchema = z
       .array(z.string())
       .optional()
       .describe('Without a volume, the spaces last seen with rows.'),
+    declaredSizes: declaredSizesSchema.optional(),
+    stableSettings: z
+      .string()
+      .max(65_536)
+      .optional()
+      .describe('The last pod settings that worked, while the StatefulSet is being recreated.'),
     draining: bucketProgressSchema
       .optional()
       .describe(

@@ -35,6 +35,12 @@ export const rolloutSpecSchema = z
       .boolean()
       .optional()
       .describe('When an updated pod fails, return every pod to the last settings that worked.'),
+    replaceVolumes: z
+      .boolean()
+      .optional()
+      .describe(
+        'Replace the volumes that an edit leaves in another storage class, too large, or out of reach of their pods. A temporary member joins first, and the old PersistentVolumes are retained. Default: false.',
+      ),
     minLeaderSeconds: z
       .int()
       .min(0)

@@ -302,13 +302,18 @@ export const EXPLAINED_REASONS = [
     meaning: 'See [Draining a node](../guides/pods.md#draining-a-node).',
   },
   {
-    names: ['BucketCountFixed', 'StorageClassFixed', 'VolumeShrinkUnsupported'],
+    names: ['BucketCountFixed'],
     meaning:
       'The edited field cannot change on a running cluster. The old value stays, and the rest of the spec is applied.',
   },
   {
     names: ['CorrectingStorageClass'],
-    meaning: 'Unbound PVCs are being recreated with the new `volume.storageClassName`.',
+    meaning: 'A StatefulSet and its unbound PVCs are being recreated for an edited `volume`.',
+  },
+  {
+    names: ['MovingVolumes', 'VolumeMustMove', 'VolumeShrinkUnsupported'],
+    meaning:
+      'Volumes are [being replaced](../guides/disks.md#moving-volumes) to match the spec, that needs you, or the data does not fit the new size.',
   },
   {
     names: ['PodTemplateInvalid'],

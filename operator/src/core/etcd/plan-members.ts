@@ -290,7 +290,7 @@ function restartHealthyPod(view: EtcdView, endpoint: string): Verdict | undefine
 /**
  * Returns the etcd members whose pods must restart, because TLS or the etcd settings in the Cluster's spec have changed
  * since they started. An operator upgrade may also change the pod template, but that alone restarts no pod. Such a
- * change takes effect whenever a pod next restarts.
+ * change takes effect whenever a pod next restarts. A pod that could not return to its volume is left out.
  */
 function outdated({ statefulSet, slots, replicas }: EtcdView): readonly EtcdSlot[] {
   if (statefulSet === undefined || slots.some(({ pod }) => isTerminating(pod))) return [];
@@ -300,7 +300,9 @@ function outdated({ statefulSet, slots, replicas }: EtcdView): readonly EtcdSlot
     [MEMORY.etcdSettings, MEMORY.etcdTls].some(
       (key) => metadata.annotations?.[key] !== wanted?.[key],
     );
-  return slots.slice(0, replicas).filter(({ pod }) => pod && differs(pod));
+  return slots
+    .slice(0, replicas)
+    .filter(({ pod, isUnreachable }) => pod && differs(pod) && !isUnreachable);
 }
 
 function restart({ name, pod }: EtcdSlot): Verdict {

@@ -38,6 +38,8 @@ export interface EtcdSlot {
   /** True if the etcd process in this pod has another identity than the one that the member list has for the pod. */
   readonly isForeign: boolean;
   readonly isHealthy: boolean;
+  /** Whether a pod with the spec's settings could not be scheduled beside its volume. */
+  readonly isUnreachable: boolean;
 }
 
 export interface EtcdView {
@@ -104,6 +106,7 @@ function viewSlot(
     member,
     record: cluster.status?.etcdMembers?.find((record) => record.name === name),
     isForeign,
+    isUnreachable: snapshot.unreachableVolumes?.has(pvcName(name)) === true,
     isHealthy:
       member !== undefined &&
       !isForeign &&

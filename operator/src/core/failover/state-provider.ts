@@ -18,6 +18,7 @@ import type { ClusterSnapshot, ProviderCredentials } from '../snapshot.ts';
 import { tlsModeOf } from '../tls/state.ts';
 import { readTopology } from '../topology.ts';
 import type { Reason } from '../verdict.ts';
+import { countTemporary } from '../volumes/temporary-members.ts';
 
 export type ProviderKind = NonNullable<ClusterStatus['stateProvider']>;
 
@@ -104,13 +105,16 @@ function defaultProvider(snapshot: ClusterSnapshot): WantedProvider {
 }
 
 function managedEtcd(snapshot: ClusterSnapshot, replicas: number): WantedProvider {
+  // While an only member gets a new volume, the instances use the temporary ones.
+  const name = etcdName(snapshot.cluster.metadata.name);
+  const endpoints = replicas === 1 ? 1 + countTemporary(snapshot, name) : replicas;
   return {
     kind: 'usable',
     provider: 'ManagedEtcd',
     managedReplicas: replicas,
     config: {
       kind: 'etcd',
-      endpoints: [...etcdEndpoints(snapshot.cluster, replicas, tlsModeOf(snapshot))],
+      endpoints: [...etcdEndpoints(snapshot.cluster, endpoints, tlsModeOf(snapshot))],
       prefix: prefixOf(snapshot),
     },
   };

@@ -14,13 +14,14 @@ import type { ClusterSnapshot, InstanceFacts } from '../snapshot.ts';
 import { statusOf } from '../snapshot.ts';
 import { statefulSetOf } from '../spec/wanted-sets.ts';
 import { isPodDown, type KnownServer, readTopology, serversIn } from '../topology.ts';
+import { wantedMembers } from '../volumes/temporary-members.ts';
 
 export const BROKEN_STATES = ['InitError', 'BootError', 'OperationError', 'ReloadError'];
 
 export interface PodSlot {
   readonly name: string;
   readonly ordinal: number;
-  /** Whether the ordinal is within `spec.replicas`. */
+  /** Whether the ordinal is within `spec.replicas`, or is that of a temporary member. */
   readonly wanted: boolean;
   /** The cluster config's entry for the instance with this pod's name, or undefined if no such instance has joined. */
   readonly server: KnownServer | undefined;
@@ -34,8 +35,9 @@ export function podSlotsOf(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): r
   const servers = serversIn(readTopology(snapshot.config), replicaSetUuidOf(snapshot, replicaSet));
   const instances = instancesOf(snapshot.instances, name);
   const present = statefulSetOf(snapshot, replicaSet)?.spec.replicas ?? 0;
+  const wanted = wantedMembers(snapshot, replicaSet);
   const ordinals = [
-    replicaSet.spec.replicas,
+    wanted,
     present,
     ...instances.map(({ ordinal }) => ordinal + 1),
     ...servers.map((server) => ordinalIn(name, server.alias) + 1),
@@ -46,7 +48,7 @@ export function podSlotsOf(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): r
     return {
       name: slot,
       ordinal,
-      wanted: ordinal < replicaSet.spec.replicas,
+      wanted: ordinal < wanted,
       server: servers.find((server) => server.alias === slot),
       instance,
       status: instance === undefined ? undefined : statusOf(instance),

@@ -39,6 +39,8 @@ export interface Obstacle {
   readonly why: string;
   /** One missed poll may be the whole cause, so a request waits instead of being rejected. */
   readonly isUnconfirmed?: boolean;
+  /** The failover mode is the whole cause, so the obstacle never ends. */
+  readonly isOfMode?: boolean;
 }
 
 export interface Copy {
@@ -47,6 +49,8 @@ export interface Copy {
   readonly pod: Pod | undefined;
   readonly claim: PersistentVolumeClaim | undefined;
   readonly responds: boolean;
+  readonly hasJoined: boolean;
+  readonly leads: boolean;
   /** Whether it is a full member that has caught up. */
   readonly isSound: boolean;
   /** Whether its replacement waits for that of another member. */
@@ -66,6 +70,13 @@ export const copyGroups = once((snapshot: ClusterSnapshot): readonly (readonly C
     .map((replicaSet) => instanceCopies(snapshot, replicaSet)),
   etcdCopies(snapshot),
 ]);
+
+/** Returns the copies of one StatefulSet, by the name of the pod. */
+export function copiesOf(snapshot: ClusterSnapshot, name: string): ReadonlyMap<string, Copy> {
+  const isOwn = (copy: Copy): boolean => copy.name.slice(0, copy.name.lastIndexOf('-')) === name;
+  const copies = copyGroups(snapshot).find((group) => group.some(isOwn)) ?? [];
+  return new Map(copies.map((copy) => [copy.name, copy]));
+}
 
 export function forbidsRequest(obstacle: Obstacle | undefined): boolean {
   return obstacle?.kind === 'last-copy' || obstacle?.kind === 'unsafe';
@@ -90,6 +101,8 @@ function instanceCopies(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): read
     pod: findNamed(snapshot.pods, slot.name),
     claim: findNamed(snapshot.claims, pvcName(slot.name)),
     responds: slot.status !== undefined || misplacedVolumeOf(slot.instance) !== undefined,
+    hasJoined: slot.server !== undefined,
+    leads: slot === leader,
     isSound: leader !== undefined && isCaughtUp(slot, leader),
     takesTurns: true,
     departure: [],
@@ -127,7 +140,11 @@ function findObstacle(
     findDanger(set, slot, leader) ??
     (isLeaving ? `the pod or the PVC of the leader ${leader.name} is being deleted` : undefined);
   if (danger !== undefined) return { kind: 'unsafe', why: danger };
-  const doubt = findDoubt(set, slot, leader);
+  const doubt = findDoubt(slot, leader);
+  if (set.mode === 'eventual') {
+    const why = 'in failover mode eventual it may have acknowledged writes that the leader lacks';
+    return { kind: 'doubt', why, isOfMode: doubt === undefined };
+  }
   if (doubt !== undefined) return { kind: 'doubt', why: doubt };
   const busy = others.find(({ status }) => status?.repair?.state === 'rebuilding');
   return busy && { kind: 'busy', why: `${busy.name} is being rebuilt` };
@@ -166,9 +183,7 @@ function adviseSwitchover({ name, mode }: Members): string {
     : 'put another member first in failoverPriority';
 }
 
-function findDoubt(set: Members, slot: PodSlot, leader: PodSlot): string | undefined {
-  if (set.mode === 'eventual')
-    return 'in failover mode eventual it may have acknowledged writes that the leader lacks';
+function findDoubt(slot: PodSlot, leader: PodSlot): string | undefined {
   if (slot.server?.disabled === true)
     return 'it is disabled, and may have acknowledged writes that the leader lacks';
   const isDoubtful = leader.status?.issues.some(
@@ -200,6 +215,8 @@ function etcdCopies(snapshot: ClusterSnapshot): readonly Copy[] {
     pod: slot.pod,
     claim: slot.claim,
     responds: slot.status !== undefined,
+    hasJoined: isVoter(slot),
+    leads: slot.isHealthy && slot.status?.leaderId === slot.member?.id,
     isSound: isHealthyVoter(slot),
     // etcd accepts no new member while a voter is down, so all lost members must be removed before one can join.
     takesTurns: slot.status !== undefined,

@@ -41,8 +41,10 @@ export function finishReplacement(
   return { status: { ...before, message: verdict.message }, verdicts: [verdict] };
 }
 
-function describeStart({ pod, phase, requested, volume }: RepairStatus): string {
-  const cause = requested ? 'on request' : 'because its Node is gone or has lost it';
+function describeStart({ pod, phase, requested, mismatch, volume }: RepairStatus): string {
+  const cause = requested
+    ? 'on request'
+    : `because ${mismatch ?? 'its Node is gone or has lost it'}`;
   // In any other phase, a person has deleted the PVC, perhaps without retaining its volume.
   const isKept = phase === 'Starting' && volume !== undefined;
   const kept = isKept ? ` The old PersistentVolume ${volume} is retained.` : '';

@@ -4,7 +4,11 @@ import type { ClusterSnapshot } from '../snapshot.ts';
 import { isReplacementRequested } from './volume-facts.ts';
 
 /** Such a pod looks healthy until it is deleted, but no other step may rely on its copy. */
-export function awaitsNewVolume({ claims }: ClusterSnapshot, pod: string): boolean {
+export function awaitsNewVolume({ claims, cluster }: ClusterSnapshot, pod: string): boolean {
   const claim = findNamed(claims, pvcName(pod));
-  return claim !== undefined && isReplacementRequested(claim);
+  if (claim === undefined) return false;
+  const isMoved = cluster.status?.repairs?.some(
+    ({ pvcUid, mismatch }) => mismatch !== undefined && pvcUid === claim.metadata.uid,
+  );
+  return isMoved === true || isReplacementRequested(claim);
 }

@@ -1,5 +1,6 @@
 /**
- * Replaces a node-local volume whose Node is gone or has returned without it, or any volume on request.
+ * Replaces a node-local volume whose Node is gone or has returned without it, any volume on request, and those that
+ * `volumes/plan-moves.ts` chooses because they no longer match the spec.
  *
  *     Waiting     for the delay, and until the other members can do without this one (`copies.ts`)
  *     Starting    the PersistentVolume is set to Retain, and once that is seen, the PVC is deleted
@@ -19,7 +20,7 @@ import type { Verdict } from '../verdict.ts';
 import { type Copy, copyGroups } from './copies.ts';
 import { finishReplacement } from './finish-replacement.ts';
 import { startReplacement } from './start-replacement.ts';
-import type { Step } from './step.ts';
+import { isUnderWay, type Step } from './step.ts';
 
 export function reportLostVolumes(snapshot: ClusterSnapshot): readonly Verdict[] {
   return verdictsOf(snapshot).filter(({ kind }) => kind === 'complain');
@@ -65,10 +66,6 @@ function planGroup(snapshot: ClusterSnapshot, copies: readonly Copy[]): readonly
       steps.push(finishReplacement(snapshot, copy, before));
   }
   return steps;
-}
-
-function isUnderWay(status: RepairStatus | undefined): boolean {
-  return status?.phase === 'Starting' || status?.phase === 'Replacing';
 }
 
 function isReleased({ claim }: Copy, { pvcUid }: RepairStatus): boolean {

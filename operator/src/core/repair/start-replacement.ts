@@ -8,13 +8,13 @@ import { quote } from '../pods/pod-faults.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import { timeOf } from '../status/conditions.ts';
 import { type Action, act, type Verdict, wait } from '../verdict.ts';
+import { dueVolumes } from '../volumes/plan-moves.ts';
 import { identifyAction } from '../withhold-refused.ts';
 import { releaseCommands } from './advice.ts';
 import { type Copy, forbidsRequest } from './copies.ts';
-import { REPAIR_STALLED, REPLACING, type Step } from './step.ts';
+import { ATTEMPTS_MAX, REPAIR_STALLED, REPLACING, type Step, whySuspended } from './step.ts';
 import { isLost, isReplacementRequested, type VolumeFacts } from './volume-facts.ts';
 
-const ATTEMPTS_MAX = 3;
 /** The second attempt waits this much longer than the first, and the third three times as much. */
 const BACKOFF_MS = 5 * 60_000;
 const NO_RIGHT = 'the operator may not set its PersistentVolume to Retain';
@@ -37,11 +37,26 @@ export function startReplacement(
 ): Step | undefined {
   const { claim } = copy;
   const volume = claim && snapshot.volumes?.get(claim.metadata.name);
-  if (claim === undefined || volume === undefined || isTerminating(claim)) return undefined;
+  if (claim === undefined || volume === undefined) return undefined;
   const requested = isReplacementRequested(claim);
-  if (!requested && (copy.responds || !isLost(volume))) return undefined;
   const record = { pod: copy.name, requested, ...continueRecord(snapshot, claim, volume, before) };
-  return (requested ? onRequest : onLoss)(snapshot, { copy, claim, volume, record, ahead });
+  const candidate = { copy, claim, volume, record, ahead };
+  const mismatch = dueVolumes(snapshot).get(copy.name);
+  if (mismatch !== undefined)
+    return onMismatch(snapshot, { ...candidate, record: { ...record, mismatch } });
+  if (isTerminating(claim) || (!requested && (copy.responds || !isLost(volume)))) return undefined;
+  return (requested ? onRequest : onLoss)(snapshot, candidate);
+}
+
+/** `volumes/choose-member.ts` has checked the other members. */
+function onMismatch(snapshot: ClusterSnapshot, candidate: Candidate): Step {
+  const message = `The volume of ${candidate.copy.name} is not replaced, because ${NO_RIGHT}. Run kubectl patch pv/${candidate.claim.spec.volumeName} -p '{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}'`;
+  return (
+    release(snapshot, candidate) ?? {
+      status: { ...candidate.record, phase: 'AwaitingRetain', message },
+      verdicts: [{ kind: 'hold', reason: 'VolumeMustMove', message }],
+    }
+  );
 }
 
 function continueRecord(
@@ -150,12 +165,6 @@ function delayOf({ cluster }: ClusterSnapshot, { attempts }: Candidate['record']
   const delayMs = 1000 * (cluster.spec.repair?.nodeGoneSeconds ?? NODE_GONE_SECONDS);
   const backoffMs = attempts < ATTEMPTS_MAX ? BACKOFF_MS * (2 ** attempts - 1) : 0;
   return delayMs + backoffMs;
-}
-
-function whySuspended({ cluster }: ClusterSnapshot): string | undefined {
-  if (cluster.spec.hibernate === true) return 'spec.hibernate is set';
-  const isPaused = cluster.metadata.annotations?.[ANNOTATIONS.paused] !== undefined;
-  return isPaused ? 'the cluster is paused' : undefined;
 }
 
 function whyLater(snapshot: ClusterSnapshot, { copy, ahead }: Candidate): string | undefined {

@@ -1,4 +1,6 @@
+import { ANNOTATIONS } from '../../api/names.ts';
 import type { RepairStatus } from '../../api/v1alpha1/repair.ts';
+import type { ClusterSnapshot } from '../snapshot.ts';
 import type { Action, Verdict } from '../verdict.ts';
 
 /** What one reconcile does for one volume. */
@@ -10,6 +12,17 @@ export interface Step {
 
 export const REPLACING = 'ReplacingVolume';
 export const REPAIR_STALLED = 'RepairStalled';
+export const ATTEMPTS_MAX = 3;
+
+export function isUnderWay(status: RepairStatus | undefined): boolean {
+  return status?.phase === 'Starting' || status?.phase === 'Replacing';
+}
+
+export function whySuspended({ cluster }: ClusterSnapshot): string | undefined {
+  if (cluster.spec.hibernate === true) return 'spec.hibernate is set';
+  const isPaused = cluster.metadata.annotations?.[ANNOTATIONS.paused] !== undefined;
+  return isPaused ? 'the cluster is paused' : undefined;
+}
 
 export function repairEvent(
   cluster: string,

@@ -43,6 +43,9 @@ const HOST_LABELS = [
   'topology.topolvm.io/node',
 ];
 
+/** By default this driver gives its volumes no node affinity, and records their node itself. */
+const AZURE_LOCAL = 'localdisk.csi.acstor.io';
+
 const CLOUD_DISK_DRIVERS = [
   'disk.csi.azure.com',
   'ebs.csi.aws.com',
@@ -59,9 +62,15 @@ export function isCloudDisk({ metadata: { annotations } }: PersistentVolumeClaim
 
 /** Returns the only host that can mount the volume, if there is one. The terms of an affinity are alternatives. */
 export function pinnedHost(
-  { spec }: Pick<PersistentVolume, 'spec'>,
+  { metadata, spec }: Pick<PersistentVolume, 'metadata' | 'spec'>,
   furtherLabels: readonly string[] = [],
 ): Host | undefined {
+  if (spec.csi?.driver === AZURE_LOCAL && spec.nodeAffinity === undefined) {
+    const name =
+      metadata.annotations?.[`${AZURE_LOCAL}/selected-node`] ||
+      spec.csi.volumeAttributes?.[`${AZURE_LOCAL}/selected-initial-node`];
+    return name ? { name } : undefined;
+  }
   const labels = [...HOST_LABELS, ...furtherLabels];
   const terms = spec.nodeAffinity?.required?.nodeSelectorTerms ?? [];
   const [first, ...others] = terms.map((term) => hostOf(term, labels));

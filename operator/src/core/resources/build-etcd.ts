@@ -54,6 +54,8 @@ export interface DesiredEtcd {
   readonly image: string;
   readonly tls?: EtcdTls | undefined;
   readonly platformAssignsUser?: boolean | undefined;
+  /** Set while the volumes stay where the spec's pods could not reach them. The pods then keep this placement. */
+  readonly placedLike?: PodTemplate | undefined;
   /** The existing StatefulSet, from which immutable fields are copied. */
   readonly found: StatefulSet | undefined;
 }
@@ -180,15 +182,30 @@ export function etcdSelector(cluster: Cluster): Record<string, string> {
 
 /** Validates the spec's settings for the etcd pods. Returns why they are invalid, or undefined if they are valid. */
 export function checkEtcdPods(cluster: Cluster): Reason | undefined {
-  const base = basePodTemplate({
-    cluster,
-    clusterUuid: '',
-    replicas: 1,
-    image: 'etcd',
-    found: undefined,
-  });
-  const message = checkPodTemplate(base, overlaysOf(cluster));
+  const message = checkPodTemplate(basePodTemplate(sampleOf(cluster)), overlaysOf(cluster));
   return message === undefined ? undefined : { reason: 'PodTemplateInvalid', message };
+}
+
+/** Returns what the spec's settings make of an etcd pod, or undefined if they are invalid. */
+export function etcdPodTemplate(cluster: Cluster): PodTemplate | undefined {
+  return checkEtcdPods(cluster) === undefined ? buildPodTemplate(sampleOf(cluster)) : undefined;
+}
+
+function sampleOf(cluster: Cluster): DesiredEtcd {
+  return { cluster, clusterUuid: '', replicas: 1, image: 'etcd', found: undefined };
+}
+
+/** The hash of the settings is kept too, so that such a pod still counts as outdated. */
+function keepPlacement(template: PodTemplate, former: PodTemplate | undefined): PodTemplate {
+  if (former === undefined) return template;
+  const { nodeSelector, tolerations, affinity } = former.spec;
+  const { [MEMORY.etcdSettings]: _, ...others } = template.metadata.annotations ?? {};
+  const settings = former.metadata.annotations?.[MEMORY.etcdSettings];
+  const annotations = { ...others, ...(settings && { [MEMORY.etcdSettings]: settings }) };
+  return {
+    metadata: { ...template.metadata, annotations },
+    spec: { ...template.spec, nodeSelector, tolerations, affinity },
+  };
 }
 
 function overlaysOf({ spec }: Cluster): readonly Overlay[] {
@@ -199,7 +216,7 @@ function overlaysOf({ spec }: Cluster): readonly Overlay[] {
 function buildPodTemplate(desired: DesiredEtcd): PodTemplate {
   const { cluster, replicas, joining } = desired;
   const merged = customizePodTemplate(basePodTemplate(desired), overlaysOf(cluster));
-  const template = selectPeers(merged, etcdSelector(cluster));
+  const template = keepPlacement(selectPeers(merged, etcdSelector(cluster)), desired.placedLike);
   const isForming = joining === undefined && replicas > 1;
   return isForming ? { ...template, spec: withStartGate(template.spec) } : template;
 }

@@ -53,6 +53,7 @@ export function combineSteps(waiting: Step | undefined, steps: readonly Step[]):
   return {
     ...waiting,
     sets: [...(waiting?.sets ?? []), ...taken.flatMap(({ sets = [] }) => sets)],
+    yielding: taken.flatMap(({ yielding = [] }) => yielding),
     // The conditions show the first verdict, and a user is not needed while other sets still make progress.
     verdicts: verdicts.toSorted((a, b) => Number(a.kind === 'hold') - Number(b.kind === 'hold')),
   };

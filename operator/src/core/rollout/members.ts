@@ -22,7 +22,7 @@ import { mayHideConfig } from '../progress.ts';
 import { REFERENCE_GRACE_MS } from '../references/grace.ts';
 import { awaitedByPod } from '../references/pod-references.ts';
 import { awaitsNewVolume } from '../repair/leaving-volume.ts';
-import { MEMORY } from '../resources/names.ts';
+import { MEMORY, pvcName } from '../resources/names.ts';
 import { type ClusterSnapshot, misplacedVolumeOf } from '../snapshot.ts';
 import { memberSets, statefulSetOf } from '../spec/wanted-sets.ts';
 import { mountsTls } from '../tls/state.ts';
@@ -38,6 +38,8 @@ export interface Member {
   readonly hasFailed: boolean;
   /** Whether the pod lacks a Secret or ConfigMap that may still be on its way. Its failure then stops no update. */
   readonly awaitsReference: boolean;
+  /** Whether a pod with the target settings could not be scheduled beside its volume. */
+  readonly isUnreachable: boolean;
   /** Set if the problem is that of a migration, in a pod that is being tried with new settings. */
   readonly migrating?: 'running' | 'failed';
 }
@@ -89,6 +91,7 @@ function readSet(
         problemOfInstance(slot, leader) ??
         (awaitsNewVolume(snapshot, slot.name) ? 'is about to get a new volume' : undefined),
       hasFailed: failure !== undefined,
+      isUnreachable: snapshot.unreachableVolumes?.has(pvcName(slot.name)) === true,
       awaitsReference: missing !== undefined && ageMs(snapshot, pod) < REFERENCE_GRACE_MS,
     };
   });

@@ -14,7 +14,7 @@ import type { Verdict } from '../verdict.ts';
 import type { Member } from './members.ts';
 import { withSettings } from './pod-settings.ts';
 import type { Revision } from './revisions.ts';
-import { hasBegun, hold, type Target } from './steps.ts';
+import { type Hold, hasBegun, hold, type Target } from './steps.ts';
 
 export const DATA_EXCEEDS_LIMIT = 'DataExceedsMemoryLimit';
 
@@ -30,16 +30,10 @@ interface Misfit {
   readonly share: number;
 }
 
-export interface MemoryHold {
-  /** The replica sets that must keep their pod template. */
-  readonly sets: readonly Target[];
-  readonly verdicts: readonly Verdict[];
-}
-
 export function findMemoryHold(
   snapshot: ClusterSnapshot,
   open: readonly Target[],
-): MemoryHold | undefined {
+): Hold | undefined {
   const before = snapshot.cluster.status?.conditions?.find(
     ({ type, reason }) => type === 'Stalled' && reason === DATA_EXCEEDS_LIMIT,
   );
@@ -129,7 +123,7 @@ function adviseSettings({ limitBytes, memtxBytes }: MemorySettings, neededBytes:
 }
 
 /** Rounds up to two significant digits in MiB, because each new figure in a message is a write to the Kubernetes API. */
-function roundUp(bytes: number): number {
+export function roundUp(bytes: number): number {
   const mebibytes = Math.ceil(bytes / MIB);
   const step = 10 ** Math.max(0, String(mebibytes).length - 2);
   return Math.ceil(mebibytes / step) * step * MIB;

@@ -9,7 +9,7 @@
  * A healthy pod restarts only while all other pods of its replica set are ready and in sync, and no replica set that
  * the update has reached has failed. The other replica sets keep their last known-good pod template until their turn,
  * so a pod that is evicted early does not pick up an untested image. So does a replica set whose data does not fit
- * the new memory limit (see `memory-fit.ts`).
+ * the new memory limit (see `memory-fit.ts`), or whose volumes the new pods could not reach (see `moving-volumes.ts`).
  */
 
 import { ANNOTATIONS } from '../../api/names.ts';
@@ -18,6 +18,7 @@ import { isUnfit, switchOver } from '../failover/switchover.ts';
 import { guardLostRows } from '../failover/unmerged-writes.ts';
 import { once } from '../lookup.ts';
 import { isBlank, isPresent } from '../pods/pod-slots.ts';
+import { guardsOnlyCopy } from '../rules/keep-disruption-budgets.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import { act, type Verdict, wait } from '../verdict.ts';
 import { awaitUpdatedPods, reportFailure } from './await-pods.ts';
@@ -32,14 +33,21 @@ import {
   withNewFailures,
 } from './failures.ts';
 import { failIfUnstable, type Member, type RolloutSet, readSets } from './members.ts';
-import { findMemoryHold, type MemoryHold } from './memory-fit.ts';
+import { findMemoryHold } from './memory-fit.ts';
 import { returnToOldCode, whyNoRollback, withMigration } from './migrations.ts';
+import {
+  awaitTemporaryMember,
+  findVolumeHold,
+  isDrainedInPlace,
+  yieldToMove,
+} from './moving-volumes.ts';
 import { awaitNewLeader } from './new-leader.ts';
 import { replaceDownPods } from './replace-down-pods.ts';
 import type { RevisionRecord } from './revisions.ts';
 import { rollsFirst, setsRollingFirst } from './scale-down.ts';
 import {
   awaitTemplate,
+  type Hold,
   hasBegun,
   hasTemplate,
   hold,
@@ -63,6 +71,8 @@ export interface RolloutPlan {
   readonly restarting: ReadonlySet<string>;
   /** The names of the replica sets that are scaled down only after their update. */
   readonly rollingFirst: ReadonlySet<string>;
+  /** How far a volume move may go now, by the name of each replica set that the update has not finished. */
+  readonly turns: ReadonlyMap<string, 'later' | 'prepare' | 'replace'>;
   /** Whether some pod does not run the spec's image yet, and may therefore lack roles that the new image adds. */
   readonly isImagePending: boolean;
 }
@@ -98,12 +108,22 @@ function computePlan(snapshot: ClusterSnapshot): RolloutPlan {
   return {
     verdicts: [...step.verdicts, ...(rolledBack === undefined ? [] : reportRollback(rolledBack))],
     status: isIdle ? undefined : status,
-    records: new Map(targets.map((set) => [set.name, recordOf(set, step, isIdle)])),
+    records: new Map(targets.map((set) => [set.name, recordOf(snapshot, set, step, isIdle)])),
     outdated,
     restarting: new Set(step.restarting),
     rollingFirst: setsRollingFirst(open, failedPods, step),
+    turns: turnsOf(sets, step),
     isImagePending: !isIdle && sets.some(hasOtherImage),
   };
+}
+
+function turnsOf(sets: readonly Target[], step: Step): RolloutPlan['turns'] {
+  const turnOf = (set: Target): 'later' | 'prepare' | 'replace' => {
+    if (!hasTemplate(set) || step.held?.includes(set) || !step.sets?.includes(set)) return 'later';
+    return step.yielding?.includes(set) ? 'replace' : 'prepare';
+  };
+  const unfinished = sets.filter((set) => set.outdated.length > 0 || !hasTemplate(set));
+  return new Map(unfinished.map((set) => [set.name, turnOf(set)]));
 }
 
 /** The coordinator demotes a leader whose roles fail, and it then looks healthy. So the status remembers the failure. */
@@ -135,7 +155,8 @@ function aim(set: RolloutSet, isRolledBack: boolean, nowMs: number): Target {
 /** Orders the replica sets for the update: the canary, then storages, then the rest. */
 function inOrder(snapshot: ClusterSnapshot, sets: readonly Target[]): readonly Target[] {
   return sets
-    .filter(({ statefulSet }) => statefulSet !== undefined)
+    .filter(({ statefulSet, revisions }) => (statefulSet ?? revisions.stable) !== undefined)
+    .filter((set) => !isDrainedInPlace(snapshot, set))
     .filter((set) => set.replicaSet.metadata.deletionTimestamp === undefined || needsNewPods(set))
     .toSorted((a, b) => phaseOf(snapshot, a) - phaseOf(snapshot, b));
 }
@@ -183,10 +204,16 @@ function hasOtherImage({ revisions: { declared, stable }, members }: Target): bo
   );
 }
 
-function recordOf(set: Target, step: Step, isIdle: boolean): RevisionRecord {
+function recordOf(
+  snapshot: ClusterSnapshot,
+  set: Target,
+  step: Step,
+  isIdle: boolean,
+): RevisionRecord {
   const { stable } = set.revisions;
   const isDeleted = set.replicaSet.metadata.deletionTimestamp !== undefined;
-  const isHeld = (!isIdle || isDeleted) && keepsTemplate(set, step);
+  const isHeld =
+    isDrainedInPlace(snapshot, set) || ((!isIdle || isDeleted) && keepsTemplate(set, step));
   const isProven = stable === undefined ? hasStarted(set) : isIdle && isSettled(set);
   return {
     template: isHeld && stable !== undefined ? stable : set.target,
@@ -238,26 +265,24 @@ function guardData(snapshot: ClusterSnapshot, sets: readonly Target[], step: Ste
 
 function nextStep(snapshot: ClusterSnapshot, rollout: Rollout): Step {
   const { name } = snapshot.cluster.metadata;
-  const memoryHold = findMemoryHold(snapshot, rollout.open);
+  const holds = [findMemoryHold, findVolumeHold].flatMap(
+    (find) => find(snapshot, rollout.open) ?? [],
+  );
   const stopped = holdForRemovedPod(snapshot, rollout.open, rollout.failures);
-  const held = [memoryHold?.sets, stopped?.held].flatMap((sets) => sets ?? []);
+  const held = [...holds.flatMap(({ sets }) => sets), ...(stopped?.held ?? [])];
   if (snapshot.cluster.spec.rollout?.paused === true) {
     const message = `The rolling update is paused: set spec.rollout.paused of Cluster ${name} to false to continue.`;
     return { verdicts: [hold('RolloutPaused', message)], held };
   }
   if (stopped !== undefined) return { ...stopped, held };
-  return advance(snapshot, rollout, memoryHold);
+  return advance(snapshot, rollout, holds);
 }
 
-function advance(
-  snapshot: ClusterSnapshot,
-  rollout: Rollout,
-  memoryHold: MemoryHold | undefined,
-): Step {
+function advance(snapshot: ClusterSnapshot, rollout: Rollout, holds: readonly Hold[]): Step {
   const { failures } = rollout;
   const gate = canaryGate(snapshot, rollout);
   const open = rollout.open.filter((set) => gate?.holds(set) !== true);
-  if (memoryHold !== undefined) return holdForMemory(snapshot, open, memoryHold);
+  if (holds.length > 0) return holdAll(snapshot, open, holds);
   const touched = open.filter((set) => !isUntouched(set) || hasFailure(set, failures));
   const candidates = [...touched, ...open].filter(({ outdated }) => outdated.length > 0);
   const waiting = awaitUpdatedPods(snapshot, touched);
@@ -271,12 +296,10 @@ function advance(
   return awaitUpdatedPods(snapshot, open) ?? { verdicts: [] };
 }
 
-/** No healthy pod of any replica set restarts. Pods that are down are still replaced where the data fits. */
-function holdForMemory(
-  snapshot: ClusterSnapshot,
-  open: readonly Target[],
-  { sets, verdicts }: MemoryHold,
-): Step {
+/** No healthy pod of any replica set restarts. Pods that are down are still replaced in the sets that are not held. */
+function holdAll(snapshot: ClusterSnapshot, open: readonly Target[], holds: readonly Hold[]): Step {
+  const sets = holds.flatMap((one) => one.sets);
+  const verdicts = holds.flatMap((one) => one.verdicts);
   const fitting = open.filter((set) => !sets.includes(set));
   const touched = open.filter((set) => (fitting.includes(set) ? !isUntouched(set) : hasBegun(set)));
   const step = replaceDownPods(fitting, touched) ?? awaitUpdatedPods(snapshot, touched);
@@ -312,6 +335,8 @@ function approval(cluster: string, annotation: string, revision: string): string
 function updateSet(snapshot: ClusterSnapshot, set: Target, { revision, failures }: Rollout): Step {
   const step = (verdict: Verdict): Step => ({ sets: [set], verdicts: [verdict] });
   if (!hasTemplate(set)) return step(awaitTemplate(set));
+  const unprepared = awaitTemporaryMember(snapshot, set);
+  if (unprepared !== undefined) return unprepared;
   const { leader, members, replicaSet } = set;
   const failed = failedLeaderOf(snapshot, set);
   if (failed !== undefined && set.outdated.some(({ slot }) => slot === leader))
@@ -380,16 +405,27 @@ function awaitSupervisor(
 
 /**
  * Restarts a pod by evicting it. Unlike a deletion, an eviction respects the PodDisruptionBudget, so the rollout and a
- * concurrent node drain cannot take down two members of one replica set.
+ * concurrent node drain cannot take down two members of one replica set. The budget of an only copy allows no eviction
+ * at all, and has no second member to protect.
  */
 function restart(snapshot: ClusterSnapshot, set: Target, member: Member): Step {
   const { replicaSet } = set;
   const { slot, pod } = member;
-  const action = { kind: 'evict-pod', name: slot.name, uid: pod?.metadata.uid ?? '' } as const;
+  const yielded = yieldToMove(snapshot, set, member);
+  if (yielded !== undefined) return yielded;
+  const isAlone = set.members.length === 1 && guardsOnlyCopy(snapshot, replicaSet);
+  const action = {
+    kind: 'evict-pod',
+    name: slot.name,
+    uid: pod?.metadata.uid ?? '',
+    ...(isAlone && { ignoresBudget: true as const }),
+  } as const;
   const eviction = act(
     [action],
     'RestartingPod',
-    `Evicting pod ${slot.name} to update it, as soon as its PodDisruptionBudget allows.`,
+    isAlone
+      ? `Restarting pod ${slot.name}, the only member of ${set.name}, to update it.`
+      : `Evicting pod ${slot.name} to update it, as soon as its PodDisruptionBudget allows.`,
   );
   if (replicaSet.spec.volume !== undefined) return { sets: [set], verdicts: [eviction] };
   return { sets: [set], verdicts: guardLostRows(snapshot, replicaSet, slot, eviction) };

@@ -8,7 +8,7 @@
 
 import { hashJson } from '@tonearm/runtime/internal/config';
 import { z } from 'zod';
-import type { EnvironmentVariable, StatefulSet } from '../../api/kube-object.ts';
+import type { EnvironmentVariable } from '../../api/kube-object.ts';
 import { ANNOTATIONS } from '../../api/names.ts';
 import { parseBytes } from '../../api/quantity.ts';
 import type { Cluster } from '../../api/v1alpha1/cluster.ts';
@@ -48,9 +48,9 @@ export interface Owners {
  */
 export function declaredSettings(
   { cluster, replicaSet, mountsTls }: Owners,
-  found: StatefulSet | undefined,
+  /** The annotations of the pod template that is in use. */
+  applied: Readonly<Record<string, string>> | undefined,
 ): PodSettings {
-  const applied = found?.spec.template.metadata.annotations;
   const restarts = Object.entries({
     [MEMORY.clusterRestart]: cluster,
     [MEMORY.replicaSetRestart]: replicaSet,

@@ -27,6 +27,8 @@ export function replaceDownPods(
 ): Step | undefined {
   const down = open.flatMap((set) =>
     set.outdated
+      // Such a pod may still recover where it is, whereas its successor could not be scheduled.
+      .filter(({ isUnreachable }) => !isUnreachable)
       .filter((member) =>
         member.slot === set.leader
           ? isFailedLeader(set, member)

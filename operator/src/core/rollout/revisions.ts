@@ -35,12 +35,22 @@ export interface Revisions {
 }
 
 export function readRevisions(owners: Owners, found: StatefulSet | undefined): Revisions {
-  const stable = parseSettings(found?.metadata.annotations?.[MEMORY.stableSettings]);
+  const settings = parseSettings(stableSettingsOf(owners.replicaSet, found));
+  const stable = settings && toRevision(settings);
+  const annotations = found ? found.spec.template.metadata.annotations : settings?.restarts;
   return {
-    declared: toRevision(declaredSettings(owners, found)),
-    applied: found?.spec.template.metadata.annotations?.[MEMORY.revision],
-    stable: stable === undefined ? undefined : toRevision(stable),
+    declared: toRevision(declaredSettings(owners, annotations)),
+    applied: found ? annotations?.[MEMORY.revision] : stable?.id,
+    stable,
   };
+}
+
+/** While a StatefulSet is recreated around its pods, the ReplicaSet's status stands in for its annotation. */
+export function stableSettingsOf(
+  { status }: Owners['replicaSet'],
+  found: StatefulSet | undefined,
+): string | undefined {
+  return found ? found.metadata.annotations?.[MEMORY.stableSettings] : status?.stableSettings;
 }
 
 /** Whether the StatefulSet controller has seen the current pod template. Until then, new pods may get the old one. */

@@ -11,6 +11,7 @@ import { isUntested, type Step, type Target } from './steps.ts';
 export function rollsFirst(set: Target, failures: readonly FailedPod[]): boolean {
   const isUseless = (member: Member): boolean => {
     const { slot, hasFailed, revision } = member;
+    if (member.isUnreachable) return true;
     // An earlier attempt may have broken this pod, and the correction is best tried on it.
     const isLeftOver = set.outdated.includes(member) && revision !== set.revisions.stable?.id;
     if (isLeftOver && isUntested(set)) return false;

@@ -20,12 +20,21 @@ export interface Target extends RolloutSet {
   readonly outdated: readonly Member[];
 }
 
+/** What keeps every healthy pod from restarting. */
+export interface Hold {
+  /** The replica sets that must keep their pod template. */
+  readonly sets: readonly Target[];
+  readonly verdicts: readonly Verdict[];
+}
+
 export interface Step {
   readonly verdicts: readonly Verdict[];
   /** The replica sets that are being updated in this step. */
   readonly sets?: readonly Target[];
   /** The replica sets that keep or get back their last healthy pod template, even if their update has begun. */
   readonly held?: readonly Target[] | undefined;
+  /** The replica sets whose next pod is updated by the replacement of its volume. */
+  readonly yielding?: readonly Target[];
   readonly waitingFor?: RolloutStatus['waitingFor'];
   readonly failure?: RolloutStatus['rolledBack'];
   /** Set if the pod that failed is an updated leader. */

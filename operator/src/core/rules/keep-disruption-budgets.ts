@@ -8,6 +8,7 @@ import { podSlotsOf } from '../pods/pod-slots.ts';
 import { buildEtcdBudget, buildInstanceBudget } from '../resources/build-disruption-budget.ts';
 import { etcdName } from '../resources/names.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
+import { storesBuckets } from '../spec/roles.ts';
 import { memberSets } from '../spec/wanted-sets.ts';
 import type { Verdict } from '../verdict.ts';
 
@@ -29,7 +30,9 @@ export function keepDisruptionBudgets(snapshot: ClusterSnapshot): readonly Verdi
           buildInstanceBudget(
             cluster,
             each,
-            hasOnlyCopy(snapshot, each) ? 0 : spareMembers(snapshot, each),
+            hasOnlyCopy(snapshot, each) || guardsOnlyCopy(snapshot, each)
+              ? 0
+              : spareMembers(snapshot, each),
           ),
         ),
       ),
@@ -60,6 +63,29 @@ function spareMembers(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): 0 | 1 
   const cutOff = slots.filter((slot) => lacksProvider(slot, leaderAmong(slots)));
   const isMiscounted = [...outOfSync(slots), ...cutOff].some((slot) => slot.instance?.ready);
   return isMiscounted ? 0 : 1;
+}
+
+/** Whether the replica set is a storage with one member, whose eviction would make its buckets unavailable. */
+export function guardsOnlyCopy(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): boolean {
+  const { cluster, roles } = snapshot;
+  const { spec, status } = replicaSet;
+  if (cluster.spec.evictOnlyCopies === true) return false;
+  const isStorage =
+    roles === undefined
+      ? (status?.bucketCount ?? Number(spec.volume !== undefined)) > 0
+      : storesBuckets(spec.roles, roles);
+  const joined = podSlotsOf(snapshot, replicaSet).filter(({ server }) => server !== undefined);
+  return isStorage && (joined.length || spec.replicas) === 1;
+}
+
+/** Returns a sentence with a leading space for the condition `SinglePointOfFailure`, or nothing. */
+export function explainBlockedDrains(snapshot: ClusterSnapshot): string {
+  const isBlocked = memberSets(snapshot).some(
+    (each) => each.spec.replicas === 1 && guardsOnlyCopy(snapshot, each),
+  );
+  return isBlocked
+    ? " A node drain does not evict a storage's only copy, unless you set spec.evictOnlyCopies to true."
+    : '';
 }
 
 /** An eviction deletes the rows of a pod without a volume, so a node drain must wait until another member has them. */

@@ -20,12 +20,15 @@ import {
   etcdFlag,
 } from '../resources/build-etcd.ts';
 import { buildEtcdNetworkPolicy } from '../resources/build-etcd-network-policy.ts';
-import { etcdName } from '../resources/names.ts';
+import { ETCD_MEMBERS_MAX, etcdName } from '../resources/names.ts';
 import { planRollout } from '../rollout/plan-rollout.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import { etcdTlsOf } from '../tls/etcd-tls.ts';
 import { tlsModeOf } from '../tls/state.ts';
 import { type Action, act, type Verdict, wait } from '../verdict.ts';
+import { mayMove } from '../volumes/blockers.ts';
+import { volumeGroupOf } from '../volumes/misfits.ts';
+import { countTemporary, moveOf } from '../volumes/temporary-members.ts';
 import { keepPolicy } from './keep-network-policy.ts';
 
 type Shape = Pick<DesiredEtcd, 'replicas' | 'joining' | 'isRebuilding'>;
@@ -38,7 +41,9 @@ export function keepStateProvider(snapshot: ClusterSnapshot): readonly Verdict[]
   const mistake = checkEtcdPods(cluster);
   if (mistake !== undefined) return [{ kind: 'refuse', ...mistake }];
   // etcd does not shrink below the number of endpoints in the cluster config, because instances still use them.
-  const size = Math.max(wanted, configuredEtcdSize(snapshot));
+  const name = etcdName(cluster.metadata.name);
+  const withTemporary = Math.min(wanted + countTemporary(snapshot, name), ETCD_MEMBERS_MAX);
+  const size = Math.max(withTemporary, configuredEtcdSize(snapshot));
   const shape = chooseShape(snapshot, view, size);
   const statefulSet = buildEtcdStatefulSet({
     cluster,
@@ -46,6 +51,7 @@ export function keepStateProvider(snapshot: ClusterSnapshot): readonly Verdict[]
     image: chooseImage(snapshot, view),
     tls: etcdTlsOf(snapshot),
     platformAssignsUser: snapshot.operator.platformAssignsUser,
+    placedLike: formerPlacement(snapshot, view, name),
     found: view.statefulSet,
     ...shape,
   });
@@ -55,7 +61,7 @@ export function keepStateProvider(snapshot: ClusterSnapshot): readonly Verdict[]
     ...keepNetworkPolicy(snapshot),
     ...resizing,
   ];
-  const message = `Applying StatefulSet ${etcdName(cluster.metadata.name)} with ${shape.replicas} etcd members.`;
+  const message = `Applying StatefulSet ${name} with ${shape.replicas} etcd members.`;
   const applying = actions.length === 0 ? [] : [act(actions, 'ApplyingEtcd', message)];
   if (resizing.length > 0 || view.statefulSet === undefined) return applying;
   if (view.isRebuilding) return [...applying, clearVolumes(view)];
@@ -63,10 +69,21 @@ export function keepStateProvider(snapshot: ClusterSnapshot): readonly Verdict[]
     cluster,
     size,
     tlsMode: tlsModeOf(snapshot),
-    isHeld: awaitsInstances(snapshot),
+    isHeld: awaitsInstances(snapshot) || mayMove(snapshot, volumeGroupOf(snapshot, name)),
   };
   const step = planMembers(view, desired) ?? awaitQuorum(view, size);
   return [...applying, maintain(view), step].filter((verdict) => verdict !== undefined);
+}
+
+/** A member that is evicted before the move has begun must be able to return to its volume. */
+function formerPlacement(
+  snapshot: ClusterSnapshot,
+  { statefulSet, slots }: EtcdView,
+  name: string,
+): DesiredEtcd['placedLike'] {
+  if (moveOf(snapshot, name)?.phase === 'Moving') return undefined;
+  const bound = volumeGroupOf(snapshot, name)?.misfits.find(({ isUnreachable }) => isUnreachable);
+  return bound && (statefulSet?.spec.template ?? slots.find((one) => one.name === bound.pod)?.pod);
 }
 
 /**
@@ -93,7 +110,8 @@ function chooseShape(snapshot: ClusterSnapshot, view: EtcdView, size: number): S
   const { statefulSet, slots, quorum } = view;
   // A recreated StatefulSet gets as many pods as etcd had before, judging by the retained PVCs, even if the spec wants
   // more. The extra pods would start without data, and could found a second etcd cluster.
-  if (statefulSet === undefined) return { replicas: retainedSize(snapshot, view) || size };
+  if (statefulSet === undefined && quorum === undefined)
+    return { replicas: retainedSize(snapshot, view) || size };
   if (view.isRebuilding) {
     const isCleared = slots.every(({ pod, claim }) => pod === undefined && claim === undefined);
     return isCleared ? { replicas: size } : { replicas: 0, isRebuilding: true };
@@ -159,9 +177,14 @@ function chooseImage(snapshot: ClusterSnapshot, view: EtcdView): string {
   return named ?? imageInUse(snapshot, view) ?? snapshot.operator.etcdImage;
 }
 
-function imageInUse(snapshot: ClusterSnapshot, { statefulSet }: EtcdView): string | undefined {
+function imageInUse(
+  snapshot: ClusterSnapshot,
+  { statefulSet, slots }: EtcdView,
+): string | undefined {
   const isUsed = isBootstrapped(snapshot) || (statefulSet?.status?.readyReplicas ?? 0) > 0;
-  const container = statefulSet?.spec.template.spec.containers.find(({ name }) => name === 'etcd');
+  // The pods outlive a StatefulSet that is recreated for other volumes.
+  const { spec } = statefulSet?.spec.template ?? slots.find(({ pod }) => pod)?.pod ?? {};
+  const container = spec?.containers.find(({ name }) => name === 'etcd');
   return isUsed ? container?.image : undefined;
 }
 

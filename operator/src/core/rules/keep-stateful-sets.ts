@@ -23,6 +23,7 @@ import { mountsTls } from '../tls/state.ts';
 import { isSettled, readTopology } from '../topology.ts';
 import type { Verdict } from '../verdict.ts';
 import { act, wait } from '../verdict.ts';
+import { wantedMembers } from '../volumes/temporary-members.ts';
 import { awaitsTemplate } from './keep-replica-sets.ts';
 
 export function keepStatefulSets(snapshot: ClusterSnapshot): readonly Verdict[] {
@@ -119,7 +120,11 @@ function chooseReplicas(
   // Every instance in the cluster config gets a pod, even beyond `spec.replicas`. For example, a Cluster may have been
   // deleted and recreated with fewer replicas, while the PVC of a surplus instance holds the only copy of some rows.
   const known = slots.findLastIndex(({ server }) => server !== undefined) + 1;
-  const wanted = Math.max(replicaSet.spec.replicas, known, rememberedSize(snapshot, replicaSet));
+  const wanted = Math.max(
+    wantedMembers(snapshot, replicaSet),
+    known,
+    rememberedSize(snapshot, replicaSet),
+  );
   const present = found?.spec.replicas;
   if (present === undefined) return wanted;
   if (replicaSet.metadata.deletionTimestamp !== undefined) return Math.max(present, known);

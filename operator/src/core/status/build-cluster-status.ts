@@ -28,6 +28,7 @@ import { memberSets } from '../spec/wanted-sets.ts';
 import { encrypted, tlsStatus } from '../tls/report.ts';
 import { isSettled, readTopology } from '../topology.ts';
 import type { Reason, Verdict } from '../verdict.ts';
+import { volumeMovesStatus } from '../volumes/plan-moves.ts';
 import { buildConditions, type Fact } from './conditions.ts';
 import { withWarnings } from './instance-warnings.ts';
 import { clusterKstatus, isUnapplied } from './kstatus.ts';
@@ -58,6 +59,7 @@ export function buildClusterStatus(
     ...(rollout === undefined ? {} : { rollout }),
     ...workStatus(snapshot),
     ...repairsStatus(snapshot),
+    ...volumeMovesStatus(snapshot),
     ...tlsStatus(snapshot),
     ...standbyStatus(snapshot),
     conditions: buildConditions(factsOf(snapshot, alarms), {

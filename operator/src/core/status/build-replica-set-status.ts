@@ -20,10 +20,13 @@ import { withRememberedMembers } from '../pods/remembered-members.ts';
 import { mayHideConfig } from '../progress.ts';
 import { replicaSetSelector } from '../resources/labels.ts';
 import { planRollout } from '../rollout/plan-rollout.ts';
+import { rememberStableSettings } from '../rules/volumes/update-pvc-templates.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import { isLeaving, memberSets } from '../spec/wanted-sets.ts';
 import { readGroups } from '../topology.ts';
 import type { Reason } from '../verdict.ts';
+import { rememberDeclaredSizes, volumeGroupOf } from '../volumes/misfits.ts';
+import { moveOf } from '../volumes/temporary-members.ts';
 import { buildConditions, conditionOf, type Fact, factOf } from './conditions.ts';
 import { replicaSetKstatus } from './kstatus.ts';
 import { explainReplicaSet, summarize } from './replica-set-facts.ts';
@@ -77,6 +80,8 @@ function buildStatus(
     ),
     ...(bucketCount === undefined ? {} : { bucketCount }),
     ...rememberLocalRows(snapshot, replicaSet),
+    ...rememberDeclaredSizes(snapshot, replicaSet),
+    ...rememberStableSettings(snapshot, replicaSet),
     ...(draining === undefined ? {} : { draining }),
     ...summarizeLongWork(instancesOf(snapshot.instances, name)),
     conditions: buildConditions(factsOf(snapshot, replicaSet, clusterStatus, doubt), {
@@ -197,6 +202,12 @@ function upToDate(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): Fact {
     reason,
     message,
   });
+  const { name } = replicaSet.metadata;
+  const details = `see kubectl describe tcl/${replicaSet.spec.clusterName}`;
+  if (moveOf(snapshot, name) !== undefined)
+    return fact('MovingVolumes', `Its volumes are being replaced: ${details}.`);
+  if (volumeGroupOf(snapshot, name)?.misfits.length)
+    return fact('VolumeMustMove', `Its volumes do not match the spec: ${details}.`);
   if (absent !== undefined)
     return fact('InstanceMissing', `Instance ${absent.name} has not joined.`);
   if (surplus !== undefined) return fact('InstanceLeaving', `Instance ${surplus.name} is leaving.`);

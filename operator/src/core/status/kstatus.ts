@@ -46,6 +46,7 @@ const STOPPED_ROLLOUT = new Set([
   'RolledBack',
   'RolloutFailed',
   'RolloutWouldLoseData',
+  'VolumeMustMove',
 ]);
 
 /** These problems make a cluster `Degraded`, but must not keep every later deployment from succeeding. */

@@ -11,6 +11,7 @@ import { isInSync, lacksProvider, leaderAmong } from '../failover/in-sync.ts';
 import { modeOf, wantedProvider } from '../failover/state-provider.ts';
 import { ofReplicaSet } from '../lookup.ts';
 import { isPresent, podSlotsOf } from '../pods/pod-slots.ts';
+import { explainBlockedDrains } from '../rules/keep-disruption-budgets.ts';
 import type { ClusterSnapshot, KnownRole } from '../snapshot.ts';
 import { appointsLeaders, routesRequests, storesBuckets } from '../spec/roles.ts';
 import { isLeaving, memberSets } from '../spec/wanted-sets.ts';
@@ -33,7 +34,7 @@ export function singlePointOfFailure(snapshot: ClusterSnapshot): Fact {
       type: TYPE,
       status: 'True',
       reason: first.reason,
-      message: [...shown, ...more].join(' '),
+      message: [...shown, ...more].join(' ') + explainBlockedDrains(snapshot),
     };
   }
   if (roles === undefined) {

@@ -15,6 +15,7 @@ import type { ClusterSnapshot } from '../../snapshot.ts';
 import { isLeaving, memberSets } from '../../spec/wanted-sets.ts';
 import { type KnownServer, readTopology } from '../../topology.ts';
 import { type Verdict, wait } from '../../verdict.ts';
+import { moveOf } from '../../volumes/temporary-members.ts';
 
 /**
  * The label, on an instance in the cluster config, that lists which of `FLAGS` the ReplicaSet sets. It lets the
@@ -139,8 +140,10 @@ function keepPriority(
   const first = ordered.find(mayLead)?.slot;
   if (first !== undefined && configNamesLeader(snapshot, replicaSet)) {
     // In failover modes Disabled and Eventual, the operator moves the leader by reordering the failover priority. It
-    // does so during a rollout and when a node is cordoned. Restoring the spec's order then would move the leader back.
-    if (planRollout(snapshot).status?.replicaSet === name || isCordoned(snapshot, first)) return [];
+    // does so during a rollout or a volume move, and when a node is cordoned. Restoring the spec's order would undo that.
+    const isBusy =
+      planRollout(snapshot).status?.replicaSet === name || moveOf(snapshot, name) !== undefined;
+    if (isBusy || isCordoned(snapshot, first)) return [];
     if (!canTakeOver(first, leaderAmong(podSlotsOf(snapshot, replicaSet)))) {
       const message = `Instance ${first.name} will be put first in the failover priority once it is in sync.`;
       return [wait('WaitingForSuccessor', message)];

@@ -11,5 +11,9 @@ export function reportStateProvider(snapshot: ClusterSnapshot): readonly Verdict
   if (snapshot.config === undefined) return [];
   const outage = explainProviderOutage(snapshot);
   const problems = outage === undefined ? explainEtcdWeakness(viewEtcd(snapshot)) : [outage];
-  return problems.map((problem) => ({ kind: 'complain', ...problem }));
+  // A member whose volume follows the spec has not failed. `status.repairs` reports one that does not come back.
+  const moved = (snapshot.cluster.status?.repairs ?? []).filter(({ mismatch }) => mismatch);
+  return problems
+    .filter(({ subject }) => moved.every(({ pod }) => pod !== subject))
+    .map((problem) => ({ kind: 'complain', ...problem }));
 }

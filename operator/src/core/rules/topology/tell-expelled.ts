@@ -9,6 +9,7 @@ import { memberSets } from '../../spec/wanted-sets.ts';
 import { isExpelled, readTopology } from '../../topology.ts';
 import type { Verdict } from '../../verdict.ts';
 import { act, wait } from '../../verdict.ts';
+import { wantedMembers } from '../../volumes/temporary-members.ts';
 
 export function tellExpelled(snapshot: ClusterSnapshot): readonly Verdict[] {
   const { config, instances } = snapshot;
@@ -42,6 +43,6 @@ export function tellExpelled(snapshot: ClusterSnapshot): readonly Verdict[] {
  */
 function isWanted(snapshot: ClusterSnapshot, { replicaSet, ordinal }: InstanceFacts): boolean {
   return memberSets(snapshot).some(
-    ({ metadata, spec }) => metadata.name === replicaSet && ordinal < spec.replicas,
+    (one) => one.metadata.name === replicaSet && ordinal < wantedMembers(snapshot, one),
   );
 }

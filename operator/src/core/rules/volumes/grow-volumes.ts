@@ -14,6 +14,7 @@ import { pvcName } from '../../resources/names.ts';
 import { type ClusterSnapshot, type InstanceFacts, statusOf } from '../../snapshot.ts';
 import { isTemplated, memberSets } from '../../spec/wanted-sets.ts';
 import { type Reason, type Verdict, wait } from '../../verdict.ts';
+import { misfitOf } from '../../volumes/misfits.ts';
 
 const GROW_SHARE = 0.7;
 /** A volume that has not grown is reported from this share on, at which its instance warns too. */
@@ -44,7 +45,12 @@ export function growVolumes(snapshot: ClusterSnapshot): readonly Verdict[] {
       (instance) => measure(snapshot, instance) ?? [],
     );
     const maxBytes = Math.floor(parseBytes(maxSize));
-    const neededBytes = Math.max(Math.ceil(parseBytes(size)), ...volumes.map(neededBy));
+    // A volume from before `size` was lowered is no measure for its successors, unless it is filling up.
+    const measures = volumes.filter(
+      (one) =>
+        !misfitOf(snapshot, one.instance.podName)?.isOversized || neededBy(one) > one.askedBytes,
+    );
+    const neededBytes = Math.max(Math.ceil(parseBytes(size)), ...measures.map(neededBy));
     const wantedBytes = Math.min(maxBytes, neededBytes);
     const full = volumes.find((one) => one.presentBytes >= maxBytes && isTight(one));
     return [

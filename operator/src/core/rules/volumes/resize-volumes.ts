@@ -1,8 +1,8 @@
 /**
  * Resizes the volumes of instances and of the managed etcd to the `volume.size` in the spec. A StatefulSet's PVC
  * templates are immutable, so this rule edits the PVCs themselves, including those of pods that are added later. The
- * storage driver then grows the volumes, usually while they are in use. A volume cannot shrink, but users can lower
- * the size again if the volume has not grown yet.
+ * storage driver then grows the volumes, usually while they are in use. Users can lower the size again if the volume has
+ * not grown yet. One that has must be replaced (see `volumes/plan-moves.ts`).
  */
 
 import type { PersistentVolumeClaim } from '../../../api/kube-object.ts';
@@ -14,6 +14,7 @@ import type { ClusterSnapshot } from '../../snapshot.ts';
 import { memberSets } from '../../spec/wanted-sets.ts';
 import type { Action, Verdict } from '../../verdict.ts';
 import { act, wait } from '../../verdict.ts';
+import { isToBeReplaced } from '../../volumes/blockers.ts';
 
 /** Polling can be slow, because a watch event arrives when a PVC changes. */
 const RESIZE_POLL_MS = 10_000;
@@ -44,13 +45,9 @@ interface Volumes {
 
 function resizeOf(snapshot: ClusterSnapshot, { owner, size, pods }: Volumes): readonly Verdict[] {
   if (size === undefined) return [];
-  const claims = pods.flatMap((pod) => findPvc(snapshot, pod));
-  const larger = claims.find((claim) => judgeSize(claim, size) === 'larger');
-  if (larger !== undefined) {
-    const present = larger.status?.capacity?.['storage'] ?? '';
-    const message = `${owner} specifies volumes of ${size}, but PVC ${larger.metadata.name} has ${present} and cannot shrink: set volume.size to that size.`;
-    return [{ kind: 'refuse', reason: 'VolumeShrinkUnsupported', message }];
-  }
+  const claims = pods
+    .filter((pod) => !isToBeReplaced(snapshot, pod))
+    .flatMap((pod) => findPvc(snapshot, pod));
   const actions = claims
     .filter((claim) => judgeSize(claim, size) === 'other')
     .map((claim): Action => ({ kind: 'resize-claim', name: claim.metadata.name, size }));

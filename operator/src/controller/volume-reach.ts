@@ -1,0 +1,96 @@
+/**
+ * Finds the volumes that their pods could not reach with the placement settings that they are about to get. Without
+ * permission to read nodes and PersistentVolumes, it finds none.
+ */
+import type { Clock } from '@tonearm/runtime/internal/foundation';
+import pLimit from 'p-limit';
+import type { Node } from '../api/kube-object.ts';
+import { RESOURCES } from '../api/resources.ts';
+import { pinnedHost } from '../core/repair/volume-facts.ts';
+import type { ClusterSnapshot } from '../core/snapshot.ts';
+import { admits, contradicts, liesOutside } from '../core/volumes/placement.ts';
+import { type PlacementQuestion, placementQuestions } from '../core/volumes/placement-questions.ts';
+import { type Kube, KubeError } from '../ports/kube.ts';
+
+const KEPT_MS = 10_000;
+const CALLS_MAX = 8;
+const FORBIDDEN = 403;
+
+export class VolumeReach {
+  readonly #kube: Pick<Kube, 'get' | 'list'>;
+  readonly #clock: Clock;
+  readonly #reads = new Map<
+    string,
+    { readonly value: Promise<unknown>; readonly untilMs: number }
+  >();
+
+  constructor(kube: Pick<Kube, 'get' | 'list'>, clock: Clock) {
+    this.#kube = kube;
+    this.#clock = clock;
+  }
+
+  /** Returns the value of `ClusterSnapshot.unreachableVolumes`. API errors other than 403 and 404 are thrown. */
+  async of(snapshot: ClusterSnapshot): Promise<ReadonlyMap<string, string>> {
+    const nowMs = this.#clock.monotonicMs();
+    for (const [key, { untilMs }] of this.#reads) if (untilMs <= nowMs) this.#reads.delete(key);
+    const labels = snapshot.cluster.spec.repair?.localVolumeLabels;
+    const answer = async (question: PlacementQuestion): Promise<[string, string][]> => {
+      const place = await this.#findPlace(question, labels);
+      const why = `is ${place}, where the new pod settings do not let its pod run`;
+      return place === undefined ? [] : [[question.claim.metadata.name, why]];
+    };
+    return new Map((await pLimit(CALLS_MAX).map(placementQuestions(snapshot), answer)).flat());
+  }
+
+  /** Says where the volume is, if it is out of reach. */
+  async #findPlace(
+    question: PlacementQuestion,
+    labels: readonly string[] | undefined,
+  ): Promise<string | undefined> {
+    const present = question.node === undefined ? undefined : await this.#node(question.node);
+    if (present !== undefined && admits(present, question)) return undefined;
+    const name = question.claim.spec.volumeName ?? '';
+    const volume = await this.#read(`pv/${name}`, () =>
+      this.#kube.get(RESOURCES.volumes, { name }),
+    );
+    if (volume === undefined) return undefined;
+    const affinity = volume.spec.nodeAffinity?.required?.nodeSelectorTerms;
+    const host = pinnedHost(volume, labels);
+    if (host !== undefined) {
+      const node =
+        present ??
+        (await this.#node(host.name)) ??
+        (await this.#nodes()).find((one) => one.metadata.labels?.[host.label ?? ''] === host.name);
+      // The volume of a Node that is gone is a case for the repair.
+      return node && !admits(node, question) ? `on node ${node.metadata.name}` : undefined;
+    }
+    if (affinity === undefined) return undefined;
+    const isOutside =
+      contradicts(affinity, question.wanted) ||
+      liesOutside(affinity, question, await this.#nodes());
+    const places = affinity
+      .flatMap(({ matchExpressions = [] }) => matchExpressions)
+      .map(({ key, values = [] }) => `${key}=${values.join(',')}`);
+    return isOutside ? `in ${places.join(' ')}` : undefined;
+  }
+
+  #node(name: string): Promise<Node | undefined> {
+    return this.#read(`node/${name}`, () => this.#kube.get(RESOURCES.nodes, { name }));
+  }
+
+  async #nodes(): Promise<readonly Node[]> {
+    return (await this.#read('nodes', () => this.#kube.list(RESOURCES.nodes, {})))?.items ?? [];
+  }
+
+  #read<T>(key: string, request: () => Promise<T>): Promise<T | undefined> {
+    const known = this.#reads.get(key)?.value as Promise<T | undefined> | undefined;
+    if (known !== undefined) return known;
+    const value = request().catch((error: unknown) => {
+      if (error instanceof KubeError && error.status === FORBIDDEN) return undefined;
+      this.#reads.delete(key);
+      throw error;
+    });
+    this.#reads.set(key, { value, untilMs: this.#clock.monotonicMs() + KEPT_MS });
+    return value;
+  }
+}
