@@ -28,6 +28,7 @@ const lanes = [
   { name: 'recovery', nodes: 3, pattern: /^soak\/recovery/ },
   { name: 'reinstall', nodes: 3, pattern: /^soak\/reinstalled/ },
   { name: 'capacity', nodes: 3, pattern: /^soak\/capacity/ },
+  { name: 'volumes', nodes: 4, pattern: /^soak\/volume-moves/ },
   { name: 'scenarios', nodes: 3, pattern: /^soak\// },
 ] as const;
 

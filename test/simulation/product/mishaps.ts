@@ -22,7 +22,7 @@ export interface Mishap {
 }
 
 function duringRepair(first: string, random: SeededRandom): Second {
-  const start = /^(replace|lose)-/.test(first) ? 'replace' : 'rebuild';
+  const start = /^(replace|lose|move)-/.test(first) ? 'replace' : 'rebuild';
   return { names: /^mid-repair-/, event: random.pick([start, start, 'copy']), gapMs: [0, 0] };
 }
 
@@ -47,4 +47,5 @@ export const MISHAPS: readonly Mishap[] = [
   },
   { weight: 0.15, displaces: 3, first: /^flap-/ },
   { weight: 0.18, displaces: 1, first: /clock-tie-/, second: duringTie },
+  { weight: 0.14, displaces: 3, first: /^move-volumes-/, second: duringRepair },
 ];

@@ -24,6 +24,7 @@ export const SITUATIONS = [
   'a leader loses its volume during a repair',
   'a member is killed during its repair',
   'the operator restarts during a repair',
+  'all volumes follow an edit of the manifest',
   'a swapped volume raises WrongVolume',
   'a cloned volume raises WrongVolume',
   'a flapping member raises Flapping',

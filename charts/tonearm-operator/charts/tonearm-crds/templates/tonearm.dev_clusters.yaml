@@ -318,7 +318,7 @@ spec:
                                           message: a volume needs a size above zero
                                     storageClassName:
                                       type: string
-                                      description: The storage class. Defaults to that of the Kubernetes cluster. It can be corrected until a PVC is bound.
+                                      description: The storage class. Defaults to that of the Kubernetes cluster. Once a PVC is bound, a change needs spec.rollout.replaceVolumes.
                                       minLength: 1
                                       maxLength: 253
                                 podTemplate:
@@ -601,6 +601,9 @@ spec:
                     autoRollback:
                       type: boolean
                       description: When an updated pod fails, return every pod to the last settings that worked.
+                    replaceVolumes:
+                      type: boolean
+                      description: "Replace the volumes that an edit leaves in another storage class, too large, or out of reach of their pods. A temporary member joins first, and the old PersistentVolumes are retained. Default: false."
                     minLeaderSeconds:
                       type: integer
                       format: int32
@@ -642,6 +645,9 @@ spec:
                     pruneAside:
                       type: boolean
                       description: "Whether an instance that is short of room deletes old copies in aside/ that hold nothing unique. Default: false."
+                evictOnlyCopies:
+                  type: boolean
+                  description: "Lets a node drain evict the only member of a storage, whose data is unavailable until the pod is back. Default: false."
                 config:
                   type: object
                   description: Sections of the cluster config. Changes reach all instances in one two-phase commit.
@@ -1536,7 +1542,7 @@ spec:
                                 message: a volume needs a size above zero
                           storageClassName:
                             type: string
-                            description: The storage class. Defaults to that of the Kubernetes cluster. It can be corrected until a PVC is bound.
+                            description: The storage class. Defaults to that of the Kubernetes cluster. Once a PVC is bound, a change needs spec.rollout.replaceVolumes.
                             minLength: 1
                             maxLength: 253
                           maxSize:
@@ -1964,6 +1970,10 @@ spec:
                       requested:
                         type: boolean
                         description: Whether a person asked for the replacement.
+                      mismatch:
+                        type: string
+                        description: How the volume differs from the spec, if that is why it is replaced.
+                        maxLength: 2048
                       since:
                         type: string
                         maxLength: 40
@@ -1975,6 +1985,43 @@ spec:
                         minimum: 0
                         maximum: 1000000
                         description: How many volumes of this pod were replaced since it was last in sync.
+                volumeMoves:
+                  type: array
+                  maxItems: 1024
+                  description: The replica sets whose volumes are being replaced to match the spec.
+                  x-kubernetes-list-type: map
+                  x-kubernetes-list-map-keys:
+                    - name
+                  items:
+                    type: object
+                    required:
+                      - name
+                      - phase
+                      - temporaryMembers
+                      - since
+                    properties:
+                      name:
+                        type: string
+                        maxLength: 63
+                        description: The ReplicaSet, or the StatefulSet of the managed etcd.
+                      phase:
+                        type: string
+                        enum:
+                          - Moving
+                          - Finishing
+                        description: In phase Finishing, the temporary members are being removed.
+                      temporaryMembers:
+                        type: array
+                        maxItems: 2
+                        description: The pods that run in addition to replicas.
+                        items:
+                          type: string
+                          maxLength: 63
+                      since:
+                        type: string
+                        maxLength: 40
+                        format: date-time
+                        description: When the move began.
                 tls:
                   type: object
                   required:

@@ -316,7 +316,7 @@ spec:
                           message: a volume needs a size above zero
                     storageClassName:
                       type: string
-                      description: The storage class. Defaults to that of the Kubernetes cluster. It can be corrected until a PVC is bound.
+                      description: The storage class. Defaults to that of the Kubernetes cluster. Once a PVC is bound, a change needs spec.rollout.replaceVolumes.
                       minLength: 1
                       maxLength: 253
                     maxSize:
@@ -407,6 +407,28 @@ spec:
                   description: Without a volume, the spaces last seen with rows.
                   items:
                     type: string
+                declaredSizes:
+                  type: array
+                  maxItems: 64
+                  description: With volume.maxSize, distinguishes a lowered volume.size from automatic growth.
+                  items:
+                    type: object
+                    required:
+                      - pvcUid
+                      - size
+                    properties:
+                      pvcUid:
+                        type: string
+                        maxLength: 36
+                        description: The UID of the PVC.
+                      size:
+                        type: string
+                        maxLength: 32
+                        description: The last volume.size that it matched.
+                stableSettings:
+                  type: string
+                  description: The last pod settings that worked, while the StatefulSet is being recreated.
+                  maxLength: 65536
                 draining:
                   type: object
                   description: The progress of the drain, while the buckets are being moved off the replica set.
