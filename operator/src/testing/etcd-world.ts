@@ -51,7 +51,7 @@ export class EtcdWorld extends ModelWorld {
     const set = this.statefulSets.get(ETCD);
     const replicas = set?.spec.replicas ?? 0;
     for (const pod of this.etcdPods.values()) {
-      if (pod.ordinal >= replicas) this.etcdPods.delete(pod.name);
+      if (pod.ordinal >= replicas && !this.orphaned.has(ETCD)) this.etcdPods.delete(pod.name);
     }
     for (const [name, { metadata }] of this.etcdClaims) {
       const isInUse = this.etcdPods.has(name.replace('data-', ''));

@@ -9,6 +9,7 @@ export const UNKNOWN_STORAGE_CLASS = 'mistyped';
 
 export class ModelPvcs {
   readonly #pvcs = new Map<string, PersistentVolumeClaim>();
+  #count = 0;
 
   list(): readonly PersistentVolumeClaim[] {
     return [...this.#pvcs.values()];
@@ -22,12 +23,24 @@ export class ModelPvcs {
     const template = set?.spec.volumeClaimTemplates?.[0];
     if (template === undefined || this.has(pod)) return;
     const name = `data-${pod}`;
-    const metadata = { name, namespace: 'data', labels: template.metadata.labels };
+    const metadata = { name, namespace: 'data', uid: `pvc-${this.#count++}`, labels: template.metadata.labels };
     this.#put({ apiVersion: 'v1', kind: 'PersistentVolumeClaim', metadata, spec: template.spec });
   }
 
   remove(name: string): void {
     this.#pvcs.delete(name);
+  }
+
+  /** A deleted PVC stays for as long as its pod does. */
+  delete(name: string, pods: ReadonlySet<string>): void {
+    const pvc = this.#pvcs.get(name);
+    if (pvc === undefined || !pods.has(name.replace('data-', ''))) return this.remove(name);
+    this.#put({ ...pvc, metadata: { ...pvc.metadata, deletionTimestamp: '2026-01-01T00:00:00Z' } });
+  }
+
+  release(pod: string): void {
+    const name = `data-${pod}`;
+    if (this.#pvcs.get(name)?.metadata.deletionTimestamp !== undefined) this.remove(name);
   }
 
   resize(name: string, size: string): void {

@@ -58,7 +58,9 @@ export class ModelWorld {
   readonly buckets = new ModelBuckets();
   /** The UUID of each replica set's leader, by the UUID of the set. */
   protected readonly leaders = new Map<string, string>();
-  readonly #pvcs = new ModelPvcs();
+  readonly pvcs = new ModelPvcs();
+  /** The StatefulSets that were deleted without their pods. */
+  protected readonly orphaned = new Set<string>();
   #count = 100;
 
   constructor(cluster: Cluster) {
@@ -141,7 +143,7 @@ export class ModelWorld {
   tick(): void {
     this.nowMs += 1000;
     for (const [name, { spec }] of this.statefulSets) this.#keepPods(name, spec.replicas ?? 0);
-    for (const pod of this.pods) if (!this.statefulSets.has(setOf(pod))) this.#removePod(pod);
+    for (const pod of this.pods) if (!this.statefulSets.has(setOf(pod)) && !this.orphaned.has(setOf(pod))) this.#removePod(pod);
     this.#elect();
     this.#spreadConfig();
     this.buckets.tick(this.config, [...this.leaders.keys()]);
@@ -163,7 +165,7 @@ export class ModelWorld {
       pods: [...this.pods].map((pod) =>
         describePod(pod, this.templates.get(pod), this.#isReady(pod)),
       ),
-      claims: this.#pvcs.list(),
+      claims: this.pvcs.list(),
       cookie: this.cookie,
       providerCredentials: undefined,
       configSources: [],
@@ -203,14 +205,15 @@ export class ModelWorld {
       if (!this.pods.has(pod)) this.templates.set(pod, this.statefulSets.get(set)?.spec.template);
       this.pods.add(pod);
       if (!this.disks.has(pod)) this.loseDisk(pod);
-      this.#pvcs.make(pod, this.statefulSets.get(set));
+      this.pvcs.make(pod, this.statefulSets.get(set));
     }
     for (const pod of this.#podsOf(set)) if (ordinalOf(pod) >= replicas) this.#removePod(pod);
   }
 
   #removePod(pod: string): void {
     this.pods.delete(pod);
-    if (!this.#pvcs.has(pod)) this.disks.delete(pod);
+    this.pvcs.release(pod);
+    if (!this.pvcs.has(pod)) this.disks.delete(pod);
   }
 
   /** Gives the current config to every responding member, as a commit and replication between peers would. */
@@ -238,11 +241,13 @@ export class ModelWorld {
       case 'scale':
         return this.scale(action.replicaSet, action.replicas);
       case 'discard':
-        if (action.resource === 'claims') this.#pvcs.remove(action.name);
-        else this.statefulSets.delete(action.name);
+        if (action.resource === 'claims') this.pvcs.remove(action.name);
+        else if (this.statefulSets.delete(action.name)) this.orphaned.add(action.name);
         return;
+      case 'delete-claim':
+        return this.pvcs.delete(action.name, this.pods);
       case 'resize-claim':
-        return this.#pvcs.resize(action.name, action.size);
+        return this.pvcs.resize(action.name, action.size);
       case 'delete':
         return this.#delete(action.resource, action.name);
       case 'evict-pod':
@@ -292,6 +297,7 @@ export class ModelWorld {
       const status = this.replicaSets.get(name)?.status;
       this.replicaSets.set(name, { ...replicaSetSchema.parse(object), status });
     } else if (resource === 'statefulSets') {
+      this.orphaned.delete(name);
       const next = object as unknown as StatefulSet;
       if (!name.endsWith('-etcd')) guardLowering(this.statefulSets.get(name), next, this.joined());
       const status = { observedGeneration: object.metadata.generation };

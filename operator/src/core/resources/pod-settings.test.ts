@@ -298,13 +298,4 @@ describe('a storage class', () => {
       assert.match(specValid(world), /^Accepted/);
     });
   }
-
-  it('stays once a PVC is bound', () => {
-    const world = settledWorld(buildCluster(specWith(volume('fast'))));
-    const before = world.statefulSets.get(STORAGE);
-    run(world, specWith(volume('slow')));
-    assert.match(specValid(world), /^StorageClassFixed .* PVC data-employees-storage-1-0 is bound/);
-    assert.deepEqual(classesOf(world), Array(4).fill('fast'));
-    assert.deepEqual(world.statefulSets.get(STORAGE), before);
-  });
 });

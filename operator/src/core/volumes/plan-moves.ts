@@ -166,7 +166,8 @@ function finish(snapshot: ClusterSnapshot, group: VolumeGroup, move: VolumeMove)
     findNamed(snapshot.pods, pod) !== undefined || copies.get(pod)?.hasJoined === true;
   if (leaving.some(isPresent) || !isSettled(snapshot)) return awaiting('is being removed');
   // If a member that stays is in trouble, the PVC is left alone like that of any other former member.
-  const deletions = behind === undefined ? deleteTemporaryPvcs(snapshot, leaving, move) : [];
+  // `etcd/plan-members.ts` deletes those of etcd.
+  const deletions = behind === undefined && group.replicaSet ? deleteTemporaryPvcs(snapshot, leaving, move) : [];
   if (deletions.length > 0)
     return { move, verdicts: [act(deletions, MOVING, `Deleting the PVC of ${leaving[0]}.`)] };
   return { verdicts: [] };

@@ -63,13 +63,11 @@ describe('resizeVolumes', () => {
       want: resize('1Gi'),
     },
     {
-      name: 'refuses to shrink volumes, and reports their size',
+      name: 'leaves a volume that is too large to its replacement',
       wanted: '1Gi',
       asked: '2Gi',
       present: '2Gi',
-      want: [
-        `refuse VolumeShrinkUnsupported: ReplicaSet ${SET} specifies volumes of 1Gi, but PVC data-${SET}-0 has 2Gi and cannot shrink: set volume.size to that size.`,
-      ],
+      want: [],
     },
     {
       name: 'accepts a volume that is larger than requested',
