@@ -47,7 +47,8 @@ rbac:
   # With volumeRepair: one that lets it change nothing in a PersistentVolume but set it to Retain.
   admissionPolicy: true
   # A ClusterRole to read nodes and to set PersistentVolumes to Retain, with which the operator replaces the local volumes
-  # of deleted Nodes. auto grants it unless watchNamespaces is set. Without it, a condition prints the command instead.
+  # of deleted Nodes, and those that no longer match a Cluster's spec.
+  # auto grants it unless watchNamespaces is set. Without it, a condition prints the command instead.
   volumeRepair: auto
 
 crds:

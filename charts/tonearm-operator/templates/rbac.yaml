@@ -85,7 +85,8 @@ rules:
     resources: [nodes]
     verbs: [get]
   {{- if include "operator.repairsVolumes" . }}
-  # A node-local volume names its node by a label. The operator sets the volume to Retain before it deletes the PVC.
+  # A node-local volume names its node by a label, and a node pool may lie outside a volume's zone.
+  # The operator sets the volume to Retain before it deletes the PVC.
   - apiGroups: [""]
     resources: [nodes]
     verbs: [list]

@@ -46,6 +46,28 @@ describe('VolumeStates', () => {
     assert.deepEqual(kube.reads, []);
   });
 
+  it("finds the node of Azure's local disk, which has no affinity, also after a failover", async () => {
+    const driver = 'localdisk.csi.acstor.io';
+    const csi = { driver, volumeAttributes: { [`${driver}/selected-initial-node`]: 'a' } };
+    for (const [annotations, name] of [
+      [{}, 'a'],
+      [{ [`${driver}/selected-node`]: 'b' }, 'b'],
+    ] as const) {
+      const volume = {
+        apiVersion: 'v1',
+        kind: 'PersistentVolume',
+        metadata: { name: 'pv', annotations },
+        spec: { csi },
+      };
+      const kube = new MemoryKube().put(volume);
+      assert.deepEqual((await read(kube))?.node, { name, isGone: true });
+      const local = await new VolumeStates(kube, new SimulatedClock()).localOnes(
+        silence(healthy, POD),
+      );
+      assert.ok(local?.has('data-employees-storage-1-0'));
+    }
+  });
+
   it('finds a Node gone only if none has the name or the label', async () => {
     const kube = withVolume(on(HOSTNAME, 'a'));
     assert.deepEqual(await read(kube), { reclaim: 'deleted', node: { name: 'a', isGone: true } });

@@ -23,7 +23,12 @@ export class ModelPvcs {
     const template = set?.spec.volumeClaimTemplates?.[0];
     if (template === undefined || this.has(pod)) return;
     const name = `data-${pod}`;
-    const metadata = { name, namespace: 'data', uid: `pvc-${this.#count++}`, labels: template.metadata.labels };
+    const metadata = {
+      name,
+      namespace: 'data',
+      uid: `pvc-${this.#count++}`,
+      labels: template.metadata.labels,
+    };
     this.#put({ apiVersion: 'v1', kind: 'PersistentVolumeClaim', metadata, spec: template.spec });
   }
 

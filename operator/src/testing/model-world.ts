@@ -143,7 +143,9 @@ export class ModelWorld {
   tick(): void {
     this.nowMs += 1000;
     for (const [name, { spec }] of this.statefulSets) this.#keepPods(name, spec.replicas ?? 0);
-    for (const pod of this.pods) if (!this.statefulSets.has(setOf(pod)) && !this.orphaned.has(setOf(pod))) this.#removePod(pod);
+    for (const pod of this.pods)
+      if (!this.statefulSets.has(setOf(pod)) && !this.orphaned.has(setOf(pod)))
+        this.#removePod(pod);
     this.#elect();
     this.#spreadConfig();
     this.buckets.tick(this.config, [...this.leaders.keys()]);

@@ -70,7 +70,10 @@ export class VolumeWorld extends ModelEtcdWorld {
   #resizeEtcd(name: string, storage: string): void {
     const claim = this.etcdClaims.get(name);
     if (claim === undefined) return;
-    this.etcdClaims.set(name, { ...claim, spec: { ...claim.spec, resources: { requests: { storage } } } });
+    this.etcdClaims.set(name, {
+      ...claim,
+      spec: { ...claim.spec, resources: { requests: { storage } } },
+    });
   }
 
   #poolOf(pod: string): string | undefined {
@@ -87,7 +90,10 @@ export class VolumeWorld extends ModelEtcdWorld {
   #bind(claim: PersistentVolumeClaim): PersistentVolumeClaim {
     const { metadata, spec } = claim;
     const uid = metadata.uid ?? '';
-    const storageClassName = this.#classes.getOrInsert(uid, spec.storageClassName ?? this.defaultClass);
+    const storageClassName = this.#classes.getOrInsert(
+      uid,
+      spec.storageClassName ?? this.defaultClass,
+    );
     const storage = String(spec.resources?.requests?.['storage']);
     return {
       ...claim,

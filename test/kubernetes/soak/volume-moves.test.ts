@@ -62,10 +62,19 @@ describe('volumes that follow the manifest', {
   }
 
   /** Gives the storages and etcd these fields in one edit, and waits until each of their volumes is a new one. */
-  async function move(title: string, { volume, ...fields }: { volume?: object; podTemplate?: object }) {
+  async function move(
+    title: string,
+    { volume, ...fields }: { volume?: object; podTemplate?: object },
+  ) {
     const old = (await pvcs()).map(({ spec }) => spec.volumeName);
     for (const name of old)
-      await kubernetes.kubectl(['patch', 'pv', name, '-p', '{"spec":{"persistentVolumeReclaimPolicy":"Delete"}}']);
+      await kubernetes.kubectl([
+        'patch',
+        'pv',
+        name,
+        '-p',
+        '{"spec":{"persistentVolumeReclaimPolicy":"Delete"}}',
+      ]);
     const { spec } = (await employees.cluster())!;
     const replicaSets = spec.replicaSets.map((one) =>
       one.volume ? { ...one, ...fields, volume: { ...one.volume, ...volume } } : one,
@@ -73,7 +82,8 @@ describe('volumes that follow the manifest', {
     const failover = { stateProvider: { etcd: { managed: { ...fields, volume } } } };
     const counts: number[] = [];
     const look = async (): Promise<void> => {
-      for (const set of STORAGES) counts.push(...[await copiesOf(set)].filter((one) => one !== undefined));
+      for (const set of STORAGES)
+        counts.push(...[await copiesOf(set)].filter((one) => one !== undefined));
     };
     const hasMoved = async (): Promise<boolean> =>
       (await pvcs()).every((pvc) => !old.includes(pvc.spec.volumeName));
@@ -84,22 +94,35 @@ describe('volumes that follow the manifest', {
         await employees.settled();
       }, look),
     );
-    process.stdout.write(`  ${title}: ${counts.length} samples, ${Math.min(...counts)} to ${Math.max(...counts)} copies in sync\n`);
+    process.stdout.write(
+      `  ${title}: ${counts.length} samples, ${Math.min(...counts)} to ${Math.max(...counts)} copies in sync\n`,
+    );
     assert.deepEqual([Math.min(...counts), Math.max(...counts)], [2, 3]);
     assert.equal((await pvcs()).length, old.length);
     assert.equal((await employees.healthyEtcdMembers()).size, 3);
-    const policies = await kubernetes.kubectl(['get', 'pv', ...old, '-o', 'jsonpath={.items[*].spec.persistentVolumeReclaimPolicy}']);
+    const policies = await kubernetes.kubectl([
+      'get',
+      'pv',
+      ...old,
+      '-o',
+      'jsonpath={.items[*].spec.persistentVolumeReclaimPolicy}',
+    ]);
     assert.deepEqual(policies.trim().split(' '), Array(old.length).fill('Retain'));
   }
 
   it('changes the storage class of the storages and of etcd', async () => {
     await move('another class', { volume: { storageClassName: 'fast' } });
-    assert.deepEqual((await pvcs()).map(({ spec }) => spec.storageClassName), Array(7).fill('fast'));
+    assert.deepEqual(
+      (await pvcs()).map(({ spec }) => spec.storageClassName),
+      Array(7).fill('fast'),
+    );
   });
 
   it('moves the storages and etcd to another node pool', async () => {
     const tolerations = [{ key: 'pool', value: 'new', effect: 'NoSchedule' }];
-    await move('another pool', { podTemplate: { spec: { nodeSelector: { pool: 'new' }, tolerations } } });
+    await move('another pool', {
+      podTemplate: { spec: { nodeSelector: { pool: 'new' }, tolerations } },
+    });
     const elsewhere = (await employees.allPods())
       .filter((pod) => !NEW_POOL.includes(nodeOf(pod)))
       .map(({ metadata }) => metadata.name);

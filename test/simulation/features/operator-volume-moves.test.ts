@@ -78,7 +78,9 @@ describeSimulated('volumes that follow the manifest', () => {
     while (up.kube.nodes.length < 6) up.kube.addNode();
     await sleep(2000);
     for (const [index, { name }] of up.kube.nodes.entries())
-      up.kube.patch(RESOURCES.nodes, name, { metadata: { labels: { pool: index < 3 ? 'old' : 'new' } } });
+      up.kube.patch(RESOURCES.nodes, name, {
+        metadata: { labels: { pool: index < 3 ? 'old' : 'new' } },
+      });
     edit({});
     await up.reaches('Realised');
   });
@@ -87,7 +89,10 @@ describeSimulated('volumes that follow the manifest', () => {
     const before = podUids();
     edit({ ...inPool('new'), volume: { size: '1Gi', storageClassName: 'fast' } });
     await up.reaches('VolumeMustMove', 'Stalled');
-    assert.match(await up.condition('Stalled'), /is on node node-\d.*spec\.rollout\.replaceVolumes/);
+    assert.match(
+      await up.condition('Stalled'),
+      /is on node node-\d.*spec\.rollout\.replaceVolumes/,
+    );
     await sleep(10_000);
     assert.deepEqual(podUids(), before);
     assert.ok(up.kube.evict(SECOND));
@@ -103,7 +108,10 @@ describeSimulated('volumes that follow the manifest', () => {
     assert.deepEqual([podUids().slice(0, 2), volumes().slice(0, 2)], before);
     // The pod that takes its place has the new settings at first, and must get the former ones back.
     up.kube.delete(RESOURCES.pods, SECOND);
-    await up.wait('it is back', () => podUids()[1] !== before[0]![1] && status().readyInstances === 3);
+    await up.wait(
+      'it is back',
+      () => podUids()[1] !== before[0]![1] && status().readyInstances === 3,
+    );
     assert.deepEqual(volumes().slice(0, 2), before[1]);
   });
 
@@ -113,10 +121,21 @@ describeSimulated('volumes that follow the manifest', () => {
     await up.wait('the temporary member runs', () => up.kube.processOf(TEMPORARY));
     await up.reaches('Healthy', 'Degraded');
     assert.deepEqual(await underLoad(() => undefined), [SECOND, FIRST]);
-    assert.deepEqual(claims().map(({ spec }) => spec.storageClassName), ['fast', 'fast']);
-    assert.match(pods().map(({ spec }) => spec.nodeName).join(), /^node-[456],node-[456]$/);
+    assert.deepEqual(
+      claims().map(({ spec }) => spec.storageClassName),
+      ['fast', 'fast'],
+    );
+    assert.match(
+      pods()
+        .map(({ spec }) => spec.nodeName)
+        .join(),
+      /^node-[456],node-[456]$/,
+    );
     for (const name of old)
-      assert.equal(up.kube.get(RESOURCES.volumes, name)?.spec.persistentVolumeReclaimPolicy, 'Retain');
+      assert.equal(
+        up.kube.get(RESOURCES.volumes, name)?.spec.persistentVolumeReclaimPolicy,
+        'Retain',
+      );
   });
 
   it('refuses a size that the rows do not fit', async () => {
@@ -136,7 +155,9 @@ describeSimulated('volumes that follow the manifest', () => {
       up.kube.operator.start();
     });
     assert.equal(order.includes(status().replicaSets![1]!.leader!), false);
-    const specs = claims().map(({ spec }) => `${spec.storageClassName} ${spec.resources?.requests?.['storage']}`);
+    const specs = claims().map(
+      ({ spec }) => `${spec.storageClassName} ${spec.resources?.requests?.['storage']}`,
+    );
     assert.deepEqual(specs, ['fast 1Gi', 'fast 1Gi']);
   });
 
@@ -151,6 +172,7 @@ describeSimulated('volumes that follow the manifest', () => {
     edit({ env: [{ name: 'ANY', value: '1' }] });
     await up.reaches('Realised');
     assert.notDeepEqual(podUids(), before);
-    for (const id of written) assert.equal((await up.request('GET', `/employee/${id}`)).status, 200);
+    for (const id of written)
+      assert.equal((await up.request('GET', `/employee/${id}`)).status, 200);
   });
 });

@@ -35,7 +35,14 @@ describe('a script of the scenario product', () => {
 
   it('has each kind of mishap in at least one seed in eight', () => {
     const scripts = Array.from({ length: 200 }, (_, seed) => drawScript(seed + 1, {}));
-    for (const name of ['; swap-', '; clone-', '; mid-repair-', '; flap-', 'clock-tie-', '; move-volumes-'])
+    for (const name of [
+      '; swap-',
+      '; clone-',
+      '; mid-repair-',
+      '; flap-',
+      'clock-tie-',
+      '; move-volumes-',
+    ])
       assert.ok(scripts.filter((script) => script.includes(name)).length >= 25, name);
   });
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { buildCluster } from '../../testing/cluster-objects.ts';
-import { settledWorld } from '../../testing/snapshots.ts';
+import { settle, settledWorld } from '../../testing/snapshots.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import { keepDisruptionBudgets } from './keep-disruption-budgets.ts';
 
@@ -43,6 +43,21 @@ describe('keepDisruptionBudgets', () => {
       names.map((name) => [name, budgetOf(name)]),
     );
     assert.deepEqual(applied(settled), []);
+  });
+
+  it("spares a storage's only copy unless the spec allows its eviction, and says so", () => {
+    const SET = 'employees-storage-1';
+    const world = settledWorld();
+    const allowed = (): unknown => world.disruptionBudgets.get(SET)?.spec.maxUnavailable;
+    const namesField = (): boolean =>
+      JSON.stringify(world.cluster.status).includes('spec.evictOnlyCopies');
+    assert.equal(namesField(), false);
+    world.scale(SET, 1);
+    settle(world);
+    assert.deepEqual([allowed(), namesField()], [0, true]);
+    world.editSpec((spec) => ({ ...spec, evictOnlyCopies: true }));
+    settle(world);
+    assert.deepEqual([allowed(), namesField()], [1, false]);
   });
 
   it('protects an etcd that can spare a member, but not a smaller one', () => {

@@ -19,13 +19,18 @@ interface Manifest {
 
 /** The storage and the managed etcd, if there is one, get the same volume and the same pool. */
 function clusterOf({ replicas = 2, etcd, volume, pool = 'old', spec, template }: Manifest) {
-  const fields = { volume: { size: '4Gi', ...volume }, podTemplate: { spec: { nodeSelector: { pool } } } };
+  const fields = {
+    volume: { size: '4Gi', ...volume },
+    podTemplate: { spec: { nodeSelector: { pool } } },
+  };
   return buildCluster({
     replicaSets: [
       { name: 'router', replicas: 1, roles: ['app.roles.api', 'failover-coordinator'] },
       { name: 'storage', replicas, roles: ['app.roles.storage'], ...fields, ...template },
     ],
-    ...(etcd && { failover: { stateProvider: { etcd: { managed: { replicas: etcd, ...fields } } } } }),
+    ...(etcd && {
+      failover: { stateProvider: { etcd: { managed: { replicas: etcd, ...fields } } } },
+    }),
     ...spec,
   });
 }
@@ -52,7 +57,9 @@ class Scene {
   step(writes?: number): boolean {
     const { world } = this;
     const { actions, status } = world.reconcile(writes);
-    const copies = world.joined().filter((pod) => pod.startsWith(SET) && world.disks.get(pod)?.version);
+    const copies = world
+      .joined()
+      .filter((pod) => pod.startsWith(SET) && world.disks.get(pod)?.version);
     assert.ok(copies.length >= this.#least.copies, `only ${copies.join()} have the rows`);
     const voters = world.members.filter(({ isLearner }) => !isLearner);
     assert.ok(voters.length >= this.#least.voters, `etcd has ${voters.length} voters`);
@@ -99,18 +106,31 @@ describe('volumes that no longer match the spec', () => {
     it(`wait for the opt-in, and then become ${moved}, the leader last`, () => {
       const scene = new Scene({ etcd: 3 });
       const { world } = scene;
-      const pods = () => [[...world.etcdPods.values()].map(({ uid }) => uid), world.joined(), world.changes];
+      const pods = () => [
+        [...world.etcdPods.values()].map(({ uid }) => uid),
+        world.joined(),
+        world.changes,
+      ];
       const [before, old] = [pods(), [...world.volumes.values()]];
       scene.edit(edit).run();
       assert.match(scene.condition('Stalled'), /^VolumeMustMove: .*spec\.rollout\.replaceVolumes/);
       assert.match(scene.condition('Stalled'), cause);
       assert.deepEqual(pods(), before);
-      for (const { spec } of [world.statefulSets.get(SET)!, world.statefulSets.get('employees-etcd')!])
+      for (const { spec } of [
+        world.statefulSets.get(SET)!,
+        world.statefulSets.get('employees-etcd')!,
+      ])
         assert.deepEqual(spec.template.spec.nodeSelector, { pool: 'old' });
-      scene.edit({ spec: { rollout: OPT_IN } }).run().assertDone(5, moved);
+      scene
+        .edit({ spec: { rollout: OPT_IN } })
+        .run()
+        .assertDone(5, moved);
       const order = ['storage-1-1', 'storage-1-0', 'storage-1-2', 'etcd-2', 'etcd-1', 'etcd-0'];
       assert.deepEqual(world.replaced, order);
-      assert.deepEqual(old.map(({ reclaim }) => reclaim), Array(5).fill('retained'));
+      assert.deepEqual(
+        old.map(({ reclaim }) => reclaim),
+        Array(5).fill('retained'),
+      );
     });
   }
 
@@ -128,7 +148,12 @@ describe('volumes that no longer match the spec', () => {
     scene.edit(FAST).run().assertDone(6, 'fast 4Gi old');
   });
 
-  for (const [mode, replicas] of [['Raft', 3], ['Raft', 1], ['Eventual', 2], ['Disabled', 2]] as const)
+  for (const [mode, replicas] of [
+    ['Raft', 3],
+    ['Raft', 1],
+    ['Eventual', 2],
+    ['Disabled', 2],
+  ] as const)
     it(`are replaced in mode ${mode} with ${replicas} members`, () => {
       const spec = { rollout: OPT_IN, failover: { mode, disableRaftOnSmallClusters: false } };
       const scene = new Scene({ replicas, spec, template: { failoverPriority: [0] } });
@@ -157,7 +182,10 @@ describe('volumes that no longer match the spec', () => {
     scene.edit({ volume: { size: '1Gi' }, replicas: 3 }).run();
     assert.match(scene.condition('SpecValid'), /^VolumeShrinkUnsupported: .* at least 1500Mi/);
     assert.deepEqual(scene.volumes(), Array(3).fill('standard 4Gi old'));
-    scene.edit({ volume: { size: '1500Mi' } }).run().assertDone(3, 'standard 1500Mi old');
+    scene
+      .edit({ volume: { size: '1500Mi' } })
+      .run()
+      .assertDone(3, 'standard 1500Mi old');
   });
 
   it('stay if the operator may not retain them', () => {
@@ -170,16 +198,27 @@ describe('volumes that no longer match the spec', () => {
 
   it('follow the pace of the rollout, whose last working settings outlive the StatefulSet', () => {
     const scene = new Scene();
-    const stable = () => scene.world.statefulSets.get(SET)?.metadata.annotations?.['tonearm.dev/stable-settings'];
+    const stable = () =>
+      scene.world.statefulSets.get(SET)?.metadata.annotations?.['tonearm.dev/stable-settings'];
     const before = stable();
-    scene.edit({ ...FAST, spec: { image: 'employees:2', rollout: { ...OPT_IN, paused: true } } }).run();
+    scene
+      .edit({ ...FAST, spec: { image: 'employees:2', rollout: { ...OPT_IN, paused: true } } })
+      .run();
     assert.deepEqual([stable(), scene.world.volumes.size], [before, 2]);
-    assert.equal(scene.world.statefulSets.get(SET)?.spec.template.spec.containers[0]?.image, 'employees:1');
+    assert.equal(
+      scene.world.statefulSets.get(SET)?.spec.template.spec.containers[0]?.image,
+      'employees:1',
+    );
     scene.edit({ spec: { rollout: { ...OPT_IN, mode: 'Supervised' } } }).run();
     assert.deepEqual(scene.world.replaced, ['storage-1-1']);
-    const [, key, value] = /^AwaitingSwitchover: .* (\S+)=(\S+)$/.exec(scene.condition('UpToDate'))!;
+    const [, key, value] = /^AwaitingSwitchover: .* (\S+)=(\S+)$/.exec(
+      scene.condition('UpToDate'),
+    )!;
     const { cluster } = scene.world;
-    scene.world.cluster = { ...cluster, metadata: { ...cluster.metadata, annotations: { [key!]: value! } } };
+    scene.world.cluster = {
+      ...cluster,
+      metadata: { ...cluster.metadata, annotations: { [key!]: value! } },
+    };
     scene.run().assertDone(2, 'fast 4Gi old');
   });
 
@@ -190,7 +229,10 @@ describe('volumes that no longer match the spec', () => {
       const scene = new Scene({ replicas, etcd, spec: { rollout: OPT_IN } });
       let wanted = '';
       for (let edits = 0; edits < 3; edits++) {
-        const volume = { storageClassName: random.pick(['standard', 'fast']), size: random.pick(['4Gi', '2Gi']) };
+        const volume = {
+          storageClassName: random.pick(['standard', 'fast']),
+          size: random.pick(['4Gi', '2Gi']),
+        };
         const pool = random.pick(['old', 'new']);
         scene.edit({ volume, pool });
         wanted = `${volume.storageClassName} ${volume.size} ${pool}`;

@@ -25,7 +25,7 @@ import type { ClusterSnapshot } from '../snapshot.ts';
 import { timeOf } from '../status/conditions.ts';
 import { isSettled } from '../topology.ts';
 import { type Action, act, type Verdict, wait } from '../verdict.ts';
-import { findBlocker, MOVING } from './blockers.ts';
+import { findBlocker, MOVING, MUST_MOVE } from './blockers.ts';
 import { type Choice, chooseMember } from './choose-member.ts';
 import { hasOutdatedTemplate, podsOf, type VolumeGroup, volumeGroups } from './misfits.ts';
 import { moveOf } from './temporary-members.ts';
@@ -38,7 +38,9 @@ interface MoveStep extends Choice {
 export function moveVolumes(snapshot: ClusterSnapshot): readonly Verdict[] {
   // A rolling update says itself what it waits for, which may be a person.
   const isRolling = planRollout(snapshot).verdicts.length > 0;
-  const unfinished = isRolling ? [] : [wait(MOVING, 'Volumes are being replaced to match the spec.')];
+  const unfinished = isRolling
+    ? []
+    : [wait(MOVING, 'Volumes are being replaced to match the spec.')];
   // The conditions show the first verdict, which should not be that of a replica set that waits for its turn.
   return planMoves(snapshot)
     .toSorted((a, b) => Number(a.move === undefined) - Number(b.move === undefined))
@@ -86,6 +88,10 @@ function planGroup(
     const message = `The volumes of ${group.name} are not replaced while spec.rollout.paused is true.`;
     return { move, verdicts: [hold('RolloutPaused', message)] };
   }
+  if (move === undefined && isShutOut(snapshot, group)) {
+    const message = `No member of ${group.name} can start, because ${group.misfits[0]?.why}. Volumes move only while a member runs, so revert the edit, and repeat it once the cluster is ready.`;
+    return { verdicts: [hold(MUST_MOVE, message)] };
+  }
   const awaited =
     whyUnprepared(snapshot, group) ??
     (move?.phase === 'Moving' ? undefined : whyNotBegun(snapshot, group, active));
@@ -102,6 +108,16 @@ function planGroup(
     temporaryMembers.length === 0 ? '' : ` Adding ${temporaryMembers.join(' and ')} for that time.`;
   const note = `The volumes of ${group.name} are being replaced, because ${group.misfits[0]?.why}.${added}`;
   return { move: next, verdicts: [announce(snapshot, note)] };
+}
+
+/** A cluster that wakes or is recreated with the edit has no former settings to start with. */
+function isShutOut(snapshot: ClusterSnapshot, group: VolumeGroup): boolean {
+  const { name, misfits, replicas, replicaSet } = group;
+  if (replicaSet === undefined || planRollout(snapshot).records.get(name)?.stable) return false;
+  const stranded = misfits.filter(
+    ({ pod, isUnreachable }) => isUnreachable && !findNamed(snapshot.pods, pod)?.spec.nodeName,
+  );
+  return stranded.length === replicas;
 }
 
 const ROLLOUT_TURN = 'the rolling update reaches them';
@@ -158,8 +174,9 @@ function finish(snapshot: ClusterSnapshot, group: VolumeGroup, move: VolumeMove)
       snapshot.cluster.status?.repairs?.some((one) => one.pod === pod && isUnderWay(one)),
   );
   if (move.phase === 'Moving') {
-    if (behind !== undefined && leaving.some((pod) => copies.get(pod)?.hasJoined))
-      return awaiting(`stays until ${behind} is in sync`);
+    const isMember =
+      snapshot.config === undefined || leaving.some((pod) => copies.get(pod)?.hasJoined);
+    if (behind !== undefined && isMember) return awaiting(`stays until ${behind} is in sync`);
     return { ...awaiting('is being removed'), move: { ...move, phase: 'Finishing' } };
   }
   const isPresent = (pod: string): boolean =>
@@ -167,7 +184,8 @@ function finish(snapshot: ClusterSnapshot, group: VolumeGroup, move: VolumeMove)
   if (leaving.some(isPresent) || !isSettled(snapshot)) return awaiting('is being removed');
   // If a member that stays is in trouble, the PVC is left alone like that of any other former member.
   // `etcd/plan-members.ts` deletes those of etcd.
-  const deletions = behind === undefined && group.replicaSet ? deleteTemporaryPvcs(snapshot, leaving, move) : [];
+  const deletions =
+    behind === undefined && group.replicaSet ? deleteTemporaryPvcs(snapshot, leaving, move) : [];
   if (deletions.length > 0)
     return { move, verdicts: [act(deletions, MOVING, `Deleting the PVC of ${leaving[0]}.`)] };
   return { verdicts: [] };

@@ -10,11 +10,17 @@ import { powerFaults } from './power.ts';
 import { processFaults } from './processes.ts';
 import { repairFaults } from './repairs.ts';
 import { tieFaults } from './ties.ts';
-import { volumeFaults } from './volumes.ts';
 import { volumeMoveFaults } from './volume-moves.ts';
+import { volumeFaults } from './volumes.ts';
 
 /** These faults need a moment of their own, so seeds draw them only in `mishaps.ts`. */
-const staged = [...volumeFaults, ...repairFaults, ...flappingFaults, ...tieFaults, ...volumeMoveFaults];
+const staged = [
+  ...volumeFaults,
+  ...repairFaults,
+  ...flappingFaults,
+  ...tieFaults,
+  ...volumeMoveFaults,
+];
 export const STAGED: ReadonlySet<string> = new Set(staged.map(({ name }) => name));
 
 const kinds = [

@@ -36,7 +36,9 @@ function edited(manifest: object, fields: object): object {
   const { spec } = manifest as { spec: { rollout: object; replicaSets: { name: string }[] } };
   return withSpec(manifest, {
     rollout: { ...spec.rollout, replaceVolumes: true },
-    replicaSets: spec.replicaSets.map((one) => (one.name === 'router' ? one : { ...one, ...fields })),
+    replicaSets: spec.replicaSets.map((one) =>
+      one.name === 'router' ? one : { ...one, ...fields },
+    ),
   });
 }
 
@@ -51,8 +53,15 @@ async function awaitMove(run: Run, before: readonly string[]): Promise<void> {
   const isDone = (): boolean =>
     volumesOf(run).every((name) => !before.includes(name)) &&
     kube.get(RESOURCES.clusters, CLUSTER)?.status?.volumeMoves === undefined;
-  const hasEnded = await comesTrue(run, () => isDone() || needsPerson(), MEMBER_MS * (before.length + 1));
-  assert.ok(hasEnded, `The volumes have not moved. ${describeCondition(conditionOf(run, 'UpToDate'))}`);
+  const hasEnded = await comesTrue(
+    run,
+    () => isDone() || needsPerson(),
+    MEMBER_MS * (before.length + 1),
+  );
+  assert.ok(
+    hasEnded,
+    `The volumes have not moved. ${describeCondition(conditionOf(run, 'UpToDate'))}`,
+  );
   if (!isDone()) return;
   const deleted = before.filter((name) => kube.get(RESOURCES.volumes, name) === undefined);
   assert.deepEqual(deleted, [], 'Old PersistentVolumes were not retained.');
@@ -64,11 +73,17 @@ export const volumeMoveFaults: readonly Fault[] = Object.entries(EDITS).flatMap(
     `move-volumes-to-${name}`,
     ['leader'],
     // The operator begins with the first replica set, so that is the one for a second fault.
-    { weight: 1, forMs: [500, 1000], where: ({ set }, run) => set.name.endsWith('-1') && isWhole(run) },
+    {
+      weight: 1,
+      forMs: [500, 1000],
+      where: ({ set }, run) => set.name.endsWith('-1') && isWhole(run),
+    },
     async ({ set }, run, random) => {
       const { kube, lifecycle, time } = run;
       const members = setsOf(run).flatMap(({ pods }) => pods.map((pod) => `data-${pod}`));
-      const before = members.flatMap((pvc) => kube.get(RESOURCES.claims, pvc)?.spec.volumeName ?? []);
+      const before = members.flatMap(
+        (pvc) => kube.get(RESOURCES.claims, pvc)?.spec.volumeName ?? [],
+      );
       noteRepair(run, set);
       kube.apply(edited(lifecycle.manifest, await edit(run)));
       const revertMs = random.chance(REVERTED_SHARE) ? random.integer(REVERT_MS) : undefined;
