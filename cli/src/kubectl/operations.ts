@@ -101,7 +101,19 @@ async function evict(kubectl: Kubectl, pod: Pod): Promise<void> {
   const prefix = URL.parse(server)?.pathname.replace(/\/$/, '') ?? '';
   const url = `${prefix}/api/v1/namespaces/${namespace}/pods/${name}/eviction`;
   const eviction = { apiVersion: 'policy/v1', kind: 'Eviction', metadata: { name } };
-  await kubectl.run(['create', '--raw', url, '--filename=-'], JSON.stringify(eviction));
+  try {
+    await kubectl.run(['create', '--raw', url, '--filename=-'], JSON.stringify(eviction));
+  } catch (error) {
+    if (!/disruption budget/.test(String(error)) || !(await isOnlyCopy(kubectl, pod))) throw error;
+    await kubectl.run(['delete', `pod/${name}`, '--wait=false']);
+  }
+}
+
+/** The budget of an only copy allows no eviction at all. With a volume, its restart loses nothing. */
+async function isOnlyCopy(kubectl: Kubectl, { metadata }: Pod): Promise<boolean> {
+  const set = `${REPLICA_SETS}/${metadata.name.replace(/-\d+$/, '')}`;
+  const fields = '--output=jsonpath={.spec.replicas} {.status.replicas} {.spec.volume.size}';
+  return /^1 1 \S/.test(await kubectl.run(['get', set, fields]));
 }
 
 async function waitForRestart(kubectl: Kubectl, before: Scope, timeout: Timeout): Promise<void> {
