@@ -13,6 +13,7 @@ import {
   type Pod,
   pickScope,
   REPLICA_SETS,
+  replicaSetOf,
   type Scope,
 } from './find-scope.ts';
 import { Kubectl, type KubectlOptions } from './kubectl.ts';
@@ -110,8 +111,8 @@ async function evict(kubectl: Kubectl, pod: Pod): Promise<void> {
 }
 
 /** The budget of an only copy allows no eviction at all. With a volume, its restart loses nothing. */
-async function isOnlyCopy(kubectl: Kubectl, { metadata }: Pod): Promise<boolean> {
-  const set = `${REPLICA_SETS}/${metadata.name.replace(/-\d+$/, '')}`;
+async function isOnlyCopy(kubectl: Kubectl, pod: Pod): Promise<boolean> {
+  const set = `${REPLICA_SETS}/${replicaSetOf(pod)}`;
   const fields = '--output=jsonpath={.spec.replicas} {.status.replicas} {.spec.volume.size}';
   return /^1 1 \S/.test(await kubectl.run(['get', set, fields]));
 }
