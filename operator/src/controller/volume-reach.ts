@@ -4,9 +4,9 @@
  */
 import type { Clock } from '@tonearm/runtime/internal/foundation';
 import pLimit from 'p-limit';
-import type { Node } from '../api/kube-object.ts';
+import type { Node, PersistentVolume } from '../api/kube-object.ts';
 import { RESOURCES } from '../api/resources.ts';
-import { pinnedHost } from '../core/repair/volume-facts.ts';
+import { type Host, pinnedHost } from '../core/repair/volume-facts.ts';
 import type { ClusterSnapshot } from '../core/snapshot.ts';
 import { admits, contradicts, liesOutside } from '../core/volumes/placement.ts';
 import { type PlacementQuestion, placementQuestions } from '../core/volumes/placement-questions.ts';
@@ -54,16 +54,18 @@ export class VolumeReach {
       this.#kube.get(RESOURCES.volumes, { name }),
     );
     if (volume === undefined) return undefined;
-    const affinity = volume.spec.nodeAffinity?.required?.nodeSelectorTerms;
     const host = pinnedHost(volume, labels);
-    if (host !== undefined) {
-      const node =
-        present ??
-        (await this.#node(host.name)) ??
-        (await this.#nodes()).find((one) => one.metadata.labels?.[host.label ?? ''] === host.name);
-      // The volume of a Node that is gone is a case for the repair.
-      return node && !admits(node, question) ? `on node ${node.metadata.name}` : undefined;
-    }
+    if (host === undefined) return this.#findZone(question, volume);
+    const node = present ?? (await this.#nodeOf(host));
+    // The volume of a Node that is gone is a case for the repair.
+    return node && !admits(node, question) ? `on node ${node.metadata.name}` : undefined;
+  }
+
+  async #findZone(
+    question: PlacementQuestion,
+    { spec }: PersistentVolume,
+  ): Promise<string | undefined> {
+    const affinity = spec.nodeAffinity?.required?.nodeSelectorTerms;
     if (affinity === undefined) return undefined;
     const isOutside =
       contradicts(affinity, question.wanted) ||
@@ -72,6 +74,11 @@ export class VolumeReach {
       .flatMap(({ matchExpressions = [] }) => matchExpressions)
       .map(({ key, values = [] }) => `${key}=${values.join(',')}`);
     return isOutside ? `in ${places.join(' ')}` : undefined;
+  }
+
+  async #nodeOf({ name, label = '' }: Host): Promise<Node | undefined> {
+    const isLabelled = ({ metadata }: Node): boolean => metadata.labels?.[label] === name;
+    return (await this.#node(name)) ?? (await this.#nodes()).find(isLabelled);
   }
 
   #node(name: string): Promise<Node | undefined> {

@@ -15,6 +15,7 @@ import { ModelEtcdWorld } from './model-etcd.ts';
 
 interface Volume {
   readonly pool: string | undefined;
+  readonly storageClassName: string;
   readonly creationTimestamp: string;
   reclaim: VolumeFacts['reclaim'];
 }
@@ -28,7 +29,6 @@ export class VolumeWorld extends ModelEtcdWorld {
   mayRetain = true;
   /** The pods whose PVCs the operator has deleted, without the name of the cluster. */
   readonly replaced: string[] = [];
-  readonly #classes = new Map<string, string>();
 
   override reconcile(steps = Number.POSITIVE_INFINITY): ClusterPlan {
     const plan = super.reconcile(steps);
@@ -58,7 +58,8 @@ export class VolumeWorld extends ModelEtcdWorld {
   }
 
   #follow(action: Action): void {
-    if (action.kind === 'retain-volume') this.volumes.get(action.name)!.reclaim = 'retained';
+    const retained = action.kind === 'retain-volume' ? this.volumes.get(action.name) : undefined;
+    if (retained !== undefined) retained.reclaim = 'retained';
     if (action.kind === 'delete-pod' && action.name.includes(ETCD))
       this.deleteObjects({ deletePod: action });
     if (action.kind === 'resize-claim') this.#resizeEtcd(action.name, action.size);
@@ -81,23 +82,23 @@ export class VolumeWorld extends ModelEtcdWorld {
     return template?.spec.nodeSelector?.['pool'];
   }
 
-  #volumeOf({ metadata: { name, uid = '' } }: PersistentVolumeClaim): Volume {
+  #volumeOf({ metadata: { name, uid = '' }, spec }: PersistentVolumeClaim): Volume {
     const pool = this.#poolOf(name.slice(pvcName('').length));
     const creationTimestamp = new Date(this.nowMs).toISOString();
-    return this.volumes.getOrInsert(uid, { pool, creationTimestamp, reclaim: 'deleted' });
+    const { storageClassName = this.defaultClass } = spec;
+    if (!this.volumes.has(uid))
+      this.volumes.set(uid, { pool, storageClassName, creationTimestamp, reclaim: 'deleted' });
+    return this.volumes.get(uid) ?? assert.fail();
   }
 
   #bind(claim: PersistentVolumeClaim): PersistentVolumeClaim {
     const { metadata, spec } = claim;
     const uid = metadata.uid ?? '';
-    const storageClassName = this.#classes.getOrInsert(
-      uid,
-      spec.storageClassName ?? this.defaultClass,
-    );
+    const { storageClassName, creationTimestamp } = this.#volumeOf(claim);
     const storage = String(spec.resources?.requests?.['storage']);
     return {
       ...claim,
-      metadata: { ...metadata, creationTimestamp: this.#volumeOf(claim).creationTimestamp },
+      metadata: { ...metadata, creationTimestamp },
       spec: { ...spec, storageClassName, volumeName: uid },
       status: { phase: 'Bound', capacity: { storage } },
     };

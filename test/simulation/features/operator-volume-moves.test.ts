@@ -48,20 +48,22 @@ describeSimulated('volumes that follow the manifest', () => {
     const faults = new Set<string>();
     const done = new AbortController();
     const watch = async (): Promise<void> => {
-      for (; !done.signal.aborted; await sleep(50)) {
+      while (!done.signal.aborted) {
         for (const { pod } of status().repairs ?? []) order.add(pod);
         if ((copies() ?? least) < least) faults.add(`${copies()} copies`);
         const degraded = status().conditions!.find(({ type }) => type === 'Degraded')!;
         if (degraded.status === 'True') faults.add(degraded.message);
+        await sleep(100);
       }
     };
     const write = async (): Promise<void> => {
-      for (; !done.signal.aborted; await sleep(500)) {
+      while (!done.signal.aborted) {
         const id = `e${written.length}`;
         const row = { employee_id: id, name: 'Jane', department: 'd', position: 'p', salary: 1 };
         const answer = await up.request('POST', '/employee', row);
         if (answer.status === 201) written.push(id);
         else faults.add(JSON.stringify(answer));
+        await sleep(500);
       }
     };
     const settle = async (): Promise<void> => {

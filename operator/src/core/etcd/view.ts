@@ -5,6 +5,7 @@
 import type { PersistentVolumeClaim, Pod, StatefulSet } from '../../api/kube-object.ts';
 import type { Cluster, ClusterStatus } from '../../api/v1alpha1/cluster.ts';
 import { clusterUuidOf } from '../identity.ts';
+import { isVolumeUnreachable } from '../repair/leaving-volume.ts';
 import { etcdFlag, etcdPeerUrl } from '../resources/build-etcd.ts';
 import {
   ETCD_MEMBERS_MAX,
@@ -106,7 +107,7 @@ function viewSlot(
     member,
     record: cluster.status?.etcdMembers?.find((record) => record.name === name),
     isForeign,
-    isUnreachable: snapshot.unreachableVolumes?.has(pvcName(name)) === true,
+    isUnreachable: isVolumeUnreachable(snapshot, name),
     isHealthy:
       member !== undefined &&
       !isForeign &&

@@ -18,6 +18,10 @@ export function isUnderWay(status: RepairStatus | undefined): boolean {
   return status?.phase === 'Starting' || status?.phase === 'Replacing';
 }
 
+export function repairsUnderWay({ cluster }: ClusterSnapshot): readonly RepairStatus[] {
+  return (cluster.status?.repairs ?? []).filter(isUnderWay);
+}
+
 export function whySuspended({ cluster }: ClusterSnapshot): string | undefined {
   if (cluster.spec.hibernate === true) return 'spec.hibernate is set';
   const isPaused = cluster.metadata.annotations?.[ANNOTATIONS.paused] !== undefined;

@@ -65,17 +65,23 @@ export function pinnedHost(
   { metadata, spec }: Pick<PersistentVolume, 'metadata' | 'spec'>,
   furtherLabels: readonly string[] = [],
 ): Host | undefined {
-  if (spec.csi?.driver === AZURE_LOCAL && spec.nodeAffinity === undefined) {
-    const name =
-      metadata.annotations?.[`${AZURE_LOCAL}/selected-node`] ||
-      spec.csi.volumeAttributes?.[`${AZURE_LOCAL}/selected-initial-node`];
-    return name ? { name } : undefined;
-  }
+  if (spec.nodeAffinity === undefined) return hostOfAzureDisk({ metadata, spec });
   const labels = [...HOST_LABELS, ...furtherLabels];
-  const terms = spec.nodeAffinity?.required?.nodeSelectorTerms ?? [];
+  const terms = spec.nodeAffinity.required?.nodeSelectorTerms ?? [];
   const [first, ...others] = terms.map((term) => hostOf(term, labels));
   const isSame = others.every((one) => one?.name === first?.name && one?.label === first?.label);
   return isSame ? first : undefined;
+}
+
+function hostOfAzureDisk({
+  metadata,
+  spec: { csi },
+}: Pick<PersistentVolume, 'metadata' | 'spec'>): Host | undefined {
+  if (csi?.driver !== AZURE_LOCAL) return undefined;
+  const name =
+    metadata.annotations?.[`${AZURE_LOCAL}/selected-node`] ||
+    csi.volumeAttributes?.[`${AZURE_LOCAL}/selected-initial-node`];
+  return name ? { name } : undefined;
 }
 
 function hostOf(

@@ -21,8 +21,8 @@ import { BROKEN_STATES, isPresent, type PodSlot, podSlotsOf } from '../pods/pod-
 import { mayHideConfig } from '../progress.ts';
 import { REFERENCE_GRACE_MS } from '../references/grace.ts';
 import { awaitedByPod } from '../references/pod-references.ts';
-import { awaitsNewVolume } from '../repair/leaving-volume.ts';
-import { MEMORY, pvcName } from '../resources/names.ts';
+import { awaitsNewVolume, isVolumeUnreachable } from '../repair/leaving-volume.ts';
+import { MEMORY } from '../resources/names.ts';
 import { type ClusterSnapshot, misplacedVolumeOf } from '../snapshot.ts';
 import { memberSets, statefulSetOf } from '../spec/wanted-sets.ts';
 import { mountsTls } from '../tls/state.ts';
@@ -91,7 +91,7 @@ function readSet(
         problemOfInstance(slot, leader) ??
         (awaitsNewVolume(snapshot, slot.name) ? 'is about to get a new volume' : undefined),
       hasFailed: failure !== undefined,
-      isUnreachable: snapshot.unreachableVolumes?.has(pvcName(slot.name)) === true,
+      isUnreachable: isVolumeUnreachable(snapshot, slot.name),
       awaitsReference: missing !== undefined && ageMs(snapshot, pod) < REFERENCE_GRACE_MS,
     };
   });

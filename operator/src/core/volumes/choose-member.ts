@@ -1,5 +1,6 @@
 /** Chooses the member whose volume a move replaces next, and says what that waits for. */
 import { ANNOTATIONS } from '../../api/names.ts';
+import type { RepairStatus } from '../../api/v1alpha1/repair.ts';
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
 import type { VolumeMove } from '../../api/v1alpha1/volume-moves.ts';
 import { isTerminating } from '../etcd/view.ts';
@@ -11,7 +12,7 @@ import { findNamed } from '../lookup.ts';
 import { quote, schedulingFailure } from '../pods/pod-faults.ts';
 import { podSlotsOf } from '../pods/pod-slots.ts';
 import { type Copy, copiesOf } from '../repair/copies.ts';
-import { ATTEMPTS_MAX, isUnderWay } from '../repair/step.ts';
+import { ATTEMPTS_MAX, repairsUnderWay } from '../repair/step.ts';
 import { pvcName } from '../resources/names.ts';
 import { PROGRESS_DEADLINE_SECONDS } from '../rollout/await-pods.ts';
 import { planRollout } from '../rollout/plan-rollout.ts';
@@ -38,31 +39,59 @@ export function chooseMember(
   group: VolumeGroup,
   move: VolumeMove,
 ): Choice {
-  const { name, replicaSet } = group;
-  const copies = copiesOf(snapshot, name);
-  const repairs = (snapshot.cluster.status?.repairs ?? []).filter(
-    (one) => copies.has(one.pod) && isUnderWay(one),
-  );
-  const candidates = inOrder(group, copies);
-  const next =
-    candidates.find(({ pod }) => repairs.some((one) => one.pod === pod)) ?? candidates[0];
-  if (next === undefined) return awaiting(`Waiting for the members of ${name}.`);
+  const copies = copiesOf(snapshot, group.name);
+  const repairs = repairsUnderWay(snapshot).filter(({ pod }) => copies.has(pod));
+  const next = pickNext(inOrder(group, copies), repairs);
+  // A replacement that is under way reports its own progress.
+  if (next === undefined) return { verdicts: [] };
   const own = repairs.find(({ pod }) => pod === next.pod);
-  const mustHandOver = replicaSet !== undefined && next.copy.leads;
-  // The replacement that is under way reports its own progress.
-  if (repairs.some((one) => one !== own)) return { verdicts: [] };
-  if (own !== undefined && own.pvcUid === next.claim.metadata.uid && isTerminating(next.claim))
-    return mustHandOver ? handOver(snapshot, replicaSet, next) : { verdicts: [] };
+  if (isTerminating(next.claim) && own?.pvcUid === next.claim.metadata.uid)
+    return leaveLeadership(snapshot, group, next) ?? { verdicts: [] };
   const lacking = neededMembers(group, move, next).find((pod) => !isSettledCopy(copies.get(pod)));
   if (lacking !== undefined) return { verdicts: [explainLacking(snapshot, move, lacking)] };
-  const isTurn = (planRollout(snapshot).turns.get(name) ?? 'replace') === 'replace';
-  if (next.copy.isSound && own === undefined && !isTurn) return { verdicts: [] };
-  if (mustHandOver) return handOver(snapshot, replicaSet, next);
-  if ((own?.attempts ?? 0) >= ATTEMPTS_MAX) {
-    const message = `The last ${own?.attempts} volumes of ${next.pod} did not match the spec either: ${next.why}. Its storage class needs volumeBindingMode: WaitForFirstConsumer.`;
-    return { verdicts: [hold(MUST_MOVE, message)] };
-  }
-  return release(snapshot, group, next);
+  return (
+    (own === undefined ? awaitTurn(snapshot, group, next) : stopRepeating(own, next)) ??
+    leaveLeadership(snapshot, group, next) ??
+    awaitObstacle(next) ??
+    release(snapshot, group, next)
+  );
+}
+
+/** The others may wait for a temporary member that cannot start on its volume, so that one waits for nobody. */
+function pickNext(
+  candidates: readonly Candidate[],
+  repairs: readonly RepairStatus[],
+): Candidate | undefined {
+  return (
+    candidates.find(({ isTemporary, copy }) => isTemporary && !copy.isSound) ??
+    candidates.find(({ pod }) => repairs.every((one) => one.pod === pod))
+  );
+}
+
+function awaitTurn(
+  snapshot: ClusterSnapshot,
+  { name }: VolumeGroup,
+  { copy }: Candidate,
+): Choice | undefined {
+  const turn = planRollout(snapshot).turns.get(name) ?? 'replace';
+  return copy.isSound && turn !== 'replace' ? { verdicts: [] } : undefined;
+}
+
+function stopRepeating({ attempts }: RepairStatus, { pod, why }: Candidate): Choice | undefined {
+  if (attempts < ATTEMPTS_MAX) return undefined;
+  const message = `The last ${attempts} volumes of ${pod} did not match the spec either: ${why}. Check that its storage class has volumeBindingMode: WaitForFirstConsumer, and then run kubectl tonearm replace ${pod}.`;
+  return { verdicts: [hold(MUST_MOVE, message)] };
+}
+
+/** The leader of etcd hands over as part of its departure. */
+function leaveLeadership(
+  snapshot: ClusterSnapshot,
+  { replicaSet }: VolumeGroup,
+  next: Candidate,
+): Choice | undefined {
+  return replicaSet !== undefined && next.copy.leads
+    ? handOver(snapshot, replicaSet, next)
+    : undefined;
 }
 
 /** Members that are no copy anyway go first, and the leader last. A temporary member shows that the new volumes work. */
@@ -141,23 +170,24 @@ function handOver(snapshot: ClusterSnapshot, replicaSet: ReplicaSet, { pod }: Ca
   };
 }
 
+function awaitObstacle({ pod, copy, isTemporary }: Candidate): Choice | undefined {
+  const { obstacle, isSound } = copy;
+  if (obstacle === undefined) return undefined;
+  // In mode eventual no member is ever proven to be redundant, so being in sync has to do.
+  if (obstacle.isOfMode === true && (isSound || isTemporary)) return undefined;
+  if (obstacle.kind !== 'doubt') return later(pod, obstacle.why);
+  const message = `The volume of ${pod} is not replaced, because ${obstacle.why}. To replace it anyway, run kubectl tonearm replace ${pod}.`;
+  return { verdicts: [hold(MUST_MOVE, message)] };
+}
+
 function release(snapshot: ClusterSnapshot, group: VolumeGroup, next: Candidate): Choice {
   const { pod, copy } = next;
   const { replicaSet, replicas } = group;
-  const later = (why: string): Choice =>
-    awaiting(`The volume of ${pod} is not replaced yet, because ${why}.`);
-  // In mode eventual no member is ever proven to be redundant, so being in sync has to do.
-  const isExcused = copy.obstacle?.isOfMode === true && (copy.isSound || next.isTemporary);
-  if (copy.obstacle !== undefined && !isExcused) {
-    if (copy.obstacle.kind !== 'doubt') return later(copy.obstacle.why);
-    const message = `The volume of ${pod} is not replaced, because ${copy.obstacle.why}. To replace it anyway, run kubectl tonearm replace ${pod}.`;
-    return { verdicts: [hold(MUST_MOVE, message)] };
-  }
-  if (copy.isSound && !isSettled(snapshot)) return later('a config change is in progress');
+  if (copy.isSound && !isSettled(snapshot)) return later(pod, 'a config change is in progress');
   if (replicaSet === undefined) {
     const isOnlyEndpoint = copy.isSound && replicas === 1 && configuredEtcdSize(snapshot) === 1;
     return isOnlyEndpoint
-      ? later('the instances know no other member')
+      ? later(pod, 'the instances know no other member')
       : { due: next, verdicts: [] };
   }
   const slot = podSlotsOf(snapshot, replicaSet).find(({ name }) => name === pod);
@@ -165,6 +195,10 @@ function release(snapshot: ClusterSnapshot, group: VolumeGroup, next: Candidate)
   const verdicts = slot ? guardLostRows(snapshot, replicaSet, slot, step) : [step];
   if (!verdicts.includes(step)) return { verdicts };
   return { due: next, verdicts: verdicts.filter((one) => one !== step) };
+}
+
+function later(pod: string, why: string): Choice {
+  return awaiting(`The volume of ${pod} is not replaced yet, because ${why}.`);
 }
 
 function awaiting(message: string): Choice {

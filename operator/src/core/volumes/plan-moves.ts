@@ -16,7 +16,7 @@ import { isTerminating } from '../etcd/view.ts';
 import { modeOf } from '../failover/state-provider.ts';
 import { findNamed, once } from '../lookup.ts';
 import { copiesOf } from '../repair/copies.ts';
-import { isUnderWay, repairEvent, whySuspended } from '../repair/step.ts';
+import { repairEvent, repairsUnderWay, whySuspended } from '../repair/step.ts';
 import { ETCD_MEMBERS_MAX, ordinalOf, pvcName } from '../resources/names.ts';
 import { planRollout } from '../rollout/plan-rollout.ts';
 import { isObserved } from '../rollout/revisions.ts';
@@ -84,30 +84,43 @@ function planGroup(
     const step = move === undefined ? { verdicts: [] } : finish(snapshot, group, move);
     return blocker === undefined ? step : { ...step, verdicts: [blocker, ...step.verdicts] };
   }
-  if (snapshot.cluster.spec.rollout?.paused === true) {
-    const message = `The volumes of ${group.name} are not replaced while spec.rollout.paused is true.`;
-    return { move, verdicts: [hold('RolloutPaused', message)] };
-  }
-  if (move === undefined && isShutOut(snapshot, group)) {
-    const message = `No member of ${group.name} can start, because ${group.misfits[0]?.why}. Volumes move only while a member runs, so revert the edit, and repeat it once the cluster is ready.`;
-    return { verdicts: [hold(MUST_MOVE, message)] };
-  }
-  const awaited =
-    whyUnprepared(snapshot, group) ??
-    (move?.phase === 'Moving' ? undefined : whyNotBegun(snapshot, group, active));
-  if (awaited !== undefined) {
-    const message = `The volumes of ${group.name} will be replaced once ${awaited}.`;
-    return { move, verdicts: awaited === ROLLOUT_TURN ? [] : [wait(MOVING, message)] };
-  }
+  const held = findHold(snapshot, group);
+  if (held !== undefined) return { move, verdicts: [held] };
+  const awaited = whyUnprepared(snapshot, group) ?? whyNotBegun(snapshot, group, active);
+  if (awaited === undefined) return proceed(snapshot, group, move);
+  const message = `The volumes of ${group.name} will be replaced once ${awaited}.`;
+  return { move, verdicts: awaited === ROLLOUT_TURN ? [] : [wait(MOVING, message)] };
+}
+
+function proceed(
+  snapshot: ClusterSnapshot,
+  group: VolumeGroup,
+  move: VolumeMove | undefined,
+): MoveStep {
+  const { name, misfits } = group;
   const temporaryMembers = chooseTemporary(snapshot, group);
-  const since = move?.since ?? timeOf(snapshot.nowMs);
-  const next: VolumeMove = { name: group.name, phase: 'Moving', temporaryMembers, since };
   if (move?.phase === 'Moving' && String(move.temporaryMembers) === String(temporaryMembers))
     return { move, ...chooseMember(snapshot, group, move) };
+  const since = move?.since ?? timeOf(snapshot.nowMs);
   const added =
     temporaryMembers.length === 0 ? '' : ` Adding ${temporaryMembers.join(' and ')} for that time.`;
-  const note = `The volumes of ${group.name} are being replaced, because ${group.misfits[0]?.why}.${added}`;
-  return { move: next, verdicts: [announce(snapshot, note)] };
+  const note = `The volumes of ${name} are being replaced, because ${misfits[0]?.why}.${added}`;
+  return {
+    move: { name, phase: 'Moving', temporaryMembers, since },
+    verdicts: [announce(snapshot, note)],
+  };
+}
+
+function findHold(snapshot: ClusterSnapshot, group: VolumeGroup): Verdict | undefined {
+  const { name, misfits } = group;
+  if (snapshot.cluster.spec.rollout?.paused === true)
+    return hold(
+      'RolloutPaused',
+      `The volumes of ${name} are not replaced while spec.rollout.paused is true.`,
+    );
+  if (moveOf(snapshot, name) !== undefined || !isShutOut(snapshot, group)) return undefined;
+  const message = `No member of ${name} can start, because ${misfits[0]?.why}. Volumes move only while a member runs, so revert the edit, and repeat it once the cluster is ready.`;
+  return hold(MUST_MOVE, message);
 }
 
 /** A cluster that wakes or is recreated with the edit has no former settings to start with. */
@@ -139,6 +152,7 @@ function whyNotBegun(
   { name, replicaSet }: VolumeGroup,
   active: ReadonlySet<string>,
 ): string | undefined {
+  if (moveOf(snapshot, name)?.phase === 'Moving') return undefined;
   if (snapshot.config === undefined) return 'an instance runs and reports the cluster config';
   const { turns, outdated } = planRollout(snapshot);
   if (turns.has(name)) return undefined;
@@ -170,8 +184,7 @@ function finish(snapshot: ClusterSnapshot, group: VolumeGroup, move: VolumeMove)
   const copies = copiesOf(snapshot, name);
   const behind = podsOf(name, 0, replicas).find(
     (pod) =>
-      copies.get(pod)?.isSound !== true ||
-      snapshot.cluster.status?.repairs?.some((one) => one.pod === pod && isUnderWay(one)),
+      copies.get(pod)?.isSound !== true || repairsUnderWay(snapshot).some((one) => one.pod === pod),
   );
   if (move.phase === 'Moving') {
     const isMember =
