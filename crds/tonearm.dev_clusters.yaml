@@ -36,6 +36,10 @@ spec:
           type: string
           jsonPath: .status.conditions[?(@.type=="UpToDate")].status
           description: The status of the condition UpToDate.
+        - name: Degraded
+          type: string
+          jsonPath: .status.conditions[?(@.type=="Degraded")].status
+          description: The status of the condition Degraded.
         - name: Instances
           type: integer
           jsonPath: .status.instances
@@ -48,6 +52,11 @@ spec:
           type: integer
           jsonPath: .status.configVersion
           description: The version of the cluster config.
+        - name: SPOF
+          type: string
+          jsonPath: .status.conditions[?(@.type=="SinglePointOfFailure")].status
+          description: The status of the condition SinglePointOfFailure.
+          priority: 1
         - name: Message
           type: string
           jsonPath: .status.conditions[?(@.type=="Ready")].message
@@ -72,6 +81,9 @@ spec:
               message: the name of a Cluster must have at most 40 lower-case letters, digits and dashes, and begin with a letter
             - rule: self.spec.replicaSets.all(t, size(self.metadata.name) + size(t.name) <= 47)
               message: the names of the cluster and of a template must have at most 47 characters together
+              fieldPath: .spec.replicaSets
+            - rule: "!has(oldSelf.status) || !has(oldSelf.status.conditions) || !oldSelf.status.conditions.exists(c, c.type == 'UpToDate' && c.status == 'True') || oldSelf.spec.replicaSets.all(o, o.count == 0 || self.spec.replicaSets.all(t, t.name != o.name || t.vshardGroup == o.vshardGroup))"
+              message: "the vshardGroup of a running template cannot change: add a template with another name instead"
               fieldPath: .spec.replicaSets
             - rule: "!has(self.spec.standby) || has(self.spec.backup)"
               message: a standby needs spec.backup, whose destination it follows
@@ -195,6 +207,35 @@ spec:
                   type: object
                   description: Merged into the pod template of every instance, like a strategic merge patch. The main container is named instance.
                   x-kubernetes-preserve-unknown-fields: true
+                inheritedMetadata:
+                  type: object
+                  description: Labels and annotations for everything that the operator creates, including pods and PVCs. A change also reaches existing objects, and restarts nothing.
+                  properties:
+                    labels:
+                      type: object
+                      description: Labels to add.
+                      maxProperties: 64
+                      x-kubernetes-validations:
+                        - rule: self.all(k, k.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'))
+                          message: a key must be a name of at most 63 letters, digits, dots, dashes and underscores, with an optional prefix such as example.com/
+                        - rule: self.all(k, !k.startsWith('tonearm.dev/'))
+                          message: keys that begin with tonearm.dev/ are reserved for the operator
+                        - rule: self.all(k, !(k in ['app.kubernetes.io/name', 'app.kubernetes.io/instance', 'app.kubernetes.io/component', 'app.kubernetes.io/part-of', 'app.kubernetes.io/managed-by', 'apps.kubernetes.io/pod-index', 'controller-revision-hash', 'statefulset.kubernetes.io/pod-name']))
+                          message: "these labels are set by the operator or by Kubernetes: app.kubernetes.io/name, app.kubernetes.io/instance, app.kubernetes.io/component, app.kubernetes.io/part-of, app.kubernetes.io/managed-by, apps.kubernetes.io/pod-index, controller-revision-hash, statefulset.kubernetes.io/pod-name"
+                      additionalProperties:
+                        type: string
+                        pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
+                    annotations:
+                      type: object
+                      description: Annotations to add.
+                      maxProperties: 64
+                      x-kubernetes-validations:
+                        - rule: self.all(k, k.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'))
+                          message: a key must be a name of at most 63 letters, digits, dots, dashes and underscores, with an optional prefix such as example.com/
+                        - rule: self.all(k, !k.startsWith('tonearm.dev/'))
+                          message: keys that begin with tonearm.dev/ are reserved for the operator
+                      additionalProperties:
+                        type: string
                 bucketCount:
                   type: integer
                   format: int32
@@ -243,6 +284,10 @@ spec:
                   x-kubernetes-validations:
                     - rule: "!has(self.fencing) || !has(self.fencing.mode) || self.fencing.mode != 'Connectivity' || (self.failoverTimeoutSeconds > self.fencing.timeoutSeconds && self.fencing.timeoutSeconds >= self.fencing.pauseSeconds)"
                       message: with fencing.mode Connectivity, failoverTimeoutSeconds must be longer than fencing.timeoutSeconds, which must be at least fencing.pauseSeconds
+                    - rule: (oldSelf.hasValue() && oldSelf.value() == self) || (!has(self.fencing) || !has(self.fencing.mode) || ((self.fencing.mode == 'Lease') == (self.mode in ['Stateful', 'stateful']) && (self.fencing.mode != 'Connectivity' || self.mode in ['Eventual', 'eventual'])))
+                      optionalOldSelf: true
+                      message: "mode Stateful always uses fencing.mode Lease, no other mode can, and Connectivity is for mode Eventual: correct or omit fencing.mode"
+                      fieldPath: .fencing.mode
                   properties:
                     mode:
                       type: string
@@ -287,6 +332,16 @@ spec:
                                 resources:
                                   type: object
                                   description: CPU and memory of each etcd member.
+                                  x-kubernetes-validations:
+                                    - rule: "(oldSelf.hasValue() && oldSelf.value() == self) || (!has(self.requests) || !('cpu' in self.requests) || [self.requests['cpu']].all(r, !has(self.limits) || !('cpu' in self.limits) || [self.limits['cpu']].all(l, !(type(r) == int ? quantity('0').add(int(r)) : quantity(r)).isGreaterThan((type(l) == int ? quantity('0').add(int(l)) : quantity(l))))))"
+                                      optionalOldSelf: true
+                                      message: requests.cpu must not be above limits.cpu
+                                    - rule: "(oldSelf.hasValue() && oldSelf.value() == self) || (!has(self.requests) || !('memory' in self.requests) || [self.requests['memory']].all(r, !has(self.limits) || !('memory' in self.limits) || [self.limits['memory']].all(l, !(type(r) == int ? quantity('0').add(int(r)) : quantity(r)).isGreaterThan((type(l) == int ? quantity('0').add(int(l)) : quantity(l))))))"
+                                      optionalOldSelf: true
+                                      message: requests.memory must not be above limits.memory
+                                    - rule: "(oldSelf.hasValue() && oldSelf.value() == self) || (!has(self.requests) || !('ephemeral-storage' in self.requests) || [self.requests['ephemeral-storage']].all(r, !has(self.limits) || !('ephemeral-storage' in self.limits) || [self.limits['ephemeral-storage']].all(l, !(type(r) == int ? quantity('0').add(int(r)) : quantity(r)).isGreaterThan((type(l) == int ? quantity('0').add(int(l)) : quantity(l))))))"
+                                      optionalOldSelf: true
+                                      message: requests.ephemeral-storage must not be above limits.ephemeral-storage
                                   properties:
                                     requests:
                                       type: object
@@ -1349,13 +1404,13 @@ spec:
                         format: int32
                         minimum: 0
                         maximum: 31
-                        description: The number of instances in a new ReplicaSet. Afterwards, `kubectl scale` or an HPA controls it.
+                        description: "The number of instances in a new ReplicaSet, unless it continues or replaces a larger one. Afterwards, `kubectl scale` or an HPA controls it. Default: 2 with a volume, otherwise 1."
                       replicas:
                         type: integer
                         format: int32
                         minimum: 0
                         maximum: 31
-                        description: The enforced number of instances in each ReplicaSet. The operator reverts any other scaling.
+                        description: The enforced number of instances in each ReplicaSet. The operator reverts any other scaling. Use it for storages.
                       roles:
                         type: array
                         default: []
@@ -1432,6 +1487,19 @@ spec:
                       resources:
                         type: object
                         description: CPU and memory of each instance.
+                        x-kubernetes-validations:
+                          - rule: "(oldSelf.hasValue() && oldSelf.value() == self) || (!has(self.requests) || !('cpu' in self.requests) || [self.requests['cpu']].all(r, !has(self.limits) || !('cpu' in self.limits) || [self.limits['cpu']].all(l, !(type(r) == int ? quantity('0').add(int(r)) : quantity(r)).isGreaterThan((type(l) == int ? quantity('0').add(int(l)) : quantity(l))))))"
+                            optionalOldSelf: true
+                            message: requests.cpu must not be above limits.cpu
+                          - rule: "(oldSelf.hasValue() && oldSelf.value() == self) || (!has(self.requests) || !('memory' in self.requests) || [self.requests['memory']].all(r, !has(self.limits) || !('memory' in self.limits) || [self.limits['memory']].all(l, !(type(r) == int ? quantity('0').add(int(r)) : quantity(r)).isGreaterThan((type(l) == int ? quantity('0').add(int(l)) : quantity(l))))))"
+                            optionalOldSelf: true
+                            message: requests.memory must not be above limits.memory
+                          - rule: "(oldSelf.hasValue() && oldSelf.value() == self) || (!has(self.requests) || !('ephemeral-storage' in self.requests) || [self.requests['ephemeral-storage']].all(r, !has(self.limits) || !('ephemeral-storage' in self.limits) || [self.limits['ephemeral-storage']].all(l, !(type(r) == int ? quantity('0').add(int(r)) : quantity(r)).isGreaterThan((type(l) == int ? quantity('0').add(int(l)) : quantity(l))))))"
+                            optionalOldSelf: true
+                            message: requests.ephemeral-storage must not be above limits.ephemeral-storage
+                          - rule: "(oldSelf.hasValue() && oldSelf.value() == self) || (!has(self.limits) || !('memory' in self.limits) || [self.limits['memory']].all(l, !(type(l) == int ? quantity('0').add(int(l)) : quantity(l)).isGreaterThan(quantity('0')) || !(type(l) == int ? quantity('0').add(int(l)) : quantity(l)).isLessThan(quantity('192Mi'))))"
+                            optionalOldSelf: true
+                            message: "limits.memory is too small to run an instance: set at least 192Mi"
                         properties:
                           requests:
                             type: object
@@ -1690,6 +1758,9 @@ spec:
                   items:
                     type: string
                     maxLength: 128
+                needsRouters:
+                  type: boolean
+                  description: Set once the cluster has had a router. It is then not Ready without one.
                 instances:
                   type: integer
                   format: int32

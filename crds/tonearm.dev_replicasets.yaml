@@ -128,8 +128,7 @@ spec:
                   format: int32
                   minimum: 0
                   maximum: 31
-                  default: 1
-                  description: The desired number of instances.
+                  description: "The desired number of instances. Default: 2 with a volume, otherwise 1."
                 roles:
                   type: array
                   default: []
@@ -206,6 +205,19 @@ spec:
                 resources:
                   type: object
                   description: CPU and memory of each instance.
+                  x-kubernetes-validations:
+                    - rule: "(oldSelf.hasValue() && oldSelf.value() == self) || (!has(self.requests) || !('cpu' in self.requests) || [self.requests['cpu']].all(r, !has(self.limits) || !('cpu' in self.limits) || [self.limits['cpu']].all(l, !(type(r) == int ? quantity('0').add(int(r)) : quantity(r)).isGreaterThan((type(l) == int ? quantity('0').add(int(l)) : quantity(l))))))"
+                      optionalOldSelf: true
+                      message: requests.cpu must not be above limits.cpu
+                    - rule: "(oldSelf.hasValue() && oldSelf.value() == self) || (!has(self.requests) || !('memory' in self.requests) || [self.requests['memory']].all(r, !has(self.limits) || !('memory' in self.limits) || [self.limits['memory']].all(l, !(type(r) == int ? quantity('0').add(int(r)) : quantity(r)).isGreaterThan((type(l) == int ? quantity('0').add(int(l)) : quantity(l))))))"
+                      optionalOldSelf: true
+                      message: requests.memory must not be above limits.memory
+                    - rule: "(oldSelf.hasValue() && oldSelf.value() == self) || (!has(self.requests) || !('ephemeral-storage' in self.requests) || [self.requests['ephemeral-storage']].all(r, !has(self.limits) || !('ephemeral-storage' in self.limits) || [self.limits['ephemeral-storage']].all(l, !(type(r) == int ? quantity('0').add(int(r)) : quantity(r)).isGreaterThan((type(l) == int ? quantity('0').add(int(l)) : quantity(l))))))"
+                      optionalOldSelf: true
+                      message: requests.ephemeral-storage must not be above limits.ephemeral-storage
+                    - rule: "(oldSelf.hasValue() && oldSelf.value() == self) || (!has(self.limits) || !('memory' in self.limits) || [self.limits['memory']].all(l, !(type(l) == int ? quantity('0').add(int(l)) : quantity(l)).isGreaterThan(quantity('0')) || !(type(l) == int ? quantity('0').add(int(l)) : quantity(l)).isLessThan(quantity('192Mi'))))"
+                      optionalOldSelf: true
+                      message: "limits.memory is too small to run an instance: set at least 192Mi"
                   properties:
                     requests:
                       type: object

@@ -44,6 +44,9 @@ spec:
   # podTemplate:
   #   spec:
   #     nodeSelector: { pool: database }
+  # Labels and annotations for everything that the operator creates, including pods and PVCs.
+  # inheritedMetadata:
+  #   labels: { team: payments }
   # For production:
   # failover:
   #   stateProvider:
@@ -51,6 +54,7 @@ spec:
   #       managed: { replicas: 3, volume: { storageClassName: fast } }
   # Choose one place to scale. `initialReplicas` applies only when a replica set is created; afterwards `kubectl scale` or
   # an autoscaler controls it. With `replicas` this chart controls it, and the operator reverts any other scaling.
+  # Storages should have `replicas`, so that the number of copies is in Git.
   replicaSets:
     - name: router
       count: 1
@@ -60,7 +64,7 @@ spec:
       # resources: { requests: { cpu: 500m, memory: 512Mi }, limits: { memory: 512Mi } }
     - name: storage
       count: 2
-      initialReplicas: 2
+      replicas: 2
       roles: [app.roles.storage]
       volume: { size: 1Gi }
       # autoscaling: { maxCount: 8, memoryThresholdPercent: 70 }

@@ -43,13 +43,32 @@ serviceAccount:
   annotations: {}
 rbac:
   create: true
-  # Without watchNamespaces: admission policies that confine the operator's Secrets and pods to namespaces with a Cluster.
+  # Without watchNamespaces: admission policies that confine the operator's Secrets and pods to namespaces with a Cluster,
+  # and let it change and delete only its own objects.
   # With volumeRepair: one that lets it change nothing in a PersistentVolume but set it to Retain.
   admissionPolicy: true
   # A ClusterRole to read nodes and to set PersistentVolumes to Retain, with which the operator replaces the local volumes
   # of deleted Nodes, and those that no longer match a Cluster's spec.
   # auto grants it unless watchNamespaces is set. Without it, a condition prints the command instead.
   volumeRepair: auto
+  # ClusterRoles that add Tonearm's resources to Kubernetes' roles admin, edit and view. auto creates them unless
+  # watchNamespaces is set.
+  aggregatedRoles: auto
+
+# The PodMonitor and the alerts need the CRDs of the Prometheus Operator. `labels` are for its selectors.
+monitoring:
+  podMonitor:
+    enabled: false
+    interval: 30s
+    labels: {}
+  # Alerts for the operator itself, and for the conditions of all its clusters.
+  alerts:
+    enabled: false
+    # Names of alerts to leave out.
+    disabled: []
+    # Where your team reads docs/guides/alerts.md. Each alert links to its section there.
+    runbookUrl: docs/guides/alerts.md
+    labels: {}
 
 crds:
   # Install and upgrade the CustomResourceDefinitions with this chart.

@@ -17,7 +17,8 @@ spec:
       roles: [failover-coordinator, app.roles.api]
     - name: storage
       count: 2
-      initialReplicas: 2
+      # Every row has this many copies.
+      replicas: 2
       roles: [app.roles.storage]
       weight: 1
       volume:

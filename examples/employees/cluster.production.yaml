@@ -32,7 +32,7 @@ spec:
         limits: { memory: 512Mi }
     - name: storage
       count: 2
-      initialReplicas: 2
+      replicas: 2
       roles: [app.roles.storage]
       # The memory for rows follows the limit. There is no CPU limit, because throttling delays lease renewals.
       resources:

@@ -71,7 +71,7 @@ const OPTIONS: Readonly<Record<keyof Settings, readonly [string, string, string?
   httpHost: ['ADDRESS', 'the address on which --http-port listens; default: all interfaces'],
   httpPort: [
     'PORT',
-    "the HTTP port of the operator's /health/live and /health/ready; 0 picks any free port",
+    "the HTTP port of the operator's /health/live, /health/ready and /metrics; 0 picks any free port",
   ],
   workers: ['COUNT', 'the number of Clusters that are reconciled at the same time'],
   requestsPerSecond: ['COUNT', 'the rate limit for requests to the Kubernetes API'],

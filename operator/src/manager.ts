@@ -18,16 +18,19 @@ import { type KubeConfigSource, openKubeServer } from './adapters/kube-server.ts
 import type { KubeTransport } from './adapters/kube-transport.ts';
 import { LEASE_REQUEST_TIMEOUT_MS, LeaderElector } from './adapters/leader-elector.ts';
 import { OperatorClock } from './adapters/operator-clock.ts';
+import { type ControllerName, OperatorMetrics } from './adapters/operator-metrics.ts';
 import { ed25519KeyGenerator, OperatorTokens } from './adapters/operator-tokens.ts';
 import type { PodTransport } from './adapters/pod-transport.ts';
 import { RequestLimiter } from './adapters/request-limiter.ts';
 import { SelfBindingClient } from './adapters/self-binding-client.ts';
 import { UndiciKubeTransport } from './adapters/undici-kube-transport.ts';
 import { X509Certificates } from './adapters/x509-certificates.ts';
+import type { Cluster } from './api/v1alpha1/cluster.ts';
 import { ClusterWatches } from './cluster-watches.ts';
 import { PlanApplier } from './controller/apply-plan.ts';
 import { BackupController } from './controller/backup-controller.ts';
 import { ChangeDriver } from './controller/change-driver.ts';
+import { parseKey } from './controller/cluster-caches.ts';
 import { ClusterController, type Reconciled } from './controller/cluster-controller.ts';
 import { NodeStates } from './controller/node-states.ts';
 import { NodeZones } from './controller/node-zones.ts';
@@ -79,6 +82,7 @@ const SYNC_POLL_MS = 50;
 const BACKUP_WORKERS = 2;
 
 interface ControllerQueue {
+  readonly name: ControllerName;
   readonly queue: WorkQueue;
   readonly controller: { reconcile(key: string, signal: AbortSignal): Promise<Reconciled> };
 }
@@ -116,6 +120,7 @@ class Operator {
   readonly #kube: Kube;
   readonly #watches: ClusterWatches;
   readonly #recorder: KubeEventRecorder;
+  readonly #metrics = new OperatorMetrics(() => this.#watches.caches.clusters.list());
 
   constructor(options: OperatorOptions, transport: KubeTransport) {
     this.#transport = new OperatorClock(options.clock, transport);
@@ -159,6 +164,7 @@ class Operator {
       host: settings.httpHost,
       port: settings.httpPort,
       isReady: () => this.#watches.hasSynced(),
+      metrics: this.#metrics,
     });
     await health.open();
     const failed = new AbortController();
@@ -201,13 +207,19 @@ class Operator {
       this.#queue.add(`${metadata.namespace ?? 'default'}/${metadata.name}`, 'low');
     }
     logger.info({ workers: settings.workers }, 'reconciling');
-    const clusters = { queue: this.#queue, controller };
-    const backups = { queue: this.#backupQueue, controller: this.#backupController(admin) };
+    const clusters = { name: 'cluster', queue: this.#queue, controller } as const;
+    const backups = {
+      name: 'backup',
+      queue: this.#backupQueue,
+      controller: this.#backupController(admin),
+    } as const;
     const workers = [
       ...Array.from({ length: settings.workers }, () => this.#work(clusters, signal)),
       ...Array.from({ length: BACKUP_WORKERS }, () => this.#work(backups, signal)),
     ];
+    this.#metrics.isReconciling = true;
     await Promise.all([this.#recorder.run(signal), following, ...workers]);
+    this.#metrics.isReconciling = false;
     await admin.close();
     await etcd.close();
   }
@@ -303,13 +315,15 @@ class Operator {
   }
 
   async #reconcile(
-    { controller, queue }: ControllerQueue,
+    { name, controller, queue }: ControllerQueue,
     key: string,
     signal: AbortSignal,
   ): Promise<void> {
     try {
       const reconciled = await controller.reconcile(key, signal);
       queue.forget(key);
+      if (this.#watches.caches.clusters.get(parseKey(key)) === undefined) this.#metrics.forget(key);
+      else this.#metrics.count(name, key, 'done');
       if (reconciled.kind === 'requeue') queue.addAfter(key, reconciled.afterMs);
     } catch (error) {
       if (signal.aborted) return;
@@ -317,8 +331,10 @@ class Operator {
       // backoff.
       const isExpected = error instanceof KubeError;
       const fields = { cluster: key, ...(isExpected ? describe(error) : { error }) };
-      if (isExpected && error.status === 409) this.#options.logger.debug(fields, 'conflict');
+      const isConflict = isExpected && error.status === 409;
+      if (isConflict) this.#options.logger.debug(fields, 'conflict');
       else this.#options.logger.error(fields, 'reconcile failed');
+      this.#metrics.count(name, key, isConflict ? 'done' : 'failed');
       queue.retry(key);
     }
   }
@@ -355,7 +371,13 @@ class Operator {
     const options = { transport: this.#transport, limiter, ...more };
     const { secretsRole: role, namespace, serviceAccount: name } = settings;
     if (role === undefined) return new KubeClient(options);
-    return new SelfBindingClient(options, { role, serviceAccount: { namespace, name }, clock });
+    const clusters = (): readonly Cluster[] => this.#watches.caches.clusters.list();
+    return new SelfBindingClient(options, {
+      role,
+      serviceAccount: { namespace, name },
+      clock,
+      clusters,
+    });
   }
 
   async #pause(delayMs: number, signal: AbortSignal): Promise<void> {

@@ -66,9 +66,9 @@ const settingsSchema = z.strictObject({
   serviceAccount: z.string().min(1).max(253).default('default'),
   /** A PEM file with the private key that signs admin API tokens. If set, it is used instead of `keysSecretName`. */
   keyFile: z.string().min(1).optional(),
-  /** The address of the health endpoints. Without one, they listen on all interfaces, where the kubelet reaches them. */
+  /** The address of the health endpoints and the metrics. Without one, they listen on all interfaces, where the kubelet reaches them. */
   httpHost: z.string().min(1).optional(),
-  /** The port of the health endpoints. 0 picks any free port. */
+  /** The port of the health endpoints and the metrics. 0 picks any free port. */
   httpPort: port.default(8080),
   workers: z.coerce.number().int().min(1).max(64).default(4),
   requestsPerSecond: z.coerce.number().int().min(1).max(1000).default(50),

@@ -10,6 +10,8 @@ import { streamsOverviewSchema } from '@tonearm/runtime/internal/contract';
 import { defineRole, defineSpace, job, query, stream } from '@tonearm/runtime/role';
 import { startInstance } from '@tonearm/runtime/testing';
 import { parse, stringify } from 'yaml';
+import { OPERATOR_METRICS, OperatorMetrics } from '../../operator/src/adapters/operator-metrics.ts';
+import { buildCluster } from '../../operator/src/testing/cluster-objects.ts';
 import { builtInMetrics } from '../../runtime/src/metrics/built-in/built-in-metrics.ts';
 import { LocalCluster } from '../support/clusters/local-cluster.ts';
 import { hasPrometheus, type Prometheus, startPrometheus } from '../support/servers/prometheus.ts';
@@ -34,9 +36,11 @@ const root = path.resolve(import.meta.dirname, '../..');
 const read = (file: string): string => readFileSync(path.join(root, file), 'utf8');
 
 const RULES_FILE = 'charts/tonearm-cluster/files/alerts.yaml';
-const rules = (parse(read(RULES_FILE)) as { groups: { rules: Rule[] }[] }).groups.flatMap(
-  (group) => group.rules,
-);
+const rulesOf = (file: string): Rule[] =>
+  (parse(read(file)) as { groups: { rules: Rule[] }[] }).groups.flatMap((group) => group.rules);
+const rules = rulesOf(RULES_FILE);
+const OPERATOR_RULES_FILE = 'charts/tonearm-operator/files/alerts.yaml';
+const operatorRules = rulesOf(OPERATOR_RULES_FILE);
 const dashboard = JSON.parse(read('charts/tonearm-cluster/files/dashboard.json')) as Dashboard;
 const absent = !hasPrometheus() && 'no Prometheus: install prometheus and promtool';
 
@@ -50,14 +54,14 @@ function promtool(args: readonly string[], input = ''): void {
 }
 
 /** Runs test cases in promtool's format against the chart's rules. */
-function testRules(tests: readonly object[], interval = '1m'): void {
+function testRules(tests: readonly object[], interval = '1m', rulesFile = RULES_FILE): void {
   const folder = mkdtempSync(path.join(tmpdir(), 'tonearm-rules-'));
   try {
     const file = path.join(folder, 'test.yaml');
     writeFileSync(
       file,
       stringify({
-        rule_files: [path.join(root, RULES_FILE)],
+        rule_files: [path.join(root, rulesFile)],
         evaluation_interval: interval,
         tests,
       }),
@@ -85,7 +89,7 @@ const OF_STEPS = /tonearm_(step|bucket_lock)_/;
 
 describe('the alert rules', () => {
   it('each link to a runbook', () => {
-    for (const { alert, annotations } of rules) {
+    for (const { alert, annotations } of [...rules, ...operatorRules]) {
       const [page = '', anchor] = annotations.runbook_url.split('#');
       assert.equal(anchor, alert.toLowerCase());
       assert.ok(read(page).includes(`\n## ${alert}\n`), alert);
@@ -93,12 +97,66 @@ describe('the alert rules', () => {
   });
 
   it('use only metrics that exist', () => {
-    const known = new Set(['up', 'ALERTS', ...builtInMetrics.map(({ name }) => name)]);
-    const used = rules.flatMap(({ expr }) => expr.match(/\w+(?=\{)/g) ?? assert.fail(expr));
+    const metrics = [...builtInMetrics, ...Object.values(OPERATOR_METRICS)];
+    const known = new Set(['up', 'ALERTS', ...metrics.map(({ name }) => name)]);
+    const used = [...rules, ...operatorRules].flatMap(
+      ({ expr }) => expr.match(/\w+(?=\{)/g) ?? assert.fail(expr),
+    );
     assert.deepEqual(
       used.filter((name) => !known.has(name.replace(/_(count|bucket)$/, ''))),
       [],
     );
+  });
+});
+
+describe("the operator's alerts", { skip: absent }, () => {
+  it('have metrics and rules that promtool accepts', async () => {
+    promtool(['check', 'rules', '--lint-fatal', OPERATOR_RULES_FILE]);
+    promtool(
+      ['check', 'metrics'],
+      (await new OperatorMetrics(() => [buildCluster()]).render()).text,
+    );
+  });
+
+  it('fire for what lasts, through a change of reason, and not for a rollout or a hibernation', () => {
+    const of = 'job="tonearm-operator", namespace="shop", cluster="a"';
+    const condition = (type: string, reason = 'A', status = 'True'): string =>
+      `tonearm_cluster_condition{${of}, type="${type}", status="${status}", reason="${reason}"}`;
+    const [spof, leader] = [
+      'SinglePointOfFailure',
+      'tonearm_operator_leader{job="tonearm-operator"}',
+    ];
+    const [all, errors] = ['reconciles', 'reconcile_errors'].map(
+      (name) => `tonearm_operator_${name}_total{${of}}`,
+    ) as [string, string];
+    // Each case has series with one value a minute, a minute, and the alerts that then fire.
+    const cases: readonly (readonly [Record<string, string>, number, readonly string[]])[] = [
+      [{ [condition('Stalled')]: '1x9' }, 6, ['ClusterStalled']],
+      [{ [condition('Stalled')]: '1 1 stale' }, 6, []],
+      [{ [condition(spof)]: '1x15 stale', [condition(spof, 'B')]: '_x16 1x20' }, 31, [spof]],
+      [{ [condition(spof)]: '1x15 stale', [condition(spof, 'B', 'False')]: '_x16 1x20' }, 31, []],
+      [{ [condition(spof)]: '1x40', [condition('Hibernated')]: '1x40' }, 35, []],
+      [{ [leader]: '1 1 stale' }, 8, ['OperatorDown']],
+      [{ [leader]: '0x9' }, 8, ['OperatorDown']],
+      [{ [leader]: '1 0 0 1x9' }, 8, []],
+      [{ [all]: '0+1x20', [errors]: '0+1x20' }, 15, ['ReconcileFailing']],
+      [{ [all]: '0+20x20', [errors]: '0+1x20' }, 15, []],
+    ];
+    const tests = cases.map(([input, minute, alerts]) => ({
+      interval: '1m',
+      input_series: Object.entries({ [leader]: '1x40', ...input }).map(([series, values]) => ({
+        series,
+        values,
+      })),
+      promql_expr_test: [
+        {
+          expr: 'count by (alertname) (ALERTS{alertstate="firing"})',
+          eval_time: `${minute}m`,
+          exp_samples: alerts.map((name) => ({ labels: `{alertname="Tonearm${name}"}`, value: 1 })),
+        },
+      ],
+    }));
+    testRules(tests, '1m', OPERATOR_RULES_FILE);
   });
 });
 

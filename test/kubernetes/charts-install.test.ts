@@ -101,6 +101,14 @@ describe('the charts', () => {
     const subjects = [{ kind: 'User', name: 'somebody' }];
     await assert.rejects(copy(...binding, namespace, { subjects }), /only to itself/);
     await assert.rejects(copy('statefulset', 'small-all-1', 'default'), /may run pods only/);
+    const theirs = ['service', 'clusterip', 'theirs', '--tcp=80', '-n', namespace];
+    await kubernetes.kubectl(['create', ...theirs]);
+    const tried = (...command: string[]): Promise<string> =>
+      asOperator(namespace, ...command, '--dry-run=server');
+    await tried('delete', 'service', 'small-admin');
+    await assert.rejects(tried('delete', 'service', 'theirs'), /delete only its own/);
+    const adoption = 'app.kubernetes.io/managed-by=tonearm-operator';
+    await assert.rejects(tried('label', 'service', 'theirs', adoption), /change only its own/);
     // These restrictions must apply only to the operator. Other users can still create role bindings in any namespace.
     await kubernetes.kubectl([
       ...['create', 'rolebinding', 'other', '--clusterrole=view', '--user=somebody'],
@@ -120,6 +128,19 @@ describe('the charts', () => {
       const pods = await kubernetes.list('pod', namespace);
       return pods.every(({ metadata }) => metadata.deletionTimestamp !== undefined);
     });
+  });
+
+  it("add Tonearm's resources to the roles of a namespace's editors and viewers", async () => {
+    const verbsOf = async (role: string): Promise<readonly string[]> => {
+      const found = await kubernetes.kubectl(['get', 'clusterrole', role, '-o', 'json']);
+      const { rules } = JSON.parse(found) as { rules: Record<string, string[]>[] };
+      return rules
+        .filter((rule) => rule['apiGroups']?.includes('tonearm.dev'))
+        .filter((rule) => rule['resources']?.includes('clusters'))
+        .flatMap((rule) => rule['verbs'] ?? []);
+    };
+    assert.deepEqual(await verbsOf('view'), ['get', 'list', 'watch']);
+    for (const role of ['edit', 'admin']) assert.ok((await verbsOf(role)).includes('create'), role);
   });
 
   it('keep the CRDs and the clusters when the operator is uninstalled', async () => {

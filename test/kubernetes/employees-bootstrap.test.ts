@@ -54,9 +54,9 @@ describe('the employees manifest on Kubernetes', () => {
     const clusters = (await employees.kubectl('get', 'tcl')).trim().split('\n');
     assert.match(
       clusters[0]!,
-      /^NAME +READY +REASON +UPTODATE +INSTANCES +SERVING +CONFIG +AGE +PROGRESS$/,
+      /^NAME +READY +REASON +UPTODATE +DEGRADED +INSTANCES +SERVING +CONFIG +AGE +PROGRESS$/,
     );
-    assert.match(clusters[1]!, /^employees +True +Serving +True +5 +5 +\d+ +\S+$/);
+    assert.match(clusters[1]!, /^employees +True +Serving +True +False +5 +5 +\d+ +\S+$/);
     const sets = (await employees.kubectl('get', 'trs')).trim().split('\n');
     assert.match(
       sets[0]!,

@@ -6,6 +6,7 @@ import {
   BEYOND_CEL,
   MALFORMED,
   type ManifestObject,
+  VALID_RESOURCES,
 } from '../../operator/src/testing/manifest-cases.ts';
 import { withKubernetes } from './cluster.ts';
 import { installOperator } from './fixtures/operator.ts';
@@ -61,6 +62,14 @@ describe('a real API server with the CRDs', () => {
   it('has stored none of the rejected objects', async () => {
     const left = await kubernetes.kubectl(['get', 'tcl,trs', '-n', namespace, '-o', 'name']);
     assert.equal(left, '');
+  });
+
+  it('accepts a request that equals its limit in any notation', async () => {
+    for (const object of VALID_RESOURCES)
+      await kubernetes.kubectl(
+        ['create', '--dry-run=server', '-f', '-'],
+        JSON.stringify({ ...object, metadata: { ...object.metadata, namespace } }),
+      );
   });
 
   for (const { title, object } of BEYOND_CEL) {

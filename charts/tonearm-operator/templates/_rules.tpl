@@ -27,7 +27,7 @@
   verbs: [get, patch]
 - apiGroups: [tonearm.dev]
   resources: [backups]
-  verbs: [get, list, watch, create, delete]
+  verbs: [get, list, watch, create, patch, delete]
 - apiGroups: [tonearm.dev]
   resources: [scheduledbackups]
   verbs: [get, list, watch]

@@ -79,4 +79,60 @@ metadata:
 spec:
   policyName: {{ $name }}-writes
   validationActions: [Deny]
+---
+# RBAC cannot say "only its own objects" either. Updates are covered too, because a patch could make an object its own.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: {{ $name }}-ownership
+  labels:
+    {{- include "operator.labels" . | nindent 4 }}
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - apiGroups: ["", apps, policy, networking.k8s.io, tonearm.dev]
+        apiVersions: ["*"]
+        operations: [UPDATE, DELETE]
+        resources: [pods, persistentvolumeclaims, services, statefulsets, poddisruptionbudgets, networkpolicies, replicasets, backups]
+      - apiGroups: [""]
+        apiVersions: ["*"]
+        operations: [CREATE]
+        resources: [pods/eviction]
+  matchConditions:
+    - name: by-the-operator
+      expression: {{ $isOperator | quote }}
+  variables:
+    {{- range $variable, $object := dict "wasOwn" "oldObject" "isOwn" "object" }}
+    - name: {{ $variable }}
+      expression: >-
+        {{ $object }}.metadata.?labels[?'app.kubernetes.io/managed-by'].orValue('') == 'tonearm-operator' ||
+        {{ $object }}.metadata.?ownerReferences.orValue([]).exists(o, o.apiVersion.startsWith('tonearm.dev/') && o.?controller.orValue(false))
+    {{- end }}
+  validations:
+    - expression: request.operation != 'DELETE' || variables.wasOwn
+      message: the operator may delete only its own objects
+      reason: Forbidden
+    # A ReplicaSet that a user has written gets a finalizer and a size from the operator.
+    - expression: >-
+        request.operation != 'UPDATE' || variables.wasOwn ||
+        (request.resource.group == 'tonearm.dev' && !variables.isOwn)
+      message: the operator may change only its own objects
+      reason: Forbidden
+    # An eviction names a pod, and does not show its labels.
+    - expression: >-
+        request.operation != 'CREATE' ||
+        authorizer.group('').resource('secrets').namespace(request.namespace).check('get').allowed()
+      message: the operator may evict pods only in a namespace that has a Cluster
+      reason: Forbidden
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: {{ $name }}-ownership
+  labels:
+    {{- include "operator.labels" . | nindent 4 }}
+spec:
+  policyName: {{ $name }}-ownership
+  validationActions: [Deny]
 {{- end }}

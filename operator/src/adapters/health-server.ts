@@ -1,22 +1,26 @@
-/** Serves the operator's probes. The process is live while it responds, and ready once its caches have synced. */
-import type { Server } from 'node:http';
+/** Serves the operator's probes and metrics. The process is live while it responds, and ready once its caches have synced. */
+import type { Server, ServerResponse } from 'node:http';
 import { nodeHttp } from '@tonearm/runtime/internal/foundation';
+import type { OperatorMetrics } from './operator-metrics.ts';
 
 export interface HealthServerOptions {
   /** Undefined means all interfaces. */
   readonly host?: string | undefined;
   readonly port: number;
   readonly isReady: () => boolean;
+  readonly metrics: OperatorMetrics;
 }
 
 export class HealthServer {
   readonly #server: Server;
   readonly #address: Pick<HealthServerOptions, 'host' | 'port'>;
 
-  constructor({ host, port, isReady }: HealthServerOptions) {
+  constructor({ host, port, isReady, metrics }: HealthServerOptions) {
     this.#address = { host, port };
     this.#server = nodeHttp.createServer((request, response) => {
-      const status = statusOf(request.url ?? '', isReady);
+      const [path = ''] = (request.url ?? '').split('?');
+      if (path === '/metrics') return void sendMetrics(metrics, response);
+      const status = statusOf(path, isReady);
       response.writeHead(status, { 'content-type': 'text/plain' });
       response.end(status === 200 ? 'ok\n' : 'no\n');
     });
@@ -34,6 +38,15 @@ export class HealthServer {
     await new Promise<void>((resolve) => {
       this.#server.close(() => resolve());
     });
+  }
+}
+
+async function sendMetrics(metrics: OperatorMetrics, response: ServerResponse): Promise<void> {
+  try {
+    const { contentType, text } = await metrics.render();
+    response.writeHead(200, { 'content-type': contentType }).end(text);
+  } catch (error) {
+    response.writeHead(500, { 'content-type': 'text/plain' }).end(`${String(error)}\n`);
   }
 }
 

@@ -7,6 +7,8 @@ import type { Clock } from '@tonearm/runtime/internal/foundation';
 import type { KubeObject } from '../api/kube-object.ts';
 import { LABELS } from '../api/names.ts';
 import { groupVersion, RESOURCES, type Resource } from '../api/resources.ts';
+import type { Cluster } from '../api/v1alpha1/cluster.ts';
+import { withTrackedMetadata } from '../core/resources/inherited-metadata.ts';
 import { MANAGED_BY } from '../core/resources/labels.ts';
 import { KubeError, type ObjectName } from '../ports/kube.ts';
 import { KubeClient, type KubeClientOptions } from './kube-client.ts';
@@ -15,6 +17,8 @@ export interface SelfBinding {
   readonly role: string;
   readonly serviceAccount: { readonly namespace: string; readonly name: string };
   readonly clock: Clock;
+  /** Lists all Clusters. A new RoleBinding gets the `spec.inheritedMetadata` of those in its namespace. */
+  readonly clusters?: () => readonly Cluster[];
 }
 
 /**
@@ -57,13 +61,17 @@ export class SelfBindingClient extends KubeClient {
    * namespace's other Clusters, and for the objects that outlive a Cluster.
    */
   async #bind(namespace: string | undefined): Promise<void> {
-    const { role, serviceAccount } = this.#binding;
+    const { role, serviceAccount, clusters } = this.#binding;
+    const own = { name: `${role}-${serviceAccount.name}`, namespace, labels: BINDING_LABELS };
+    const metadata = (clusters?.() ?? [])
+      .filter((cluster) => cluster.metadata.namespace === namespace)
+      .reduce((merged, cluster) => withTrackedMetadata(cluster, merged), own);
     const { roleBindings } = RESOURCES;
     try {
       await this.create(roleBindings, {
         apiVersion: groupVersion(roleBindings),
         kind: roleBindings.kind,
-        metadata: { name: `${role}-${serviceAccount.name}`, namespace, labels: BINDING_LABELS },
+        metadata,
         roleRef: { apiGroup: roleBindings.group, kind: 'ClusterRole', name: role },
         subjects: [{ kind: 'ServiceAccount', ...serviceAccount }],
       });

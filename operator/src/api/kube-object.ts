@@ -87,7 +87,12 @@ export interface Container {
     | undefined;
   readonly resources?: ResourceRequirements | undefined;
   readonly volumeMounts?:
-    | readonly { readonly name: string; readonly mountPath: string; readonly readOnly?: boolean }[]
+    | readonly {
+        readonly name: string;
+        readonly mountPath: string;
+        readonly readOnly?: boolean;
+        readonly subPathExpr?: string;
+      }[]
     | undefined;
   readonly lifecycle?: Readonly<Record<string, unknown>> | undefined;
   readonly livenessProbe?: Probe | undefined;

@@ -12,6 +12,8 @@ export const LABELS = {
   cluster: 'tonearm.dev/cluster',
   replicaSet: 'tonearm.dev/replica-set',
   template: 'tonearm.dev/template',
+  /** On a PVC that no member uses, such as one left by a scale-down. The value is `true`. */
+  unused: 'tonearm.dev/unused',
   name: 'app.kubernetes.io/name',
   instance: 'app.kubernetes.io/instance',
   component: 'app.kubernetes.io/component',
@@ -22,6 +24,8 @@ export const LABELS = {
 export const ANNOTATIONS = {
   /** The `host:port` of an instance's HTTP server, if it is not the default. `tonearm up` sets it on its pods. */
   httpAddress: 'tonearm.dev/http-address',
+  /** `tonearm up` sets it on its pods, which are processes on one machine and share its files. */
+  localPorts: 'tonearm.dev/local-ports',
   /**
    * On a Cluster, with any value: pauses reconciliation, so that only the status is updated. On a ReplicaSet, it
    * only stops the operator from adding the finalizer to a user-written set and from reporting a missing Cluster.
@@ -31,6 +35,8 @@ export const ANNOTATIONS = {
   acceptDataLoss: 'tonearm.dev/accept-data-loss',
   /** On a ReplicaSet that has lost all its volumes: requests a restore from backup. The value is the set's UUID. */
   restoreFromBackup: 'tonearm.dev/restore-from-backup',
+  /** On a Cluster: names a template whose `replicas` is a chart's default, and so must not shrink a hand-scaled set. */
+  defaultReplicas: 'tonearm.dev/default-replicas',
   /** On a Cluster: lets a sealed cluster accept writes again. The value is the name of the seal. */
   breakSeal: 'tonearm.dev/break-seal',
   /** On a Cluster: lets a sealed cluster change its backup destination. The value is the name of the seal. */

@@ -16,6 +16,8 @@ export interface Rule<T> {
   readonly fieldPath?: string;
   /** A transition rule checks updates, and does not apply to new objects. */
   readonly transition?: true;
+  /** Set on a rule that stored objects may break. It does not apply to a value that an update leaves unchanged. */
+  readonly ratchets?: true;
   /** Returns whether the value is valid. `old` is the stored value, and is given for transition rules only. */
   readonly holds: (self: T, old: T) => boolean;
 }

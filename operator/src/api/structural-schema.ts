@@ -19,6 +19,9 @@ export type JsonSchema = Readonly<Record<string, unknown>>;
  */
 const DECLARED_KEY = 'x-tonearm-declared-properties';
 
+/** The metadata key of a field whose zod default must not be in the CRD. */
+export const NO_DEFAULT_KEY = 'x-tonearm-no-default';
+
 const OPAQUE = { 'x-kubernetes-preserve-unknown-fields': true } as const;
 
 export function structuralSchema(schema: z.ZodType): JsonSchema {
@@ -35,11 +38,21 @@ export function structuralSchema(schema: z.ZodType): JsonSchema {
 
 function renderRule(rule: Rule<unknown>): readonly JsonSchema[] {
   if (rule.rule === undefined) return [];
+  // zod visits a wrapped schema twice, and the second time finds the rendered rule.
+  if (!Object.hasOwn(rule, 'holds')) return [{ ...rule }];
   const { message, fieldPath } = rule;
-  return [{ rule: rule.rule, message, ...(fieldPath === undefined ? {} : { fieldPath }) }];
+  // Kubernetes ratchets rules by itself, but its older versions do not when the status is written.
+  const check = rule.ratchets
+    ? {
+        rule: `(oldSelf.hasValue() && oldSelf.value() == self) || (${rule.rule})`,
+        optionalOldSelf: true,
+      }
+    : { rule: rule.rule };
+  return [{ ...check, message, ...(fieldPath === undefined ? {} : { fieldPath }) }];
 }
 
 function convert(schema: JsonSchema): JsonSchema {
+  if (NO_DEFAULT_KEY in schema) return convert(without(without(schema, NO_DEFAULT_KEY), 'default'));
   const { properties, items, additionalProperties, anyOf, ...rest } = schema;
   if (rest['x-kubernetes-int-or-string'] === true) return without(rest, 'type');
   if (anyOf !== undefined) {

@@ -7,7 +7,9 @@ import {
   MALFORMED,
   type ManifestCase,
   type ManifestObject,
+  ONCE_VALID,
   replicaSetManifest,
+  VALID_RESOURCES,
 } from '../testing/manifest-cases.ts';
 import {
   type Cluster,
@@ -80,6 +82,30 @@ describe('validation of custom resources', () => {
       replicaSets: [template('large', '10Gi'), template('small', '1024Mi')],
     });
     assert.deepEqual(validateCluster(changed, old), []);
+  });
+
+  it('accepts a request that equals its limit in any notation', () => {
+    for (const object of VALID_RESOURCES) assert.deepEqual(validateCluster(object), []);
+  });
+
+  it('lets a stored cluster keep what a new one may not have', () => {
+    for (const object of ONCE_VALID) {
+      const edited = { ...object, spec: { ...object.spec, image: 'next' } };
+      assert.notDeepEqual(validateCluster(edited), []);
+      assert.deepEqual(validateCluster(edited, clusterSchema.parse(object)), []);
+    }
+  });
+
+  it('rejects another vshardGroup for a template only while the stored one is known to be right', () => {
+    const inGroup = (vshardGroup: string) =>
+      clusterManifest({ replicaSets: [{ name: 'a', vshardGroup }] });
+    const problemsWith = (status: string): number => {
+      const rest = { reason: 'Any', message: '', lastTransitionTime: '', observedGeneration: 1 };
+      const conditions = [{ type: 'UpToDate', status, ...rest }];
+      const old = clusterSchema.parse({ ...inGroup('hot'), status: { conditions } });
+      return validateCluster(inGroup('cold'), old).length;
+    };
+    assert.deepEqual(['True', 'False'].map(problemsWith), [1, 0]);
   });
 
   it('keeps the values of user sections as they are', () => {

@@ -2,6 +2,8 @@
  * Validates a custom resource as the Kubernetes API server does. The schema is checked first. If that passes, the
  * JavaScript equivalents of the CRD's CEL rules run, and report the same messages as the API server would.
  */
+import { sameJson } from '@tonearm/runtime/internal/config';
+import type { Json } from '@tonearm/runtime/internal/contract';
 import { z } from 'zod';
 import type { KubeObject } from './kube-object.ts';
 import { RULES_KEY, type Rule } from './rules.ts';
@@ -102,6 +104,8 @@ function* findViolationsHere(
 ): Generator<FieldProblem> {
   for (const rule of rules) {
     if (rule.transition === true && old === undefined) continue;
+    if (rule.ratchets === true && old !== undefined && sameJson(self as Json, old as Json))
+      continue;
     if (rule.holds(self, old)) continue;
     yield { field: `${path}${rule.fieldPath ?? ''}`.replace(/^\./, ''), message: rule.message };
   }

@@ -19,6 +19,7 @@ import { GATE_OPEN } from '../core/etcd/start-gate.ts';
 import { clusterUuidOf } from '../core/identity.ts';
 import type { ClusterPlan } from '../core/plan-cluster.ts';
 import { repairEvent } from '../core/repair/step.ts';
+import { withTrackedMetadata } from '../core/resources/inherited-metadata.ts';
 import { ownerlessLabels } from '../core/resources/labels.ts';
 import { MEMORY, namespaceOf } from '../core/resources/names.ts';
 import type { ClusterSnapshot } from '../core/snapshot.ts';
@@ -29,6 +30,7 @@ import type { EtcdAdmin } from '../ports/etcd-admin.ts';
 import type { EventRecorder } from '../ports/events.ts';
 import { type Kube, KubeError } from '../ports/kube.ts';
 import type { ObjectCache } from '../ports/object-cache.ts';
+import { applyMetadata } from './apply-metadata.ts';
 import { applyToVolume } from './apply-volumes.ts';
 import type { ChangeDriver } from './change-driver.ts';
 import { type ClusterCaches, keyOfCluster } from './cluster-caches.ts';
@@ -185,6 +187,10 @@ export class PlanApplier {
         const name = { namespace, name: action.replicaSet };
         return kube.scale(RESOURCES.replicaSets, name, action.replicas);
       }
+      case 'size-replica-set':
+        return this.#sizeReplicaSet(namespace, action);
+      case 'patch-metadata':
+        return applyMetadata(this.#options, namespace, action);
       case 'discard':
         return this.#discard(namespace, action);
       case 'resize-claim':
@@ -299,7 +305,7 @@ export class PlanApplier {
     await kube.create(RESOURCES.secrets, {
       apiVersion: 'v1',
       kind: 'Secret',
-      metadata: { name, namespace: namespaceOf(cluster), labels },
+      metadata: withTrackedMetadata(cluster, { name, namespace: namespaceOf(cluster), labels }),
       type: 'Opaque',
       data: { cookie: encodeBase64(makeCookie()), 'operator-keys': encodeBase64(keys) },
     });
@@ -314,6 +320,19 @@ export class PlanApplier {
       RESOURCES.secrets,
       { namespace, name },
       { patch: { kind: 'merge', body }, options: { fieldManager: FIELD_MANAGERS.spec } },
+    );
+  }
+
+  async #sizeReplicaSet(
+    namespace: string,
+    { name, resourceVersion, replicas, annotations }: Extract<Action, { kind: 'size-replica-set' }>,
+  ): Promise<void> {
+    const { kube, caches } = this.#options;
+    const body = { metadata: { resourceVersion, annotations }, spec: { replicas } };
+    const patch = { kind: 'merge', body } as const;
+    const options = { fieldManager: FIELD_MANAGERS.spec };
+    caches.replicaSets.offer(
+      await kube.patch(RESOURCES.replicaSets, { namespace, name }, { patch, options }),
     );
   }
 

@@ -14,6 +14,11 @@ import { delayed, isFinished, obstacleOf, statusOfJob } from '../core/backup/bac
 import { chooseCoordinator } from '../core/backup/choose-coordinator.ts';
 import { planSchedule } from '../core/backup/plan-schedule.ts';
 import { toJson } from '../core/config-draft.ts';
+import {
+  isEmptyPatch,
+  patchFor,
+  withTrackedMetadata,
+} from '../core/resources/inherited-metadata.ts';
 import { ownerReference } from '../core/resources/owner.ts';
 import { AdminApiError, type AdminTarget } from '../ports/admin-api.ts';
 import type { BackupApi } from '../ports/backup-api.ts';
@@ -142,15 +147,36 @@ export class BackupController {
         metadata.ownerReferences?.some(({ uid }) => uid === schedule.metadata.uid),
       );
     const { create, remove, status, nextMs } = planSchedule(schedule, own, clock.wallMs());
-    if (create !== undefined) await this.#create(schedule, create);
+    const cluster = caches.clusters.get(parseKey(key));
+    if (create !== undefined) await this.#create(schedule, create, cluster);
     await this.#applyStatus(RESOURCES.scheduledBackups, caches.schedules, schedule, status);
     for (const { metadata } of remove) {
       await kube.delete(RESOURCES.backups, metadata, { preconditions: { uid: metadata.uid } });
     }
+    for (const backup of own.filter((one) => !remove.includes(one)))
+      await this.#label(backup, cluster);
     return Math.min(SLEEP_MS_MAX, (nextMs ?? Number.POSITIVE_INFINITY) - clock.wallMs());
   }
 
-  async #create(schedule: ScheduledBackup, name: string): Promise<void> {
+  async #label({ metadata }: Backup, cluster: Cluster | undefined): Promise<void> {
+    const { kube, caches } = this.#options;
+    const changes = patchFor(metadata, cluster?.spec.inheritedMetadata ?? {});
+    if (cluster === undefined || isEmptyPatch(changes)) return;
+    const patch = { kind: 'merge', body: { metadata: changes } } as const;
+    const options = { fieldManager: FIELD_MANAGERS.spec };
+    try {
+      caches.backups.offer(await kube.patch(RESOURCES.backups, metadata, { patch, options }));
+    } catch (error) {
+      // A label must not hold up the backups. The next check of the schedule tries again.
+      if (!(error instanceof KubeError)) throw error;
+    }
+  }
+
+  async #create(
+    schedule: ScheduledBackup,
+    name: string,
+    cluster: Cluster | undefined,
+  ): Promise<void> {
     const { kube, caches } = this.#options;
     const { clusterName } = schedule.spec;
     const metadata = {
@@ -163,7 +189,7 @@ export class BackupController {
       const intent = {
         apiVersion: API_GROUP_VERSION,
         kind: 'Backup',
-        metadata,
+        metadata: cluster === undefined ? metadata : withTrackedMetadata(cluster, metadata),
         spec: { clusterName },
       };
       caches.backups.offer(await kube.create(RESOURCES.backups, intent));

@@ -34,6 +34,7 @@ import { observeEtcd } from './observe-etcd.ts';
 import { InstanceObserver, isInstance } from './observe-instances.ts';
 import { observePodReferences } from './observe-pod-references.ts';
 import { RestoreObserver } from './observe-restore.ts';
+import { readOwnSecrets } from './own-secrets.ts';
 import type { PodRejections } from './pod-rejections.ts';
 import { RowCounts } from './row-counts.ts';
 import { etcdAccess, instanceAccess } from './tls/access.ts';
@@ -149,6 +150,7 @@ export class ClusterObserver {
       pods,
       claims,
       cookie,
+      ownSecrets: await readOwnSecrets(kube, { cluster, claims, pods }),
       tls,
       providerCredentials: await this.#sources.readCredentials(cluster, namespace),
       configSources: await this.#sources.readSections(cluster, namespace),
@@ -204,7 +206,10 @@ export class ClusterObserver {
     cluster: Cluster,
     key: string,
   ): Promise<
-    Pick<ClusterSnapshot, 'replicaSets' | 'statefulSets' | 'services' | 'disruptionBudgets'>
+    Pick<
+      ClusterSnapshot,
+      'replicaSets' | 'unsizedSets' | 'statefulSets' | 'services' | 'disruptionBudgets'
+    >
   > {
     const { caches } = this.#options;
     const etcd = etcdName(cluster.metadata.name);
@@ -229,6 +234,9 @@ export class ClusterObserver {
     );
     return {
       replicaSets: replicaSets.map(withDefaults),
+      unsizedSets: replicaSets
+        .filter(({ spec }) => !Object.hasOwn(spec, 'replicas'))
+        .map(({ metadata }) => metadata.name),
       statefulSets,
       services,
       disruptionBudgets,

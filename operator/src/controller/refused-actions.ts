@@ -5,6 +5,7 @@
  */
 import type { Clock, Logger } from '@tonearm/runtime/internal/foundation';
 import type { KubeObject } from '../api/kube-object.ts';
+import { RESOURCES } from '../api/resources.ts';
 import { identifyRewritten, needsApply } from '../core/diff/needs-apply.ts';
 import { saysBudgetsOverlap, saysPatchIsMistyped } from '../core/kubernetes-messages.ts';
 import type { RefusedAction } from '../core/snapshot.ts';
@@ -151,6 +152,10 @@ function nameObject(action: Action): string | undefined {
       return `the restart of pod ${action.name}`;
     case 'annotate-pod':
       return `the annotations of pod ${action.name}`;
+    case 'patch-metadata':
+      return `the labels and annotations of ${RESOURCES[action.resource].kind} ${action.name}`;
+    case 'size-replica-set':
+      return `spec.replicas of ReplicaSet ${action.name}`;
     case 'resize-claim':
       return `the size ${action.size} for PVC ${action.name}`;
     case 'retain-volume':

@@ -6,6 +6,7 @@
 import type { KubeObject } from '../api/kube-object.ts';
 import { identifyRewritten, needsApply } from './diff/needs-apply.ts';
 import { findNamed } from './lookup.ts';
+import { withInheritedMetadata } from './resources/inherited-metadata.ts';
 import type { ClusterSnapshot } from './snapshot.ts';
 import { controllerOf, ownershipOf } from './spec/wanted-sets.ts';
 import type { Action, AppliedKind, Intent } from './verdict.ts';
@@ -13,10 +14,11 @@ import type { Action, AppliedKind, Intent } from './verdict.ts';
 export function applyNeeded(
   snapshot: ClusterSnapshot,
   resource: AppliedKind,
-  intent: Intent,
+  own: Intent,
 ): readonly Action[] {
   const objects: readonly KubeObject[] = snapshot[resource];
-  const found = findNamed(objects, intent.metadata.name);
+  const found = findNamed(objects, own.metadata.name);
+  const intent = withInheritedMetadata(snapshot.cluster, own, found);
   const owner = controllerOf(intent)?.uid;
   const ownership = ownershipOf(found, snapshot.cluster.metadata.name, owner);
   if (ownership === 'foreign' || ownership === 'leaving' || !needsApply(intent, found)) return [];

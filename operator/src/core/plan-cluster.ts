@@ -17,6 +17,7 @@ import { type Alarms, confirmAlarms } from './alarms/confirm-alarms.ts';
 import type { Symptoms } from './alarms/symptoms.ts';
 import { restoreData } from './backup/restore-data.ts';
 import { restoreLostSets } from './backup/restore-lost-sets.ts';
+import { reportPrivateDirectory } from './backup/shared-directory.ts';
 import { reportStuckBuckets } from './buckets/report-stuck-buckets.ts';
 import { gatherChange } from './gather-change.ts';
 import { separateRemovalsFromCommits } from './pods/pod-removals.ts';
@@ -30,6 +31,7 @@ import { keepSso } from './rules/config/keep-sso.ts';
 import { keepUsers } from './rules/config/keep-users.ts';
 import { keepCookie } from './rules/keep-cookie.ts';
 import { keepDisruptionBudgets } from './rules/keep-disruption-budgets.ts';
+import { keepMetadata } from './rules/keep-metadata.ts';
 import { keepNetworkPolicy } from './rules/keep-network-policy.ts';
 import { keepReplicaSets } from './rules/keep-replica-sets.ts';
 import { keepServices } from './rules/keep-services.ts';
@@ -53,6 +55,7 @@ import { reportPods } from './rules/reports/report-pods.ts';
 import { reportStateProvider } from './rules/reports/report-state-provider.ts';
 import { reportWrongVolumes } from './rules/reports/report-wrong-volumes.ts';
 import { settleIdentity } from './rules/settle-identity.ts';
+import { settleSizes } from './rules/settle-sizes.ts';
 import { skipWhenPaused } from './rules/skip-when-paused.ts';
 import { awaitEtcdStart, startEtcdMembers } from './rules/start-etcd-members.ts';
 import { addReplicaSets } from './rules/topology/add-replica-sets.ts';
@@ -78,6 +81,7 @@ import { memberSets } from './spec/wanted-sets.ts';
 import { buildClusterStatus } from './status/build-cluster-status.ts';
 import { buildReplicaSetStatuses } from './status/build-replica-set-status.ts';
 import { explainReplicaSet, isReplicaSetMoving } from './status/replica-set-facts.ts';
+import { reportNoRouter } from './status/routers.ts';
 import { reconcileCertificates } from './tls/keep-tls.ts';
 import { type Action, POLL_MS, type Rule, type Verdict } from './verdict.ts';
 import { moveVolumes } from './volumes/plan-moves.ts';
@@ -93,6 +97,8 @@ const rules: readonly Rule[] = [
   reportPods,
   reportHealth,
   reportNoCoordinator,
+  reportNoRouter,
+  reportPrivateDirectory,
   reportSite,
   reportStuckBuckets,
 
@@ -112,6 +118,7 @@ const rules: readonly Rule[] = [
   keepStateProvider,
   keepNetworkPolicy,
   keepServices,
+  settleSizes,
   keepReplicaSets,
   withdrawAcceptedLoss,
   keepStatefulSets,
@@ -128,6 +135,9 @@ const rules: readonly Rule[] = [
   moveVolumes,
   rollPods,
   leaveCordonedNodes,
+
+  // This rule comes after those that delete pods and PVCs, which fail if the object has changed since it was read.
+  keepMetadata,
 
   // These rules edit the cluster config.
   finishChange,

@@ -207,6 +207,8 @@ export interface ClusterSnapshot {
   readonly cluster: Cluster;
   /** The ReplicaSets whose `clusterName` is this cluster, plus any other whose name one of its templates would use. */
   readonly replicaSets: readonly ReplicaSet[];
+  /** The names of those that are stored without `spec.replicas`. Their number here is a placeholder. */
+  readonly unsizedSets?: readonly string[];
   readonly statefulSets: readonly StatefulSet[];
   readonly services: readonly Service[];
   readonly disruptionBudgets: readonly PodDisruptionBudget[];
@@ -214,6 +216,8 @@ export interface ClusterSnapshot {
   readonly pods: readonly Pod[];
   readonly claims: readonly PersistentVolumeClaim[];
   readonly cookie: CookieSecret | undefined;
+  /** The Secrets that the operator has created, without their data. They are read only for `spec.inheritedMetadata`. */
+  readonly ownSecrets?: readonly KubeObject[];
   readonly tls?: TlsFacts;
   /**
    * The credentials for the state provider, or undefined if the spec names no Secret for them or it is missing. A

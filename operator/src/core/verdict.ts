@@ -103,6 +103,22 @@ export type Action =
   | { readonly kind: 'create-cookie'; readonly name: string; readonly keys: string }
   | { readonly kind: 'publish-operator-key'; readonly name: string; readonly keys: string }
   | { readonly kind: 'scale'; readonly replicaSet: string; readonly replicas: number }
+  /** Sets a ReplicaSet's `replicas` together with annotations, but only if it is unchanged since it was read. */
+  | {
+      readonly kind: 'size-replica-set';
+      readonly name: string;
+      readonly resourceVersion: string | undefined;
+      readonly replicas: number;
+      readonly annotations: Readonly<Record<string, string | null>>;
+    }
+  /** Sets labels and annotations, or removes those that are null. */
+  | {
+      readonly kind: 'patch-metadata';
+      readonly resource: 'claims' | 'pods' | 'secrets';
+      readonly name: string;
+      readonly labels: Readonly<Record<string, string | null>>;
+      readonly annotations: Readonly<Record<string, string | null>>;
+    }
   /**
    * Deletes an object whose immutable fields must change, so that it can be recreated. The deletion fails if the object
    * has changed since it was read. A StatefulSet's pods are kept.

@@ -5,7 +5,9 @@
  */
 import type { ContainerStatus, PersistentVolumeClaim, Pod } from '../api/kube-object.ts';
 import type { EtcdAction, EtcdStatus } from '../core/etcd/facts.ts';
+import type { MetadataPatch } from '../core/resources/inherited-metadata.ts';
 import type { ClusterSnapshot } from '../core/snapshot.ts';
+import { patched } from './model-pvcs.ts';
 import { ModelWorld } from './model-world.ts';
 
 export const ETCD = 'employees-etcd';
@@ -78,6 +80,12 @@ export class EtcdWorld extends ModelWorld {
       instances: snapshot.instances.filter(({ replicaSet }) => replicaSet !== ETCD),
       etcdStatuses: new Map([...this.statuses].filter(([name]) => this.etcdPods.has(name))),
     };
+  }
+
+  protected override patchMetadata(name: string, changes: MetadataPatch): void {
+    const pvc = this.etcdClaims.get(name);
+    if (pvc === undefined) super.patchMetadata(name, changes);
+    else this.etcdClaims.set(name, patched(pvc, changes));
   }
 
   #keepPod(ordinal: number): void {

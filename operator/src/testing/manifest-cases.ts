@@ -233,6 +233,63 @@ export const AGAINST_RULES: readonly ManifestCase[] = [
     problem: { field: 'spec.volume.maxSize', message: 'maxSize must be at least size' },
   },
   {
+    title: 'a memory request above its limit',
+    object: withTemplate({ resources: { requests: { memory: '1Gi' }, limits: { memory: '1G' } } }),
+    problem: {
+      field: 'spec.replicaSets[0].resources',
+      message: 'requests.memory must not be above limits.memory',
+    },
+  },
+  {
+    title: 'a CPU request above its limit, as an integer',
+    object: replicaSetManifest({ resources: { requests: { cpu: 2 }, limits: { cpu: '1500m' } } }),
+    problem: { field: 'spec.resources', message: 'requests.cpu must not be above limits.cpu' },
+  },
+  {
+    title: 'a request of etcd above its limit',
+    object: withProvider({
+      etcd: { managed: { resources: { requests: { cpu: '1.5' }, limits: { cpu: 1 } } } },
+    }),
+    problem: {
+      field: 'spec.failover.stateProvider.etcd.managed.resources',
+      message: 'requests.cpu must not be above limits.cpu',
+    },
+  },
+  {
+    title: 'a memory limit in which no instance starts',
+    object: withTemplate({ resources: { limits: { memory: '64Mi' } } }),
+    problem: {
+      field: 'spec.replicaSets[0].resources',
+      message: 'limits.memory is too small to run an instance: set at least 192Mi',
+    },
+  },
+  {
+    title: 'leases in mode Eventual',
+    object: clusterManifest({ failover: { mode: 'Eventual', fencing: { mode: 'Lease' } } }),
+    problem: {
+      field: 'spec.failover.fencing.mode',
+      message:
+        'mode Stateful always uses fencing.mode Lease, no other mode can, and Connectivity is for mode Eventual: correct or omit fencing.mode',
+    },
+  },
+  {
+    title: 'an inherited label with an invalid key',
+    object: clusterManifest({ inheritedMetadata: { labels: { 'cost center': 'a' } } }),
+    problem: {
+      field: 'spec.inheritedMetadata.labels',
+      message:
+        'a key must be a name of at most 63 letters, digits, dots, dashes and underscores, with an optional prefix such as example.com/',
+    },
+  },
+  {
+    title: "an inherited annotation of the operator's",
+    object: clusterManifest({ inheritedMetadata: { annotations: { 'tonearm.dev/paused': 'a' } } }),
+    problem: {
+      field: 'spec.inheritedMetadata.annotations',
+      message: 'keys that begin with tonearm.dev/ are reserved for the operator',
+    },
+  },
+  {
     title: 'an empty volume',
     object: replicaSetManifest({ volume: { size: '0Gi' } }),
     problem: { field: 'spec.volume.size', message: 'a volume needs a size above zero' },
@@ -423,3 +480,18 @@ export const BEYOND_CEL: readonly ManifestCase[] = [
     },
   },
 ];
+
+/** Manifests that an earlier release has accepted, and this one rejects. Stored objects like these must stay editable. */
+export const ONCE_VALID: readonly ManifestObject[] = [
+  withTemplate({ resources: { requests: { memory: '1Gi' }, limits: { memory: '64Mi' } } }),
+  clusterManifest({ failover: { mode: 'Eventual', fencing: { mode: 'Lease' } } }),
+];
+
+/** Resources at the edge of the rules, on the valid side. */
+export const VALID_RESOURCES: readonly ManifestObject[] = [
+  { requests: { cpu: '700m', memory: '1024Mi' }, limits: { cpu: '0.7', memory: '1Gi' } },
+  { requests: { cpu: 1, memory: 201_326_592 }, limits: { cpu: '1000m', memory: '192Mi' } },
+  { requests: { memory: '1Gi' }, limits: { cpu: 1 } },
+  { limits: { memory: 0 } },
+  {},
+].map((resources) => withTemplate({ resources }));

@@ -3,6 +3,7 @@
  * immediately and outlive their pods.
  */
 import type { PersistentVolumeClaim, StatefulSet } from '../api/kube-object.ts';
+import type { Metadata, MetadataPatch } from '../core/resources/inherited-metadata.ts';
 
 /** PVCs of this class are never bound. */
 export const UNKNOWN_STORAGE_CLASS = 'mistyped';
@@ -23,12 +24,7 @@ export class ModelPvcs {
     const template = set?.spec.volumeClaimTemplates?.[0];
     if (template === undefined || this.has(pod)) return;
     const name = `data-${pod}`;
-    const metadata = {
-      name,
-      namespace: 'data',
-      uid: `pvc-${this.#count++}`,
-      labels: template.metadata.labels,
-    };
+    const metadata = { ...template.metadata, name, namespace: 'data', uid: `pvc-${this.#count++}` };
     this.#put({ apiVersion: 'v1', kind: 'PersistentVolumeClaim', metadata, spec: template.spec });
   }
 
@@ -48,6 +44,11 @@ export class ModelPvcs {
     if (this.#pvcs.get(name)?.metadata.deletionTimestamp !== undefined) this.remove(name);
   }
 
+  patch(name: string, changes: MetadataPatch): void {
+    const pvc = this.#pvcs.get(name);
+    if (pvc !== undefined) this.#pvcs.set(name, patched(pvc, changes));
+  }
+
   resize(name: string, size: string): void {
     const pvc = this.#pvcs.get(name);
     if (pvc === undefined) throw new Error(`there is no PVC ${name}`);
@@ -62,4 +63,22 @@ export class ModelPvcs {
         : { phase: 'Bound', capacity: { storage: String(storage) } };
     this.#pvcs.set(pvc.metadata.name, { ...pvc, status });
   }
+}
+
+export function patched<T extends { readonly metadata: Metadata }>(
+  object: T,
+  changes: MetadataPatch,
+): T {
+  const merged = (kind: keyof MetadataPatch): Record<string, string> =>
+    Object.fromEntries(
+      Object.entries({ ...object.metadata[kind], ...changes[kind] }).filter(
+        (entry): entry is [string, string] => entry[1] !== null,
+      ),
+    );
+  const metadata = {
+    ...object.metadata,
+    labels: merged('labels'),
+    annotations: merged('annotations'),
+  };
+  return { ...object, metadata };
 }

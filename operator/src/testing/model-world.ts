@@ -18,6 +18,7 @@ import { type ReplicaSet, replicaSetSchema } from '../api/v1alpha1/replica-set.t
 import { withMemory } from '../core/diff/needs-apply.ts';
 import type { EtcdAction } from '../core/etcd/facts.ts';
 import { type ClusterPlan, planCluster } from '../core/plan-cluster.ts';
+import type { MetadataPatch } from '../core/resources/inherited-metadata.ts';
 import type { ClusterSnapshot, CookieSecret, InstanceFacts, Remembered } from '../core/snapshot.ts';
 import type { Action, AppliedKind, ChangeAction, Intent } from '../core/verdict.ts';
 import { NOTHING_REMEMBERED, OPERATOR_FACTS } from './cluster-objects.ts';
@@ -25,7 +26,7 @@ import { guardLowering, guardPodSlots } from './harm-guards.ts';
 import { describePod, describeStatus } from './instance-statuses.ts';
 import { isStorage, ROLES } from './known-roles.ts';
 import { ModelBuckets } from './model-buckets.ts';
-import { ModelPvcs } from './model-pvcs.ts';
+import { ModelPvcs, patched } from './model-pvcs.ts';
 
 interface Disk {
   uuid: string;
@@ -242,6 +243,11 @@ export class ModelWorld {
         return this.#apply(action.resource, withMemory(action.intent));
       case 'scale':
         return this.scale(action.replicaSet, action.replicas);
+      case 'size-replica-set':
+        this.scale(action.name, action.replicas);
+        return this.annotate(action.name, action.annotations);
+      case 'patch-metadata':
+        return this.patchMetadata(action.name, action);
       case 'discard':
         if (action.resource === 'claims') this.pvcs.remove(action.name);
         else if (this.statefulSets.delete(action.name)) this.orphaned.add(action.name);
@@ -276,6 +282,12 @@ export class ModelWorld {
       default: // The model ignores events, and its instances learn of commits immediately.
         return;
     }
+  }
+
+  protected patchMetadata(name: string, changes: MetadataPatch): void {
+    const template = this.templates.get(name);
+    if (template !== undefined) this.templates.set(name, patched(template, changes));
+    else this.#pvcs.patch(name, changes);
   }
 
   #delete(resource: AppliedKind, name: string): void {

@@ -7,3 +7,4 @@ export { bodyOf } from '../foundation/node/http-connections.ts';
 export { base64OfBytes, bytesOfBase64 } from '../foundation/node/native-bytes.ts';
 export { nodeHttp } from '../foundation/node/node-http.ts';
 export { type Random, systemRandom } from '../foundation/random.ts';
+export { promClient } from '../metrics/libraries.ts';

@@ -43,8 +43,10 @@ describe('a nearly full cluster', { skip: nodes === undefined && 'needs our own 
     const { count, memory, image } = Object.assign(wanted, changes);
     const { spec } = parse(readFileSync(productionManifest, 'utf8')) as Cluster;
     const resources = { requests: { cpu: '100m', memory }, limits: { memory } };
+    // One scenario scales a single storage, which the manifest's `replicas` would revert.
+    const size = { replicas: undefined, initialReplicas: 2 };
     const replicaSets = spec.replicaSets.map((template) =>
-      template.name === 'storage' ? { ...template, count, resources } : template,
+      template.name === 'storage' ? { ...template, ...size, count, resources } : template,
     );
     await employees.apply({ backup: backupTo(s3), image, replicaSets });
   }

@@ -32,7 +32,7 @@ const manifest = {
     replicaSets: [
       { name: 'router', roles: ['keeper'] },
       { name: 'edge', roles: ['failover-coordinator'] },
-      { name: 'storage', roles: ['crud-storage'], volume: { size: '1Gi' } },
+      { name: 'storage', initialReplicas: 1, roles: ['crud-storage'], volume: { size: '1Gi' } },
     ],
   },
 };

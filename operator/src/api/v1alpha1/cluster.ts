@@ -10,6 +10,7 @@ import { withRules } from '../rules.ts';
 import { backupSettingsSchema, bootstrapSchema } from './backup-settings.ts';
 import { bucketProgressSchema } from './bucket-progress.ts';
 import { conditionsSchema } from './conditions.ts';
+import { inheritedMetadataSchema } from './inherited-metadata.ts';
 import {
   DNS_LABEL,
   environmentSchema,
@@ -93,12 +94,12 @@ const templateSchema = withRules(
     initialReplicas: replicasSchema
       .optional()
       .describe(
-        'The number of instances in a new ReplicaSet. Afterwards, `kubectl scale` or an HPA controls it.',
+        'The number of instances in a new ReplicaSet, unless it continues or replaces a larger one. Afterwards, `kubectl scale` or an HPA controls it. Default: 2 with a volume, otherwise 1.',
       ),
     replicas: replicasSchema
       .optional()
       .describe(
-        'The enforced number of instances in each ReplicaSet. The operator reverts any other scaling.',
+        'The enforced number of instances in each ReplicaSet. The operator reverts any other scaling. Use it for storages.',
       ),
     ...instancesShape,
     service: serviceSchema.optional(),
@@ -225,6 +226,7 @@ export const clusterSpecSchema = z
     podTemplate: podTemplateSchema(
       'Merged into the pod template of every instance, like a strategic merge patch. The main container is named instance.',
     ),
+    inheritedMetadata: inheritedMetadataSchema.optional(),
     bucketCount: bucketCountSchema,
     vshardGroups: z
       .array(vshardGroupSchema)
@@ -331,6 +333,10 @@ export const clusterStatusSchema = z
       description: 'Sections of the cluster config that come from this object.',
       'x-kubernetes-list-type': 'set',
     }),
+    needsRouters: z
+      .boolean()
+      .optional()
+      .describe('Set once the cluster has had a router. It is then not Ready without one.'),
     instances: z.int().min(0).max(100_000).optional().describe('The number of instances.'),
     readyInstances: z
       .int()
@@ -384,6 +390,21 @@ export const clusterSchema = withRules(
       fieldPath: '.spec.replicaSets',
       holds: ({ metadata, spec }) =>
         spec.replicaSets.every((t) => metadata.name.length + t.name.length <= NAMES_LENGTH_MAX),
+    },
+    {
+      // Until the cluster is up to date, the stored group may itself be the mistake that an edit corrects.
+      rule: "!has(oldSelf.status) || !has(oldSelf.status.conditions) || !oldSelf.status.conditions.exists(c, c.type == 'UpToDate' && c.status == 'True') || oldSelf.spec.replicaSets.all(o, o.count == 0 || self.spec.replicaSets.all(t, t.name != o.name || t.vshardGroup == o.vshardGroup))",
+      message:
+        'the vshardGroup of a running template cannot change: add a template with another name instead',
+      fieldPath: '.spec.replicaSets',
+      transition: true,
+      holds: ({ spec }, old) =>
+        !old.status?.conditions?.some((one) => one.type === 'UpToDate' && one.status === 'True') ||
+        old.spec.replicaSets.every(
+          ({ name, count, vshardGroup }) =>
+            count === 0 ||
+            spec.replicaSets.every((one) => one.name !== name || one.vshardGroup === vshardGroup),
+        ),
     },
     {
       rule: '!has(self.spec.standby) || has(self.spec.backup)',

@@ -1,8 +1,8 @@
 /** The fields that a Cluster's templates share with ReplicaSets: the roles of the instances, and their resources. */
-import { namesOfRole } from '@tonearm/runtime/internal/contract';
+import { MEMORY_LIMIT_MIN_BYTES, namesOfRole } from '@tonearm/runtime/internal/contract';
 import { z } from 'zod';
 import { RESERVED_ENVIRONMENT } from '../names.ts';
-import { BYTES_PATTERN, parseBytes } from '../quantity.ts';
+import { BYTES_PATTERN, parseBytes, parseQuantity } from '../quantity.ts';
 import { type Rule, withRules } from '../rules.ts';
 import { podTemplateSchema } from './pod-settings.ts';
 
@@ -27,14 +27,68 @@ export const quantitySchema = z
 
 const quantitiesSchema = z.record(z.string(), quantitySchema);
 
-export const resourcesSchema = z
-  .object({
-    requests: quantitiesSchema.optional().describe('The resources that the scheduler reserves.'),
-    limits: quantitiesSchema
-      .optional()
-      .describe('The maximum resources that the container may use.'),
-  })
-  .describe('CPU and memory of each instance.');
+const resourcesObject = z.object({
+  requests: quantitiesSchema.optional().describe('The resources that the scheduler reserves.'),
+  limits: quantitiesSchema.optional().describe('The maximum resources that the container may use.'),
+});
+
+type ResourcesRule = Rule<z.output<typeof resourcesObject>>;
+
+/**
+ * Returns CEL that tests a quantity of `resources` as the variable `name`, and is true if that quantity is absent. The
+ * API server estimates the cost of `quantity()` by the longest possible string, which for an int-or-string field is
+ * the whole request. That exceeds its budget. A list variable has no such estimate.
+ */
+function everyQuantity(map: string, resource: string, name: string, test: string): string {
+  const field = `self.${map}['${resource}']`;
+  return `!has(self.${map}) || !('${resource}' in self.${map}) || [${field}].all(${name}, ${test})`;
+}
+
+function asQuantity(name: string): string {
+  return `(type(${name}) == int ? quantity('0').add(int(${name})) : quantity(${name}))`;
+}
+
+const REQUEST_RULES = ['cpu', 'memory', 'ephemeral-storage'].map((resource): ResourcesRule => {
+  const fits = `!${asQuantity('r')}.isGreaterThan(${asQuantity('l')})`;
+  return {
+    rule: everyQuantity('requests', resource, 'r', everyQuantity('limits', resource, 'l', fits)),
+    message: `requests.${resource} must not be above limits.${resource}`,
+    ratchets: true,
+    holds: ({ requests, limits }) => {
+      const [request = 0, limit = Infinity] = [requests, limits].map((one) => one?.[resource]);
+      // The factor absorbs the rounding of fractions, such as 0.7 and 700m.
+      return limit === Infinity || parseQuantity(request) <= parseQuantity(limit) * (1 + 1e-14);
+    },
+  };
+});
+
+const MEMORY_LIMIT_MIN = `${MEMORY_LIMIT_MIN_BYTES / 2 ** 20}Mi`;
+
+/** Kubernetes takes a limit of 0 for none. */
+const MEMORY_LIMIT_RULE: ResourcesRule = {
+  rule: everyQuantity(
+    'limits',
+    'memory',
+    'l',
+    `!${asQuantity('l')}.isGreaterThan(quantity('0')) || !${asQuantity('l')}.isLessThan(quantity('${MEMORY_LIMIT_MIN}'))`,
+  ),
+  message: `limits.memory is too small to run an instance: set at least ${MEMORY_LIMIT_MIN}`,
+  ratchets: true,
+  holds: ({ limits }) => {
+    const bytes = parseQuantity(limits?.['memory'] ?? 0);
+    return bytes === 0 || bytes >= MEMORY_LIMIT_MIN_BYTES;
+  },
+};
+
+export const etcdResourcesSchema = withRules(
+  resourcesObject.describe('CPU and memory of each etcd member.'),
+  REQUEST_RULES,
+);
+
+const resourcesSchema = withRules(resourcesObject.describe('CPU and memory of each instance.'), [
+  ...REQUEST_RULES,
+  MEMORY_LIMIT_RULE,
+]);
 
 const keySelectorSchema = z.object({
   name: z.string().min(1).max(253).describe('The name of the object.'),

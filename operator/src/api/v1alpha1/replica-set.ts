@@ -5,6 +5,7 @@
 import { z } from 'zod';
 import { API_GROUP_VERSION } from '../names.ts';
 import { withRules } from '../rules.ts';
+import { NO_DEFAULT_KEY } from '../structural-schema.ts';
 import { bucketProgressSchema } from './bucket-progress.ts';
 import { CLUSTER_NAME_LENGTH_MAX } from './cluster.ts';
 import { conditionsSchema } from './conditions.ts';
@@ -37,9 +38,12 @@ export const replicaSetSpecSchema = withRules(
           },
         ],
       ),
-      // `kubectl scale` and autoscalers use the scale subresource, which returns an error if this field is absent. The
-      // default ensures that it is always present.
-      replicas: replicasSchema.default(1).describe('The desired number of instances.'),
+      // The default depends on other fields, which a CRD cannot express. So the operator writes it, and the 1 here is
+      // only a placeholder until then.
+      replicas: replicasSchema.default(1).meta({
+        description: 'The desired number of instances. Default: 2 with a volume, otherwise 1.',
+        [NO_DEFAULT_KEY]: true,
+      }),
       ...instancesShape,
       // Only a ReplicaSet has `locked`. If a Cluster's template had it too, the operator would copy the template's
       // value to each of its replica sets, and so undo a lock that a user has set on one of them.

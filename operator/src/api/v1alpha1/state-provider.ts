@@ -1,7 +1,7 @@
 /** The failover settings of a Cluster, including its state provider. */
 import { z } from 'zod';
 import { withRules } from '../rules.ts';
-import { resourcesSchema, volumeSchema } from './instances.ts';
+import { etcdResourcesSchema, volumeSchema } from './instances.ts';
 import { referenceSchema } from './metadata.ts';
 import { podTemplateSchema } from './pod-settings.ts';
 
@@ -22,7 +22,7 @@ const etcdSchema = withRules(
   z.object({
     managed: z
       .object({
-        resources: resourcesSchema.describe('CPU and memory of each etcd member.').optional(),
+        resources: etcdResourcesSchema.optional(),
         volume: volumeSchema
           .partial()
           .describe('The volume of each etcd member. The size defaults to 2Gi.')
@@ -241,6 +241,17 @@ export const failoverSchema = withRules(
         fencing.mode !== 'Connectivity' ||
         (failoverTimeoutSeconds > fencing.timeoutSeconds &&
           fencing.timeoutSeconds >= fencing.pauseSeconds),
+    },
+    {
+      rule: "!has(self.fencing) || !has(self.fencing.mode) || ((self.fencing.mode == 'Lease') == (self.mode in ['Stateful', 'stateful']) && (self.fencing.mode != 'Connectivity' || self.mode in ['Eventual', 'eventual']))",
+      message:
+        'mode Stateful always uses fencing.mode Lease, no other mode can, and Connectivity is for mode Eventual: correct or omit fencing.mode',
+      fieldPath: '.fencing.mode',
+      ratchets: true,
+      holds: ({ mode, fencing }) =>
+        fencing.mode === undefined ||
+        ((fencing.mode === 'Lease') === (mode.toLowerCase() === 'stateful') &&
+          (fencing.mode !== 'Connectivity' || mode.toLowerCase() === 'eventual')),
     },
   ],
 )

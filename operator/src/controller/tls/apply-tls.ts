@@ -3,6 +3,7 @@ import { FIELD_MANAGERS } from '../../api/names.ts';
 import { RESOURCES } from '../../api/resources.ts';
 import type { Cluster } from '../../api/v1alpha1/cluster.ts';
 import { withMemory } from '../../core/diff/needs-apply.ts';
+import { withTrackedMetadata } from '../../core/resources/inherited-metadata.ts';
 import { ownerlessLabels } from '../../core/resources/labels.ts';
 import { namespaceOf } from '../../core/resources/names.ts';
 import type { TlsAction } from '../../core/verdict.ts';
@@ -27,7 +28,11 @@ export async function applyTls(kube: Kube, cluster: Cluster, action: TlsAction):
   const secret = {
     apiVersion: 'v1',
     kind: 'Secret',
-    metadata: { name: action.name, namespace: namespaceOf(cluster), labels },
+    metadata: withTrackedMetadata(cluster, {
+      name: action.name,
+      namespace: namespaceOf(cluster),
+      labels,
+    }),
     type: 'Opaque',
     data: Object.fromEntries(data),
   };

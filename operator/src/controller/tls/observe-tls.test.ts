@@ -141,6 +141,26 @@ describe('the TLS Secret of a cluster', () => {
     }
   });
 
+  it('comes back in the mode that the PVCs record, if the Cluster and its Secrets were deleted', async () => {
+    const labels = { 'tonearm.dev/replica-set': 'employees-storage-1' };
+    for (const [recorded, defaultTls, first] of [
+      ['require', false, 'require'],
+      ['off', true, undefined],
+      [undefined, true, 'accept'],
+      [undefined, false, undefined],
+    ] as const) {
+      const annotations = recorded && { 'tonearm.dev/tls-mode': recorded };
+      const metadata = { name: 'data-employees-storage-1-0', labels, annotations };
+      const claims = [{ apiVersion: 'v1', kind: 'PersistentVolumeClaim', metadata, spec: {} }];
+      const world = Object.assign(new World({}), { defaultTls, claims });
+      await world.settle();
+      assert.deepEqual(
+        [world.history[0]?.mode, world.history.at(-1)?.mode],
+        [first, first && 'require'],
+      );
+    }
+  });
+
   it('starts at accept on the volumes of an earlier etcd, and waits for that etcd', async () => {
     const metadata = { name: 'data-employees-etcd-0', labels: clusterLabels('employees', 'etcd') };
     const claims = [{ apiVersion: 'v1', kind: 'PersistentVolumeClaim', metadata, spec: {} }];

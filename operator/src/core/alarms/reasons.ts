@@ -59,7 +59,22 @@ export const EXPLAINED_REASONS = [
   },
   {
     names: ['SingleRouter', 'SingleCoordinator', 'SingleStorageMember'],
-    meaning: 'Scale the named ReplicaSet to 2.',
+    meaning:
+      'A Service, the coordinators or a storage have no pod to spare. Raise `replicas` to 2.',
+  },
+  {
+    names: ['NoRouter'],
+    meaning:
+      'The routers were removed or scaled to 0, so clients are not served. To do without them, remove their template and add `vshard-router` to the roles of a storage.',
+  },
+  {
+    names: ['DirectoryNotShared'],
+    meaning: 'The backup `directory` is private to a pod. Use `s3`, `claimName` or a shared mount.',
+  },
+  {
+    names: ['UpdatingMetadata', 'MetadataRefused'],
+    meaning:
+      'Objects are getting their [labels and annotations](../guides/pods.md#labels-and-annotations), or Kubernetes rejects those of a PVC.',
   },
   {
     names: ['SingleEtcdMember', 'SingleStateboard'],

@@ -27,7 +27,7 @@ function judge(leaders: readonly object[], wanted: object = destination): string
     };
   });
   const [fact] = archiveCondition({
-    cluster: { spec: { backup: {} } },
+    cluster: { spec: { backup: { destination: {} } } },
     config: { sections: { topology, [BACKUP_SECTION]: { destination } } },
     configSources: [{ kind: 'read', sections: { [BACKUP_SECTION]: { destination: wanted } } }],
     instances,

@@ -21,6 +21,7 @@ import { type ClusterSnapshot, statusOf } from '../snapshot.ts';
 import { storesBuckets } from '../spec/roles.ts';
 import type { Fact } from '../status/conditions.ts';
 import { whyEncryptionFails } from './encryption.ts';
+import { explainPrivateDirectory } from './shared-directory.ts';
 
 const type = 'WalArchived';
 /** Maps the archive's state, as reported by the leader that checks the archive, to the reason of the condition. */
@@ -42,8 +43,8 @@ function judgeArchive(snapshot: ClusterSnapshot): Fact {
   if (config === undefined && isBootstrapped(snapshot)) {
     return unknown('ConfigUnknown', 'The operator cannot read the config of the cluster.');
   }
-  const unencrypted = whyEncryptionFails(snapshot);
-  if (unencrypted !== undefined) return untrue(unencrypted.reason, unencrypted.message);
+  const obstacle = explainPrivateDirectory(snapshot) ?? whyEncryptionFails(snapshot);
+  if (obstacle !== undefined) return untrue(obstacle.reason, obstacle.message);
   const applied = config?.sections[BACKUP_SECTION];
   const wanted = configSources
     .flatMap((source) => (source.kind === 'read' ? (source.sections[BACKUP_SECTION] ?? []) : []))

@@ -5,6 +5,7 @@ import type { Pod } from '../../api/kube-object.ts';
 import type { Backup, BackupStatus } from '../../api/v1alpha1/backup.ts';
 import type { Cluster } from '../../api/v1alpha1/cluster.ts';
 import { wantsEncryption } from './encryption.ts';
+import { explainPrivateDirectory } from './shared-directory.ts';
 
 const MESSAGE_LENGTH_MAX = 1024;
 
@@ -25,6 +26,8 @@ export function obstacleOf(
   const isReady = conditions.some(({ type, status }) => type === 'Ready' && status === 'True');
   if (!isReady) return `${name} is not ready.`;
   if (conditions.some(({ type }) => type === 'Following')) return `${name} is a standby.`;
+  const unshared = explainPrivateDirectory({ cluster, pods });
+  if (unshared !== undefined) return unshared.message;
   const { claimName } = cluster.spec.backup.destination;
   if (claimName !== undefined && !pods.every((pod) => mounts(pod, claimName))) {
     return `Not every pod has mounted the PVC ${claimName} yet.`;

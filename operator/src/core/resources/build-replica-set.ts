@@ -8,6 +8,7 @@
 import { API_GROUP_VERSION, FINALIZER, LABELS } from '../../api/names.ts';
 import type { Cluster, ReplicaSetTemplate } from '../../api/v1alpha1/cluster.ts';
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
+import { enforcedSize, type Size } from '../spec/set-sizes.ts';
 import type { Intent } from '../verdict.ts';
 import { clusterLabels } from './labels.ts';
 import { MEMORY, namespaceOf } from './names.ts';
@@ -18,13 +19,22 @@ export interface DesiredReplicaSet {
   readonly template: ReplicaSetTemplate;
   readonly name: string;
   readonly found: ReplicaSet | undefined;
+  /** The size of a new object. An existing one keeps its own. */
+  readonly size?: Size | undefined;
   /** Whether the ReplicaSet gets the finalizer that delays its deletion until its buckets have moved away. */
   readonly guarded: boolean;
 }
 
 export function buildReplicaSet(desired: DesiredReplicaSet): Intent {
-  const { cluster, template, name, found } = desired;
-  const initial = template.replicas ?? template.initialReplicas ?? 1;
+  const { cluster, template, name, found, size } = desired;
+  const replicas = found?.spec.replicas ?? size?.replicas ?? 1;
+  const first = size?.isProvisional ? replicas : undefined;
+  const annotations = Object.entries({
+    [MEMORY.enforcedReplicas]: enforcedSize(cluster, template, { replicas, found }),
+    [MEMORY.provisionalReplicas]: found
+      ? found.metadata.annotations?.[MEMORY.provisionalReplicas]
+      : first,
+  }).flatMap(([key, value]) => (value === undefined ? [] : [[key, String(value)] as const]));
   const resourceVersion = found?.metadata.resourceVersion;
   return {
     apiVersion: API_GROUP_VERSION,
@@ -37,15 +47,13 @@ export function buildReplicaSet(desired: DesiredReplicaSet): Intent {
         ...clusterLabels(cluster.metadata.name, 'instance'),
         [LABELS.template]: template.name,
       },
-      ...(template.replicas === undefined
-        ? {}
-        : { annotations: { [MEMORY.enforcedReplicas]: String(template.replicas) } }),
+      ...(annotations.length === 0 ? {} : { annotations: Object.fromEntries(annotations) }),
       ownerReferences: [ownerReference(cluster)],
       ...(desired.guarded ? { finalizers: [FINALIZER] } : {}),
     },
     spec: {
       clusterName: cluster.metadata.name,
-      replicas: found?.spec.replicas ?? initial,
+      replicas,
       roles: template.roles,
       weight: template.weight,
       vshardGroup: template.vshardGroup,

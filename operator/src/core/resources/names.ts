@@ -34,6 +34,12 @@ export const MEMORY = {
   intent: 'tonearm.dev/intent',
   /** On a ReplicaSet: the `replicas` value that the operator last enforced from the Cluster's template. */
   enforcedReplicas: 'tonearm.dev/enforced-replicas',
+  /** On a ReplicaSet that was created before the cluster config was known: its `replicas`, which the config may raise. */
+  provisionalReplicas: 'tonearm.dev/provisional-replicas',
+  /** On objects that are patched instead of applied: the keys that came from `spec.inheritedMetadata`, as JSON. */
+  inheritedKeys: 'tonearm.dev/inherited-keys',
+  /** On a PVC: the cluster's TLS mode, for a Cluster that is recreated without its Secrets. */
+  tlsMode: 'tonearm.dev/tls-mode',
   /** On a StatefulSet: when the operator last made Kubernetes retry a rejected pod. */
   podRetry: 'tonearm.dev/pod-retry',
   /** On pods and their template: a hash of the user's pod settings from which they were built. */

@@ -6,7 +6,11 @@ import type { StatefulSet } from '../../api/kube-object.ts';
  */
 export function keptPvcTemplates(found: StatefulSet | undefined): readonly unknown[] | undefined {
   return found?.spec.volumeClaimTemplates?.map(({ metadata, spec }) => ({
-    metadata: { name: metadata.name, labels: metadata.labels },
+    metadata: {
+      name: metadata.name,
+      labels: metadata.labels,
+      ...(metadata.annotations && { annotations: metadata.annotations }),
+    },
     spec: withoutStatus(spec),
   }));
 }

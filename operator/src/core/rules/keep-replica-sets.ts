@@ -13,6 +13,7 @@ import { findNamed } from '../lookup.ts';
 import { buildReplicaSet } from '../resources/build-replica-set.ts';
 import { MEMORY } from '../resources/names.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
+import { enforcedSize, firstSize } from '../spec/set-sizes.ts';
 import { stuckTemplated } from '../spec/stuck-sets.ts';
 import {
   isTemplated,
@@ -61,9 +62,13 @@ function keepTemplated(snapshot: ClusterSnapshot, wanted: WantedTemplated): read
     cluster,
     ...wanted,
     found,
+    size: found ? undefined : firstSize(snapshot, wanted.name, wanted.template),
     guarded: operator.guardsReplicaSets,
   });
-  return [...enforceReplicas(wanted, found), ...applyNeeded(snapshot, 'replicaSets', intent)];
+  return [
+    ...enforceReplicas(snapshot, wanted, found),
+    ...applyNeeded(snapshot, 'replicaSets', intent),
+  ];
 }
 
 /**
@@ -72,10 +77,12 @@ function keepTemplated(snapshot: ClusterSnapshot, wanted: WantedTemplated): read
  * ReplicaSet. This must run before the ReplicaSet is applied, because the apply overwrites the annotation.
  */
 function enforceReplicas(
+  { cluster }: ClusterSnapshot,
   { template, name }: WantedTemplated,
   found: ReplicaSet | undefined,
 ): readonly Action[] {
-  const replicas = template.replicas;
+  const replicas =
+    found && enforcedSize(cluster, template, { replicas: found.spec.replicas, found });
   if (found === undefined || replicas === undefined || found.spec.replicas === replicas) return [];
   const scale: Action = { kind: 'scale', replicaSet: name, replicas };
   const wasEnforced = found.metadata.annotations?.[MEMORY.enforcedReplicas] === String(replicas);
@@ -88,7 +95,7 @@ function enforceReplicas(
       type: 'Warning',
       reason: 'ScaleReverted',
       action: 'Scale',
-      note: `The template ${template.name} enforces ${replicas} replicas, so the scale to ${found.spec.replicas} was reverted; use initialReplicas to scale manually.`,
+      note: `The template ${template.name} enforces ${replicas} replicas, so the scale to ${found.spec.replicas} was reverted; change replicas in the Cluster, or use initialReplicas to scale manually.`,
     },
   ];
 }

@@ -49,6 +49,16 @@ export function routesRequests(roles: readonly string[], known: readonly KnownRo
   return withDependencies(roles, known).has(ROUTER_ROLE);
 }
 
+/** Whether one of the roles routes requests and stores no buckets. A crud storage can route too, but has no such role. */
+export function hasRouterRole(roles: readonly string[], known: readonly KnownRole[]): boolean {
+  return roles.some((role) => routesRequests([role], known) && !storesBuckets([role], known));
+}
+
+/** Whether clients have a reason to call instances with these roles. */
+export function servesClients(roles: readonly string[], known: readonly KnownRole[]): boolean {
+  return resolveRoles(roles, known).some((role) => role !== COORDINATOR_ROLE);
+}
+
 export function appointsLeaders(roles: readonly string[], known: readonly KnownRole[]): boolean {
   return withDependencies(roles, known).has(COORDINATOR_ROLE);
 }

@@ -35,6 +35,7 @@ import { clusterKstatus, isUnapplied } from './kstatus.ts';
 import { listProblems } from './list-problems.ts';
 import { readiness } from './readiness.ts';
 import { summarize } from './replica-set-facts.ts';
+import { routersStatus } from './routers.ts';
 import { singlePointOfFailure } from './single-points-of-failure.ts';
 
 export function buildClusterStatus(
@@ -57,6 +58,7 @@ export function buildClusterStatus(
     replicaSets: sets,
     ...(rebalancing === undefined ? {} : { rebalancing }),
     ...(rollout === undefined ? {} : { rollout }),
+    ...routersStatus(snapshot),
     ...workStatus(snapshot),
     ...repairsStatus(snapshot),
     ...volumeMovesStatus(snapshot),

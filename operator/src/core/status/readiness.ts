@@ -25,6 +25,7 @@ import type { Reason, Verdict } from '../verdict.ts';
 import type { Fact } from './conditions.ts';
 import { withRelayedStatuses } from './relayed-statuses.ts';
 import { explainReplicaSet, explainReplicaSets, hasJoined, STARTING } from './replica-set-facts.ts';
+import { explainNoRouter } from './routers.ts';
 
 export function readiness(snapshot: ClusterSnapshot, verdicts: readonly Verdict[]): Fact {
   const type = 'Ready';
@@ -77,7 +78,8 @@ function findProblem(snapshot: ClusterSnapshot): Reason | undefined {
   return (
     explainReplicaSets(snapshot, needed) ??
     shortages[0] ??
-    (coming && { reason: STARTING, message: `ReplicaSet ${coming.name} is being created.` })
+    (coming && { reason: STARTING, message: `ReplicaSet ${coming.name} is being created.` }) ??
+    explainNoRouter(snapshot)
   );
 }
 

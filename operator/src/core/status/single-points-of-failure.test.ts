@@ -55,7 +55,7 @@ describe('singlePointOfFailure', () => {
     ],
     [
       editSetSpec(layout(), 'employees-storage-1', { replicas: 1 }),
-      /^True SingleStorageMember .*trs\/employees-storage-1/,
+      /^True SingleStorageMember .* employees-storage-1: set spec.replicaSets\[1\].replicas to 2 in place/,
     ],
     [
       removePod(layout(), 'employees-storage-1-1'),

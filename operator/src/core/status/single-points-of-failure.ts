@@ -11,10 +11,12 @@ import { isInSync, lacksProvider, leaderAmong } from '../failover/in-sync.ts';
 import { modeOf, wantedProvider } from '../failover/state-provider.ts';
 import { ofReplicaSet } from '../lookup.ts';
 import { isPresent, podSlotsOf } from '../pods/pod-slots.ts';
+import { templateServiceName } from '../resources/names.ts';
 import { explainBlockedDrains } from '../rules/keep-disruption-budgets.ts';
 import type { ClusterSnapshot, KnownRole } from '../snapshot.ts';
-import { appointsLeaders, routesRequests, storesBuckets } from '../spec/roles.ts';
-import { isLeaving, memberSets } from '../spec/wanted-sets.ts';
+import { appointsLeaders, routesRequests, servesClients, storesBuckets } from '../spec/roles.ts';
+import { tellScaling } from '../spec/set-sizes.ts';
+import { isLeaving, isTemplated, memberSets } from '../spec/wanted-sets.ts';
 import type { Reason } from '../verdict.ts';
 import type { Fact } from './conditions.ts';
 import { withRelayedStatuses } from './relayed-statuses.ts';
@@ -80,8 +82,7 @@ function* ofInstances(snapshot: ClusterSnapshot, roles: readonly KnownRole[]): G
   const sets = memberSets(snapshot).filter(
     (set) => set.spec.replicas > 0 && !isLeaving(snapshot, set),
   );
-  const routers = sets.filter(({ spec }) => routesRequests(spec.roles, roles));
-  yield* ofGroup(snapshot, routers, { reason: 'SingleRouter', noun: 'router' });
+  yield* ofServices(snapshot, sets, roles);
   if (mode === 'stateful') {
     const coordinators = sets.filter(({ spec }) => appointsLeaders(spec.roles, roles));
     yield* ofGroup(snapshot, coordinators, {
@@ -95,6 +96,35 @@ function* ofInstances(snapshot: ClusterSnapshot, roles: readonly KnownRole[]): G
     yield { reason: 'FailoverDisabled', message };
   }
   for (const storage of storages) yield* ofStorage(snapshot, storage);
+}
+
+/**
+ * Clients reach one Service, so only its own pods can stand in for each other. `ofStorage` covers the Services of
+ * storages. Routers that have no template count together, and storages count as routers only if there are no others.
+ */
+function* ofServices(
+  snapshot: ClusterSnapshot,
+  sets: readonly ReplicaSet[],
+  roles: readonly KnownRole[],
+): Generator<Reason> {
+  const reason = 'SingleRouter';
+  const routes = ({ spec }: ReplicaSet): boolean => routesRequests(spec.roles, roles);
+  const fronts = sets.filter(
+    ({ spec }) => servesClients(spec.roles, roles) && !storesBuckets(spec.roles, roles),
+  );
+  const templated = fronts.filter((set) => isTemplated(snapshot, set));
+  const byTemplate = Map.groupBy(templated, (set) => set.metadata.labels?.[LABELS.template] ?? '');
+  for (const [template, behind] of byTemplate) {
+    const service = templateServiceName(snapshot.cluster.metadata.name, template);
+    yield* ofGroup(snapshot, behind, {
+      reason,
+      noun: behind.some(routes) ? 'router' : 'pod',
+      service,
+    });
+  }
+  if (templated.some(routes)) return;
+  const routers = (fronts.some(routes) ? fronts : sets).filter(routes);
+  yield* ofGroup(snapshot, routers, { reason, noun: 'router' });
 }
 
 function* ofStorage(snapshot: ClusterSnapshot, storage: ReplicaSet): Generator<Reason> {
@@ -111,13 +141,13 @@ function* ofStorage(snapshot: ClusterSnapshot, storage: ReplicaSet): Generator<R
   );
   const fatalLoss = copies.length - (isRaft ? Math.floor(replicas / 2) : 0);
   if (replicas === 1) {
-    const message = `There is only one member of ${name}: scale trs/${name} to 2.`;
+    const message = `There is only one member of ${name}: ${tellScaling(snapshot, storage, 2)}.`;
     yield { reason: 'SingleStorageMember', message };
   } else if (isRaft && replicas === 2) {
     const outcome = failover.disableRaftOnSmallClusters
       ? 'has no failover'
       : 'needs both for a quorum';
-    const message = `With two members in mode Raft, ${name} ${outcome}: scale it to 3.`;
+    const message = `With two members in mode Raft, ${name} ${outcome}: ${tellScaling(snapshot, storage, 3)}.`;
     yield { reason: 'NoSpareVoter', message };
   } else if (fatalLoss <= 1 && cutOff.length > 0) {
     const message = `${name} has no member to spare, because ${cutOff.join(', ')} cannot read the state provider.`;
@@ -145,7 +175,11 @@ function copiesOf(snapshot: ClusterSnapshot, storage: ReplicaSet): readonly Pod[
 function* ofGroup(
   snapshot: ClusterSnapshot,
   sets: readonly ReplicaSet[],
-  { reason, noun }: { readonly reason: ReasonName; readonly noun: string },
+  {
+    reason,
+    noun,
+    service,
+  }: { readonly reason: ReasonName; readonly noun: string; readonly service?: string },
 ): Generator<Reason> {
   const [first] = sets;
   if (first === undefined) return;
@@ -156,11 +190,18 @@ function* ofGroup(
       .map(({ podName }) => podName),
   );
   const ready = podsOf(snapshot, sets).filter(({ metadata }) => serving.has(metadata.name));
-  if (count > 1 && ready.length > 1) yield* onOneNode(ready, ready.length, `every ${noun}`);
+  const where = service === undefined ? '' : ` behind Service ${service}`;
+  if (count > 1 && ready.length > 1) yield* onOneNode(ready, ready.length, `every ${noun}${where}`);
   else if (count > 1)
-    yield { reason, message: `The cluster has ${ready.length} of its ${count} ${noun}s ready.` };
+    yield {
+      reason,
+      message: `The cluster has ${ready.length} of its ${count} ${noun}s ready${where}.`,
+    };
   else
-    yield { reason, message: `There is only one ${noun}: scale trs/${first.metadata.name} to 2.` };
+    yield {
+      reason,
+      message: `There is only one ${noun}${where}: ${tellScaling(snapshot, first, 2)}.`,
+    };
 }
 
 function* onOneNode(pods: readonly Pod[], fatalLoss: number, what: string): Generator<Reason> {

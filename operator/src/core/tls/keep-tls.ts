@@ -4,20 +4,21 @@ import { TLS_FILES } from '@tonearm/runtime/internal/contract';
 import { needsApply } from '../diff/needs-apply.ts';
 import { wantedProvider } from '../failover/state-provider.ts';
 import { clusterUuidOf } from '../identity.ts';
+import { withInheritedMetadata } from '../resources/inherited-metadata.ts';
 import { clusterLabels } from '../resources/labels.ts';
 import { caSecretName, certificateName, namespaceOf, tlsSecretName } from '../resources/names.ts';
 import { ownerReference } from '../resources/owner.ts';
 import { planRollout } from '../rollout/plan-rollout.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import { readTopology } from '../topology.ts';
-import { act, type Intent, type Verdict, wait } from '../verdict.ts';
+import { act, type Verdict, wait } from '../verdict.ts';
 import { instanceNames, requestedCommonName } from './certificate-names.ts';
 import type { KeyPair, TlsFacts, TlsFiles } from './facts.ts';
 import { revisionOfFiles, writeTlsFiles } from './files.ts';
 import { findLaggard, outdatedInstance } from './laggards.ts';
 import { nextFiles } from './next-files.ts';
 import {
-  isNew,
+  hasNoPods,
   isStarting,
   isUntouched,
   providerSecretName,
@@ -42,7 +43,7 @@ export function reconcileCertificates(snapshot: ClusterSnapshot): readonly Verdi
   // without their certificates.
   const isEssential =
     isUntouched(snapshot) ||
-    (tls.stored === undefined && (isNew(snapshot) || tlsModeOf(snapshot) !== 'off'));
+    (tls.stored === undefined && (hasNoPods(snapshot) || tlsModeOf(snapshot) !== 'off'));
   if (first === undefined || !isEssential) return verdicts;
   return [...verdicts, halt(first)];
 }
@@ -147,7 +148,8 @@ function keepCertificate({ cluster }: ClusterSnapshot, { offer }: TlsFacts): rea
   const name = certificateName(cluster.metadata.name);
   const labels = clusterLabels(cluster.metadata.name, 'cluster');
   const commonName = requestedCommonName(cluster);
-  const intent: Intent = {
+  const secretTemplate = cluster.spec.inheritedMetadata;
+  const intent = withInheritedMetadata(cluster, {
     apiVersion: 'cert-manager.io/v1',
     kind: 'Certificate',
     metadata: {
@@ -158,13 +160,14 @@ function keepCertificate({ cluster }: ClusterSnapshot, { offer }: TlsFacts): rea
     },
     spec: {
       secretName: name,
+      ...(secretTemplate && { secretTemplate }),
       issuerRef,
       ...(commonName === undefined ? {} : { commonName }),
       dnsNames: instanceNames(cluster),
       usages: ['digital signature', 'server auth', 'client auth'],
       privateKey: { algorithm: 'ECDSA', ...cluster.spec.tls?.privateKey, rotationPolicy: 'Always' },
     },
-  };
+  });
   if (!needsApply(intent, offer.certificate)) return [];
   const message = `Requesting Certificate ${name} from cert-manager.`;
   return [act([{ kind: 'request-certificate', intent }], 'RequestingCertificate', message)];

@@ -2,14 +2,29 @@
  * Determines a cluster's current TLS mode (`off`, `accept`, `prefer` or `require`), and whether the cluster should use
  * TLS at all.
  */
-import type { TlsMode } from '@tonearm/runtime/internal/contract';
+import { type TlsMode, tlsModes } from '@tonearm/runtime/internal/contract';
 import { LABELS } from '../../api/names.ts';
 import type { Cluster } from '../../api/v1alpha1/cluster.ts';
+import { MEMORY } from '../resources/names.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 
-export function tlsModeOf({ tls, cluster }: Pick<ClusterSnapshot, 'tls' | 'cluster'>): TlsMode {
-  // If the TLS Secret has been deleted, the mode recorded in the Cluster's status applies.
-  return tls?.stored?.mode ?? cluster.status?.tls?.mode ?? 'off';
+export function tlsModeOf(snapshot: Pick<ClusterSnapshot, 'tls' | 'cluster' | 'claims'>): TlsMode {
+  // The Cluster's status outlives the TLS Secret, and the PVCs outlive both.
+  const { tls, cluster } = snapshot;
+  return tls?.stored?.mode ?? cluster.status?.tls?.mode ?? modeOnVolumes(snapshot) ?? 'off';
+}
+
+/** Returns the strictest mode that the PVCs record, or undefined if they record none. */
+function modeOnVolumes({ claims }: Pick<ClusterSnapshot, 'claims'>): TlsMode | undefined {
+  return tlsModes.findLast((mode) =>
+    claims.some(({ metadata }) => metadata.annotations?.[MEMORY.tlsMode] === mode),
+  );
+}
+
+/** Returns the mode to record on the instances' PVCs. Without a record, a recreated Cluster gets the operator's default. */
+export function modeToRecord(snapshot: ClusterSnapshot): TlsMode | undefined {
+  const mode = tlsModeOf(snapshot);
+  return mode === 'off' && snapshot.operator.defaultTls !== true ? undefined : mode;
 }
 
 /** Whether the instances' pods mount the cluster's TLS Secret. */
@@ -21,13 +36,22 @@ export function wantsTls(snapshot: ClusterSnapshot): boolean {
   const { cluster, tls, operator } = snapshot;
   if (cluster.spec.tls !== undefined) return cluster.spec.tls.enabled;
   if (isNew(snapshot)) return operator.defaultTls === true;
-  return tls?.stored?.isEnabled ?? tlsModeOf(snapshot) !== 'off';
+  if (tls?.stored !== undefined) return tls.stored.isEnabled;
+  // Nothing says whether the Cluster that left these PVCs had TLS, and to guess that it had is the safe mistake.
+  const isUnknown = hasNoPods(snapshot) && modeOnVolumes(snapshot) === undefined;
+  return tlsModeOf(snapshot) !== 'off' || (isUnknown && operator.defaultTls === true);
+}
+
+/** Whether this Cluster object has not started anything yet. */
+export function hasNoPods({ cluster, statefulSets, pods }: ClusterSnapshot): boolean {
+  return isStarting(cluster) && statefulSets.length + pods.length === 0;
 }
 
 /** A cluster is new if nothing is running and no instance has left a volume. */
-export function isNew({ cluster, statefulSets, pods, claims }: ClusterSnapshot): boolean {
+export function isNew(snapshot: ClusterSnapshot): boolean {
+  const { claims } = snapshot;
   const hasData = claims.some(({ metadata }) => metadata.labels?.[LABELS.replicaSet] !== undefined);
-  return isStarting(cluster) && statefulSets.length + pods.length === 0 && !hasData;
+  return hasNoPods(snapshot) && !hasData;
 }
 
 /**

@@ -1,4 +1,5 @@
 /** The API server and the controllers of the simulated Kubernetes. The controllers use the object store directly. */
+
 import { RESOURCES } from '@tonearm/operator/internal/api';
 import { blockingBudget } from '../../../../cli/src/embedded/api/http/pod-subresources.ts';
 import { equalJson } from '../../../../cli/src/embedded/api/json.ts';
@@ -21,6 +22,7 @@ import {
   type NodeObject,
   type Pod,
 } from '../../../../cli/src/embedded/node/objects.ts';
+import { LOCAL_PORTS_ANNOTATION } from '../../../../cli/src/embedded/node/pods/local-address.ts';
 import { StoreNodeApi } from '../../../../cli/src/embedded/node/store-node-api.ts';
 import { StatefulSetController } from '../../../../cli/src/embedded/node/workloads/stateful-set-controller.ts';
 import type { PodDisruptionBudget } from '../../../../operator/src/api/kube-object.ts';
@@ -116,8 +118,10 @@ export class ControlPlane {
         ? { status: 'True' }
         : { status: 'False', reason: 'Unschedulable', ...choice };
     setCondition(api, PODS, pod, { type: 'PodScheduled', ...outcome });
+    // As under `tonearm up`, all pods see the same backup directories, and the annotation tells the operator so.
+    const metadata = { annotations: { [LOCAL_PORTS_ANNOTATION]: '' } };
     if ('node' in choice)
-      api.patch(PODS, pod.metadata, { body: { spec: { nodeName: choice.node } } });
+      api.patch(PODS, pod.metadata, { body: { metadata, spec: { nodeName: choice.node } } });
   }
 
   #keepBudgets(): void {

@@ -20,6 +20,7 @@ import { buildReplicaSet } from '../../resources/build-replica-set.ts';
 import { pvcName, templatedReplicaSetName } from '../../resources/names.ts';
 import { type ClusterSnapshot, type InstanceFacts, statusOf } from '../../snapshot.ts';
 import { storesBuckets } from '../../spec/roles.ts';
+import { firstSize } from '../../spec/set-sizes.ts';
 import { countOf, isLeaving, memberSets, wantedTemplated } from '../../spec/wanted-sets.ts';
 import { isSettled, readTopology, writableLeader } from '../../topology.ts';
 import type { Action, Verdict } from '../../verdict.ts';
@@ -52,7 +53,8 @@ function autoscale(snapshot: ClusterSnapshot, template: ReplicaSetTemplate): rea
   const name = templatedReplicaSetName(cluster.metadata.name, template.name, count + 1);
   if (snapshot.replicaSets.some(({ metadata }) => metadata.name === name)) return [];
   const guarded = snapshot.operator.guardsReplicaSets;
-  const intent = buildReplicaSet({ cluster, template, name, found: undefined, guarded });
+  const size = firstSize(snapshot, name, template);
+  const intent = buildReplicaSet({ cluster, template, name, found: undefined, size, guarded });
   const note = `${cause}: adding ReplicaSet ${name}.`;
   const event: Action = {
     kind: 'event',

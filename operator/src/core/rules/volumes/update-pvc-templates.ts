@@ -1,5 +1,5 @@
 /**
- * Makes new PVCs follow an edited `volume`. Kubernetes allows editing neither a StatefulSet's PVC template nor a PVC's
+ * Makes new PVCs follow an edited `volume` or `inheritedMetadata`. Kubernetes allows editing neither a StatefulSet's PVC template nor a PVC's
  * class. So this rule deletes the StatefulSet without its pods, and then the unbound PVCs of another class. The rule that
  * recreates the StatefulSet runs after this one, so those PVCs are gone by then, and the StatefulSet creates new ones.
  *
@@ -9,6 +9,7 @@
 import type { KubeObject, PersistentVolumeClaim } from '../../../api/kube-object.ts';
 import type { ReplicaSet, ReplicaSetStatus } from '../../../api/v1alpha1/replica-set.ts';
 import { findNamed, indexBy } from '../../lookup.ts';
+import { hasInherited } from '../../resources/inherited-metadata.ts';
 import { ordinalOf, PVC_LABELS, podName, pvcName } from '../../resources/names.ts';
 import { stableSettingsOf } from '../../rollout/revisions.ts';
 import type { ClusterSnapshot } from '../../snapshot.ts';
@@ -48,7 +49,15 @@ export function rememberStableSettings(
 
 /** A size that the data may not fit stays out of the template, because a repair would get such a volume too. */
 function mustRecreate(snapshot: ClusterSnapshot, group: VolumeGroup): boolean {
-  return hasOutdatedTemplate(group) && judgeSize(snapshot, group) === undefined;
+  if (!hasOutdatedTemplate(group)) return hasOutdatedMetadata(snapshot, group);
+  return judgeSize(snapshot, group) === undefined;
+}
+
+/** The pod template gets the metadata first, which shows that Kubernetes will accept the recreated StatefulSet. */
+function hasOutdatedMetadata({ cluster }: ClusterSnapshot, group: VolumeGroup): boolean {
+  const { template, volumeClaimTemplates: [pvc] = [] } = group.statefulSet?.spec ?? {};
+  if (template === undefined || pvc === undefined || group.replicas === 0) return false;
+  return hasInherited(cluster, template.metadata) && !hasInherited(cluster, pvc.metadata);
 }
 
 function update(snapshot: ClusterSnapshot, group: VolumeGroup): readonly Verdict[] {
@@ -65,6 +74,10 @@ function update(snapshot: ClusterSnapshot, group: VolumeGroup): readonly Verdict
     return mustRecreate(snapshot, group)
       ? [act([discard('statefulSets', found)], REASON, message)]
       : [];
+  }
+  if (found !== undefined && hasOutdatedMetadata(snapshot, group)) {
+    const message = `StatefulSet ${name} is being recreated, so that new PVCs get spec.inheritedMetadata. Its pods keep running.`;
+    return [act([discard('statefulSets', found)], 'UpdatingMetadata', message)];
   }
   // If the spec names no class, the PVCs are left alone. Kubernetes writes the default class's name into them, so a
   // comparison with the spec would always find a difference.
