@@ -287,7 +287,7 @@ export class ModelWorld {
   protected patchMetadata(name: string, changes: MetadataPatch): void {
     const template = this.templates.get(name);
     if (template !== undefined) this.templates.set(name, patched(template, changes));
-    else this.#pvcs.patch(name, changes);
+    else this.pvcs.patch(name, changes);
   }
 
   #delete(resource: AppliedKind, name: string): void {
