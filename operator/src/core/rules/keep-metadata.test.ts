@@ -4,6 +4,7 @@ import { LABELS } from '../../api/names.ts';
 import { buildCluster } from '../../testing/cluster-objects.ts';
 import type { ModelWorld } from '../../testing/model-world.ts';
 import { settle, settledWorld, silence } from '../../testing/snapshots.ts';
+import type { ClusterSnapshot } from '../snapshot.ts';
 import { keepMetadata } from './keep-metadata.ts';
 
 const SET = 'employees-storage-1';
@@ -37,10 +38,27 @@ describe('the label of unused PVCs', () => {
     assert.deepEqual(keepMetadata({ ...bare, config: undefined }), []);
     const [first] = snapshot.claims;
     const spare = { ...first!, metadata: { ...first!.metadata, name: `data-${SET}-7` } };
-    const withSpare = { ...snapshot, claims: [spare] };
+    const withSpare: ClusterSnapshot = { ...snapshot, claims: [spare] };
     assert.equal(keepMetadata(withSpare).length, 1);
     const pods = snapshot.instances.slice(1).map(({ podName }) => podName);
     assert.deepEqual(keepMetadata(pods.reduce((one, pod) => silence(one, pod), withSpare)), []);
+  });
+});
+
+describe('the TLS mode', () => {
+  it('is recorded on every PVC, unless it is off and so is the default', () => {
+    const snapshot = settledWorld().snapshot();
+    const recorded = (mode: 'require' | undefined, defaultTls: boolean): readonly unknown[] =>
+      keepMetadata({
+        ...snapshot,
+        operator: { ...snapshot.operator, defaultTls },
+        cluster: { ...snapshot.cluster, status: { tls: mode && { mode } } },
+      })
+        .flatMap((verdict) => (verdict.kind === 'act' ? verdict.actions : []))
+        .map((action) => 'annotations' in action && action.annotations['tonearm.dev/tls-mode']);
+    assert.deepEqual(recorded('require', false), Array(4).fill('require'));
+    assert.deepEqual(recorded(undefined, true), Array(4).fill('off'));
+    assert.deepEqual(recorded(undefined, false), []);
   });
 });
 

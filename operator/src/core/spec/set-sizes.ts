@@ -75,7 +75,8 @@ export function sizeInConfig({ config }: ClusterSnapshot, name: string): number 
 
 function sizeOnVolumes({ claims }: ClusterSnapshot, name: string): number {
   const used = ofReplicaSet(claims, name).filter(
-    ({ metadata }) => metadata.labels?.[LABELS.unused] === undefined,
+    ({ metadata, status }) =>
+      metadata.labels?.[LABELS.unused] === undefined && status?.phase !== 'Pending',
   );
   return sizeFor(used.map(({ metadata }) => metadata.name));
 }
