@@ -3,6 +3,7 @@ import { describe, it } from 'node:test';
 import { buildCluster } from '../../testing/cluster-objects.ts';
 import type { ModelWorld } from '../../testing/model-world.ts';
 import { settle, settledWorld } from '../../testing/snapshots.ts';
+import { explainNoRouter } from './routers.ts';
 import { singlePointOfFailure } from './single-points-of-failure.ts';
 
 const ROUTER = { name: 'router', roles: ['app.roles.api'] };
@@ -33,6 +34,12 @@ describe('a cluster without its routers', () => {
       assert.deepEqual(declare(world, ...left, STORAGE), DOWN);
       assert.deepEqual(declare(world, { ...ROUTER, replicas: 1 }, STORAGE), ['Ready True']);
     }
+  });
+
+  it('is not assumed because the running image lacks their role', () => {
+    const snapshot = worldOf(ROUTER, STORAGE).snapshot();
+    const roles = snapshot.roles?.filter(({ name }) => name !== 'app.roles.api');
+    assert.equal(explainNoRouter({ ...snapshot, roles }), undefined);
   });
 
   it('is serving if it never had any, or if a storage has taken their place as the message says', () => {

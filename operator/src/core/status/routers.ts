@@ -5,7 +5,7 @@
 
 import type { ClusterStatus } from '../../api/v1alpha1/cluster.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
-import { hasRouterRole } from '../spec/roles.ts';
+import { hasRouterRole, unknownRoles } from '../spec/roles.ts';
 import { comingTemplated, isLeaving, memberSets, wantedTemplated } from '../spec/wanted-sets.ts';
 import { readTopology } from '../topology.ts';
 import type { Reason, Verdict } from '../verdict.ts';
@@ -20,6 +20,9 @@ export function routersStatus(snapshot: ClusterSnapshot): Pick<ClusterStatus, 'n
 export function explainNoRouter(snapshot: ClusterSnapshot): Reason | undefined {
   const { cluster, config, roles } = snapshot;
   if (config === undefined || roles === undefined || hasJoinedRouter(snapshot)) return undefined;
+  // A role that the running image lacks may be the routers' own, as during a rollout that renames it.
+  const joined = Object.values(readTopology(config).replicasets);
+  if (joined.some((set) => unknownRoles(set.roles, roles).length > 0)) return undefined;
   const declared = [...cluster.spec.replicaSets, ...memberSets(snapshot).map(({ spec }) => spec)];
   const isDeclared = declared.some((one) => hasRouterRole(one.roles, roles));
   if (!isDeclared && cluster.status?.needsRouters !== true) return undefined;
