@@ -145,7 +145,11 @@ describe(`the operator after its upgrade from ${LAST_RELEASE.name}`, needsLastRe
       assert.equal(JSON.stringify(workloads).includes('-internal-tls'), given.hasTls === true);
       upgrade(world);
       const actions = Array.from({ length: 5 }, () => world.reconcile().actions).flat();
-      assert.deepEqual(actions, []);
+      // The TLS mode is recorded on the PVCs.
+      const others = actions.filter(
+        (one) => one.kind !== 'patch-metadata' || one.resource !== 'claims',
+      );
+      assert.deepEqual(given.hasTls === true ? others : actions, []);
       assert.deepEqual(workloadsOf(world), workloads);
       assert.partialDeepStrictEqual(world.cluster.status.conditions, [
         { type: 'Ready', status: 'True' },

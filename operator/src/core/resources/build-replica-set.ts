@@ -28,13 +28,7 @@ export interface DesiredReplicaSet {
 export function buildReplicaSet(desired: DesiredReplicaSet): Intent {
   const { cluster, template, name, found, size } = desired;
   const replicas = found?.spec.replicas ?? size?.replicas ?? 1;
-  const first = size?.isProvisional ? replicas : undefined;
-  const annotations = Object.entries({
-    [MEMORY.enforcedReplicas]: enforcedSize(cluster, template, { replicas, found }),
-    [MEMORY.provisionalReplicas]: found
-      ? found.metadata.annotations?.[MEMORY.provisionalReplicas]
-      : first,
-  }).flatMap(([key, value]) => (value === undefined ? [] : [[key, String(value)] as const]));
+  const annotations = sizeAnnotations(desired, replicas);
   const resourceVersion = found?.metadata.resourceVersion;
   return {
     apiVersion: API_GROUP_VERSION,
@@ -61,6 +55,19 @@ export function buildReplicaSet(desired: DesiredReplicaSet): Intent {
       ...optionalFields(template),
     },
   };
+}
+
+function sizeAnnotations(
+  { cluster, template, found, size }: DesiredReplicaSet,
+  replicas: number,
+): readonly (readonly [string, string])[] {
+  const first = size?.isProvisional ? replicas : undefined;
+  return Object.entries({
+    [MEMORY.enforcedReplicas]: enforcedSize(cluster, template, { replicas, found }),
+    [MEMORY.provisionalReplicas]: found
+      ? found.metadata.annotations?.[MEMORY.provisionalReplicas]
+      : first,
+  }).flatMap(([key, value]) => (value === undefined ? [] : [[key, String(value)] as const]));
 }
 
 /**
