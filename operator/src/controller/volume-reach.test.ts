@@ -87,9 +87,11 @@ describe('VolumeReach', () => {
     assert.deepEqual(kube.reads, []);
   });
 
-  it('finds nothing without the permissions', async () => {
+  it('suspects a volume that it may not read, but only if the pod asks for other nodes', async () => {
     const refuse = () =>
       Promise.reject(new KubeError({ status: 403, reason: 'Forbidden', message: 'no' }));
-    assert.equal(await placeOf({ get: refuse, list: refuse }, pool('far')), undefined);
+    const kube = { get: refuse, list: refuse };
+    assert.match(String(await placeOf(kube, pool('far'))), /^may be out of/);
+    assert.equal(await placeOf(kube, { priorityClassName: 'high' }), undefined);
   });
 });

@@ -1,12 +1,12 @@
 /**
  * Finds the volumes that their pods could not reach with the placement settings that they are about to get. Without
- * permission to read nodes and PersistentVolumes, it finds none.
+ * permission to read PersistentVolumes, it takes all but the disks of the large clouds for local.
  */
 import type { Clock } from '@tonearm/runtime/internal/foundation';
 import pLimit from 'p-limit';
 import type { Node, PersistentVolume } from '../api/kube-object.ts';
 import { RESOURCES } from '../api/resources.ts';
-import { type Host, pinnedHost } from '../core/repair/volume-facts.ts';
+import { type Host, isCloudDisk, pinnedHost } from '../core/repair/volume-facts.ts';
 import type { ClusterSnapshot } from '../core/snapshot.ts';
 import { admits, contradicts, liesOutside } from '../core/volumes/placement.ts';
 import { type PlacementQuestion, placementQuestions } from '../core/volumes/placement-questions.ts';
@@ -15,6 +15,9 @@ import { type Kube, KubeError } from '../ports/kube.ts';
 const KEPT_MS = 10_000;
 const CALLS_MAX = 8;
 const FORBIDDEN = 403;
+const EXCLUDED = 'where the new pod settings do not let its pod run';
+const UNSEEN =
+  "may be out of its new pod's reach, which the operator can check only with rbac.volumeRepair: true in its chart";
 
 export class VolumeReach {
   readonly #kube: Pick<Kube, 'get' | 'list'>;
@@ -35,15 +38,13 @@ export class VolumeReach {
     for (const [key, { untilMs }] of this.#reads) if (untilMs <= nowMs) this.#reads.delete(key);
     const labels = snapshot.cluster.spec.repair?.localVolumeLabels;
     const answer = async (question: PlacementQuestion): Promise<[string, string][]> => {
-      const place = await this.#findPlace(question, labels);
-      const why = `is ${place}, where the new pod settings do not let its pod run`;
-      return place === undefined ? [] : [[question.claim.metadata.name, why]];
+      const why = await this.#explain(question, labels);
+      return why === undefined ? [] : [[question.claim.metadata.name, why]];
     };
     return new Map((await pLimit(CALLS_MAX).map(placementQuestions(snapshot), answer)).flat());
   }
 
-  /** Says where the volume is, if it is out of reach. */
-  async #findPlace(
+  async #explain(
     question: PlacementQuestion,
     labels: readonly string[] | undefined,
   ): Promise<string | undefined> {
@@ -53,12 +54,16 @@ export class VolumeReach {
     const volume = await this.#read(`pv/${name}`, () =>
       this.#kube.get(RESOURCES.volumes, { name }),
     );
+    if (volume === 'forbidden')
+      return question.isNarrowed && !isCloudDisk(question.claim) ? UNSEEN : undefined;
     if (volume === undefined) return undefined;
     const host = pinnedHost(volume, labels);
     if (host === undefined) return this.#findZone(question, volume);
     const node = present ?? (await this.#nodeOf(host));
     // The volume of a Node that is gone is a case for the repair.
-    return node && !admits(node, question) ? `on node ${node.metadata.name}` : undefined;
+    return node && !admits(node, question)
+      ? `is on node ${node.metadata.name}, ${EXCLUDED}`
+      : undefined;
   }
 
   async #findZone(
@@ -73,7 +78,7 @@ export class VolumeReach {
     const places = affinity
       .flatMap(({ matchExpressions = [] }) => matchExpressions)
       .map(({ key, values = [] }) => `${key}=${values.join(',')}`);
-    return isOutside ? `in ${places.join(' ')}` : undefined;
+    return isOutside ? `is in ${places.join(' ')}, ${EXCLUDED}` : undefined;
   }
 
   async #nodeOf({ name, label = '' }: Host): Promise<Node | undefined> {
@@ -81,19 +86,21 @@ export class VolumeReach {
     return (await this.#node(name)) ?? (await this.#nodes()).find(isLabelled);
   }
 
-  #node(name: string): Promise<Node | undefined> {
-    return this.#read(`node/${name}`, () => this.#kube.get(RESOURCES.nodes, { name }));
+  async #node(name: string): Promise<Node | undefined> {
+    const node = await this.#read(`node/${name}`, () => this.#kube.get(RESOURCES.nodes, { name }));
+    return node === 'forbidden' ? undefined : node;
   }
 
   async #nodes(): Promise<readonly Node[]> {
-    return (await this.#read('nodes', () => this.#kube.list(RESOURCES.nodes, {})))?.items ?? [];
+    const list = await this.#read('nodes', () => this.#kube.list(RESOURCES.nodes, {}));
+    return list === 'forbidden' ? [] : list.items;
   }
 
-  #read<T>(key: string, request: () => Promise<T>): Promise<T | undefined> {
-    const known = this.#reads.get(key)?.value as Promise<T | undefined> | undefined;
+  #read<T>(key: string, request: () => Promise<T>): Promise<T | 'forbidden'> {
+    const known = this.#reads.get(key)?.value as Promise<T | 'forbidden'> | undefined;
     if (known !== undefined) return known;
     const value = request().catch((error: unknown) => {
-      if (error instanceof KubeError && error.status === FORBIDDEN) return undefined;
+      if (error instanceof KubeError && error.status === FORBIDDEN) return 'forbidden' as const;
       this.#reads.delete(key);
       throw error;
     });

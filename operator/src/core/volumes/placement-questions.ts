@@ -2,7 +2,7 @@
  * Lists the volumes whose pods are about to get new settings, or cannot be scheduled with them. Only for these does the
  * operator read nodes and PersistentVolumes, so that a relabelled node alone changes nothing.
  */
-import type { PersistentVolumeClaim, Pod, Toleration } from '../../api/kube-object.ts';
+import type { PersistentVolumeClaim, Pod } from '../../api/kube-object.ts';
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
 import { viewEtcd } from '../etcd/view.ts';
 import { findNamed } from '../lookup.ts';
@@ -17,13 +17,15 @@ import { type Revision, readRevisions } from '../rollout/revisions.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import { memberSets, statefulSetOf } from '../spec/wanted-sets.ts';
 import { mountsTls } from '../tls/state.ts';
-import { type Placement, type PlacementChange, restrictsNodes } from './placement.ts';
+import { narrows, type Placement, type PlacementChange, restrictsNodes } from './placement.ts';
 import { moveOf } from './temporary-members.ts';
 
 export interface PlacementQuestion extends PlacementChange {
   readonly claim: PersistentVolumeClaim;
   /** The node on which the pod runs now. */
   readonly node: string | undefined;
+  /** Whether the new settings may exclude that node, judging by the settings alone. */
+  readonly isNarrowed: boolean;
 }
 
 export function placementQuestions(snapshot: ClusterSnapshot): readonly PlacementQuestion[] {
@@ -52,7 +54,7 @@ function ofReplicaSet(
   if (pods.length === 0) return [];
   const specOf = (revision: Revision | undefined): Placement | undefined =>
     revision && instancePodSpec(withSettings(owners, revision.settings));
-  const former = specOf(stable)?.tolerations ?? [];
+  const former = specOf(stable);
   return ask(snapshot, { name: replicaSet.metadata.name, pods, wanted: specOf(target), former });
 }
 
@@ -65,7 +67,7 @@ function ofEtcd(snapshot: ClusterSnapshot): readonly PlacementQuestion[] {
     name: etcdName(snapshot.cluster.metadata.name),
     pods: slots.filter(({ pod }) => !runsWith(pod, MEMORY.etcdSettings, settings)).map(nameOf),
     wanted: template?.spec,
-    former: statefulSet && (statefulSet.spec.template.spec.tolerations ?? []),
+    former: statefulSet?.spec.template.spec,
   });
 }
 
@@ -82,8 +84,8 @@ interface Members {
   readonly pods: readonly string[];
   /** Undefined if the spec's pod settings are invalid. */
   readonly wanted: Placement | undefined;
-  /** The tolerations of the settings before the edit, if they are known. */
-  readonly former: readonly Toleration[] | undefined;
+  /** The settings before the edit, if they are known. */
+  readonly former: Placement | undefined;
 }
 
 function ask(
@@ -96,8 +98,11 @@ function ask(
   return pods.flatMap((pod) => {
     const claim = findNamed(snapshot.claims, pvcName(pod));
     if (!claim?.spec.volumeName) return [];
-    const { nodeName, tolerations = [] } = findNamed(snapshot.pods, pod)?.spec ?? {};
-    const formerTolerations = [...(former ?? []), ...(trustsPods ? tolerations : [])];
-    return [{ claim, node: nodeName || undefined, wanted, formerTolerations }];
+    const own = findNamed(snapshot.pods, pod)?.spec;
+    const formerTolerations = [former, trustsPods ? own : undefined].flatMap(
+      (one) => one?.tolerations ?? [],
+    );
+    const isNarrowed = narrows(own ?? former ?? wanted, wanted);
+    return [{ claim, node: own?.nodeName || undefined, wanted, formerTolerations, isNarrowed }];
   });
 }

@@ -31,6 +31,17 @@ export function admits(node: Node, { wanted, formerTolerations }: PlacementChang
   return !repels && selects(termsOf(wanted), node);
 }
 
+/** Whether the new settings require anything of a node that the former ones did not. */
+export function narrows(former: Placement, wanted: Placement): boolean {
+  const textsOf = (placement: Placement): readonly (readonly string[])[] =>
+    termsOf(placement).map((term) =>
+      term.map(({ key, operator, values = [] }) => JSON.stringify([key, operator, values])),
+    );
+  return !textsOf(former).every((own) =>
+    textsOf(wanted).some((term) => term.every((one) => own.includes(one))),
+  );
+}
+
 /** Whether the pod's settings and the volume's node affinity exclude each other, whichever nodes exist. */
 export function contradicts(affinity: readonly NodeSelectorTerm[], wanted: Placement): boolean {
   return affinity
