@@ -54,8 +54,7 @@ export class VolumeReach {
     const volume = await this.#read(`pv/${name}`, () =>
       this.#kube.get(RESOURCES.volumes, { name }),
     );
-    if (volume === 'forbidden')
-      return question.isNarrowed && !isCloudDisk(question.claim) ? UNSEEN : undefined;
+    if (volume === 'forbidden') return suspect(question);
     if (volume === undefined) return undefined;
     const host = pinnedHost(volume, labels);
     if (host === undefined) return this.#findZone(question, volume);
@@ -107,4 +106,8 @@ export class VolumeReach {
     this.#reads.set(key, { value, untilMs: this.#clock.monotonicMs() + KEPT_MS });
     return value;
   }
+}
+
+function suspect({ isNarrowed, claim }: PlacementQuestion): string | undefined {
+  return isNarrowed && !isCloudDisk(claim) ? UNSEEN : undefined;
 }
