@@ -2,7 +2,7 @@
 
 import type { RolloutStatus } from '../../api/v1alpha1/rollout.ts';
 import type { ReasonName } from '../alarms/reasons.ts';
-import { successorsOf } from '../failover/switchover.ts';
+import { isUnfit, successorsOf } from '../failover/switchover.ts';
 import { describeRows } from '../pods/local-rows.ts';
 import type { PodSlot } from '../pods/pod-slots.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
@@ -10,6 +10,7 @@ import { wantedTemplated } from '../spec/wanted-sets.ts';
 import { type Verdict, wait } from '../verdict.ts';
 import type { Member, RolloutSet } from './members.ts';
 import { isObserved, type Revision } from './revisions.ts';
+import { isTemporary } from '../volumes/temporary-members.ts';
 
 /**
  * A replica set, and the revision of the pod settings that its pods should run. That is the revision in the spec or,
@@ -81,7 +82,10 @@ export function successorAmong(
 ): PodSlot | undefined {
   const followers = members.map(({ slot }) => slot).filter((slot) => slot !== leader);
   const all = followers.map((slot) => ({ ...slot, wanted: true }));
-  return successorsOf(snapshot, followers, leader)[0] ?? successorsOf(snapshot, all, leader)[0];
+  const best = successorsOf(snapshot, followers, leader);
+  // A temporary member would have to switch over once more before it leaves.
+  const staying = best.find((slot) => !isTemporary(snapshot, slot.name) && !isUnfit(slot));
+  return staying ?? best[0] ?? successorsOf(snapshot, all, leader)[0];
 }
 
 export function hasTemplate({ statefulSet, revisions, target }: Target): boolean {

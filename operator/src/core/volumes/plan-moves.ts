@@ -201,7 +201,7 @@ function finish(snapshot: ClusterSnapshot, group: VolumeGroup, move: VolumeMove)
     behind === undefined && group.replicaSet ? deleteTemporaryPvcs(snapshot, leaving, move) : [];
   if (deletions.length > 0)
     return { move, verdicts: [act(deletions, MOVING, `Deleting the PVC of ${leaving[0]}.`)] };
-  return { verdicts: [] };
+  return { verdicts: [announce(snapshot, `${name} has no temporary member any more.`)] };
 }
 
 /** A PVC that is older than the move was left by a scale-down, and is not the operator's to delete. */

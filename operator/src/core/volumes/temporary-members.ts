@@ -17,6 +17,10 @@ export function countTemporary(facts: Facts, statefulSet: string): number {
   return move?.phase === 'Moving' ? move.temporaryMembers.length : 0;
 }
 
+export function isTemporary({ cluster }: Facts, pod: string): boolean {
+  return (cluster.status?.volumeMoves ?? []).some((one) => one.temporaryMembers.includes(pod));
+}
+
 /** Returns how many members the replica set should have now. */
 export function wantedMembers(facts: Facts, { metadata, spec }: ReplicaSet): number {
   return spec.replicas === 0 ? 0 : spec.replicas + countTemporary(facts, metadata.name);
