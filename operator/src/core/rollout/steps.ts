@@ -8,9 +8,9 @@ import type { PodSlot } from '../pods/pod-slots.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import { wantedTemplated } from '../spec/wanted-sets.ts';
 import { type Verdict, wait } from '../verdict.ts';
+import { isTemporary } from '../volumes/temporary-members.ts';
 import type { Member, RolloutSet } from './members.ts';
 import { isObserved, type Revision } from './revisions.ts';
-import { isTemporary } from '../volumes/temporary-members.ts';
 
 /**
  * A replica set, and the revision of the pod settings that its pods should run. That is the revision in the spec or,
