@@ -148,11 +148,14 @@ export function isLeader(pod: Pod, { status }: Cluster): boolean {
   return status.replicaSets.some(({ leader }) => leader === pod.metadata.name);
 }
 
-/** Returns the running pods, most useful first: ready ones, then routers, then leaders. */
+/**
+ * Returns the running pods, most useful first: ready ones, then routers, then leaders.
+ * A router that is not ready comes last, because it may have no config.
+ */
 export function rankPods({ name, pods, cluster }: Scope): readonly [Pod, ...Pod[]] {
   const rank = (pod: Pod): number =>
     4 * Number(isReady(pod)) +
-    2 * Number(/router/.test(pod.metadata.labels['tonearm.dev/template'] ?? '')) +
+    2 * Number(/router/.test(pod.metadata.labels['tonearm.dev/template'] ?? '') === isReady(pod)) +
     Number(isLeader(pod, cluster));
   const [first, ...rest] = pods
     .filter(({ status }) => status.phase === 'Running')

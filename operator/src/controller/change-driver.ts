@@ -9,6 +9,7 @@
 import { backoffMs } from '@tonearm/runtime/internal';
 import {
   extraTimeMs,
+  finishRequestOf,
   isFinished,
   planChange,
   startTwoPhase,
@@ -333,7 +334,6 @@ class ChangeRun {
     const { admin } = this.#options;
     const target = this.#targets.get(from);
     if (target === undefined) throw new AdminApiError('UNREACHABLE', 'it has no address');
-    const { changeId } = this.#request.change;
     switch (message) {
       case 'prepare':
       case 'prepare-full': {
@@ -342,7 +342,7 @@ class ChangeRun {
       }
       case 'commit':
       case 'abort': {
-        const request = { changeId, reason: 'the operator' };
+        const request = finishRequestOf(this.#request.change, 'the operator');
         return { kind: 'finish-answered', from, answer: await admin[message](target, request) };
       }
       default:

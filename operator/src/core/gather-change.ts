@@ -2,7 +2,8 @@
  * Combines the edits of one reconcile into one change of the cluster config.
  *
  * Instances that have lost their data are replaced first, in a change of their own. The failover coordinator may be
- * among them, and their replacement must not fail because an unrelated edit is rejected.
+ * among them, and their replacement must not fail because an unrelated edit is rejected. A state
+ * provider that is lost cannot decide that change, so the move to another one then goes into it too.
  *
  * If an instance rejects a change, the operator tries the parts of that change separately. It does not repeat the same
  * change until the spec, the config or the pods have changed. It would only be rejected again, and each attempt locks
@@ -11,6 +12,7 @@
 import { hashJson, stateProviderOf } from '@tonearm/runtime/internal/config';
 import type { Sections, Topology } from '@tonearm/runtime/internal/contract';
 import { closeDraft, editInOrder, openDraft, toJson } from './config-draft.ts';
+import { isLeavingLostProvider, sameProvider } from './failover/failover-change.ts';
 import { isGone, podSlotsOf } from './pods/pod-slots.ts';
 import type { ClusterSnapshot } from './snapshot.ts';
 import { statusOf } from './snapshot.ts';
@@ -28,9 +30,8 @@ export function gatherChange(
   // If any rule has returned `stop`, the cluster must stay as it is, so no config change is made.
   if (verdicts.some(({ kind }) => kind === 'stop')) return [];
   const requested = verdicts.filter((verdict) => verdict.kind === 'edit');
-  if (requested.length === 0) return [];
-  const replacing = requested.filter(({ reason }) => reason === 'ReplacingInstance');
-  const edits = replacing.length > 0 ? withExpulsions(snapshot, replacing, requested) : requested;
+  const edits = chooseEdits(snapshot, requested);
+  if (edits.length === 0) return [];
   const whole = judgeDesiredChange(snapshot, edits);
   if (whole.kind === 'unchanged') return [];
   if (whole.kind === 'open') return drive(snapshot, whole);
@@ -57,6 +58,29 @@ type Judged =
   | { readonly kind: 'unchanged' }
   | { readonly kind: 'refused'; readonly message: string };
 
+/** Returns the edits that must go first, or all of them. */
+function chooseEdits(
+  snapshot: ClusterSnapshot,
+  requested: readonly EditVerdict[],
+): readonly EditVerdict[] {
+  const isLeaving = isLeavingLostProvider(snapshot);
+  const first = requested.filter(
+    ({ reason }) => reason === 'ReplacingInstance' || (isLeaving && reason === 'ChangingFailover'),
+  );
+  if (isLeaving && changesProvider(snapshot, first))
+    return withExpulsions(snapshot, first, requested);
+  const replacing = first.filter(({ reason }) => reason === 'ReplacingInstance');
+  if (replacing.length === 0) return requested;
+  const hasProvider = stateProviderOf(snapshot.config) !== undefined;
+  return hasProvider ? replacing : withExpulsions(snapshot, replacing, requested);
+}
+
+function changesProvider({ config }: ClusterSnapshot, edits: readonly EditVerdict[]): boolean {
+  const edited = editInOrder(...edits.map(({ edit }) => edit))(openDraft(config));
+  if (edited.kind === 'refused') return true;
+  return !sameProvider(readTopology(config).failover, edited.draft.topology.failover);
+}
+
 /**
  * Without a state provider, every instance that a change does not expel must prepare it. A lost instance that is leaving
  * anyway is never replaced, so it blocks the replacements that its expulsion waits for. Both then go into one change.
@@ -66,8 +90,7 @@ function withExpulsions(
   replacing: readonly EditVerdict[],
   requested: readonly EditVerdict[],
 ): readonly EditVerdict[] {
-  const { lastChange, config } = snapshot;
-  if (lastChange.kind !== 'aborted' || stateProviderOf(config) !== undefined) return replacing;
+  if (snapshot.lastChange.kind !== 'aborted') return replacing;
   const both = requested.filter(
     (edit) => replacing.includes(edit) || EXPULSIONS.includes(edit.reason),
   );

@@ -23,7 +23,7 @@ import { gatherChange } from './gather-change.ts';
 import { separateRemovalsFromCommits } from './pods/pod-removals.ts';
 import { replaceVolumes, reportLostVolumes } from './repair/plan-repairs.ts';
 import { finishChange } from './rules/config/finish-change.ts';
-import { keepFailover } from './rules/config/keep-failover.ts';
+import { awaitProviderMove, keepFailover } from './rules/config/keep-failover.ts';
 import { keepLeaderSettings } from './rules/config/keep-leader-settings.ts';
 import { keepSections } from './rules/config/keep-sections.ts';
 import { keepSetConfig } from './rules/config/keep-set-config.ts';
@@ -140,6 +140,7 @@ const rules: readonly Rule[] = [
   keepMetadata,
 
   // These rules edit the cluster config.
+  awaitProviderMove,
   finishChange,
   awaitFirstInstances,
   awaitEtcdStart,

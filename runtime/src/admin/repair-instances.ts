@@ -9,7 +9,7 @@ import type { ConfigService } from '../config/config-service.ts';
 import { topologyOf, toSection } from '../config/core/read-sections.ts';
 import { REPAIR_AUTHOR } from '../config/core/two-phase/decide-participants.ts';
 import type { RepairedInstances } from '../contract/admin/repair.ts';
-import type { ConfigVersion, Server, Topology } from '../contract/cluster-config.ts';
+import type { ClusterConfig, ConfigVersion, Server, Topology } from '../contract/cluster-config.ts';
 import { askStatus } from '../failover/failover-overview.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import { callPeer, isNotJoined } from '../net/peer-method.ts';
@@ -17,7 +17,10 @@ import { PeerError, type Peers } from '../net/peers.ts';
 import { replicationMethods } from '../replication/peer-methods.ts';
 
 export interface RepairOptions {
-  readonly config: Pick<ConfigService, 'active' | 'lock' | 'patch' | 'settleWithout'>;
+  readonly config: Pick<
+    ConfigService,
+    'active' | 'lacksProvider' | 'lock' | 'patch' | 'settleWithout'
+  >;
   readonly peers: Peers;
 }
 
@@ -39,12 +42,13 @@ export async function disableStopped(
   { config, peers }: RepairOptions,
   names: readonly string[],
 ): Promise<RepairedInstances> {
-  const stopped = findInstances(config, names);
-  await Promise.all(stopped.map((one) => requireSilent(peers, one)));
+  const named = findInstances(config, names);
+  await Promise.all(named.map((one) => requireSilent(peers, one)));
+  const stopped = [...named, ...(await findSilentSuccessors({ config, peers }, named))];
   const lockedChange = await config.settleWithout(stopped.map(({ uuid }) => uuid));
   try {
     const version = await setDisabled(config, stopped, true);
-    return { instances: stopped.map(({ alias }) => alias), lockedChange, config: version };
+    return { instances: named.map(({ alias }) => alias), lockedChange, config: version };
   } catch (error) {
     if (lockedChange === null || !(error instanceof ClusterError)) throw error;
     const message = `The locked config change was ${lockedChange}, but no instance was disabled: ${error.message}`;
@@ -100,6 +104,7 @@ async function setDisabled(
   instances: readonly NamedServer[],
   disabled: boolean,
 ): Promise<ConfigVersion> {
+  const withoutProvider = await config.lacksProvider();
   const topology = topologyOf(config.active);
   const servers: Topology['servers'] = { ...topology.servers };
   for (const { uuid } of instances) {
@@ -107,17 +112,39 @@ async function setDisabled(
     // An instance is skipped if the config change that was just completed has expelled it.
     if (typeof server === 'object') servers[uuid] = { ...server, disabled };
   }
-  const names = instances.map(({ alias }) => alias).join(', ');
+  const names = [...new Set(instances.map(({ alias }) => alias))].join(', ');
   const result = await config.patch(
     { topology: toSection({ ...topology, servers }) },
     {
       author: REPAIR_AUTHOR,
       overridesOperator: true,
+      withoutProvider,
       message: `${disabled ? 'disabled' : 'enabled'} ${names}`.slice(0, 1000),
       missing: disabled ? instances.map(({ uuid }) => uuid) : [],
     },
   );
   return result.config;
+}
+
+/** The prepared change may replace a named instance with one of the same name, which may have stopped as well. */
+async function findSilentSuccessors(
+  { config, peers }: RepairOptions,
+  named: readonly NamedServer[],
+): Promise<readonly NamedServer[]> {
+  const silent: NamedServer[] = [];
+  for (const one of serversOf(config.lock?.next)) {
+    const isSuccessor = named.some(({ uuid, alias }) => alias === one.alias && uuid !== one.uuid);
+    const isNew = topologyOf(config.active).servers[one.uuid] === undefined;
+    if (isSuccessor && isNew && (await askStatus(peers, one.http_uri))?.uuid !== one.uuid)
+      silent.push(one);
+  }
+  return silent;
+}
+
+function serversOf(config: ClusterConfig | undefined): readonly NamedServer[] {
+  return Object.entries(topologyOf(config).servers).flatMap(([uuid, server]) =>
+    server === 'expelled' ? [] : [{ ...server, uuid }],
+  );
 }
 
 async function requireSilent(peers: Peers, { uuid, alias, http_uri }: NamedServer): Promise<void> {
@@ -132,24 +159,23 @@ export function findInstance(config: RepairOptions['config'], name: string): Nam
   return (findInstances(config, [name], 'instance') as [NamedServer])[0];
 }
 
-/** Finds instances by name or UUID, in the active config and in the prepared change that holds the config lock. */
+/** Finds instances by name or UUID, in the active config, or else in the prepared change that holds the config lock. */
 function findInstances(
   { active, lock }: RepairOptions['config'],
   names: readonly string[],
   field = 'instances',
 ): readonly NamedServer[] {
   if (active === undefined && lock === undefined) throw new ClusterError('CONFIG_MISSING');
-  const all = [active, lock?.next].flatMap((one) => Object.entries(topologyOf(one).servers));
-  const known = new Map(
-    all.flatMap(([uuid, server]) => (server === 'expelled' ? [] : [[uuid, { ...server, uuid }]])),
-  );
+  const configs = [serversOf(active), serversOf(lock?.next)];
   return [...new Set(names)].map((name) => {
-    const found = [...known.values()].filter(({ uuid, alias }) => uuid === name || alias === name);
+    const found =
+      configs
+        .map((servers) => servers.filter(({ uuid, alias }) => uuid === name || alias === name))
+        .find(({ length }) => length > 0) ?? [];
     const [only] = found;
     if (only !== undefined && found.length === 1) return only;
-    const choices = (only === undefined ? [...known.values()] : found)
-      .map(({ uuid, alias }) => (only === undefined ? alias : uuid))
-      .join(', ');
+    const aliases = [...new Set(configs.flat().map(({ alias }) => alias))];
+    const choices = (only === undefined ? aliases : found.map(({ uuid }) => uuid)).join(', ');
     throw new ClusterError(only === undefined ? 'NOT_FOUND' : 'REQUEST_INVALID', {
       field,
       message: `"${name}" does not name one instance of this cluster. Choose from ${choices}.`,

@@ -36,6 +36,7 @@ import type { Random } from '../foundation/random.ts';
 import { callOwn, callPeer, type PeerRequest, serve } from '../net/peer-method.ts';
 import type { InternalHandlers, Peers } from '../net/peers.ts';
 import type { StateProvider } from '../state-provider/state-provider.ts';
+import { isProviderTrouble } from '../state-provider/stored-records.ts';
 import type { Disk } from '../storage/disk.ts';
 import type { AskPeers, ConfigRepair } from './config-repair.ts';
 import { ConfigStore } from './config-store.ts';
@@ -64,6 +65,7 @@ import { configMethods } from './peer-methods.ts';
 import { checkNewProvider } from './two-phase/check-new-provider.ts';
 import { ConfigCatchUp } from './two-phase/config-catch-up.ts';
 import {
+  awaitInstalled,
   type CoordinatorOptions,
   findAbsent,
   findSilent,
@@ -152,6 +154,8 @@ export interface PatchOptions {
   readonly base?: ConfigVersion;
   /** The UUIDs of instances that are known to be down, and may be left out of the commit. */
   readonly missing?: readonly string[];
+  /** Lets the participants decide a repair, because the state provider is unavailable. */
+  readonly withoutProvider?: boolean;
   /**
    * Throws if the author is not allowed to make this change. `after` holds only the author's own changes, without those
    * that the roles' `onPatch` hooks add.
@@ -257,6 +261,8 @@ export class ConfigService {
   async open(askPeers?: AskPeers): Promise<void> {
     await this.#options.repair?.recover(askPeers);
     await this.#participant.load();
+    // The outcome of a change that was prepared before the restart has probably been announced in the meantime.
+    if (this.lock !== undefined) this.#resolver.lookSoon(this.lock.change.changeId);
     this.#options.tasks.run('resolve config locks', (signal) => this.#resolver.run(signal));
     this.#options.tasks.run('catch up with the config', (signal) => this.#catchUp.run(signal));
     this.#options.tasks.run('notice an absence', (signal) => this.#catchUp.watch(signal));
@@ -319,8 +325,24 @@ export class ConfigService {
    * Commits or aborts the config change that is prepared on this instance, without waiting for the `stopped` instances
    * to respond. Repair commands use this.
    */
-  settleWithout(stopped: readonly string[]): Promise<'committed' | 'aborted' | null> {
-    return this.#resolver.settleWithout(stopped, this.#options.tasks.signal);
+  async settleWithout(stopped: readonly string[]): Promise<'committed' | 'aborted' | null> {
+    const { lock } = this;
+    const outcome = await this.#resolver.settleWithout(stopped, this.#options.tasks.signal);
+    if (lock === undefined || outcome !== 'committed') return outcome;
+    const participants = lock.change.participants.filter(({ uuid }) => !stopped.includes(uuid));
+    await awaitInstalled({ ...lock.change, participants }, this.#coordinator);
+    return outcome;
+  }
+
+  /** Resolves to true if the config names a state provider, and this instance cannot read it. */
+  async lacksProvider(): Promise<boolean> {
+    try {
+      await this.#catchUp.isUnchallenged();
+      return false;
+    } catch (error) {
+      if (!isProviderTrouble(error)) throw error;
+      return true;
+    }
   }
 
   /** Changes the config on all participants or on none. Throws a `ClusterError` that explains a failure. */
@@ -558,6 +580,7 @@ export class ConfigService {
 
   async #onPrepare(request: PeerRequest<typeof configMethods.prepare>): Promise<PrepareAnswer> {
     this.#resolver.heard(request.change.changeId);
+    await this.#resolver.makeWayFor(request.change, this.#options.tasks.signal);
     const outcome = await this.#participant.request({ kind: 'prepare', request });
     if (outcome.kind === 'prepare-answer') return outcome.answer;
     throw this.#undecided(outcome);
@@ -571,6 +594,8 @@ export class ConfigService {
     this.#resolver.heard(changeId);
     const outcome = await this.#participant.request({ kind, ...request });
     if (outcome.kind !== 'state') {
+      // The provider has failed, but another participant knows the outcome if this is not the first `commit`.
+      if (kind === 'commit') this.#resolver.askSoon();
       this.#catchUp.lookSoon();
       throw this.#undecided(outcome);
     }

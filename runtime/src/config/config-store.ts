@@ -98,6 +98,12 @@ export class ConfigStore {
     await this.#disk.rename(staged, PREPARE);
   }
 
+  /** The copy comes first, so that a lock which is restored from it has forgotten no promise. */
+  async detachLock(lock: Lock): Promise<void> {
+    await this.#disk.writeAtomic(CONFIG_PATHS.lockCopy, encodeChecked(lock));
+    await this.#disk.writeAtomic(CONFIG_PATHS.change, encodeChecked(lock.change));
+  }
+
   /**
    * Removes `config.prepare/`, the folder of the prepared change, which is also the config lock. The folder is renamed
    * first, so a crash leaves either all of it or none.

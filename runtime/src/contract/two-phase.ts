@@ -45,6 +45,8 @@ export const changeSchema = z.object({
   author: z.string().max(200),
   message: z.string().max(1000),
   time: z.string(),
+  /** Set by a participant in its stored copy, once it has promised not to ask the state provider about this change. */
+  isDetached: z.literal(true).optional(),
 });
 export type Change = z.infer<typeof changeSchema>;
 
@@ -85,9 +87,9 @@ export const finishRequestSchema = z.object({
   changeId: z.string(),
   reason: z.string().max(1000).default(''),
   /**
-   * Set when aborting a change that adds, replaces or removes the state provider. The participants decide such a change
-   * among themselves. A recipient that has never seen the change cannot know that, and would ask its state provider for
-   * the decision. This flag tells it to record the abort itself.
+   * Set when aborting a change that the participants decide among themselves, although the cluster has a state provider.
+   * A recipient that has never seen the change records the abort itself, instead of asking its provider. One that has
+   * prepared it for the provider to decide detaches it (see `config/core/two-phase/decisions.ts`).
    */
   withoutProvider: z.boolean().optional(),
 });
@@ -111,5 +113,7 @@ export const changeStateSchema = z.object({
   config: configVersionSchema,
   /** Set in the reply to a ping if the instance is still starting or has failed to, and so would refuse any change. */
   isUnready: z.literal(true).optional(),
+  /** Set if the change is prepared here, and this instance will not ask the state provider about it any more. */
+  isDetached: z.literal(true).optional(),
 });
 export type ChangeState = z.infer<typeof changeStateSchema>;

@@ -31,9 +31,11 @@ export {
   type TopologyEdit,
 } from '../config/core/topology/edit-topology.ts';
 export { effectiveMode } from '../config/core/topology/effective-mode.ts';
+export { disableCommand } from '../config/core/topology/names.ts';
 export { refusalOfIssues, validateConfig } from '../config/core/topology/validate-config.ts';
 export { extraTimeMs } from '../config/core/two-phase/extra-time.ts';
 export {
+  finishRequestOf,
   isFinished,
   startTwoPhase,
   stepTwoPhase,

@@ -1,6 +1,6 @@
 /** Tests the real `ConfigService` in the simulated world, with only the faults that each test injects. */
 import assert from 'node:assert/strict';
-import { describe, it } from 'node:test';
+import { describe, it, type TestContext } from 'node:test';
 import { disableStopped, enableInstances } from '../../../runtime/src/admin/repair-instances.ts';
 import type { PatchOptions, PatchResult } from '../../../runtime/src/config/config-service.ts';
 import { ConfigStore } from '../../../runtime/src/config/config-store.ts';
@@ -12,6 +12,7 @@ import {
   type TopologyEdit,
 } from '../../../runtime/src/config/core/topology/edit-topology.ts';
 import { SAFE_RULES } from '../../../runtime/src/config/core/two-phase/participant-state.ts';
+import { configMethods } from '../../../runtime/src/config/peer-methods.ts';
 import {
   type ClusterConfig,
   type Topology,
@@ -21,6 +22,7 @@ import type { Json } from '../../../runtime/src/contract/json.ts';
 import { decisionSchema } from '../../../runtime/src/contract/provider-records.ts';
 import type { ConfigPatch } from '../../../runtime/src/contract/two-phase.ts';
 import { ClusterError } from '../../../runtime/src/foundation/errors.ts';
+import { callOwn } from '../../../runtime/src/net/peer-method.ts';
 import {
   runUntil,
   runUntilSettled,
@@ -132,6 +134,28 @@ function join(topology: Topology, instance: SimulatedInstance): Topology {
     replicaSetUuid: REPLICA_SET,
   });
   return joined.kind === 'edited' ? joined.topology : assert.fail(joined.refusal.message);
+}
+
+function withProvider(story: Story, prefix: string | undefined, from = 0): ConfigPatch {
+  const topology = topologyOf(story.at(from).service?.active);
+  const provider = prefix === undefined ? undefined : { ...story.world.providerConfig, prefix };
+  const failover = { ...topology.failover, state_provider: provider };
+  return { topology: toSection({ ...topology, failover }) };
+}
+
+/** Runs a repair through one instance, and advances the clock until it has an outcome. */
+async function repair(
+  story: Story,
+  action: typeof disableStopped,
+  names: readonly string[],
+  through = 0,
+): ReturnType<typeof disableStopped> {
+  const { service, address } = story.at(through);
+  const options = {
+    config: service ?? assert.fail(),
+    peers: story.world.network.peersFor(address),
+  };
+  return runUntilSettled(story.world.clock, 'the config change', action(options, names));
 }
 
 for (const hasProvider of [true, false]) {
@@ -373,13 +397,6 @@ describe('ConfigService and its state provider', () => {
     assert.equal(lost.service.active?.meta.version, 2);
   });
 
-  function withProvider(story: Story, prefix: string | undefined): ConfigPatch {
-    const topology = topologyOf(story.at(0).service?.active);
-    const provider = prefix === undefined ? undefined : { ...story.world.providerConfig, prefix };
-    const failover = { ...topology.failover, state_provider: provider };
-    return { topology: toSection({ ...topology, failover }) };
-  }
-
   it('adds, moves and removes the provider, and accepts changes after each step', async () => {
     const story = await Story.bootstrapped(false);
     for (const [round, prefix] of ['/a/', '/b/', '/a/', undefined].entries()) {
@@ -620,20 +637,6 @@ describe('ConfigService without a state provider, when an instance is lost', () 
 });
 
 describe('a repair without a state provider', () => {
-  /** Runs a repair through instance 0, and advances the clock until it has an outcome. */
-  async function repair(
-    story: Story,
-    action: typeof disableStopped,
-    names: readonly string[],
-  ): ReturnType<typeof disableStopped> {
-    const { service, address } = story.at(0);
-    const options = {
-      config: service ?? assert.fail(),
-      peers: story.world.network.peersFor(address),
-    };
-    return runUntilSettled(story.world.clock, 'the config change', action(options, names));
-  }
-
   /** Builds a cluster that is stuck in a config change: instance 3 coordinates it, and dies after the prepare phase. */
   async function locked(): Promise<Story> {
     const story = await Story.bootstrapped(false);
@@ -669,5 +672,136 @@ describe('a repair without a state provider', () => {
     assert.deepEqual(story.versions(), [1, 1, 0, 0, 0]);
     await repair(story, disableStopped, ['i3', 'i4']);
     assert.deepEqual(story.versions(), [3, 3, 0, 0, 0]);
+  });
+});
+
+describe('ConfigService when its state provider is lost', () => {
+  type Moment = 'prepared' | 'decided' | 'installed';
+  const members = (story: Story) => story.instances.slice(0, 4);
+  const running = (story: Story) => members(story).flatMap(({ service }) => service ?? []);
+  const valuesOf = (story: Story) => running(story).map(({ active }) => active?.sections['a']);
+
+  /** Cuts off the clients that are open. Those of a new provider, or of a restarted instance, work. */
+  function setProvider(story: Story, reach: 'ok' | 'refused'): void {
+    for (const one of story.instances)
+      one.applyProviderFaults({ ...story.world.providerFaults, reach });
+  }
+
+  /** Loses the provider at this moment of a change. Resolves with the instance that stores, or would store, the decision. */
+  async function interrupted(t: TestContext, moment: Moment): Promise<[Story, SimulatedInstance]> {
+    const story = await Story.bootstrapped();
+    const { clock } = story.world;
+    await clock.advance(2000);
+    const [decider = assert.fail()] = members(story).toSorted((a, b) => (a.uuid < b.uuid ? -1 : 1));
+    const install = t.mock.method(
+      ConfigStore.prototype,
+      'installLock',
+      async function (this: ConfigStore, config: ClusterConfig) {
+        install.mock.restore();
+        setProvider(story, 'refused');
+        if (moment === 'installed') await this.installLock(config);
+        decider.kill();
+        await new Promise(() => undefined);
+      },
+    );
+    if (moment === 'prepared') {
+      install.mock.restore();
+      setProvider(story, 'refused');
+    }
+    void decider.service?.patch({ a: 1 }, { author: 'test', message: '' }).catch(() => undefined);
+    await clock.advance(30_000);
+    assert.ok(running(story).every(({ lock }) => lock !== undefined));
+    return [story, decider];
+  }
+
+  async function restartCutOff(story: Story, instance: SimulatedInstance): Promise<void> {
+    const { world } = story;
+    const calm = world.providerFaults;
+    world.providerFaults = { ...calm, reach: 'refused' };
+    await story.start(instance);
+    await world.clock.advance(3000);
+    world.providerFaults = calm;
+  }
+
+  const firstRunning = (story: Story): number =>
+    story.instances.findIndex(({ isAlive }) => isAlive);
+  const move = (story: Story) => withProvider(story, '/elsewhere/', firstRunning(story));
+
+  for (const moment of ['prepared', 'decided'] as const) {
+    it(`aborts a change that is only ${moment}, and moves to another provider`, async (t) => {
+      const [story, decider] = await interrupted(t, moment);
+      if (!decider.isAlive) await restartCutOff(story, decider);
+      await story.patch(0, move(story));
+      await story.world.clock.advance(2000);
+      await story.patch(1, { b: 1 });
+      assert.deepEqual(story.versions(), [3, 3, 3, 3, 0]);
+      assert.deepEqual(valuesOf(story), [undefined, undefined, undefined, undefined]);
+    });
+  }
+
+  it('waits for a silent member, and then commits everywhere what that has committed', async (t) => {
+    const [story, decider] = await interrupted(t, 'installed');
+    await story.refusal(firstRunning(story), move(story));
+    assert.ok(running(story).every(({ lock }) => lock !== undefined));
+    await restartCutOff(story, decider);
+    await story.world.clock.advance(10_000);
+    assert.deepEqual(valuesOf(story), [1, 1, 1, 1]);
+    await story.patch(0, move(story));
+    assert.deepEqual(story.versions(), [3, 3, 3, 3, 0]);
+  });
+
+  it('moves on after a repair, with the change that the stopped member may have committed', async (t) => {
+    const [story, decider] = await interrupted(t, 'installed');
+    const through = firstRunning(story);
+    const { lockedChange } = await repair(story, disableStopped, [decider.name], through);
+    assert.equal(lockedChange, 'committed');
+    await story.patch(through, move(story));
+    assert.deepEqual(valuesOf(story), [1, 1, 1]);
+    await restartCutOff(story, decider);
+    await story.world.clock.advance(40_000);
+    assert.deepEqual(story.versions(), [4, 4, 4, 4, 0]);
+  });
+
+  it('ignores the decision of a provider that returns after the instances have aborted the change', async (t) => {
+    const [story, decider] = await interrupted(t, 'decided');
+    await restartCutOff(story, decider);
+    const { world } = story;
+    const calm = world.providerFaults;
+    world.providerFaults = { ...calm, reach: 'refused' };
+    assert.match(
+      (await story.refusal(0, move(story))).message,
+      /new state provider cannot be used/,
+    );
+    world.providerFaults = calm;
+    setProvider(story, 'ok');
+    await world.clock.advance(5000);
+    await story.patch(0, { b: 1 });
+    assert.deepEqual(story.versions(), [2, 2, 2, 2, 0]);
+    assert.deepEqual(valuesOf(story), [undefined, undefined, undefined, undefined]);
+  });
+
+  it('keeps the promise to ignore the provider across a restart', async (t) => {
+    const [story, decider] = await interrupted(t, 'decided');
+    const { clock } = story.world;
+    const one = story.at(firstRunning(story));
+    const body = { changeId: one.service!.lock!.change.changeId, withoutProvider: true };
+    const detached = callOwn(one.service!.handlers(), configMethods.abort, body);
+    assert.equal((await runUntilSettled(clock, 'the detachment', detached)).isDetached, true);
+    one.kill();
+    await story.start(one);
+    await clock.advance(30_000);
+    assert.equal(one.service?.active?.meta.version, 1);
+    await story.start(decider);
+    await clock.advance(10_000);
+    assert.equal(new Set(valuesOf(story)).size, 1);
+    assert.ok(running(story).every(({ lock }) => lock === undefined));
+  });
+
+  it('settles a lock that it finds at startup without waiting for the coordinator', async (t) => {
+    const [story] = await interrupted(t, 'prepared');
+    story.at(1).kill();
+    await story.start(story.at(1));
+    await story.world.clock.advance(2000);
+    assert.equal(story.at(1).service?.lock, undefined);
   });
 });

@@ -67,6 +67,8 @@ const SHORT_MS = 7000;
 const DISASTER_MS = [12_000, 25_000] as const;
 /** This outlasts what expires by itself, such as receipts, the leases of jobs, and idle connections. */
 const OUTAGE_MS = [65_000, 90_000] as const;
+/** This share of the seeds in mode `stateful` ends with the loss of etcd. */
+const PROVIDER_LOSS = 0.25;
 const EPISODES_IN_A_ROUND = 4;
 /** A long run has a round of faults after each such time without load. */
 const IDLE_MINUTES = 30;
@@ -80,6 +82,7 @@ export function drawScript(seed: number, { faults: names, minutes = 0 }: DrawOpt
     draft.add('backup:keep-1');
     draft.addRounds();
   }
+  draft.addProviderLoss();
   return draft.parts.join('; ');
 }
 
@@ -141,6 +144,16 @@ class Draft implements Author {
     if (random.chance(0.35)) this.add(this.#step(procedures));
     else if (random.chance(0.25)) this.#addAlone(DISASTERS, DISASTER_MS);
     else if (random.chance(0.4) && this.#shape.sets > 1) this.#addAlone(OUTAGES, OUTAGE_MS);
+  }
+
+  /** The loss of etcd comes last, because a new cluster would not know its successor. The draw has its own stream. */
+  addProviderLoss(): void {
+    const random = new SeededRandom(crc32(this.parts.join()));
+    const [kind] = this.#named(/^lose-etcd$/);
+    if (kind?.forMs === undefined || !random.chance(PROVIDER_LOSS)) return;
+    const [minMs, maxMs] = kind.forMs;
+    const duration = secondsOf(minMs + (maxMs - minMs) * random.fraction());
+    this.add(`${kind.name} ${duration} #${random.integer(1000)}`);
   }
 
   /** A mishap that does not suit the cluster leaves its share unused. */

@@ -42,6 +42,7 @@ describe('a script of the scenario product', () => {
       '; flap-',
       'clock-tie-',
       '; move-volumes-',
+      '; lose-etcd ',
     ])
       assert.ok(scripts.filter((script) => script.includes(name)).length >= 25, name);
   });

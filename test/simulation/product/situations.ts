@@ -10,6 +10,8 @@ export const SITUATIONS = [
   'a leader is lost with a decision',
   'a replica set loses its leader while it is being removed',
   'a leader is lost while etcd or the operator is down',
+  'a lost state provider is left after restarts',
+  'a lost state provider is left with a prepared change',
   'the power fails before a written row has reached a follower',
   'the power fails while the leader and a follower sync',
   "the power fails while a follower is ahead of its leader's disk",

@@ -9,7 +9,8 @@ import { inVirtualTime, type VirtualTime } from './virtual-time.ts';
 export class World {
   readonly time: VirtualTime;
   readonly network: Network;
-  readonly etcd: Etcd;
+  /** The etcd that clusters use. A fault may put another in its place. */
+  etcd: Etcd;
   readonly objectStores: ObjectStores;
   /** The instances that have not exited. */
   readonly instances = new Set<InstanceProcess>();

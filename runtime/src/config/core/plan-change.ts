@@ -31,6 +31,8 @@ export interface DesiredChange {
   readonly time: string;
   /** The UUIDs of instances that are known to be down, and may be left out (see `decide-participants.ts`). */
   readonly missing: readonly string[];
+  /** Lets the participants decide a repair, because the state provider is unavailable. */
+  readonly withoutProvider?: boolean | undefined;
   readonly coordinator: string;
   /**
    * The UUID of the instance that coordinates the change, which must not expel or disable itself. It is omitted when
@@ -68,7 +70,8 @@ export function planChange(desired: DesiredChange): PlannedChange {
   );
   if (refusal !== undefined) return { kind: 'refused', refusal };
 
-  const authority = authorityOf(desired.active, { sections });
+  const authority =
+    desired.withoutProvider === true ? 'participants' : authorityOf(desired.active, { sections });
   const decided = decideParticipants({
     previous: topologyOf(desired.active),
     next: topologyOf({ sections }),

@@ -22,6 +22,7 @@ import { checksumSections, sameVersion, versionOf } from '../core/apply-patch.ts
 import { changesProvider } from '../core/provider-change.ts';
 import { enabledParticipants, stateProviderOf, topologyOf } from '../core/read-sections.ts';
 import { nameIn } from '../core/topology/names.ts';
+import { awaitsProvider, isVoid } from '../core/two-phase/decisions.ts';
 import type { Lock } from '../core/two-phase/participant-state.ts';
 import { configMethods } from '../peer-methods.ts';
 import { type ConfigDecisions, DECISIONS_KEPT, type StoredHead } from './config-decisions.ts';
@@ -280,11 +281,10 @@ export class ConfigCatchUp {
     { change }: Lock,
     signal: AbortSignal,
   ): Promise<void> {
-    const decisions =
-      change.authority === 'provider' ? this.#options.decisionsOf(active) : undefined;
+    const decisions = awaitsProvider(change) ? this.#options.decisionsOf(active) : undefined;
     if (decisions === undefined) return;
     try {
-      const found = await decisions.readHead();
+      const found = await this.#readHead(active, decisions);
       if (found.head !== undefined) {
         const { version } = found.head.config;
         if (version <= change.base.version) return;
@@ -336,12 +336,19 @@ export class ConfigCatchUp {
     return false;
   }
 
+  /** A void head counts as a missing one. */
+  async #readHead(active: ClusterConfig, decisions: ConfigDecisions): Promise<StoredHead> {
+    const found = await decisions.readHead();
+    const known = this.#options.participant.state.decisions;
+    return found.head && isVoid(found.head, active, known) ? { ...found, head: undefined } : found;
+  }
+
   async #compare(
     active: ClusterConfig,
     decisions: ConfigDecisions,
     signal: AbortSignal,
   ): Promise<void> {
-    const found = await decisions.readHead();
+    const found = await this.#readHead(active, decisions);
     const { head } = found;
     const own = versionOf(active);
     this.#doubt.found(head?.config.version ?? 0);
@@ -369,9 +376,10 @@ export class ConfigCatchUp {
         sameVersion(versionOf(config), head.config) &&
         checksumSections(config.sections) === head.config.checksum;
       // A peer's config is accepted if it matches the state provider's record of the current config. A config that is
-      // newer than that record is accepted too if it names another provider, because the old provider is no longer
+      // not older than that record is accepted too if it names another provider, because the old provider is no longer
       // updated after such a change.
-      const hasMoved = config.meta.version > head.config.version && changesProvider(active, config);
+      const hasMoved =
+        config.meta.version >= head.config.version && changesProvider(active, config);
       if (!isHead && !hasMoved) continue;
       await this.#options.participant.request({ kind: 'catch-up', config });
       this.#isOld = false;

@@ -12,6 +12,7 @@ import { ClusterError } from '../../foundation/errors.ts';
 import { extraTimeMs } from '../core/two-phase/extra-time.ts';
 import {
   type FinishedTwoPhase,
+  finishRequestOf,
   isFinished,
   startTwoPhase,
   stepTwoPhase,
@@ -60,6 +61,24 @@ export async function findAbsent(
     return (await isReady) ? [] : [one.uuid];
   });
   return (await Promise.all(answers)).flat();
+}
+
+/**
+ * Waits until the participants that respond have installed a committed change and can take part in the next, but no
+ * longer than a prepare phase may take. An instance that has joined in that change must start first.
+ */
+export async function awaitInstalled(
+  { changeId, participants, base }: Change,
+  { clock, tasks: { signal }, call, prepareTimeoutMs }: CoordinatorOptions,
+): Promise<void> {
+  const endMs = clock.monotonicMs() + prepareTimeoutMs;
+  const lags = (one: Participant): Promise<boolean> =>
+    call(one, configMethods.state, { changeId, of: one.uuid }, signal).then(
+      ({ config, isUnready }) => isUnready === true || config.version <= base.version,
+      () => false,
+    );
+  while ((await Promise.all(participants.map(lags))).includes(true) && clock.monotonicMs() < endMs)
+    await clock.sleep(AGAIN_AFTER_MS, signal);
 }
 
 /**
@@ -216,7 +235,7 @@ class CoordinatorRun {
 
     if (message === 'commit' || message === 'abort') {
       const reason = message === 'abort' ? this.#abortReason() : `requested by ${change.author}`;
-      const body = { changeId: change.changeId, reason: reason.slice(0, 1000) };
+      const body = finishRequestOf(change, reason.slice(0, 1000));
       const answer = await call(participant, configMethods[message], body, signal);
       return { kind: 'finish-answered', from: to, answer };
     }

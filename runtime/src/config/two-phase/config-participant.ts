@@ -47,7 +47,7 @@ export interface ConfigParticipantOptions {
 type Outcome = Exclude<ParticipantEvent, ParticipantRequest>;
 type WriteEffect = Extract<
   ParticipantEffect,
-  { kind: 'store-lock' | 'remember' | 'install' | 'release' }
+  { kind: 'store-lock' | 'detach-lock' | 'remember' | 'install' | 'release' }
 >;
 
 export class ConfigParticipant {
@@ -145,6 +145,7 @@ export class ConfigParticipant {
       case 'decide':
         return this.#decide(effect);
       case 'store-lock':
+      case 'detach-lock':
       case 'remember':
       case 'install':
       case 'release':
@@ -180,6 +181,9 @@ export class ConfigParticipant {
     switch (effect.kind) {
       case 'store-lock':
         await store.storeLock(effect.lock);
+        return { kind: 'lock-stored' };
+      case 'detach-lock':
+        await store.detachLock(effect.lock);
         return { kind: 'lock-stored' };
       case 'remember':
         await store.storeDecisions(effect.decisions);

@@ -48,7 +48,7 @@ describe('ConfigResolver', () => {
       clock,
       random: new SeededRandom(1),
       logger: { ...silentLogger, info: (fields) => lines.push(fields) },
-      call: () => assert.fail('with a provider nobody else is asked'),
+      call: () => Promise.reject(new Error('no participant responds')),
       afterMs: 1000,
     });
     const stopped = new AbortController();

@@ -8,18 +8,20 @@ import { networkFaults } from './network.ts';
 import { nodeFaults } from './nodes.ts';
 import { powerFaults } from './power.ts';
 import { processFaults } from './processes.ts';
+import { providerFaults } from './provider.ts';
 import { repairFaults } from './repairs.ts';
 import { tieFaults } from './ties.ts';
 import { volumeMoveFaults } from './volume-moves.ts';
 import { volumeFaults } from './volumes.ts';
 
-/** These faults need a moment of their own, so seeds draw them only in `mishaps.ts`. */
+/** These faults need a moment of their own, so seeds draw them only for a round of their own. */
 const staged = [
   ...volumeFaults,
   ...repairFaults,
   ...flappingFaults,
   ...tieFaults,
   ...volumeMoveFaults,
+  ...providerFaults,
 ];
 export const STAGED: ReadonlySet<string> = new Set(staged.map(({ name }) => name));
 

@@ -1,7 +1,8 @@
 import { sameJson } from '@tonearm/runtime/internal/config';
 import type { FailoverConfig } from '@tonearm/runtime/internal/contract';
 import { toJson } from '../../config-draft.ts';
-import { blockFailoverChange } from '../../failover/failover-change.ts';
+import { explainProviderOutage } from '../../etcd/report.ts';
+import { blockFailoverChange, isLeavingLostProvider } from '../../failover/failover-change.ts';
 import { modeOf, wantedProvider } from '../../failover/state-provider.ts';
 import type { ClusterSnapshot } from '../../snapshot.ts';
 import { readTopology } from '../../topology.ts';
@@ -22,6 +23,18 @@ export function keepFailover(snapshot: ClusterSnapshot): readonly Verdict[] {
   const next = blocked === undefined ? wanted : { ...wanted, ...kept };
   const edits = sameJson(toJson(present), toJson(next)) ? [] : change(next);
   return blocked === undefined ? edits : [...edits, blocked];
+}
+
+/** While the move from a lost state provider has to wait, any other config change would only lock the instances. */
+export function awaitProviderMove(snapshot: ClusterSnapshot): readonly Verdict[] {
+  if (!isLeavingLostProvider(snapshot) || explainProviderOutage(snapshot) === undefined) return [];
+  const present = readTopology(snapshot.config).failover;
+  const blocked = blockFailoverChange(snapshot, present, wantedFailover(snapshot));
+  if (blocked === undefined) return [];
+  const { reason, message } = blocked;
+  const complaint: Verdict = { kind: 'complain', reason: 'ConfigChangeBlocked', message };
+  const stop: Verdict = { kind: 'stop', refused: false, reason, message };
+  return reason === 'WaitingForInstances' ? [blocked, complaint, stop] : [blocked, stop];
 }
 
 function change(failover: FailoverConfig): readonly Verdict[] {

@@ -26,6 +26,7 @@ import {
 import { isStateless, mayHaveBuckets } from '../../buckets/buckets.ts';
 import { acceptsLoss } from '../../buckets/drain.ts';
 import { editTopology } from '../../config-draft.ts';
+import { isLeavingLostProvider } from '../../failover/failover-change.ts';
 import { isBeingExpelled } from '../../heirs.ts';
 import { replicaSetUuidOf, uuidToJoin } from '../../identity.ts';
 import { findPodWithVolumeOf } from '../../pods/misplaced-volumes.ts';
@@ -90,12 +91,15 @@ function joinTo(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): readonly Ver
 
 /**
  * A surplus instance is expelled only while its replica set has a leader, and the coordinator may be waiting for that
- * very instance. So one that has lost its data is first replaced like any other. So is one that a rolling update has restarted.
+ * very instance. So one that has lost its data is first replaced like any other. So is one that a rolling update has restarted,
+ * or that the move from a lost state provider needs.
  */
 function isStillNeeded(snapshot: ClusterSnapshot, replicaSet: ReplicaSet, slot: PodSlot): boolean {
   if (slot.server === undefined || !isBlank(slot)) return false;
   const leader = writableLeader(snapshot, slot.server.replicaset_uuid);
-  return leader === undefined || isRollingFirst(snapshot, replicaSet);
+  return (
+    leader === undefined || isRollingFirst(snapshot, replicaSet) || isLeavingLostProvider(snapshot)
+  );
 }
 
 function joinSlots(

@@ -52,10 +52,13 @@ export function decideParticipants(question: ParticipantsQuestion): Participants
     const needed = findNeeded(question.previous, question.next, participants, question.author);
     if (needed.length === 0) return { kind: 'participants', participants };
     const silent = names(needed, question);
+    // A repair needs every instance that it does not name, including those that this change would have left out.
+    const others = enabledParticipants(question.previous).filter(isMissing);
+    const all = [...new Set([...silent, ...names(others, question)])];
     return refused(
       `without a state provider every enabled instance must prepare, but ${silent.join(', ')} does not respond. Bring it ` +
         'back; if it is permanently lost, expel it first, which takes more than half of the enabled instances, or run ' +
-        disableCommand(silent),
+        disableCommand(all),
     );
   }
 

@@ -61,7 +61,7 @@ export type ParticipantRequest =
     }
   /**
    * Asks the participant to commit or abort a prepared change by itself, because the coordinator has been silent for a
-   * while. Without a state provider, `views` holds the state that each participant reports for the change.
+   * while. `views` holds the state that each participant reports for the change, if they were asked.
    */
   | {
       readonly kind: 'resolve';
@@ -93,6 +93,8 @@ export type ParticipantEffect =
       readonly previous: ClusterConfig | undefined;
     }
   | { readonly kind: 'store-lock'; readonly lock: Lock }
+  /** Durably replaces the lock with its detached form. */
+  | { readonly kind: 'detach-lock'; readonly lock: Lock }
   | { readonly kind: 'read-decision'; readonly changeId: string }
   /**
    * Writes the decision `wish` to the state provider, unless the change already has a decision there. The resulting
@@ -128,7 +130,7 @@ export interface ParticipantStep {
 
 export type ParticipantTask =
   | { readonly kind: 'validating'; readonly lock: Lock }
-  | { readonly kind: 'storing-lock'; readonly lock: Lock }
+  | { readonly kind: 'storing-lock' | 'detaching'; readonly lock: Lock }
   | {
       readonly kind: 'deciding';
       readonly changeId: string;

@@ -22,7 +22,7 @@ import { canonicalJson } from '../canonical-json.ts';
 import { authorityOf } from '../provider-change.ts';
 import { topologyOf } from '../read-sections.ts';
 import { nameIn } from '../topology/names.ts';
-import { findNeeded } from './decide-participants.ts';
+import { findNeeded, REPAIR_AUTHOR } from './decide-participants.ts';
 
 interface PreparedChange {
   readonly change: Change;
@@ -128,10 +128,11 @@ export function refuseAuthority(
 ): Refusal | undefined {
   const base = baseOf(active, next);
   // An instance that does not have the config on which the change is based cannot tell whether the change replaces the
-  // state provider. It therefore accepts the coordinator's word that the participants decide.
+  // state provider. It therefore accepts the coordinator's word that the participants decide. So it does for a repair,
+  // whose coordinator may have found the provider unavailable.
   const mayChangeProvider = base === undefined && change.base.version > 0;
   const authority =
-    mayChangeProvider && change.authority === 'participants'
+    (mayChangeProvider || change.author === REPAIR_AUTHOR) && change.authority === 'participants'
       ? change.authority
       : authorityOf(base, next);
   if (change.authority !== authority) {

@@ -8,7 +8,7 @@
  * The "lock" is the prepared change, stored on the participant's disk. Four rules make the protocol safe:
  * 1. The lock is durable before the participant responds `prepared`, and only one change holds it at a time.
  * 2. A missing decision does not mean abort. The lock is released only once the decision has been read from the state
- *    provider or, without a provider, follows from the states of the participants (`decisions.ts`).
+ *    provider or, without a usable one, follows from the states of the participants (`decisions.ts`).
  * 3. A `commit` decision is stored before the config is installed, and the config is installed before the participant
  *    acknowledges the commit.
  * 4. An abort is recorded, so that a delayed `prepare` of the aborted change takes no lock.
@@ -27,7 +27,14 @@ import { assert, unreachable } from '../../../foundation/assert.ts';
 import { versionOf } from '../apply-patch.ts';
 import { stateProviderOf, topologyOf } from '../read-sections.ts';
 import { nameIn } from '../topology/names.ts';
-import { type KnownDecision, rememberDecision, resolveByParticipants } from './decisions.ts';
+import {
+  awaitsProvider,
+  findOutcome,
+  type KnownDecision,
+  rememberDecision,
+  resolveByParticipants,
+  resolveDetached,
+} from './decisions.ts';
 import {
   type Holdings,
   type Lock,
@@ -60,8 +67,10 @@ export function changeState(state: ParticipantState, changeId: string): ChangeSt
     const outcome = known.decision === 'commit' ? 'committed' : 'aborted';
     return { changeId, state: outcome, reason: known.reason, config };
   }
-  const isLocked = state.lock?.change.changeId === changeId;
-  return { changeId, state: isLocked ? 'prepared' : 'unknown', reason: '', config };
+  const lock = lockOf(state, changeId);
+  if (lock === undefined) return { changeId, state: 'unknown', reason: '', config };
+  const { isDetached } = lock.change;
+  return { changeId, state: 'prepared', reason: '', config, ...(isDetached && { isDetached }) };
 }
 
 export function stepParticipant(state: ParticipantState, event: ParticipantEvent): ParticipantStep {
@@ -138,6 +147,8 @@ function onValidated(state: ParticipantState, refusal: Refusal | undefined): Par
 
 function onLockStored(state: ParticipantState): ParticipantStep {
   const { task } = state;
+  if (task?.kind === 'detaching')
+    return stateAnswer({ ...state, lock: task.lock }, task.lock.change.changeId, true);
   assert(task?.kind === 'storing-lock', 'no lock was being stored');
   return readAfterLock({ ...state, lock: task.lock }, task.lock);
 }
@@ -148,7 +159,7 @@ function onLockStored(state: ParticipantState): ParticipantStep {
  * later, the lock already exists when the `commit` or `abort` message arrives, so that message releases the lock.
  */
 function readAfterLock(state: ParticipantState, lock: Lock): ParticipantStep {
-  if (lock.change.authority === 'participants' || !state.rules.refuseLatePrepare) {
+  if (!awaitsProvider(lock.change) || !state.rules.refuseLatePrepare) {
     return prepareAnswer(state, { kind: 'prepared' });
   }
   const { changeId } = lock.change;
@@ -171,6 +182,7 @@ function onCommit(state: ParticipantState, changeId: string, reason: string): Pa
   }
   // Without a provider, the coordinator's message is enough, because it saw that all participants prepared.
   if (lock.change.authority === 'participants') return install(state, lock, reason);
+  if (lock.change.isDetached === true) return stateAnswer(state, changeId, true);
   if (!state.rules.storeBeforeInstall) {
     const step = install(state, lock, reason);
     const { task } = step.state;
@@ -188,7 +200,8 @@ function onAbort(
   const lock = lockOf(state, changeId);
   // Without a state provider, a participant that has prepared a change may not abort it on request, because the others
   // may have committed it. It must ask them for the outcome instead.
-  if (lock?.change.authority === 'participants') return stateAnswer(state, changeId, true);
+  if (lock !== undefined && !awaitsProvider(lock.change)) return stateAnswer(state, changeId, true);
+  if (lock !== undefined && withoutProvider === true) return detach(state, lock);
   if (lock !== undefined || (providerIsKnown(state) && withoutProvider !== true))
     return ask(state, { kind: 'decide', changeId, wish: 'abort', reason });
   return remember(state, { changeId, decision: 'abort', reason }, false);
@@ -202,14 +215,17 @@ function onResolve(
   const lock = lockOf(state, changeId);
   if (lock === undefined) return stateAnswer(state, changeId);
   if (!state.rules.keepLockWhileUndecided) return release(state, changeId, false);
-  if (lock.change.authority === 'provider') {
+  const { views } = event;
+  const nameOf = nameIn(topologyOf(lock.next), topologyOf(state.active));
+  const resolveAmong =
+    lock.change.authority === 'provider' ? resolveDetached : resolveByParticipants;
+  // The caller has asked nobody if it expected the provider to decide, but the change was detached meanwhile.
+  if (views.length === 0 && !awaitsProvider(lock.change)) return stateAnswer(state, changeId, true);
+  const resolution = (awaitsProvider(lock.change) ? findOutcome : resolveAmong)(views, nameOf);
+  if (resolution === undefined) {
     const reason = 'it was not finished in time';
     return ask(state, { kind: 'decide', changeId, wish: 'abort', reason });
   }
-  const resolution = resolveByParticipants(
-    event.views,
-    nameIn(topologyOf(lock.next), topologyOf(state.active)),
-  );
   if (resolution.kind === 'stay') return done(state, { kind: 'failed', reason: resolution.reason });
   if (resolution.decision === 'commit') return install(state, lock, resolution.reason);
   return remember(state, { changeId, decision: 'abort', reason: resolution.reason }, false);
@@ -317,6 +333,14 @@ function install(
       task: { kind: 'installing', config: lock.next, from: 'lock', reason, forPrepare },
     },
     effect: { kind: 'install', from: 'lock', config: lock.next },
+  };
+}
+
+function detach(state: ParticipantState, { change, next }: Lock): ParticipantStep {
+  const lock: Lock = { change: { ...change, isDetached: true }, next };
+  return {
+    state: { ...state, task: { kind: 'detaching', lock } },
+    effect: { kind: 'detach-lock', lock },
   };
 }
 

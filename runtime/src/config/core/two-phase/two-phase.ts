@@ -20,7 +20,9 @@
 
 import { topologySchema } from '../../../contract/cluster-config.ts';
 import type {
+  Change,
   ChangeState,
+  FinishRequest,
   PrepareAnswer,
   PrepareRequest,
   Refusal,
@@ -103,6 +105,11 @@ const RETRY = { firstMs: 100, maxMs: 1000 };
 export function startTwoPhase(request: PrepareRequest): TwoPhaseStep {
   const state: TwoPhaseState = { phase: 'preparing', request, failures: {}, prepared: [] };
   return { state, effects: sendAll(participantsOf(state), 'prepare') };
+}
+
+/** Returns the body of a `commit` or an `abort`. The recipient may not know the change, and so who decides it. */
+export function finishRequestOf({ changeId, authority }: Change, reason: string): FinishRequest {
+  return { changeId, reason, ...(authority === 'participants' && { withoutProvider: true }) };
 }
 
 export type FinishedTwoPhase = Extract<
