@@ -22,7 +22,7 @@ const lanes = [
   { name: 'operator', nodes: 1, pattern: /^soak\/operator-killed/ },
   { name: 'sites', nodes: 1, pattern: /^soak\/second-site/ },
   { name: 'tls', nodes: 1, pattern: /^soak\/tls/ },
-  { name: 'lifecycle', nodes: 1, pattern: /^soak\/(idle|recreated)/ },
+  { name: 'lifecycle', nodes: 1, pattern: /^soak\/(idle|lost-namespace|recreated)/ },
   { name: 'example', nodes: 1, pattern: /^soak\/example-deploy/ },
   { name: 'harness', nodes: 1, pattern: /^soak\/harness/ },
   { name: 'recovery', nodes: 3, pattern: /^soak\/recovery/ },

@@ -5,13 +5,12 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import type { Backup } from '@tonearm/operator/internal/api';
-import { Archive, NodeStores, overviewOf } from '@tonearm/runtime/internal/data';
 import { employees as space } from '../../examples/employees/roles/employee-space.ts';
-import { S3_BUCKET, S3_KEYS, type S3Server, startS3 } from '../support/servers/s3.ts';
+import { type S3Server, startS3 } from '../support/servers/s3.ts';
 import { eventually } from '../support/wait-until.ts';
 import { hostAddress } from './box/layout.ts';
 import { withKubernetes } from './cluster.ts';
-import { backupTo, s3Secret } from './fixtures/backups.ts';
+import { awaitArchive, backupTo, rowsOf, s3Secret } from './fixtures/backups.ts';
 import { Writer, writeSome } from './fixtures/employee-writer.ts';
 import { Employees, productionManifest } from './fixtures/employees.ts';
 
@@ -42,33 +41,6 @@ describe('a cluster with backups in S3', {
     await employees.condition('WalArchived', 'True');
   }
 
-  async function rowsOf(employees: Employees): Promise<readonly unknown[]> {
-    const client = await employees.client();
-    const found = [];
-    for await (const row of client.space(space).pairs([])) found.push(row);
-    await client.close();
-    return found;
-  }
-
-  /** Waits until the WAL archive covers the current time, and returns the latest time that can be restored. */
-  async function archived(): Promise<string> {
-    const credentials = {
-      access_key_id: S3_KEYS.AWS_ACCESS_KEY_ID,
-      secret_access_key: S3_KEYS.AWS_SECRET_ACCESS_KEY,
-    };
-    const archive = await Archive.open(new NodeStores(), {
-      destination: { kind: 's3', bucket: S3_BUCKET, endpoint: s3.endpoint },
-      credentials,
-    });
-    const now = new Date().toISOString();
-    let to = '';
-    await kubernetes.waitUntil('the archive', async () => {
-      to = (await overviewOf(archive)).recoverable.at(-1)?.to ?? '';
-      return to > now;
-    });
-    return to;
-  }
-
   it('is backed up on a schedule, truncated, and deleted with its namespace', async () => {
     const { namespace } = original;
     const writer = new Writer(original, 'backup');
@@ -90,12 +62,12 @@ describe('a cluster with backups in S3', {
     await writer.stop();
     rows = await rowsOf(original);
     assert.ok(rows.length >= 100);
-    time = await archived();
+    time = await awaitArchive(kubernetes, s3);
     const client = await original.client();
     await client.space(space).truncate();
     await client.close();
     assert.deepEqual(await rowsOf(original), []);
-    await archived();
+    await awaitArchive(kubernetes, s3);
     await original.close();
     await kubernetes.discardNamespace(namespace);
     await kubernetes.kubectl(['wait', '--for=delete', `namespace/${namespace}`, '--timeout=280s']);

@@ -111,6 +111,12 @@ async function run(parts: Run): Promise<void> {
     console,
     examples: (address) =>
       Object.values(memory.images).some(isExample) ? exampleCommands(address) : [],
+    onBackupsExist: (cluster) => {
+      failure ??= new CommandError(
+        `${cluster} was not started, because it has earlier backups: set spec.bootstrap.mode to RestoreOrNew or New, and pass the manifest with -f`,
+      );
+      ending.end();
+    },
   });
   let watcher: { close(): void } | undefined;
   try {

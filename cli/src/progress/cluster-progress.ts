@@ -14,6 +14,7 @@ import type { StateDirectory } from '../embedded/state-directory.ts';
 import {
   allRunSince,
   type ClusterStage,
+  hasEarlierBackups,
   isBootstrapped,
   isBroken,
   obstacleOf,
@@ -29,6 +30,8 @@ export interface ProgressParts {
   readonly console: Console;
   /** Returns sample commands to try against the cluster's first address. Only the example application has any. */
   readonly examples: (address: string) => readonly string[];
+  /** Called when a new cluster does not start, because its destination has backups under its name. */
+  readonly onBackupsExist?: (cluster: string) => void;
 }
 
 const LOCAL_ADDRESS = 'tonearm.dev/local-address';
@@ -134,6 +137,9 @@ export class ClusterProgress {
     if (reported === undefined || isNews(stage, reported.stage)) {
       this.#reported.set(keyOf(cluster), { stage, sinceMs: nowMs, obstacle: '' });
       this.#say(`${name}: ${stage.text}`);
+      // The first status may be one that an earlier run has left.
+      if (reported !== undefined && stage.kind === 'refused' && hasEarlierBackups(cluster))
+        this.#parts.onBackupsExist?.(name);
       return;
     }
     this.#tellObstacle(cluster, pods, stage, reported);

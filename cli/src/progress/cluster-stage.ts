@@ -52,6 +52,10 @@ export function refusalOf(cluster: unknown): string {
   return isRefused ? conditionText(cluster, 'SpecValid', 'message') : '';
 }
 
+export function hasEarlierBackups(cluster: unknown): boolean {
+  return conditionText(cluster, 'SpecValid', 'reason') === 'BackupsExist';
+}
+
 /** Returns the operator's message about why the cluster is degraded or not ready. */
 export function obstacleOf(cluster: unknown): string {
   // The condition `Degraded` is preferred, because its message gives the cause, while `Ready` gives only the symptom.

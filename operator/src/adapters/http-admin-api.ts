@@ -7,6 +7,8 @@ import {
   type BackupJob,
   type ChangeState,
   type ClusterConfig,
+  type DestinationSurvey,
+  type DestinationSurveyRequest,
   errorBodySchema,
   type FinishRequest,
   type InstanceStatus,
@@ -142,6 +144,13 @@ export class HttpAdminApi implements AdminApi, BackupApi, AccessRegistry {
 
   backup(target: AdminTarget, id: string): Promise<BackupJob> {
     return this.#call(target, adminRequest('getBackup', id));
+  }
+
+  surveyDestination(
+    target: AdminTarget,
+    body: DestinationSurveyRequest,
+  ): Promise<DestinationSurvey> {
+    return this.#call(target, adminRequest('surveyDestination', body), DESTINATION_TIMEOUT_MS);
   }
 
   planRestore(target: AdminTarget, body: RestorePlanRequest): Promise<RestorePlan> {

@@ -30,6 +30,7 @@ import { ConfigSourceReader } from './config-sources.ts';
 import { readNetworkPolicies } from './network-policies.ts';
 import type { NodeStates } from './node-states.ts';
 import type { NodeZones } from './node-zones.ts';
+import { DestinationObserver } from './observe-destination.ts';
 import { observeEtcd } from './observe-etcd.ts';
 import { InstanceObserver, isInstance } from './observe-instances.ts';
 import { observePodReferences } from './observe-pod-references.ts';
@@ -75,6 +76,7 @@ export class ClusterObserver {
   readonly #instances: InstanceObserver;
   readonly #rowCounts: RowCounts;
   readonly #sources: ConfigSourceReader;
+  readonly #destinations: DestinationObserver | undefined;
   readonly #restores: RestoreObserver | undefined;
 
   constructor(options: ClusterObserverOptions) {
@@ -82,6 +84,8 @@ export class ClusterObserver {
     this.#instances = new InstanceObserver(options.admin);
     this.#rowCounts = new RowCounts(options.admin);
     this.#sources = new ConfigSourceReader(options.kube);
+    this.#destinations =
+      options.backups && new DestinationObserver(options.backups, this.#sources, options.clock);
     this.#restores =
       options.backups && new RestoreObserver(options.backups, this.#sources, options.clock);
   }
@@ -91,6 +95,7 @@ export class ClusterObserver {
     if (found === undefined || found.metadata.deletionTimestamp !== undefined) {
       this.#options.tls?.registry.setAccess(key, undefined);
       this.#rowCounts.forget(key);
+      this.#destinations?.forget(key);
       return { kind: 'gone' };
     }
     const parsed = clusterSchema.safeParse(found);
@@ -138,6 +143,7 @@ export class ClusterObserver {
     const hasEtcd = objects.services.some(
       ({ metadata }) => metadata.name === etcdName(cluster.metadata.name),
     );
+    const destination = await this.#destinations?.observe({ cluster, ...view }, clusterUuid);
     const nodes = view.instances.map(({ node }) => node);
     return {
       nowMs: clock.wallMs(),
@@ -159,7 +165,8 @@ export class ClusterObserver {
       podReferences: await observePodReferences(kube, cluster, pods),
       ...view,
       managedInstances: caches.pods.list().filter(isInstance).length,
-      restore: await this.#restores?.observe({ cluster, ...view }, clusterUuid),
+      destination,
+      restore: await this.#restores?.observe({ cluster, ...view, destination }, clusterUuid),
       nodeZones: (await nodeZones?.of(nodes)) ?? new Map<string, string>(),
       cordonedNodes: new Set<string>(),
       ...(await nodeStates?.of(pods)),

@@ -15,6 +15,7 @@ import type { ClusterStatus } from '../api/v1alpha1/cluster.ts';
 import type { ReplicaSetStatus } from '../api/v1alpha1/replica-set.ts';
 import { type Alarms, confirmAlarms } from './alarms/confirm-alarms.ts';
 import type { Symptoms } from './alarms/symptoms.ts';
+import { checkDestination } from './backup/earlier-backups.ts';
 import { restoreData } from './backup/restore-data.ts';
 import { restoreLostSets } from './backup/restore-lost-sets.ts';
 import { reportPrivateDirectory } from './backup/shared-directory.ts';
@@ -144,6 +145,7 @@ const rules: readonly Rule[] = [
   finishChange,
   awaitFirstInstances,
   awaitEtcdStart,
+  checkDestination,
   restoreData,
   restoreLostSets,
   tellExpelled,

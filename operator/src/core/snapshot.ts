@@ -6,6 +6,7 @@
 import type {
   BackupLocation,
   ClusterConfig,
+  DestinationSurvey,
   InstanceStatus,
   Json,
   RestorePlan,
@@ -127,6 +128,23 @@ export type ConfigSource =
         readonly sections: Readonly<Record<string, Json>>;
         readonly rejected: readonly string[];
       };
+    };
+
+/** What a cluster without a config has found in its own backup destination. */
+export type DestinationFacts =
+  /** Not every instance is blank yet. */
+  | { readonly kind: 'pending' }
+  /** The instances run a release that cannot look. */
+  | { readonly kind: 'unsupported' }
+  /** A Secret or ConfigMap that the destination needs is missing or wrong. */
+  | { readonly kind: 'unusable'; readonly message: string; readonly missing?: string }
+  | { readonly kind: 'unreadable'; readonly message: string }
+  | {
+      readonly kind: 'read';
+      readonly survey: DestinationSurvey;
+      /** How long the operator has seen no new upload, and whether it has ever seen one. */
+      readonly unchangedMs: number;
+      readonly hasChanged: boolean;
     };
 
 /** The state of `spec.bootstrap.restore`: the plan made from the backup, and the instances' download progress. */
@@ -256,6 +274,8 @@ export interface ClusterSnapshot {
   readonly config: ClusterConfig | undefined;
   /** The roles that the application defines, or undefined until an instance has reported them. */
   readonly roles: readonly KnownRole[] | undefined;
+  /** It is undefined unless a first bootstrap depends on the backup destination. */
+  readonly destination?: DestinationFacts | undefined;
   readonly restore?: RestoreFacts | undefined;
   readonly setRestore?: SetRestoreFacts | undefined;
   /** It is undefined in this operator process's first reconcile of the cluster. */

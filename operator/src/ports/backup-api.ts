@@ -1,6 +1,8 @@
 /** The instances' admin API for backup and restore. Every method reports any failure as an AdminApiError. */
 import type {
   BackupJob,
+  DestinationSurvey,
+  DestinationSurveyRequest,
   RestorePlan,
   RestorePlanRequest,
   RestoreProgress,
@@ -17,6 +19,10 @@ export interface BackupApi {
    * complete backup with this ID either.
    */
   backup(target: AdminTarget, id: string): Promise<BackupJob>;
+  surveyDestination(
+    target: AdminTarget,
+    request: DestinationSurveyRequest,
+  ): Promise<DestinationSurvey>;
   planRestore(target: AdminTarget, request: RestorePlanRequest): Promise<RestorePlan>;
   startRestore(target: AdminTarget, request: RestoreRequest): Promise<void>;
   restoreProgress(target: AdminTarget): Promise<RestoreProgress>;

@@ -163,6 +163,14 @@ export const AGAINST_RULES: readonly ManifestCase[] = [
     problem: { field: 'spec.sso.groups[0].grants', message: 'an admin cannot have grants' },
   },
   {
+    title: 'mode RestoreOrNew without a backup destination',
+    object: clusterManifest({ bootstrap: { mode: 'RestoreOrNew' } }),
+    problem: {
+      field: 'spec.bootstrap.mode',
+      message: 'mode RestoreOrNew needs spec.backup, from whose destination it restores',
+    },
+  },
+  {
     title: 'a cluster name that leaves no room for the names of pods',
     object: clusterManifest({}, 'a'.repeat(41)),
     problem: {

@@ -384,6 +384,23 @@ describe('a cluster that was restored under its old name', () => {
   }
 });
 
+describe('a cluster that began empty under an old name', () => {
+  it('is restored only by its UUID, as is its predecessor', async () => {
+    const first = await scaledOut();
+    const second = new WrittenArchive({ store: first.store, cluster: 2 });
+    await second.config(100 * S, 'a');
+    await second.chunk('a', 101 * S, { runs: [[1, 10, 'active', 1]] });
+    await second.backup(105 * S);
+    await second.heads('a', 110 * S);
+    const refusal = new RegExp(`began empty.* ${second.uuid} .* ${first.uuid}`);
+    await assert.rejects(restore(first), refusal);
+    await assert.rejects(restore(first, 108, { cluster: 'shop' }), refusal);
+    assert.equal((await restore(first, 45)).clusterUuid, first.uuid);
+    for (const { uuid } of [first, second])
+      assert.equal((await restore(first, undefined, { cluster: uuid })).clusterUuid, uuid);
+  });
+});
+
 describe('a backup whose manifest was deleted', () => {
   it('is damaged, and the backup before it is not used silently', async () => {
     const written = await scaledOut();

@@ -58,7 +58,7 @@ export {
 export type { BucketCopyRequest } from '../contract/admin/repair.ts';
 export type { RowsPage, SpaceOverview, SpacesOverview } from '../contract/admin/spaces.ts';
 export type { BuiltInPage, WebUiSettings } from '../contract/admin/web-ui.ts';
-export { capabilities, isTooOld, OLDEST_LEVEL } from '../contract/capabilities.ts';
+export { type Capability, capabilities, isTooOld, OLDEST_LEVEL } from '../contract/capabilities.ts';
 export { MEMORY_LIMIT_MIN_BYTES, rowMemoryFor } from '../contract/capacity/memory-limit.ts';
 export {
   type ClusterConfig,
@@ -128,6 +128,8 @@ export {
   backupOverviewSchema,
   backupSettingsSchema,
   certificatesIn,
+  type DestinationSurvey,
+  type DestinationSurveyRequest,
   destinationSchema,
   type ListedBackup,
   PROXY_URL,

@@ -73,5 +73,6 @@ export { suggest } from '../foundation/suggest.ts';
 export { timerMs } from '../foundation/timer-delay.ts';
 export { toRfc3339, ZONE_PATTERN, zonedTimeProblem } from '../foundation/timestamps.ts';
 export { OPTION_NAMES, optionMeantBy } from '../instance/options/core/misspelt-option.ts';
+export { awaitsResume } from '../jobs/core/paused.ts';
 export { hasPaths, keysOf } from '../storage/core/spaces/index-paths.ts';
 export { filledLength, withMissingValues } from '../storage/core/spaces/missing-values.ts';

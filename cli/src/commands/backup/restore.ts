@@ -130,7 +130,9 @@ function withEnoughSets(cluster: Manifest, plan: RestorePlan): Manifest {
     const isEnough = needed <= Number(valueAt(template, 'count') ?? 1);
     return isEnough ? template : { ...(template as JsonObject), count: needed };
   });
-  const spec = { ...(valueAt(cluster.object, 'spec') as JsonObject), replicaSets };
+  // The option replaces the file's bootstrap mode, such as `RestoreOrNew`.
+  const { bootstrap: _bootstrap, ...own } = valueAt(cluster.object, 'spec') as JsonObject;
+  const spec = { ...own, replicaSets };
   return { ...cluster, object: { ...cluster.object, spec } };
 }
 

@@ -182,11 +182,12 @@ export const bootstrapSchema = withRules(
   z
     .object({
       mode: z
-        .enum(['Auto', 'New', 'Restore'])
+        .enum(['Auto', 'New', 'Restore', 'RestoreOrNew'])
         .default('Auto')
         .describe(
-          'Auto reuses the volumes left by an earlier cluster of the same name. New rejects the Cluster if such ' +
-            'volumes exist. Restore is like New, but loads the data of a backup.',
+          'Auto reuses the volumes left by an earlier cluster of the same name, and otherwise stops if spec.backup has ' +
+            'its backups. RestoreOrNew restores those instead. New starts empty despite backups, and rejects the ' +
+            'Cluster if such volumes exist. Restore is like New, but loads the data of a backup.',
         ),
       restore: restoreSchema.optional(),
     })

@@ -412,6 +412,12 @@ export const clusterSchema = withRules(
       fieldPath: '.spec.standby',
       holds: ({ spec }) => spec.standby === undefined || spec.backup !== undefined,
     },
+    {
+      rule: "!has(self.spec.bootstrap) || !has(self.spec.bootstrap.mode) || self.spec.bootstrap.mode != 'RestoreOrNew' || has(self.spec.backup)",
+      message: 'mode RestoreOrNew needs spec.backup, from whose destination it restores',
+      fieldPath: '.spec.bootstrap.mode',
+      holds: ({ spec }) => spec.bootstrap.mode !== 'RestoreOrNew' || spec.backup !== undefined,
+    },
   ],
 );
 

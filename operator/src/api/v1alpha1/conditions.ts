@@ -23,6 +23,7 @@ export const CONDITION_TYPES = [
   'ReadOnly',
   'Sealed',
   'Following',
+  'JobsPaused',
   'Hibernated',
   'ReferenceMissing',
   'Reconciling',

@@ -447,6 +447,15 @@ export const EXPLAINED_REASONS = [
     meaning: 'See [Restoring](../guides/restoring.md).',
   },
   {
+    names: ['BackupsExist', 'CheckingDestination', 'DestinationUnreadable', 'SourceStillArchiving'],
+    meaning:
+      'A new cluster [checks its backup destination](../guides/restoring.md#after-a-lost-namespace) before it starts.',
+  },
+  {
+    names: ['AwaitingResume'],
+    meaning: 'A restored cluster runs no jobs, expiry or streams until you resume them.',
+  },
+  {
     names: [
       'ReadOnly',
       'ChangingAccess',

@@ -1,5 +1,6 @@
 /**
- * Implements `bootstrap.mode: Restore`, and a standby's first copy. Every instance downloads its replica set's data
+ * Implements the bootstrap modes `Restore` and `RestoreOrNew`, and a standby's first copy.
+ * Every instance downloads its replica set's data
  * before it has a config. The first config is committed only when all downloads are complete, so a cluster never starts
  * with part of a backup.
  */
@@ -24,6 +25,7 @@ import { storesBuckets } from '../spec/roles.ts';
 import { wantedGroups } from '../spec/wanted-groups.ts';
 import { comingTemplated, isLeaving, memberSets } from '../spec/wanted-sets.ts';
 import { type Action, act, type Reason, type Verdict, wait } from '../verdict.ts';
+import { refuseOwnUuid, restoresOwnBackups } from './earlier-backups.ts';
 
 interface Download {
   readonly name: string;
@@ -38,7 +40,9 @@ const POLL_MS = 250;
 export function restoreData(snapshot: ClusterSnapshot): readonly Verdict[] {
   const { cluster, config, restore } = snapshot;
   const { standby, bootstrap } = cluster.spec;
-  if (config !== undefined || (bootstrap.mode !== 'Restore' && standby === undefined)) return [];
+  const isWanted =
+    bootstrap.mode === 'Restore' || standby !== undefined || restoresOwnBackups(snapshot);
+  if (config !== undefined || !isWanted) return [];
   if (standby?.promote !== undefined) {
     const message = 'A new Cluster cannot be promoted. Create it without spec.standby.promote.';
     return fail('StandbyNotStarted', message);
@@ -46,9 +50,11 @@ export function restoreData(snapshot: ClusterSnapshot): readonly Verdict[] {
   if (restore === undefined) return waitFor('Looking up the backup.');
   if (restore.kind === 'failed')
     return [{ ...restore, kind: 'stop', refused: true, reason: 'RestoreFailed' }];
-  if (standby === undefined) return download(snapshot, restore);
+  const reused = refuseOwnUuid(snapshot, [restore.plan.clusterUuid]);
+  if (reused.length > 0) return reused;
   const [coming] = comingTemplated(snapshot);
   if (coming !== undefined) return waitFor(`ReplicaSet ${coming.name} is being created.`);
+  if (standby === undefined) return download(snapshot, restore);
   return download(snapshot, { ...restore, plan: forOwnSets(snapshot, restore.plan) });
 }
 
@@ -188,7 +194,7 @@ function checkPairs(
     return `The backup has data of ${left.name}, which stores no buckets: add the replica set ${name}.`;
   }
   const needed = plan.sets.filter(({ isStorage, group }) => isStorage && group === left.group);
-  return `The backup has ${needed.length} storage replica sets in group ${left.group}, and this cluster has fewer: raise count in spec.replicaSets. It can be lowered after the restore.`;
+  return `The backup has ${needed.length} storage replica sets in group ${left.group}, and this cluster has fewer: raise count in spec.replicaSets, or autoscaling.maxCount if it has that. It can be lowered after the restore.`;
 }
 
 function downloadsOf(

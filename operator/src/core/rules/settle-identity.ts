@@ -25,7 +25,7 @@ export function settleIdentity(snapshot: ClusterSnapshot): readonly Verdict[] {
       },
     ];
   }
-  if (identity.source === 'claims' && cluster.spec.bootstrap.mode !== 'Auto') {
+  if (identity.source === 'claims' && ['New', 'Restore'].includes(cluster.spec.bootstrap.mode)) {
     return [
       {
         kind: 'stop',

@@ -1,5 +1,6 @@
 /** Determines which ReplicaSets a cluster should have, and which of the existing ones should be removed. */
 
+import { restoredSetName } from '@tonearm/runtime/internal/contract';
 import type { KubeObject, OwnerReference, StatefulSet } from '../../api/kube-object.ts';
 import { LABELS } from '../../api/names.ts';
 import type { Cluster, ReplicaSetTemplate } from '../../api/v1alpha1/cluster.ts';
@@ -22,10 +23,10 @@ type CountFacts = FollowedFacts & Partial<Pick<ClusterSnapshot, 'replicaSets'>>;
 /**
  * Returns how many replica sets a template should have. No counter records the sets that autoscaling added. They are
  * inferred from the ReplicaSet objects and the cluster config, so the count survives when a Cluster is deleted and
- * recreated on its old volumes.
+ * recreated on its old volumes. A restore takes them from its plan.
  */
 export function countOf(facts: CountFacts, template: ReplicaSetTemplate): number {
-  const { cluster, replicaSets = [], config } = facts;
+  const { cluster, replicaSets = [], config, restore } = facts;
   const { count, autoscaling } = template;
   const numberOf = (name: string): number =>
     isNamedBy(cluster, template.name, name) ? (ordinalOf(name) ?? 0) : 0;
@@ -34,7 +35,11 @@ export function countOf(facts: CountFacts, template: ReplicaSetTemplate): number
   const followed = followedCount(facts, { count, existing }, numberOf);
   if (followed !== undefined || autoscaling === undefined) return followed ?? count;
   const joined = Object.values(readTopology(config).replicasets).map(({ alias }) => alias);
-  const numbers = [...existing(), ...joined].map(numberOf);
+  const plan = restore?.kind === 'planned' ? restore.plan : undefined;
+  const restored = plan?.sets.map(({ name }) =>
+    restoredSetName(name, plan.cluster, cluster.metadata.name),
+  );
+  const numbers = [...existing(), ...joined, ...(restored ?? [])].map(numberOf);
   return Math.min(Math.max(count, ...numbers), autoscaling.maxCount);
 }
 

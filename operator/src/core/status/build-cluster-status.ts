@@ -8,6 +8,7 @@ import type { ReasonName } from '../alarms/reasons.ts';
 import { steadyClusterFact, steadyKstatus } from '../alarms/steady.ts';
 import { archiveCondition } from '../backup/archive-condition.ts';
 import { encryptionCondition } from '../backup/encryption.ts';
+import { pausedJobsCondition } from '../backup/paused-jobs.ts';
 import { toJson } from '../config-draft.ts';
 import { explainProviderOutage } from '../etcd/report.ts';
 import { recordMembers } from '../etcd/view.ts';
@@ -143,6 +144,7 @@ function factsOf(snapshot: ClusterSnapshot, alarms: Alarms): readonly Fact[] {
     encrypted(snapshot),
     ...accessConditions(snapshot),
     ...followingCondition(snapshot),
+    ...pausedJobsCondition(snapshot),
     ...(hibernated === undefined ? [] : [hibernated]),
     ...(missing === undefined ? [] : [missing.condition]),
     ...(kstatus === undefined ? [] : [kstatus]),

@@ -19,6 +19,12 @@ export const backupImplementations: Implementations<typeof backupOperations> = {
     if (!step.hasCommitted) skipAudit();
     return step.restore;
   },
+  surveyDestination: async ({ input, signal, skipAudit }, { restore }) => {
+    const survey = await restore.survey(input, signal);
+    // The operator repeats this request every few seconds until the cluster is bootstrapped.
+    skipAudit();
+    return survey;
+  },
   planRestore: ({ input, signal }, { restore }) => restore.plan(input, signal),
   startRestore: ({ input }, { restore }) => restore.start(input),
   getRestore: (_, { restore }) => restore.progress,

@@ -4,7 +4,8 @@
  * A destination may have backups of several clusters with the same name. Those clusters count as one only if they ran
  * one after the other, as when a cluster was restored under its old name. If they ran side by side, like staging and
  * production, the newest backup could belong to either, so the user must name a cluster by its UUID. If even their
- * UUIDs are the same, the user must name a backup.
+ * UUIDs are the same, the user must name a backup. A cluster that began empty does not continue its predecessor, and
+ * may exist only by accident, so the user must choose between those two as well.
  */
 
 import type { RestoreOrigin, RestoreTarget } from '../../contract/recovery/backup.ts';
@@ -36,7 +37,7 @@ export interface Chosen {
   readonly passedOver: string | undefined;
 }
 
-interface ArchivedCluster {
+export interface ArchivedCluster {
   readonly uuid: string;
   /** The cluster's name, or undefined if none of its manifests and archived configs records it. */
   readonly name: string | undefined;
@@ -66,7 +67,9 @@ export async function chooseBackup(
   const selected = select(archive, all, target);
   const clusters = withoutReplaced(selected, takeovers, target);
   const newest = await inParallel(clusters, ({ uuid }) => catalog.newest(uuid, wantedMs, members));
-  const [chosen] = newest.flatMap((one) => one ?? []).sort((a, b) => timeOf(b) - timeOf(a));
+  const [chosen, ...earlier] = newest
+    .flatMap((one) => one ?? [])
+    .sort((a, b) => timeOf(b) - timeOf(a));
   if (chosen === undefined) {
     const own = await catalog.readAll(({ clusterUuid }) =>
       clusters.some(({ uuid }) => uuid === clusterUuid),
@@ -80,6 +83,7 @@ export async function chooseBackup(
   for (const other of clusters.filter(({ uuid }) => uuid !== manifest.clusterUuid)) {
     await requireOver(catalog, other, manifest, wantedMs);
   }
+  requireContinuation(archive, manifest, earlier);
   const last = catalog.names.find(({ clusterUuid }) => clusterUuid === manifest.clusterUuid);
   if (last === undefined || wantedMs !== NEVER || isFinished(await catalog.read(last))) {
     return { manifest, passedOver: undefined };
@@ -142,13 +146,8 @@ async function readLineages(
   catalog: Catalog,
   { cluster }: RestoreTarget,
 ): Promise<{ readonly all: readonly ArchivedCluster[]; readonly records: readonly Takeover[] }> {
-  const { archive, names } = catalog;
-  const uuids = [
-    ...new Set([
-      ...names.map(({ clusterUuid }) => clusterUuid),
-      ...(await uuidsIn(archive, 'wal/')),
-    ]),
-  ];
+  const { archive } = catalog;
+  const uuids = await listClusters(catalog);
   const isNamed = cluster !== undefined && uuids.includes(cluster);
   try {
     const records = await readTakeovers(archive, { skipsLocked: isNamed });
@@ -160,7 +159,13 @@ async function readLineages(
   }
 }
 
-async function readClusters(
+/** Returns the UUIDs of the clusters that have a backup or archived WAL. */
+export async function listClusters({ archive, names }: Catalog): Promise<readonly string[]> {
+  const archiving = await uuidsIn(archive, 'wal/');
+  return [...new Set([...names.map(({ clusterUuid }) => clusterUuid), ...archiving])];
+}
+
+export async function readClusters(
   catalog: Catalog,
   uuids: readonly string[],
 ): Promise<readonly ArchivedCluster[]> {
@@ -232,6 +237,25 @@ async function requireOver(
   throw invalid(
     'cluster',
     `${archive.name} has backups of two clusters named ${cluster} that ran at the same time: name the cluster to restore by its UUID, ${clusterUuid} or ${other.uuid}.`,
+  );
+}
+
+/**
+ * Throws if the chosen backup is of a cluster that began empty, although its name had backups. `earlier` has the newest
+ * backup of each other cluster, newest first. A manifest of 0.2.0 does not say how its cluster began.
+ */
+function requireContinuation(
+  archive: Archive,
+  { cluster, clusterUuid, restoredFrom, archivesWal, finishedMs }: Manifest,
+  earlier: readonly FoundBackup[],
+): void {
+  if (earlier.length === 0 || restoredFrom !== undefined || archivesWal === undefined) return;
+  const others = earlier.map(
+    (one) => `${one.clusterUuid} (last backup at ${isoTime(timeOf(one))})`,
+  );
+  throw invalid(
+    'cluster',
+    `The newest cluster named ${cluster} in ${archive.name} began empty, so it has none of the earlier rows: name the cluster to restore by its UUID. The newest is ${clusterUuid} (last backup at ${isoTime(finishedMs)}), and before it ran ${others.join(', ')}.`,
   );
 }
 

@@ -7,6 +7,9 @@
 import { z } from 'zod';
 import type { Sections } from '../../contract/cluster-config.ts';
 import {
+  type BackupLocation,
+  type DestinationSurvey,
+  type DestinationSurveyRequest,
   RESTORED_SECTION,
   type RestorePlan,
   type RestorePlanRequest,
@@ -33,6 +36,7 @@ import { planStandby } from '../standby/plan-standby.ts';
 import { type SetDownload } from './core/set-download.ts';
 import { downloadSet } from './download-set.ts';
 import { planRestore } from './plan-restore.ts';
+import { surveyDestination } from './survey-destination.ts';
 
 export const RESTORE_FOLDER = 'restore';
 /**
@@ -92,11 +96,15 @@ export class RestoreService {
     return { code: 'STATE_FORBIDS', message: NOT_DOWNLOADED };
   }
 
+  async survey(
+    { source, cluster }: DestinationSurveyRequest,
+    signal?: AbortSignal,
+  ): Promise<DestinationSurvey> {
+    return surveyDestination(await this.#open(source, signal), cluster);
+  }
+
   async plan({ source, target }: RestorePlanRequest, signal?: AbortSignal): Promise<RestorePlan> {
-    await this.#requireBlank();
-    const { stores, tasks } = this.#options;
-    const ended = signal === undefined ? tasks.signal : AbortSignal.any([signal, tasks.signal]);
-    const archive = await Archive.open(stores, source, ended);
+    const archive = await this.#open(source, signal);
     if (target.isStandby === true) return planStandby(archive, target, this.#options);
     return planRestore(archive, target);
   }
@@ -145,6 +153,13 @@ export class RestoreService {
       }
       await disk.remove(RESTORE_FOLDER);
     });
+  }
+
+  async #open(source: BackupLocation, signal: AbortSignal | undefined): Promise<Archive> {
+    await this.#requireBlank();
+    const { stores, tasks } = this.#options;
+    const ended = signal === undefined ? tasks.signal : AbortSignal.any([signal, tasks.signal]);
+    return Archive.open(stores, source, ended);
   }
 
   #restoreOfSet(sections: Sections): string | undefined {

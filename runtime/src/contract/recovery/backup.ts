@@ -209,6 +209,31 @@ export const restorePlanRequestSchema = z.object({
 });
 export type RestorePlanRequest = z.infer<typeof restorePlanRequestSchema>;
 
+export const destinationSurveyRequestSchema = z.object({
+  source: backupLocationSchema,
+  /** The name of the cluster that is about to be bootstrapped. */
+  cluster: z.string().min(1),
+});
+export type DestinationSurveyRequest = z.infer<typeof destinationSurveyRequestSchema>;
+
+export const destinationSurveySchema = z.object({
+  /** The destination's path or URL. */
+  destination: z.string(),
+  /** The clusters that have the name, or whose name cannot be read. */
+  clusters: z.array(
+    z.object({
+      uuid: z.string(),
+      /** When its newest backup ended, or null if it has finished none. A damaged backup counts. */
+      backupMs: z.number().nullable(),
+      /** The latest time that it is known to have archived, or 0. */
+      archivedMs: z.number(),
+      /** The pause between its uploads of the WAL, or 0 if that is not known. */
+      intervalMs: z.number(),
+    }),
+  ),
+});
+export type DestinationSurvey = z.infer<typeof destinationSurveySchema>;
+
 const bucketFixSchema = z.tuple([
   z.int().min(1),
   z.int().min(1),

@@ -91,6 +91,9 @@ spec:
             - rule: "!has(self.spec.standby) || has(self.spec.backup)"
               message: a standby needs spec.backup, whose destination it follows
               fieldPath: .spec.standby
+            - rule: "!has(self.spec.bootstrap) || !has(self.spec.bootstrap.mode) || self.spec.bootstrap.mode != 'RestoreOrNew' || has(self.spec.backup)"
+              message: mode RestoreOrNew needs spec.backup, from whose destination it restores
+              fieldPath: .spec.bootstrap.mode
           properties:
             apiVersion:
               type: string
@@ -1043,11 +1046,12 @@ spec:
                     mode:
                       type: string
                       default: Auto
-                      description: Auto reuses the volumes left by an earlier cluster of the same name. New rejects the Cluster if such volumes exist. Restore is like New, but loads the data of a backup.
+                      description: Auto reuses the volumes left by an earlier cluster of the same name, and otherwise stops if spec.backup has its backups. RestoreOrNew restores those instead. New starts empty despite backups, and rejects the Cluster if such volumes exist. Restore is like New, but loads the data of a backup.
                       enum:
                         - Auto
                         - New
                         - Restore
+                        - RestoreOrNew
                     restore:
                       type: object
                       required:
