@@ -306,7 +306,8 @@ function describeEffect(effect: Exclude<ParticipantEffect, { kind: 'done' }>): s
     case 'validate':
       return `validate v${effect.next.meta.version} after v${versionOf(effect.previous).version}`;
     case 'store-lock':
-      return `store-lock ${effect.lock.change.changeId}`;
+    case 'detach-lock':
+      return `${effect.kind} ${effect.lock.change.changeId}`;
     case 'read-decision':
       return `read-decision ${effect.changeId}`;
     case 'decide':
