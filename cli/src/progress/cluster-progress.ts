@@ -137,12 +137,16 @@ export class ClusterProgress {
     if (reported === undefined || isNews(stage, reported.stage)) {
       this.#reported.set(keyOf(cluster), { stage, sinceMs: nowMs, obstacle: '' });
       this.#say(`${name}: ${stage.text}`);
-      // The first status may be one that an earlier run has left.
-      if (reported !== undefined && stage.kind === 'refused' && hasEarlierBackups(cluster))
-        this.#parts.onBackupsExist?.(name);
+      this.#noticeBackups(cluster, reported);
       return;
     }
     this.#tellObstacle(cluster, pods, stage, reported);
+  }
+
+  /** The first status is ignored, because an earlier run may have left it. */
+  #noticeBackups(cluster: KubernetesObject, before: Reported | undefined): void {
+    if (before !== undefined && before.stage.kind !== 'refused' && hasEarlierBackups(cluster))
+      this.#parts.onBackupsExist?.(cluster.metadata.name);
   }
 
   /** Prints the percentage of work that lasts, at intervals. */

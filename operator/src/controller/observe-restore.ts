@@ -67,9 +67,7 @@ export class RestoreObserver {
     const targets = blankTargets(facts, clusterUuid);
     const [first] = targets;
     if (config !== undefined || first === undefined) return undefined;
-    const wanted = restoresOwnBackups({ ...facts, nowMs: this.#clock.wallMs() })
-      ? ownBackups(cluster, { cluster: cluster.metadata.name })
-      : wantedCopy(cluster);
+    const wanted = wantedCopy(facts, this.#clock.wallMs());
     if (wanted === undefined) return undefined;
     const source = await locate(this.#sources, cluster, wanted);
     if ('kind' in source) return source;
@@ -148,7 +146,10 @@ export async function locate(
 }
 
 /** A standby starts with a copy of the latest point in its own backup destination. */
-function wantedCopy(cluster: Cluster): Copy | undefined {
+function wantedCopy(facts: Facts, nowMs: number): Copy | undefined {
+  const { cluster } = facts;
+  if (restoresOwnBackups({ ...facts, nowMs }))
+    return ownBackups(cluster, { cluster: cluster.metadata.name });
   const { standby, bootstrap } = cluster.spec;
   if (standby !== undefined) {
     const allowance = standby.allowUnencrypted === true && { allowUnencrypted: true };
