@@ -18,6 +18,8 @@ import { type SeedOutcome, SeedPool } from './seed-pool.ts';
 const JOBS = Math.min(4, availableParallelism());
 /** Every scenario plays at least this share of its sampled seeds. */
 const SHARE = 0.04;
+/** A seed of `product` takes up to half a minute, so a longer search would outlast the whole of CI. */
+const SEEDS_FOR_A_PRODUCT_BUG = 12;
 
 describe('the simulation', { concurrency: 1000 }, () => {
   const pool = new SeedPool({ jobs: JOBS });
@@ -82,8 +84,9 @@ describe('the simulation', { concurrency: 1000 }, () => {
   );
   for (const { name, from, finding } of firstOfEachFamily) {
     it(`finds the planted bug "${name}"`, async () => {
-      const found = await findBug(pool.subject(name), finding, { from, most: SEEDS_FOR_A_BUG });
-      assert.ok(found, `${SEEDS_FOR_A_BUG} seeds from ${from} on do not find it`);
+      const most = name.startsWith('product ') ? SEEDS_FOR_A_PRODUCT_BUG : SEEDS_FOR_A_BUG;
+      const found = await findBug(pool.subject(name), finding, { from, most });
+      assert.ok(found, `${most} seeds from ${from} on do not find it`);
     });
   }
 });

@@ -145,11 +145,17 @@ function commitBeforeSync(method: 'write' | 'writeOwn'): () => void {
   };
 }
 
+const POWER_CUTS = `sets=1 routers=1; ${[0, 1, 2, 3].map((n) => `power-cut-nodes-of-set 1s #${n}`).join('; ')}`;
+
 export const bugs = {
   'durable: a leader acknowledges before its own sync': {
     plant: () => commitBeforeSync('writeOwn'),
+    script: POWER_CUTS,
   },
-  'synced: a follower acknowledges before its sync': { plant: () => commitBeforeSync('write') },
+  'synced: a follower acknowledges before its sync': {
+    plant: () => commitBeforeSync('write'),
+    script: POWER_CUTS,
+  },
   'safe: a leader does not wait for its followers': {
     plant: () =>
       wrap(

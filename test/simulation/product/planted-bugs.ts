@@ -34,10 +34,10 @@ const FINDINGS: Readonly<Record<keyof typeof bugs, RegExp>> = {
   'atomic: a decision expires': /Atomic: .*(Money|A name|not serializable)/,
 };
 
-/** These bugs have no script, so drawn seeds must find them. Each was found by this seed. */
+/** The first seed misses these bugs. Each was found by this one. */
 const FOUND_BY: Readonly<Partial<Record<keyof typeof bugs, number>>> = {
-  'durable: a leader acknowledges before its own sync': 16,
-  'synced: a follower acknowledges before its sync': 8,
+  'durable: a leader acknowledges before its own sync': 2,
+  'safe: a leader does not wait for its followers': 5,
   'atomic: a rerun reuses results without comparing the calls': 5,
   'atomic: a keyed query reads past held writes': 14,
   'atomic: a restore ignores causes': 14,
