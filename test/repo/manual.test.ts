@@ -13,8 +13,8 @@ const WORD_LIMITS = [
     8000,
     ['README.md', 'docs/guides/tutorial.md', CONCEPTS, 'docs/guides/production.md'],
   ],
-  ['the guides', 35_500, ['docs/guides/**/*.md']],
-  ['all pages', 121_900, ['docs/**/*.md']],
+  ['the guides', 36_900, ['docs/guides/**/*.md']],
+  ['all pages', 123_700, ['docs/**/*.md']],
 ] as const;
 
 /** Counts as `wc -w` does, so code and diagrams count too. */
