@@ -1,6 +1,5 @@
 /** Finds out whether `spec.backup.destination.directory` is private to a pod, in which case it is lost with that pod. */
 
-import { posix } from 'node:path';
 import type { Pod } from '../../api/kube-object.ts';
 import { ANNOTATIONS, LABELS } from '../../api/names.ts';
 import type { Cluster } from '../../api/v1alpha1/cluster.ts';
@@ -69,5 +68,5 @@ function isPrivate({ spec }: Pod, directory: string): boolean {
 }
 
 function asFolder(path: string): string {
-  return posix.normalize(`${path}/`);
+  return new URL(`file://${`/${path}/`.replaceAll(/\/+/g, '/')}`).pathname;
 }
