@@ -25,7 +25,7 @@ import { type ClusterSnapshot, statusOf } from '../snapshot.ts';
 import { storesBuckets } from '../spec/roles.ts';
 import { wantedGroups } from '../spec/wanted-groups.ts';
 import { comingTemplated, isLeaving, memberSets } from '../spec/wanted-sets.ts';
-import { readGroups, readTopology, writableLeader } from '../topology.ts';
+import { readGroups, readTopology, serversIn, writableLeader } from '../topology.ts';
 import { type Verdict, wait } from '../verdict.ts';
 import { describeBucketProgress, measureProgress, pollWhileMoving } from './bucket-progress.ts';
 import { countBuckets, explainBlockedMoves, mayHaveBuckets, rebalancerOf } from './buckets.ts';
@@ -38,6 +38,32 @@ export function isUnwantedStorage(snapshot: ClusterSnapshot, replicaSet: Replica
   const { roles, replicas } = replicaSet.spec;
   if (isLeaving(snapshot, replicaSet) || replicas === 0) return true;
   return snapshot.roles !== undefined && !storesBuckets(roles, snapshot.roles);
+}
+
+/**
+ * Whether the replica set gets no weight yet, because it would keep the rows of a leaving storage in fewer copies than
+ * both that storage has and its own spec asks for. `joining` counts the members that the next config change adds.
+ */
+export function awaitsCopies(
+  snapshot: ClusterSnapshot,
+  replicaSet: ReplicaSet,
+  joining = 0,
+): boolean {
+  const topology = readTopology(snapshot.config);
+  const uuidOf = (each: ReplicaSet): string => replicaSetUuidOf(snapshot, each);
+  if ((topology.replicasets[uuidOf(replicaSet)]?.weight ?? 0) > 0) return false;
+  const { replicas, vshardGroup } = replicaSet.spec;
+  const members = serversIn(topology, uuidOf(replicaSet)).length + joining;
+  return (
+    members < replicas &&
+    memberSets(snapshot).some(
+      (each) =>
+        isLeaving(snapshot, each) &&
+        each.spec.vshardGroup === vshardGroup &&
+        mayHaveBuckets(snapshot, uuidOf(each)) &&
+        serversIn(topology, uuidOf(each)).length > members,
+    )
+  );
 }
 
 /** Returns the next step or wait of a drain, or undefined once the replica set has no buckets. */
@@ -145,9 +171,11 @@ function takeWeight(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): Verdict 
   const group = readTopology(snapshot.config).replicasets[uuid]?.vshard_group ?? '';
   const takers = memberSets(snapshot)
     .filter(({ spec }) => spec.weight > 0 && spec.vshardGroup === group)
-    .filter((each) => !isUnwantedStorage(snapshot, each))
-    .map((each) => readTopology(snapshot.config).replicasets[replicaSetUuidOf(snapshot, each)]);
-  if (takers.some((taker) => taker !== undefined)) {
+    .filter((each) => !isUnwantedStorage(snapshot, each));
+  const { replicasets } = readTopology(snapshot.config);
+  const canTake = (each: ReplicaSet): boolean =>
+    replicasets[replicaSetUuidOf(snapshot, each)] !== undefined && !awaitsCopies(snapshot, each);
+  if (takers.some(canTake)) {
     return {
       kind: 'edit',
       edit: editTopology((topology) =>
@@ -158,7 +186,7 @@ function takeWeight(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): Verdict 
     };
   }
   if (takers.length > 0 || isStorageComing(snapshot, group)) {
-    const message = `ReplicaSet ${name} will be drained once another storage has joined.`;
+    const message = `ReplicaSet ${name} will be drained once another storage has joined with its members.`;
     return wait('WaitingForInstances', message);
   }
   return {

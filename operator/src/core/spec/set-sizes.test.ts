@@ -98,6 +98,27 @@ describe('the size of a replica set', () => {
     assert.deepEqual(sizes(edit(world, renamed)), [1, 3]);
   });
 
+  it('is kept while a member of a renamed template cannot start', () => {
+    const world = scaled(manifest(), 3);
+    world.silent.add('employees-zone-1-2');
+    edit(world, manifest({ name: 'zone' }));
+    for (let round = 0; round < 10; round++) {
+      world.nowMs += 60_000;
+      world.reconcile();
+      world.tick();
+    }
+    const weights = () =>
+      Object.values(world.topology().replicasets).map(({ alias, weight }) => `${alias} ${weight}`);
+    assert.deepEqual(weights().toSorted(), [
+      'employees-router-1 0',
+      'employees-storage-1 1',
+      'employees-zone-1 0',
+    ]);
+    world.silent.clear();
+    assert.deepEqual(sizes(world), [1, 3]);
+    assert.deepEqual(weights().toSorted(), ['employees-router-1 0', 'employees-zone-1 1']);
+  });
+
   it('is lowered by replicas, in every case', () => {
     const changes = [
       (world: ModelWorld) => edit(world, manifest({ replicas: 2 })),

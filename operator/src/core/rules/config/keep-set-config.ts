@@ -5,7 +5,7 @@
 import { editInstance, editReplicaSet, sameJson } from '@tonearm/runtime/internal/config';
 import type { Json, ReplicaSetConfig } from '@tonearm/runtime/internal/contract';
 import type { ReplicaSet } from '../../../api/v1alpha1/replica-set.ts';
-import { drain } from '../../buckets/drain.ts';
+import { awaitsCopies, drain } from '../../buckets/drain.ts';
 import { editInOrder, editTopology, releaseBuckets, toJson } from '../../config-draft.ts';
 import { replicaSetUuidOf } from '../../identity.ts';
 import { placeOf } from '../../pods/place.ts';
@@ -51,7 +51,8 @@ function keepSet(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): readonly Ve
   // The storage role is removed only after the buckets have been drained.
   const undrained = isStorage ? undefined : drain(snapshot, replicaSet);
   if (undrained !== undefined) return [undrained];
-  const wanted = { roles, weight: isStorage ? weight : 0, locked };
+  const takesBuckets = isStorage && !awaitsCopies(snapshot, replicaSet);
+  const wanted = { roles, weight: takesBuckets ? weight : 0, locked };
   if (sameJson(describeSet(present), describeSet(wanted))) return [];
   return [
     {

@@ -24,7 +24,7 @@ import {
   restoreCommand,
 } from '../../backup/restore-lost-sets.ts';
 import { isStateless, mayHaveBuckets } from '../../buckets/buckets.ts';
-import { acceptsLoss } from '../../buckets/drain.ts';
+import { acceptsLoss, awaitsCopies } from '../../buckets/drain.ts';
 import { editTopology } from '../../config-draft.ts';
 import { isLeavingLostProvider } from '../../failover/failover-change.ts';
 import { isBeingExpelled } from '../../heirs.ts';
@@ -127,8 +127,9 @@ function joinSlots(
   }
   const blank = slots.filter((slot) => slot.server !== undefined && mayJoin(snapshot, slot));
   const replaced = replaceable(snapshot, replicaSet, blank);
+  const weight = awaitsCopies(snapshot, replicaSet, newcomers.length) ? 0 : replicaSet.spec.weight;
   return [
-    ...[...newcomers, ...replaced].map((slot) => joinSlot(snapshot, replicaSet, slot)),
+    ...[...newcomers, ...replaced].map((slot) => joinSlot(snapshot, replicaSet, slot, weight)),
     ...complainOfLost(snapshot, replicaSet, { blank, replaced }),
     ...late
       .filter((slot) => slot.status === undefined)
@@ -285,8 +286,13 @@ function tellGivingUp(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): string
   );
 }
 
-function joinSlot(snapshot: ClusterSnapshot, replicaSet: ReplicaSet, slot: PodSlot): Verdict {
-  const edits = editsOf(snapshot, replicaSet, slot);
+function joinSlot(
+  snapshot: ClusterSnapshot,
+  replicaSet: ReplicaSet,
+  slot: PodSlot,
+  weight: number,
+): Verdict {
+  const edits = editsOf(snapshot, replicaSet, slot, weight);
   const replaces = slot.server !== undefined;
   return {
     kind: 'edit',
@@ -312,11 +318,12 @@ function editsOf(
   snapshot: ClusterSnapshot,
   replicaSet: ReplicaSet,
   slot: PodSlot,
+  weight: number,
 ): readonly ((topology: Topology) => TopologyEdit)[] {
   const { name, server, status } = slot;
   if (status === undefined) return [];
   const replicaSetUuid = uuidToJoin(snapshot, replicaSet);
-  const { weight, vshardGroup, locked } = replicaSet.spec;
+  const { vshardGroup, locked } = replicaSet.spec;
   const roles = resolveRoles(replicaSet.spec.roles, snapshot.roles);
   const { zone, labels } = placeOf(snapshot, replicaSet, slot);
   const stores = storesBuckets(roles, snapshot.roles ?? []);
