@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { topologyOf } from '../../../../runtime/src/config/core/read-sections.ts';
 import { LEADER_LOSSES, UNRELATED_TO_FAILOVER } from '../faults/all.ts';
 import type { Run } from '../run.ts';
-import { type Member, type SetTruth, successorsOf } from './truth.ts';
+import { canTakeOver, type Member, type SetTruth, successorsOf } from './truth.ts';
 
 /** The default of both `fencing_ttl` and `failover_timeout`. */
 const TIMEOUT_MS = 2000;
@@ -28,6 +28,7 @@ interface Led {
   /** When the leader was first seen to have stopped. */
   stoppedMs?: number;
   readonly leader: Member;
+  readonly successors: readonly Member[];
   /** The instances that a prompt failover depends on: the followers and the coordinators. */
   readonly needed: readonly Member[];
 }
@@ -42,7 +43,7 @@ export class FailoverTimes {
   }
 
   observe(sets: readonly SetTruth[]): void {
-    const { world, settings } = this.#run;
+    const { world } = this.#run;
     const active = this.#run.active.filter((fault) => !UNRELATED_TO_FAILOVER.has(fault));
     const rebooted = sets.flatMap(({ members }) => members).filter((one) => this.#hasRebooted(one));
     const routers = sets.find(({ isStorage }) => !isStorage);
@@ -56,9 +57,7 @@ export class FailoverTimes {
       const { name, leader } = set;
       if (leader === undefined) continue;
       const successors = successorsOf(set).filter((one) => !rebooted.includes(one));
-      const needed = [...successors, ...routers.members];
-      if (successors.length < (settings.mode === 'raft' ? 2 : 1)) this.#led.delete(name);
-      else this.#led.set(name, { leader, needed });
+      this.#led.set(name, { leader, successors, needed: [...successors, ...routers.members] });
     }
   }
 
@@ -75,7 +74,9 @@ export class FailoverTimes {
     const { time, settings } = this.#run;
     const led = this.#led.get(name);
     if (led === undefined || runs(led.leader)) return;
-    if (!led.needed.every(runs) || isAnyExpelled(led.needed)) {
+    // A member may have joined since the leader was last seen, so the majority is counted now.
+    const isPossible = led.needed.every(runs) && canTakeOver(this.#run, led.successors);
+    if (!isPossible || isAnyExpelled(led.needed)) {
       this.#led.delete(name);
       return;
     }

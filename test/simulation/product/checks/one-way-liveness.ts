@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { ONE_WAY } from '../faults/all.ts';
 import type { Run } from '../run.ts';
 import { isAnyExpelled, runs } from './failover-times.ts';
-import { type Member, type SetTruth, successorsOf } from './truth.ts';
+import { canTakeOver, type Member, type SetTruth, successorsOf } from './truth.ts';
 
 /** Mode `eventual` is the slowest, because gossip must first suspect the leader. */
 const LIMIT_MS = 15_000;
@@ -34,7 +34,7 @@ export class OneWayLiveness {
     this.#led.clear();
     if (active.length > 0 || settings.mode === 'disabled' || routers.length === 0) return;
     for (const set of storages) {
-      if (successorsOf(set).length >= (settings.mode === 'raft' ? 2 : 1))
+      if (canTakeOver(this.#run, successorsOf(set)))
         this.#led.set(set.name, { ledMs: time.nowMs, needed: [...set.members, ...routers] });
     }
   }

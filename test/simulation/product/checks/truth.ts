@@ -2,6 +2,7 @@
 
 import { LABELS, RESOURCES } from '@tonearm/operator/internal/api';
 import type { Issue } from '@tonearm/runtime/internal/contract';
+import { topologyOf } from '../../../../runtime/src/config/core/read-sections.ts';
 import type { StorageService } from '../../../../runtime/src/replication/storage-service.ts';
 import { CLUSTER } from '../../../lifecycle/manifest.ts';
 import type { Condition } from '../../../lifecycle/operated-cluster.ts';
@@ -95,6 +96,25 @@ export function successorsOf({ leader, members }: SetTruth): readonly Member[] {
       storage.position.term === leader.storage.position.term &&
       storage.position.sequence >= inSyncEnd,
   );
+}
+
+/** A member that is new, or may have lost the tail of its WAL, votes only once it has recorded that it has caught up. */
+export function mayVote({ container, storage }: Member): boolean {
+  const record = new TextDecoder().decode(container.volume.read('raft.json'));
+  return new RegExp(`"soundIncarnation":${storage.seat.incarnation}\\b`).test(record);
+}
+
+/** Whether these in-sync followers can replace their leader. In mode `raft`, that takes a majority of the enabled members. */
+export function canTakeOver({ settings }: Run, successors: readonly Member[]): boolean {
+  if (settings.mode !== 'raft' || successors.length === 0) return successors.length > 0;
+  const votes = successors.filter(mayVote).length;
+  return successors.every(({ container, storage }) => {
+    const voters = Object.values(topologyOf(container.instance?.config.active).servers).filter(
+      (one) =>
+        one !== 'expelled' && one.replicaset_uuid === storage.replicaSetUuid && !one.disabled,
+    );
+    return votes * 2 > voters.length;
+  });
 }
 
 /** Says what keeps a replica set from having a leader and every copy that its spec asks for. */

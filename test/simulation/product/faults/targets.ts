@@ -4,7 +4,14 @@ import type { SeededRandom } from '@tonearm/runtime/testing';
 import type { KubeNode } from '../../world/kubernetes/kube-node.ts';
 import { hasDifferingRow } from '../checks/differing-rows.ts';
 import { podsInRepair } from '../checks/repairs.ts';
-import { damageOf, type Member, missingCopiesOf, type SetTruth, setsOf } from '../checks/truth.ts';
+import {
+  damageOf,
+  type Member,
+  mayVote,
+  missingCopiesOf,
+  type SetTruth,
+  setsOf,
+} from '../checks/truth.ts';
 import type { Fault, Run } from '../run.ts';
 
 export interface Target extends Member {
@@ -104,12 +111,6 @@ export function isWhole(run: Run): boolean {
 
 export function isSound({ set }: Target, run: Run): boolean {
   return canSpare(run, set, 0);
-}
-
-/** A member that may have lost the tail of its WAL votes again only once it has recorded that it has caught up. */
-function mayVote({ container, storage }: Member): boolean {
-  const record = new TextDecoder().decode(container.volume.read('raft.json'));
-  return new RegExp(`"soundIncarnation":${storage.seat.incarnation}\\b`).test(record);
 }
 
 export function hasSpareCopy({ set }: Target, run: Run): boolean {
