@@ -1,6 +1,7 @@
 /** Assertions for actions that the operator must never take on a cluster. Each function throws on a violation. */
 import type { Topology } from '@tonearm/runtime/internal/contract';
 import type { StatefulSet } from '../api/kube-object.ts';
+import { sameProvider } from '../core/failover/failover-change.ts';
 
 /** A scale-down may remove only one pod at a time, and never one whose instance is still in the config. */
 export function guardLowering(
@@ -19,7 +20,8 @@ export function guardLowering(
 
 /**
  * Throws if a config change expels more than one instance of a replica set that holds rows, or expels that set's
- * leader. A replica set without buckets may have all its instances expelled.
+ * leader. A replica set without buckets may have all its instances expelled. Without a state provider, several lost
+ * instances may be replaced together.
  */
 export function guardPodSlots(
   before: Topology,
@@ -41,10 +43,19 @@ export function guardPodSlots(
       if (left > 0) throw new Error(`${replicaSet.alias} goes with ${left} buckets`);
       continue;
     }
-    if (gone.length > 1)
+    if (gone.length > 1 && !replacesTogether(before, next, set))
       throw new Error(`${gone.length} instances of ${replicaSet.alias} are removed at once`);
     if (gone.includes(facts.leaders.get(set) ?? '')) {
       throw new Error(`the leader of ${replicaSet.alias} is expelled`);
     }
   }
+}
+
+function replacesTogether(before: Topology, next: Topology, set: string): boolean {
+  const sizeIn = ({ servers }: Topology): number =>
+    Object.values(servers).filter((one) => one !== 'expelled' && one.replicaset_uuid === set)
+      .length;
+  const keepsProvider =
+    before.failover.state_provider !== undefined && sameProvider(before.failover, next.failover);
+  return !keepsProvider && sizeIn(next) >= sizeIn(before);
 }

@@ -2,9 +2,9 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { findOtherOwner } from '@tonearm/runtime/internal';
 import type { InstanceStatus } from '@tonearm/runtime/internal/contract';
-import { editStatus, settledWorld, silence } from '../../testing/snapshots.ts';
+import { editStatus, settle, settledWorld, silence } from '../../testing/snapshots.ts';
 import { planCluster } from '../plan-cluster.ts';
-import { copyGroups, isReplaceable } from '../repair/copies.ts';
+import { copyGroups, findReplaceable } from '../repair/copies.ts';
 import { type ClusterSnapshot, statusOf } from '../snapshot.ts';
 import { readTopology } from '../topology.ts';
 import { setMisplacedAside } from './misplaced-volumes.ts';
@@ -13,15 +13,15 @@ const [LEADER, FOLLOWER] = ['employees-storage-1-0', 'employees-storage-1-1'];
 const [OTHER_LEADER, OTHER_FOLLOWER] = ['employees-storage-2-0', 'employees-storage-2-1'];
 const healthy = settledWorld().snapshot();
 
-function statusAt(pod: string): InstanceStatus {
-  return statusOf(healthy.instances.find(({ podName }) => podName === pod)!)!;
+function statusAt(pod: string, seen = healthy): InstanceStatus {
+  return statusOf(seen.instances.find(({ podName }) => podName === pod)!)!;
 }
 
 /** The pods report the statuses of the members whose volumes they have. */
 function mount(sources: Readonly<Record<string, string>>, seen = healthy): ClusterSnapshot {
   const { instances } = Object.entries(sources).reduce(
     (before, [pod, source]) =>
-      editStatus(before, pod, ({ name, uri }) => ({ ...statusAt(source), name, uri })),
+      editStatus(before, pod, ({ name, uri }) => ({ ...statusAt(source, seen), name, uri })),
     seen,
   );
   return { ...seen, instances: setMisplacedAside(instances, seen.config) };
@@ -62,9 +62,18 @@ describe('volumes in the wrong pods', () => {
   it('replaces neither half of a swap between two sets while one of them has no leader', () => {
     const swap = { [FOLLOWER]: OTHER_FOLLOWER, [OTHER_FOLLOWER]: FOLLOWER };
     const replaceable = (seen: ClusterSnapshot): readonly string[] =>
-      Object.keys(swap).filter((pod) => isReplaceable(mount(swap, seen), pod));
+      Object.keys(swap).filter((pod) => findReplaceable(mount(swap, seen), pod));
     assert.deepEqual(replaceable(healthy), [FOLLOWER, OTHER_FOLLOWER]);
     assert.deepEqual(replaceable(silence(healthy, OTHER_LEADER)), []);
+  });
+
+  it('advises not to wait for the first half of a swap without a state provider', () => {
+    const swap = { [FOLLOWER]: OTHER_FOLLOWER, [OTHER_FOLLOWER]: FOLLOWER };
+    const world = settledWorld();
+    world.editSpec((spec) => ({ ...spec, failover: { ...spec.failover, mode: 'Eventual' } }));
+    settle(world);
+    assert.match(complaints(mount(swap)).join(), /replace \S+\.$/);
+    assert.match(complaints(mount(swap, world.snapshot())).join(), /replace \S+ --no-wait\.$/);
   });
 
   it('leaves an expelled UUID alone, and lets the address decide about a renamed alias', () => {

@@ -8,7 +8,7 @@ import { pvcName } from '../resources/names.ts';
 import { readSets } from '../rollout/members.ts';
 import { type ClusterSnapshot, statusOf } from '../snapshot.ts';
 import type { Reason } from '../verdict.ts';
-import { isReplaceable, isVolumeLost } from './copies.ts';
+import { findReplaceable, isVolumeLost, replaceCommand } from './copies.ts';
 import { REPAIR_STALLED } from './step.ts';
 
 /** A rebuild that stalls for one of these reasons is unlikely to succeed on the same volume. */
@@ -16,7 +16,8 @@ const NEEDS_NEW_VOLUME = ['NoRoom', 'TooManyRepairs'];
 
 /** Returns a sentence with a leading space, or nothing if the operator would reject the command. */
 export function adviseReplacement(snapshot: ClusterSnapshot, pod: string, when: string): string {
-  return isReplaceable(snapshot, pod) ? ` ${when}, run kubectl tonearm replace ${pod}.` : '';
+  const copy = findReplaceable(snapshot, pod);
+  return copy === undefined ? '' : ` ${when}, run ${replaceCommand(copy)}.`;
 }
 
 export function findStalledRebuild(snapshot: ClusterSnapshot): Reason | undefined {

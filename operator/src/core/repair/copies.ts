@@ -1,7 +1,7 @@
 /** Describes the volumes of a replica set or of the managed etcd, and whether the others can do without each one. */
 
 import { hasCode, hasTopic } from '@tonearm/runtime/internal';
-import { effectiveMode } from '@tonearm/runtime/internal/config';
+import { effectiveMode, stateProviderOf } from '@tonearm/runtime/internal/config';
 import type { PersistentVolumeClaim, Pod } from '../../api/kube-object.ts';
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
 import { isHealthyVoter, planDeparture } from '../etcd/plan-members.ts';
@@ -12,6 +12,7 @@ import { findNamed, once } from '../lookup.ts';
 import {
   BROKEN_STATES,
   holdsNothing,
+  isDown,
   isPresent,
   type PodSlot,
   podSlotsOf,
@@ -55,6 +56,8 @@ export interface Copy {
   readonly isSound: boolean;
   /** Whether its replacement waits for that of another member. */
   readonly takesTurns: boolean;
+  /** Whether it can join on a new volume without waiting for other members that are down. */
+  readonly joinsAlone: boolean;
   readonly obstacle: Obstacle | undefined;
   /** What must be done before a pod of this name starts on a new volume. */
   readonly departure: readonly Action[];
@@ -82,12 +85,33 @@ export function forbidsRequest(obstacle: Obstacle | undefined): boolean {
   return obstacle?.kind === 'last-copy' || obstacle?.kind === 'unsafe';
 }
 
-/** Whether `kubectl tonearm replace` would be accepted for this pod now. Only then may a message advise it. */
-export function isReplaceable(snapshot: ClusterSnapshot, pod: string): boolean {
+/** Returns the pod's copy if `kubectl tonearm replace` would be accepted for it now. Only then may a message advise it. */
+export function findReplaceable(snapshot: ClusterSnapshot, pod: string): Copy | undefined {
   return copyGroups(snapshot)
     .flat()
-    .some(({ name, obstacle }) => name === pod && !forbidsRequest(obstacle));
+    .find(({ name, obstacle }) => name === pod && !forbidsRequest(obstacle));
 }
+
+/** The command must not wait for a member that joins only after the next command. */
+export function replaceCommand({ name, joinsAlone }: Copy): string {
+  return `kubectl tonearm replace ${name}${joinsAlone ? '' : ' --no-wait'}`;
+}
+
+/**
+ * Returns the pods that keep every new member from joining. Without a state provider, a config change needs each
+ * enabled instance that it does not expel, so members that stay down can only be replaced together.
+ */
+export const joinBlockers = once((snapshot: ClusterSnapshot): readonly string[] => {
+  if (stateProviderOf(snapshot.config) !== undefined) return [];
+  const staysDown = ({ name, instance }: PodSlot): boolean =>
+    misplacedVolumeOf(instance) !== undefined ||
+    isVolumeLost(snapshot, name) ||
+    snapshot.symptoms?.get(name)?.isRaised === true;
+  return memberSets(snapshot)
+    .flatMap((replicaSet) => podSlotsOf(snapshot, replicaSet))
+    .filter((slot) => slot.server?.disabled === false && isDown(slot) && staysDown(slot))
+    .map(({ name }) => name);
+});
 
 function instanceCopies(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): readonly Copy[] {
   const slots = podSlotsOf(snapshot, replicaSet).filter(
@@ -96,6 +120,7 @@ function instanceCopies(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): read
   const leader = leaderAmong(slots);
   const mode = effectiveMode(readTopology(snapshot.config), replicaSetUuidOf(snapshot, replicaSet));
   const set = { name: replicaSet.metadata.name, slots, mode };
+  const blockers = joinBlockers(snapshot);
   return slots.map((slot) => ({
     name: slot.name,
     pod: findNamed(snapshot.pods, slot.name),
@@ -104,7 +129,8 @@ function instanceCopies(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): read
     hasJoined: slot.server !== undefined,
     leads: slot === leader,
     isSound: leader !== undefined && isCaughtUp(slot, leader),
-    takesTurns: true,
+    takesTurns: !blockers.includes(slot.name),
+    joinsAlone: blockers.every((name) => name === slot.name),
     departure: [],
     obstacle: judgeMisplaced(snapshot, slot) ?? findObstacle(snapshot, set, slot),
   }));
@@ -220,6 +246,7 @@ function etcdCopies(snapshot: ClusterSnapshot): readonly Copy[] {
     isSound: isHealthyVoter(slot),
     // etcd accepts no new member while a voter is down, so all lost members must be removed before one can join.
     takesTurns: slot.status !== undefined,
+    joinsAlone: slot.status !== undefined,
     obstacle:
       quorum === undefined ? withoutQuorum(snapshot, members, slot) : withQuorum(members, slot),
     departure: planDeparture(slot, members),

@@ -7,10 +7,10 @@ import { lastProgressMs } from '../pods/long-work.ts';
 import { quote, schedulingFailure } from '../pods/pod-faults.ts';
 import { pvcName } from '../resources/names.ts';
 import { isStranded } from '../rules/pods/release-stranded-pods.ts';
-import type { ClusterSnapshot } from '../snapshot.ts';
+import { type ClusterSnapshot, statusOf } from '../snapshot.ts';
 import { timeOf } from '../status/conditions.ts';
 import { act, type Verdict, wait } from '../verdict.ts';
-import { type Copy, forbidsRequest, isNodeGone } from './copies.ts';
+import { type Copy, forbidsRequest, isNodeGone, joinBlockers } from './copies.ts';
 import { REPAIR_STALLED, REPLACING, repairEvent, type Step } from './step.ts';
 
 /** The new pod must respond within this time. Copying the rows has no deadline, because it depends on their size. */
@@ -84,7 +84,7 @@ function awaitMember(
   { since }: RepairStatus,
 ): Verdict {
   if (responds && !isTerminating(pod) && !isTerminating(claim))
-    return wait(REPLACING, `Pod ${name} has a new volume, and has not caught up yet.`);
+    return wait(REPLACING, `Pod ${name} has a new volume, and ${describeJoin(snapshot, name)}.`);
   const failure = pod && schedulingFailure(pod);
   const message = `Pod ${name} has not started on a new volume yet${quote(failure?.message)}; see kubectl describe pod/${name} pvc/${pvcName(name)}.`;
   // A pod that restarts late in a long join has not failed to start.
@@ -92,4 +92,13 @@ function awaitMember(
   if (snapshot.nowMs - Math.max(Date.parse(since), progressMs) < START_MS_MAX)
     return wait(REPLACING, message);
   return { kind: 'complain', reason: REPAIR_STALLED, message };
+}
+
+function describeJoin(snapshot: ClusterSnapshot, pod: string): string {
+  const instance = snapshot.instances.find(({ podName }) => podName === pod);
+  const hasConfig = instance !== undefined && statusOf(instance)?.config.version !== 0;
+  const blockers = hasConfig ? [] : joinBlockers(snapshot);
+  return blockers.length === 0
+    ? 'has not caught up yet'
+    : `cannot join without a state provider until you bring back or replace ${blockers.join(', ')}`;
 }

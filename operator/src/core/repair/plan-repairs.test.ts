@@ -9,6 +9,7 @@ import { successorsOf } from '../failover/switchover.ts';
 import { planCluster } from '../plan-cluster.ts';
 import { readSets } from '../rollout/members.ts';
 import { expelLastInstances } from '../rules/topology/expel-last-instances.ts';
+import { joinInstances } from '../rules/topology/join-instances.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import { identifyAction } from '../withhold-refused.ts';
 import { findStalledRebuild } from './advice.ts';
@@ -288,6 +289,72 @@ describe('a requested replacement', () => {
     );
     assert.deepEqual(actions(deleted), [`delete-pod ${POD}`]);
     assert.deepEqual(actions(silence(deleted, LEADER)), []);
+  });
+});
+
+describe('two members of a set without a state provider', () => {
+  const eventual = (spec: ClusterSpec): ClusterSpec => ({
+    ...spec,
+    failover: { ...spec.failover, mode: 'Eventual' },
+  });
+  const both = settled(eventual);
+  const raised = { firstSeenMs: 0, lastSeenMs: 0, lastedMs: 0, isRaised: true };
+
+  /** `POD` runs on a new volume without a config, and `THIRD` is as in `seen`. */
+  function afterFirst(seen: ClusterSnapshot): ClusterSnapshot {
+    const config = { version: 0, checksum: '' };
+    const started = after(1, request(lose(both)));
+    const blank = reporting({ ...seen, cluster: started.cluster }, POD, {
+      uuid: '00000000-0000-4000-8000-00000000ffff',
+      state: 'Unconfigured',
+      config,
+      replicaSet: null,
+    });
+    return after(1, withVolume(blank, POD, { reclaim: 'deleted' }, { uid: 'new' }));
+  }
+
+  it('are replaced together if they stay down, because neither can join alone', () => {
+    assert.match(condition(lose(lose(both), THIRD), 'Degraded'), /-1 --no-wait\./);
+    const waiting = afterFirst(lose(both, THIRD));
+    assert.match(condition(waiting, 'Degraded'), /replace -n data \S+-2\./);
+    assert.match(
+      planCluster(waiting).status?.repairs?.[0]?.message ?? '',
+      /cannot join without a state provider until you bring back or replace \S+-2\.$/,
+    );
+    assert.ok(actions(lose(request(waiting, THIRD), THIRD)).includes(`delete-claim data-${THIRD}`));
+  });
+
+  it('take turns if the second one runs, or has only just stopped', () => {
+    const deletes = (seen: ClusterSnapshot): boolean =>
+      actions(request(seen, THIRD)).includes(`delete-claim data-${THIRD}`);
+    const stopped = silence(afterFirst(both), THIRD);
+    const lasting = { ...stopped, symptoms: new Map([[THIRD, raised]]) };
+    assert.deepEqual([afterFirst(both), stopped, lasting].map(deletes), [false, false, true]);
+  });
+
+  it('join in one change, which otherwise would need the other one', () => {
+    const replaced = (edit: (spec: ClusterSpec) => ClusterSpec): number => {
+      const world = settledWorld();
+      world.scale(SET, 3);
+      world.editSpec(edit);
+      settle(world);
+      for (const pod of [POD, THIRD]) world.loseDisk(pod);
+      const { length } = joinInstances(world.snapshot()).filter(({ kind }) => kind === 'edit');
+      settle(world);
+      return length;
+    };
+    assert.deepEqual([replaced(eventual), replaced((spec) => spec)], [2, 1]);
+  });
+
+  it('join in the change that leaves a lost state provider', () => {
+    const world = settledWorld();
+    world.scale(SET, 3);
+    settle(world);
+    for (const pod of [POD, THIRD]) world.loseDisk(pod);
+    world.editSpec(eventual);
+    const lastChange = { kind: 'undecided', wish: '', reason: 'The provider is lost.' } as const;
+    const verdicts = joinInstances({ ...world.snapshot(), lastChange });
+    assert.equal(verdicts.filter(({ kind }) => kind === 'edit').length, 2);
   });
 });
 

@@ -11,7 +11,7 @@ import { type Action, act, type Verdict, wait } from '../verdict.ts';
 import { dueVolumes } from '../volumes/plan-moves.ts';
 import { identifyAction } from '../withhold-refused.ts';
 import { releaseCommands } from './advice.ts';
-import { type Copy, forbidsRequest } from './copies.ts';
+import { type Copy, forbidsRequest, replaceCommand } from './copies.ts';
 import { ATTEMPTS_MAX, REPAIR_STALLED, REPLACING, type Step, whySuspended } from './step.ts';
 import { isLost, isReplacementRequested, type VolumeFacts } from './volume-facts.ts';
 
@@ -102,8 +102,7 @@ function onLoss(snapshot: ClusterSnapshot, candidate: Candidate): Step {
   const { copy, record } = candidate;
   const { name, obstacle } = copy;
   const { cause, lost, isDue, when } = describeLoss(snapshot, candidate);
-  // A member that takes no turns may be unable to catch up until the other lost members are replaced too.
-  const command = `run kubectl tonearm replace ${name}${copy.takesTurns ? '' : ' --no-wait'}.`;
+  const command = `run ${replaceCommand(copy)}.`;
   const report = (phase: 'Waiting' | 'Blocked', rest: string): Step => {
     const message = `${lost} ${rest}`;
     const reason = phase === 'Blocked' && isDue ? REPAIR_STALLED : cause;

@@ -1,7 +1,7 @@
 /** Says which volume belongs to which pod, and what to do about one that is in the wrong pod. */
 
 import { findNamed } from '../../lookup.ts';
-import { isReplaceable } from '../../repair/copies.ts';
+import { findReplaceable, replaceCommand } from '../../repair/copies.ts';
 import { pvcName } from '../../resources/names.ts';
 import {
   type ClusterSnapshot,
@@ -51,14 +51,14 @@ function advise(snapshot: ClusterSnapshot, wrong: readonly Wrong[]): readonly st
       'Volumes work only under the names of their Cluster and ReplicaSets: use those names, or restore a backup into new volumes.',
     ];
   }
-  const pod = wrong.find((one) => isReplaceable(snapshot, one.pod))?.pod;
+  const [copy] = wrong.flatMap(({ pod }) => findReplaceable(snapshot, pod) ?? []);
   const isSwap = wrong.some((one) => one.owner !== undefined && !isCopy(snapshot, one));
   const putBack = `Give each pod its own volume back; see ${GUIDE}.`;
-  if (pod === undefined) return [putBack];
-  const command = `run kubectl tonearm replace ${pod}`;
+  if (copy === undefined) return [putBack];
+  const command = `run ${replaceCommand(copy)}`;
   return isSwap
     ? [putBack, `To copy the data from the leaders instead, one pod at a time, ${command}.`]
-    : [`To give ${pod} a new volume, ${command}.`];
+    : [`To give ${copy.name} a new volume, ${command}.`];
 }
 
 function isCopy({ instances }: ClusterSnapshot, { uuid }: Wrong): boolean {

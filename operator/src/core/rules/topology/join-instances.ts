@@ -3,8 +3,8 @@
  *
  * A pod that has lost its data never gets its old instance UUID back, because its peers believe that the instance with
  * that UUID holds rows. Instead, one config change expels the old instance and joins a new one. In a replica set that
- * owns buckets, this happens one instance at a time, and only while another instance has the rows. That other instance
- * must be writable, or a user must have accepted that its rows may be incomplete.
+ * owns buckets, this happens only while another instance has the rows. That other instance must be writable, or a user
+ * must have accepted that its rows may be incomplete. If a state provider decides the change, one instance is replaced at a time.
  */
 
 import {
@@ -12,6 +12,7 @@ import {
   effectiveMode,
   expelInstance,
   joinInstance,
+  stateProviderOf,
   type TopologyEdit,
 } from '@tonearm/runtime/internal/config';
 import type { Topology } from '@tonearm/runtime/internal/contract';
@@ -187,7 +188,10 @@ function replaceable(
   const isElsewhere = ({ server }: PodSlot): boolean =>
     findPodWithVolumeOf(snapshot, server?.uuid) !== undefined;
   if (!mayHaveBuckets(snapshot, uuid)) return blank.filter((slot) => isLed || !isElsewhere(slot));
-  if (isLed) return blank.slice(0, 1);
+  // Without a state provider, a lost instance that the change does not expel would have to prepare it.
+  const needsAll =
+    stateProviderOf(snapshot.config) === undefined || isLeavingLostProvider(snapshot);
+  if (isLed) return needsAll ? blank : blank.slice(0, 1);
   const lost = findLostLeader(snapshot, replicaSet, blank);
   const accepted = replicaSet.metadata.annotations?.[ANNOTATIONS.acceptDataLoss];
   return lost !== undefined && lost === accepted ? blank.slice(0, 1) : [];
