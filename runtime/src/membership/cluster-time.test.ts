@@ -158,6 +158,16 @@ describe('the time of a cluster', () => {
     });
   }
 
+  for (const errorMs of [YEAR_MS, -YEAR_MS]) {
+    it(`goes by no tie between clocks that are off by ${errorMs} ms while the right ones start late`, async (test) => {
+      const cluster = await start(test, 'abcde', [0, 0, errorMs, errorMs, 2 * errorMs], [0, 1]);
+      for (const task of ['expiry', 'archive'] as const)
+        assert.deepEqual(errorsOf(cluster, task).slice(2), Array(3).fill('waits'));
+      await cluster.after(30_000);
+      assert.ok(!errorsOf(cluster, 'archive').includes('waits'));
+    });
+  }
+
   it('believes the machines that have started if the others stay down', async (test) => {
     const { after } = await start(test, 'abcd', [], [0, 1]);
     assert.deepEqual((await after(30_000)).slice(2), ['right runs', 'right runs']);

@@ -84,8 +84,8 @@ function countVotes(ballot: Ballot, openVotes: number): ClockVerdict | undefined
   const all = [own, ...witnesses].map(({ offsetMs }) => campAt(offsetMs, ballot)).sort(byRank);
   const first = all[0] as Camp;
   const least = first.votes - (first.isSteady ? 0 : openVotes);
-  const isUnanimous = all.every(({ offsetMs }) => agree(offsetMs, first.offsetMs));
-  if (isUnanimous && least <= 0 && ballot.isStarting) return undefined;
+  // Even a tie must wait, because its candidates may all be wrong while the right time is among the missing.
+  if (least <= 0 && ballot.isStarting) return undefined;
   const camps = all.filter(({ votes }) => votes >= least);
   const contenders = camps.map((camp) => ({ ...camp, votes: first.votes })).sort(byRank);
   const best = contenders[0] as Camp;
