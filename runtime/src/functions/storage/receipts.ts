@@ -65,6 +65,8 @@ const NOTHING = new Uint8Array();
 const EXPIRY_INDEX = 'expires';
 const SWEEP_ROWS = 1000;
 const RECEIPT_FIELDS = 6;
+/** For this long after a start, a tie between clocks may rest on a time that the archive has yet to rule out. */
+const STARTING_MS = 60_000;
 /**
  * The estimated index memory per receipt. The measured size of an index is not used, because it does not fall when rows
  * are deleted: the index keeps its nodes for reuse.
@@ -178,11 +180,13 @@ export class Receipts {
   readonly #limits: ReceiptLimits;
   readonly #clock: Clock;
   readonly #trust: ClockTrust | undefined;
+  readonly #startedMs: number;
 
   constructor(limits: ReceiptLimits, clock: Clock, trust?: ClockTrust) {
     this.#limits = limits;
     this.#clock = clock;
     this.#trust = trust;
+    this.#startedMs = clock.monotonicMs();
   }
 
   static exist(reader: MemoryTransaction): boolean {
@@ -249,6 +253,10 @@ export class Receipts {
     outcome: Outcome,
     { noted, spaces }: RunNotes = NO_NOTES,
   ): void {
+    const expires =
+      slot.space === KEY_RECEIPTS
+        ? Math.max(slot.expires, this.#earliestExpiry(transaction))
+        : slot.expires;
     const rows = transaction.encodedRows(slot.space);
     const { writer } = rows;
     const jobs = outcome[2];
@@ -259,7 +267,7 @@ export class Receipts {
     writer.arrayHeader(RECEIPT_FIELDS + laterFields);
     writer.value(slot.bucketId);
     writer.value(slot.id);
-    writer.value(slot.expires);
+    writer.value(expires);
     writer.value(outcome[0]);
     writer.binary(noted?.result ?? outcome[1]);
     writer.value(slot.requestHash);
@@ -287,7 +295,7 @@ export class Receipts {
     const keys = isLong ? keyUsage(transaction, this.#limits) : undefined;
     const slot =
       keys !== undefined && keys.used < keys.limit
-        ? jobEndSlot(KEY_RECEIPTS, bucketId, jobId, expires)
+        ? jobEndSlot(KEY_RECEIPTS, bucketId, jobId, expires + this.#leadMs)
         : jobEndSlot(CALL_RECEIPTS, bucketId, jobId, isLong ? receiptExpiry(now) : expires);
     const result =
       referenceGroup === undefined ? NOTHING : new TextEncoder().encode(referenceGroup);
@@ -342,13 +350,26 @@ export class Receipts {
   /**
    * In a tie between clocks, a key is dated by the latest candidate, which may prove right. At most one more lifetime is
    * added, or a clock that is a year ahead would fill the memory for a year. `#sweepTime` makes up for a larger step.
-   *
-   * A leader that has just started may have a clock that is far behind. Until peers confirm a time, the router's counts too.
    */
+  get #leadMs(): number {
+    return Math.min(this.#limits.idempotencyKeyTtlMs, this.#trust?.tie?.leadMs ?? 0);
+  }
+
+  /**
+   * After a restart of the whole cluster, the router's clock may be as far behind as the leader's. A new key then lasts as
+   * long as the stored ones, because another leader or a restored cluster would not know of the step that follows.
+   */
+  #earliestExpiry(reader: MemoryTransaction): number {
+    const mayBeBehind =
+      this.#sweepTime(KEY_RECEIPTS) === undefined ||
+      (this.#leadMs > 0 && this.#clock.monotonicMs() < this.#startedMs + STARTING_MS);
+    return mayBeBehind ? Number(reader.max(KEY_RECEIPTS, [], EXPIRY_INDEX)?.[2] ?? 0) : 0;
+  }
+
+  /** A leader that has just started may have a clock that is far behind. Until peers confirm a time, the router's counts too. */
   #keyExpiry(deadline: number): number {
     const ttlMs = this.#limits.idempotencyKeyTtlMs;
-    const leadMs = Math.min(ttlMs, this.#trust?.tie?.leadMs ?? 0);
-    const ownMs = this.#clock.wallMs() + leadMs;
+    const ownMs = this.#clock.wallMs() + this.#leadMs;
     const isUnconfirmed = this.#sweepTime(KEY_RECEIPTS) === undefined;
     return Math.ceil((isUnconfirmed ? Math.max(ownMs, deadline) : ownMs) + ttlMs);
   }
