@@ -298,3 +298,61 @@ describe('a recurring job', () => {
     assert.deepEqual(await world.select('_job_schedule'), []);
   });
 });
+
+describe('jobs that a leader has dated while its clock was a day ahead', () => {
+  /** Returns a function that corrects the clock. */
+  function setAhead({ clock }: JobWorld): () => void {
+    const wallMs = clock.wallMs.bind(clock);
+    clock.wallMs = () => wallMs() + 24 * HOUR_MS;
+    return () => void (clock.wallMs = wallMs);
+  }
+
+  for (const [state, reply] of [
+    ['delayed', () => Promise.reject(new ClusterError('OUTCOME_UNKNOWN'))],
+    ['running', () => new Promise<never>(() => undefined)],
+  ] as const) {
+    it(`go on if a mutation job is ${state}, and its receipt outlasts the wrong deadline`, async () => {
+      using world = await new JobWorld(bankWith()).start();
+      const correct = setAhead(world);
+      const late: (() => Promise<unknown>)[] = [];
+      world.network = ({ fn }, deliver) => {
+        if (fn !== DELIVER || late.length > 0) return deliver();
+        late.push(deliver);
+        return reply();
+      };
+      await world.mutate('transfer', ONE);
+      await world.clock.advance(1);
+      assert.partialDeepStrictEqual(await jobsOf(world), [{ state }]);
+      correct();
+      for (const set of world.sets) await set.failOver();
+      await world.clock.advance(2000);
+      assert.deepEqual([await balances(world), await jobsOf(world)], [{ ada: -5, bob: 5 }, []]);
+      await world.clock.advance(HOUR_MS);
+      await sweepReceipts(world);
+      await late[0]!();
+      assert.deepEqual(await balances(world), { ada: -5, bob: 5 });
+    });
+  }
+
+  for (const state of ['delayed', 'running']) {
+    it(`go on if a handler's job is ${state}, and so does the next one in its order`, async () => {
+      const numbers: number[] = [];
+      const handle: Hooks['handle'] = ({ number }, signal) => {
+        if (numbers.push(number) > 1) return undefined;
+        if (state === 'delayed') throw new Error('not yet');
+        return world.clock.sleep(HOUR_MS, signal);
+      };
+      using world: JobWorld = await new JobWorld(bankWith({ handle })).start();
+      const correct = setAhead(world);
+      for (const number of [1, 2]) await world.mutate('record', { key: 'ada', number });
+      await world.clock.advance(1);
+      assert.partialDeepStrictEqual(await jobsOf(world), [{ state }, { state: 'blocked' }]);
+      correct();
+      // The first leader lives on where it can, so that both a new and a running survey are tried.
+      if (state === 'running') for (const set of world.sets) await set.failOver();
+      world.wake();
+      await world.clock.advance(70_000);
+      assert.deepEqual([numbers, await jobsOf(world)], [[1, 1, 2], []]);
+    });
+  }
+});

@@ -16,8 +16,9 @@ import type { Reader, Transaction } from '../storage/core/engine.ts';
 import type { BucketTable } from '../storage/core/memory/buckets/bucket-table.ts';
 import type { OwnSpace } from '../storage/core/spaces/own-spaces.ts';
 import { readJobId } from './core/job-row.ts';
+import { SKEW_MS } from './core/misdated.ts';
 import { checkInput } from './core/new-job.ts';
-import { isHarmful, scheduled } from './core/transitions.ts';
+import { isHarmful } from './core/transitions.ts';
 import type { JobTable } from './job-table.ts';
 
 export type NextCronTime = (cron: string, timeZone: string, afterMs: number) => number | undefined;
@@ -44,8 +45,6 @@ type ScheduleRow = readonly [
   lastAt?: number | null,
 ];
 
-/** The previous leader's clock may have been this far ahead, and its last match must not run again. */
-const SKEW_MS = 10_000;
 const TIME_ZONE = 'UTC';
 /** Any fixed time will do for checking an expression. */
 const CHECKED_FROM = 1_700_000_000_000;
@@ -72,7 +71,6 @@ export function advanceSchedule(rows: Transaction, table: JobTable, schedule: Sc
   let [, , , , lastJob = null, lastAt = null] = stored ?? [];
   let from = table.now;
   if (isMisdated(stored, table.now, schedule)) {
-    redate(table, lastJob);
     lastAt = null;
   } else if (stored?.[2] === expression) {
     if (stored[3] > table.now) return stored[3];
@@ -96,14 +94,6 @@ function isMisdated(stored: ScheduleRow | undefined, now: number, schedule: Sche
   const lastAt = stored[5];
   if (lastAt != null && lastAt <= now + SKEW_MS) return false;
   return stored[3] > (schedule.nextTime(cron, timeZone, now + SKEW_MS) ?? stored[3]);
-}
-
-/** The schedule waits for its last job, whose retry or lease that clock has dated too. */
-function redate(table: JobTable, id: string | null): void {
-  const { now } = table;
-  const last = id === null ? undefined : table.get(readJobId(id));
-  if (last?.state === 'delayed') table.change(last, scheduled(last, now, now));
-  if (last?.state === 'running') table.change(last, { ...last, leaseUntil: now + last.leaseMs });
 }
 
 function enqueuedAtOf(table: JobTable, id: string): number {

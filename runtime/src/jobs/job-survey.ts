@@ -1,6 +1,6 @@
 /**
- * Reads through the stored jobs in the background, to report those that the running code cannot run, and to release those
- * that have waited for this code.
+ * Reads through the stored jobs in the background, to report those that the running code cannot run, to release those
+ * that have waited for this code, and to correct the timers that a wrong clock has set.
  *
  * A round reads small pages with pauses between them. The next round follows only if something has changed, and after a
  * time that grows with the number of jobs, so a million timers cost little.
@@ -8,6 +8,7 @@
 import { readQueueName } from '../roles/core/job-names.ts';
 import type { StoredJobs } from './core/compare-jobs.ts';
 import type { Job } from './core/job-row.ts';
+import { redated } from './core/misdated.ts';
 import { type Obstacle, StrandedJobs } from './core/stranded-jobs.ts';
 import { scheduled } from './core/transitions.ts';
 import { isHeldForOtherCode, isWaitForTarget, withoutHold } from './core/waiting.ts';
@@ -64,7 +65,8 @@ export class JobSurvey {
   async #round(signal: AbortSignal): Promise<void> {
     const { clock, storage } = this.#host;
     const code = this.#catalog.all;
-    const signs = (): string => `${this.#storage.waits} ${storage().buckets.version}`;
+    const signs = (): string =>
+      `${this.#storage.waits} ${storage().buckets.version} ${this.#trustsTime}`;
     const before = signs();
     const stranded = new StrandedJobs();
     let count = 0;
@@ -72,7 +74,8 @@ export class JobSurvey {
       if (code !== this.#catalog.all) return;
       count += page.length;
       const readable = page.filter((job) => isPending(job) && this.#inspect(job, stranded));
-      await this.#release(readable.filter(isHeldForOtherCode));
+      await this.#change(readable, released);
+      if (this.#trustsTime) await this.#change(page, redated);
     }
     this.messages = stranded.messages;
     const endMs = clock.monotonicMs();
@@ -101,18 +104,32 @@ export class JobSurvey {
     return this.#catalog.find(readQueueName(name).name) === undefined ? 'name' : 'version';
   }
 
-  async #release(held: readonly Job[]): Promise<void> {
-    if (held.length === 0) return;
-    const { storage, logger } = this.#host;
-    const released = this.#storage.write((table) => {
-      for (const ref of held) {
+  /** In a tie between clocks, the stored times may be the right ones. */
+  get #trustsTime(): boolean {
+    const { clockTrust: trust } = this.#host;
+    return (
+      trust === undefined || (trust.timeFor('timers') !== undefined && trust.tie === undefined)
+    );
+  }
+
+  /** Stores what `nextOf` makes of these jobs. It returns undefined for one that stays as it is. */
+  async #change(
+    jobs: readonly Job[],
+    nextOf: (job: Job, now: number) => Job | undefined,
+  ): Promise<void> {
+    const { clock, storage, logger } = this.#host;
+    const now = clock.wallMs();
+    const refs = jobs.filter((job) => nextOf(job, now) !== undefined);
+    if (refs.length === 0) return;
+    const changed = this.#storage.write((table) => {
+      for (const ref of refs) {
         const job = storage().buckets.takesWrites(ref.bucketId) ? table.get(ref) : undefined;
-        if (job !== undefined && isHeldForOtherCode(job))
-          table.change(job, scheduled(withoutHold(job), table.now, table.now));
+        const next = job && nextOf(job, table.now);
+        if (job !== undefined && next !== undefined) table.change(job, next);
       }
     });
-    // The jobs also start when their delay ends.
-    await released.catch((error: unknown) => logger.debug({ error }, 'jobs were not released'));
+    // The next round tries again.
+    await changed.catch((error: unknown) => logger.debug({ error }, 'jobs were not rescheduled'));
   }
 
   async *#pages(pauseMs: number, signal: AbortSignal): AsyncGenerator<readonly Job[], void> {
@@ -127,4 +144,8 @@ export class JobSurvey {
 
 function isPending({ name, state }: Job): boolean {
   return state !== 'done' && !name.startsWith(JOB_PREFIX);
+}
+
+function released(job: Job, now: number): Job | undefined {
+  return isHeldForOtherCode(job) ? scheduled(withoutHold(job), now, now) : undefined;
 }

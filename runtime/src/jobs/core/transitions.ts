@@ -33,24 +33,26 @@ const BACKOFF_FIRST_MS = 1000;
 const BACKOFF_MAX_MS = 3_600_000;
 const JITTER = 0.2;
 /** How long the settlement of a job that is done may take before it is started again. */
-const SETTLE_MS = 10_000;
+export const SETTLE_MS = 10_000;
 
 export function scheduled(job: Job, dueAt: number, now: number): Job {
   return { ...job, dueAt, state: dueAt > now ? 'delayed' : 'ready' };
 }
 
 export function claimed(job: Job, now: number, claimId: string | null): Job {
-  const isMutation = job.target !== null;
-  // The last lease of a mutation job must end last, because it decides how long the receipt is kept.
-  const leaseUntil = Math.max(now + job.leaseMs, isMutation ? job.leaseUntil : 0);
   return {
     ...job,
     state: 'running',
     attempt: job.attempt + 1,
-    leaseUntil,
-    isInDoubt: isMutation,
+    leaseUntil: leaseEndOf(job, now),
+    isInDoubt: job.target !== null,
     claimId,
   };
+}
+
+/** The last lease of a mutation job must end last, because it decides how long the receipt is kept. */
+function leaseEndOf({ leaseMs, leaseUntil, target }: Job, now: number): number {
+  return Math.max(now + leaseMs, target === null ? 0 : leaseUntil);
 }
 
 /**
@@ -108,7 +110,9 @@ export function acted(
     default: {
       if (!mayReport(job, action.attempt)) return undefined;
       const walk = 'walk' in action ? action.walk : undefined;
-      return reported(walk == null ? job : advanced(job, walk, now), action, now, delayAfter);
+      const next = reported(walk == null ? job : advanced(job, walk, now), action, now, delayAfter);
+      // The lease then tells by which time the delay was computed (see `misdated.ts`).
+      return next?.state === 'delayed' ? { ...next, leaseUntil: leaseEndOf(next, now) } : next;
     }
   }
 }
