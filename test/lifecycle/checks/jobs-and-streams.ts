@@ -1,6 +1,10 @@
 /** Checks that each job has taken effect once, and that the events of the change stream add up to the stored rows. */
 import assert from 'node:assert/strict';
-import { jobsOverviewSchema, streamsOverviewSchema } from '@tonearm/runtime/internal/contract';
+import {
+  jobPageSchema,
+  jobsOverviewSchema,
+  streamsOverviewSchema,
+} from '@tonearm/runtime/internal/contract';
 import { despite } from '../../support/wait-until.ts';
 import { FAILING_OVER } from '../expected-errors.ts';
 import { untilPasses } from '../patience.ts';
@@ -16,6 +20,7 @@ export async function checkJobs({ cluster, workload, shape }: World): Promise<vo
     const left = jobs.filter(({ name, counts }) =>
       Object.values(name === 'doomed' ? { ...counts, dead: 0 } : counts).some((count) => count > 0),
     );
+    if (workload.mayLoseWrites) for (const { name } of left) await cancelRestored(cluster, name);
     assert.deepEqual([left, missing], [[], []]);
     const differences = new Map<number, number>();
     for (const { id, value } of await workload.accounts('primary')) differences.set(id, value);
@@ -25,6 +30,14 @@ export async function checkJobs({ cluster, workload, shape }: World): Promise<vo
     if (workload.mayLoseWrites) workload.tallyErrors = errors;
     assert.deepEqual(errors, workload.tallyErrors);
   });
+}
+
+/** The restore of one replica set makes its pending mutation jobs dead, and the manual leaves each of them to a person. */
+async function cancelRestored(cluster: World['cluster'], name: string): Promise<void> {
+  const page = jobPageSchema.parse(await cluster.admin('GET', `/admin/jobs/${name}?state=dead`));
+  for (const { id, error } of page.jobs)
+    if (error?.includes('was restored to') === true)
+      await cluster.admin('POST', '/admin/jobs/cancel', { id });
 }
 
 export async function checkStream({ cluster, workload, shape }: World): Promise<void> {
