@@ -253,10 +253,7 @@ export class Receipts {
     outcome: Outcome,
     { noted, spaces }: RunNotes = NO_NOTES,
   ): void {
-    const expires =
-      slot.space === KEY_RECEIPTS
-        ? Math.max(slot.expires, this.#earliestExpiry(transaction))
-        : slot.expires;
+    const expires = this.#expiryOf(transaction, slot);
     const rows = transaction.encodedRows(slot.space);
     const { writer } = rows;
     const jobs = outcome[2];
@@ -359,11 +356,13 @@ export class Receipts {
    * After a restart of the whole cluster, the router's clock may be as far behind as the leader's. A new key then lasts as
    * long as the stored ones, because another leader or a restored cluster would not know of the step that follows.
    */
-  #earliestExpiry(reader: MemoryTransaction): number {
+  #expiryOf(reader: MemoryTransaction, { space, expires }: ReceiptSlot): number {
+    if (space !== KEY_RECEIPTS) return expires;
     const mayBeBehind =
       this.#sweepTime(KEY_RECEIPTS) === undefined ||
       (this.#leadMs > 0 && this.#clock.monotonicMs() < this.#startedMs + STARTING_MS);
-    return mayBeBehind ? Number(reader.max(KEY_RECEIPTS, [], EXPIRY_INDEX)?.[2] ?? 0) : 0;
+    const latest = mayBeBehind ? reader.max(KEY_RECEIPTS, [], EXPIRY_INDEX) : undefined;
+    return Math.max(expires, Number(latest?.[2] ?? 0));
   }
 
   /** A leader that has just started may have a clock that is far behind. Until peers confirm a time, the router's counts too. */

@@ -18,7 +18,11 @@ export function redated(job: Job, now: number): Job | undefined {
   if (state === 'delayed' && job.attempt === 0 && dueAt === enqueuedAt && dueAt > latest)
     return scheduled(job, now, now);
   const leasedAt = job.leaseUntil - job.leaseMs;
-  if (leasedAt <= latest) return undefined;
+  return leasedAt > latest ? withLeaseRedated(job, leasedAt, now) : undefined;
+}
+
+function withLeaseRedated(job: Job, leasedAt: number, now: number): Job | undefined {
+  const { state, dueAt } = job;
   // The lease of a mutation job never shrinks: a target accepts an attempt until then, so the receipt must last as long.
   const isMutation = job.target !== null;
   const leaseUntil = isMutation ? job.leaseUntil : now + job.leaseMs;

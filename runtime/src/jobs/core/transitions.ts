@@ -111,10 +111,14 @@ export function acted(
       if (!mayReport(job, action.attempt)) return undefined;
       const walk = 'walk' in action ? action.walk : undefined;
       const next = reported(walk == null ? job : advanced(job, walk, now), action, now, delayAfter);
-      // The lease then tells by which time the delay was computed (see `misdated.ts`).
-      return next?.state === 'delayed' ? { ...next, leaseUntil: leaseEndOf(next, now) } : next;
+      return withDelayDated(next, now);
     }
   }
+}
+
+/** The lease of a delayed job tells by which time its delay was computed (see `misdated.ts`). */
+function withDelayDated(next: Next, now: number): Next {
+  return next?.state === 'delayed' ? { ...next, leaseUntil: leaseEndOf(next, now) } : next;
 }
 
 type Report = Exclude<JobAction, { readonly kind: 'peek' | 'settle' | 'retry' | 'cancel' }>;
