@@ -62,7 +62,9 @@ class Fixture {
     signal = NEVER,
   ): Promise<boolean> {
     const empty = { status: undefined, replicaSetStatuses: new Map(), actions: [], trace: [] };
-    return this.applier.apply({ ...empty, requeueAfterMs: 1, ...plan }, snapshot, signal);
+    const whole = { ...empty, requeueAfterMs: 1, ...plan };
+    await this.applier.writeStatuses(whole, snapshot);
+    return this.applier.runActions(whole, snapshot, signal);
   }
 
   get written(): readonly string[] {

@@ -23,6 +23,7 @@ import { withTrackedMetadata } from '../core/resources/inherited-metadata.ts';
 import { ownerlessLabels } from '../core/resources/labels.ts';
 import { MEMORY, namespaceOf } from '../core/resources/names.ts';
 import type { ClusterSnapshot } from '../core/snapshot.ts';
+import type { StatusUpdate } from '../core/status/health-update.ts';
 import type { Action, AppliedKind, Intent, VolumeAction } from '../core/verdict.ts';
 import type { AdminApi, AdminTarget } from '../ports/admin-api.ts';
 import type { BackupApi } from '../ports/backup-api.ts';
@@ -81,18 +82,22 @@ export class PlanApplier {
     this.statuses = new StatusWriter(options.kube, options.recorder);
   }
 
-  /**
-   * Writes the plan's statuses and runs its actions. Returns false if Kubernetes or an instance rejected any action.
-   */
-  async apply(plan: ClusterPlan, snapshot: ClusterSnapshot, signal: AbortSignal): Promise<boolean> {
-    const { refused } = this.#options;
-    const { cluster } = snapshot;
-    if (plan.status !== undefined) await this.tellCluster(cluster, plan.status);
-    for (const [name, status] of plan.replicaSetStatuses) {
+  async writeStatuses(update: StatusUpdate, snapshot: ClusterSnapshot): Promise<void> {
+    if (update.status !== undefined) await this.tellCluster(snapshot.cluster, update.status);
+    for (const [name, status] of update.replicaSetStatuses) {
       const object = snapshot.replicaSets.find(({ metadata }) => metadata.name === name);
       if (object !== undefined) await this.tellReplicaSet(object, status);
     }
-    const key = keyOfCluster(cluster.metadata);
+  }
+
+  /** Returns false if Kubernetes or an instance rejected any action. The plan's statuses must be written already. */
+  async runActions(
+    plan: ClusterPlan,
+    snapshot: ClusterSnapshot,
+    signal: AbortSignal,
+  ): Promise<boolean> {
+    const { refused } = this.#options;
+    const key = keyOfCluster(snapshot.cluster.metadata);
     let isAccepted = true;
     for (const action of plan.actions) {
       signal.throwIfAborted();

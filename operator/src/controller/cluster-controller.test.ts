@@ -3,6 +3,7 @@ import { describe, it } from 'node:test';
 import { silentLogger } from '@tonearm/runtime/internal/foundation';
 import { SimulatedClock } from '@tonearm/runtime/testing';
 import type { KubeObject } from '../api/kube-object.ts';
+import type { ClusterStatus } from '../api/v1alpha1/cluster.ts';
 import { type ClusterSnapshot, statusOf } from '../core/snapshot.ts';
 import { AdminApiError } from '../ports/admin-api.ts';
 import { KubeError } from '../ports/kube.ts';
@@ -49,6 +50,7 @@ interface Opened {
   readonly controller: ClusterController;
   readonly kube: MemoryKube;
   readonly events: readonly string[];
+  readonly clock: SimulatedClock;
 }
 
 function open(
@@ -89,7 +91,7 @@ function open(
     observer: new ClusterObserver({ ...common, clock, operator: OPERATOR_FACTS }),
     applier: new PlanApplier({ ...common, driver, refused, makeCookie: () => 'new' }),
   });
-  return { controller, kube, events };
+  return { controller, kube, events, clock };
 }
 
 describe('ClusterController', () => {
@@ -108,6 +110,56 @@ describe('ClusterController', () => {
       ),
     );
     assert.deepEqual(events, ['employees-storage-2 Drained']);
+  });
+
+  it('reports an outage while an action waits, and changes nothing but the health', async () => {
+    const snapshot = expelled();
+    const admin = adminOf(snapshot);
+    const response = Promise.withResolvers<void>();
+    let calls = 0;
+    admin.expelled = () => {
+      calls++;
+      return response.promise;
+    };
+    const { controller, kube, events, clock } = open(snapshot, admin);
+    const reconciled = controller.reconcile(KEY, new AbortController().signal);
+    await clock.advance(1000);
+
+    // A poll that fails does not end the polling.
+    admin.fault = new Error('The socket broke.');
+    await clock.advance(5000);
+    admin.fault = undefined;
+    const respond = admin.status.bind(admin);
+    admin.status = async (target) => {
+      if (target.address.includes('-storage-1-')) throw new AdminApiError('UNREACHABLE', 'silent');
+      return respond(target);
+    };
+    kube.writes.length = 0;
+    await clock.advance(10_000);
+
+    assert.deepEqual([...new Set(kube.writes.map(({ verb }) => verb))], ['apply-status']);
+    assert.equal(calls, 1);
+    const written = (name: string): ClusterStatus => {
+      const { sent } = kube.writes.findLast((one) => one.name === name) ?? assert.fail(name);
+      return (sent as { intent: { status: ClusterStatus } }).intent.status;
+    };
+    const says = (name: string, wanted: string): string => {
+      const found = written(name).conditions?.find(({ type }) => type === wanted);
+      return `${found?.status} ${found?.reason}`;
+    };
+    assert.equal(says('employees', 'Ready'), 'False NoLeader');
+    assert.equal(says('employees', 'Degraded'), 'True InstanceSilent');
+    assert.equal(says('employees-storage-1', 'LeaderElected'), 'False NoLeader');
+    assert.ok(events.includes('employees InstanceSilent'), events.join());
+    const progressOf = ({ configVersion, conditions }: ClusterStatus = {}): unknown => [
+      configVersion,
+      conditions?.filter(({ type }) => ['UpToDate', 'Progressing', 'Reconciling'].includes(type)),
+    ];
+    assert.deepEqual(progressOf(written('employees')), progressOf(snapshot.cluster.status));
+
+    response.resolve();
+    assert.equal((await reconciled).kind, 'requeue');
+    assert.equal(await clock.next(), false);
   });
 
   it('stops creating objects in a namespace that is being deleted, until the Cluster is a new one', async () => {

@@ -2,6 +2,9 @@
  * Reconciles one Cluster in four steps: observe, plan, apply and report. The controller receives a Cluster's key
  * (`namespace/name`), and is never called concurrently for the same key. Every reconcile examines the whole cluster,
  * whatever triggered it.
+ *
+ * An action may wait long for an instance, as in a config change, a switchover or a restore. The controller goes on
+ * polling meanwhile, so that the conditions stay true.
  */
 import type { Clock, Logger } from '@tonearm/runtime/internal/foundation';
 import type { KubeObject } from '../api/kube-object.ts';
@@ -10,15 +13,17 @@ import type { Cluster } from '../api/v1alpha1/cluster.ts';
 import { type ClusterPlan, planCluster } from '../core/plan-cluster.ts';
 import { isHeld, planRelease } from '../core/plan-release.ts';
 import type { ClusterSnapshot } from '../core/snapshot.ts';
+import { healthUpdate, type StatusUpdate } from '../core/status/health-update.ts';
 import { planDrainEvents, planEvents, planRolloutEvents } from '../core/status/plan-events.ts';
 import { reportInvalidCluster } from '../core/status/report-invalid-cluster.ts';
 import { reportMissingCluster } from '../core/status/report-missing-cluster.ts';
+import { POLL_MS } from '../core/verdict.ts';
 import type { EventRecorder } from '../ports/events.ts';
 import { isNamespaceTerminating, type Kube } from '../ports/kube.ts';
 import type { PlanApplier } from './apply-plan.ts';
 import type { ChangeDriver } from './change-driver.ts';
 import { BY_CLUSTER, type ClusterCaches, parseKey } from './cluster-caches.ts';
-import type { ClusterObserver } from './observe-cluster.ts';
+import type { ClusterObserver, Observed } from './observe-cluster.ts';
 import type { RefusedActions } from './refused-actions.ts';
 import type { SetRestores } from './set-restores.ts';
 import type { StatusPublisher } from './status-publisher.ts';
@@ -48,6 +53,8 @@ export type Reconciled =
  * next reconcile.
  */
 const REFUSED_RETRY_MS = 2000;
+/** Polling resumes when the actions have run this long. One unanswered status request takes less. */
+const LONG_ACTION_MS = 3000;
 
 export class ClusterController {
   readonly #options: ClusterControllerOptions;
@@ -78,15 +85,8 @@ export class ClusterController {
   }
 
   async #converge(key: string, signal: AbortSignal): Promise<Reconciled> {
-    const { observer, applier, driver, refused, setRestores } = this.#options;
-    const observed = await observer.observe(key, {
-      lastChange: driver.lastChange(key),
-      rejectedChanges: driver.rejectedChanges(key),
-      refusedActions: refused.of(key),
-      rewritten: refused.rewrittenOf(key),
-      setRestore: setRestores?.of(key),
-      ...this.#seen.get(key),
-    });
+    const { applier, driver, refused, setRestores } = this.#options;
+    const observed = await this.#observe(key);
     switch (observed.kind) {
       case 'gone':
         applier.statuses.forget(key);
@@ -108,6 +108,18 @@ export class ClusterController {
     }
   }
 
+  #observe(key: string): Promise<Observed> {
+    const { observer, driver, refused, setRestores } = this.#options;
+    return observer.observe(key, {
+      lastChange: driver.lastChange(key),
+      rejectedChanges: driver.rejectedChanges(key),
+      refusedActions: refused.of(key),
+      rewritten: refused.rewrittenOf(key),
+      setRestore: setRestores?.of(key),
+      ...this.#seen.get(key),
+    });
+  }
+
   async #carryOut(
     key: string,
     snapshot: ClusterSnapshot,
@@ -116,40 +128,71 @@ export class ClusterController {
     await this.#secrets.refresh(key, snapshot);
     const plan = planCluster(snapshot);
     this.#logTrace(key, plan);
-    void this.#options.publisher?.publish(
-      key,
-      snapshot,
-      plan.status ?? snapshot.cluster.status ?? {},
-    );
-    const isAccepted = await this.#apply(key, plan, snapshot, signal);
-    const afterMs = isAccepted ? plan.requeueAfterMs : REFUSED_RETRY_MS;
-    // Each changed condition is recorded as a Kubernetes event. The new statuses are already stored at this point, so
-    // the next reconcile does not record the same events again.
-    this.#reportConditions(snapshot, plan);
-    return { kind: 'requeue', afterMs };
+    this.#seen.set(key, { symptoms: plan.symptoms });
+    await this.#tell(key, plan, snapshot);
+    const isAccepted = plan.actions.length === 0 || (await this.#act(key, plan, snapshot, signal));
+    return { kind: 'requeue', afterMs: isAccepted ? plan.requeueAfterMs : REFUSED_RETRY_MS };
   }
 
-  /** Applies the plan, and remembers what the next reconcile needs in order to tell how long a symptom has lasted. */
-  async #apply(
+  async #tell(key: string, update: StatusUpdate, snapshot: ClusterSnapshot): Promise<void> {
+    const { applier, publisher } = this.#options;
+    void publisher?.publish(key, snapshot, update.status ?? snapshot.cluster.status ?? {});
+    await applier.writeStatuses(update, snapshot);
+    // Each changed condition is recorded as a Kubernetes event. The new statuses are already stored at this point, so
+    // the next reconcile does not record the same events again.
+    this.#reportConditions(snapshot, update);
+  }
+
+  /** Runs the actions, and remembers what the next reconcile needs in order to tell how long a symptom has lasted. */
+  async #act(
     key: string,
     plan: ClusterPlan,
     snapshot: ClusterSnapshot,
     signal: AbortSignal,
   ): Promise<boolean> {
     const { applier, driver, clock } = this.#options;
-    const startedMs = clock.monotonicMs();
+    const ended = new AbortController();
+    const polling = this.#pollUntil(key, AbortSignal.any([signal, ended.signal]));
     let isAccepted = false;
     try {
-      isAccepted = await applier.apply(plan, snapshot, signal);
+      isAccepted = await applier.runActions(plan, snapshot, signal);
       return isAccepted;
     } finally {
+      ended.abort(new Error('the actions have ended'));
+      // A poll that outlived this reconcile could overwrite the status of the next.
+      const polledMs = await polling;
       const isUncommitted = ['aborted', 'undecided'].includes(driver.lastChange(key).kind);
       const wasInVain = plan.actions.some(
         ({ kind }) => (kind === 'change' && isUncommitted) || (kind === 'promote' && !isAccepted),
       );
-      const blockedMs = wasInVain ? clock.monotonicMs() - startedMs : 0;
-      this.#seen.set(key, { symptoms: plan.symptoms, blockedMs });
+      const blockedMs = wasInVain ? clock.monotonicMs() - polledMs : 0;
+      this.#seen.set(key, { ...this.#seen.get(key), blockedMs });
     }
+  }
+
+  /** Keeps the health in the statuses current, and returns when it was last examined. Never rejects. */
+  async #pollUntil(key: string, ended: AbortSignal): Promise<number> {
+    const { clock, logger } = this.#options;
+    let polledMs = clock.monotonicMs();
+    for (let pauseMs = LONG_ACTION_MS; !ended.aborted; pauseMs = POLL_MS) {
+      try {
+        await clock.sleep(pauseMs, ended);
+        await this.#poll(key);
+        polledMs = clock.monotonicMs();
+      } catch (error) {
+        if (!ended.aborted) logger.warn({ cluster: key, error }, 'the status was not refreshed');
+      }
+    }
+    return polledMs;
+  }
+
+  async #poll(key: string): Promise<void> {
+    const observed = await this.#observe(key);
+    if (observed.kind !== 'snapshot') return;
+    const snapshot = this.#options.applier.statuses.complete(observed.snapshot);
+    const plan = planCluster(snapshot);
+    this.#seen.set(key, { symptoms: plan.symptoms });
+    await this.#tell(key, healthUpdate(snapshot, plan), snapshot);
   }
 
   /**
@@ -191,7 +234,7 @@ export class ClusterController {
 
   #reportConditions(
     { cluster, replicaSets }: ClusterSnapshot,
-    { status, replicaSetStatuses }: ClusterPlan,
+    { status, replicaSetStatuses }: StatusUpdate,
   ): void {
     const { conditions, rollout } = cluster.status ?? {};
     const events = [

@@ -280,7 +280,7 @@ export interface ClusterSnapshot {
   readonly setRestore?: SetRestoreFacts | undefined;
   /** It is undefined in this operator process's first reconcile of the cluster. */
   readonly symptoms?: Symptoms | undefined;
-  /** How long the last reconcile waited in vain for a config change or a switchover, and so could not poll. */
+  /** How long the last reconcile waited in vain for a config change or a switchover after its last poll. */
   readonly blockedMs?: number;
   readonly lastChange: LastChange;
   readonly rejectedChanges: readonly RejectedChange[];
