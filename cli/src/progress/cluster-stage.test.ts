@@ -74,6 +74,14 @@ describe('stageOf', () => {
     assert.equal(stage.kind, 'joined');
   });
 
+  it('has started although some buckets are locked, and says so', () => {
+    const conditions = [{ type: 'Ready', status: 'False', reason: 'BucketsLocked' }];
+    assert.deepEqual(
+      stageOf({ cluster: { status: { conditions } }, hasPods: true, isStale: false }),
+      { kind: 'ready', text: 'ready: it serves reads and writes, but some buckets are locked' },
+    );
+  });
+
   it('says that a cluster is hibernated, until its spec wakes it', () => {
     const asleep = cluster({ Hibernated: ['True', 'No pods.'], Ready: ['False', 'No pods.'] });
     const stages = [true, false].map((hibernate) =>

@@ -29,7 +29,8 @@ export function stageOf({ cluster, hasPods, isStale }: StageFacts): ClusterStage
     return { kind: 'starting', text: 'restarting the instances with their existing data' };
   if (isServing(cluster)) {
     const served = isTrue(cluster, 'ReadOnly') ? 'reads, and rejects writes' : 'reads and writes';
-    return { kind: 'ready', text: `ready: it serves ${served}` };
+    const except = hasLocks(cluster) ? ', but some buckets are locked' : '';
+    return { kind: 'ready', text: `ready: it serves ${served}${except}` };
   }
   const refusal = refusalOf(cluster);
   if (refusal !== '') return { kind: 'refused', text: refusal };
@@ -40,10 +41,17 @@ export function stageOf({ cluster, hasPods, isStale }: StageFacts): ClusterStage
   return { kind: 'starting', text: 'starting the instances, each in its own process' };
 }
 
-/** A cluster that its standby has replaced is never `Ready` again, but its data can still be read. */
+/**
+ * A cluster that its standby has replaced is never `Ready` again, but its data can still be read. One with locked
+ * buckets must run, so that a person can unlock them.
+ */
 function isServing(cluster: unknown): boolean {
   const isSuperseded = conditionText(cluster, 'Ready', 'reason') === 'Superseded';
-  return (isTrue(cluster, 'Ready') || isSuperseded) && !isBroken(cluster);
+  return (isTrue(cluster, 'Ready') || isSuperseded || hasLocks(cluster)) && !isBroken(cluster);
+}
+
+function hasLocks(cluster: unknown): boolean {
+  return conditionText(cluster, 'Ready', 'reason') === 'BucketsLocked';
 }
 
 /** Returns why the spec was rejected, or an empty string if it is valid. */

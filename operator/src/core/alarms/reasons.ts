@@ -26,6 +26,11 @@ export const EXPLAINED_REASONS = [
       'No replica set has some of the buckets. At a first start this passes. After a [loss](../guides/restoring-a-replica-set.md#without-a-backup), the message says how to recreate them.',
   },
   {
+    names: ['BucketsLocked'],
+    meaning:
+      'A stuck mutation with steps keeps [some buckets locked](../guides/troubleshooting.md#a-bucket-stays-locked), so writes to them fail. The other buckets are served, and backups go on.',
+  },
+  {
     names: ['NoLeader', 'ReplicaSetNotReady'],
     meaning:
       'A replica set is not accepting writes, or its leader has not applied its roles, has a hung disk or is cut off from most routers. A failover takes a second or two.',

@@ -4,6 +4,7 @@ import { BACKUP_SECTION, type BackupJob } from '@tonearm/runtime/internal/contra
 import type { Pod } from '../../api/kube-object.ts';
 import type { Backup, BackupStatus } from '../../api/v1alpha1/backup.ts';
 import type { Cluster } from '../../api/v1alpha1/cluster.ts';
+import { BUCKETS_LOCKED } from '../status/locked-buckets.ts';
 import { wantsEncryption } from './encryption.ts';
 import { explainPrivateDirectory } from './shared-directory.ts';
 
@@ -23,7 +24,11 @@ export function obstacleOf(
   if (cluster === undefined) return `${name} does not exist.`;
   if (cluster.spec.backup === undefined) return `${name} has no spec.backup.`;
   const { conditions = [], managedSections = [] } = cluster.status ?? {};
-  const isReady = conditions.some(({ type, status }) => type === 'Ready' && status === 'True');
+  // A lock may wait long for a person, and does not hinder a backup.
+  const isReady = conditions.some(
+    ({ type, status, reason }) =>
+      type === 'Ready' && (status === 'True' || reason === BUCKETS_LOCKED),
+  );
   if (!isReady) return `${name} is not ready.`;
   if (conditions.some(({ type }) => type === 'Following')) return `${name} is a standby.`;
   const unshared = explainPrivateDirectory({ cluster, pods });

@@ -4,6 +4,7 @@ import { namespaceOf } from '../resources/names.ts';
 import type { Reason } from '../verdict.ts';
 import { completeCommands, hasRemedy } from './commands.ts';
 import { MESSAGE_LENGTH_MAX, shorten } from './conditions.ts';
+import { BUCKETS_LOCKED } from './locked-buckets.ts';
 
 /** The number of ordinary problems that are shown. Further ones appear as the first are fixed. */
 const ORDINARY_SHOWN = 3;
@@ -11,6 +12,8 @@ const ORDINARY_SHOWN = 3;
 const PROBLEM_LENGTH_MAX = 1800;
 /** The room for the last sentence, which counts the hidden problems. */
 const COUNT_LENGTH_MAX = 20;
+/** The urgency of a critical issue with a remedy. */
+const URGENCY_MAX = 3;
 /** The remedy for these is an edit of the spec, which their messages describe without a command. */
 const NEEDS_EDIT: readonly Reason['reason'][] = [
   'DataExceedsMemoryLimit',
@@ -29,6 +32,8 @@ export function listProblems(problems: readonly Reason[], cluster: Cluster): str
   const { name } = cluster.metadata;
   const all = problems.map(({ reason, message }, at) => {
     const text = shorten(completeCommands(message, namespaceOf(cluster), name), PROBLEM_LENGTH_MAX);
+    // The remedy for a lock begins with a command that only lists, but clients fail until it is followed.
+    if (reason === BUCKETS_LOCKED) return { text, at, urgency: URGENCY_MAX };
     const isWayOut = hasRemedy(text) || NEEDS_EDIT.includes(reason);
     return { text, at, urgency: 2 * Number(isWayOut) + Number(reason === 'CriticalIssue') };
   });

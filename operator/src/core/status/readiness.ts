@@ -23,6 +23,7 @@ import {
 import { readTopology } from '../topology.ts';
 import type { Reason, Verdict } from '../verdict.ts';
 import type { Fact } from './conditions.ts';
+import { findLockedBuckets } from './locked-buckets.ts';
 import { withRelayedStatuses } from './relayed-statuses.ts';
 import { explainReplicaSet, explainReplicaSets, hasJoined, STARTING } from './replica-set-facts.ts';
 import { explainNoRouter } from './routers.ts';
@@ -43,7 +44,9 @@ export function readiness(snapshot: ClusterSnapshot, verdicts: readonly Verdict[
       ? { type, status, reason: 'ConfigUnknown', message }
       : { type, status: 'False', reason: why?.reason ?? 'Bootstrapping', message };
   }
-  const problem = whySuperseded(snapshot) ?? findProblem(withRelayedStatuses(snapshot));
+  const seen = withRelayedStatuses(snapshot);
+  // Locks come last, so that their reason also says that everything else is served.
+  const problem = whySuperseded(snapshot) ?? findProblem(seen) ?? findLockedBuckets(seen)[0];
   if (problem !== undefined) {
     return { type, status: 'False', reason: problem.reason, message: problem.message };
   }

@@ -10,6 +10,7 @@ import { planRollout } from '../../rollout/plan-rollout.ts';
 import { type ClusterSnapshot, misplacedVolumeOf } from '../../snapshot.ts';
 import { reportStorageWithoutVolume } from '../../spec/storage-volumes.ts';
 import { lostSets, memberSets, tellLostSet } from '../../spec/wanted-sets.ts';
+import { locksBuckets, reportLockedBuckets } from '../../status/locked-buckets.ts';
 import { explainLateStart } from '../../status/replica-set-facts.ts';
 import type { Verdict } from '../../verdict.ts';
 import { reportClocks } from './report-clocks.ts';
@@ -31,6 +32,7 @@ export function reportHealth(snapshot: ClusterSnapshot): readonly Verdict[] {
     ...slots
       .filter(({ instance }) => misplacedVolumeOf(instance) === undefined)
       .flatMap((slot) => [...reportSlot(slot, slots)]),
+    ...reportLockedBuckets(snapshot),
     ...reportCriticalIssues(slots),
     ...sets.flatMap(outOfSync).flatMap(reportOutOfSync),
     ...memberSets(snapshot)
@@ -94,7 +96,7 @@ function reportCriticalIssues(slots: readonly PodSlot[]): readonly Verdict[] {
   for (const { name, status } of slots.filter(isPresent)) {
     for (const issue of status?.issues ?? []) {
       const { level, message, details } = issue;
-      if (level !== 'critical' || reported.has(message)) continue;
+      if (level !== 'critical' || locksBuckets(issue) || reported.has(message)) continue;
       const subject = subjectOfIssue(issue, name);
       const concerns = [name.replace(/-\d+$/, ''), details?.replicaSet ?? []].flat();
       const complaint = complain('CriticalIssue', `Instance ${name}: ${message}`, subject);
