@@ -13,7 +13,7 @@ import {
 } from '../../../lifecycle/agreement.ts';
 import { type Condition, describeCondition } from '../../../lifecycle/operated-cluster.ts';
 import { messageOf } from '../../../lifecycle/patience.ts';
-import { hasOrphans } from '../bank/orphans.ts';
+import { hasOrphans, stuckIntents } from '../bank/orphans.ts';
 import { HARMLESS_FAULTS } from '../faults/all.ts';
 import type { Check, Run } from '../run.ts';
 import type { Acknowledged } from './acknowledged.ts';
@@ -53,6 +53,9 @@ interface Observation extends Sample {
   readonly lacksOnlyDns: boolean;
   readonly isDestinationDown: boolean;
   readonly hasLostWrites: boolean;
+  /** Whether `Ready` reports locked buckets, and some are. The probe does not write to every bucket. */
+  readonly isRightlyLocked: boolean;
+  readonly hasOrphanedIntent: boolean;
   /** Whether a member may be unable to prove that the rows that it gave up were never acknowledged. */
   readonly mayWarnOfRows: boolean;
   readonly degraded: string;
@@ -69,7 +72,9 @@ const RULES: Disagreements<Observation> = {
   ...DISAGREEMENTS,
   // A terminating leader still serves its open connections, and the probe waits out a short restart.
   'Ready is not True, but writes succeed': (seen) =>
-    !seen.isReady && seen.isServed && seen.hasLeaders,
+    !seen.isReady && seen.isServed && seen.hasLeaders && !seen.isRightlyLocked,
+  'Ready is True, but an orphaned intent locks a bucket': (seen) =>
+    seen.isReady && seen.hasOrphanedIntent,
   'Degraded is True, but nothing is wrong': (seen) =>
     seen.isDegraded &&
     seen.isServed &&
@@ -181,6 +186,7 @@ async function observe(
   const [ready, degraded] = [conditions.get('Ready'), conditions.get('Degraded')];
   const isEtcdDown = world.etcd.outage !== undefined;
   const hasLostWrites = lacksAcknowledged(run, acknowledged);
+  const stuck = stuckIntents(run);
   const isHarmed = run.active.some((fault) => !HARMLESS_FAULTS.has(fault));
   return {
     atMs: run.time.nowMs,
@@ -211,6 +217,8 @@ async function observe(
     lacksOnlyDns: /^dns-down-for-[\w-]+$/.test(run.active.join(' ')),
     isDestinationDown: ['refused', 'silent'].includes(world.objectStores.outage ?? ''),
     hasLostWrites,
+    isRightlyLocked: ready?.reason === 'BucketsLocked' && stuck.length > 0,
+    hasOrphanedIntent: stuck.some(({ kind }) => kind === 'orphaned'),
     mayWarnOfRows: run.hasAllowedLoss || settings.mode !== 'stateful',
     degraded: describeCondition(degraded),
     degradedReason: degraded?.reason,
