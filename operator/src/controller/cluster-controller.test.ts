@@ -115,7 +115,7 @@ describe('ClusterController', () => {
   it('reports an outage while an action waits, and changes nothing but the health', async () => {
     const snapshot = expelled();
     const admin = adminOf(snapshot);
-    const response = Promise.withResolvers<void>();
+    const response = Promise.withResolvers<undefined>();
     let calls = 0;
     admin.expelled = () => {
       calls++;
@@ -157,7 +157,7 @@ describe('ClusterController', () => {
     ];
     assert.deepEqual(progressOf(written('employees')), progressOf(snapshot.cluster.status));
 
-    response.resolve();
+    response.resolve(undefined);
     assert.equal((await reconciled).kind, 'requeue');
     assert.equal(await clock.next(), false);
   });

@@ -180,7 +180,8 @@ export class ClusterController {
         await this.#poll(key);
         polledMs = clock.monotonicMs();
       } catch (error) {
-        if (!ended.aborted) logger.warn({ cluster: key, error }, 'the status was not refreshed');
+        if (error !== ended.reason)
+          logger.warn({ cluster: key, error }, 'the status was not refreshed');
       }
     }
     return polledMs;

@@ -44,9 +44,7 @@ export function readiness(snapshot: ClusterSnapshot, verdicts: readonly Verdict[
       ? { type, status, reason: 'ConfigUnknown', message }
       : { type, status: 'False', reason: why?.reason ?? 'Bootstrapping', message };
   }
-  const seen = withRelayedStatuses(snapshot);
-  // Locks come last, so that their reason also says that everything else is served.
-  const problem = whySuperseded(snapshot) ?? findProblem(seen) ?? findLockedBuckets(seen)[0];
+  const problem = whySuperseded(snapshot) ?? whyNotServing(withRelayedStatuses(snapshot));
   if (problem !== undefined) {
     return { type, status: 'False', reason: problem.reason, message: problem.message };
   }
@@ -60,6 +58,11 @@ function describeService(snapshot: ClusterSnapshot): Reason {
   if (isReadOnly(snapshot.config?.sections) && whyWritable(snapshot) === undefined)
     return { reason: 'ReadOnly', message };
   return { reason: 'Serving', message: 'The cluster is serving.' };
+}
+
+/** Locks come last, so that their reason also says that everything else is served. */
+function whyNotServing(snapshot: ClusterSnapshot): Reason | undefined {
+  return findProblem(snapshot) ?? findLockedBuckets(snapshot)[0];
 }
 
 function findProblem(snapshot: ClusterSnapshot): Reason | undefined {

@@ -186,7 +186,6 @@ async function observe(
   const [ready, degraded] = [conditions.get('Ready'), conditions.get('Degraded')];
   const isEtcdDown = world.etcd.outage !== undefined;
   const hasLostWrites = lacksAcknowledged(run, acknowledged);
-  const stuck = stuckIntents(run);
   const isHarmed = run.active.some((fault) => !HARMLESS_FAULTS.has(fault));
   return {
     atMs: run.time.nowMs,
@@ -217,8 +216,7 @@ async function observe(
     lacksOnlyDns: /^dns-down-for-[\w-]+$/.test(run.active.join(' ')),
     isDestinationDown: ['refused', 'silent'].includes(world.objectStores.outage ?? ''),
     hasLostWrites,
-    isRightlyLocked: ready?.reason === 'BucketsLocked' && stuck.length > 0,
-    hasOrphanedIntent: stuck.some(({ kind }) => kind === 'orphaned'),
+    ...locksOf(run, ready),
     mayWarnOfRows: run.hasAllowedLoss || settings.mode !== 'stateful',
     degraded: describeCondition(degraded),
     degradedReason: degraded?.reason,
@@ -232,6 +230,17 @@ async function observe(
       ...(error === undefined ? [] : [`The client got: ${messageOf(error)}`]),
       ...issues.map(({ member, topic, message }) => `Issue ${topic} of ${member.pod}: ${message}`),
     ].join('\n    '),
+  };
+}
+
+function locksOf(
+  run: Run,
+  ready: Condition | undefined,
+): Pick<Observation, 'isRightlyLocked' | 'hasOrphanedIntent'> {
+  const stuck = stuckIntents(run);
+  return {
+    isRightlyLocked: ready?.reason === 'BucketsLocked' && stuck.length > 0,
+    hasOrphanedIntent: stuck.some(({ kind }) => kind === 'orphaned'),
   };
 }
 
