@@ -4,7 +4,7 @@
  */
 
 import { providerTroubleIn } from '@tonearm/runtime/internal';
-import { isManagedEtcd } from '../failover/state-provider.ts';
+import { isManagedEtcd, wantedProvider } from '../failover/state-provider.ts';
 import { isBootstrapped } from '../progress.ts';
 import { etcdFlag } from '../resources/build-etcd.ts';
 import { etcdName } from '../resources/names.ts';
@@ -38,10 +38,16 @@ export function explainProviderOutage(snapshot: ClusterSnapshot): Reason | undef
 }
 
 /** Lists the problems of a managed etcd that is still serving. */
-export function explainEtcdWeakness(view: EtcdView): readonly Reason[] {
+export function explainEtcdWeakness(snapshot: ClusterSnapshot): readonly Reason[] {
+  const view = viewEtcd(snapshot);
   if (view.quorum === undefined) return explainRejection(view);
+  const provider = wantedProvider(snapshot);
+  const wanted =
+    (provider.kind === 'usable' ? provider.managedReplicas : undefined) ?? view.replicas;
   const down = view.slots
     .slice(0, view.replicas)
+    // A surplus member is removed from etcd before its pod goes.
+    .filter(({ ordinal, member }) => ordinal < wanted || member !== undefined)
     // The next two filters keep the unhealthy members, except those that are still joining for the first time.
     .filter((slot) => !isHealthyVoter(slot))
     .filter(({ record, member }) => record !== undefined || member?.isLearner === false)

@@ -63,6 +63,7 @@ class Scene {
     assert.ok(copies.length >= this.#least.copies, `only ${copies.join()} have the rows`);
     const voters = world.members.filter(({ isLearner }) => !isLearner);
     assert.ok(voters.length >= this.#least.voters, `etcd has ${voters.length} voters`);
+    assert.doesNotMatch(this.condition('Degraded'), /etcd-[34] has lost its data/);
     return actions.length === 0 && status === undefined;
   }
 

@@ -1,5 +1,5 @@
 /**
- * Replaces the volumes that no longer match the spec, in one replica set after the other, and last in the managed etcd.
+ * Replaces the volumes that no longer match the spec, in one replica set after the other, and in the managed etcd.
  *
  *     Moving      a temporary member joins; then each follower's volume is replaced, and after a switchover the leader's
  *     Finishing   the temporary member is expelled, and its PVC is deleted

@@ -3,14 +3,13 @@
  * usually the cause of those.
  */
 import { explainEtcdWeakness, explainProviderOutage } from '../../etcd/report.ts';
-import { viewEtcd } from '../../etcd/view.ts';
 import type { ClusterSnapshot } from '../../snapshot.ts';
 import type { Verdict } from '../../verdict.ts';
 
 export function reportStateProvider(snapshot: ClusterSnapshot): readonly Verdict[] {
   if (snapshot.config === undefined) return [];
   const outage = explainProviderOutage(snapshot);
-  const problems = outage === undefined ? explainEtcdWeakness(viewEtcd(snapshot)) : [outage];
+  const problems = outage === undefined ? explainEtcdWeakness(snapshot) : [outage];
   // A member whose volume follows the spec has not failed. `status.repairs` reports one that does not come back.
   const moved = (snapshot.cluster.status?.repairs ?? []).filter(({ mismatch }) => mismatch);
   return problems
