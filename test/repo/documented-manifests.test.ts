@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import valuesSchema from '../../charts/tonearm-cluster/values.schema.json' with { type: 'json' };
+import { rolloutSpecSchema } from '../../operator/src/api/v1alpha1/rollout.ts';
 import { exampleErrors } from '../support/manual/example-errors.ts';
 import { pagesWithExamples } from '../support/manual/pages.ts';
 
@@ -59,6 +61,14 @@ const MISTAKES: Readonly<Record<string, readonly [page: string, error: RegExp]>>
 describe('the check of documented manifests', () => {
   it('accepts the README, the concepts and the guides', () => {
     assert.deepEqual(pagesWithExamples().flatMap(exampleErrors), []);
+  });
+
+  it("lets the cluster's chart set every field of spec.rollout", () => {
+    const { properties } = valuesSchema;
+    assert.deepEqual(
+      Object.keys(properties.spec.properties.rollout.properties).toSorted(),
+      Object.keys(rolloutSpecSchema.shape).toSorted(),
+    );
   });
 
   for (const [kind, [text, error]] of Object.entries(MISTAKES)) {

@@ -52,7 +52,7 @@ export function checkDestination(snapshot: ClusterSnapshot): readonly Verdict[] 
         message: `${destination.message} ${WAITS}`,
       });
     case 'unreadable':
-      return postpone('DestinationUnreadable', `${WAITS} ${destination.message}`);
+      return postpone('DestinationUnreadable', `${destination.message} ${WAITS}`);
     case 'read':
       return judgeSurvey(snapshot, destination);
   }

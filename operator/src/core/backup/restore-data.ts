@@ -37,6 +37,9 @@ interface Download {
 
 const POLL_MS = 250;
 
+const CHOICES =
+  ' To choose a cluster, a time or a backup, use mode Restore, and give spec.bootstrap.restore the destination as its source, and the same encryption.';
+
 export function restoreData(snapshot: ClusterSnapshot): readonly Verdict[] {
   const { cluster, config, restore } = snapshot;
   const { standby, bootstrap } = cluster.spec;
@@ -48,8 +51,10 @@ export function restoreData(snapshot: ClusterSnapshot): readonly Verdict[] {
     return fail('StandbyNotStarted', message);
   }
   if (restore === undefined) return waitFor('Looking up the backup.');
-  if (restore.kind === 'failed')
-    return [{ ...restore, kind: 'stop', refused: true, reason: 'RestoreFailed' }];
+  if (restore.kind === 'failed') {
+    const message = restore.message + (bootstrap.mode === 'RestoreOrNew' ? CHOICES : '');
+    return [{ ...restore, kind: 'stop', refused: true, reason: 'RestoreFailed', message }];
+  }
   const reused = refuseOwnUuid(snapshot, [restore.plan.clusterUuid]);
   if (reused.length > 0) return reused;
   const [coming] = comingTemplated(snapshot);
