@@ -37,9 +37,6 @@ interface Download {
 
 const POLL_MS = 250;
 
-const CHOICES =
-  ' To choose a cluster, a time or a backup, use mode Restore, and give spec.bootstrap.restore the destination as its source, and the same encryption.';
-
 export function restoreData(snapshot: ClusterSnapshot): readonly Verdict[] {
   const { cluster, config, restore } = snapshot;
   const { standby, bootstrap } = cluster.spec;
@@ -51,16 +48,25 @@ export function restoreData(snapshot: ClusterSnapshot): readonly Verdict[] {
     return fail('StandbyNotStarted', message);
   }
   if (restore === undefined) return waitFor('Looking up the backup.');
-  if (restore.kind === 'failed') {
-    const message = restore.message + (bootstrap.mode === 'RestoreOrNew' ? CHOICES : '');
-    return [{ ...restore, kind: 'stop', refused: true, reason: 'RestoreFailed', message }];
-  }
+  if (restore.kind === 'failed') return [reportFailure(snapshot, restore)];
   const reused = refuseOwnUuid(snapshot, [restore.plan.clusterUuid]);
   if (reused.length > 0) return reused;
   const [coming] = comingTemplated(snapshot);
   if (coming !== undefined) return waitFor(`ReplicaSet ${coming.name} is being created.`);
   if (standby === undefined) return download(snapshot, restore);
   return download(snapshot, { ...restore, plan: forOwnSets(snapshot, restore.plan) });
+}
+
+function reportFailure(
+  { cluster }: ClusterSnapshot,
+  failure: Extract<RestoreFacts, { kind: 'failed' }>,
+): Verdict {
+  const choices =
+    cluster.spec.bootstrap.mode === 'RestoreOrNew'
+      ? ' To choose a cluster, a time or a backup, use mode Restore, and give spec.bootstrap.restore the destination as its source, and the same encryption.'
+      : '';
+  const message = failure.message + choices;
+  return { ...failure, kind: 'stop', refused: true, reason: 'RestoreFailed', message };
 }
 
 /** Leaves out the replica sets of which this standby keeps no copy. */
