@@ -59,6 +59,7 @@ export const backupOperations = {
   surveyDestination: {
     summary: 'List the earlier clusters of a name in a backup destination (used by the operator)',
     route: 'POST /admin/restore/survey',
+    since: '0.7.0',
     right: 'cluster',
     grants: 'denied',
     input: destinationSurveyRequestSchema,
