@@ -58,7 +58,7 @@ export const backupOperations = {
   },
   surveyDestination: {
     summary: 'List the earlier clusters of a name in a backup destination (used by the operator)',
-    route: 'POST /admin/restore/survey',
+    route: 'POST /admin/_tonearm/restore/survey',
     since: '0.7.0',
     right: 'cluster',
     grants: 'denied',
