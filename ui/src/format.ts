@@ -1,11 +1,6 @@
 /** Numbers, sizes and times as people read them. */
 const integers = new Intl.NumberFormat('en', { maximumFractionDigits: 0 });
 const compacts = new Intl.NumberFormat('en', { notation: 'compact', maximumSignificantDigits: 3 });
-const dates = new Intl.DateTimeFormat('en', {
-  dateStyle: 'medium',
-  timeStyle: 'medium',
-  hourCycle: 'h23',
-});
 
 export const NONE = '–';
 
@@ -40,9 +35,18 @@ export function duration(seconds: number | null | undefined): string {
     : `${Math.round(seconds / 86_400)} days`;
 }
 
+/**
+ * Returns a time in UTC, rounded down to seconds. That is the zone of logs and backup IDs, and ISO 8601 can be pasted
+ * into a command or a manifest without quotes.
+ */
 export function dateTime(time: string | number | null): string {
   const date = new Date(time ?? Number.NaN);
-  return Number.isNaN(date.getTime()) ? NONE : dates.format(date);
+  return Number.isNaN(date.getTime()) ? NONE : date.toISOString().replace(/\.\d+/, '');
+}
+
+/** Returns the label of a time on a chart's axis, such as `14:05Z` or `14:05:30Z`. */
+export function timeOfDay(ms: number): string {
+  return dateTime(ms).replace(/^.*T/, '').replace(':00Z', 'Z');
 }
 
 export function sum(values: readonly (number | null | undefined)[]): number {

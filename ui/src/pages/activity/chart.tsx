@@ -5,7 +5,7 @@ import { type ReactNode, useEffect, useRef, useSyncExternalStore } from 'react';
 import Plot from 'uplot';
 import 'uplot/dist/uPlot.min.css';
 import { Card } from '../../components/layout.tsx';
-import { NONE } from '../../format.ts';
+import { NONE, timeOfDay } from '../../format.ts';
 import { theme } from '../../shell/theme.ts';
 
 export interface ChartKind {
@@ -24,7 +24,6 @@ interface Props {
 
 const HEIGHT = 160;
 const COLOURS = ['#6673ea', '#17a08f', '#e0565f'];
-const clock = new Intl.DateTimeFormat('en', { timeStyle: 'medium', hourCycle: 'h23' });
 const systemDark = matchMedia('(prefers-color-scheme: dark)');
 
 function useIsDark(): boolean {
@@ -73,7 +72,7 @@ function optionsOf({ format, series }: ChartKind, isDark: boolean): Omit<Plot.Op
         size: 26,
         space: 80,
         grid: { show: false },
-        values: (_plot, times) => times.map((time) => clock.format(time).replace(/:00$/, '')),
+        values: (_plot, times) => times.map(timeOfDay),
       },
       {
         ...axis,
