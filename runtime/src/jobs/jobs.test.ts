@@ -113,6 +113,25 @@ describe('jobs', () => {
     assert.deepEqual(await list('mail', 'dead'), []);
   });
 
+  it('are cancelled by the IDs of a dry run, without later jobs or those of another selection', async () => {
+    const { admin } = context;
+    const later = { delayMs: HOUR_MS };
+    const selection = { name: 'mail', state: 'delayed' } as const;
+    const counted = await enqueue('mail', 'counted', later);
+    const { ids = [], changed } = await admin.cancelJobs({ ...selection, dryRun: true });
+    assert.deepEqual([ids, changed], [[counted], 0]);
+    const [newer, other] = [await enqueue('mail', 'new', later), await enqueue('slow', 'x', later)];
+    assert.partialDeepStrictEqual(await admin.retryJobs({ name: 'mail', ids }), { skipped: 1 });
+    await assert.rejects(admin.cancelJobs({ id: counted, dryRun: true }), /need name/);
+    await assert.rejects(admin.cancelJobs({ ...selection, ids, dryRun: true }), /combined/);
+    assert.deepEqual(await admin.cancelJobs({ ...selection, ids: [...ids, other] }), {
+      changed: 1,
+      skipped: 1,
+      next: null,
+    });
+    for (const id of [newer, other]) assert.equal((await admin.cancelJobs({ id })).changed, 1);
+  });
+
   it('wait for their time, and can be cancelled until then', async () => {
     await enqueue('mail', 'late', { at: one.clock.wallMs() + 5 * HOUR_MS });
     const id = await enqueue('mail', 'cancelled', { delayMs: HOUR_MS });

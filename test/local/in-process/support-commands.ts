@@ -144,7 +144,7 @@ describe('the support commands', () => {
       );
     assert.equal(await tonearm('call', 'app.main/echo', '9007199254740993'), '"9007199254740993"');
     await assert.rejects(tonearm('call', 'app.main/add', row(2, 'Done')), /state/);
-    await assert.rejects(tonearm('call', 'app.main/add', 'acme-inc'), /input: must be JSON/);
+    await assert.rejects(tonearm('call', 'app.main/add', 'acme-inc'), /must be JSON.*\nIn a shell/);
     await assert.rejects(tonearm('call', 'app.main/ad'), /no mutation or query "ad"/);
     await assert.rejects(tonearm('call', 'main/add'), /Did you mean app\.main\/add/);
     await assert.rejects(tonearm('call', 'app.main/pay'), /NO_FUNDS[^]*"balance": 3/);

@@ -8,7 +8,7 @@ import {
   jobStates,
 } from '@tonearm/runtime/internal/contract';
 import { CommandError } from '../../command-error.ts';
-import { callAdmin } from '../../connection/admin-client.ts';
+import { callAdmin, Refusal } from '../../connection/admin-client.ts';
 import { type AdminTarget, findTarget } from '../../connection/admin-target.ts';
 import { type Console, notify } from '../../console.ts';
 import { columns, printable } from '../../terminal/columns.ts';
@@ -31,7 +31,12 @@ export interface ChangeOptions extends OutputOptions {
 }
 
 type NamedJobs = JobsOverview['jobs'][number];
-type Totals = Omit<ChangedJobs, 'next'>;
+type Totals = Pick<ChangedJobs, 'changed' | 'skipped'>;
+type Cancel = (more: {
+  after?: string | undefined;
+  dryRun?: boolean;
+  ids?: string[];
+}) => Promise<ChangedJobs>;
 
 const USAGE = 2;
 const CELL_LENGTH_MAX = 80;
@@ -115,20 +120,49 @@ export async function cancelJobs(
       USAGE,
     );
   const target = await findTarget(options, process.env);
-  let count = 1;
-  if (name !== undefined && state !== undefined) {
-    count = (await findJobs(target, name)).counts[state];
-    if (count > 0 && options.yes !== true)
-      await confirm(`This deletes the ${state} "${name}" jobs. There are ${count} now.`, 'delete');
-  }
-  const cancel = (after?: string): Promise<ChangedJobs> =>
-    callAdmin(target, adminRequest('cancelJobs', { id, name, state, force, after }));
-  const totals = await changeAll(cancel, count);
+  const count =
+    name === undefined || state === undefined ? 1 : (await findJobs(target, name)).counts[state];
+  const cancel: Cancel = (more) =>
+    callAdmin(target, adminRequest('cancelJobs', { id, name, state, force, ...more }));
+  const totals =
+    name === undefined || options.yes === true
+      ? await changeAll((after) => cancel({ after }), count)
+      : await cancelConfirmed(cancel, count, `${state} "${name}"`);
   print(totals, [`Deleted ${jobs(totals.changed)}.`], options, console);
   if (totals.skipped > 0)
     throw new CommandError(
       `${jobs(totals.skipped)} could not be deleted, because an attempt has started or the job has ended. --force also deletes started jobs.`,
     );
+}
+
+/** Finds up to about `count` jobs, asks, and deletes only those, however many arrive while the user decides. */
+async function cancelConfirmed(cancel: Cancel, count: number, what: string): Promise<Totals> {
+  const pages: string[][] = [];
+  let found = 0;
+  let after: string | undefined;
+  while (found < count) {
+    const { ids = [], next } = await cancel({ after, dryRun: true }).catch(explainOldInstance);
+    pages.push(ids);
+    found += ids.length;
+    if (next === null) break;
+    after = next;
+  }
+  if (found > 0) await confirm(`This deletes the ${what} jobs. There are ${found} now.`, 'delete');
+  const totals = { changed: 0, skipped: 0 };
+  for (const ids of pages) {
+    const { changed, skipped } = await cancel({ ids });
+    totals.changed += changed;
+    totals.skipped += skipped;
+  }
+  return totals;
+}
+
+function explainOldInstance(error: unknown): never {
+  if (!(error instanceof Refusal && error.message.includes('dryRun'))) throw error;
+  throw new CommandError(
+    'the instance runs a version that cannot delete only the jobs that you confirm: pass --yes to delete all that it finds',
+    USAGE,
+  );
 }
 
 /**

@@ -68,6 +68,11 @@ export async function callFunction(
     });
     console.line(JSON.stringify(result, undefined, 2));
   } catch (error) {
+    if (error instanceof Refusal && error.message.includes('input: must be JSON') && given !== '-')
+      throw new Refusal(
+        `${error.message}\nIn a shell, put single quotes around it: '"ada"'`,
+        error.body,
+      );
     if (error instanceof Refusal && error.body.details !== undefined)
       throw new Refusal(
         `${error.message}\n${JSON.stringify(error.body.details, undefined, 2)}`,

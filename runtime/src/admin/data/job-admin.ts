@@ -17,7 +17,7 @@ import { valueToJson } from '../../crud/json/crud-json-values.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import { didYouMean } from '../../foundation/suggest.ts';
 import { type Job, jobId, type QueuePlace, readJobId } from '../../jobs/core/job-row.ts';
-import { type JobAction, listRequestSchema } from '../../jobs/core/messages.ts';
+import { type ActResult, type JobAction, listRequestSchema } from '../../jobs/core/messages.ts';
 import { pausedBy, type Work, withoutPause, withPause } from '../../jobs/core/paused.ts';
 import { isWalk, progressOf } from '../../jobs/for-each/core/walk.ts';
 import type { JobCatalog } from '../../jobs/job-catalog.ts';
@@ -45,6 +45,8 @@ interface Selection {
   readonly name?: string | undefined;
   readonly state?: JobState | undefined;
   readonly after?: string | undefined;
+  readonly dryRun?: boolean | undefined;
+  readonly ids?: readonly string[] | undefined;
 }
 
 const CHANGED_AT_ONCE = 1000;
@@ -72,6 +74,7 @@ export class JobAdmin {
         pausedBy: pausedBy(sections(), 'jobs', declared.jobs.namesOf(name)),
         counts: Object.fromEntries(counts) as Record<JobState, number>,
         oldestReadyMs: Math.max(0, ...own.map((part) => part.oldestReadyMs)),
+        ...(definition?.cron !== undefined && { timeZone: definition.timeZone ?? 'UTC' }),
         ...(definition?.forEach && { forEach: definition.forEach.name }),
         ...(progress.length > 0 && { progress }),
       };
@@ -112,25 +115,24 @@ export class JobAdmin {
     return readQueueName(job.name).name;
   }
 
-  /** Applies the action to one job, or to a page of the jobs of a name. */
-  async change({ id, name, state, after }: Selection, action: JobAction): Promise<ChangedJobs> {
+  /**
+   * Applies the action to one job, or to a page of the jobs of a name. A caller who asks for confirmation gets the
+   * page's `ids` from a dry run and passes them back, so that jobs that arrive meanwhile are left alone.
+   */
+  async change(selection: Selection, action: JobAction): Promise<ChangedJobs> {
+    const { id, name, state, after, ids, dryRun = false } = selection;
     const { jobs, sections } = this.#options;
     if (isReadOnly(sections())) throw new ClusterError('READ_ONLY');
-    if (id !== undefined && name === undefined) return this.#changeOne(id, action);
-    if (id !== undefined || name === undefined) throw invalid('id', 'Give either id or name.');
+    checkSelection(selection);
+    if (name === undefined) return this.#changeOne(id ?? '', action);
     if (state === undefined) throw invalid('state', 'Give the state of the jobs with their name.');
+    if (ids !== undefined) return this.#changeListed(ids, name, state, action);
     const page = await jobs.list({ name, state, first: CHANGED_AT_ONCE, after: readPlace(after) });
     await this.#rejectMisspelt(name, page.jobs, after);
-    const results = await Promise.allSettled(page.jobs.map((job) => jobs.act(job, action)));
-    const changed = results.filter(
-      (result) => 'value' in result && ['changed', 'removed'].includes(result.value.outcome),
-    ).length;
-    const failed = results.find((result) => result.status === 'rejected');
-    if (failed !== undefined) {
-      const message = `${changed} of ${results.length} jobs were changed. ${String(failed.reason)}`;
-      throw new ClusterError('PARTLY_DONE', { message, cause: failed.reason });
-    }
-    return { changed, skipped: results.length - changed, next: page.next?.join('_') ?? null };
+    const next = page.next?.join('_') ?? null;
+    if (!dryRun) return { ...(await tally(page.jobs.map((job) => jobs.act(job, action)))), next };
+    const found = page.jobs.filter((job) => action.kind !== 'retry' || job.compensationId == null);
+    return { changed: 0, skipped: page.jobs.length - found.length, next, ids: found.map(jobId) };
   }
 
   async streams(): Promise<StreamsOverview> {
@@ -206,6 +208,23 @@ export class JobAdmin {
     throw new ClusterError('NOT_FOUND', { field: 'name', message });
   }
 
+  /** Skips a job of another name, because the caller's grants were checked for `name`. */
+  async #changeListed(
+    ids: readonly string[],
+    name: string,
+    state: JobState,
+    action: JobAction,
+  ): Promise<ChangedJobs> {
+    const { jobs, declared } = this.#options;
+    const queues = declared.jobs.queuesOf(name);
+    const changes = [...new Set(ids)].map(readJobId).map(async (ref): Promise<ActResult> => {
+      const { job } = await jobs.act(ref, { kind: 'peek' });
+      const isSelected = job?.state === state && queues.includes(job.name);
+      return isSelected ? jobs.act(job, action) : { outcome: 'refused', job };
+    });
+    return { ...(await tally(changes)), next: null };
+  }
+
   async #changeOne(id: string, action: JobAction): Promise<ChangedJobs> {
     const { outcome, job } = await this.#options.jobs.act(readJobId(id), action);
     if (job === null || job.state === 'done') throw noSuchJob(id);
@@ -220,6 +239,27 @@ export class JobAdmin {
         : `Job "${id}" is ${job.state}. Only a dead or delayed job can be retried.`;
     throw new ClusterError('STATE_FORBIDS', { message });
   }
+}
+
+function checkSelection({ id, name, after, ids, dryRun = false }: Selection): void {
+  if ((id === undefined) === (name === undefined)) throw invalid('id', 'Give either id or name.');
+  if (name === undefined && (dryRun || ids !== undefined))
+    throw invalid('name', 'dryRun and ids need name instead of id.');
+  if (ids !== undefined && (dryRun || after !== undefined))
+    throw invalid('ids', 'ids cannot be combined with dryRun or after.');
+}
+
+async function tally(
+  changes: readonly Promise<ActResult>[],
+): Promise<Pick<ChangedJobs, 'changed' | 'skipped'>> {
+  const results = await Promise.allSettled(changes);
+  const changed = results.filter(
+    (result) => 'value' in result && ['changed', 'removed'].includes(result.value.outcome),
+  ).length;
+  const failed = results.find((result) => result.status === 'rejected');
+  if (failed === undefined) return { changed, skipped: results.length - changed };
+  const message = `${changed} of ${results.length} jobs were changed. ${String(failed.reason)}`;
+  throw new ClusterError('PARTLY_DONE', { message, cause: failed.reason });
 }
 
 function namesOf(
@@ -243,6 +283,7 @@ function describeJob(job: Job, state: JobState): JobPage['jobs'][number] {
     enqueuedAt: new Date(job.enqueuedAt).toISOString(),
     dueAt: new Date(job.dueAt).toISOString(),
     ...(isWalk(job) && { progress: progressOf(job) }),
+    ...(job.compensationId != null && { compensatedBy: job.compensationId }),
   };
 }
 

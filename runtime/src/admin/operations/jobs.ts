@@ -16,8 +16,14 @@ function pausing(work: Work, isPaused: boolean) {
 export const jobImplementations: Implementations<typeof jobOperations> = {
   getJobs: (_, { jobs }) => jobs.jobs(),
   listJobs: ({ params, input }, { jobs }) => jobs.list(params.name, input),
-  retryJobs: ({ input }, { jobs }) => jobs.change({ ...input, state: 'dead' }, { kind: 'retry' }),
-  cancelJobs: ({ input }, { jobs }) => jobs.change(input, { kind: 'cancel', force: input.force }),
+  retryJobs: ({ input, noteAudit }, { jobs }) => {
+    noteAudit({ isRead: input.dryRun === true });
+    return jobs.change({ ...input, state: 'dead' }, { kind: 'retry' });
+  },
+  cancelJobs: ({ input, noteAudit }, { jobs }) => {
+    noteAudit({ isRead: input.dryRun === true });
+    return jobs.change(input, { kind: 'cancel', force: input.force });
+  },
   pauseJobs: pausing('jobs', true),
   resumeJobs: pausing('jobs', false),
   getStreams: (_, { jobs }) => jobs.streams(),

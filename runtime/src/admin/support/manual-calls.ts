@@ -1,6 +1,5 @@
 /** Runs the application's mutations and queries for `tonearm call` and the Web UI, as `POST /functions/…` would. */
 
-import { z } from 'zod';
 import type { AuditedCall } from '../../auth/audit/core/audited-call.ts';
 import { type Identity, requireRight } from '../../auth/core/identity.ts';
 import type { FunctionList, FunctionRun } from '../../contract/admin/support.ts';
@@ -13,6 +12,7 @@ import { requireExactInput } from '../../functions/core/json-input.ts';
 import type { FunctionRouter } from '../../functions/router/function-router.ts';
 import { decode } from '../../net/core/msgpack/decode.ts';
 import type { RoleHost } from '../../roles/role-host.ts';
+import { outlineInput } from './outline-input.ts';
 
 export class ManualCalls {
   readonly #router: FunctionRouter;
@@ -26,7 +26,7 @@ export class ManualCalls {
   list(): FunctionList['functions'] {
     return [...this.#roles.definitions].flatMap(([role, { functions = {} }]) =>
       Object.entries(functions).map(([name, { kind, input, description = null }]) => {
-        return { name: `${role}/${name}`, kind, input: outline(input), description };
+        return { name: `${role}/${name}`, kind, input: outlineInput(input), description };
       }),
     );
   }
@@ -59,32 +59,13 @@ export class ManualCalls {
   }
 }
 
-/** Describes the top level of an input. */
-function outline(schema: z.ZodType | undefined): string {
-  if (schema === undefined) return 'none';
-  let json: z.core.JSONSchema.BaseSchema = {};
-  try {
-    json = z.toJSONSchema(schema, { io: 'input', unrepresentable: 'any' });
-  } catch {
-    // A schema that JSON cannot express, such as one with a bigint default, must not break the list.
-  }
-  const typeOf = (part: z.core.JSONSchema._JSONSchema): string =>
-    String((typeof part === 'object' && part.type) || '…');
-  if (json.properties === undefined) return typeOf(json);
-  const fields = Object.entries(json.properties).map(
-    ([name, part]) =>
-      `${name}${json.required?.includes(name) === true ? '' : '?'}: ${typeOf(part)}`,
-  );
-  return `{${fields.join(', ')}}`;
-}
-
 function parseInput(text: string | undefined): unknown {
   requireJsonLimits(text ?? '', 'input');
   try {
     return text === undefined ? undefined : valueFromJson(undefined, parseKeepingNumbers(text));
   } catch (error) {
     if (error instanceof ClusterError) throw error;
-    const message = `input: must be JSON, such as {"id": 7} or "ada". In a shell, put single quotes around it: '"ada"'`;
+    const message = 'input: must be JSON, such as {"id": 7} or "ada".';
     throw new ClusterError('REQUEST_INVALID', { field: 'input', message });
   }
 }

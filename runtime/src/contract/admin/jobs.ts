@@ -42,6 +42,8 @@ export const jobsOverviewSchema = z.object({
       kind: z.enum(jobKinds).nullable(),
       role: z.string().nullable(),
       cron: z.string().nullable(),
+      /** The time zone of `cron`. */
+      timeZone: z.string().optional(),
       pausedBy: pausedSchema,
       counts: z.record(z.enum(jobStates), z.number()),
       /** How long ago the oldest job in state `ready` first became due. */
@@ -77,6 +79,8 @@ export const jobPageSchema = z.object({
       enqueuedAt: z.string(),
       dueAt: z.string(),
       progress: walkProgressSchema.optional(),
+      /** The ID of the job that compensates this one, which therefore cannot be retried. */
+      compensatedBy: z.string().optional(),
     }),
   ),
   /** Pass it as `after` to get the next page. It is null on the last one. */
@@ -90,6 +94,8 @@ export const changedJobsSchema = z.object({
   skipped: z.number(),
   /** Pass it as `after` to go on with more jobs of that name. It is null if there are none. */
   next: z.string().nullable(),
+  /** The jobs that a dry run has found. */
+  ids: z.array(z.string()).optional(),
 });
 export type ChangedJobs = z.infer<typeof changedJobsSchema>;
 

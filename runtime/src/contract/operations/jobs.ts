@@ -16,6 +16,8 @@ const selection = {
   id: z.string().optional().describe('One job.'),
   name: workNameSchema.optional().describe('Up to 1000 jobs of this name.'),
   after: z.string().optional().describe('The value of `next` in the previous response.'),
+  dryRun: z.boolean().optional().describe('With `name`: changes nothing, and returns `ids`.'),
+  ids: z.array(z.string()).max(1000).optional().describe('With `name`: only these jobs.'),
 };
 
 const pausing = {
@@ -54,7 +56,7 @@ export const jobOperations = {
     grants: 'checked',
     input: z.strictObject(selection),
     output: changedJobsSchema,
-    audit: ['id', 'name'],
+    audit: ['id', 'ids', 'name'],
   },
   cancelJobs: {
     summary: 'Delete a job, or the jobs of a name in one state',
@@ -67,7 +69,7 @@ export const jobOperations = {
       force: z.boolean().default(false).describe('Also deletes a job that may yet take effect.'),
     }),
     output: changedJobsSchema,
-    audit: ['id', 'name', 'state', 'force'],
+    audit: ['id', 'ids', 'name', 'state', 'force'],
   },
   pauseJobs: { summary: 'Stop starting jobs', route: 'POST /admin/jobs/pause', ...pausing },
   resumeJobs: { summary: 'Start jobs again', route: 'POST /admin/jobs/resume', ...pausing },
