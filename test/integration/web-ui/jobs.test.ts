@@ -131,6 +131,7 @@ describe('the Jobs and Functions pages', { skip: !prepareBrowser() && 'needs chr
       .first()
       .getByRole('button', { name: /^Run now/ })
       .click();
+    await tab.page.mouse.move(0, 0);
     await rows.nth(2).waitFor({ state: 'detached' });
     await tab.press('Retry all…');
     await tab.submit('Retry');

@@ -48,9 +48,22 @@ export function useSession(): UseQueryResult<Session> {
     await loginFinished();
     const session = await request<Session>('GET', 'auth/session');
     const isResumed = session.via === 'anonymous' && (await resumeSession());
-    return isResumed ? request('GET', 'auth/session') : session;
+    if (isResumed) return request('GET', 'auth/session');
+    if (session.role === null) await confirmLoginEnded();
+    return session;
   };
   return useQuery({ queryKey: ['auth/session'], queryFn, staleTime: 60_000 });
+}
+
+/**
+ * An instance that cannot fetch the newest config reports every user as anonymous. That must not end a login, so this
+ * rejects unless a request that needs one is rejected for that reason.
+ */
+async function confirmLoginEnded(): Promise<void> {
+  if (queries.getQueryData<Session>(['auth/session'])?.role == null) return;
+  await request('GET', 'ui/settings').catch((error: unknown) => {
+    if (hasCode(error, 'NOT_READY') || hasCode(error, 'OFFLINE')) throw error;
+  });
 }
 
 interface Rights {

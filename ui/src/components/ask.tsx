@@ -13,6 +13,9 @@ const open = createStore<{ readonly question: Question; readonly id: number } | 
 );
 let lastId = 0;
 
+// Back, Forward and a link leave the page that the dialog belongs to.
+addEventListener('popstate', () => open.set(undefined));
+
 export function ask(question: Question): void {
   open.set({ question, id: ++lastId });
 }

@@ -1,6 +1,6 @@
 /** Modal dialogs. They trap the focus, close on Escape, and return the focus to where it was. */
 import { Dialog, DialogHeading } from '@ariakit/react';
-import { type ReactNode, useEffect, useState } from 'react';
+import { type ReactNode, useEffect, useRef, useState } from 'react';
 import { queries } from '../api/queries.ts';
 import { messageOf } from '../format.ts';
 import { dismissAll, notify } from '../shell/toasts.tsx';
@@ -56,11 +56,18 @@ export interface FormDialogProps extends ModalProps {
  */
 const READABLE = { tabIndex: 0, role: 'group', 'aria-label': 'Details' };
 
+/** A request that was sent cannot be cancelled. */
+function closeLabel(action: string | undefined, isBusy: boolean): string {
+  if (action === undefined) return 'Done';
+  return isBusy ? 'Hide' : 'Cancel';
+}
+
 /** A dialog with a form. If `onSubmit` fails, it stays open, shows the error and keeps the user's input. */
 export function FormDialog(props: FormDialogProps): ReactNode {
   const { action, isDangerous = false, done, onSubmit, children, ...modal } = props;
   const [error, setError] = useState('');
   const [isBusy, setBusy] = useState(false);
+  const form = useRef<HTMLFormElement>(null);
   const isForReading = action === undefined || modal.shape === 'wide';
 
   async function submit(values: FormValues): Promise<void> {
@@ -69,9 +76,11 @@ export function FormDialog(props: FormDialogProps): ReactNode {
     try {
       await onSubmit(values);
       if (done !== undefined) notify(done);
-      modal.onClose();
+      // The user may have closed the dialog meanwhile, and opened another.
+      if (form.current !== null) modal.onClose();
     } catch (failure) {
-      setError(messageOf(failure));
+      if (form.current === null) notify(messageOf(failure), 'bad');
+      else setError(messageOf(failure));
     }
     setBusy(false);
     await queries.invalidateQueries();
@@ -80,6 +89,7 @@ export function FormDialog(props: FormDialogProps): ReactNode {
   return (
     <Modal {...modal}>
       <form
+        ref={form}
         onSubmit={(event) => {
           event.preventDefault();
           event.stopPropagation();
@@ -92,7 +102,7 @@ export function FormDialog(props: FormDialogProps): ReactNode {
         {error && <Notice tone="bad">{error}</Notice>}
         <div className="dialog-foot">
           <button type="button" className="button" onClick={modal.onClose}>
-            {action === undefined ? 'Done' : 'Cancel'}
+            {closeLabel(action, isBusy)}
           </button>
           {action !== undefined && (
             <button

@@ -1,6 +1,7 @@
 /** Building blocks of pages. */
 import type { ReactNode } from 'react';
 import { useRoute, withParams } from '../shell/route.ts';
+import { SteadyTable } from './steady-table.tsx';
 
 export type Tone = 'good' | 'warn' | 'bad' | 'info' | 'neutral';
 
@@ -43,33 +44,29 @@ export function Card({ title, subtitle, actions, children }: Titled): ReactNode 
 
 /**
  * A table that scrolls sideways on a narrow screen. A column name that begins with `>` is right-aligned, and one that
- * begins with `_` has a hidden heading.
+ * begins with `_` has a hidden heading. With a column `_Actions`, its rows do not move under the pointer.
  */
 export function Table(props: {
   label: string;
   columns: readonly string[];
   children: ReactNode;
 }): ReactNode {
+  const head = (
+    <tr>
+      {props.columns.map((column) => (
+        <th key={column} scope="col" className={column.startsWith('>') ? 'number' : undefined}>
+          <span className={column.startsWith('_') ? 'visually-hidden' : undefined}>
+            {column.replace(/^[>_]/, '')}
+          </span>
+        </th>
+      ))}
+    </tr>
+  );
   return (
     <div className="table-scroll" role="group" aria-label={props.label} tabIndex={0}>
-      <table>
-        <thead>
-          <tr>
-            {props.columns.map((column) => (
-              <th
-                key={column}
-                scope="col"
-                className={column.startsWith('>') ? 'number' : undefined}
-              >
-                <span className={column.startsWith('_') ? 'visually-hidden' : undefined}>
-                  {column.replace(/^[>_]/, '')}
-                </span>
-              </th>
-            ))}
-          </tr>
-        </thead>
-        <tbody>{props.children}</tbody>
-      </table>
+      <SteadyTable head={head} isSteady={props.columns.includes('_Actions')}>
+        {props.children}
+      </SteadyTable>
     </div>
   );
 }

@@ -55,7 +55,7 @@ function Mounted({ mount }: { mount: Mount }): ReactNode {
           {failure}
         </Notice>
       )}
-      <div ref={host} />
+      <div ref={host} data-repeats />
     </>
   );
 }

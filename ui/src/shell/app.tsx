@@ -2,8 +2,9 @@
 import { type ReactNode, useEffect, useLayoutEffect } from 'react';
 import { useSession } from '../api/queries.ts';
 import { AskedDialog } from '../components/ask.tsx';
-import { Loaded } from '../components/states.tsx';
+import { Loaded, Loading } from '../components/states.tsx';
 import { Login } from './login.tsx';
+import { useLoginScope } from './login-scope.ts';
 import { useRoute } from './route.ts';
 import { Shell } from './shell.tsx';
 import { useSsoRenewal } from './sso-renewal.ts';
@@ -13,6 +14,7 @@ import { Toasts } from './toasts.tsx';
 export function App(): ReactNode {
   const session = useSession();
   useSsoRenewal(session.data?.via === 'sso');
+  const isOwn = useLoginScope(session.data);
   const { page } = useRoute();
   const chosen = theme.use();
   useLayoutEffect(() => {
@@ -32,6 +34,7 @@ export function App(): ReactNode {
     addEventListener('keydown', onKey);
     return () => removeEventListener('keydown', onKey);
   }, []);
+  if (session.data !== undefined && !isOwn) return <Loading />;
   return (
     <>
       <Loaded query={session}>

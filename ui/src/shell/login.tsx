@@ -1,12 +1,14 @@
 import type { SsoStatus } from '@tonearm/runtime/internal';
 import { type ReactNode, useEffect, useState } from 'react';
 import { request } from '../api/client.ts';
-import { queries, type Session, useGet } from '../api/queries.ts';
+import { queries, type Session, useGet, useSession } from '../api/queries.ts';
 import { linkCode, SSO_STATUS, ssoProblem, startLogin } from '../api/sso.ts';
 import { Field, formValues } from '../components/fields.tsx';
 import { Loading, Notice } from '../components/states.tsx';
-import { messageOf } from '../format.ts';
+import { messageOf, plural } from '../format.ts';
 import logo from '../logo.svg';
+import { drafts } from '../pages/config/drafts.ts';
+import { loginNotice } from './login-scope.ts';
 import { href, navigate, useRoute } from './route.ts';
 
 export function Login(): ReactNode {
@@ -17,9 +19,13 @@ export function Login(): ReactNode {
   const [isBusy, setBusy] = useState(false);
   const hasSso = useGet<SsoStatus>(SSO_STATUS).data?.enabled === true;
   const problem = ssoProblem.use();
+  const notice = loginNotice.use();
+  const present = useSession().data;
+  const user = present?.via === 'anonymous' ? undefined : present?.name;
 
   async function logInWithSso(): Promise<void> {
     setBusy(true);
+    loginNotice.set('');
     await startLogin().catch((failure: unknown) => setError(messageOf(failure)));
     setBusy(false);
   }
@@ -29,6 +35,7 @@ export function Login(): ReactNode {
     try {
       const session = await request<Session>('POST', 'auth/login', credentials);
       ssoProblem.set('');
+      loginNotice.set('');
       queries.removeQueries({ predicate: ({ queryKey }) => queryKey[0] !== 'auth/session' });
       queries.setQueryData(['auth/session'], session);
       if (page === 'login') navigate(href(''), true);
@@ -44,14 +51,14 @@ export function Login(): ReactNode {
     // A link of `tonearm ui` that is opened in a tab with the Web UI changes only the fragment, which loads nothing.
     if (isSsoLink) location.reload();
     if (code === null) return;
-    // The code of a login link works only once, so opening the link again would fail. A user who is already logged in
-    // is therefore sent to the start page without using the code.
-    if (queries.getQueryData<Session>(['auth/session'])?.via === 'session')
-      navigate(href(''), true);
-    else void logIn({ code });
+    // The code of a login link works only once, so opening the link again would fail. It logs in as `admin`, who is
+    // therefore sent to the start page without using the code.
+    if (user === 'admin') navigate(href(''), true);
+    else if (user === undefined) void logIn({ code });
   }, [code, isSsoLink]);
 
-  if (code !== null) return <Loading />;
+  if (code !== null && (user === undefined || user === 'admin' || isBusy)) return <Loading />;
+  if (code !== null) return <OfferedLogin user={user ?? ''} accept={() => void logIn({ code })} />;
   return (
     <main className="login">
       <form
@@ -65,6 +72,7 @@ export function Login(): ReactNode {
         <img src={logo} alt="" width="44" height="44" />
         <h1>Log in to Tonearm</h1>
         {(error || problem) && <Notice tone="bad">{error || problem}</Notice>}
+        {notice && !error && !problem && <Notice tone="warn">{notice}</Notice>}
         {hasSso && (
           <button
             type="button"
@@ -97,6 +105,34 @@ export function Login(): ReactNode {
           The password of <code>admin</code> is the cluster cookie. <code>tonearm ui</code> prints a
           link that logs you in.
         </p>
+      </form>
+    </main>
+  );
+}
+
+/** Asks whether a link of `tonearm ui` should replace the present login. */
+function OfferedLogin({ user, accept }: { user: string; accept: () => void }): ReactNode {
+  const { length } = drafts.use();
+  return (
+    <main className="login">
+      <form
+        className="card"
+        onSubmit={(event) => {
+          event.preventDefault();
+          accept();
+        }}
+      >
+        <h1>Log in as admin?</h1>
+        <p>
+          You are logged in as {user}. This link logs you in as admin instead, in all tabs.
+          {length > 0 && ` That discards your unapplied edits of ${plural(length, 'config file')}.`}
+        </p>
+        <button type="submit" className="button primary">
+          Log in as admin
+        </button>
+        <button type="button" className="button" onClick={() => navigate(href(''), true)}>
+          Stay logged in as {user}
+        </button>
       </form>
     </main>
   );

@@ -9,14 +9,20 @@ import { dateTime } from '../format.ts';
 import logo from '../logo.svg';
 import { judgeHealth } from '../pages/cluster/health.ts';
 import { AccountMenu } from './account-menu.tsx';
+import { loginNotice } from './login-scope.ts';
 import { type PageEntry, pagesOf } from './pages.tsx';
 import { href, useRoute } from './route.ts';
 import { storedValue } from './store.ts';
+import { notify } from './toasts.tsx';
 
 const collapsed = storedValue('localStorage', 'collapsed', false);
 
 export function Shell({ session }: { session: Session }): ReactNode {
   const settings = useGet<WebUiSettings>('ui/settings');
+  useEffect(() => {
+    if (loginNotice.get() !== '') notify(loginNotice.get(), 'warn');
+    loginNotice.set('');
+  }, []);
   return <Loaded query={settings}>{(data) => <Frame session={session} settings={data} />}</Loaded>;
 }
 

@@ -39,8 +39,11 @@ onLeftOut((names) =>
   ),
 );
 
-/** Runs an action that needs no dialog, and reports its outcome in a notification. `done` is the text for success. */
-export function perform(work: () => Promise<unknown>, done?: string): void {
+/**
+ * Runs an action that needs no dialog, and reports its outcome in a notification. `done` is the text for success, and
+ * `onEnd` is called once the page has been refreshed.
+ */
+export function perform(work: () => Promise<unknown>, done?: string, onEnd?: () => void): void {
   void work()
     .then(
       () => {
@@ -48,7 +51,8 @@ export function perform(work: () => Promise<unknown>, done?: string): void {
       },
       (error: unknown) => notify(messageOf(error), 'bad'),
     )
-    .then(() => queries.invalidateQueries());
+    .then(() => queries.invalidateQueries())
+    .then(onEnd);
 }
 
 export function Toasts(): ReactNode {

@@ -1,6 +1,6 @@
 /**
  * Config edits that are not applied yet. They survive navigation and a reload, and are lost when the browser tab
- * closes.
+ * closes or the login ends.
  */
 import { storedValue } from '../../shell/store.ts';
 

@@ -23,14 +23,14 @@ const TOTAL_COLUMNS = [
 const RUN_COLUMNS = [
   'Time',
   'Name',
+  'Error',
   'Key',
   'Instance',
+  'Reference',
   '>Duration',
   '>Scanned rows',
   'Index used',
   'Index to ask for',
-  'Error',
-  'Reference',
 ];
 /** Each refresh queries every instance. */
 const REFRESH_MS = 5000;
@@ -126,8 +126,10 @@ function drawRun(run: ClusterFunctions['slow'][number]): ReactNode {
     <tr key={`${instance} ${name} ${at} ${elapsedMs}`}>
       <td>{dateTime(at)}</td>
       <th scope="row">{name}</th>
+      <td>{error ?? NONE}</td>
       <td>{run.key === undefined ? NONE : <KeyLink text={run.key} />}</td>
       <td>{instance}</td>
+      <td>{reference === null ? NONE : <code>{reference}</code>}</td>
       <td className="number">{duration(elapsedMs / 1000)}</td>
       <td className="number">{kind === 'rpc' ? NONE : count(scannedRows)}</td>
       <td>
@@ -148,8 +150,6 @@ function drawRun(run: ClusterFunctions['slow'][number]): ReactNode {
           </>
         )}
       </td>
-      <td>{error ?? NONE}</td>
-      <td>{reference === null ? NONE : <code>{reference}</code>}</td>
     </tr>
   );
 }

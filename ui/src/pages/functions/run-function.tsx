@@ -1,12 +1,24 @@
 /** A form that runs a mutation or a query. */
 import { useMutation } from '@tanstack/react-query';
 import type { FunctionList } from '@tonearm/runtime/internal';
-import { type ReactNode, useState } from 'react';
+import { type ReactNode, useRef, useState } from 'react';
 import { ApiError, hasCode, request } from '../../api/client.ts';
 import { useGet, useRights } from '../../api/queries.ts';
 import { Field, formValues, Select, TextArea } from '../../components/fields.tsx';
 import { Card } from '../../components/layout.tsx';
 import { Notice, Withheld } from '../../components/states.tsx';
+
+interface Call {
+  readonly path: string;
+  readonly body: object;
+  /** Whether the call has the idempotency key of an earlier one. */
+  readonly isRepeat: boolean;
+}
+
+/** Browsers have `crypto.randomUUID` only on HTTPS and loopback. */
+function newKey(): string {
+  return `web-ui-${crypto.getRandomValues(new Uint32Array(4)).join('-')}`;
+}
 
 export function RunFunction(): ReactNode {
   const { isEditor } = useRights();
@@ -14,9 +26,9 @@ export function RunFunction(): ReactNode {
   const functions = all.filter(({ kind }) => isEditor || kind !== 'mutation');
   const [name, setName] = useState('');
   const [asksForGroup, setAsksForGroup] = useState(false);
+  const last = useRef({ call: '', key: '' });
   const run = useMutation({
-    mutationFn: ({ path, body }: { path: string; body: object }) =>
-      request<{ result: unknown }>('POST', path, body),
+    mutationFn: ({ path, body }: Call) => request<{ result: unknown }>('POST', path, body),
     onError: (error) =>
       setAsksForGroup((asks) => asks || (error instanceof ApiError && error.field === 'group')),
     networkMode: 'always',
@@ -24,6 +36,20 @@ export function RunFunction(): ReactNode {
   const chosen = functions.find((one) => one.name === name) ?? functions[0];
   if (chosen === undefined) return null;
   const isMutation = chosen.kind === 'mutation';
+  const path = `call/${encodeURIComponent(chosen.name.replace(/\/(?=[^/]*$)/, '.'))}`;
+
+  const start = (form: HTMLFormElement | null, isAgain: boolean): void => {
+    if (form === null || run.isPending) return;
+    const { text } = formValues(form);
+    const [input, group] = [text('input').trim() || undefined, text('group') || undefined];
+    const call = JSON.stringify([path, input, group]);
+    const isRepeat = isMutation && !isAgain && call === last.current.call;
+    if (isMutation && !isRepeat) last.current = { call, key: newKey() };
+    const idempotencyKey = isMutation ? last.current.key : undefined;
+    const body = { input, group, idempotencyKey, waitFor: text('waitFor') || undefined };
+    run.mutate({ path, body, isRepeat });
+  };
+
   return (
     <Card
       title="Run a function"
@@ -31,12 +57,10 @@ export function RunFunction(): ReactNode {
     >
       <form
         className="card-body"
+        onChange={() => run.reset()}
         onSubmit={(event) => {
           event.preventDefault();
-          const { text } = formValues(event.currentTarget);
-          const [input, group] = [text('input').trim() || undefined, text('group') || undefined];
-          const path = `call/${encodeURIComponent(chosen.name.replace(/\/(?=[^/]*$)/, '.'))}`;
-          run.mutate({ path, body: { input, group, waitFor: text('waitFor') || undefined } });
+          start(event.currentTarget, false);
         }}
       >
         <Withheld text={withheld} />
@@ -45,10 +69,7 @@ export function RunFunction(): ReactNode {
           hint={chosen.description}
           value={chosen.name}
           disabled={run.isPending}
-          onChange={({ target }) => {
-            setName(target.value);
-            run.reset();
-          }}
+          onChange={({ target }) => setName(target.value)}
         >
           {functions.map((one) => (
             <option key={one.name}>{one.name}</option>
@@ -59,21 +80,37 @@ export function RunFunction(): ReactNode {
           name="input"
           className="mono"
           rows={3}
+          readOnly={run.isPending}
           hint={`As JSON: ${chosen.input}`}
         />
         {isMutation && (
-          <Select label="Wait for" name="waitFor">
+          <Select label="Wait for" name="waitFor" disabled={run.isPending}>
             <option value="">The mutation and its copies</option>
             <option value="mutationJobs">Its jobs</option>
             <option value="none">The mutation only</option>
           </Select>
         )}
-        {asksForGroup && <Field label="Vshard group" name="group" />}
+        {asksForGroup && <Field label="Vshard group" name="group" readOnly={run.isPending} />}
         <div className="actions">
           <button type="submit" className="button primary" disabled={run.isPending}>
             {isMutation ? 'Run mutation' : 'Run query'}
           </button>
+          {isMutation && (run.isSuccess || run.isError) && (
+            <button
+              type="button"
+              className="button"
+              onClick={({ currentTarget }) => start(currentTarget.form, true)}
+            >
+              Run again
+            </button>
+          )}
         </div>
+        {run.variables?.isRepeat === true && !run.isPending && (
+          <Notice tone="info">
+            The input has not changed, so this repeated the earlier call, which takes effect at most
+            once. Choose Run again for a new call.
+          </Notice>
+        )}
         {run.isError && <Failure error={run.error} isMutation={isMutation} />}
         {run.isSuccess && (
           <Notice tone="good" title="Result">
@@ -86,10 +123,15 @@ export function RunFunction(): ReactNode {
 }
 
 function Failure({ error, isMutation }: { error: Error; isMutation: boolean }): ReactNode {
+  const isUnknown = hasCode(error, 'OFFLINE') || hasCode(error, 'OUTCOME_UNKNOWN');
   return (
     <Notice tone="bad" title={error instanceof ApiError ? error.code : error.name}>
       {error.message}
-      {isMutation && hasCode(error, 'OFFLINE') && ' The mutation may have been applied.'}
+      {isMutation && isUnknown && (
+        <p>
+          The mutation may have been applied. Run mutation retries it, and applies it only once.
+        </p>
+      )}
       {error instanceof ApiError && error.details && (
         <pre className="wraps-text">{JSON.stringify(error.details, undefined, 2)}</pre>
       )}

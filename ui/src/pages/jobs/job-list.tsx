@@ -1,28 +1,17 @@
 /** Lists the jobs of one name in one state, and retries or deletes them. */
-import type {
-  ChangedJobs,
-  JobPage,
-  JobState,
-  JobsOverview,
-} from '@tonearm/runtime/internal/contract';
+import type { JobPage, JobsOverview } from '@tonearm/runtime/internal/contract';
 import { type ReactNode, useState } from 'react';
 import { request } from '../../api/client.ts';
 import { POLL_MS, useGet, useRights } from '../../api/queries.ts';
+import { ActionButton } from '../../components/action-button.tsx';
 import { ask, inform } from '../../components/ask.tsx';
-import { Card, Facts, Table } from '../../components/layout.tsx';
+import { Badge, Card, Facts, Table } from '../../components/layout.tsx';
 import { MissingReplicaSets } from '../../components/missing-instances.tsx';
 import { Empty, Loaded } from '../../components/states.tsx';
 import { count, dateTime, plural } from '../../format.ts';
-import { notify, perform } from '../../shell/toasts.tsx';
+import { askToChangeAll, type Selection } from './change-all.tsx';
 
 type Job = JobPage['jobs'][number];
-
-interface Selection {
-  readonly name: string;
-  readonly state: JobState;
-  /** The number of such jobs at the last refresh. */
-  readonly total: number;
-}
 
 type Granted = NonNullable<JobsOverview['jobs'][number]['granted']>;
 
@@ -59,12 +48,12 @@ export function JobList({
     <Card title={`${name}: ${state} jobs`} actions={actions}>
       <MissingReplicaSets sets={query.data?.missing} />
       <Loaded query={query}>
-        {({ jobs, next }) => (
+        {({ jobs, next, missing = [] }) => (
           <>
             {jobs.length === 0 ? (
               <Empty
                 icon="jobs"
-                title={`There are no ${after === undefined ? '' : 'more '}${state} jobs`}
+                title={`There are no ${after === undefined ? '' : 'more '}${state} jobs${missing.length === 0 ? '' : ' on the replica sets that responded'}`}
               />
             ) : (
               <Table label="Listed jobs" columns={['ID', 'Due', '>Failures', 'Error', '_Actions']}>
@@ -107,22 +96,15 @@ function drawActions(selection: Selection, may: Omit<Granted, 'list'>): ReactNod
     (may.retry || may.cancel) && (
       <>
         {may.retry && selection.state === 'dead' && (
-          <button
-            type="button"
-            className="button"
-            onClick={() => askToChangeAll('retry', selection)}
-          >
-            Retry all…
-          </button>
+          <ActionButton run={() => askToChangeAll('retry', selection)}>Retry all…</ActionButton>
         )}
         {may.cancel && (
-          <button
-            type="button"
+          <ActionButton
             className="button dangerous"
-            onClick={() => askToChangeAll('cancel', selection)}
+            run={() => askToChangeAll('cancel', selection)}
           >
             Delete all…
-          </button>
+          </ActionButton>
         )}
       </>
     )
@@ -130,9 +112,8 @@ function drawActions(selection: Selection, may: Omit<Granted, 'list'>): ReactNod
 }
 
 function drawJob(job: Job, may: Omit<Granted, 'list'>): ReactNode {
-  const { id, state } = job;
-  const retry = (): void =>
-    perform(() => request('POST', 'jobs/retry', { id }), 'The job is ready to run');
+  const { id, state, compensatedBy } = job;
+  const canRun = (state === 'dead' || state === 'delayed') && compensatedBy === undefined;
   return (
     <tr key={id}>
       <th scope="row">
@@ -142,17 +123,19 @@ function drawJob(job: Job, may: Omit<Granted, 'list'>): ReactNode {
       </th>
       <td>{dateTime(job.dueAt)}</td>
       <td className="number">{count(job.failures)}</td>
-      <td className="wraps">{job.error}</td>
+      <td className="wraps">
+        {job.error} {compensatedBy !== undefined && <Badge>compensated</Badge>}
+      </td>
       <td className="number">
-        {may.retry && (state === 'dead' || state === 'delayed') && (
-          <button
-            type="button"
+        {may.retry && canRun && (
+          <ActionButton
             className="button small"
             aria-label={`Run now: ${id}`}
-            onClick={retry}
+            run={() => request('POST', 'jobs/retry', { id })}
+            done="The job is ready to run"
           >
             Run now
-          </button>
+          </ActionButton>
         )}{' '}
         {may.cancel && (state !== 'running' || job.progress !== undefined) && (
           <button
@@ -183,6 +166,7 @@ function show(job: Job): void {
       ? { Attempts: attempt }
       : { Progress: `${plural(progress.rows, 'row')}, ${progress.percent}% of the buckets` }),
     'Last error': error,
+    'Compensated by': job.compensatedBy,
     ...(stack != null && { Stack: <pre className="wraps-text">{stack}</pre> }),
   };
   inform(`Job ${id}`, <Facts of={facts} />);
@@ -201,48 +185,4 @@ function askToDelete({ id, progress }: Job): void {
     onSubmit: () => request('POST', 'jobs/cancel', { id }),
     children: <p>{effect} Jobs that are ordered behind it go ahead without it.</p>,
   });
-}
-
-function askToChangeAll(action: 'retry' | 'cancel', selection: Selection): void {
-  const { name, state } = selection;
-  const isRetry = action === 'retry';
-  const verb = isRetry ? 'Retry' : 'Delete';
-  ask({
-    title: `${verb} all ${state} ${name} jobs?`,
-    action: verb,
-    isDangerous: !isRetry,
-    onSubmit: async () => {
-      const { changed, skipped } = await changeAll(action, selection);
-      const done = `${isRetry ? 'Retried' : 'Deleted'} ${plural(changed, 'job')}`;
-      if (skipped === 0) notify(done);
-      else
-        notify(
-          `${done}, and left ${count(skipped)} that had started, ended or been compensated`,
-          'bad',
-        );
-    },
-    children: (
-      <p>
-        This applies to {plural(selection.total, 'job')} now.{' '}
-        {isRetry ? 'Each gets all its attempts again.' : 'A deleted job never runs.'}
-      </p>
-    ),
-  });
-}
-
-/** Changes page after page. It stops after `total` jobs, because it would otherwise never end while new jobs arrive. */
-async function changeAll(
-  action: 'retry' | 'cancel',
-  { name, state, total }: Selection,
-): Promise<Omit<ChangedJobs, 'next'>> {
-  const body = action === 'retry' ? { name } : { name, state };
-  const sums = { changed: 0, skipped: 0 };
-  let after: string | undefined;
-  do {
-    const page = await request<ChangedJobs>('POST', `jobs/${action}`, { ...body, after });
-    sums.changed += page.changed;
-    sums.skipped += page.skipped;
-    after = page.next ?? undefined;
-  } while (after !== undefined && sums.changed + sums.skipped < total);
-  return sums;
 }

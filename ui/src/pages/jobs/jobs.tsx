@@ -80,11 +80,11 @@ function Counts({ pausedBy, jobs }: JobsOverview): ReactNode {
       {recurring.length > 0 && (
         <Card title="Recurring jobs" subtitle="A run is the time at which the job is enqueued.">
           <Table label="Recurring jobs" columns={CRON_COLUMNS}>
-            {recurring.map(({ name, cron }) => (
+            {recurring.map(({ name, cron, timeZone }) => (
               <tr key={name}>
                 <th scope="row">{name}</th>
                 <td>
-                  <code>{cron}</code>
+                  <code>{cron}</code> {timeZone}
                 </td>
                 <td>{dateTime(runsOf.get(name)?.lastCronAt ?? null)}</td>
                 <td>{dateTime(runsOf.get(name)?.nextCronAt ?? null)}</td>

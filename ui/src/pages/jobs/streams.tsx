@@ -118,7 +118,7 @@ function askToDrop({ name, events, consumer }: Stream): void {
     onSubmit: () => request('DELETE', `streams/${encodeURIComponent(name)}`),
     children: (
       <p>
-        This deletes {plural(events, 'undelivered event')}.{' '}
+        This deletes {plural(events, 'undelivered event')}, and any that arrive before you confirm.{' '}
         {consumer !== null && 'The application still defines the stream, so it starts again.'}
       </p>
     ),

@@ -7,14 +7,22 @@ import { type Overview, useGet, useOperator } from '../../api/queries.ts';
 import { ActionMenu } from '../../components/action-menu.tsx';
 import { ask, inform } from '../../components/ask.tsx';
 import { Copyable } from '../../components/copyable.tsx';
-import { Field, NumberField } from '../../components/fields.tsx';
+import { Field, type FormValues, NumberField } from '../../components/fields.tsx';
 import { Badge, Card, Table } from '../../components/layout.tsx';
 import { Empty, Loaded } from '../../components/states.tsx';
 import { dateTime, NONE } from '../../format.ts';
 import { editCluster } from '../../kubectl.ts';
+import { editGrants } from './edit-grants.ts';
 import { GRANTS, GrantFields, grantsOf } from './grants.tsx';
 
 const pathOf = (name: string): string => `database-users/${encodeURIComponent(name)}`;
+
+async function saveGrants({ name, grants }: DatabaseUser, values: FormValues): Promise<unknown> {
+  const present = await request<DatabaseUser>('GET', pathOf(name));
+  return request('PATCH', pathOf(name), {
+    grants: editGrants(grants, grantsOf(values), present.grants),
+  });
+}
 
 function askToSave(user?: DatabaseUser): void {
   ask({
@@ -23,7 +31,7 @@ function askToSave(user?: DatabaseUser): void {
     done: 'The database user was saved',
     onSubmit: (values) =>
       user
-        ? request('PATCH', pathOf(user.name), { grants: grantsOf(values) })
+        ? saveGrants(user, values)
         : request('POST', 'database-users', {
             name: values.text('name'),
             password: values.text('password'),

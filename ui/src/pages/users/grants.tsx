@@ -9,7 +9,7 @@ export const GRANTS = [
   ['execute', 'Execute', 'Functions such as role.function or role.*, or *.'],
 ] as const;
 
-export function grantsOf({ text }: FormValues): object {
+export function grantsOf({ text }: FormValues): GrantLists {
   return Object.fromEntries(
     GRANTS.map(([name]) => [
       name,
@@ -18,7 +18,7 @@ export function grantsOf({ text }: FormValues): object {
         .map((one) => one.trim())
         .filter(Boolean),
     ]),
-  );
+  ) as GrantLists;
 }
 
 export function GrantFields({ initial }: { initial: GrantLists | undefined }): ReactNode {

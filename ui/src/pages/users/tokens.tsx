@@ -5,11 +5,19 @@ import { useGet } from '../../api/queries.ts';
 import { ask, inform } from '../../components/ask.tsx';
 import { Copyable } from '../../components/copyable.tsx';
 import { Field, Select } from '../../components/fields.tsx';
-import { Card, Table } from '../../components/layout.tsx';
+import { Badge, Card, Table } from '../../components/layout.tsx';
 import { Empty, Loaded } from '../../components/states.tsx';
 import { dateTime, plural } from '../../format.ts';
 import { describeGrants, grantsOf, OptionalGrants } from './grants.tsx';
 import { RoleSelect } from './role-select.tsx';
+
+export function isExpired({ expiresAt }: Pick<Token, 'expiresAt'>): boolean {
+  return expiresAt !== null && Date.parse(expiresAt) <= Date.now();
+}
+
+export function revokeToken(name: string): Promise<unknown> {
+  return request('DELETE', `auth/tokens/${encodeURIComponent(name)}`);
+}
 
 function askToCreate(): void {
   ask({
@@ -52,7 +60,7 @@ function askToRevoke(name: string): void {
     action: 'Revoke',
     isDangerous: true,
     done: `${name} was revoked`,
-    onSubmit: () => request('DELETE', `auth/tokens/${encodeURIComponent(name)}`),
+    onSubmit: () => revokeToken(name),
     children: <p>Programs that use this token lose their access immediately.</p>,
   });
 }
@@ -77,7 +85,9 @@ export function Tokens(): ReactNode {
             >
               {tokens.map(({ name, role, createdAt, createdBy, expiresAt, grants }) => (
                 <tr key={name}>
-                  <th scope="row">{name}</th>
+                  <th scope="row">
+                    {name} {isExpired({ expiresAt }) && <Badge tone="warn">expired</Badge>}
+                  </th>
                   <td>{role}</td>
                   <td className="wraps">{describeGrants(grants)}</td>
                   <td>

@@ -1,40 +1,49 @@
-import type { User } from '@tonearm/runtime/internal/contract';
+import type { Token, User } from '@tonearm/runtime/internal/contract';
 import type { ReactNode } from 'react';
-import { request } from '../../api/client.ts';
+import { hasCode, request } from '../../api/client.ts';
 import { type Session, useGet } from '../../api/queries.ts';
 import { ActionMenu } from '../../components/action-menu.tsx';
 import { ask } from '../../components/ask.tsx';
-import { Field, type FormValues } from '../../components/fields.tsx';
+import { Choice, Field, type FormValues } from '../../components/fields.tsx';
 import { Badge, Card, Table } from '../../components/layout.tsx';
 import { Empty, Loaded } from '../../components/states.tsx';
-import { NONE } from '../../format.ts';
+import { NONE, plural } from '../../format.ts';
+import { perform } from '../../shell/toasts.tsx';
+import { editGrants } from './edit-grants.ts';
 import { describeGrants, grantsOf, OptionalGrants } from './grants.tsx';
 import { RoleSelect } from './role-select.tsx';
+import { isExpired, revokeToken } from './tokens.tsx';
 
 const pathOf = ({ username }: User): string => `auth/users/${encodeURIComponent(username)}`;
 
+const FIELDS = ['password', 'role', 'fullname', 'email'];
+
+function addUser(values: FormValues): Promise<unknown> {
+  const fields = ['username', ...FIELDS].map((name) => [name, values.text(name)]);
+  const grants = values.has('hasGrants') ? grantsOf(values) : undefined;
+  return request('POST', 'auth/users', { ...Object.fromEntries(fields), grants });
+}
+
+async function editUser(user: User, values: FormValues): Promise<unknown> {
+  const fields = FIELDS.filter(values.isChanged).map((name) => [name, values.text(name)]);
+  const grants = await changeOfGrants(user, values);
+  return request('PATCH', pathOf(user), { ...Object.fromEntries(fields), ...grants });
+}
+
+async function changeOfGrants(user: User, values: FormValues): Promise<object> {
+  const edited = values.has('hasGrants') ? grantsOf(values) : undefined;
+  if (JSON.stringify(edited) === JSON.stringify(user.grants)) return {};
+  if (edited === undefined) return { removeGrants: true };
+  const present = await request<User>('GET', pathOf(user));
+  return { grants: editGrants(user.grants, edited, present.grants) };
+}
+
 function askToSave(user?: User): void {
-  const save = (values: FormValues): Promise<unknown> => {
-    const { text, has } = values;
-    // Grants are sent only if they change, because an application's auth backend may return them without storing them.
-    const grants = has('hasGrants') ? grantsOf(values) : undefined;
-    const isChanged = JSON.stringify(grants) !== JSON.stringify(user?.grants);
-    const fields = {
-      password: text('password') || null,
-      role: text('role'),
-      fullname: text('fullname'),
-      email: text('email'),
-      ...(isChanged && (grants === undefined ? { removeGrants: true } : { grants })),
-    };
-    return user
-      ? request('PATCH', pathOf(user), fields)
-      : request('POST', 'auth/users', { ...fields, username: text('username') });
-  };
   ask({
     title: user ? `Edit ${user.username}` : 'Add a user',
     action: user ? 'Save' : 'Add user',
     done: 'The user was saved',
-    onSubmit: save,
+    onSubmit: (values) => (user ? editUser(user, values) : addUser(values)),
     children: <UserFields user={user} />,
   });
 }
@@ -61,14 +70,36 @@ function UserFields({ user }: { user: User | undefined }): ReactNode {
   );
 }
 
-function askToRemove(user: User): void {
+async function askToRemove(user: User): Promise<void> {
+  const { tokens } = await request<{ tokens: Token[] }>('GET', 'auth/tokens');
+  const names = tokens
+    .filter((token) => token.createdBy === user.username && !isExpired(token))
+    .map(({ name }) => name);
+  const remove = async ({ has }: FormValues): Promise<void> => {
+    for (const name of has('revoke') ? names : [])
+      await revokeToken(name).catch((error: unknown) => {
+        if (!hasCode(error, 'NOT_FOUND')) throw error;
+      });
+    await request('DELETE', pathOf(user));
+  };
   ask({
     title: `Remove ${user.username}?`,
     action: 'Remove',
     isDangerous: true,
     done: `${user.username} was removed`,
-    onSubmit: () => request('DELETE', pathOf(user)),
-    children: <p>The user is logged out, and cannot log in again.</p>,
+    onSubmit: remove,
+    children: (
+      <>
+        <p>The user is logged out, and cannot log in again.</p>
+        {names.length > 0 && (
+          <Choice
+            name="revoke"
+            label={`Also revoke ${plural(names.length, 'API token')}`}
+            hint={`Otherwise, the tokens that ${user.username} created keep working: ${names.join(', ')}.`}
+          />
+        )}
+      </>
+    ),
   });
 }
 
@@ -109,7 +140,7 @@ export function Users({ session: { backend, name } }: { session: Session }): Rea
                           user.username !== name && {
                             label: 'Remove…',
                             isDangerous: true,
-                            run: () => askToRemove(user),
+                            run: () => perform(() => askToRemove(user)),
                           },
                       ]}
                     />
