@@ -202,8 +202,9 @@ describe('clicks and logins in the Web UI', { skip: !prepareBrowser() && 'needs 
 
   step('shows the jobs and streams of the healthy replica set, and names the other', async () => {
     await cluster.storages[1]![0]!.crash();
-    await tab.follow('20 delayed mail');
+    await tab.follow(/^\d+ delayed mail/);
     await tab.sees('These replica sets did not respond: set-2');
+    await tab.field('20 delayed mail').waitFor();
     await button(/^Run now/)
       .nth(19)
       .waitFor();

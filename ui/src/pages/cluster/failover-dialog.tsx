@@ -20,27 +20,40 @@ const MODES = [
   ['Raft', 'Each replica set elects its leader. Needs three instances.'],
 ] as const;
 
-function changesOf({ text, number, has }: FormValues): EditFailoverMutationVariables {
-  const mode = text('mode');
+function changesOf(values: FormValues): EditFailoverMutationVariables {
+  const { text, has, isChanged } = values;
+  const number = (name: string): number | null => (isChanged(name) ? values.number(name) : null);
+  const flag = (name: string): boolean | null => (isChanged(name) ? has(name) : null);
+  const setsProvider = [
+    'mode',
+    'provider',
+    'uri',
+    'endpoints',
+    'prefix',
+    'username',
+    'password',
+  ].some(isChanged);
   return {
-    mode,
+    mode: isChanged('mode') ? text('mode') : null,
     failover_timeout: number('failover_timeout'),
     fencing_timeout: number('fencing_timeout'),
     fencing_pause: number('fencing_pause'),
     fencing_ttl: number('fencing_ttl'),
     autoreturn_delay: number('autoreturn_delay'),
-    fencing_enabled: mode === 'eventual' ? has('fencing_enabled') : null,
-    leader_autoreturn: mode === 'stateful' ? has('leader_autoreturn') : null,
-    state_provider: text('provider') || null,
-    tarantool_params: has('uri') ? { uri: text('uri').trim(), password: text('password') } : null,
-    etcd2_params: has('endpoints')
-      ? {
-          endpoints: text('endpoints').match(/[^,\s]+/g) ?? [],
-          prefix: text('prefix') || null,
-          username: text('username'),
-          password: text('password'),
-        }
-      : null,
+    fencing_enabled: flag('fencing_enabled'),
+    leader_autoreturn: flag('leader_autoreturn'),
+    state_provider: (setsProvider && text('provider')) || null,
+    tarantool_params:
+      setsProvider && has('uri') ? { uri: text('uri').trim(), password: text('password') } : null,
+    etcd2_params:
+      setsProvider && has('endpoints')
+        ? {
+            endpoints: text('endpoints').match(/[^,\s]+/g) ?? [],
+            prefix: text('prefix') || null,
+            username: text('username'),
+            password: text('password'),
+          }
+        : null,
   };
 }
 

@@ -191,9 +191,9 @@ function askToEdit(instance: InstanceFragment, name: string): void {
     title: `Edit ${name}`,
     action: 'Save',
     done: `${name} was saved`,
-    onSubmit: ({ text, has }) =>
+    onSubmit: ({ text, isChanged }) =>
       edit(instance, {
-        zone: has('zone') ? text('zone').trim() : null,
+        zone: isChanged('zone') ? text('zone').trim() : null,
         labels:
           text('labels') === lines ? null : (text('labels').match(/\S.*/g) ?? []).map(labelOf),
       }),

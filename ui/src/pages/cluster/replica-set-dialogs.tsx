@@ -88,20 +88,24 @@ export function EditSetDialog({
   onClose,
 }: DialogProps & { set: ReplicaSetFragment }): ReactNode {
   const { canWrite } = useRights();
-  const [roles, setRoles] = useState<readonly string[]>(set.roles ?? []);
+  const [editedRoles, setRoles] = useState<readonly string[]>();
+  const roles = editedRoles ?? set.roles ?? [];
   const [order, setOrder] = useState<readonly InstanceFragment[]>();
   const isManaged = overview.managed_by_operator;
   const submit = (values: FormValues): Promise<unknown> => {
-    const changed = (name: string, before: boolean | null): boolean | null =>
-      values.has(name) === (before ?? false) ? null : values.has(name);
+    const changed = (name: string): boolean | null =>
+      values.isChanged(name) ? values.has(name) : null;
     const edit = {
       uuid: set.uuid,
       ...settingsOf(values, roles),
+      ...(!values.isChanged('alias') && { alias: null }),
+      ...(!values.isChanged('weight') && { weight: null }),
+      ...(editedRoles === undefined && { roles: null }),
       failover_priority: order?.map(({ uuid }) => uuid) ?? null,
-      rebalancer: changed('rebalancer', set.rebalancer),
+      rebalancer: changed('rebalancer'),
       ...(!isManaged && {
-        locked: changed('locked', set.locked),
-        all_rw: changed('all_rw', set.all_rw),
+        locked: changed('locked'),
+        all_rw: changed('all_rw'),
       }),
     };
     return graphql('EditTopology', { replicasets: [edit] });
