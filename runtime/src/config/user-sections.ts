@@ -13,9 +13,11 @@ import {
 import { loadYaml, YamlError } from '../contract/parsing/yaml.ts';
 import type { ConfigPatch } from '../contract/two-phase.ts';
 import { ClusterError } from '../foundation/errors.ts';
+import { patchSections } from './core/apply-patch.ts';
 import { requireChangeLimits, requireYamlLimits } from './core/change-limits.ts';
 import { renderYaml } from './core/config-files.ts';
 import { keptWhenOmitted } from './core/secret-sections.ts';
+import { withStoredSecrets } from './core/secrets.ts';
 
 /** Renders the user sections by name. A YAML section appears as its parsed value, without its source text. */
 export function renderUserSections(sections: Sections): string {
@@ -43,6 +45,14 @@ export function planReplacement(sections: Sections, yaml: string): ConfigPatch {
       patch[`${name}.yml`] = null;
   }
   return patch;
+}
+
+/** Returns the sections that result from `planReplacement`. A masked secret in `yaml` keeps its stored value. */
+export function replacedSections(sections: Sections, yaml: string): Sections {
+  const patch = withStoredSecrets(planReplacement(sections, yaml), sections);
+  const patched = patchSections(sections, patch);
+  if (patched.kind === 'patched') return patched.sections;
+  throw invalid(patched.refusal.field ?? 'document', patched.refusal.message);
 }
 
 function parseSections(stored: Sections, yaml: string): ConfigPatch {

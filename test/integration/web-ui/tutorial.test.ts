@@ -300,6 +300,28 @@ describe('the tutorial in the Web UI', { skip: !prepareBrowser() && 'needs chrom
     assert.match(readFileSync(await (await downloaded).path(), 'utf8'), /notes\.txt: mine/);
   });
 
+  step('replaces all files only as the diff has shown', async () => {
+    const chooseDocument = async (): Promise<void> => {
+      const chooser = tab.page.waitForEvent('filechooser');
+      await tab.choose('Upload or download', 'Replace all from config.yml…');
+      const buffer = Buffer.from('notes.txt: replaced\n');
+      await (await chooser).setFiles({ name: 'config.yml', mimeType: 'text/yaml', buffer });
+      await tab.sees('+replaced', tab.dialog);
+    };
+    await chooseDocument();
+    const files = [{ path: 'late.txt', content: 'theirs' }];
+    bodyOf(await instances.router.request('POST', '/admin/config/files', { files }));
+    await tab.press('Replace');
+    await tab.sees('Nothing was replaced', tab.dialog);
+    tab.assertNoFaults(/status of 409.*config\/files/);
+    await tab.submit('Cancel');
+    await chooseDocument();
+    await tab.sees('-theirs', tab.dialog);
+    await tab.submit('Replace');
+    await tab.go('config?file=late.txt');
+    await tab.sees('The config has no such file');
+  });
+
   step('uploads a file as a draft', async () => {
     const chooser = tab.page.waitForEvent('filechooser');
     await tab.choose('Upload or download', 'Upload files…');

@@ -1,8 +1,9 @@
 import { z } from 'zod';
 import { patchTo, versionOf } from '../../config/core/apply-patch.ts';
-import { editFiles, restoreFiles } from '../../config/core/edit-files.ts';
+import { editFiles, restoreFiles, restoresAnything } from '../../config/core/edit-files.ts';
 import { changedPaths, contentOf, isSystemFile, treeOf } from '../../config/core/file-tree.ts';
 import { maskSections, originsOf, secretNames } from '../../config/core/secret-sections.ts';
+import { replacedSections } from '../../config/user-sections.ts';
 import type {
   ConfigDiff,
   ConfigFileSet,
@@ -62,19 +63,26 @@ export class ConfigAdmin implements ConfigApi {
     return { ...versionOf(config), files };
   }
 
-  async apply({ files, prune, ...options }: FileChanges): Promise<ConfigOutcome> {
+  async apply({ files, prune, document, ...options }: FileChanges): Promise<ConfigOutcome> {
     const active = this.#active();
-    return this.#commit(active, editFiles(active.sections, files, prune), options);
+    const sections =
+      document === undefined ? active.sections : replacedSections(active.sections, document);
+    return this.#commit(active, editFiles(sections, files, prune), options);
   }
 
   async history(): Promise<readonly ConfigRevision[]> {
-    const kept = await this.#versions.list(this.#active());
+    const active = this.#active();
+    const kept = await this.#versions.list(active);
+    const present = treeOf(active.sections);
     const trees = new Map(kept.map(({ meta, sections }) => [meta.version, treeOf(sections)]));
     trees.set(0, treeOf({}));
     return kept.map(({ meta: { version, checksum, author, time, message } }) => {
       const [before, after] = [trees.get(version - 1), trees.get(version)];
       const files = before && after ? changedPaths(before, after) : null;
-      return { version, checksum, author, time, message, files };
+      const canRollBack =
+        after !== undefined &&
+        restoresAnything(active.sections, [present, after], secretsSince(kept, version));
+      return { version, checksum, author, time, message, files, canRollBack };
     });
   }
 

@@ -26,6 +26,8 @@ export interface FileChanges extends ChangeOptions {
   readonly files: readonly { readonly path: string; readonly content: string | null }[];
   /** Also removes the files that are not listed, except those that the operator manages. */
   readonly prune?: boolean | undefined;
+  /** A YAML map that replaces all of the application's sections before `files` are written. */
+  readonly document?: string | undefined;
 }
 
 export interface RoleSchema {

@@ -43,7 +43,12 @@ export const configImplementations: Implementations<typeof configOperations> = {
     if (input.dryRun === true) skipAudit();
     return admin.config.apply({ ...input, author: caller.name });
   },
-  getConfigHistory: async (_, { admin }) => ({ versions: await admin.config.history() }),
+  getConfigHistory: async ({ input }, { admin }) => {
+    const versions = await admin.config.history();
+    return {
+      versions: input.extended ? versions : versions.map(({ canRollBack: _, ...one }) => one),
+    };
+  },
   diffConfig: ({ input }, { admin }) => admin.config.diff(input),
   rollBackConfig: ({ input: { version, ...options }, caller, skipAudit }, { admin }) => {
     if (options.dryRun === true) skipAudit();

@@ -11,6 +11,7 @@ import { requireChangeLimits } from './change-limits.ts';
 import { renderYaml } from './config-files.ts';
 import { includesOf } from './file-includes.ts';
 import {
+  changedPaths,
   contentOf,
   type FileTree,
   isSystemFile,
@@ -74,10 +75,29 @@ export function restoreFiles(
   old: Sections,
   secret: ReadonlySet<string>,
 ): Sections {
-  const isFixed = fixedIn(sections);
-  const stays = (file: TreeFile): boolean => isFixed(file) || secret.has(file.section);
+  const stays = staysInRollback(sections, secret);
   const kept = [...treeOf(sections).values()].filter(stays);
   return sectionsOf([...kept, ...[...treeOf(old).values()].filter((file) => !stays(file))]);
+}
+
+/** Whether `restoreFiles` would change a file. `present` is the tree of `sections`. */
+export function restoresAnything(
+  sections: Sections,
+  [present, old]: readonly [FileTree, FileTree],
+  secret: ReadonlySet<string>,
+): boolean {
+  const stays = staysInRollback(sections, secret);
+  const restorable = (tree: FileTree): FileTree =>
+    new Map([...tree].filter(([, file]) => !stays(file)));
+  return changedPaths(restorable(present), restorable(old)).length > 0;
+}
+
+function staysInRollback(
+  sections: Sections,
+  secret: ReadonlySet<string>,
+): (file: TreeFile) => boolean {
+  const isFixed = fixedIn(sections);
+  return (file) => isFixed(file) || secret.has(file.section);
 }
 
 function fixedIn(sections: Sections): (file: TreeFile) => boolean {

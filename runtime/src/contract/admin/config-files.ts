@@ -40,6 +40,8 @@ const configRevisionSchema = configVersionSchema.extend({
   message: z.string(),
   /** The paths that differ from the previous version, or null if that version is no longer kept. */
   files: z.array(z.string()).nullable(),
+  /** Whether a rollback to this version would change a file. */
+  canRollBack: z.boolean().optional(),
 });
 export type ConfigRevision = z.infer<typeof configRevisionSchema>;
 

@@ -18,6 +18,7 @@ import {
   prepareRequestSchema,
 } from '../two-phase.ts';
 import { type Declarations, LARGE_BODY_BYTES, nothing, YAML } from './declaration.ts';
+import { queryFlag } from './fields.ts';
 
 const secrets = z.literal('shown').optional();
 const SECRETS = '`shown` returns secrets unmasked, to admins.';
@@ -97,6 +98,10 @@ export const configOperations = {
     input: changeSchema.extend({
       files: z.array(z.strictObject({ path: z.string(), content: z.string().nullable() })),
       prune: z.boolean().optional(),
+      document: z
+        .string()
+        .optional()
+        .describe('A YAML map that first replaces all sections, as `PUT /admin/config` does.'),
     }),
     bodyBytesMax: LARGE_BODY_BYTES,
     output: withLeftOut(configOutcomeSchema),
@@ -107,6 +112,7 @@ export const configOperations = {
     route: 'GET /admin/config/history',
     right: 'read',
     grants: 'ignored',
+    input: z.object({ extended: queryFlag.describe('`true` adds `canRollBack`.') }),
     output: configHistorySchema,
   },
   diffConfig: {

@@ -119,6 +119,28 @@ describe('config files', () => {
     assert.equal((await call('editor', '/admin/config/rollback', { version: 999 })).status, 404);
   });
 
+  it('say whether a rollback to a version would change a file', async () => {
+    const { body } = await call('viewer', '/admin/config/history?extended=true');
+    const newest = configHistorySchema.parse(body).versions.slice(0, 3);
+    assert.deepEqual(
+      newest.map(({ canRollBack }) => canRollBack),
+      [false, true, false],
+    );
+  });
+
+  it('are replaced by one document, after a dry run whose base must still be active', async () => {
+    const document = 'limits: { max: 3 }\nnote: hello\n';
+    const { version, checksum, changes } = await commit({}, { document, dryRun: true });
+    assert.ok(changes.some((one) => one.path === 'mail/sender.yml' && one.change === 'removed'));
+    assert.deepEqual(await contents(), first);
+    await commit({ extra: 'theirs' });
+    const stale = await apply({}, { document, base: { version, checksum } });
+    assert.match(JSON.stringify(stale.body), /CONFIG_STALE_BASE/);
+    await commit({}, { document });
+    assert.deepEqual(await contents(), { 'limits.yml': 'max: 3\n', note: 'hello' });
+    assert.equal((await apply({}, { document: 'topology: {}' })).status, 400);
+  });
+
   it('keep the users when they are rolled back to before there were any', async () => {
     assert.equal((await call('editor', '/admin/config/rollback', { version: 1 })).status, 200);
     assert.deepEqual(await contents(), {});

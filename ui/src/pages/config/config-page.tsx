@@ -8,7 +8,7 @@ import { Field } from '../../components/fields.tsx';
 import { Card, Page, Tabs, useChoice } from '../../components/layout.tsx';
 import { Empty, Loaded } from '../../components/states.tsx';
 import { plural } from '../../format.ts';
-import { useRoute } from '../../shell/route.ts';
+import { setParams, useRoute } from '../../shell/route.ts';
 import { perform } from '../../shell/toasts.tsx';
 import { drafts } from './drafts.ts';
 import { FileTree } from './file-tree.tsx';
@@ -42,13 +42,18 @@ export function ConfigPage({ overview }: { overview: Overview }): ReactNode {
 
 function Actions({ entries }: { entries: readonly Entry[] }): ReactNode {
   const { canWrite } = useRights();
+  const open = useRoute().params.get('file');
   const changes = entries.filter(({ change }) => change !== undefined).length;
   const discard = (): void =>
     ask({
       title: `Discard ${plural(changes, 'changed file')}?`,
       action: 'Discard',
       isDangerous: true,
-      onSubmit: async () => drafts.set([]),
+      onSubmit: async () => {
+        drafts.set([]);
+        if (entries.some(({ path, present }) => path === open && present === null))
+          setParams({ file: null }, true);
+      },
       children: <p>Your edits are lost. The cluster’s config stays as it is.</p>,
     });
   return (
@@ -144,7 +149,7 @@ function Files({
   const { canWrite } = useRights();
   const roles = useGet<{ schemas: RoleSchema[] }>('config/schemas').data?.schemas;
   const wanted = useRoute().params.get('file');
-  const entry = entries.find(({ path }) => path === wanted) ?? entries[0];
+  const entry = wanted === null ? entries[0] : entries.find(({ path }) => path === wanted);
   useDroppedFiles(entries, canWrite);
   const create = canWrite && (
     <button
@@ -155,7 +160,7 @@ function Files({
       New file
     </button>
   );
-  if (entry === undefined) {
+  if (entries.length === 0) {
     return (
       <Empty icon="config" title="The config has no files yet">
         <p>
@@ -170,10 +175,18 @@ function Files({
     <div className="split">
       <Card title="Files" actions={create}>
         <nav className="tree" aria-label="Files">
-          <FileTree entries={entries} current={entry.path} />
+          <FileTree entries={entries} current={entry?.path} />
         </nav>
       </Card>
-      <OpenFile {...{ entry, entries, roles, overview }} />
+      {entry === undefined ? (
+        <section className="card">
+          <Empty icon="page" title="The config has no such file">
+            {wanted} may have been renamed or deleted. The history lists the recent changes.
+          </Empty>
+        </section>
+      ) : (
+        <OpenFile {...{ entry, entries, roles, overview }} />
+      )}
     </div>
   );
 }

@@ -24,6 +24,15 @@ function changeOf({ content, original }: Draft, present: string | null): Entry['
   return present === null ? 'new' : 'edited';
 }
 
+/**
+ * Returns the path under which a new file is stored. The cluster parses only `.yml` files, and would keep a `.yaml` file
+ * as unchecked text, so that extension is replaced unless the cluster already has such a file.
+ */
+export function storedPath(path: string, entries: readonly Entry[]): string {
+  const isPresent = entries.some((entry) => entry.path === path && entry.present !== null);
+  return isPresent ? path : path.replace(/\.yaml$/, '.yml');
+}
+
 export function entriesOf(
   files: readonly ConfigFile[],
   drafts: readonly Draft[],

@@ -35,7 +35,7 @@ async function askToRollBack(version: number): Promise<void> {
 }
 
 export function History(): ReactNode {
-  const query = useGet<{ versions: ConfigRevision[] }>('config/history', 2 * POLL_MS);
+  const query = useGet<{ versions: ConfigRevision[] }>('config/history?extended=true', 2 * POLL_MS);
   const shown = useRoute().params.get('version');
   return (
     <Card title="Versions" subtitle="The last 20 are kept.">
@@ -63,7 +63,7 @@ function Version({
   revision: ConfigRevision;
   isActive: boolean;
 }): ReactNode {
-  const { version, time, author, message, files } = revision;
+  const { version, time, author, message, files, canRollBack = !isActive } = revision;
   const { canWrite } = useRights();
   return (
     <tr>
@@ -81,7 +81,7 @@ function Version({
         )}
       </td>
       <td className="number">
-        {canWrite && !isActive && (
+        {canWrite && canRollBack && (
           <button
             type="button"
             className="button small"

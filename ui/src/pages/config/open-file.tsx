@@ -12,7 +12,7 @@ import { editOrigin } from '../../kubectl.ts';
 import { setParams } from '../../shell/route.ts';
 import { discardDraft, saveDraft } from './drafts.ts';
 import { Editor } from './editor.tsx';
-import type { Entry } from './files.ts';
+import { type Entry, storedPath } from './files.ts';
 import { rejection } from './review.tsx';
 import { download } from './transfer.tsx';
 import { findProblems, type Problem } from './yaml-problems.ts';
@@ -30,7 +30,8 @@ interface Props {
   readonly overview: Overview;
 }
 
-export function createFile(path: string, content: string, entries: readonly Entry[]): void {
+export function createFile(given: string, content: string, entries: readonly Entry[]): void {
+  const path = storedPath(given, entries);
   const existing = entries.find((entry) => entry.path === path);
   if (existing !== undefined && existing.content !== null)
     throw new Error(`${path} already exists.`);
@@ -48,7 +49,7 @@ function useProblems(
 ): readonly Problem[] {
   const rejected = rejection.use();
   return useMemo(() => {
-    const isChecked = content !== null && path.endsWith('.yml') && !isMasked;
+    const isChecked = content !== null && /\.ya?ml$/.test(path) && !isMasked;
     // Schema checks are skipped if the text includes another file with `__file`, because only the cluster can resolve
     // such an include.
     const usable = content?.includes('__file') ? [] : schemas;
@@ -118,6 +119,10 @@ function FileActions({
 }: Pick<Props, 'entry' | 'entries'> & { isEditable: boolean }): ReactNode {
   const { path, content, present, change } = entry;
   const remove = (): void => saveDraft(path, null, present);
+  // A file that the cluster does not have is gone with its draft, so the address must stop naming it.
+  const leaveIfNew = (): void => {
+    if (present === null) setParams({ file: null }, true);
+  };
   const rename = (): void =>
     ask({
       title: `Rename ${path}`,
@@ -133,7 +138,10 @@ function FileActions({
       title: `${action} ${path}?`,
       action,
       isDangerous: true,
-      onSubmit: async () => run(),
+      onSubmit: async () => {
+        run();
+        leaveIfNew();
+      },
       children: <p>{effect}</p>,
     });
   const canChange = isEditable && content !== null;

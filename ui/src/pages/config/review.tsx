@@ -3,6 +3,7 @@
  * commits the change.
  */
 import type { ConfigFileSet, ConfigOutcome } from '@tonearm/runtime/internal/contract';
+import type { ReactNode } from 'react';
 import { ApiError, request } from '../../api/client.ts';
 import { queries } from '../../api/queries.ts';
 import { ask } from '../../components/ask.tsx';
@@ -13,7 +14,7 @@ import { createStore } from '../../shell/store.ts';
 import { Diffs } from './diff.tsx';
 import { drafts } from './drafts.ts';
 import { entriesOf } from './files.ts';
-import { type Problem, pathIn, problemOf } from './yaml-problems.ts';
+import { findProblems, type Problem, pathIn, problemOf } from './yaml-problems.ts';
 
 /**
  * The error with which the cluster last rejected a config file. It is shown until the user changes that file's content.
@@ -59,6 +60,19 @@ function showAtItsLine({ field, message }: ApiError): boolean {
   return false;
 }
 
+export function DryRun({ outcome }: { outcome: ConfigOutcome }): ReactNode {
+  return (
+    <>
+      <Diffs changes={outcome.changes} />
+      {outcome.unchecked.length > 0 && (
+        <Notice tone="warn">
+          These instances could not check the change: {outcome.unchecked.join(', ')}.
+        </Notice>
+      )}
+    </>
+  );
+}
+
 export async function review(): Promise<void> {
   let outcome: ConfigOutcome;
   try {
@@ -68,6 +82,11 @@ export async function review(): Promise<void> {
       throw new Error('The cluster rejected the change. Nothing was applied.');
     throw error;
   }
+  const invalid = drafts
+    .get()
+    .filter(
+      ({ path, content }) => path.endsWith('.yaml') && findProblems(content ?? '', []).length > 0,
+    );
   ask({
     title: 'Apply these changes?',
     shape: 'wide',
@@ -80,12 +99,12 @@ export async function review(): Promise<void> {
     },
     children: (
       <>
-        <Diffs changes={outcome.changes} />
-        {outcome.unchecked.length > 0 && (
-          <Notice tone="warn">
-            These instances could not check the change: {outcome.unchecked.join(', ')}.
+        <DryRun outcome={outcome} />
+        {invalid.map(({ path }) => (
+          <Notice key={path} tone="warn">
+            {path} is not valid YAML. The cluster accepts it, because it parses only .yml files.
           </Notice>
-        )}
+        ))}
         <Field
           label="Message"
           name="message"

@@ -1,11 +1,12 @@
 /** Uploads and downloads of config files. */
-import type { ReactNode } from 'react';
+import type { ConfigOutcome } from '@tonearm/runtime/internal/contract';
 import { decodeText } from '../../../../runtime/src/contract/parsing/text.ts';
-import { send } from '../../api/client.ts';
+import { hasCode, request } from '../../api/client.ts';
 import { ask } from '../../components/ask.tsx';
 import { setParams } from '../../shell/route.ts';
 import { saveDraft } from './drafts.ts';
-import type { Entry } from './files.ts';
+import { type Entry, storedPath } from './files.ts';
+import { DryRun } from './review.tsx';
 
 const BYTES_MAX = 4 * 1024 * 1024;
 
@@ -33,7 +34,7 @@ export async function uploadFiles(
 ): Promise<void> {
   const all = await Promise.all(
     files.map(async (file) => ({
-      path: file.name.replace(/\.yaml$/, '.yml'),
+      path: storedPath(file.name, entries),
       text: await read(file),
     })),
   );
@@ -45,19 +46,31 @@ export async function uploadFiles(
 
 export async function askToReplaceAll([file]: readonly File[]): Promise<void> {
   if (file === undefined) return;
-  const text = await read(file);
-  const warning: ReactNode = (
-    <p>
-      Each top-level key of {file.name} becomes a section. Sections that it leaves out are removed,
-      including the schema. You can roll back from the history.
-    </p>
-  );
+  const change = { files: [], document: await read(file), message: `replaced with ${file.name}` };
+  const outcome = await request<ConfigOutcome>('POST', 'config/files', { ...change, dryRun: true });
+  const base = { version: outcome.version, checksum: outcome.checksum };
+  const replace = (): Promise<unknown> =>
+    request('POST', 'config/files', { ...change, base }).catch((error: unknown) => {
+      if (!hasCode(error, 'CONFIG_STALE_BASE')) throw error;
+      throw new Error(
+        'The config has changed since this diff was made. Nothing was replaced. Choose the file again to see a new diff.',
+      );
+    });
   ask({
     title: 'Replace the whole config?',
-    action: 'Replace',
+    shape: 'wide',
+    action: outcome.changes.length === 0 ? undefined : 'Replace',
     isDangerous: true,
     done: `The config was replaced with ${file.name}`,
-    onSubmit: () => send('PUT', 'config', text),
-    children: warning,
+    onSubmit: replace,
+    children: (
+      <>
+        <p>
+          Each top-level key of {file.name} becomes a section. Sections that it leaves out are
+          removed, including the schema. You can roll back from the history.
+        </p>
+        <DryRun outcome={outcome} />
+      </>
+    ),
   });
 }
