@@ -43,8 +43,9 @@ export function Card({ title, subtitle, actions, children }: Titled): ReactNode 
 }
 
 /**
- * A table that scrolls sideways on a narrow screen. A column name that begins with `>` is right-aligned, and one that
- * begins with `_` has a hidden heading. With a column `_Actions`, its rows do not move under the pointer.
+ * A table that scrolls sideways on a narrow screen, or becomes a list if a cell has the class `wraps`. A column name
+ * that begins with `>` is right-aligned, and one that begins with `_` has a hidden heading. With a column `_Actions`,
+ * its rows do not move under the pointer.
  */
 export function Table(props: {
   label: string;
@@ -62,8 +63,18 @@ export function Table(props: {
       ))}
     </tr>
   );
+  const labels = props.columns.map((column, at): [string, string] => [
+    `--column-${at + 1}`,
+    JSON.stringify(column.replace(/^(>|_.*)/, '')),
+  ]);
   return (
-    <div className="table-scroll" role="group" aria-label={props.label} tabIndex={0}>
+    <div
+      className="table-scroll"
+      role="group"
+      aria-label={props.label}
+      tabIndex={0}
+      style={Object.fromEntries(labels)}
+    >
       <SteadyTable head={head} isSteady={props.columns.includes('_Actions')}>
         {props.children}
       </SteadyTable>
