@@ -56,6 +56,8 @@ export interface OperatorOptions {
    * How to reach the API server. Default: the kubeconfig in the settings, then KUBECONFIG, then the service account.
    */
   readonly kubeConfig?: KubeConfigSource;
+  /** The kubeconfig file that the kubectl commands in the Web UI name. Default: they use the current context. */
+  readonly shownKubeconfig?: string;
   /** The state provider for clusters that do not specify one. Default: the one in the settings. */
   readonly defaultStateProvider?: DefaultStateProvider;
   /** The key pair for signing admin API tokens. If omitted, the pair is loaded from the operator's Secret. */
@@ -236,7 +238,7 @@ class Operator {
   }
 
   #controller(admin: HttpAdminApi, etcd: HttpEtcdAdmin, keys: SigningKeys): ClusterController {
-    const { clock, logger, settings, defaultStateProvider } = this.#options;
+    const { clock, logger, settings, defaultStateProvider, shownKubeconfig } = this.#options;
     const kube = this.#kube;
     const { caches } = this.#watches;
     const recorder = this.#recorder;
@@ -264,7 +266,9 @@ class Operator {
     return new ClusterController({
       kube,
       caches,
-      publisher: new StatusPublisher((target, status) => admin.publishStatus(target, status)),
+      publisher: new StatusPublisher((target, status) =>
+        admin.publishStatus(target, { ...status, kubeconfig: shownKubeconfig }),
+      ),
       observer: new ClusterObserver({
         kube,
         caches,

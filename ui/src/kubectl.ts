@@ -5,15 +5,22 @@
 import type { OperatorStatus } from '@tonearm/runtime/internal/contract';
 
 /** The operator's status, which is undefined until the operator has reported it. */
-type Operator = Pick<OperatorStatus, 'namespace' | 'cluster' | 'templates'> | undefined;
+type Operator =
+  Pick<OperatorStatus, 'namespace' | 'cluster' | 'templates' | 'kubeconfig'> | undefined;
 
-function quote(word: string): string {
+export function quote(word: string): string {
   return /^[\w./=-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 }
 
+/** Under `tonearm up`, the command names its kubeconfig, so that it cannot reach the cluster of the current context. */
+function scopeOf(operator: Operator): readonly string[] {
+  if (operator === undefined) return [];
+  const { kubeconfig, namespace } = operator;
+  return [...(kubeconfig === undefined ? [] : ['--kubeconfig', kubeconfig]), '-n', namespace];
+}
+
 function kubectl(operator: Operator, ...words: readonly string[]): string {
-  const namespace = operator === undefined ? [] : ['-n', operator.namespace];
-  return ['kubectl', ...namespace, ...words].map(quote).join(' ');
+  return ['kubectl', ...scopeOf(operator), ...words].map(quote).join(' ');
 }
 
 function clusterOf(operator: Operator): string {
@@ -47,8 +54,57 @@ export function patchCluster(operator: Operator, spec: object): string {
   );
 }
 
+export function ordinalOf(pod: string): number {
+  return Number(pod.split('-').at(-1));
+}
+
+export function describePods(operator: Operator, pods: readonly string[]): string {
+  return kubectl(operator, 'describe', 'pod', ...pods);
+}
+
+export function replacePod(operator: Operator, pod: string): string {
+  // kubectl accepts no flags before the name of a plugin.
+  return ['kubectl', 'tonearm', 'replace', pod, ...scopeOf(operator)].map(quote).join(' ');
+}
+
+/** Returns the command that sets the number of members. The operator would revert a scaling that a template forbids. */
 export function scale(operator: Operator, set: string, replicas: number): string {
-  return kubectl(operator, 'scale', `trs/${set}`, `--replicas=${replicas}`);
+  return operator?.templates[set]?.replicas === undefined
+    ? kubectl(operator, 'scale', `trs/${set}`, `--replicas=${replicas}`)
+    : patchSet(operator, set, 'replicas', replicas);
+}
+
+/** Returns the replica sets whose size the command of `scale` sets. */
+export function scaledWith(operator: Operator, set: string): readonly string[] {
+  return operator?.templates[set]?.replicas === undefined ? [set] : siblingsOf(operator, set);
+}
+
+/** Returns the command that adds one more replica set from the template of `set`, or undefined if it has none. */
+export function addSet(operator: Operator, set: string): string | undefined {
+  const template = operator?.templates[set];
+  if (template === undefined) return undefined;
+  const count = (template.count ?? siblingsOf(operator, set).length) + 1;
+  const isCapped = template.maxCount !== undefined && template.maxCount < count;
+  return patchTemplate(operator, template.index, {
+    count,
+    ...(isCapped && { 'autoscaling/maxCount': count }),
+  });
+}
+
+function patchTemplate(operator: Operator, index: number, fields: object): string {
+  const patch = Object.entries(fields).map(([field, value]: [string, unknown]) => ({
+    op: 'add',
+    path: `/spec/replicaSets/${index}/${field}`,
+    value,
+  }));
+  return kubectl(
+    operator,
+    'patch',
+    clusterOf(operator),
+    '--type=json',
+    '-p',
+    JSON.stringify(patch),
+  );
 }
 
 /**
@@ -68,15 +124,7 @@ export function patchSet(operator: Operator, set: string, field: string, value: 
       '-p',
       JSON.stringify({ spec: { [field]: value } }),
     );
-  const patch = [{ op: 'add', path: `/spec/replicaSets/${template.index}/${field}`, value }];
-  return kubectl(
-    operator,
-    'patch',
-    clusterOf(operator),
-    '--type=json',
-    '-p',
-    JSON.stringify(patch),
-  );
+  return patchTemplate(operator, template.index, { [field]: value });
 }
 
 /**

@@ -5,6 +5,8 @@ import { type Logger, systemClock } from '@tonearm/runtime/internal/foundation';
 export interface EmbeddedOperatorOptions {
   /** The URL of the embedded API. */
   readonly url: string;
+  /** The file that points kubectl at `url`. */
+  readonly kubeconfig: string;
   readonly provider: DefaultStateProvider;
   readonly logger: Logger;
   /** Called if the operator stops unexpectedly. */
@@ -32,6 +34,7 @@ export function startEmbeddedOperator(options: EmbeddedOperatorOptions): Embedde
   const operator = startOperator({
     settings: verdict.settings,
     kubeConfig: { kind: 'loopback', url: options.url },
+    shownKubeconfig: options.kubeconfig,
     defaultStateProvider: options.provider,
     logger: options.logger,
     clock: systemClock,

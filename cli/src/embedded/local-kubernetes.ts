@@ -119,6 +119,7 @@ export class LocalKubernetes {
     const node = running.adopt(started, (open) => open.stop(POD_GRACE_MS));
     const operator = startEmbeddedOperator({
       url: api.url,
+      kubeconfig: state.kubeconfigFile,
       provider: planned.provider,
       logger: logger.child({ part: 'operator' }),
       onFailure: (error) => options.onFailure('operator', error),

@@ -242,3 +242,10 @@ export type VshardGroup = z.infer<typeof vshardGroupSchema>;
 
 export const vshardGroupsSchema = z.record(z.string(), vshardGroupSchema);
 export type VshardGroups = z.infer<typeof vshardGroupsSchema>;
+
+/** The instance label in which the operator lists the settings that come from the manifest's `spec.instances`. */
+export const DECLARED_LABEL = 'tonearm.dev/declared';
+
+export function declaredSettings({ labels }: Server): readonly string[] {
+  return labels[DECLARED_LABEL]?.split(',') ?? [];
+}

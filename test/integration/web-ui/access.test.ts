@@ -363,7 +363,7 @@ describe('access to the Web UI', { skip: !prepareBrowser() && 'needs chromium' }
     await page.keyboard.press('Enter');
     await page.locator('[role=menuitem]:focus').waitFor();
     await page.keyboard.press('End');
-    await page.locator('[role=menuitem]:focus', { hasText: 'Expel' }).waitFor();
+    await page.locator('[role=menuitem]:focus', { hasText: 'Make non-electable' }).waitFor();
     await page.keyboard.press('Enter');
     await admin.dialog.locator('input:focus').waitFor();
     await page.keyboard.press('Escape');

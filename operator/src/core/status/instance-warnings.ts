@@ -6,11 +6,12 @@ import { type ClusterSnapshot, statusOf } from '../snapshot.ts';
 import type { Fact } from './conditions.ts';
 
 /**
- * These topics report work that waits, such as stranded jobs, with the most urgent first. An ordinary rollout or
- * failover can raise them, so they keep the reason.
+ * These topics report what waits for a person, such as stranded jobs, with the most urgent first. An ordinary rollout
+ * or failover can raise some of them, so they keep the reason.
  */
 const APPLICATION_TOPICS = [
   'capacity',
+  'disabled',
   'disk-latency',
   'merge',
   'standby',

@@ -7,7 +7,8 @@ import { podHost, podIp } from '../pods/pod-address.ts';
 import { memberHost } from '../resources/build-etcd.ts';
 import { namespaceOf, ordinalOf } from '../resources/names.ts';
 import { type ClusterSnapshot, statusOf } from '../snapshot.ts';
-import { isTemplated } from '../spec/wanted-sets.ts';
+import { enforcedSize } from '../spec/set-sizes.ts';
+import { countOf, isTemplated } from '../spec/wanted-sets.ts';
 
 /** Builds the status to send to instances. It omits fields that change often or that instances already know. */
 export function statusForInstances(
@@ -15,12 +16,17 @@ export function statusForInstances(
   { instances = 0, rollout, conditions = [] }: ClusterStatus,
 ): OperatorStatus {
   const { cluster, replicaSets } = snapshot;
+  const counts = cluster.spec.replicaSets.map((template) => countOf(snapshot, template));
   const templates = replicaSets
     .filter((set) => isTemplated(snapshot, set))
-    .flatMap(({ metadata }) => {
-      const name = metadata.labels?.[LABELS.template] ?? '';
+    .flatMap((set) => {
+      const name = set.metadata.labels?.[LABELS.template] ?? '';
       const index = cluster.spec.replicaSets.findIndex((template) => template.name === name);
-      return index < 0 ? [] : [[metadata.name, { name, index }] as const];
+      const template = cluster.spec.replicaSets[index];
+      if (template === undefined) return [];
+      const replicas = enforcedSize(cluster, template, { replicas: set.spec.replicas, found: set });
+      const sizes = { count: counts[index], maxCount: template.autoscaling?.maxCount, replicas };
+      return [[set.metadata.name, { name, index, ...sizes }] as const];
     });
   return {
     namespace: namespaceOf(cluster),

@@ -84,7 +84,7 @@ describe('a survey of the cluster', () => {
     );
     assert.equal(view.byUuid.get(FOLLOWER)?.status, 'unreachable');
     assert.deepEqual(topics(view), ['instance']);
-    assert.deepEqual(suggestRepairs(view).disable, []);
+    assert.deepEqual(suggestRepairs(view, false).disable, []);
   });
 
   it('does not take another instance at the same address for the member', async () => {
@@ -99,7 +99,7 @@ describe('a survey of the cluster', () => {
     ] as const) {
       const view = await survey(answering(status(2, { config: { version, checksum: 'a' } })));
       assert.deepEqual(topics(view), ['config_mismatch']);
-      assert.deepEqual(suggestRepairs(view).forceApply, [
+      assert.deepEqual(suggestRepairs(view, false).forceApply, [
         { uuid: outdated, isMismatched: true, isLocked: false, hasFailed: false },
       ]);
     }
@@ -116,9 +116,28 @@ describe('a survey of the cluster', () => {
     const view = await survey(answering(status(2)), status(1, {}, [stalled]));
     assert.deepEqual(topics(view), ['replication']);
     assert.deepEqual(
-      suggestRepairs(view).restartReplication.map((one) => one.uuid),
+      suggestRepairs(view, false).restartReplication.map((one) => one.uuid),
       [FOLLOWER],
     );
+    assert.deepEqual(suggestRepairs(view, true).restartReplication, [], 'It has just restarted.');
+  });
+
+  it('offers to disable an instance only if another can lead, and no operator restarts it', () => {
+    const state_provider = { kind: 'stateboard', uri: 'board:1', prefix: '/' };
+    const stateful = topologySchema.parse({
+      ...topology,
+      failover: { mode: 'stateful', state_provider },
+    });
+    const offered = (running: readonly number[], isManaged = false): string[] => {
+      const reports = new Map(running.map((n) => [uuid(n), { status: status(n), details }]));
+      const own = { status: status(3), details };
+      const view = viewCluster({ topology: stateful, own, reports, senders: [] });
+      return suggestRepairs(view, isManaged).disable.map(({ alias }) => alias);
+    };
+    assert.deepEqual(offered([1]), ['i2']);
+    assert.deepEqual(offered([1], true), []);
+    assert.deepEqual(offered([2]), [], 'Only the dead leader is in sync.');
+    assert.deepEqual(offered([]), []);
   });
 });
 

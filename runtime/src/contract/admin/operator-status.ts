@@ -7,7 +7,20 @@ export const operatorStatusSchema = z.object({
   cluster: z.string(),
   instances: z.int(),
   /** Maps each ReplicaSet's name to the entry of the Cluster's `spec.replicaSets` from which it was created, if any. */
-  templates: z.record(z.string(), z.object({ name: z.string(), index: z.int() })),
+  templates: z.record(
+    z.string(),
+    z.object({
+      name: z.string(),
+      index: z.int(),
+      /** How many replica sets the entry should have, including those that autoscaling has added. */
+      count: z.int().optional(),
+      maxCount: z.int().optional(),
+      /** Present if the entry enforces the number of members, so that `kubectl scale` would be reverted. */
+      replicas: z.int().optional(),
+    }),
+  ),
+  /** Under `tonearm up`, the file that points kubectl at the embedded API. */
+  kubeconfig: z.string().optional(),
   /** The ReplicaSets that declare a failover priority. */
   prioritized: z.array(z.string()).optional(),
   /** The names of the pods that run each image. */

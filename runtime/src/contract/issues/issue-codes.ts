@@ -19,6 +19,7 @@ export const ISSUE_CODES = {
   config_locked: ['config-locked'],
   'copies-differ': ['copies-differ'],
   'damaged-file': ['damaged-file'],
+  disabled: ['instance-disabled'],
   'disk-latency': ['disk-hung', 'disk-slow'],
   failover: [
     'failover-paused',

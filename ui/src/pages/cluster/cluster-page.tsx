@@ -3,6 +3,7 @@ import { type Overview, useOperator, useRights } from '../../api/queries.ts';
 import { Page } from '../../components/layout.tsx';
 import { Notice } from '../../components/states.tsx';
 import { setParams, useRoute } from '../../shell/route.ts';
+import { AddStorage } from './add-storage.tsx';
 import { FailoverDialog } from './failover-dialog.tsx';
 import { InstanceDrawer } from './instance-drawer.tsx';
 import { Issues } from './issues.tsx';
@@ -14,7 +15,7 @@ import { Summary } from './summary.tsx';
 
 export function ClusterPage({ overview }: { overview: Overview }): ReactNode {
   const operator = useOperator(overview);
-  const { isAdmin } = useRights();
+  const { isAdmin, canWrite } = useRights();
   const { isConfigured, managed_by_operator: isManaged } = overview;
   const actions = (
     <>
@@ -23,6 +24,7 @@ export function ClusterPage({ overview }: { overview: Overview }): ReactNode {
           Probe instance
         </button>
       )}
+      {isConfigured && canWrite && <AddStorage overview={overview} />}
       {isConfigured && (
         <button type="button" className="button" onClick={() => setParams({ dialog: 'failover' })}>
           Failover settings

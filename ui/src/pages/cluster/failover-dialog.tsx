@@ -10,6 +10,7 @@ import { Status } from '../../components/layout.tsx';
 import { Loaded, Notice } from '../../components/states.tsx';
 import { patchCluster } from '../../kubectl.ts';
 import { perform } from '../../shell/toasts.tsx';
+import { isCoordinatorRole } from './harm.ts';
 
 type Failover = NonNullable<FailoverQuery['cluster']>;
 
@@ -137,9 +138,7 @@ function Pause({ isPaused }: { isPaused: boolean }): ReactNode {
 function Parameters({ overview, failover }: { overview: Overview; failover: Failover }): ReactNode {
   const params = failover.failover_params;
   const [mode, setMode] = useState(params.mode);
-  const hasCoordinator = overview.sets.some(({ roles }) =>
-    roles?.some((role) => role.endsWith('failover-coordinator')),
-  );
+  const hasCoordinator = overview.sets.some(({ roles }) => roles?.some(isCoordinatorRole));
   return (
     <>
       <fieldset className="group">

@@ -1,6 +1,6 @@
 /**
  * Implements the search box of the Cluster page. An instance is shown if it matches every word of a filter such as
- * `storage is:leader !zone:a`, where `!` negates a word.
+ * `storage is:leader !zone:a`, where `!` negates a word, and `*` stands for any characters.
  */
 import type { InstanceFragment, ReplicaSetFragment } from '../../api/operations.ts';
 
@@ -33,6 +33,21 @@ const FIELDS = new Map<string, Values>([
   ],
 ]);
 
+/** Whether the whole text matches a pattern in which `*` stands for any characters. */
+function fitsPattern(text: string, pattern: string): boolean {
+  const [first = '', ...middle] = pattern.split('*');
+  const last = middle.pop();
+  if (last === undefined) return text === first;
+  if (!text.startsWith(first)) return false;
+  let from = first.length;
+  for (const part of middle) {
+    const at = text.indexOf(part, from);
+    if (at < 0) return false;
+    from = at + part.length;
+  }
+  return text.slice(from).endsWith(last);
+}
+
 /**
  * Whether a plain search word matches the instance. A word matches a UUID only as a prefix of at least six characters,
  * because short words would match by accident.
@@ -47,7 +62,11 @@ function matchesText(word: string, one: InstanceFragment, set: ReplicaSetFragmen
     ...labels(one, set),
   ];
   const isUuid = word.length >= 6 && [one.uuid, set.uuid].some((uuid) => uuid.startsWith(word));
-  return isUuid || one.status === word || texts.some((text) => text?.toLowerCase().includes(word));
+  return (
+    isUuid ||
+    one.status === word ||
+    texts.some((text) => text && fitsPattern(text.toLowerCase(), `*${word}*`))
+  );
 }
 
 function testOf(token: string): (one: InstanceFragment, set: ReplicaSetFragment) => boolean {
@@ -59,7 +78,7 @@ function testOf(token: string): (one: InstanceFragment, set: ReplicaSetFragment)
   const values = FIELDS.get(name);
   if (values === undefined) return (one, set) => matchesText(token, one, set);
   const fits = (value: string): boolean =>
-    modifiers.includes('*') ? value.includes(wanted) : value === wanted;
+    fitsPattern(value, modifiers.includes('*') ? `*${wanted}*` : wanted);
   return (one, set) =>
     wanted === '' ||
     values(one, set).some((value) => typeof value === 'string' && fits(value.toLowerCase())) !==

@@ -1,30 +1,32 @@
 /** The actions in an instance's menu. Those that can do harm ask for confirmation first. */
 import type { OperatorStatus } from '@tonearm/runtime/internal/contract';
 import { graphql } from '../../api/client.ts';
-import type {
-  EditServerInput,
-  InstanceFragment,
-  ReplicaSetFragment,
-} from '../../api/operations.ts';
+import type { InstanceFragment, ReplicaSetFragment } from '../../api/operations.ts';
 import { type Overview, queries, rightsOf } from '../../api/queries.ts';
 import type { Action } from '../../components/action-menu.tsx';
 import { ask, inform } from '../../components/ask.tsx';
 import { Copyable } from '../../components/copyable.tsx';
 import { Choice, Field, TextArea } from '../../components/fields.tsx';
-import { editCluster, scale } from '../../kubectl.ts';
+import { editCluster } from '../../kubectl.ts';
 import { setParams } from '../../shell/route.ts';
 import { perform } from '../../shell/toasts.tsx';
+import { isWorking } from './harm.ts';
 import { isWritable } from './health.ts';
+import {
+  askToDemote,
+  askToDisable,
+  askToExpel,
+  editInstance,
+  nameOf,
+  type Subject,
+} from './remove-instance.tsx';
 
-function edit(
-  { uuid }: InstanceFragment,
-  changes: Omit<EditServerInput, 'uuid'>,
-): Promise<unknown> {
-  return graphql('EditTopology', { servers: [{ uuid, ...changes }] });
+function cachedOverview(): Overview | undefined {
+  return queries.getQueryData<Overview>(['overview']);
 }
 
 function isManaged(): boolean {
-  return queries.getQueryData<Overview>(['overview'])?.managed_by_operator === true;
+  return cachedOverview()?.managed_by_operator === true;
 }
 
 function operator(): OperatorStatus | undefined {
@@ -50,45 +52,70 @@ function unlessDeclared({ labels }: InstanceFragment, flag: string, action: Acti
   return { ...action, run: () => inform('The operator owns this setting', explanation) };
 }
 
+export function enableAction(instance: InstanceFragment): Action {
+  return unlessDeclared(instance, 'disabled', {
+    label: 'Enable',
+    run: () =>
+      perform(() => editInstance(instance, { disabled: false }), `${nameOf(instance)} is enabled`),
+  });
+}
+
+/** Returns the actions that the instance's state and the user's rights allow. */
 export function instanceActions(
   instance: InstanceFragment,
   set: ReplicaSetFragment,
 ): readonly Action[] {
-  const name = instance.alias ?? instance.uri;
-  const electable = instance.electable === false;
-  const leads = set.active_master.uuid === instance.uuid && isWritable(set);
+  const overview = cachedOverview();
+  if (overview === undefined) return [];
   const { canWrite, isEditor } = rightsOf();
-  const promote = { label: 'Promote to leader…', run: () => askToPromote(instance, set, name) };
-  // An editor with grants may switch leaders, but not edit the topology.
-  if (!canWrite) return isEditor && !leads && !leadsByPriority() ? [promote] : [];
+  const promotion = mayLead(instance, set)
+    ? [{ label: 'Promote to leader…', run: () => askToPromote(instance, set, nameOf(instance)) }]
+    : [];
+  if (canWrite) return [...promotion, ...topologyActions({ overview, instance, set })];
+  // An editor with grants may switch leaders, but not force that, and not edit the topology.
+  return isEditor && instance.in_sync !== false && !leadsByPriority() ? promotion : [];
+}
+
+function mayLead(instance: InstanceFragment, set: ReplicaSetFragment): boolean {
+  const leads = set.active_master.uuid === instance.uuid && isWritable(set);
+  return !leads && isWorking(instance) && instance.electable !== false;
+}
+
+function topologyActions(subject: Subject): readonly Action[] {
+  const { overview, instance } = subject;
+  const name = nameOf(instance);
+  const isElectable = instance.electable !== false;
+  // An instance rejects a request to disable or expel itself.
+  const isOther = instance.uuid !== overview.self?.uuid;
+  const makeElectable = (): void =>
+    perform(() => editInstance(instance, { electable: true }), `${name} may become leader`);
   const actions: (Action | false)[] = [
-    !leads && promote,
     { label: 'Edit zone and labels…', run: () => askToEdit(instance, name) },
-    unlessDeclared(instance, 'electable', {
-      label: electable ? 'Make electable' : 'Make non-electable',
-      run: () =>
-        perform(
-          () => edit(instance, { electable }),
-          `${name} ${electable ? 'may' : 'may no longer'} become leader`,
-        ),
-    }),
     unlessDeclared(
       instance,
-      'disabled',
-      instance.disabled
-        ? {
-            label: 'Enable',
-            run: () => perform(() => edit(instance, { disabled: false }), `${name} is enabled`),
-          }
-        : { label: 'Disable…', run: () => askToDisable(instance, name) },
+      'electable',
+      isElectable
+        ? { label: 'Make non-electable…', run: () => askToDemote(subject) }
+        : { label: 'Make electable', run: makeElectable },
     ),
-    { label: 'Expel…', isDangerous: true, run: () => askToExpel(instance, set, name) },
+    instance.disabled
+      ? enableAction(instance)
+      : isOther &&
+        unlessDeclared(instance, 'disabled', {
+          label: 'Disable…',
+          run: () => askToDisable(subject),
+        }),
+    (isOther || isManaged()) && {
+      label: 'Expel…',
+      isDangerous: true,
+      run: () => askToExpel(subject),
+    },
   ];
   return actions.filter((action) => action !== false);
 }
 
 function failoverMode(): string | undefined {
-  return queries.getQueryData<Overview>(['overview'])?.failover_params.mode;
+  return cachedOverview()?.failover_params.mode;
 }
 
 function leadsByPriority(): boolean {
@@ -133,56 +160,6 @@ function askToPromote(instance: InstanceFragment, set: ReplicaSetFragment, name:
   });
 }
 
-function askToDisable(instance: InstanceFragment, name: string): void {
-  ask({
-    title: `Disable ${name}?`,
-    action: 'Disable',
-    isDangerous: true,
-    done: `${name} is disabled`,
-    onSubmit: () => edit(instance, { disabled: true }),
-    children: (
-      <p>
-        It stops taking part in config changes, replication and leadership. It keeps its data, and
-        you can enable it again.
-      </p>
-    ),
-  });
-}
-
-function askToExpel(instance: InstanceFragment, set: ReplicaSetFragment, name: string): void {
-  if (isManaged()) {
-    inform(
-      'The operator manages the instances',
-      <>
-        <p>
-          To remove the instance of {set.alias} with the highest number, scale the replica set down:
-        </p>
-        <Copyable text={scale(operator(), set.alias, set.servers.length - 1)} />
-      </>,
-    );
-    return;
-  }
-  ask({
-    title: `Expel ${name}?`,
-    action: 'Expel',
-    isDangerous: true,
-    done: `${name} was expelled`,
-    onSubmit: async ({ text }) => {
-      if (text('name').trim() !== name) throw new Error(`Type "${name}" to confirm.`);
-      await edit(instance, { expelled: true });
-    },
-    children: (
-      <>
-        <p>
-          This removes it from the cluster permanently. It stops, and can return only as a new,
-          empty instance.
-        </p>
-        <Field label="Type its name to confirm" name="name" placeholder={name} required />
-      </>
-    ),
-  });
-}
-
 function askToEdit(instance: InstanceFragment, name: string): void {
   const lines = (instance.labels ?? [])
     .flatMap((label) => (label ? [`${label.name}=${label.value}`] : []))
@@ -192,7 +169,7 @@ function askToEdit(instance: InstanceFragment, name: string): void {
     action: 'Save',
     done: `${name} was saved`,
     onSubmit: ({ text, isChanged }) =>
-      edit(instance, {
+      editInstance(instance, {
         zone: isChanged('zone') ? text('zone').trim() : null,
         labels:
           text('labels') === lines ? null : (text('labels').match(/\S.*/g) ?? []).map(labelOf),

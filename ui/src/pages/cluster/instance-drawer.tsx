@@ -50,7 +50,7 @@ export function InstanceDrawer(props: {
 function Details(props: Found & { overview: Overview; onClose: () => void }): ReactNode {
   const { instance, set, overview, onClose } = props;
   const { uuid, statistics } = instance;
-  const { isEditor } = useRights();
+  const { isEditor, canWrite } = useRights();
   const details = useQuery({
     queryKey: ['instance', uuid],
     queryFn: async () => (await graphql('InstanceDetails', { uuid })).servers?.[0] ?? null,
@@ -89,6 +89,11 @@ function Details(props: Found & { overview: Overview; onClose: () => void }): Re
             </button>
           ))}
         </div>
+      )}
+      {canWrite && uuid === overview.self?.uuid && (
+        <small>
+          This instance serves the page. To take it out of service, open the Web UI of another one.
+        </small>
       )}
       <h3>General</h3>
       <Facts

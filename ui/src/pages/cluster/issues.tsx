@@ -1,12 +1,18 @@
 /** Shows the cluster's issues, and the repairs that the admin API suggests for them. */
 import { Fragment, type ReactNode, useState } from 'react';
 import { graphql } from '../../api/client.ts';
+import type { InstanceFragment } from '../../api/operations.ts';
 import { type Overview, useOperator, useRights } from '../../api/queries.ts';
 import { ask } from '../../components/ask.tsx';
+import { Copyable } from '../../components/copyable.tsx';
 import { Badge, Card } from '../../components/layout.tsx';
 import { Notice } from '../../components/states.tsx';
+import { describePods } from '../../kubectl.ts';
 import { withParams } from '../../shell/route.ts';
+import { isDown } from './health.ts';
+import { enableAction } from './instance-actions.tsx';
 import { groupIssues } from './messages.ts';
+import { nameOf } from './remove-instance.tsx';
 
 interface Repair {
   readonly action: string;
@@ -37,14 +43,14 @@ function repairsOf(
   const all: Repair[] = [
     {
       action: 'Disable',
-      uuids: unexpected(suggestions.disable_servers),
+      uuids: uuidsOf(suggestions.disable_servers),
       why: 'An instance that is down blocks a change of the failover mode or the state provider. Disabling it lets the cluster continue without it, until you enable it again.',
       run: (uuids) =>
         graphql('EditTopology', { servers: uuids.map((uuid) => ({ uuid, disabled: true })) }),
     },
     {
       action: 'Reapply config',
-      uuids: uuidsOf(suggestions.force_apply),
+      uuids: unexpected(suggestions.force_apply),
       why: 'The config is outdated or locked there, or a role failed to apply it.',
       run: (uuids) => graphql('Reapply', { uuids }),
     },
@@ -75,7 +81,17 @@ export function Issues({ overview }: { overview: Overview }): ReactNode {
     overview.sets.flatMap((set) => set.servers.map((one) => [one.uuid, one.alias ?? one.uri])),
   );
   const issues = groupIssues(overview.issues ?? [], names);
-  if (issues.length + repairs.length === 0) return null;
+  const advice = [
+    ...instanceAdvice(overview),
+    ...repairs.map((repair) => (
+      <Suggestion
+        key={repair.action}
+        repair={repair}
+        names={repair.uuids.map((uuid) => names.get(uuid) ?? uuid)}
+      />
+    )),
+  ];
+  if (issues.length + advice.length === 0) return null;
   const toggle = issues.length > SHOWN && (
     <button type="button" className="button small" onClick={() => setExpanded(!isExpanded)}>
       {isExpanded ? 'Show fewer' : `Show all ${issues.length}`}
@@ -103,18 +119,54 @@ export function Issues({ overview }: { overview: Overview }): ReactNode {
             </li>
           ))}
       </ul>
-      {repairs.length > 0 && (
-        <div className="card-body">
-          {repairs.map((repair) => (
-            <Suggestion
-              key={repair.action}
-              repair={repair}
-              names={repair.uuids.map((uuid) => names.get(uuid) ?? uuid)}
-            />
-          ))}
-        </div>
-      )}
+      {advice.length > 0 && <div className="card-body">{advice}</div>}
     </Card>
+  );
+}
+
+function instanceAdvice(overview: Overview): readonly ReactNode[] {
+  const instances = overview.sets.flatMap(({ servers }) => servers);
+  const pods = overview.managed_by_operator ? instances.filter(isDown).map(nameOf) : [];
+  return [
+    ...(pods.length > 0 ? [<Restarting key="restarting" overview={overview} pods={pods} />] : []),
+    ...instances
+      .filter((one) => one.disabled && one.status === 'healthy')
+      .slice(0, SHOWN)
+      .map((instance) => <Disabled key={instance.uuid} instance={instance} />),
+  ];
+}
+
+function Restarting({
+  overview,
+  pods,
+}: {
+  overview: Overview;
+  pods: readonly string[];
+}): ReactNode {
+  const who = pods.length > 3 ? `${pods.length} instances` : pods.join(', ');
+  return (
+    <Notice tone="info" title={`Wait for ${who} to restart`}>
+      <p>
+        An instance that is down is restarted automatically, and rejoins by itself. If it stays
+        down, find out why:
+      </p>
+      <Copyable text={describePods(useOperator(overview), pods.slice(0, SHOWN))} />
+    </Notice>
+  );
+}
+
+function Disabled({ instance }: { instance: InstanceFragment }): ReactNode {
+  const name = nameOf(instance);
+  const { label, run } = enableAction(instance);
+  const button = useRights().canWrite && (
+    <button type="button" className="button small" aria-label={`${label} ${name}`} onClick={run}>
+      {label}
+    </button>
+  );
+  return (
+    <Notice tone="warn" title={`${name} is running, but disabled`} actions={button}>
+      Its replica set cannot fail over to it until it is enabled and has caught up.
+    </Notice>
   );
 }
 

@@ -12,7 +12,9 @@ import { FormDialog } from '../../components/dialog.tsx';
 import { Choice, Field, type FormValues, NumberField, Select } from '../../components/fields.tsx';
 import { Icon } from '../../components/icon.tsx';
 import { Notice } from '../../components/states.tsx';
-import { patchSet, scale, siblingsOf } from '../../kubectl.ts';
+import { ordinalOf, patchSet, scale, scaledWith, siblingsOf } from '../../kubectl.ts';
+import { ConfirmHarm, requireName } from './confirm-harm.tsx';
+import { harmOfRoles } from './harm.ts';
 
 interface DialogProps {
   readonly overview: Overview;
@@ -92,7 +94,9 @@ export function EditSetDialog({
   const roles = editedRoles ?? set.roles ?? [];
   const [order, setOrder] = useState<readonly InstanceFragment[]>();
   const isManaged = overview.managed_by_operator;
-  const submit = (values: FormValues): Promise<unknown> => {
+  const harm = harmOfRoles(overview, set, editedRoles);
+  const submit = async (values: FormValues): Promise<unknown> => {
+    requireName(values, set.alias);
     const changed = (name: string): boolean | null =>
       values.isChanged(name) ? values.has(name) : null;
     const edit = {
@@ -132,8 +136,12 @@ export function EditSetDialog({
       onClose={onClose}
       onSubmit={submit}
     >
-      {isManaged && leadership}
-      {isManaged && <OwnedByOperator overview={overview} set={set} />}
+      {isManaged && (
+        <>
+          {leadership}
+          <OwnedByOperator overview={overview} set={set} />
+        </>
+      )}
       <fieldset disabled={isManaged || !canWrite}>
         <Settings overview={overview} set={set} roles={roles} onRoles={setRoles} />
         <Choice
@@ -152,6 +160,7 @@ export function EditSetDialog({
         )}
       </fieldset>
       {!isManaged && leadership}
+      <ConfirmHarm harm={harm} name={set.alias} />
     </FormDialog>
   );
 }
@@ -176,8 +185,12 @@ function OwnedByOperator({
       Change them with kubectl.
       {siblings.length > 0 &&
         ` Roles, weight and “All writable” come from a template, which also applies to ${siblings.slice(0, 3).join(', ')}${siblings.length > 3 ? ' and others' : ''}.`}
-      <p>Number of instances:</p>
-      <Copyable text={scale(operator, set.alias, set.servers.length)} />
+      <p>
+        Add a member
+        {scaledWith(operator, set.alias).length > 1 && ' to each set of the template'}
+        {set.weight !== null && ', as one more copy of the rows. No buckets move'}:
+      </p>
+      <Copyable text={scale(operator, set.alias, set.servers.length + 1)} />
       <p>Roles:</p>
       <Copyable text={patchSet(operator, set.alias, 'roles', roles)} />
       <p>Turn “All writable” {set.all_rw ? 'off' : 'on'}:</p>
@@ -281,7 +294,7 @@ function Priority(props: {
   const { overview, set, order, onChange } = props;
   const operator = useOperator(overview);
   const isOwned = operator?.prioritized?.includes(set.alias) === true;
-  const ordinals = order.map(({ alias }) => Number(alias?.split('-').at(-1)));
+  const ordinals = order.map(({ alias }) => ordinalOf(alias ?? ''));
   return (
     <fieldset className="group">
       <legend>Failover priority</legend>

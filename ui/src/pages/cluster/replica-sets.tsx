@@ -16,7 +16,7 @@ import { instanceActions } from './instance-actions.tsx';
 
 const SETS_PER_PAGE = 25;
 const FILTER_HELP =
-  'Words, or status: role: zone: alias: uri: uuid: label: version: is:leader is:follower. Put ! before a word to exclude it.';
+  'Words, or status: role: zone: alias: uri: uuid: label: version: is:leader is:follower. Put ! before a word to exclude it. * stands for any characters.';
 
 export function ReplicaSets({ overview }: { overview: Overview }): ReactNode {
   const filter = useRoute().params.get('filter') ?? '';

@@ -3,7 +3,8 @@ import { type Overview, useOperator, useOverview } from '../../api/queries.ts';
 import { Icon } from '../../components/icon.tsx';
 import { Stat } from '../../components/layout.tsx';
 import { bytes, count, NONE, sum } from '../../format.ts';
-import { isWritable, judgeHealth } from './health.ts';
+import { isWorking } from './harm.ts';
+import { isWritable, judgeBuckets, judgeHealth } from './health.ts';
 import { shortImage } from './images.ts';
 
 export function Summary({ overview }: { overview: Overview }): ReactNode {
@@ -13,9 +14,16 @@ export function Summary({ overview }: { overview: Overview }): ReactNode {
     : known;
   const { sets } = overview;
   const instances = sets.flatMap((set) => set.servers);
-  const healthy = instances.filter(({ status }) => status === 'healthy');
+  const healthy = instances.filter(isWorking);
+  const disabled = instances.filter((one) => one.disabled).length;
   const versions = new Set(instances.flatMap(({ boxinfo }) => boxinfo?.general.version ?? []));
   const images = Object.keys(useOperator(overview)?.images ?? {});
+  const running =
+    images.length > 0 ? (
+      <span title={images.join(', ')}>image {images.map(shortImage).join(', ')}</span>
+    ) : (
+      `Tonearm ${[...versions].join(', ')}`
+    );
   return (
     <section className="card summary" aria-label="Health">
       <div className={`verdict ${tone}`} role="status">
@@ -29,18 +37,12 @@ export function Summary({ overview }: { overview: Overview }): ReactNode {
         <Stat
           label="Instances up"
           value={`${healthy.length} / ${instances.length}`}
-          note={
-            images.length > 0 ? (
-              <span title={images.join(', ')}>image {images.map(shortImage).join(', ')}</span>
-            ) : (
-              `Tonearm ${[...versions].join(', ')}`
-            )
-          }
+          note={disabled > 0 ? `${disabled} disabled` : running}
         />
         <Stat
           label="Replica sets"
           value={sets.length}
-          note={`${sets.filter(isWritable).length} accept writes`}
+          note={`${sets.filter(isWritable).length} accepting writes`}
         />
         <BucketStat overview={overview} />
         <Stat
@@ -66,17 +68,9 @@ function failoverNote({ failover_paused: isPaused, failover_params: params }: Ov
 }
 
 function BucketStat({ overview }: { overview: Overview }): ReactNode {
-  const groups = overview.vshard_groups.filter(({ bootstrapped }) => bootstrapped);
-  if (groups.length === 0) return <Stat label="Buckets" value={NONE} note="not bootstrapped" />;
-  const total = sum(groups.map((group) => group.bucket_count));
-  const left = sum(groups.map(({ rebalancing }) => rebalancing?.left));
-  const missing = total - sum(overview.sets.map((set) => set.bucket_count));
-  const resting = missing > 0 ? `${count(missing)} unavailable` : 'all available';
-  return (
-    <Stat
-      label="Buckets"
-      value={count(total)}
-      note={left > 0 ? `${count(left)} to move` : resting}
-    />
-  );
+  const buckets = judgeBuckets(overview);
+  if (buckets === undefined) return <Stat label="Buckets" value={NONE} note="not bootstrapped" />;
+  const { total, tone, text } = buckets;
+  const note = tone === 'bad' ? <span className="dangerous">{text}</span> : text;
+  return <Stat label="Buckets" value={count(total)} note={note} />;
 }

@@ -34,14 +34,19 @@ const TOPICS = new Map([
   ['snapshot-failed', 'disk_failure'],
 ]);
 /** These issues concern the whole cluster, and every instance reports them, so one report is enough. */
-const CLUSTER_CODES = ['replica-set-down', 'clocks-differ', 'runtime-too-old'] as const;
+const CLUSTER_CODES = [
+  'replica-set-down',
+  'clocks-differ',
+  'runtime-too-old',
+  'instance-disabled',
+] as const;
 const LAG_MS_MAX = 10_000;
 
 /** Returns the issues of the cluster, with the critical ones first. */
 export function listIssues(view: ClusterView, sharding: Sharding): readonly ClusterIssue[] {
   const enabled = view.servers.filter(({ config }) => config?.disabled === false);
   return [
-    ...view.own.status.issues.filter((issue) => hasCode(issue, ...CLUSTER_CODES)),
+    ...ofWholeCluster(view),
     ...reported(enabled),
     ...enabled.flatMap(unhealthy),
     ...enabled.flatMap((server) => lagging(view, server)),
@@ -55,6 +60,17 @@ export function listIssues(view: ClusterView, sharding: Sharding): readonly Clus
     ...withoutBuckets(view, sharding),
     ...disabledStorages(view, sharding),
   ].toSorted((a, b) => Number(b.level === 'critical') - Number(a.level === 'critical'));
+}
+
+function ofWholeCluster({ own, servers }: ClusterView): readonly ClusterIssue[] {
+  return own.status.issues
+    .filter((issue) => hasCode(issue, ...CLUSTER_CODES))
+    .map((issue) => {
+      const subject = hasCode(issue, 'instance-disabled')
+        ? servers.find(({ alias, config }) => config?.disabled && alias === issue.details?.instance)
+        : undefined;
+      return subject === undefined ? issue : { ...issue, ...placeOf(subject) };
+    });
 }
 
 function placeOf(server: ServerView): Pick<ClusterIssue, 'instanceUuid' | 'replicaSetUuid'> {
@@ -125,8 +141,8 @@ function withoutBuckets({ topology }: ClusterView, sharding: Sharding): readonly
 }
 
 /**
- * Returns an issue for each disabled storage replica set that holds buckets, whose data is therefore unavailable. No
- * other issue would show this, because disabled instances are expected to be down and are not reported.
+ * Returns an issue for each disabled storage replica set that holds buckets, whose data is therefore unavailable. A
+ * disabled instance is otherwise only a warning.
  */
 function disabledStorages(view: ClusterView, sharding: Sharding): readonly ClusterIssue[] {
   const storages = [...view.replicaSets.values()].filter(({ config }) =>

@@ -5,6 +5,8 @@ import { sameJson } from '../../../config/core/canonical-json.ts';
 import { membersOf, originsOf } from '../../../config/core/secret-sections.ts';
 import { REPLICAS_LABEL } from '../../../contract/capacity/bucket-intake.ts';
 import {
+  DECLARED_LABEL,
+  declaredSettings,
   type FailoverConfig,
   ORIGINS_SECTION,
   READ_ONLY_SECTION,
@@ -19,12 +21,6 @@ import {
 import type { Json } from '../../../contract/json.ts';
 import { BACKUP_CREDENTIALS_SECTION, BACKUP_SECTION } from '../../../contract/recovery/backup.ts';
 import { ClusterError } from '../../../foundation/errors.ts';
-
-/**
- * The instance label in which the operator lists the per-instance settings that come from the manifest's
- * `spec.instances`.
- */
-const DECLARED = 'tonearm.dev/declared';
 
 const FAILOVER_FIELDS: Readonly<Record<keyof FailoverConfig, string>> = {
   mode: 'mode',
@@ -179,13 +175,13 @@ function rejectOwnedTopology(present: Topology, wanted: Topology): void {
 
 function ownedServerField(before: Server, after: Topology['servers'][string] | undefined) {
   if (typeof after !== 'object') return 'spec.replicas';
-  const declared = before.labels[DECLARED]?.split(',') ?? [];
+  const declared = declaredSettings(before);
   const flag = (['disabled', 'electable'] as const).find(
     (name) => declared.includes(name) && before[name] !== after[name],
   );
   if (flag !== undefined) return `spec.instances[].${flag}`;
   if (before.zone !== after.zone) return 'spec.instances[].zone';
-  if (before.labels[DECLARED] !== after.labels[DECLARED]) return 'spec.instances';
+  if (before.labels[DECLARED_LABEL] !== after.labels[DECLARED_LABEL]) return 'spec.instances';
   if (before.labels[REPLICAS_LABEL] !== after.labels[REPLICAS_LABEL]) return 'spec.replicas';
   // An instance's name, addresses and node come from its pod, so the error points to the pod template.
   const isMoved =
@@ -200,7 +196,7 @@ export function withOperatorLabels(
   wanted: Server['labels'],
 ): Server['labels'] {
   const kept = Object.entries(present).filter(([name]) =>
-    ['node', DECLARED, REPLICAS_LABEL].includes(name),
+    ['node', DECLARED_LABEL, REPLICAS_LABEL].includes(name),
   );
   return { ...Object.fromEntries(kept), ...wanted };
 }

@@ -28,7 +28,24 @@ export interface Suggestions {
  */
 const IDLE_MS_MAX = 5000;
 
-export function suggestRepairs(view: ClusterView): Suggestions {
+/** For this long after its start, an instance is expected to catch up with the config and its leader by itself. */
+const SETTLING_SECONDS = 15;
+
+/**
+ * Under the operator (`isManaged`), an instance that is down is restarted and its address is updated, so neither needs a
+ * repair. Disabling such an instance would keep it out of service after its restart.
+ */
+export function suggestRepairs(view: ClusterView, isManaged: boolean): Suggestions {
+  if (isManaged) {
+    const hasSettled = ({ uuid }: { readonly uuid: string }): boolean =>
+      (view.byUuid.get(uuid)?.report?.details.uptimeSeconds ?? 0) >= SETTLING_SECONDS;
+    return {
+      refineUri: [],
+      forceApply: forceApply(view).filter((one) => one.hasFailed || hasSettled(one)),
+      disable: [],
+      restartReplication: stalledFollowers(view).filter(hasSettled),
+    };
+  }
   const refineUri = movedInstances(view);
   return {
     refineUri,
@@ -91,7 +108,16 @@ function silentInstances(
   if (view.topology.failover.state_provider === undefined) return [];
   return enabled(view)
     .filter(({ report }) => ['InitError', 'BootError', undefined].includes(report?.status.state))
-    .filter((one) => !moved.some(({ server }) => server === one));
+    .filter((one) => !moved.some(({ server }) => server === one))
+    .filter((one) => hasSuccessor(view, one));
+}
+
+/** Whether the replica set has another member that can lead. If not, it needs this one back, and enabled. */
+function hasSuccessor({ replicaSets }: ClusterView, { config }: ServerView): boolean {
+  const members = replicaSets.get(config?.replicaset_uuid ?? '')?.leadership?.members ?? [];
+  return members.some(
+    (one) => one.state === 'RolesConfigured' && one.isInSync && one.isElectable && !one.isDisabled,
+  );
 }
 
 function stalledFollowers(view: ClusterView): readonly ServerView[] {

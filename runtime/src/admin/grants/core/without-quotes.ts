@@ -50,7 +50,7 @@ function isPlainIssue(issue: Issue): boolean {
       'snapshot-failed',
       'unsaved-rows',
     ) ||
-    hasTopic(issue, 'jobs', 'steps', 'synchronous-spaces') ||
+    hasTopic(issue, 'disabled', 'jobs', 'steps', 'synchronous-spaces') ||
     hasCode(
       issue,
       'buckets-miscounted',

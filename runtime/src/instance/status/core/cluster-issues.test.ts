@@ -41,7 +41,9 @@ function heard(alias: string, seen: Partial<GossipView> = {}): GossipView {
 
 function topics(view: Partial<ClusterView>): readonly string[] {
   const issues = clusterIssues({ topology, membership: [], storage: undefined, ...view });
-  return issues.map(({ level, topic }) => `${level} ${topic}`);
+  return issues
+    .filter(({ topic }) => topic !== 'disabled')
+    .map(({ level, topic }) => `${level} ${topic}`);
 }
 
 describe('clusterIssues', () => {
@@ -69,13 +71,29 @@ describe('clusterIssues', () => {
       storage: undefined,
       membership: [heard('a1', { status: 'dead' }), heard('a2'), dead, b2],
     });
-    assert.deepEqual(others, []);
+    assert.deepEqual(
+      others.map(({ code }) => code),
+      ['instance-disabled'],
+    );
     assert.equal(issue?.topic, 'unhealthy_replicasets');
     assert.deepEqual([issue.code, issue.details], ['replica-set-down', { replicaSet: 'b' }]);
     assert.match(issue.message, /replica set b .*Start b1,/);
     const broken = heard('b1', { state: 'BootError' });
     assert.deepEqual(topics({ membership: [broken] }), ['critical unhealthy_replicasets']);
     assert.deepEqual(topics({ membership: [heard('b1', { status: 'suspect' })] }), []);
+  });
+
+  it('says how to enable a disabled instance, which depends on who has disabled it', () => {
+    const said = (labels: Record<string, string>): string => {
+      const servers = Object.entries(topology.servers).map(
+        ([uuid, one]) => [uuid, { ...(one as object), labels }] as const,
+      );
+      const labelled = topologySchema.parse({ ...topology, servers: Object.fromEntries(servers) });
+      const issues = clusterIssues({ topology: labelled, membership: [], storage: undefined });
+      return issues.map(({ level, message }) => `${level}: ${message}`).join('\n');
+    };
+    assert.match(said({}), /^warning: b2 is disabled.*"tonearm repair enable b2"\.$/);
+    assert.match(said({ 'tonearm.dev/declared': 'disabled' }), /in the manifest\.$/);
   });
 
   it('reports that memory is nearly full', () => {

@@ -6,7 +6,7 @@ import {
   hasCoordinatorRole,
 } from '../../../config/core/topology/coordinator-role.ts';
 import { MEMORY_SHARE_MAX } from '../../../contract/capacity/memory-use.ts';
-import type { Topology } from '../../../contract/cluster-config.ts';
+import { declaredSettings, type Topology } from '../../../contract/cluster-config.ts';
 import type { GossipView } from '../../../contract/instance-status.ts';
 import { type RaisedIssue, raise } from '../../../contract/issues/issue-codes.ts';
 import { CLOCK_DELTA_MAX_MS } from '../../../membership/core/clock-vote.ts';
@@ -28,6 +28,7 @@ export function clusterIssues(view: ClusterView): readonly RaisedIssue[] {
   return [
     ...deadReplicaSets(view),
     ...noCoordinator(view),
+    ...disabledInstances(view),
     ...fullMemory(view),
     ...differentClocks(view),
   ];
@@ -67,6 +68,19 @@ function noCoordinator({ topology }: ClusterView): readonly RaisedIssue[] {
   if (hasOne) return [];
   const message = `No enabled instance has the role ${COORDINATOR_ROLE}, so a replica set that has no leader gets none: add it to the roles of a replica set.`;
   return [raise('warning', 'no-coordinator', message)];
+}
+
+/** Every instance reports a disabled one, because that instance may be down, or may not know that it is disabled. */
+function disabledInstances({ topology }: ClusterView): readonly RaisedIssue[] {
+  return Object.values(topology.servers).flatMap((server) => {
+    if (server === 'expelled' || !server.disabled) return [];
+    const { alias } = server;
+    const remedy = declaredSettings(server).includes('disabled')
+      ? 'To enable it, set disabled to false under instances in the manifest.'
+      : `Once it runs, enable it with "tonearm repair enable ${alias}".`;
+    const message = `${alias} is disabled, so it cannot take over as leader. ${remedy}`;
+    return [raise('warning', 'instance-disabled', message, { instance: alias })];
+  });
 }
 
 function fullMemory({ storage }: ClusterView): readonly RaisedIssue[] {

@@ -79,13 +79,10 @@ export const topologyOperations: Bindings = {
       }));
     }),
     suggestions: field('getTopology', async (_, { cluster, scene }) => {
-      const found = suggestRepairs((await scene()).view);
-      // In a cluster that the operator manages, no address change is suggested, because the operator updates addresses
-      // itself.
-      const moved = cluster.isManaged ? [] : found.refineUri;
+      const found = suggestRepairs((await scene()).view, cluster.isManaged);
       return {
         refine_uri: orNull(
-          moved.map(({ server, uri }) => ({
+          found.refineUri.map(({ server, uri }) => ({
             uuid: server.uuid,
             uri_old: server.uri,
             uri_new: uri,

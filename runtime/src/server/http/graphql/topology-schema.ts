@@ -438,7 +438,7 @@ type ForceApplySuggestion {
   config_locked: Boolean!
   operation_error: Boolean!
 }
-"An instance is down, and blocks the config changes that need every instance. Offered only with a state provider."
+"An instance is down, and blocks the config changes that need every instance. Offered only with a state provider, without the operator, and if another member can lead."
 type DisableServerSuggestion { uuid: String! }
 "A running follower has stopped asking its leader for rows."
 type RestartReplicationSuggestion { uuid: String! }
