@@ -135,9 +135,7 @@ const SetRows = memo(function SetRows(props: RowsProps): ReactNode {
             <Badge tone={tone}>{text}</Badge>
             {set.all_rw && <Badge>all writable</Badge>}
             {set.locked && <Badge>buckets locked</Badge>}
-            <span className="roles" title={set.roles?.join(', ')}>
-              {set.roles?.toReversed().join(', ')}
-            </span>
+            <span className="roles">{set.roles?.toReversed().join(', ')}</span>
             {set.weight !== null && (
               <span className="set-facts">
                 {count(set.bucket_count)} buckets · weight {set.weight}
