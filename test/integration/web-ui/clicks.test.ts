@@ -48,6 +48,7 @@ describe('clicks and logins in the Web UI', { skip: !prepareBrowser() && 'needs 
     ]);
     for (const username of ['ada', 'bob', 'eve'])
       await admin('POST', 'auth/users', { username, password: PASSWORD, role: 'admin' });
+    await admin('POST', 'auth/tokens', { name: 'old', expiresIn: 1 });
     tab = await Tab.open(browser, `${cluster.router.url}/admin`, 'functions');
     await tab.logIn('admin', COOKIE);
   });
@@ -153,6 +154,7 @@ describe('clicks and logins in the Web UI', { skip: !prepareBrowser() && 'needs 
 
   step('asks before a login link replaces a user, also in the other tabs', async () => {
     await tab.go('users?tab=tokens');
+    await tab.sees('expired', tab.page.getByRole('row', { name: /^old/ }));
     await tab.press('Create token');
     await tab.fill('Name', 'of-bob');
     await tab.submit('Create token');
@@ -191,7 +193,7 @@ describe('clicks and logins in the Web UI', { skip: !prepareBrowser() && 'needs 
     await tab.sees('the tokens that bob created keep working: of-bob', tab.dialog);
     await tab.field('Also revoke 1 API token').check();
     await tab.submit('Remove');
-    assert.deepEqual((await admin('GET', 'auth/tokens'))['tokens'], []);
+    assert.doesNotMatch(JSON.stringify(await admin('GET', 'auth/tokens')), /of-bob/);
 
     await tab.go('jobs');
     await tab.press('Pause mail');

@@ -170,9 +170,10 @@ describe('the Jobs and Functions pages', { skip: !prepareBrowser() && 'needs chr
       tab.field(table).getByRole('row').filter({ hasText: name }).getByRole('cell');
     await tab.sees(/^4$/, cells('Jobs by name', 'mail').nth(6));
     const [last, next] = [1, 2].map((at) => cells('Recurring jobs', 'tidy').nth(at));
-    await tab.sees(/, 20\d\d/, next);
+    await tab.sees(/^20\d\d-.*Z$/, next);
+    await tab.sees('0 * * * * UTC', tab.field('Recurring jobs'));
     await instance.advanceTime(3_600_000);
-    await tab.sees(/, 20\d\d/, last);
+    await tab.sees(/^20\d\d-.*Z$/, last);
     await tab.audit('cron');
   });
 

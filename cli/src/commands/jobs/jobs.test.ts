@@ -108,6 +108,7 @@ describe('tonearm job and tonearm stream', () => {
 
   it('deletes more jobs than one request can', async () => {
     await write(1001, 3_600_000);
+    await assert.rejects(tonearm('job', 'cancel', 'mail', '--status=delayed'), /are 1001 now/);
     const result = await tonearm(
       'job',
       'cancel',

@@ -197,6 +197,10 @@ describe('onDead', () => {
     assert.match(JSON.stringify(one.body), /STATE_FORBIDS.*compensates it/);
     const all = await role.request('POST', '/admin/jobs/retry', { name: 'ship' });
     assert.partialDeepStrictEqual(all.body, { changed: 0, skipped: 1 });
+    const found = await role.request('POST', '/admin/jobs/retry', { name: 'ship', dryRun: true });
+    assert.deepEqual(found.body, { changed: 0, skipped: 1, next: null, ids: [] });
+    const listed = await role.request('GET', '/admin/jobs/ship');
+    assert.match(JSON.stringify(listed.body), /"compensatedBy":"\d+-/);
   });
 
   it('rejects a job that could end without its compensation', async () => {
