@@ -18,10 +18,6 @@ export function Login(): ReactNode {
   const [error, setError] = useState('');
   const [isBusy, setBusy] = useState(false);
   const hasSso = useGet<SsoStatus>(SSO_STATUS).data?.enabled === true;
-  const problem = ssoProblem.use();
-  const notice = loginNotice.use();
-  const present = useSession().data;
-  const user = present?.via === 'anonymous' ? undefined : present?.name;
 
   async function logInWithSso(): Promise<void> {
     setBusy(true);
@@ -50,15 +46,10 @@ export function Login(): ReactNode {
     document.title = 'Log in · Tonearm';
     // A link of `tonearm ui` that is opened in a tab with the Web UI changes only the fragment, which loads nothing.
     if (isSsoLink) location.reload();
-    if (code === null) return;
-    // The code of a login link works only once, so opening the link again would fail. It logs in as `admin`, who is
-    // therefore sent to the start page without using the code.
-    if (user === 'admin') navigate(href(''), true);
-    else if (user === undefined) void logIn({ code });
-  }, [code, isSsoLink]);
+  }, [isSsoLink]);
 
-  if (code !== null && (user === undefined || user === 'admin' || isBusy)) return <Loading />;
-  if (code !== null) return <OfferedLogin user={user ?? ''} accept={() => void logIn({ code })} />;
+  if (code !== null)
+    return <LinkLogin key={code} isBusy={isBusy} accept={() => void logIn({ code })} />;
   return (
     <main className="login">
       <form
@@ -71,8 +62,7 @@ export function Login(): ReactNode {
       >
         <img src={logo} alt="" width="44" height="44" />
         <h1>Log in to Tonearm</h1>
-        {(error || problem) && <Notice tone="bad">{error || problem}</Notice>}
-        {notice && !error && !problem && <Notice tone="warn">{notice}</Notice>}
+        <Reason error={error} />
         {hasSso && (
           <button
             type="button"
@@ -110,9 +100,24 @@ export function Login(): ReactNode {
   );
 }
 
-/** Asks whether a link of `tonearm ui` should replace the present login. */
-function OfferedLogin({ user, accept }: { user: string; accept: () => void }): ReactNode {
+/** Says why the last login failed or ended. */
+function Reason({ error }: { error: string }): ReactNode {
+  const [problem, notice] = [ssoProblem.use(), loginNotice.use()];
+  if (error || problem) return <Notice tone="bad">{error || problem}</Notice>;
+  return notice && <Notice tone="warn">{notice}</Notice>;
+}
+
+/** Follows a link of `tonearm ui`, which logs in as `admin`. It asks before it replaces another user's login. */
+function LinkLogin({ isBusy, accept }: { isBusy: boolean; accept: () => void }): ReactNode {
   const { length } = drafts.use();
+  const present = useSession().data;
+  const user = present?.via === 'anonymous' ? undefined : present?.name;
+  useEffect(() => {
+    // The code works only once, so it is not used if `admin` opens the link again.
+    if (user === 'admin') navigate(href(''), true);
+    else if (user === undefined) accept();
+  }, []);
+  if (user === undefined || user === 'admin' || isBusy) return <Loading />;
   return (
     <main className="login">
       <form

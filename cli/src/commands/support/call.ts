@@ -68,19 +68,20 @@ export async function callFunction(
     });
     console.line(JSON.stringify(result, undefined, 2));
   } catch (error) {
-    if (error instanceof Refusal && error.message.includes('input: must be JSON') && given !== '-')
-      throw new Refusal(
-        `${error.message}\nIn a shell, put single quotes around it: '"ada"'`,
-        error.body,
-      );
-    if (error instanceof Refusal && error.body.details !== undefined)
-      throw new Refusal(
-        `${error.message}\n${JSON.stringify(error.body.details, undefined, 2)}`,
-        error.body,
-      );
-    if (!(error instanceof NoResponse) || error.wasRefused || error.isUntrusted) throw error;
-    throw new CommandError(
-      `${error.message}\nIf a mutation reached the instance, it may have been applied. Check before you repeat it, unless it had an --idempotency-key.`,
-    );
+    throw explained(error, given !== '-');
   }
+}
+
+function explained(error: unknown, isArgument: boolean): unknown {
+  if (error instanceof Refusal) {
+    const { message, body } = error;
+    if (isArgument && message.includes('input: must be JSON'))
+      return new Refusal(`${message}\nIn a shell, put single quotes around it: '"ada"'`, body);
+    if (body.details !== undefined)
+      return new Refusal(`${message}\n${JSON.stringify(body.details, undefined, 2)}`, body);
+  }
+  if (!(error instanceof NoResponse) || error.wasRefused || error.isUntrusted) return error;
+  return new CommandError(
+    `${error.message}\nIf a mutation reached the instance, it may have been applied. Check before you repeat it, unless it had an --idempotency-key.`,
+  );
 }

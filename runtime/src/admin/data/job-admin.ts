@@ -25,6 +25,7 @@ import type { JobRouter } from '../../jobs/job-router.ts';
 import type { Declarations } from '../../jobs/work-host.ts';
 import { decode } from '../../net/core/msgpack/decode.ts';
 import type { AnyStream } from '../../roles/api/define-stream.ts';
+import type { AnyJob } from '../../roles/api/defined-job.ts';
 import { readQueueName } from '../../roles/core/job-names.ts';
 import type { StreamRouter } from '../../streams/stream-router.ts';
 
@@ -70,11 +71,10 @@ export class JobAdmin {
         name,
         kind: definition?.kind ?? null,
         role: role?.name ?? null,
-        cron: definition?.cron ?? null,
+        ...scheduleOf(definition),
         pausedBy: pausedBy(sections(), 'jobs', declared.jobs.namesOf(name)),
         counts: Object.fromEntries(counts) as Record<JobState, number>,
         oldestReadyMs: Math.max(0, ...own.map((part) => part.oldestReadyMs)),
-        ...(definition?.cron !== undefined && { timeZone: definition.timeZone ?? 'UTC' }),
         ...(definition?.forEach && { forEach: definition.forEach.name }),
         ...(progress.length > 0 && { progress }),
       };
@@ -267,6 +267,11 @@ function namesOf(
   stored: readonly { readonly name: string }[],
 ): string[] {
   return [...new Set([...declared.all.keys(), ...stored.map(({ name }) => name)])].toSorted();
+}
+
+function scheduleOf(job: AnyJob | undefined): { cron: string | null; timeZone?: string } {
+  if (job?.cron === undefined) return { cron: null };
+  return { cron: job.cron, timeZone: job.timeZone ?? 'UTC' };
 }
 
 function consumerOf({ run }: AnyStream): 'handler' | 'external' {

@@ -1,5 +1,5 @@
 /** A form that runs a mutation or a query. */
-import { useMutation } from '@tanstack/react-query';
+import { type UseMutationResult, useMutation } from '@tanstack/react-query';
 import type { FunctionList } from '@tonearm/runtime/internal';
 import { type ReactNode, useRef, useState } from 'react';
 import { ApiError, hasCode, request } from '../../api/client.ts';
@@ -105,20 +105,34 @@ export function RunFunction(): ReactNode {
             </button>
           )}
         </div>
-        {run.variables?.isRepeat === true && !run.isPending && (
-          <Notice tone="info">
-            The input has not changed, so this repeated the earlier call, which takes effect at most
-            once. Choose Run again for a new call.
-          </Notice>
-        )}
-        {run.isError && <Failure error={run.error} isMutation={isMutation} />}
-        {run.isSuccess && (
-          <Notice tone="good" title="Result">
-            <pre className="wraps-text">{JSON.stringify(run.data.result, undefined, 2)}</pre>
-          </Notice>
-        )}
+        <Outcome run={run} isMutation={isMutation} />
       </form>
     </Card>
+  );
+}
+
+function Outcome(props: {
+  run: UseMutationResult<{ result: unknown }, Error, Call>;
+  isMutation: boolean;
+}): ReactNode {
+  const { run, isMutation } = props;
+  if (run.isIdle || run.isPending) return null;
+  return (
+    <>
+      {run.variables.isRepeat && (
+        <Notice tone="info">
+          The input has not changed, so this repeated the earlier call, which takes effect at most
+          once. Choose Run again for a new call.
+        </Notice>
+      )}
+      {run.isError ? (
+        <Failure error={run.error} isMutation={isMutation} />
+      ) : (
+        <Notice tone="good" title="Result">
+          <pre className="wraps-text">{JSON.stringify(run.data.result, undefined, 2)}</pre>
+        </Notice>
+      )}
+    </>
   );
 }
 

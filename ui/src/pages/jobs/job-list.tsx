@@ -13,6 +13,9 @@ import { askToChangeAll, type Selection } from './change-all.tsx';
 
 type Job = JobPage['jobs'][number];
 
+/** An instance of 0.6.0 sends no `missing`. */
+type Page = Omit<JobPage, 'missing'> & Partial<JobPage>;
+
 type Granted = NonNullable<JobsOverview['jobs'][number]['granted']>;
 
 const WHOLE_ROLE: Granted = { list: true, retry: true, cancel: true };
@@ -48,7 +51,7 @@ export function JobList({
     <Card title={`${name}: ${state} jobs`} actions={actions}>
       <MissingReplicaSets sets={query.data?.missing} />
       <Loaded query={query}>
-        {({ jobs, next, missing = [] }) => (
+        {({ jobs, next, missing = [] }: Page) => (
           <>
             {jobs.length === 0 ? (
               <Empty
