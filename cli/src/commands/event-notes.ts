@@ -1,6 +1,9 @@
 /** Says what a list of events leaves out, so that nobody takes it for the whole truth. */
 import type { OperationOutput } from '@tonearm/runtime/internal/contract';
 
+const UNRECORDED =
+  'The binary protocol, end users, jobs, and steps from other keys are not recorded.';
+
 export function keyNotes({
   next,
   unhashedCalls,
@@ -13,8 +16,15 @@ export function keyNotes({
       `${calls} no hash, and may have touched this key too. Summaries, batches and queries over several keys have none. "tonearm events --kind admin --limit 1000" lists the latest.`,
     isQuotaFull &&
       'The audit log is full, so it may have dropped entries of this key. The instances\' logs have them as "admin action".',
-    'The binary protocol, end users, jobs, and steps from other keys are not recorded.',
+    UNRECORDED,
   ].filter((note) => note !== false);
+}
+
+export function subjectNotes(
+  subject: Readonly<Record<'space' | 'function', string | undefined>>,
+): string[] {
+  if (subject.space === undefined) return subject.function === undefined ? [] : [UNRECORDED];
+  return ['Functions, routes and key lookups may use this space without naming it.', UNRECORDED];
 }
 
 /** Returns advice for a search by actor that found nothing, because people leave out the prefix of the name. */

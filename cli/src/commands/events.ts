@@ -5,20 +5,24 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { toRfc3339 } from '@tonearm/runtime/internal';
 import {
   adminRequest,
-  type ClusterEvent,
-  clusterEventSchema,
+  type ListedEvent,
+  listedEventSchema,
   type OperationArguments,
 } from '@tonearm/runtime/internal/contract';
-import { callAdmin, openAdminStream } from '../connection/admin-client.ts';
+import { callAdmin, openAdminStream, requireRelease } from '../connection/admin-client.ts';
 import { type AdminTarget, findTarget, type TargetOptions } from '../connection/admin-target.ts';
 import { type Console, notify } from '../console.ts';
 import { columns, printable } from '../terminal/columns.ts';
-import { actorNotes, keyNotes } from './event-notes.ts';
+import { actorNotes, keyNotes, subjectNotes } from './event-notes.ts';
 
 export interface EventsOptions extends TargetOptions {
   readonly output: 'table' | 'json';
   readonly kind?: readonly string[];
   readonly actor?: string;
+  readonly space?: string;
+  readonly function?: string;
+  readonly instance?: string;
+  readonly search?: string;
   readonly since?: string;
   readonly key?: string;
   readonly limit: number;
@@ -35,9 +39,12 @@ const RECONNECT_MS = 1000;
 const RECONNECTS_MAX = 30;
 
 export async function printEvents(options: EventsOptions, console: Console): Promise<void> {
-  const { kind, actor, limit, key } = options;
-  const query = { kind: kind?.join(), actor, limit, since: timeOf(options.since) };
+  const { kind, actor, limit, key, space, instance, search } = options;
+  const subject = { space, function: options.function, instance, search };
+  const query = { kind: kind?.join(), actor, ...subject, limit, since: timeOf(options.since) };
   const target = await findTarget(options, process.env);
+  // An older instance would ignore these filters, and return every event.
+  if (Object.values(subject).some(Boolean)) await requireRelease(target, '0.7.0');
   if (options.follow === true) return follow(target, query, options, console);
 
   const ofKey =
@@ -50,8 +57,12 @@ export async function printEvents(options: EventsOptions, console: Console): Pro
       ? [JSON.stringify(page, undefined, 2)]
       : columns(['TIME', 'KIND', 'ACTOR', 'MESSAGE'], page.events.toReversed().map(cellsOf));
   for (const line of lines) console.line(line);
-  const notes = [...actorNotes(actor, page.events.length), ...(ofKey ? keyNotes(ofKey) : [])];
-  for (const note of notes) notify(printable(note));
+  const notes = [
+    ...actorNotes(actor, page.events.length),
+    ...subjectNotes(subject),
+    ...(ofKey ? keyNotes(ofKey) : []),
+  ];
+  for (const note of new Set(notes)) notify(printable(note));
 }
 
 /**
@@ -105,23 +116,23 @@ async function reconnect<T>(open: (attempt: number) => Promise<T>): Promise<T> {
   }
 }
 
-async function* eventsOf(body: Readable): AsyncGenerator<ClusterEvent> {
+async function* eventsOf(body: Readable): AsyncGenerator<ListedEvent> {
   try {
     for await (const line of createInterface({ input: body })) {
-      if (line.startsWith('data: ')) yield clusterEventSchema.parse(JSON.parse(line.slice(6)));
+      if (line.startsWith('data: ')) yield listedEventSchema.parse(JSON.parse(line.slice(6)));
     }
   } catch {
     // The connection broke, and the caller resumes after the last complete event.
   }
 }
 
-function cellsOf({ time, kind, actor, message, details }: ClusterEvent): string[] {
+function cellsOf({ time, kind, actor, message, target, details }: ListedEvent): string[] {
   const reported = details['unverifiedKubernetesUser'];
   return [
     time,
     kind,
     reported === undefined ? actor : `${actor} (${reported}, unverified)`,
-    message,
+    target === undefined ? message : `${message} [${target}]`,
   ];
 }
 

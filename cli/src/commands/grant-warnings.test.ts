@@ -9,6 +9,7 @@ const shop: Known = {
     { name: 'app.shop/refund', kind: 'mutation' },
     { name: 'app.shop/account', kind: 'query' },
   ],
+  executeGrants: ['app.shop.*', 'app.shop.refund', 'app.shop.account', 'tonearm.stream.feed'],
 };
 
 function warningsOf(role: UserRole, given: Partial<GrantLists>, known = shop): string {
@@ -29,10 +30,14 @@ it('names a space that may come later once, unless the spaces are unknown', () =
   assert.equal(warningsOf('editor', later, {}), '');
 });
 
-it('rejects a misspelt space, and a function that is written as for `tonearm call`', () => {
+it('names a function that may come later, unless the functions are unknown', () => {
+  const later = { execute: ['app.shop.pay', 'ddl.*'] };
+  assert.match(warningsOf('editor', later), /^no function matches "app\.shop\.pay"[^\n]*$/);
+  assert.equal(warningsOf('editor', later, {}), '');
+});
+
+it('rejects a misspelt space', () => {
   assert.match(findMisspeltGrant({ write: ['orders'] }, shop)!, /^--write: .*mean "order"/);
-  assert.match(findMisspeltGrant({ execute: ['app.shop/refund'] }, shop)!, /"app\.shop\.refund"/);
-  assert.match(findMisspeltGrant({ execute: ['app.shop/*'] }, shop)!, /as "app\.shop\.\*"/);
   assert.equal(
     findMisspeltGrant({ read: ['order', '*'], execute: ['app.shop.*'] }, shop),
     undefined,

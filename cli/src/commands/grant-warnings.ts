@@ -9,23 +9,24 @@ export interface Known {
   readonly spaces?: readonly string[] | undefined;
   /** The names have the form ROLE/FUNCTION. */
   readonly functions?: readonly { readonly name: string; readonly kind: string }[] | undefined;
+  readonly executeGrants?: readonly string[] | undefined;
 }
+
+/** The instance lists neither `*` nor the grants for built-in functions. */
+const UNLISTED_FUNCTION = /^(\*$|(box|cartridge|crud|ddl|queue|vshard)\.)/;
 
 export type GivenGrants = { readonly [Kind in keyof GrantLists]?: readonly string[] | undefined };
 
-/** Describes the first grant that was meant for a space or function of another spelling. */
+/** Describes the first grant that was meant for a space of another spelling. The instance checks those of functions. */
 export function findMisspeltGrant(given: GivenGrants, known: Known): string | undefined {
-  const { spaces = [], functions = [] } = known;
+  const { spaces = [] } = known;
   for (const kind of ['read', 'write'] as const)
     for (const name of unknownSpaces(given[kind] ?? [], known)) {
       const meant = suggest(name, spaces);
       if (meant !== undefined)
         return `--${kind}: the cluster has no space "${name}"; did you mean "${meant}"? If it is a new space, create it first.`;
     }
-  const slashed = given.execute?.find((grant) =>
-    functions.some(({ name }) => name === grant || name.replace(/[^/]*$/, '*') === grant),
-  );
-  return slashed && `--execute: write "${slashed}" as "${dotted(slashed)}".`;
+  return undefined;
 }
 
 /** Describes the first grant to revoke that the user does not have, whose revocation would take nothing away. */
@@ -49,6 +50,8 @@ export function grantWarnings({ role, grants }: Login, known: Known): string[] {
   for (const name of unknownSpaces([...grants.read, ...grants.write], known))
     warnings.push(`the cluster has no space "${name}", so that grant allows nothing yet.`);
   for (const grant of grants.execute) {
+    if (!UNLISTED_FUNCTION.test(grant) && known.executeGrants?.includes(grant) === false)
+      warnings.push(`no function matches "${grant}", so that grant allows nothing yet.`);
     const isMutation = functions.some(
       ({ name, kind }) => dotted(name) === grant && kind === 'mutation',
     );

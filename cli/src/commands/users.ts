@@ -192,13 +192,15 @@ async function knownNames(target: AdminTarget): Promise<Known> {
   const signal = AbortSignal.timeout(LISTS_MS);
   const read = <T>(call: AdminCall<T>): Promise<T | undefined> =>
     callAdmin(target, { ...call, signal }).catch(() => undefined);
-  const [overview, listed] = await Promise.all([
+  const [overview, listed, execute] = await Promise.all([
     read(adminRequest('listSpaces')),
     read(adminRequest('listApplicationFunctions')),
+    read(adminRequest('listExecuteGrants')),
   ]);
   return {
     spaces: overview?.missing.length === 0 ? overview.spaces.map(({ name }) => name) : undefined,
     functions: listed?.functions,
+    executeGrants: execute?.names,
   };
 }
 

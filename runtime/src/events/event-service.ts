@@ -1,6 +1,6 @@
 /** This instance's copy of the cluster's event timeline. It records, stores, exchanges and serves the events. */
 
-import type { ClusterEvent, EventPage } from '../contract/admin/events.ts';
+import type { ClusterEvent, EventPage, ListedEvent } from '../contract/admin/events.ts';
 import type { ClusterConfig } from '../contract/cluster-config.ts';
 import type { TaskRegistry } from '../foundation/async/task-registry.ts';
 import { within } from '../foundation/async/within.ts';
@@ -102,22 +102,30 @@ export class EventService implements Events {
     this.adopt(configEvents(next, previous));
   }
 
-  list({ before, keyHash, limit = PAGE_DEFAULT, ...filter }: EventQuery = {}): EventPage {
+  list(query: EventQuery = {}): EventPage {
+    const { before, keyHash, limit = PAGE_DEFAULT, show = asStored } = query;
     const found = this.#timeline
       .all()
-      .filter(matcher(filter))
+      .filter(matcher(query))
       .filter((event) => before === undefined || positionOf(event) < before)
       .filter(({ details }) => keyHash === undefined || details['keyHash'] === keyHash)
-      .reverse();
+      .reverse()
+      .values()
+      .map(show)
+      .filter((event) => event !== undefined)
+      .take(Math.max(0, limit) + 1)
+      .toArray();
     const events = found.slice(0, Math.max(0, limit));
     const last = events.at(-1);
     return { events, next: last !== undefined && found.length > limit ? positionOf(last) : null };
   }
 
-  replay(filter: EventFilter, { after, limit }: Parameters<Events['replay']>[1]): ClusterEvent[] {
+  replay(query: Parameters<Events['replay']>[0], after: string | undefined): ListedEvent[] {
+    const { limit = 0, show = asStored } = query;
     const sequence = this.#timeline.sequenceOf(after ?? '');
-    if (sequence === undefined) return this.list({ ...filter, limit }).events.reverse();
-    return this.#timeline.arrivedAfter(sequence).filter(matcher(filter));
+    if (sequence === undefined) return this.list({ ...query, limit }).events.reverse();
+    const later = this.#timeline.arrivedAfter(sequence).filter(matcher(query));
+    return later.flatMap((event) => show(event) ?? []);
   }
 
   subscribe(filter: EventFilter, listener: EventListener): () => void {
@@ -139,6 +147,10 @@ export class EventService implements Events {
     for (const listener of this.#listeners) listener.event(event);
     return true;
   }
+}
+
+function asStored(event: ClusterEvent): ListedEvent | undefined {
+  return event;
 }
 
 function matcher({

@@ -1,5 +1,5 @@
 /** The interface through which other subsystems record and read events. */
-import type { ClusterEvent, EventPage } from '../contract/admin/events.ts';
+import type { ClusterEvent, EventPage, ListedEvent } from '../contract/admin/events.ts';
 import type { NewEvent } from './core/new-event.ts';
 
 export type { NewEvent } from './core/new-event.ts';
@@ -14,7 +14,12 @@ export interface EventFilter {
   readonly withLogins?: boolean | undefined;
 }
 
+/** Returns an event as a reader gets it, or undefined to leave it out. */
+export type ShowEvent = (event: ClusterEvent) => ListedEvent | undefined;
+
 export interface EventQuery extends EventFilter {
+  /** Default: every event, as it is stored. */
+  readonly show?: ShowEvent | undefined;
   /** The `next` value of the previous page. */
   readonly before?: string | undefined;
   /** Only the entries with this hash of a key. */
@@ -30,9 +35,9 @@ export interface Events {
   list(query?: EventQuery): EventPage;
   /**
    * Returns the events that follow the event with the id `after`, oldest first. If that id is unknown, it returns the
-   * last `limit` events.
+   * last `limit` events, which are none by default.
    */
-  replay(filter: EventFilter, from: { after?: string | undefined; limit: number }): ClusterEvent[];
+  replay(query: Omit<EventQuery, 'before' | 'keyHash'>, after: string | undefined): ListedEvent[];
   /** Calls `listener` for each new event, until the returned function is called. */
   subscribe(filter: EventFilter, listener: EventListener): () => void;
 }

@@ -17,6 +17,8 @@ export {
   clusterEventSchema,
   type EventPage,
   eventPageSchema,
+  type ListedEvent,
+  listedEventSchema,
 } from '../contract/admin/events.ts';
 export {
   type FailoverOverview,

@@ -130,6 +130,8 @@ describe('jobs', () => {
       next: null,
     });
     for (const id of [newer, other]) assert.equal((await admin.cancelJobs({ id })).changed, 1);
+    const { events } = await admin.listEvents({ kind: 'admin.action', limit: 1 });
+    assert.equal(events[0]?.target, `id: ${other}, name: slow`);
   });
 
   it('wait for their time, and can be cancelled until then', async () => {

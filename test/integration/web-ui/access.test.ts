@@ -135,7 +135,15 @@ describe('access to the Web UI', { skip: !prepareBrowser() && 'needs chromium' }
     await admin.press('Add database user');
     await admin.fill('Name', 'reports');
     await admin.fill('Password', 'secret');
+    await admin.dialog.locator('option[value=note]').first().waitFor({ state: 'attached' });
     await admin.fill('Read', 'note, other');
+    await admin.sees('No space matches "other"', admin.dialog);
+    await admin.fill('Execute', 'app.shop/account');
+    await admin.audit('grant-warnings');
+    await admin.press('Save');
+    await admin.sees('write "app.shop.account"', admin.dialog.getByRole('alert'));
+    admin.assertNoFaults(/status of 400.*database-users/);
+    await admin.fill('Execute', '');
     await admin.submit('Save');
     await admin.sees('note, other');
     await admin.audit('database-users');

@@ -375,4 +375,28 @@ describe('the tutorial in the Web UI', { skip: !prepareBrowser() && 'needs chrom
     await tab.submit('Expel');
     await row('s2-replica').waitFor({ state: 'detached' });
   });
+
+  step('says in the audit log who expelled which instance, and who read a space', async () => {
+    const entries = tab.page.locator('.timeline li');
+    await tab.go('activity?kind=admin');
+    await tab.fill('Person', 'admin');
+    await tab.fill('Search', 'S2-replica expel');
+    await tab.press('Filter');
+    await tab.page.waitForURL(/search=/);
+    await waitUntil('one entry is left', async () => (await entries.count()) === 1);
+    await tab.sees(/s2-replica/, entries.locator('strong'));
+    await entries.getByRole('button', { name: 'Details' }).click();
+    await tab.sees('outcome', entries);
+    await tab.audit('audit-log');
+    await tab.assertFitsPhone();
+    await tab.field('Instance').selectOption({ label: 's1-master' });
+    await tab.sees('No such events');
+
+    await tab.follow('Clear filters');
+    await waitUntil('the form is empty', async () => !(await tab.field('Search').inputValue()));
+    await tab.fill('Space', 'employee');
+    await tab.press('Filter');
+    await tab.sees('may use this space without naming it');
+    await tab.sees(/spaces\/rows on employee/, entries.first());
+  });
 });

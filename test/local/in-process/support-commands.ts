@@ -166,6 +166,10 @@ describe('the support commands', () => {
       events.map(({ details }) => `${details['function']} ${details['outcome']}`).toSorted(),
       ['app.main.add FORBIDDEN', 'app.main.crawl ok'],
     );
+    assert.match(
+      await tonearm('events', '--actor=vera', '--function=app.main/crawl'),
+      /^TIME.*\n.*admin\.read +vera +admin\.runFunction \[.*function: app\.main\.crawl.*\]$/,
+    );
   });
 
   it('top names the key and the index of a slow call', async () => {

@@ -99,6 +99,10 @@ export function addConfigCommands(
       '--actor <name>',
       'show only events caused by this user; "operator" means the Kubernetes operator, and "system" the cluster itself',
     )
+    .option('--space <name>', 'show only the audit entries that name this space')
+    .option('--function <name>', 'show only the calls of this function, with or without its role')
+    .option('--instance <name>', 'show only events on or about this instance')
+    .option('--search <words>', 'show only events that contain all these words')
     .option(
       '--since <time>',
       'show only events since this ISO 8601 time, or from a recent period such as 30m, 12h or 7d',

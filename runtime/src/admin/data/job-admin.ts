@@ -48,6 +48,8 @@ interface Selection {
   readonly after?: string | undefined;
   readonly dryRun?: boolean | undefined;
   readonly ids?: readonly string[] | undefined;
+  /** Gets the name of the job that `id` selects, which nobody can look up once the job is gone. */
+  readonly noteName?: (name: string) => void;
 }
 
 const CHANGED_AT_ONCE = 1000;
@@ -120,11 +122,11 @@ export class JobAdmin {
    * page's `ids` from a dry run and passes them back, so that jobs that arrive meanwhile are left alone.
    */
   async change(selection: Selection, action: JobAction): Promise<ChangedJobs> {
-    const { id, name, state, after, ids, dryRun = false } = selection;
+    const { name, state, after, ids, dryRun = false } = selection;
     const { jobs, sections } = this.#options;
     if (isReadOnly(sections())) throw new ClusterError('READ_ONLY');
     checkSelection(selection);
-    if (name === undefined) return this.#changeOne(id ?? '', action);
+    if (name === undefined) return this.#changeOne(selection, action);
     if (state === undefined) throw invalid('state', 'Give the state of the jobs with their name.');
     if (ids !== undefined) return this.#changeListed(ids, name, state, action);
     const page = await jobs.list({ name, state, first: CHANGED_AT_ONCE, after: readPlace(after) });
@@ -225,9 +227,10 @@ export class JobAdmin {
     return { ...(await tally(changes)), next: null };
   }
 
-  async #changeOne(id: string, action: JobAction): Promise<ChangedJobs> {
+  async #changeOne({ id = '', noteName }: Selection, action: JobAction): Promise<ChangedJobs> {
     const { outcome, job } = await this.#options.jobs.act(readJobId(id), action);
     if (job === null || job.state === 'done') throw noSuchJob(id);
+    noteName?.(readQueueName(job.name).name);
     if (outcome !== 'refused') return { changed: 1, skipped: 0, next: null };
     if (job.compensationId != null) {
       const message = `Job "${id}" cannot be retried, because job "${job.compensationId}" compensates it. Cancel it, and make a new call instead.`;

@@ -26,7 +26,6 @@ import {
   visibleRuns,
 } from './core/visible-keys.ts';
 import {
-  eventWithoutQuotes,
   HIDDEN,
   hidden,
   issueWithoutQuotes,
@@ -104,10 +103,8 @@ export const guards: Guards = {
     return { ...change, reason: hidden(change.reason) };
   },
   getRestore: async ({ run }) => withoutError(await run()),
-  listEvents: async ({ run }) => {
-    const page = await run();
-    return { ...page, events: page.events.map(eventWithoutQuotes) };
-  },
+  // `eventQueryOf` hides the texts, because that must happen before the events are filtered.
+  listEvents: ({ run }) => run(),
   promote: ({ run, caller, input }) => {
     // A forced promotion can discard acknowledged writes, in any space.
     if ((input as { readonly force?: unknown } | null | undefined)?.force === true)
@@ -132,7 +129,8 @@ export const guards: Guards = {
     const withheld = 'Only the functions that your grants let you call are listed.';
     return { functions, ...(functions.length < all.length && { withheld }) };
   },
-  runFunction: ({ run, caller, params }) => {
+  runFunction: ({ run, caller, params, noteAudit }, { calls }) => {
+    noteAudit({ isRead: calls.isQuery(params.function) });
     requireGrants(caller, { execute: [params.function] });
     return run();
   },

@@ -1,4 +1,5 @@
 /** What the audit log says about a call of an admin operation. */
+import { z } from 'zod';
 import {
   type AuditedCall,
   type AuditKind,
@@ -30,7 +31,7 @@ export function auditedCalls(ended: EndedCall): AuditedCall[] {
     const { parameter } = routeOf(declaration);
     const values = shown.map((field) => [field, input(field)] as const);
     if (parameter !== undefined) values.push([parameter, given.parameter]);
-    values.push(['space', ended.space]);
+    values.push(['space', ended.space], ['name', ended.job]);
     const present = values.filter(([, value]) => value !== undefined);
     const details = Object.fromEntries(present.map(([field, value]) => [field, textOf(value)]));
     return {
@@ -38,9 +39,17 @@ export function auditedCalls(ended: EndedCall): AuditedCall[] {
       ...{ kind, operation: name, outcome },
       details: { ...details, ...origin.details },
       isOfRows: kind === 'admin.read' || declaration.writesRows === true,
+      query: kind === 'admin.read' ? queryOf(declaration, input) : undefined,
       key: typeof key === 'string' ? () => key : ended.key,
     };
   });
+}
+
+function queryOf(declaration: Declaration, input: (field: string) => unknown): string | undefined {
+  if (routeOf(declaration).method !== 'GET') return undefined;
+  const { input: schema } = declaration;
+  const fields = schema instanceof z.ZodObject ? Object.keys(schema.shape) : [];
+  return JSON.stringify(fields.map((field) => textOf(input(field))));
 }
 
 function fieldsByKind(

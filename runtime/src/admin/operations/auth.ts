@@ -1,4 +1,5 @@
 import type { AuthApi } from '../../auth/auth-api.ts';
+import { executeGrantsOf } from '../../auth/core/grant-spelling.ts';
 import type { Identity } from '../../auth/core/identity.ts';
 import type { authOperations } from '../../contract/operations/auth.ts';
 import type { OperationOutput } from '../../contract/operations/table.ts';
@@ -29,6 +30,8 @@ export const authImplementations: Implementations<typeof authOperations> = {
   listTokens: ({ caller }, { auth }) => ({ tokens: auth.listTokens(caller) }),
   createToken: ({ caller, input }, { auth }) => auth.createToken(caller, input),
   revokeToken: ({ caller, params }, { auth }) => auth.revokeToken(caller, params.name),
+
+  listExecuteGrants: (_, { callables }) => ({ names: executeGrantsOf(callables()) }),
 
   listDatabaseUsers: ({ caller }, { databaseUsers }) => ({ users: databaseUsers.list(caller) }),
   addDatabaseUser: ({ caller, input }, { databaseUsers }) => databaseUsers.add(caller, input),

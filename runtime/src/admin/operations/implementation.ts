@@ -4,6 +4,7 @@ import type { z } from 'zod';
 import type { AuditLog } from '../../auth/audit/audit-log.ts';
 import type { AuditedCall } from '../../auth/audit/core/audited-call.ts';
 import type { AuthApi } from '../../auth/auth-api.ts';
+import type { Callables } from '../../auth/core/grant-spelling.ts';
 import type { Identity } from '../../auth/core/identity.ts';
 import type { DatabaseUserService } from '../../auth/database-user-service.ts';
 import type { SsoService } from '../../auth/sso/sso-service.ts';
@@ -15,6 +16,7 @@ import type { MigrationsOverview } from '../../contract/admin/migrations.ts';
 import type { OperatorStatus } from '../../contract/admin/operator-status.ts';
 import type { PreparedReload, ReloadResult } from '../../contract/admin/reload.ts';
 import type { LoginCode } from '../../contract/admin/web-ui.ts';
+import type { Topology } from '../../contract/cluster-config.ts';
 import type { DeepReadonly, OutputOf, ParameterOf } from '../../contract/operations/declaration.ts';
 import type { CallableName } from '../../contract/operations/table.ts';
 import type { ClusterDeployments } from '../../evolution/deployments.ts';
@@ -36,7 +38,9 @@ export interface AdminServices {
   /** The admin API, acting on behalf of the caller. */
   readonly admin: AdminApi;
   readonly cluster: ClusterAdmin;
+  readonly topology: () => Topology;
   readonly auth: AuthApi;
+  readonly callables: () => Callables;
   readonly audit: Pick<AuditLog, 'record' | 'hashOf' | 'hashesKeys'>;
   readonly databaseUsers: DatabaseUserService;
   readonly sso: SsoService;
@@ -113,6 +117,8 @@ export interface AuditNote {
   /** Set if this call of an operation that can change something only reads rows. */
   readonly isRead?: boolean;
   readonly space?: string | undefined;
+  /** The name of a job that the caller has given by its ID. */
+  readonly job?: string;
   readonly key?: AuditedCall['key'];
   /** Default: `ok`, or the code of the error that the implementation throws. */
   readonly outcome?: string;

@@ -18,11 +18,13 @@ export const jobImplementations: Implementations<typeof jobOperations> = {
   listJobs: ({ params, input }, { jobs }) => jobs.list(params.name, input),
   retryJobs: ({ input, noteAudit }, { jobs }) => {
     noteAudit({ isRead: input.dryRun === true });
-    return jobs.change({ ...input, state: 'dead' }, { kind: 'retry' });
+    const noteName = (job: string): void => noteAudit({ job });
+    return jobs.change({ ...input, state: 'dead', noteName }, { kind: 'retry' });
   },
   cancelJobs: ({ input, noteAudit }, { jobs }) => {
     noteAudit({ isRead: input.dryRun === true });
-    return jobs.change(input, { kind: 'cancel', force: input.force });
+    const noteName = (job: string): void => noteAudit({ job });
+    return jobs.change({ ...input, noteName }, { kind: 'cancel', force: input.force });
   },
   pauseJobs: pausing('jobs', true),
   resumeJobs: pausing('jobs', false),

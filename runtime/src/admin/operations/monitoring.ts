@@ -1,15 +1,15 @@
 import { unhashedCallsIn } from '../../auth/audit/core/unhashed-calls.ts';
-import { hasRight } from '../../auth/core/identity.ts';
 import type { monitoringOperations } from '../../contract/operations/monitoring.ts';
 import { fillAnAuditQuota } from '../../events/core/timeline.ts';
-import type { EventQuery } from '../../events/events.ts';
 import { ClusterError } from '../../foundation/errors.ts';
-import type { Call, Implementations } from './implementation.ts';
+import { eventQueryOf } from './event-query.ts';
+import type { Implementations } from './implementation.ts';
 
 export const monitoringImplementations: Implementations<typeof monitoringOperations> = {
-  listEvents: (call, { admin }) => admin.events.list(eventQueryOf(call)),
-  findKeyEvents: ({ caller, input: { key, ...input } }, { admin: { events }, audit }) => {
-    const query = eventQueryOf({ caller, input });
+  listEvents: (call, services) => services.admin.events.list(eventQueryOf(call, services)),
+  findKeyEvents: ({ caller, input: { key, ...input } }, { admin, topology, audit }) => {
+    const { events } = admin;
+    const query = eventQueryOf({ caller, input }, { admin, topology });
     const keyHash = audit.hashOf(key) ?? null;
     if (keyHash === null && !audit.hashesKeys) {
       const message =
@@ -37,11 +37,3 @@ export const monitoringImplementations: Implementations<typeof monitoringOperati
     return {};
   },
 };
-
-export function eventQueryOf(
-  call: Pick<Call<typeof monitoringOperations.listEvents>, 'caller' | 'input'>,
-): EventQuery {
-  const { kind, ...query } = call.input;
-  const kinds = kind?.split(',').filter((one) => one !== '');
-  return { ...query, kinds, withLogins: hasRight(call.caller, 'admin') };
-}

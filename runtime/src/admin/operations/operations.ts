@@ -27,6 +27,7 @@ import { type GuardedCall, guards } from '../grants/guards.ts';
 import { auditedCalls, type EndedCall } from './audit-details.ts';
 import type { AdminServices, AuditNote, Call, Origin } from './implementation.ts';
 import { implementations } from './implementations.ts';
+import { inputChecks } from './input-checks.ts';
 
 /** Validates the input and runs the implementation. */
 type Run = (given: CallInput) => Promise<unknown>;
@@ -35,6 +36,7 @@ export type Implementation = (call: Call<unknown>, services: AdminServices) => u
 type Guard = (call: GuardedCall<unknown>, services: AdminServices) => unknown;
 
 const GUARDS = guards as unknown as Partial<Record<OperationName, Guard>>;
+const INPUT_CHECKS = inputChecks as Partial<Record<OperationName, Implementation>>;
 const CALLABLE = operationNames.filter(isCallable);
 const NO_INPUT: CallInput = { parameter: undefined, input: undefined };
 
@@ -127,6 +129,8 @@ export class Operations {
       audited = given;
       const services = { ...this.#services, admin: this.#services.admin.as(origin.caller) };
       const call = { ...origin, ...parse(declaration, given), skipAudit, noteAudit };
+      const check = INPUT_CHECKS[name];
+      if (check !== undefined) await check(call, services);
       progress.hasStarted = true;
       const { grants } = origin.caller;
       const guard = GUARDS[name];

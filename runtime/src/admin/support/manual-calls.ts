@@ -31,6 +31,13 @@ export class ManualCalls {
     );
   }
 
+  /** `full` is `ROLE.FUNCTION`. An unknown name is no query. */
+  isQuery(full: string): boolean {
+    const at = full.lastIndexOf('.');
+    const found = this.#router.find(full.slice(0, Math.max(0, at)), full.slice(at + 1));
+    return found !== undefined && found.kind !== 'mutation';
+  }
+
   async run(
     caller: Identity,
     full: string,
@@ -52,7 +59,6 @@ export class ManualCalls {
     }
     const call = { role, name, input: parseInput(input), user: caller.name, options };
     if (this.#router.kindOf(call) === 'mutation') requireRight(caller, 'write', 'A mutation');
-    // Every manual call is audited as an `admin.action`, even a query.
     noteAudit({ key: () => this.#router.keyOf(call) });
     if (input !== undefined) requireExactInput(this.#router.find(role, name)?.input, input);
     return valueToJson(decode(await this.#router.call(call)));

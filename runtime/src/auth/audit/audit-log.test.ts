@@ -37,6 +37,13 @@ const call = (more: Partial<AuditedCall> = {}): AuditedCall => ({
   ...more,
 });
 
+const listing = (more: Partial<AuditedCall> = {}): AuditedCall =>
+  call({
+    ...{ kind: 'admin.read', action: 'GET /admin/jobs/mail', operation: 'listJobs' },
+    ...{ details: { state: 'dead' }, query: '' },
+    ...more,
+  });
+
 describe('AuditLog', () => {
   it('records the first calls at once with their hashes, and the rest of a burst soon after it', async () => {
     using run = started();
@@ -58,6 +65,42 @@ describe('AuditLog', () => {
     assert.deepEqual([run.events.length, run.calls()], [30, 6000]);
     run.log.record(call());
     assert.equal(run.events.length, 31);
+  });
+
+  for (const everyMs of [2000, 5000, 20_000])
+    it(`records a read that is polled every ${everyMs} ms once, and counts the rest`, async () => {
+      using run = started();
+      for (let ms = 0; ms < 3_600_000; ms += everyMs) {
+        run.log.record(listing());
+        await run.clock.advance(everyMs);
+      }
+      await run.clock.advance(35_000);
+      assert.deepEqual([run.events.length, run.calls()], [7, 3_600_000 / everyMs]);
+      await run.clock.advance(120_000);
+      run.log.record(listing());
+      assert.equal(run.events[7]?.message, 'GET /admin/jobs/mail');
+    });
+
+  it('records at once a read that differs from the polled one', () => {
+    using run = started();
+    for (let at = 0; at < 100; at++) run.log.record(listing());
+    const others: Partial<AuditedCall>[] = [
+      { query: 'second page' },
+      { details: { state: 'ready' } },
+      { outcome: 'FORBIDDEN' },
+      { caller: { name: 'eve', role: 'viewer', via: 'session' } },
+    ];
+    for (const other of others) run.log.record(listing(other));
+    assert.equal(run.events.length, 5);
+    run.log.flush();
+    assert.equal(run.events[5]?.message, 'GET /admin/jobs/mail (99 more calls)');
+  });
+
+  it('bounds the entries of a caller who reads many pages twice', () => {
+    using run = started();
+    for (let at = 0; at < 5000; at++) run.log.record(listing({ query: `${at >> 1}` }));
+    run.log.flush();
+    assert.deepEqual([run.events.length, run.calls()], [41, 5000]);
   });
 
   it('bounds the entries of a caller who varies names and outcomes, and still records a real change', () => {

@@ -1,7 +1,8 @@
 /**
  * Writes the audit log: an event and a log line for each call of a user or token, or one for many repeats.
  *
- * A repeat costs two map lookups and no I/O. Its count stays in memory for at most a minute, and a crash loses it.
+ * A repeat costs two map lookups and no I/O. Its count stays in memory for at most a minute, or ten if it repeats a GET
+ * exactly, and a crash loses it.
  */
 import type { Events } from '../../events/events.ts';
 import { WakeUp } from '../../foundation/async/wake-up.ts';
@@ -17,6 +18,7 @@ import {
   singleEntry,
   summaryEntry,
 } from './core/audited-call.ts';
+import { Refreshes } from './core/refreshes.ts';
 import { Repeats } from './core/repeats.ts';
 
 interface Options {
@@ -39,6 +41,7 @@ const SECRET_RETRY_MS = 30_000;
 export class AuditLog {
   readonly #options: Options;
   readonly #repeats = new Repeats();
+  readonly #refreshes = new Refreshes();
   readonly #wakeUp: WakeUp;
   /** The calls whose entries wait for the cluster's first use of a hash to create its secret, for at most four ticks. */
   readonly #waiting: { readonly call: AuditedCall; readonly key: AuditedKey }[] = [];
@@ -53,8 +56,14 @@ export class AuditLog {
   record(call: AuditedCall): void {
     if (!isAuthenticated(call.caller)) return;
     const repeats = this.#repeats;
-    if (repeats.isEmpty) this.#wakeUp.wake();
-    if (repeats.admit(call, this.#options.clock.wallMs())) this.#recordSingle(call);
+    const nowMs = this.#options.clock.wallMs();
+    if (this.#refreshes.count(call, nowMs)) return;
+    if (this.#isIdle) this.#wakeUp.wake();
+    if (repeats.admit(call, nowMs)) {
+      this.#recordSingle(call);
+      // Only a call with its own entry is followed, so the limits on those entries also bound the summaries.
+      this.#refreshes.follow(call);
+    }
     if (repeats.isFull) this.#summarize(repeats.takeAll());
   }
 
@@ -70,11 +79,12 @@ export class AuditLog {
   /** Writes the summaries as they become due, until `signal` aborts. */
   async run(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
-      if (this.#repeats.isEmpty) await this.#wakeUp.sleep(Infinity, signal);
-      for (let tick = 1; tick <= TICKS_PER_WINDOW && !this.#repeats.isEmpty; tick++) {
+      if (this.#isIdle) await this.#wakeUp.sleep(Infinity, signal);
+      for (let tick = 1; tick <= TICKS_PER_WINDOW && !this.#isIdle; tick++) {
         await this.#options.clock.sleep(TICK_MS, signal);
         const isLast = tick === TICKS_PER_WINDOW;
         this.#summarize(isLast ? this.#repeats.endWindow() : this.#repeats.takeQuiet());
+        this.#summarize(this.#refreshes.advance(TICK_MS));
         if (tick % 4 === 0) this.#endWaiting();
       }
     }
@@ -83,7 +93,11 @@ export class AuditLog {
   /** Writes all that is pending. It must be called when the instance stops. */
   flush(): void {
     this.#endWaiting();
-    this.#summarize(this.#repeats.takeAll());
+    this.#summarize([...this.#repeats.takeAll(), ...this.#refreshes.takeAll()]);
+  }
+
+  get #isIdle(): boolean {
+    return this.#repeats.isEmpty && this.#refreshes.isEmpty;
   }
 
   #recordSingle(call: AuditedCall): void {

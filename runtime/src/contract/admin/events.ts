@@ -18,9 +18,17 @@ export const clusterEventSchema = z.object({
 });
 export type ClusterEvent = z.infer<typeof clusterEventSchema>;
 
+export const listedEventSchema = clusterEventSchema.extend({
+  target: z
+    .string()
+    .optional()
+    .describe('What an audit entry acted on, as text for people, unless the message says it all.'),
+});
+export type ListedEvent = z.infer<typeof listedEventSchema>;
+
 export const eventPageSchema = z.object({
   /** The events, newest first. */
-  events: z.array(clusterEventSchema),
+  events: z.array(listedEventSchema),
   /** The cursor to pass as `before` for the next page, or null on the last page. */
   next: z.string().nullable(),
 });

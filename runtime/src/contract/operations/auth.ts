@@ -185,6 +185,14 @@ export const authOperations = {
     output: withLeftOut(tokenSchema),
     audit: [],
   },
+  listExecuteGrants: {
+    summary: "List the execute grants for the application's functions, jobs and streams",
+    route: 'GET /admin/_tonearm/execute-grants',
+    since: '0.7.0',
+    right: 'admin',
+    grants: 'denied',
+    output: z.object({ names: z.array(z.string()) }),
+  },
   listDatabaseUsers: {
     summary: 'List database users',
     route: 'GET /admin/database-users',
@@ -200,7 +208,7 @@ export const authOperations = {
     input: newDatabaseUserSchema,
     output: withLeftOut(databaseUserSchema),
     status: 201,
-    audit: ['name'],
+    audit: ['name', 'grants'],
   },
   getDatabaseUser: {
     summary: 'Get a database user',
@@ -216,7 +224,7 @@ export const authOperations = {
     grants: 'denied',
     input: databaseUserChangesSchema,
     output: withLeftOut(databaseUserSchema),
-    audit: [],
+    audit: ['grants', 'grant', 'revoke'],
   },
   removeDatabaseUser: {
     summary: 'Remove a database user',

@@ -12,6 +12,13 @@ export const EVENTS_PER_PAGE_MAX = 1000;
 const eventQuerySchema = z.object({
   kind: z.string().optional().describe('Kinds or categories, separated by commas.'),
   actor: z.string().optional().describe('Who acted.'),
+  space: z.string().optional().describe('The space that an audit entry names.'),
+  function: z
+    .string()
+    .optional()
+    .describe('The function that was called, with or without its role.'),
+  instance: z.string().optional().describe('A name or a UUID: events on or about this instance.'),
+  search: z.string().max(200).optional().describe('Words that an event must all contain.'),
   since: z.string().optional().describe('ISO 8601 time.'),
   before: z.string().optional().describe('`next` of the previous page.'),
   limit: z.coerce

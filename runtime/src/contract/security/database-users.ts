@@ -14,16 +14,30 @@ export const GRANTS_MAX = 256;
 export const PASSWORD_LENGTH_MAX = 1024;
 export const PASSWORD_GRACE_SECONDS_MAX = 30 * 86_400;
 
-function grantList(pattern: RegExp, rule: string): z.ZodDefault<z.ZodArray<z.ZodString>> {
-  return z.array(z.string().max(256).regex(pattern, rule)).max(GRANTS_MAX).default([]);
+function grantList(
+  pattern: RegExp,
+  rule: (grant: string) => string,
+): z.ZodDefault<z.ZodArray<z.ZodString>> {
+  const grant = z
+    .string()
+    .max(256)
+    .regex(pattern, { error: ({ input }) => rule(String(input)) });
+  return z.array(grant).max(GRANTS_MAX).default([]);
 }
 
-const spaces = grantList(SPACE_GRANT, 'must be the name of a space, or "*"');
+/** `tonearm call` and the Web UI spell a function with a slash, which people copy. */
+function functionRule(grant: string): string {
+  const rule = 'must be <role>.<function>, <role>.* or "*"';
+  const dotted = grant.replaceAll('/', '.');
+  return grant.length <= 256 && FUNCTION_GRANT.test(dotted) ? `${rule}: write "${dotted}"` : rule;
+}
+
+const spaces = grantList(SPACE_GRANT, () => 'must be the name of a space, or "*"');
 
 export const grantListsSchema = z.strictObject({
   read: spaces,
   write: spaces,
-  execute: grantList(FUNCTION_GRANT, 'must be <role>.<function>, <role>.* or "*"'),
+  execute: grantList(FUNCTION_GRANT, functionRule),
 });
 export type GrantLists = z.output<typeof grantListsSchema>;
 

@@ -30,7 +30,7 @@ const NOT_RECORDED = `
   crudRoutes getJobs getStreams listBackups getBackup getRestore listEvents streamEvents findKeyEvents getActivity
   getJobRuns getOperatorStatus getSession getOwnUser getAuthSettings listUsers getUser listTokens listDatabaseUsers
   getDatabaseUser getOpenApi listRoutes getUiSettings getUiPage listApplicationFunctions listBackupKeys getSsoSettings
-  getSsoStatus startSsoLogin renewSsoSession createSsoLoginCode`;
+  getSsoStatus startSsoLogin renewSsoSession createSsoLoginCode listExecuteGrants`;
 /** These have events of another kind, or are the cluster's own steps. GraphQL's fields are recorded one by one. */
 const RECORDED_OTHERWISE =
   'logIn logOut finishSsoLogin endSsoSession prepareChange commitChange abortChange reportOperatorStatus runGraphql';
@@ -176,7 +176,7 @@ describe('the audit log', () => {
     const ofKey = [
       'admin.action POST /functions/bank/mint',
       'admin.read POST /functions/bank/balance',
-      'admin.action POST /admin/call/bank.balance',
+      'admin.read POST /admin/call/bank.balance',
       'admin.action POST /crud/update on wallet',
       'admin.action POST /crud/insert_object on wallet failed: DUPLICATE_KEY',
       'admin.read POST /crud/select on wallet',
@@ -208,6 +208,71 @@ describe('the audit log', () => {
       ...{ action: 'POST /functions/bank/mint', outcome: 'ok', operation: 'function', via: 'rest' },
       ...{ function: 'bank.mint', count: 1, keyHash: found.keyHash },
     });
+  });
+
+  it('files a query as a read and a mutation as a change, also if they are rejected', async () => {
+    const { token } = await admin.createToken({ name: 'none', role: 'editor', grants: {} });
+    for (const send of [await tokenOf('typo', 'editor'), sender(`Bearer ${token}`)])
+      for (const name of ['balance', 'mint'])
+        await send(`POST /admin/call/bank.${name}`, { input: '{' });
+    for (const [actor, code] of Object.entries({ typo: 'REQUEST_INVALID', none: 'FORBIDDEN' }))
+      assert.deepEqual(await linesOf(`token:${actor}`), [
+        `admin.read POST /admin/call/bank.balance failed: ${code}`,
+        `admin.action POST /admin/call/bank.mint failed: ${code}`,
+      ]);
+  });
+
+  it('filters by space, function, instance and text, also in pages and streams', async () => {
+    const send = await tokenOf('fay', 'editor');
+    const { uuid, alias } = (await admin.getTopology()).servers[0]!;
+    await send('POST /crud/len', { space: 'wallet' });
+    await send('POST /admin/call/bank.steal', { input: '7' });
+    await send(`PATCH /admin/topology/instances/${uuid}`, { zone: 'Far-North' });
+    await send('POST /admin/rows/len', encode(['wallet']));
+    const actor = 'token:fay';
+    const found = async (query: Parameters<AdminClient['listEvents']>[0]): Promise<unknown[]> =>
+      (await admin.listEvents({ kind: 'admin', actor, ...query })).events.map(
+        ({ details, target }) => target ?? details['operation'],
+      );
+    assert.deepEqual(await found({ space: 'wallet' }), ['crudLen', 'crud.len']);
+    assert.deepEqual(await found({ function: 'bank/steal' }), ['runFunction']);
+    assert.deepEqual(await found({ search: `far-n ${alias}` }), [`zone: Far-North, ${alias}`]);
+    assert.equal((await found({ instance: uuid! })).length, 4);
+    assert.deepEqual(await found({ instance: 'another' }), []);
+    const { next } = await admin.listEvents({ actor, space: 'wallet', limit: 1 });
+    assert.deepEqual(await found({ space: 'wallet', before: next! }), ['crud.len']);
+
+    const { token } = await admin.createToken({ name: 'tail' });
+    const { body } = await fetch(`${one.url}/admin/events/stream?kind=admin&search=far-&limit=9`, {
+      headers: { authorization: `Bearer ${token}` },
+    });
+    const parts = body!.pipeThrough(new TextDecoderStream());
+    await send('POST /crud/len', { space: 'wallet' });
+    await send(`PATCH /admin/topology/instances/${uuid}`, { zone: 'Far-South' });
+    let text = '';
+    for await (const part of parts) if ((text += part).includes('"target":"zone: Far-South')) break;
+    assert.equal(text.match(/^data: /gm)?.length, 2, text);
+  });
+
+  it('lets a caller with grants search only what they see', async () => {
+    const limited = admin.as({ name: 'sue', role: 'viewer', via: 'token', grants: new Grants({}) });
+    const query = { kind: 'admin', actor: 'token:fay' };
+    assert.deepEqual((await limited.listEvents({ ...query, search: 'Far-North' })).events, []);
+    const { events } = await limited.listEvents({ ...query, search: 'PATCH' });
+    assert.deepEqual(
+      events.map(({ target }) => target),
+      [undefined, undefined],
+    );
+  });
+
+  it('has one entry for a polled read, and another for each other page', async () => {
+    const send = await tokenOf('poll', 'viewer');
+    const polled = ['/admin/top/busiest', '/admin/top/busiest?limit=99', '/own/1', '/own/2'];
+    for (let round = 0; round < 3; round++) for (const route of polled) await send(`GET ${route}`);
+    assert.deepEqual(
+      (await eventsOf('token:poll')).map(({ details }) => details['action']),
+      ['GET /admin/top/busiest', 'GET /admin/top/busiest', 'GET /own/:id', 'GET /own/:id'],
+    );
   });
 
   it('shows a caller with grants no hash, and lets them search for none', async () => {

@@ -217,6 +217,47 @@ describe('the grants of users and tokens', () => {
     assert.equal((await reader.read()).done, true);
   });
 
+  it('are offered by name, and rejected in a spelling that can never match', async () => {
+    assert.deepEqual((await admin.listExecuteGrants()).names, [
+      ...['store.*', 'store.issueKey', 'tonearm.stream.*', 'tonearm.stream.feed'],
+    ]);
+    const login = { name: 'typo', password: 'secret' };
+    await admin.addUser({ username: 'typo', password: 'secret' });
+    await admin.addDatabaseUser(login);
+    const sso = { issuer: 'https://127.0.0.1:1', clientId: 'tonearm' };
+    for (const wrong of ['store/issueKey', 'tonearm.stream/feed']) {
+      const grants = { execute: [wrong] };
+      const attempts = [
+        () => admin.addUser({ username: 'other', password: 'secret', grants }),
+        () => admin.editUser('typo', { grants }),
+        () => admin.createToken({ name: 'typo', grants }),
+        () => admin.addDatabaseUser({ ...login, name: 'other', grants }),
+        () => admin.editDatabaseUser('typo', { grants }),
+        () => admin.editDatabaseUser('typo', { grant: grants }),
+        () => admin.setSsoSettings({ ...sso, groups: [{ name: 'a', role: 'viewer', grants }] }),
+      ];
+      const message = new RegExp(`execute.*: write "${wrong.replace('/', '.')}"`);
+      for (const attempt of attempts)
+        await assert.rejects(attempt, { code: 'REQUEST_INVALID', effect: 'none', message });
+    }
+  });
+
+  it('keep a stored misspelling, which blocks no other change', async () => {
+    const execute = ['tools.ping'];
+    await admin.addUser({ username: 'old', password: 'secret', grants: { execute } });
+    await admin.addDatabaseUser({ name: 'old', password: 'secret', grants: { execute } });
+    await one.runRelease({
+      roles: [store, defineRole({ name: 'app.tools', rpc: { ping: () => 1 } })],
+    });
+    await one.comesTo('RolesConfigured');
+    const grants = { ...EMPTY, read: ['note'], execute };
+    await assert.rejects(admin.createToken({ name: 'new', grants }), /write "app\.tools\.ping"/);
+    assert.deepEqual((await admin.editUser('old', { grants })).grants, grants);
+    assert.deepEqual((await admin.editDatabaseUser('old', { grants })).grants, grants);
+    const revoked = await admin.editDatabaseUser('old', { revoke: { execute } });
+    assert.deepEqual(revoked.grants.execute, []);
+  });
+
   it('cannot be misspelt in a route', () => {
     for (const wrong of [{ reads: ['note'] }, { read: 'note' }, ['note'], 'note'])
       assert.throws(() => needs('read', wrong as never), /Grants must be lists of names/);

@@ -21,8 +21,10 @@ import type { InstanceEnd } from '../lifecycle/instance-end.ts';
 import type { InstanceLifecycle } from '../lifecycle/instance-lifecycle.ts';
 import { RoleReload } from '../reload/role-reload.ts';
 import { reportInstance } from '../status/report-instance.ts';
+import { builtInNames } from './application/build-roles.ts';
 import type { FunctionServices } from './application/function-services.ts';
 import type { JobServices } from './application/job-services.ts';
+import { listCallables } from './application/list-callables.ts';
 import type { Routers } from './application/routers.ts';
 import type { BackupServices } from './backup-services.ts';
 import type { AuthServices } from './build-auth.ts';
@@ -72,9 +74,12 @@ export function buildOperations(context: InstanceContext, instance: Needs): Oper
     roles: { enabled: (asked) => roles.enabled(asked), storesBuckets: context.storesBuckets },
     report: () => reportInstance(context, instance),
   });
+  const builtIn = builtInNames(context, roles);
   const services = {
     ...{ admin, cluster, schema, backups, restore, lostSets },
+    topology: context.topology,
     auth: auth.api,
+    callables: () => listCallables(roles, builtIn),
     audit: auth.audit,
     databaseUsers: auth.databaseUsers,
     sso: auth.sso,

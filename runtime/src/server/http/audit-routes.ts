@@ -8,6 +8,7 @@ import {
   type AuditedCall,
   type AuditedKey,
   type AuditKind,
+  DETAIL_LENGTH_MAX,
   shortened,
 } from '../../auth/audit/core/audited-call.ts';
 import { callerOf, declaredRight } from '../../auth/route-rights.ts';
@@ -63,6 +64,7 @@ export function auditRoutes(app: FastifyInstance, log: Pick<AuditLog, 'record'> 
         outcome,
         details: details?.(request) ?? NO_DETAILS,
         isOfRows: true,
+        query: declared === undefined ? queryOf(request) : undefined,
         key: key && (() => key(request)),
       });
     };
@@ -86,6 +88,11 @@ export function auditRoutes(app: FastifyInstance, log: Pick<AuditLog, 'record'> 
 function auditOfRole(method: string, right: string): RouteAudit {
   const isRead = right === 'read' || method === 'GET' || method === 'HEAD';
   return { kind: isRead ? 'admin.read' : 'admin.action', operation: 'roleRoute' };
+}
+
+/** An application's page may poll a role's route. A long URL is not worth the memory. */
+function queryOf({ method, url }: FastifyRequest): string | undefined {
+  return method === 'GET' && url.length <= DETAIL_LENGTH_MAX ? url : undefined;
 }
 
 /** A role's handler may take over the connection, or send nothing to a caller who has left. Its call is recorded all the same. */

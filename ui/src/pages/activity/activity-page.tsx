@@ -8,6 +8,7 @@ import { Empty, Loaded, Notice } from '../../components/states.tsx';
 import { bytes, compact, duration } from '../../format.ts';
 import { setParams, useRoute } from '../../shell/route.ts';
 import { Chart, type ChartKind } from './chart.tsx';
+import { InstanceSelect } from './instance-select.tsx';
 import { Timeline } from './timeline.tsx';
 
 const STEP_MS = 5000;
@@ -88,20 +89,7 @@ export function ActivityPage({ overview }: { overview: Overview }): ReactNode {
   const marks = events.map(({ time }) => Date.parse(time));
   const actions = (
     <>
-      <select
-        aria-label="Instance"
-        value={instance}
-        onChange={({ target }) => setParams({ instance: target.value })}
-      >
-        <option value="">Whole cluster</option>
-        {overview.sets
-          .flatMap(({ servers }) => servers)
-          .map(({ uuid, alias }) => (
-            <option key={uuid} value={uuid}>
-              {alias}
-            </option>
-          ))}
-      </select>
+      <InstanceSelect label="Instance" overview={overview} />
       <select
         aria-label="Period"
         value={minutes}
@@ -142,7 +130,7 @@ export function ActivityPage({ overview }: { overview: Overview }): ReactNode {
           );
         }}
       </Loaded>
-      <Timeline />
+      <Timeline overview={overview} />
     </Page>
   );
 }

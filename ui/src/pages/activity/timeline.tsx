@@ -1,19 +1,22 @@
 /** The event timeline and audit log. */
 import { useInfiniteQuery } from '@tanstack/react-query';
-import type { ClusterEvent, EventPage } from '@tonearm/runtime/internal/contract';
+import type { EventPage } from '@tonearm/runtime/internal/contract';
 import type { ReactNode } from 'react';
 import { request } from '../../api/client.ts';
-import { POLL_MS } from '../../api/queries.ts';
-import { Badge, Card } from '../../components/layout.tsx';
-import { Empty, Loaded } from '../../components/states.tsx';
-import { dateTime } from '../../format.ts';
-import { setParams, useRoute } from '../../shell/route.ts';
+import { type Overview, POLL_MS } from '../../api/queries.ts';
+import { Card } from '../../components/layout.tsx';
+import { Empty, Loaded, Notice } from '../../components/states.tsx';
+import { setParams } from '../../shell/route.ts';
+import { EventFilters, useEventFilters } from './event-filters.tsx';
+import { EventRow } from './event-row.tsx';
+import { InstanceSelect } from './instance-select.tsx';
 
 const KINDS = {
   '': 'All events',
   leader: 'Leader changes',
   config: 'Config changes',
   'instance,role': 'Instances and roles',
+  repair: 'Repairs',
   rollout: 'Rolling updates',
   'rebalance,vshard': 'Buckets',
   admin: 'Audit log',
@@ -22,50 +25,66 @@ const KINDS = {
   auth: 'Logins',
 };
 
-export function Timeline(): ReactNode {
-  const kind = useRoute().params.get('kind') ?? '';
+export function Timeline({ overview }: { overview: Overview }): ReactNode {
+  const filters = useEventFilters();
+  const { kind = '', actor, space, function: fn } = filters;
   const query = useInfiniteQuery({
-    queryKey: ['events', kind],
+    queryKey: ['events', filters],
     initialPageParam: '',
     queryFn: ({ pageParam: before }) => {
-      const params = new URLSearchParams({
-        limit: '30',
-        ...(kind && { kind }),
-        ...(before && { before }),
-      });
+      const params = new URLSearchParams({ ...filters, limit: '30', ...(before && { before }) });
       return request<EventPage>('GET', `events?${params.toString()}`);
     },
     getNextPageParam: ({ next }) => next,
     refetchInterval: 2 * POLL_MS,
   });
-  const filter = (
-    <select
-      aria-label="Kind of event"
-      value={kind}
-      onChange={({ target }) => setParams({ kind: target.value })}
-    >
-      {Object.entries(KINDS).map(([value, label]) => (
-        <option key={value} value={value}>
-          {label}
-        </option>
-      ))}
-    </select>
+  const events = query.data?.pages.flatMap((page) => page.events) ?? [];
+  const actions = (
+    <>
+      <InstanceSelect label="Events of" overview={overview} />
+      <select
+        aria-label="Kind of event"
+        value={kind}
+        onChange={({ target }) => setParams({ kind: target.value })}
+      >
+        {Object.entries(KINDS).map(([value, label]) => (
+          <option key={value} value={value}>
+            {label}
+          </option>
+        ))}
+        {!Object.hasOwn(KINDS, kind) && <option>{kind}</option>}
+      </select>
+    </>
   );
   return (
     <Card
       title="Events"
       subtitle="Dashed lines in the charts mark leader changes, config changes, rolling updates, crashes and rebalancing."
-      actions={filter}
+      actions={actions}
     >
+      <EventFilters actors={events.map((event) => event.actor)} />
+      {(space ?? fn) !== undefined && (
+        <Notice tone="info">
+          The binary protocol, end users and jobs are not recorded.
+          {space !== undefined &&
+            ' Functions, routes and key lookups may use this space without naming it.'}
+        </Notice>
+      )}
       <Loaded query={query}>
-        {({ pages }) => {
-          const events = pages.flatMap((page) => page.events);
-          return events.length === 0 ? (
-            <Empty icon="activity" title="No such events yet" />
+        {() =>
+          events.length === 0 ? (
+            <Empty icon="activity" title="No such events">
+              {actor?.includes(':') === false &&
+                `An API token is named token:${actor}, and a user of single sign-on sso:${actor}.`}
+            </Empty>
           ) : (
-            <ol className="timeline">{events.map(drawEvent)}</ol>
-          );
-        }}
+            <ol className="timeline">
+              {events.map((event) => (
+                <EventRow key={event.id} event={event} />
+              ))}
+            </ol>
+          )
+        }
       </Loaded>
       {query.hasNextPage && (
         <div className="pager">
@@ -75,25 +94,5 @@ export function Timeline(): ReactNode {
         </div>
       )}
     </Card>
-  );
-}
-
-function drawEvent({ id, time, kind, level, actor, instance, message }: ClusterEvent): ReactNode {
-  const isRoutine = /^(admin|auth)\./.test(kind);
-  return (
-    <li key={id}>
-      <time className="muted small" dateTime={time} title={time}>
-        {dateTime(time)}
-      </time>
-      {level === 'warning' ? (
-        <Badge tone="warn">{kind}</Badge>
-      ) : (
-        <Badge tone={isRoutine ? 'neutral' : 'info'}>{kind}</Badge>
-      )}
-      <span>
-        {message}{' '}
-        <span className="muted small">{instance ? `${actor} on ${instance}` : actor}</span>
-      </span>
-    </li>
   );
 }

@@ -21,6 +21,11 @@ export interface AuditedCall {
   readonly details: Readonly<Record<string, string>>;
   /** Set if the call reads or changes rows. Its entries then have a `count`, and a quota apart from admin actions. */
   readonly isOfRows: boolean;
+  /**
+   * Set for a GET, to what tells it from others with the same action and details, such as its page. It may hold a key,
+   * and is never written.
+   */
+  readonly query?: string | undefined;
   /** Finds the call's key. It runs only for a call that gets its own entry, and may throw if the input is invalid. */
   readonly key?: (() => AuditedKey | undefined) | undefined;
 }

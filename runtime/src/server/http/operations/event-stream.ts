@@ -1,11 +1,9 @@
 /** Serves `GET /admin/events/stream`, which sends the cluster's events as server-sent events. */
 
 import { PassThrough } from 'node:stream';
-import { eventWithoutQuotes } from '../../../admin/grants/core/without-quotes.ts';
-import { eventQueryOf } from '../../../admin/operations/monitoring.ts';
-import type { Identity } from '../../../auth/core/identity.ts';
-import type { ClusterEvent } from '../../../contract/admin/events.ts';
-import type { EventFilter, Events } from '../../../events/events.ts';
+import { eventQueryOf } from '../../../admin/operations/event-query.ts';
+import type { ClusterEvent, ListedEvent } from '../../../contract/admin/events.ts';
+import type { EventFilter, Events, ShowEvent } from '../../../events/events.ts';
 import type { Clock } from '../../../foundation/clock.ts';
 import { callerNow } from '../enforce-rights.ts';
 import type { HttpHandler } from './http-handler.ts';
@@ -18,18 +16,21 @@ const HEARTBEATS_PER_STREAM = 20;
 const BUFFERED_BYTES_MAX = 4 * 1024 * 1024;
 
 interface Start {
-  readonly backlog: readonly ClusterEvent[];
-  /** Returns the caller as they are now, and rejects if they may no longer read events. */
-  readonly reader: () => Promise<Identity>;
+  readonly backlog: readonly ListedEvent[];
+  /** Returns how the caller sees events now, and rejects if they may no longer read any. */
+  readonly view: () => Promise<ShowEvent>;
 }
 
 export const eventStream = (clock: Clock): HttpHandler<'streamEvents'> => ({
-  handle: (call, { admin: { events } }) => {
-    const { limit = 0, ...filter } = eventQueryOf(call);
-    const after = call.request.headers['last-event-id']?.toString();
-    const backlog = events.replay(filter, { after, limit }).map((one) => shownTo(call.caller, one));
-    const reader = (): Promise<Identity> => callerNow(call.request, call.reply);
-    const stream = openStream(clock, events, filter, { backlog, reader });
+  handle: (call, services) => {
+    const { events } = services.admin;
+    const query = eventQueryOf(call, services);
+    const backlog = events.replay(query, call.request.headers['last-event-id']?.toString());
+    const view = async (): Promise<ShowEvent> => {
+      const caller = await callerNow(call.request, call.reply);
+      return eventQueryOf({ caller, input: call.input }, services).show;
+    };
+    const stream = openStream(clock, events, query, { backlog, view });
     void call.reply
       .type('text/event-stream; charset=utf-8')
       .headers({ 'cache-control': 'no-store', 'x-accel-buffering': 'no', connection: 'close' });
@@ -37,22 +38,18 @@ export const eventStream = (clock: Clock): HttpHandler<'streamEvents'> => ({
   },
 });
 
-function shownTo({ grants }: Identity, event: ClusterEvent): ClusterEvent {
-  return grants === undefined ? event : eventWithoutQuotes(event);
-}
-
 function openStream(
   clock: Clock,
   events: Events,
   filter: EventFilter,
-  { backlog, reader }: Start,
+  { backlog, view }: Start,
 ): PassThrough {
   const stream = new PassThrough();
   const write = (text: string): void => {
     if (stream.writableLength > BUFFERED_BYTES_MAX) stream.destroy();
     else if (stream.writable) stream.write(text);
   };
-  const event = (one: ClusterEvent): void =>
+  const event = (one: ListedEvent): void =>
     write(`id: ${one.id}\ndata: ${JSON.stringify(one)}\n\n`);
   // Events that arrive during a check of the caller share the next one.
   const waiting: ClusterEvent[] = [];
@@ -60,8 +57,8 @@ function openStream(
   const sendWaiting = async (): Promise<void> => {
     const batch = waiting.splice(0);
     if (!stream.writable) return;
-    const caller = await reader();
-    for (const one of batch) event(shownTo(caller, one));
+    const show = await view();
+    for (const one of batch.flatMap((stored) => show(stored) ?? [])) event(one);
   };
   const close = (): void => void stream.end();
   const enqueue = (one: ClusterEvent): void => {
