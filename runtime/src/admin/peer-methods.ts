@@ -12,6 +12,7 @@ import { clusterConfigSchema } from '../contract/cluster-config.ts';
 import type { PlanExplanation } from '../crud/core/select/explain-plan.ts';
 import type { PeerMethods } from '../net/peer-method.ts';
 import { EMPTY, NO_RESULT, unchecked } from '../net/peer-method.ts';
+import type { BucketCover } from '../storage/core/buckets/bucket-cover.ts';
 import type { SpaceStats } from '../storage/core/memory/engine-stats.ts';
 import type { SpaceDefinition } from '../storage/core/spaces/space-definition.ts';
 import type { InstanceReport } from './cluster/core/instance-report.ts';
@@ -22,6 +23,8 @@ export interface LocalSpace {
   readonly rows: number | null;
   /** The space's statistics, or null if they are unknown, as for a disk space on version 0.6.0. */
   readonly stats: SpaceStats | null;
+  /** For a reference space, the version of this copy. Version 0.6.0 does not report it. */
+  readonly referenceVersion?: number;
 }
 
 export interface FoundRows {
@@ -30,6 +33,8 @@ export interface FoundRows {
   /** The MessagePack tuple to pass as the cursor for the next page, or null if this is the last page. */
   readonly next: Uint8Array | null;
   readonly plan: PlanExplanation;
+  /** The buckets that were read, or null if some moved meanwhile. Version 0.6.0 does not report them. */
+  readonly cover?: BucketCover | null;
 }
 
 const scanSchema = z.object({
@@ -37,6 +42,8 @@ const scanSchema = z.object({
   conditions: z.unknown(),
   after: z.instanceof(Uint8Array).nullable(),
   limit: z.int().min(1),
+  /** The index to scan. By default, the leader chooses it. */
+  index: z.string().optional(),
 });
 
 export const adminMethods = {

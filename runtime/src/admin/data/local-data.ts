@@ -1,6 +1,4 @@
 /** What a leader reports about its own spaces and rows. */
-import { explainPlan } from '../../crud/core/select/explain-plan.ts';
-import { planSelect } from '../../crud/core/select/plan-select.ts';
 import { RowScan } from '../../crud/core/select/scan-rows.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import { ClusterError } from '../../foundation/errors.ts';
@@ -8,17 +6,18 @@ import type { PeerRequest } from '../../net/peer-method.ts';
 import { serve } from '../../net/peer-method.ts';
 import type { InternalHandlers } from '../../net/peers.ts';
 import type { StorageService } from '../../replication/storage-service.ts';
-import { DEFAULT_SHARDING_FUNCTION } from '../../sharding/core/sharding-functions.ts';
+import { covered } from '../../sharding/buckets/covered-answer.ts';
 import { readSharding } from '../../sharding/core/space-sharding.ts';
-import { parseConditions } from '../../storage/core/conditions.ts';
 import type { Reader } from '../../storage/core/engine.ts';
 import { isOwnSpace } from '../../storage/core/spaces/own-spaces.ts';
+import { readVersion } from '../../storage/core/spaces/reference-spaces.ts';
 import type { SpaceDefinition } from '../../storage/core/spaces/space-definition.ts';
 import { withTotals } from '../../storage/core/spaces/total-definition.ts';
 import type { FoundRows, LocalSpace } from '../peer-methods.ts';
 import { adminMethods } from '../peer-methods.ts';
+import { explainScan, planScan } from './core/plan-scan.ts';
 
-type Storage = Pick<StorageService, 'read' | 'engineStats'>;
+type Storage = Pick<StorageService, 'read' | 'engineStats' | 'buckets'>;
 
 const STEP_ROWS = 1000;
 /**
@@ -46,6 +45,7 @@ function listSpaces(storage: Storage): Promise<readonly LocalSpace[]> {
         shardingKey: readSharding(reader, definition)?.key ?? null,
         rows: definition.indexes.length === 0 ? null : reader.count(definition.name),
         stats: sizes.get(definition.name) ?? null,
+        ...(definition.isReference && { referenceVersion: readVersion(reader) }),
       })),
   );
 }
@@ -56,19 +56,7 @@ async function scanRows(
   request: PeerRequest<typeof adminMethods.rows>,
 ): Promise<FoundRows> {
   const definition = await storage.read((reader) => spaceOf(reader, request.space));
-  // The admin API takes its conditions as JSON.
-  const conditions = parseConditions(request.conditions).map((one) => ({
-    ...one,
-    textType: 'any' as const,
-  }));
-  const query = { conditions, forceMapCall: true };
-  // The sharding key and the bucket count are placeholders. The query planner ignores both, because `forceMapCall`
-  // tells it not to route the query by bucket.
-  const plan = planSelect(
-    { definition, sharding: { key: [], func: DEFAULT_SHARDING_FUNCTION } },
-    query,
-    1,
-  );
+  const plan = planScan(definition, request.conditions, request.index);
   const scan = new RowScan({
     ...plan,
     space: definition,
@@ -77,15 +65,17 @@ async function scanRows(
     bytesMax: PAGE_BYTES_MAX,
   });
   const endMs = clock.monotonicMs() + SCAN_MS;
-  do {
-    await storage.read((reader) => scan.step(reader, STEP_ROWS));
-    await clock.sleep(0);
-  } while (!scan.isOver && clock.monotonicMs() < endMs);
-  const reasons = [...plan.reasons.slice(0, 1), 'only the chosen replica set is read'];
+  const { cover } = await covered(storage, async () => {
+    do {
+      await storage.read((reader) => scan.step(reader, STEP_ROWS));
+      if (!scan.isOver) await clock.sleep(0);
+    } while (!scan.isOver && clock.monotonicMs() < endMs);
+  });
   return {
     rows: scan.rows,
     next: scan.isLast ? null : (scan.place ?? null),
-    plan: { ...explainPlan(definition, plan), reasons },
+    plan: explainScan(definition, plan, 'only the chosen replica set is read'),
+    cover,
   };
 }
 

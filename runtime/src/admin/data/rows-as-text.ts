@@ -5,13 +5,12 @@ import type { PlanExplanation } from '../../crud/core/select/explain-plan.ts';
 import { exactNumberOf } from '../../crud/core/text-values.ts';
 import { argumentsFromJson } from '../../crud/json/crud-json-arguments.ts';
 import { valueToJson } from '../../crud/json/crud-json-values.ts';
-import { ClusterError } from '../../foundation/errors.ts';
 import { base64OfBytes, fromBase64 } from '../../foundation/node/native-bytes.ts';
 import { decode, MsgpackReader } from '../../net/core/msgpack/decode.ts';
 import { exactTuple, plainValue } from '../../net/core/msgpack/decode-exact.ts';
 import type { Tuple, Value } from '../../net/core/values/values.ts';
 import type { SpaceDefinition } from '../../storage/core/spaces/space-definition.ts';
-import type { DataAdmin } from './data-admin.ts';
+import { badCursor, type SpaceReading } from './space-holders.ts';
 
 type Condition = readonly [operator: string, operand: string, value: string | string[] | null];
 
@@ -24,23 +23,26 @@ const BARE_TYPES: readonly unknown[] = ['string', 'uuid', 'varbinary', 'datetime
 const LITERAL_TYPES: readonly unknown[] = ['boolean', 'scalar', 'any', undefined];
 
 export async function rowsAsText(
-  data: DataAdmin,
+  { definition: space, read }: SpaceReading,
   request: z.output<typeof rowsRequestSchema>,
 ): Promise<RowsPage> {
-  const space = await data.definition(request);
   const written = request.conditions.map((one) => withLiterals(space, one));
   const { conditions } = argumentsFromJson(space, { conditions: written });
-  const found = await data.rows({ ...request, conditions, after: cursorOf(request.after) });
+  const found = await read({ ...request, conditions, after: cursorOf(request.after) });
   const rows: (string | null)[][] = [];
   for (const reader = new MsgpackReader(found.rows); reader.position < found.rows.length;) {
     const tuple = exactTuple(reader) as Tuple;
     rows.push(tuple.map((value, at) => cellOf(value, space.format[at]?.type)));
   }
+  const { failures = [], warning, rowSets } = found;
   return {
     fields: space.format.map(({ name }) => name),
     rows,
     next: found.next && base64OfBytes(found.next),
     plan: planOf(found.plan),
+    missing: failures.map(({ name, error }) => ({ name, error: error.message })),
+    ...(warning !== undefined && { warning }),
+    ...(rowSets && { rowSets: [...rowSets] }),
   };
 }
 
@@ -48,8 +50,7 @@ function cursorOf(text: string | undefined): Uint8Array | undefined {
   if (text === undefined) return undefined;
   const bytes = fromBase64(text);
   if (bytes !== undefined && isTuple(bytes)) return bytes;
-  const message = 'after: must be the "next" of the previous page';
-  throw new ClusterError('REQUEST_INVALID', { field: 'after', message });
+  throw badCursor();
 }
 
 function isTuple(bytes: Uint8Array): boolean {

@@ -12,8 +12,9 @@ export const dataImplementations: Implementations<typeof dataOperations> = {
   getMigrations: (_, { migrations }) => migrations(),
   describeApplication: ({ signal }, { application }) => application(signal),
   listSpaces: (_, { data }) => data.spaces(),
-  readRows: ({ input, noteAudit }, { data }) => {
-    noteAudit({ key: () => data.keyOf(input) });
-    return rowsAsText(data, input);
+  readRows: async ({ input, noteAudit }, { data }) => {
+    const space = await data.open(input);
+    noteAudit({ key: () => space.keyOf(input.conditions) });
+    return rowsAsText(space, input);
   },
 };

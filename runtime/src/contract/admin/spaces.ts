@@ -2,6 +2,8 @@
 import { z } from 'zod';
 import { uuidSchema } from '../cluster-config.ts';
 
+const missingSchema = z.array(z.object({ name: z.string(), error: z.string() }));
+
 export const spaceOverviewSchema = z.object({
   name: z.string(),
   engine: z.enum(['memory', 'disk']),
@@ -10,8 +12,12 @@ export const spaceOverviewSchema = z.object({
   /** `group` and `shardingKey` are null unless the space is sharded. */
   group: z.string().nullable(),
   shardingKey: z.array(z.string()).nullable(),
-  /** Whether the crud API serves this space. If so, one query can read its rows from all replica sets that have it. */
+  /** For a reference space, the vshard group whose storages each have a copy. */
+  referenceGroup: z.string().optional(),
+  /** Whether the crud API serves this space. */
   isRouted: z.boolean(),
+  /** The rows of all replica sets that responded, or of one copy of a reference space. Version 0.6.0 omits it. */
+  rows: z.number().optional(),
   /** Whether the caller's grants let them read the rows. Absent for a caller without grants. */
   isReadable: z.boolean().optional(),
   fields: z.array(z.object({ name: z.string(), type: z.string(), isNullable: z.boolean() })),
@@ -41,14 +47,15 @@ export type SpaceOverview = z.infer<typeof spaceOverviewSchema>;
 export const spacesOverviewSchema = z.object({
   spaces: z.array(spaceOverviewSchema),
   /** Replica sets whose leader did not respond. */
-  missing: z.array(z.object({ name: z.string(), error: z.string() })),
+  missing: missingSchema,
 });
 export type SpacesOverview = z.infer<typeof spacesOverviewSchema>;
 
 export const rowsRequestSchema = z.strictObject({
   space: z.string().min(1),
-  /** The replica set to read from. By default, the rows of all replica sets in the vshard group `group` are read. */
+  /** The replica set to read from. By default, the rows of all replica sets are read, and a reference space once. */
   replicaSet: uuidSchema.optional(),
+  /** The vshard group of a sharded space or a reference space. */
   group: z.string().default('default'),
   /** Each condition is `[operator, field or index name, value]`. The value is text, parsed by the field's type. */
   conditions: z
@@ -58,7 +65,10 @@ export const rowsRequestSchema = z.strictObject({
   /** The pagination cursor, which is the `next` value of the previous page's response. */
   after: z.base64().optional(),
   limit: z.int().min(1).max(200).default(25),
+  /** Lifts crud's limit on scanned rows. Without crud, a long scan returns short or empty pages instead. */
   fullscan: z.boolean().default(false),
+  /** Returns the rows that can be read, with `missing` and `warning`, instead of failing if others cannot. */
+  allowPartial: z.boolean().default(false),
 });
 
 export const rowsPageSchema = z.object({
@@ -68,7 +78,13 @@ export const rowsPageSchema = z.object({
    * JSON-quoted if its field can also hold other types, to distinguish `"1"` from `1`.
    */
   rows: z.array(z.array(z.string().nullable())),
+  /** The replica set of each row, if the space is neither sharded nor a reference space. */
+  rowSets: z.array(z.string()).optional(),
   next: z.string().nullable(),
+  /** The replica sets whose rows are left out. Version 0.6.0 omits it. */
+  missing: missingSchema.optional(),
+  /** Why rows may be missing although every replica set responded. */
+  warning: z.string().optional(),
   plan: z.object({
     index: z.string(),
     iterator: z.string(),

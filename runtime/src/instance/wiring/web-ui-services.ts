@@ -7,6 +7,8 @@ import { localDataHandlers } from '../../admin/data/local-data.ts';
 import { CpuProfiles } from '../../admin/support/cpu-profiles.ts';
 import { LargestKeysFinder } from '../../admin/support/largest-keys.ts';
 import { ManualCalls } from '../../admin/support/manual-calls.ts';
+import { vshardGroupsOf } from '../../config/core/read-sections.ts';
+import { CRUD_SECTION, checksBucketId } from '../../crud/core/stats-config.ts';
 import { CRUD_STORAGE } from '../../crud/router/storage-calls.ts';
 import { overHttp } from '../../failover/ask-leader.ts';
 import type { Clock } from '../../foundation/clock.ts';
@@ -73,7 +75,14 @@ export class WebUiServices {
     this.data = new DataAdmin({
       leaders,
       crud,
+      clock,
       hasCrud,
+      storesBuckets: context.storesBuckets,
+      bucketCount: (name) => {
+        const group = vshardGroupsOf(context.config())[name];
+        return group?.bootstrapped === true ? group.bucket_count : undefined;
+      },
+      checksBucket: () => checksBucketId(context.config()?.sections[CRUD_SECTION]),
       declared: (name) => findSpace(host.definitions.values(), name),
     });
     this.pageRoutes = webUiRoutes({

@@ -15,7 +15,9 @@ import { Busiest, Largest } from './top-keys.tsx';
 const TABS = ['spaces', 'keys', 'migrations'] as const;
 const VIEWS = ['rows', 'structure'] as const;
 
-const rowsOf = (space: SpaceOverview): number => sum(space.replicaSets.map(({ rows }) => rows));
+const groupOf = (space: SpaceOverview): string | null =>
+  space.group ?? space.referenceGroup ?? null;
+const keyOf = (space: SpaceOverview): string => JSON.stringify([space.name, groupOf(space)]);
 
 export function DataPage(): ReactNode {
   const tab = useChoice('tab', TABS);
@@ -51,29 +53,29 @@ function Spaces(): ReactNode {
   return (
     <Loaded query={query}>
       {({ spaces, missing }) => {
-        const named = spaces.filter(({ name }) => name === params.get('space'));
+        const wanted = params.get('space');
+        const named = spaces.filter(({ name }) => name === wanted);
+        const group = params.get('group');
         const chosen =
-          named.find(({ group }) => group === (params.get('group') ?? 'default')) ??
-          named[0] ??
-          spaces.find(({ isReadable }) => isReadable) ??
-          spaces[0];
+          wanted === null
+            ? (spaces.find(({ isReadable }) => isReadable) ?? spaces[0])
+            : (named.find((one) => groupOf(one) === (group ?? 'default')) ??
+              (group === null ? named[0] : undefined));
+        const nothing = <NoSpace name={wanted} group={group} isPartial={missing.length > 0} />;
         return (
           <>
             {missing.length > 0 && (
               <Notice tone="warn">
-                The counts leave out {missing.map(({ name }) => name).join(', ')}: no leader
-                responds there.
+                The spaces and counts leave out {missing.map(({ name }) => name).join(', ')}: no
+                leader responds there.
               </Notice>
             )}
-            {chosen === undefined ? (
-              <Empty icon="data" title="There are no spaces yet">
-                A role creates them, or{' '}
-                <a href={href('config', { file: 'schema.yml' })}>schema.yml</a> declares them.
-              </Empty>
+            {spaces.length === 0 ? (
+              nothing
             ) : (
               <div className="split">
                 <SpaceList spaces={spaces} chosen={chosen} />
-                <Space key={`${chosen.name} ${chosen.group ?? ''}`} space={chosen} />
+                {chosen === undefined ? nothing : <Space key={keyOf(chosen)} space={chosen} />}
               </div>
             )}
           </>
@@ -83,21 +85,40 @@ function Spaces(): ReactNode {
   );
 }
 
+function NoSpace(props: {
+  name: string | null;
+  group: string | null;
+  isPartial: boolean;
+}): ReactNode {
+  const { name, group, isPartial } = props;
+  const what =
+    name === null ? 'no spaces' : `no space "${name}"${group ? ` in the group ${group}` : ''}`;
+  if (isPartial)
+    return <Empty icon="data" title={`The replica sets that responded have ${what}`} />;
+  if (name !== null) return <Empty icon="search" title={`There is ${what}`} />;
+  return (
+    <Empty icon="data" title="There are no spaces yet">
+      A role creates them, or <a href={href('config', { file: 'schema.yml' })}>schema.yml</a>{' '}
+      declares them.
+    </Empty>
+  );
+}
+
 function SpaceList({
   spaces,
   chosen,
 }: {
   spaces: readonly SpaceOverview[];
-  chosen: SpaceOverview;
+  chosen: SpaceOverview | undefined;
 }): ReactNode {
   return (
     <Card title={plural(spaces.filter(({ totalOf }) => totalOf === undefined).length, 'space')}>
       <nav className="tree" aria-label="Spaces">
         {spaces.map((space) => {
-          const group = space.group === 'default' ? null : space.group;
+          const group = groupOf(space) === 'default' ? null : groupOf(space);
           return (
             <a
-              key={`${space.name} ${space.group ?? ''}`}
+              key={keyOf(space)}
               href={href('data', { space: space.name, group })}
               aria-current={space === chosen ? 'true' : undefined}
             >
@@ -105,7 +126,9 @@ function SpaceList({
               <span className="name">
                 {space.name} {group !== null && <span className="muted">{group}</span>}
               </span>
-              <span className="muted small">{compact(rowsOf(space))}</span>
+              <span className="muted small">
+                {space.rows === undefined ? NONE : compact(space.rows)}
+              </span>
             </a>
           );
         })}
@@ -117,6 +140,8 @@ function SpaceList({
 function Space({ space }: { space: SpaceOverview }): ReactNode {
   const view = useChoice('view', VIEWS);
   const isOnDisk = space.engine === 'disk';
+  const isReference = space.referenceGroup !== undefined;
+  const sets = plural(space.replicaSets.length, 'replica set');
   const isMeasured = space.replicaSets.every((set) => set.bytes !== null);
   return (
     <div className="page">
@@ -124,21 +149,23 @@ function Space({ space }: { space: SpaceOverview }): ReactNode {
         <dl className="stats">
           <Stat
             label={space.totalOf === undefined ? 'Rows' : 'Groups'}
-            value={count(rowsOf(space))}
-            note={`${space.totalOf === undefined ? '' : `of ${space.totalOf}, `}in ${plural(space.replicaSets.length, 'replica set')}`}
+            value={count(space.rows)}
+            note={`${space.totalOf === undefined ? '' : `of ${space.totalOf}, `}${isReference ? 'copied to' : 'in'} ${sets}`}
           />
           <Stat
             label="Size"
             value={isMeasured ? bytes(sum(space.replicaSets.map((set) => set.bytes))) : NONE}
-            note={isOnDisk ? 'on disk, without indexes' : 'in memory, with indexes'}
+            note={`${isReference ? 'of all copies, ' : ''}${isOnDisk ? 'on disk, without indexes' : 'in memory, with indexes'}`}
           />
           <Stat label="Indexes" value={space.indexes.length} />
           <Stat
             label="Sharding"
-            value={space.group ?? 'Local'}
+            value={space.group ?? (isReference ? 'Reference' : 'Local')}
             note={
-              space.shardingKey &&
-              `by ${space.shardingKey.map((name) => declaredName(space, name)).join(', ')}`
+              isReference
+                ? 'a copy on every storage'
+                : space.shardingKey &&
+                  `by ${space.shardingKey.map((name) => declaredName(space, name)).join(', ')}`
             }
           />
         </dl>

@@ -54,18 +54,45 @@ export function KeyLookup(): ReactNode {
       </Card>
       {key !== '' && (
         <Loaded query={query}>
-          {({ matches, withheld }) =>
-            matches.length === 0 ? (
-              <Empty icon="search" title="No space has such a key" />
-            ) : (
-              matches.map((match, at) => (
-                <Found key={at} match={match} isWithheld={withheld !== undefined} />
-              ))
-            )
-          }
+          {({ matches, withheld }) => {
+            const isWithheld = withheld !== undefined;
+            const known = matches.filter(hasTrace);
+            if (known.length === 0) return <Unknown {...{ matches, isWithheld }} text={key} />;
+            return known.map((match, at) => <Found key={at} {...{ match, isWithheld }} />);
+          }}
         </Loaded>
       )}
     </>
+  );
+}
+
+/** Whether the key has rows, jobs, a lock or an erasure, or may have jobs that could not be searched. */
+function hasTrace(match: Match): boolean {
+  const { spaces, pendingJobs, deadJobs, incomingJobs, deadIncomingJobs, unsearched } = match;
+  const lists = [pendingJobs, deadJobs, incomingJobs, deadIncomingJobs, unsearched];
+  return (
+    match.lock !== undefined ||
+    lists.some(({ length }) => length > 0) ||
+    spaces.some(({ rows, erasedAt }) => rows > 0 || erasedAt !== undefined)
+  );
+}
+
+function Unknown(props: {
+  text: string;
+  matches: readonly Match[];
+  isWithheld: boolean;
+}): ReactNode {
+  const { text, matches, isWithheld } = props;
+  const covered = isWithheld ? ' that your grants cover' : '';
+  return (
+    <Empty icon="search" title={`The key ${text} has no rows or jobs${covered}`}>
+      {matches.map(({ spaces, bucketId, replicaSet }, at) => (
+        <p key={at}>
+          In {spaces.map(({ name }) => name).join(', ')}, it belongs to bucket {bucketId} on{' '}
+          {replicaSet}.
+        </p>
+      ))}
+    </Empty>
   );
 }
 
@@ -99,10 +126,7 @@ function Found({ match, isWithheld }: { match: Match; isWithheld: boolean }): Re
       const isQuoted = part.startsWith('"') && field?.type !== 'scalar' && field?.type !== 'any';
       return ['==', field?.name, isQuoted ? (JSON.parse(part) as string) : part];
     });
-    const set = space.replicaSets.find((one) => one.name === replicaSet)?.uuid;
-    return (
-      <a href={href('data', { space: name, group, set, where: JSON.stringify(where) })}>{name}</a>
-    );
+    return <a href={href('data', { space: name, group, where: JSON.stringify(where) })}>{name}</a>;
   };
   const wasErased = spaces.some(({ erasedAt }) => erasedAt !== undefined);
   return (

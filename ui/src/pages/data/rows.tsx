@@ -8,10 +8,11 @@ import { inform } from '../../components/ask.tsx';
 import { Choice } from '../../components/fields.tsx';
 import { Icon } from '../../components/icon.tsx';
 import { Card, Facts, Table } from '../../components/layout.tsx';
-import { Empty, Loaded } from '../../components/states.tsx';
+import { Empty, Loaded, Notice } from '../../components/states.tsx';
 import { plural } from '../../format.ts';
 import { setParams, useRoute } from '../../shell/route.ts';
-import { type Condition, OPERATORS, parseConditions } from './conditions.ts';
+import { ConditionEditor } from './condition-editor.tsx';
+import { type Condition, parseConditions } from './conditions.ts';
 import { declaredName } from './declared-name.ts';
 
 interface Query {
@@ -25,7 +26,7 @@ export function Rows({ space }: { space: SpaceOverview }): ReactNode {
   const chosen = space.replicaSets.find(({ uuid }) => uuid === params.get('set'));
   const query: Query = {
     conditions: parseConditions(params.get('where')),
-    replicaSet: (chosen ?? (space.isRouted ? undefined : space.replicaSets[0]))?.uuid,
+    replicaSet: chosen?.uuid,
     fullscan: params.has('fullscan'),
   };
   const key = JSON.stringify(query);
@@ -41,7 +42,6 @@ function QueryForm({ space, query }: { space: SpaceOverview; query: Query }): Re
   const [draft, setDraft] = useState(query);
   const { conditions } = draft;
   const change = (next: readonly Condition[]): void => setDraft({ ...draft, conditions: next });
-  const operands = [...new Set([...space.fields, ...space.indexes].map(({ name }) => name))];
   return (
     <form
       className="card-body"
@@ -55,44 +55,14 @@ function QueryForm({ space, query }: { space: SpaceOverview; query: Query }): Re
         void queries.invalidateQueries({ queryKey: ['rows'] });
       }}
     >
-      {conditions.map(([operator, operand, value], at) => (
-        <div key={at} className="condition">
-          <select
-            aria-label="Field or index"
-            value={operand}
-            onChange={({ target }) => change(conditions.with(at, [operator, target.value, value]))}
-          >
-            {operands.map((name) => (
-              <option key={name} value={name}>
-                {declaredName(space, name)}
-              </option>
-            ))}
-          </select>
-          <select
-            aria-label="Operator"
-            value={operator}
-            onChange={({ target }) => change(conditions.with(at, [target.value, operand, value]))}
-          >
-            {OPERATORS.map((name) => (
-              <option key={name}>{name}</option>
-            ))}
-          </select>
-          <input
-            aria-label="Value"
-            value={value}
-            onChange={({ target }) =>
-              change(conditions.with(at, [operator, operand, target.value]))
-            }
-          />
-          <button
-            type="button"
-            className="icon-button"
-            aria-label="Remove the condition"
-            onClick={() => change(conditions.toSpliced(at, 1))}
-          >
-            <Icon name="close" />
-          </button>
-        </div>
+      {conditions.map((condition, at) => (
+        <ConditionEditor
+          key={at}
+          space={space}
+          condition={condition}
+          onChange={(changed) => change(conditions.with(at, changed))}
+          onRemove={() => change(conditions.toSpliced(at, 1))}
+        />
       ))}
       <div className="actions">
         <button
@@ -108,7 +78,9 @@ function QueryForm({ space, query }: { space: SpaceOverview; query: Query }): Re
           value={draft.replicaSet ?? ''}
           onChange={({ target }) => setDraft({ ...draft, replicaSet: target.value || undefined })}
         >
-          {space.isRouted && <option value="">All replica sets</option>}
+          <option value="">
+            {space.referenceGroup === undefined ? 'All replica sets' : 'Newest copy'}
+          </option>
           {space.replicaSets.map(({ uuid, name }) => (
             <option key={uuid} value={uuid}>
               {name}
@@ -118,7 +90,7 @@ function QueryForm({ space, query }: { space: SpaceOverview; query: Query }): Re
         <button type="submit" className="button primary">
           Run
         </button>
-        {conditions.length > 0 && draft.replicaSet === undefined && (
+        {space.isRouted && conditions.length > 0 && draft.replicaSet === undefined && (
           <Choice
             label="Allow a full scan"
             checked={draft.fullscan}
@@ -136,7 +108,8 @@ function Results({ space, query }: { space: SpaceOverview; query: Query }): Reac
   const body = {
     ...query,
     space: space.name,
-    group: space.group ?? undefined,
+    group: space.group ?? space.referenceGroup,
+    allowPartial: true,
     after: cursors.at(-1),
   };
   const page = useQuery({
@@ -148,20 +121,25 @@ function Results({ space, query }: { space: SpaceOverview; query: Query }): Reac
   });
   return (
     <Loaded query={page}>
-      {({ fields, rows, next, plan }) => (
+      {({ fields, rows, rowSets, next, plan, missing = [], warning }) => (
         <>
+          <Incomplete missing={missing} warning={warning} />
           <Plan plan={plan} />
           {rows.length === 0 ? (
             <Empty
               icon="search"
               title={
                 next === null
-                  ? 'No rows match'
+                  ? nothingFound(cursors.length > 0, missing.length > 0 || warning !== undefined)
                   : 'No match so far; the next page continues the scan'
               }
             />
           ) : (
-            <RowTable fields={fields.map((name) => declaredName(space, name))} rows={rows} />
+            <RowTable
+              fields={fields.map((name) => declaredName(space, name))}
+              rows={rows}
+              rowSets={space.replicaSets.length > 1 ? rowSets : undefined}
+            />
           )}
           <div className="pager">
             <span className="muted">
@@ -190,7 +168,32 @@ function Results({ space, query }: { space: SpaceOverview; query: Query }): Reac
   );
 }
 
-function RowTable({ fields, rows }: Pick<RowsPage, 'fields' | 'rows'>): ReactNode {
+function nothingFound(isLaterPage: boolean, isPartial: boolean): string {
+  const none = isLaterPage ? 'No more rows match' : 'No rows match';
+  return isPartial ? `${none} in the part that could be read` : none;
+}
+
+function Incomplete({ missing = [], warning }: Pick<RowsPage, 'missing' | 'warning'>): ReactNode {
+  if (missing.length === 0 && warning === undefined) return null;
+  return (
+    <div className="card-body">
+      <Notice tone="warn" title="These rows are incomplete">
+        {missing.map(({ name, error }) => (
+          <p key={name}>
+            The rows of {name} are left out: {error}
+          </p>
+        ))}
+        {warning}
+      </Notice>
+    </div>
+  );
+}
+
+function RowTable({
+  fields,
+  rows,
+  rowSets,
+}: Pick<RowsPage, 'fields' | 'rows' | 'rowSets'>): ReactNode {
   const width = Math.max(fields.length, ...rows.map((row) => row.length));
   const names = Array.from({ length: width }, (_, at) => fields[at] ?? `[${at + 1}]`);
   const show = (row: readonly (string | null)[]): void =>
@@ -209,9 +212,17 @@ function RowTable({ fields, rows }: Pick<RowsPage, 'fields' | 'rows'>): ReactNod
     );
   return (
     // The leading blank keeps `Table` from reading a "_" or ">" at the start of a field name as a formatting prefix.
-    <Table label="Rows" columns={[...names.map((name) => ` ${name}`), '_Actions']}>
+    <Table
+      label="Rows"
+      columns={[
+        ...(rowSets ? ['Replica set'] : []),
+        ...names.map((name) => ` ${name}`),
+        '_Actions',
+      ]}
+    >
       {rows.map((row, number) => (
         <tr key={number}>
+          {rowSets && <td className="muted">{rowSets[number]}</td>}
           {names.map((name, at) => (
             <td key={name} className="cell mono">
               {row[at]?.slice(0, 200) ?? <span className="muted">null</span>}
