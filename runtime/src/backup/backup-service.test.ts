@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
+import { eventPageSchema } from '../contract/admin/events.ts';
 import {
   BACKUP_SECTION,
   backupJobSchema,
@@ -11,6 +12,7 @@ import {
 } from '../contract/recovery/backup.ts';
 import { defineRole } from '../roles/api/index.ts';
 import { type StartedInstance, startInstance } from '../testing/start-instance.ts';
+import { failedBackups } from './core/backup-events.ts';
 
 const notes = defineRole({
   name: 'notes',
@@ -63,9 +65,21 @@ describe('the backup routes', () => {
   it('name a destination that cannot be written', async () => {
     const file = path.join(folder, 'file');
     writeFileSync(file, '');
-    const { state, error } = await backUp({ destination: { kind: 'directory', path: file } });
+    const { id, state, error } = await backUp({ destination: { kind: 'directory', path: file } });
     assert.equal(state, 'failed');
     assert.match(error ?? '', new RegExp(`^${file}/\\S+ cannot be written`));
+    const { failed } = backupOverviewSchema.parse(
+      (await instance.request('GET', '/admin/backups')).body,
+    );
+    assert.deepEqual(failed, [{ id, error }]);
+    const { events } = eventPageSchema.parse(
+      (await instance.request('GET', '/admin/events?kind=backup')).body,
+    );
+    assert.deepEqual(
+      events.map(({ kind, level }) => `${kind} ${level}`),
+      ['backup.failed warning', 'backup.finished info'],
+    );
+    assert.deepEqual(failedBackups(events.slice(0, 1), [], []), failed);
   });
 
   it('reject bad input with the name of the field', async () => {

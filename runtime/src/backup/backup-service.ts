@@ -2,6 +2,7 @@
 
 import { enabledParticipants, topologyOf } from '../config/core/read-sections.ts';
 import {
+  type BackupDestination,
   type BackupJob,
   type BackupLocation,
   type BackupOverview,
@@ -12,7 +13,9 @@ import {
 } from '../contract/recovery/backup.ts';
 import type { KeyUses } from '../contract/recovery/backup-keys.ts';
 import { standbyOf } from '../contract/recovery/site.ts';
+import type { Events } from '../events/events.ts';
 import type { TaskRegistry } from '../foundation/async/task-registry.ts';
+import { within } from '../foundation/async/within.ts';
 import type { ClockTrust } from '../foundation/clock-trust.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import {
@@ -29,6 +32,7 @@ import { Archive } from './archive.ts';
 import { archivedUntilMs } from './archived-until.ts';
 import { BackupRun, type Coordinator } from './backup-run.ts';
 import { Catalog, timeOf } from './catalog.ts';
+import { backupEvent, FAILURES_LISTED, failedBackups } from './core/backup-events.ts';
 import { disputeWarning } from './core/disputed-rows.ts';
 import { messageOf } from './core/failure.ts';
 import { isoTime, keys, type Manifest, manifestSchema, totalOf } from './core/layout.ts';
@@ -47,6 +51,7 @@ export interface BackupServiceOptions extends Coordinator {
   readonly disk: Disk;
   readonly stores: Stores;
   readonly tasks: TaskRegistry;
+  readonly events: Pick<Events, 'record' | 'list'>;
   /** Returns the ID of the key for a backup that starts now, if it is to be encrypted. */
   readonly keyForBackup: () => string | undefined;
 }
@@ -64,6 +69,9 @@ const PEER_MS = 2000;
  * ones are read again each time.
  */
 const CLOSED_PERIODS_MS = 600_000;
+/** How long a listing that may be partial waits for the destination. With the peers, it fits the Web UI's timeout. */
+const PARTIAL_MS = 10_000;
+const NO_BACKUPS = { backups: [], recoverable: [], gaps: [] };
 
 export class BackupService {
   readonly retention: RetentionRecord;
@@ -204,21 +212,46 @@ export class BackupService {
     });
   }
 
-  async overview(): Promise<BackupOverview> {
-    const { stores, clusterUuid, tasks } = this.#options;
-    const location = await this.#listedLocation();
-    if (location === undefined)
-      return { destination: null, backups: [], recoverable: [], gaps: [] };
-    const jobs = await this.#allJobs();
-    const archive = await Archive.open(stores, location, tasks.signal);
-    const own = membersOfCluster(this.#options.config());
-    const overview = await overviewOf(archive, clusterUuid, this.#closedPeriods(archive), own);
+  /** With `allowPartial`, a destination that cannot be read is reported in `unreadable`, beside the failed backups. */
+  async overview(allowPartial = false): Promise<BackupOverview> {
+    const { events, config } = this.#options;
+    const [location, jobs] = await Promise.all([this.#listedLocation(), this.#allJobs()]);
+    const overview = await (location === undefined
+      ? { destination: null, ...NO_BACKUPS }
+      : allowPartial
+        ? this.#listIfPossible(location)
+        : this.#list(location));
     for (const backup of overview.backups.filter(({ state }) => state === 'incomplete')) {
       const job = jobs.find(({ id }) => id === backup.id);
       if (job?.state === 'running') backup.state = 'running';
       backup.error = job?.error ?? null;
     }
-    return overview;
+    const recorded = events.list({ kinds: ['backup.failed'], limit: FAILURES_LISTED }).events;
+    const failed = failedBackups(recorded, jobs, overview.backups);
+    const isConfigured = backupSettingsOf(config().sections) !== undefined;
+    return {
+      ...overview,
+      ...(failed.length > 0 && { failed }),
+      ...(location && { source: { ...accessTo(location.destination), isConfigured } }),
+    };
+  }
+
+  async #list(location: BackupLocation): Promise<BackupOverview> {
+    const { stores, clusterUuid, tasks, config, clock } = this.#options;
+    const nowMs = clock.wallMs();
+    const archive = await Archive.open(stores, location, tasks.signal);
+    const [closed, members] = [this.#closedPeriods(archive), membersOfCluster(config())];
+    return overviewOf(archive, { clusterUuid, closed, members, nowMs });
+  }
+
+  async #listIfPossible(location: BackupLocation): Promise<BackupOverview> {
+    const without = (unreadable: string): BackupOverview => ({
+      ...{ destination: null, ...NO_BACKUPS },
+      unreadable,
+    });
+    const listing = this.#list(location).catch((error: unknown) => without(messageOf(error)));
+    if (await within(this.#options.clock, PARTIAL_MS, listing)) return listing;
+    return without(`The destination was not listed within ${PARTIAL_MS / 1000} s.`);
   }
 
   /** Opens the destination that `overview` lists. */
@@ -285,6 +318,7 @@ export class BackupService {
       Object.assign(job, { state: 'failed', error: messageOf(error) });
       logger.error({ backup: job.id, error }, 'a backup failed');
     }
+    this.#options.events.record(backupEvent(job));
   }
 
   /** If this fails, an old key only stays needed until the next backup. */
@@ -369,6 +403,14 @@ export class BackupService {
 interface Target {
   readonly location: BackupLocation;
   readonly retention: BackupRetention | undefined;
+}
+
+function accessTo(
+  destination: BackupDestination,
+): Omit<NonNullable<BackupOverview['source']>, 'isConfigured'> {
+  if (destination.kind !== 's3') return { kind: destination.kind };
+  const { kind, endpoint, region, addressing_style: addressingStyle } = destination;
+  return { kind, endpoint, region, addressingStyle };
 }
 
 function completed(manifest: Manifest): Omit<BackupJob, 'id' | 'copiedBytes' | 'totalBytes'> {

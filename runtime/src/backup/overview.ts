@@ -3,6 +3,7 @@ import type { BackupOverview, ListedBackup } from '../contract/recovery/backup.t
 import type { ClusterError } from '../foundation/errors.ts';
 import type { Archive } from './archive.ts';
 import { type BackupName, Catalog, type FoundBackup, isFinished, timeOf } from './catalog.ts';
+import { awaitsUpload } from './core/awaited-gaps.ts';
 import { disputeWarning } from './core/disputed-rows.ts';
 import { isKeyMissing } from './core/failure.ts';
 import { describeGap, type Gap, joined, type Span } from './core/gap.ts';
@@ -17,6 +18,8 @@ export interface Period {
   readonly found: FoundBackup;
   readonly ranges: readonly Span[];
   readonly gaps: readonly Gap[];
+  /** Set if some times are in neither list, because they only wait for the next upload. */
+  readonly isPending?: boolean;
   /** Why the backup itself cannot be restored, such as the name of a missing or corrupt object. */
   readonly damage: string | undefined;
   /** Warnings that do not prevent a restore, such as a config version that may be missing. */
@@ -39,14 +42,20 @@ export type ClosedPeriods = Map<string, Period>;
  */
 const FRESH_BACKUPS = 2;
 
+export interface Listing {
+  /** The present time. Without it, the times that only wait for the next upload count as gaps too. */
+  readonly nowMs?: number | undefined;
+  readonly closed?: ClosedPeriods;
+  /** Limits the backups to those of one cluster, among several with the same UUID. */
+  readonly members?: Members;
+}
+
 export async function overviewOf(
   archive: Archive,
-  clusterUuid?: string,
-  closed?: ClosedPeriods,
-  members?: Members,
+  { clusterUuid, ...listing }: Listing & { readonly clusterUuid?: string } = {},
 ): Promise<BackupOverview> {
   const catalog = await Catalog.open(archive, clusterUuid);
-  const periods = await readPeriods(catalog, closed, members);
+  const periods = await readPeriods(catalog, listing);
   const oldestFirst = periods.toReversed();
   const rangesOf = new Map(periods.map(({ found, ranges }) => [found, ranges]));
   const clusters = await catalog.byCluster(oldestFirst.map(({ found }) => found));
@@ -69,11 +78,10 @@ export async function overviewOf(
   };
 }
 
-/** Returns each backup with the times that can be restored from it, newest first. `members` limits them to one cluster. */
+/** Returns each backup with the times that can be restored from it, newest first. */
 export async function readPeriods(
   catalog: Catalog,
-  closed?: ClosedPeriods,
-  members?: Members,
+  { nowMs, closed, members }: Listing,
 ): Promise<readonly Period[]> {
   const { names } = catalog;
   const keyOf = ({ clusterUuid, id }: (typeof names)[number]): string | undefined => {
@@ -109,9 +117,10 @@ export async function readPeriods(
       .filter((one) => clusterOf.get(one.found) === clusterOf.get(found))
       .findLast((one) => isFinished(one.found) || one.period?.locked !== undefined);
     try {
-      const read = await readPeriod(catalog.archive, found, next && timeOf(next.found));
+      const read = await readPeriod(catalog.archive, found, nowMs, next && timeOf(next.found));
       const isClosed = next !== undefined && isFinished(next.found) && isFinished(found);
-      if (key !== undefined && isClosed && read.lockedWal === undefined) closed?.set(key, read);
+      const isFinal = isClosed && read.lockedWal === undefined && read.isPending !== true;
+      if (key !== undefined && isFinal) closed?.set(key, read);
       return read;
     } catch (error) {
       return lockedPeriod(found, error);
@@ -129,6 +138,7 @@ function lockedPeriod(backup: BackupName | FoundBackup, error: unknown): Period 
 async function readPeriod(
   archive: Archive,
   found: FoundBackup,
+  nowMs: number | undefined,
   nextMs = Number.POSITIVE_INFINITY,
 ): Promise<Period> {
   const { manifest, damage } = found;
@@ -146,13 +156,15 @@ async function readPeriod(
   // A gap of kind `behind` is the time after the archived WAL ends. That is normal after the newest backup, and between
   // backups without WAL archiving. It is therefore reported only if archiving was on and a later backup exists.
   const isClosed = Number.isFinite(nextMs) && manifest.archivesWal === true;
-  const gaps = timeline.gaps
+  const all = timeline.gaps
     .filter(({ kind }) => kind !== 'behind' || isClosed)
     .map((gap) => ({ ...gap, toMs: Math.min(gap.toMs, evidence.untilMs) }));
+  const gaps = all.filter((gap) => nowMs === undefined || !awaitsUpload(evidence, gap, nowMs));
   const doubts = epochs.flatMap(({ doubt, fromMs, nextMs: end }) =>
     ranges.some((range) => range.toMs >= fromMs && range.fromMs < end) ? (doubt ?? []) : [],
   );
-  return { found, ranges, gaps, damage: unusable?.message, doubts };
+  const isPending = gaps.length < all.length;
+  return { found, ranges, gaps, isPending, damage: unusable?.message, doubts };
 }
 
 function describeLocked(period: Period): NonNullable<BackupOverview['locked']> {

@@ -433,13 +433,13 @@ describe('the requests of a restore', () => {
       `${store.requests} for the latest point`,
     );
     assert.ok((await counted(() => restore(written, wanted))) < 50, `${store.requests} for a time`);
-    const closed = new Map();
-    const { recoverable } = await overviewOf(archive, written.uuid, closed);
+    const listing = { clusterUuid: written.uuid, closed: new Map() };
+    const { recoverable } = await overviewOf(archive, listing);
     assert.deepEqual(
       recoverable.map(({ to }) => to),
       [isoTime(14 * DAY * S)],
     );
-    const again = await counted(() => overviewOf(archive, written.uuid, closed));
+    const again = await counted(() => overviewOf(archive, listing));
     assert.ok(again < 70, `${again} for a refreshed list`);
     const { evidence } = await readTimeline(archive, written.manifest, { isCondensed: true });
     assert.ok(evidence.sets.every(({ listed }) => listed.length < 500));
@@ -453,6 +453,28 @@ describe('the requests of a restore', () => {
     assert.ok(store.longestListing < 100, `${store.longestListing} keys were listed at once`);
     const [oldest] = chunksOf((await archive.pages(keys.allWal(written.uuid)).next()).value ?? []);
     assert.equal(oldest?.atMs, (DAY + 30) * S);
+  });
+});
+
+describe('the times between the last upload and a backup', () => {
+  it('are no gap until the next upload is late, and are not cached before it', async () => {
+    const written = await started();
+    await written.heads('a', 20 * S);
+    for (const at of [25, 26, 27]) await written.backup(at * S);
+    const closed = new Map();
+    const gapsAt = async (seconds: number) =>
+      (await overviewOf(written.archive, { nowMs: seconds * S, closed })).gaps;
+    assert.deepEqual(await gapsAt(28), []);
+    assert.deepEqual((await verifyArchive(written.archive, { nowMs: 28 * S })).warnings, []);
+    const late = await overviewOf(written.archive, { nowMs: 90 * S });
+    assert.match(late.gaps.join(), /archived up to .* cannot be restored/);
+
+    await written.heads('a', 30 * S);
+    const { recoverable, gaps } = await overviewOf(written.archive, { nowMs: 90 * S, closed });
+    assert.deepEqual(
+      [recoverable.map(({ from, to }) => [from, to]), gaps],
+      [[[isoTime(10 * S), isoTime(30 * S)]], []],
+    );
   });
 });
 

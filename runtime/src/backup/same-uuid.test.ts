@@ -81,7 +81,10 @@ for (const [what, [ofProduction, ofStaging]] of Object.entries(RECORDS)) {
     it('list and restore only their own past', async () => {
       const { production, archive, only } = await open(ofProduction, ofStaging);
       const own = { clusterUuid: uuid, members: production.members };
-      const { backups, recoverable } = await overviewOf(archive, uuid, undefined, own.members);
+      const { backups, recoverable } = await overviewOf(archive, {
+        clusterUuid: uuid,
+        members: own.members,
+      });
       assert.deepEqual(
         [backups.map(({ id }) => id), recoverable.map(({ to }) => to)],
         [[only.id], [isoTime(8 * HOUR)]],

@@ -14,7 +14,7 @@ import { describeGap } from './core/gap.ts';
 import { chunksOf, configsOf, type Manifest, objectsOf } from './core/layout.ts';
 import { type Allowance, requireAuthentic } from './encryption/downgrade-guard.ts';
 import { inParallel } from './in-parallel.ts';
-import { readPeriods } from './overview.ts';
+import { type Listing, readPeriods } from './overview.ts';
 import { planBackup, planRestore } from './restore/plan-restore.ts';
 
 export interface Verified {
@@ -31,11 +31,13 @@ export interface VerifyOptions extends Allowance {
   /** The ID of a single backup to verify, without the archived WAL. By default, everything is verified. */
   readonly backup?: string | undefined;
   readonly onProgress?: (objects: number, total: number) => void;
+  /** The present time. Without it, the times that only wait for the next upload count as gaps too. */
+  readonly nowMs?: number;
 }
 
 export async function verifyArchive(
   archive: Archive,
-  { backup, onProgress, allowUnencrypted }: VerifyOptions = {},
+  { backup, onProgress, allowUnencrypted, nowMs }: VerifyOptions = {},
 ): Promise<Verified> {
   const catalog = await Catalog.open(archive);
   const found = await catalog.readAll(({ id }) => (backup ?? id) === id);
@@ -55,7 +57,8 @@ export async function verifyArchive(
     const options = { usesWal: false, allowUnencrypted };
     await attempt(() => requireAuthentic(archive, manifest, options), findings);
   }
-  if (backup === undefined) await checkTimes(catalog, manifests, findings, { allowUnencrypted });
+  if (backup === undefined)
+    await checkTimes(catalog, manifests, findings, { allowUnencrypted, nowMs });
   const backups = manifests.map(({ id }) => id);
   return { backups, objects, problems: [...problems], warnings: [...warnings] };
 }
@@ -87,11 +90,11 @@ async function checkTimes(
   catalog: Catalog,
   manifests: readonly Manifest[],
   findings: Findings,
-  allowance: Allowance,
+  { nowMs, ...allowance }: Allowance & Listing,
 ): Promise<void> {
   const { problems, warnings } = findings;
   const isNew = (message: string): boolean => ![...problems].some((one) => message.includes(one));
-  for (const { gaps, doubts, locked, lockedWal } of await readPeriods(catalog)) {
+  for (const { gaps, doubts, locked, lockedWal } of await readPeriods(catalog, { nowMs })) {
     if (locked !== undefined) throw locked;
     if (lockedWal !== undefined) throw lockedWal;
     for (const gap of gaps.filter(({ message }) => isNew(message))) {

@@ -1,9 +1,6 @@
 /** Tests logins, rights, user-supplied text, URL prefixes and added pages, in a browser against one real instance. */
 import assert from 'node:assert/strict';
-import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
-import { createServer, request } from 'node:http';
-import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, before, describe } from 'node:test';
@@ -12,6 +9,7 @@ import type { Browser } from 'playwright-core';
 import { COOKIE, OneInstance } from '../../../runtime/src/testing/one-instance.ts';
 import { launchBrowser, prepareBrowser, stepsIn, Tab } from '../../support/clients/browser.ts';
 import { GraphqlClient } from '../../support/clients/graphql-client.ts';
+import { startPrefixProxy } from '../../support/servers/prefix-proxy.ts';
 import { waitUntil } from '../../support/wait-until.ts';
 
 const html = (where: string): string => `<img src=x onerror=alert(1)><b>${where}</b>`;
@@ -340,28 +338,14 @@ describe('access to the Web UI', { skip: !prepareBrowser() && 'needs chromium' }
   });
 
   step('works under a prefix, whether a proxy strips it or not', async () => {
-    const proxy = createServer((incoming, outgoing) => {
-      const { method, headers, url = '' } = incoming;
-      if (!url.startsWith('/team/one/')) return void outgoing.writeHead(404).end();
-      const forwarded = request(
-        `${instance.url}${url.slice('/team/one'.length)}`,
-        { method, headers },
-        (response) =>
-          response.pipe(outgoing.writeHead(response.statusCode ?? 502, response.headers)),
-      );
-      incoming.pipe(forwarded);
-    }).listen(0, '127.0.0.1');
-    await once(proxy, 'listening');
-    proxy.unref();
-    const { port } = proxy.address() as AddressInfo;
-    for (const url of [`http://127.0.0.1:${port}/team/one/admin`, `${instance.url}/db/admin/`]) {
+    using proxy = await startPrefixProxy(instance.url, '/team/one');
+    for (const url of [`${proxy.url}/admin`, `${instance.url}/db/admin/`]) {
       const tab = await Tab.open(browser, url, 'data');
       await tab.logIn('admin', COOKIE);
       await tab.sees(html('row'));
       tab.assertNoFaults();
       await tab.page.close();
     }
-    proxy.close().closeAllConnections();
   });
 
   step('can be used with the keyboard, and remembers the theme', async () => {

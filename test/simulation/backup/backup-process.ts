@@ -53,6 +53,10 @@ export class BackupProcess implements MoreServices {
       ...{ identity, disk, logger: { ...silentLogger, warn: log, error: log }, tasks: this.#tasks },
       settings: { clusterName: 'bank', instanceName: name },
       staging: disk,
+      events: {
+        record: ({ message }) => log({}, message),
+        list: () => ({ events: [], next: null }),
+      },
       ...{ clock, random, stores },
       peers: { call: (address, ...rest) => peers.call(address.replace(PORT, ''), ...rest) },
       activeConfig: () => config.historyOf(machine).at(-1),

@@ -41,7 +41,10 @@ const builtIn: Readonly<Record<BuiltInPage, readonly [title: string, view: View]
     'Activity',
     loaded(async () => (await import('../pages/activity/activity-page.tsx')).ActivityPage),
   ],
-  backups: ['Backups', loaded(async () => (await import('../pages/backups-page.tsx')).BackupsPage)],
+  backups: [
+    'Backups',
+    loaded(async () => (await import('../pages/backups/backups-page.tsx')).BackupsPage),
+  ],
   users: ['Users', loaded(async () => (await import('../pages/users/users-page.tsx')).UsersPage)],
 };
 

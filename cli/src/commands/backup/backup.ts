@@ -89,7 +89,9 @@ export async function listBackups(
   const overview =
     place === undefined
       ? await callAdmin(await findTarget(options, process.env), adminRequest('listBackups'))
-      : await overviewOf(await openArchive(locationOf(place, process.env), keys));
+      : await overviewOf(await openArchive(locationOf(place, process.env), keys), {
+          nowMs: Date.now(),
+        });
   const lines = options.output === 'json' ? [JSON.stringify(overview, null, 2)] : render(overview);
   for (const line of lines) console.line(line);
   const locked = overview.locked?.[0];
@@ -106,6 +108,7 @@ export async function verifyBackups(
   const verified = await verifyArchive(archive, {
     backup,
     allowUnencrypted,
+    nowMs: Date.now(),
     onProgress: showProgress('Verifying'),
   });
   const { backups, objects, problems, warnings } = verified;
@@ -126,12 +129,17 @@ export async function verifyBackups(
 }
 
 function render(overview: BackupOverview): readonly string[] {
-  const { destination, recoverable, gaps } = overview;
-  const backups = [...overview.backups, ...(overview.locked ?? [])];
+  const { destination, recoverable, gaps, failed = [] } = overview;
+  const backups = [...overview.backups, ...(overview.locked ?? [])].filter(
+    ({ id }) => !failed.some((one) => one.id === id),
+  );
+  const failures = failed.map(({ id, error }) => `Backup ${id} failed: ${printable(error)}`);
   if (destination === null) {
-    return ['The cluster has no backup destination. Set spec.backup, or specify a directory.'];
+    const advice =
+      'The cluster has no backup destination. Set spec.backup, or specify a directory.';
+    return [advice, ...failures];
   }
-  if (backups.length === 0) return [`${destination} has no backups.`];
+  if (backups.length === 0) return [`${destination} has no backups.`, ...failures];
   const hasKeys = backups.some(({ keyId }) => keyId !== undefined);
   const rows = backups.map(({ id, cluster, state, finishedAt, rows, bytes, keyId = '-' }) => [
     ...(finishedAt === null
@@ -153,6 +161,7 @@ function render(overview: BackupOverview): readonly string[] {
     ...[...gaps, ...backups.flatMap(({ error, warning }) => error ?? warning ?? [])].map(
       (text) => `Warning: ${text}`,
     ),
+    ...failures,
   ];
   const header = [
     'ID',

@@ -14,6 +14,7 @@ export const EVENT_GROUPS: readonly Group[] = [
     'the audit log: changes, reads of rows, and console statements',
   ],
   ['auth', ['login', 'logout', 'login_failed'], 'logins; only admins see this category'],
+  ['backup', ['finished', 'failed'], 'backups that have ended'],
   ['config', ['changed'], 'new versions of the cluster config'],
   [
     'instance',

@@ -8,7 +8,7 @@ const idSchema = z.object({ id: backupIdSchema });
 
 export const backupImplementations: Implementations<typeof backupOperations> = {
   // A listing outlives its caller, because it fills the cache that lets the next one finish in time.
-  listBackups: (_, { backups }) => backups.overview(),
+  listBackups: ({ input }, { backups }) => backups.overview(input.allowPartial),
   listBackupKeys: ({ signal }, { backups }) => backups.keyUses(signal),
   startBackup: ({ input }, { backups }) => backups.start(input),
   getBackup: ({ params }, { backups }) => backups.job(parseBody(idSchema, params).id),

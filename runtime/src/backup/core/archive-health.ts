@@ -18,8 +18,12 @@ export interface Health {
   readonly mayBeEmpty?: string;
 }
 
-/** The archive counts as behind when it lags by more than two upload intervals plus this margin. */
-const LATE_MS = 15_000;
+const MARGIN_MS = 15_000;
+
+/** Returns by how much the archive may lag before it counts as behind. */
+export function lateAfterMs(intervalMs: number): number {
+  return 2 * intervalMs + MARGIN_MS;
+}
 
 export const NO_BACKUP: Health = {
   state: 'no-backup',
@@ -53,7 +57,7 @@ export function awaitFirstUploads(
   monotonicMs: number,
   intervalMs: number,
 ): FirstUploads {
-  const dueMs = monotonicMs + 2 * intervalMs + LATE_MS;
+  const dueMs = monotonicMs + lateAfterMs(intervalMs);
   return new Map(
     sets.map(({ set: { uuid }, hasObjects }) => [
       uuid,
@@ -86,7 +90,7 @@ export function healthOf(
     const message = `Replica set ${starting.name} has not finished its first upload.`;
     return { state: 'checking', message, needsBackup: false };
   }
-  return healthOfEnd(timeline, verdict.atMs, nowMs - 2 * intervalMs - LATE_MS);
+  return healthOfEnd(timeline, verdict.atMs, nowMs - lateAfterMs(intervalMs));
 }
 
 function healthOfEnd(timeline: Timeline, endMs: number, expectedMs: number): Health {

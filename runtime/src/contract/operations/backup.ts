@@ -1,4 +1,5 @@
 /** Operations on backups, and the calls with which the operator restores a new cluster. */
+import { z } from 'zod';
 import { withLeftOut } from '../admin/left-out.ts';
 import {
   backupJobSchema,
@@ -14,6 +15,7 @@ import {
 import { keyUsesSchema } from '../recovery/backup-keys.ts';
 import { setRestoreRequestSchema, setRestoreSchema } from '../recovery/replica-set-restore.ts';
 import { type Declarations, LARGE_BODY_BYTES } from './declaration.ts';
+import { queryFlag } from './fields.ts';
 
 export const backupOperations = {
   listBackups: {
@@ -21,6 +23,11 @@ export const backupOperations = {
     route: 'GET /admin/backups',
     right: 'read',
     grants: 'ignored',
+    input: z.object({
+      allowPartial: queryFlag.describe(
+        '`true` lists the failed backups even if the destination cannot be read.',
+      ),
+    }),
     output: backupOverviewSchema,
   },
   listBackupKeys: {

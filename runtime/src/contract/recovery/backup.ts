@@ -174,8 +174,27 @@ const listedBackupSchema = z.object({
 });
 export type ListedBackup = z.infer<typeof listedBackupSchema>;
 
+const failedBackupSchema = z.object({ id: z.string(), error: z.string() });
+export type FailedBackup = z.infer<typeof failedBackupSchema>;
+
 export const backupOverviewSchema = z.object({
+  /** The destination's path or URL. It is null if there is none, or it is `unreadable`. */
   destination: z.string().nullable(),
+  /** What else a restore must know of a running cluster's destination. */
+  source: z
+    .object({
+      kind: z.enum(['directory', 'volume', 's3']),
+      endpoint: z.string().optional(),
+      region: z.string().optional(),
+      addressingStyle: z.string().optional(),
+      /** False if it is only where the last backup went. */
+      isConfigured: z.boolean(),
+    })
+    .optional(),
+  /** With `allowPartial`, why the destination could not be listed. Only `failed` is then known. */
+  unreadable: z.string().optional(),
+  /** A running cluster's latest failed backups, newest first. One that left objects is also in `backups`, as incomplete. */
+  failed: z.array(failedBackupSchema).optional(),
   /** The backups, newest first. */
   backups: z.array(listedBackupSchema),
   /**

@@ -6,6 +6,8 @@ export const eventKinds = [
   'auth.login',
   'auth.logout',
   'auth.login_failed',
+  'backup.finished',
+  'backup.failed',
   'config.changed',
   'instance.joined',
   'instance.expelled',

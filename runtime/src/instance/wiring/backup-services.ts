@@ -12,6 +12,7 @@ import { WalArchiving } from '../../backup/wal-archive/wal-archiving.ts';
 import type { ConfigService } from '../../config/config-service.ts';
 import type { ClusterConfig } from '../../contract/cluster-config.ts';
 import type { InstanceIdentity } from '../../contract/identity.ts';
+import type { Events } from '../../events/events.ts';
 import type { TaskRegistry } from '../../foundation/async/task-registry.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import type { ClockTrust } from '../../foundation/clock-trust.ts';
@@ -45,6 +46,7 @@ export interface BackupServicesOptions {
   readonly progress?: WorkProgress;
   readonly logger: Logger;
   readonly tasks: TaskRegistry;
+  readonly events: Pick<Events, 'record' | 'list'>;
   readonly peers: Peers;
   readonly activeConfig: () => ClusterConfig | undefined;
   readonly configHistory: () => Promise<readonly ClusterConfig[]>;
@@ -60,11 +62,12 @@ interface Needs {
   readonly peers: PeerServices;
   readonly roles: RoleHost;
   readonly config: ConfigService;
+  readonly events: Events;
 }
 
 export function buildBackups(
   context: InstanceContext,
-  { peers, roles, config }: Needs,
+  { peers, roles, config, events }: Needs,
 ): BackupServices {
   const { platform, settings, isManaged } = context;
   const stores = platform.openStores((warning) => context.logger.warn({}, warning));
@@ -79,6 +82,7 @@ export function buildBackups(
   return new BackupServices({
     ...context,
     encryption,
+    events,
     stores: { codec: stores.codec, keys: encryption.keys, open: (place) => stores.open(place) },
     staging: context.directory.folder(RESTORE_FOLDER),
     peers: peers.http,

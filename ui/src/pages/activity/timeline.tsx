@@ -17,6 +17,7 @@ const KINDS = {
   config: 'Config changes',
   'instance,role': 'Instances and roles',
   repair: 'Repairs',
+  backup: 'Backups',
   rollout: 'Rolling updates',
   'rebalance,vshard': 'Buckets',
   admin: 'Audit log',
