@@ -26,7 +26,7 @@ function describe(
   const [{ local, vshardGroup }] = holders;
   const { definition, shardingKey } = local;
   const { name, format, indexes, engine = 'memory', totalOf, isReference } = definition;
-  const counted = isReference ? [newestCopy(holders)] : holders;
+  const counted: readonly Holder[] = isReference ? [newestCopy(holders)] : holders;
   return {
     name,
     engine,
@@ -35,7 +35,7 @@ function describe(
     shardingKey: shardingKey && [...shardingKey],
     ...(isReference && { referenceGroup: vshardGroup }),
     isRouted: shardingKey !== null && holders.every(({ roles }) => hasCrud(roles)),
-    rows: counted.reduce<number>((sum, one) => sum + (one.local.rows ?? 0), 0),
+    rows: counted.reduce((sum, one) => sum + (one.local.rows ?? 0), 0),
     fields: format.map(({ name, type, isNullable }) => ({ name, type, isNullable })),
     indexes: indexes.map((index) => ({
       name: index.name,

@@ -139,36 +139,10 @@ function SpaceList({
 
 function Space({ space }: { space: SpaceOverview }): ReactNode {
   const view = useChoice('view', VIEWS);
-  const isOnDisk = space.engine === 'disk';
-  const isReference = space.referenceGroup !== undefined;
-  const sets = plural(space.replicaSets.length, 'replica set');
-  const isMeasured = space.replicaSets.every((set) => set.bytes !== null);
   return (
     <div className="page">
       <Card title={space.name}>
-        <dl className="stats">
-          <Stat
-            label={space.totalOf === undefined ? 'Rows' : 'Groups'}
-            value={count(space.rows)}
-            note={`${space.totalOf === undefined ? '' : `of ${space.totalOf}, `}${isReference ? 'copied to' : 'in'} ${sets}`}
-          />
-          <Stat
-            label="Size"
-            value={isMeasured ? bytes(sum(space.replicaSets.map((set) => set.bytes))) : NONE}
-            note={`${isReference ? 'of all copies, ' : ''}${isOnDisk ? 'on disk, without indexes' : 'in memory, with indexes'}`}
-          />
-          <Stat label="Indexes" value={space.indexes.length} />
-          <Stat
-            label="Sharding"
-            value={space.group ?? (isReference ? 'Reference' : 'Local')}
-            note={
-              isReference
-                ? 'a copy on every storage'
-                : space.shardingKey &&
-                  `by ${space.shardingKey.map((name) => declaredName(space, name)).join(', ')}`
-            }
-          />
-        </dl>
+        <Figures space={space} />
       </Card>
       <Tabs label="Views of the space" param="view" choices={VIEWS} />
       {view === 'structure' && <Structure space={space} />}
@@ -182,6 +156,37 @@ function Space({ space }: { space: SpaceOverview }): ReactNode {
         ))}
     </div>
   );
+}
+
+function Figures({ space }: { space: SpaceOverview }): ReactNode {
+  const isOnDisk = space.engine === 'disk';
+  const isReference = space.referenceGroup !== undefined;
+  const sets = plural(space.replicaSets.length, 'replica set');
+  const isMeasured = space.replicaSets.every((set) => set.bytes !== null);
+  return (
+    <dl className="stats">
+      <Stat
+        label={space.totalOf === undefined ? 'Rows' : 'Groups'}
+        value={count(space.rows)}
+        note={`${space.totalOf === undefined ? '' : `of ${space.totalOf}, `}${isReference ? 'copied to' : 'in'} ${sets}`}
+      />
+      <Stat
+        label="Size"
+        value={isMeasured ? bytes(sum(space.replicaSets.map((set) => set.bytes))) : NONE}
+        note={`${isReference ? 'of all copies, ' : ''}${isOnDisk ? 'on disk, without indexes' : 'in memory, with indexes'}`}
+      />
+      <Stat label="Indexes" value={space.indexes.length} />
+      <Stat label="Sharding" {...shardingOf(space)} />
+    </dl>
+  );
+}
+
+function shardingOf(space: SpaceOverview): { readonly value: string; readonly note?: string } {
+  const { group, shardingKey, referenceGroup } = space;
+  if (referenceGroup !== undefined) return { value: 'Reference', note: 'a copy on every storage' };
+  if (group === null) return { value: 'Local' };
+  const names = shardingKey?.map((name) => declaredName(space, name)) ?? [];
+  return { value: group, note: `by ${names.join(', ')}` };
 }
 
 function Structure({ space }: { space: SpaceOverview }): ReactNode {
