@@ -462,7 +462,9 @@ export class WalArchiver {
     if (history.has(position) && position.sequence >= log.first - 1) return head;
     const shared = history.lastNotAbove(position);
     // Without a state provider, a replaced router's term can be lower than its predecessor's, with which it shares no row.
-    const isNewWal = !this.#isStorage && shared.term !== position.term;
+    // With a new provider it can be the same, which shows only in that this leader lacks archived rows of its own term.
+    const isShorter = history.end.term === position.term && !history.has(position);
+    const isNewWal = !this.#isStorage && (shared.term !== position.term || isShorter);
     const from = history.at(Math.max(isNewWal ? 0 : shared.sequence, log.first - 1));
     if (from.sequence === 0) session.supersedes = head.last ?? undefined;
     return { ...head, position: from, last: null };
