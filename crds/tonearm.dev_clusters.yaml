@@ -280,6 +280,13 @@ spec:
                         x-kubernetes-validations:
                           - rule: self == oldSelf
                             message: bucketCount is fixed for the life of a cluster
+                balanceBy:
+                  type: string
+                  description: "What the rebalancer evens out in every vshard group: the bytes of rows (size, the default), the run time of calls (load), or the bucket counts."
+                  enum:
+                    - size
+                    - load
+                    - buckets
                 failover:
                   type: object
                   description: How leaders are chosen when instances fail.

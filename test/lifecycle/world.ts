@@ -37,6 +37,8 @@ export class World<C extends OperatedCluster = OperatedCluster> {
   readonly agreement = new Agreement();
   /** Whether the current step has caused a shortage, which the status may report although clients are served. */
   hasFault = false;
+  /** Whether the rows are so uneven that the storages may have different bucket counts. */
+  isSkewed = false;
   shape: Shape = FIRST_SHAPE;
   /** The manifest as it was before the current step. */
   earlierManifest: object = {};

@@ -67,6 +67,7 @@ import { declareReplicas } from './rules/topology/declare-replicas.ts';
 import { expelLastInstances } from './rules/topology/expel-last-instances.ts';
 import { joinInstances } from './rules/topology/join-instances.ts';
 import { removeReplicaSets } from './rules/topology/remove-replica-sets.ts';
+import { setBalance } from './rules/topology/set-balance.ts';
 import { tellExpelled } from './rules/topology/tell-expelled.ts';
 import { withdrawAcceptedLoss } from './rules/topology/withdraw-accepted-loss.ts';
 import { growVolumes } from './rules/volumes/grow-volumes.ts';
@@ -159,6 +160,7 @@ const rules: readonly Rule[] = [
   keepFailover,
   removeUnusedEtcd,
   assignBuckets,
+  setBalance,
   keepSections,
   keepUsers,
   keepSso,

@@ -182,7 +182,7 @@ function apiFor(
     config: configFor(caller, options.configApi),
     events: options.events,
     vshardGroups,
-    rebalancer: rebalancerApi({ rebalancer: options.rebalancer, groups: vshardGroups }),
+    rebalancer: rebalancerApi({ ...options, groups: vshardGroups }),
     merges: mergeApi(options.leaders),
     status: (of) =>
       of === undefined ? options.status() : relayedStatus(options.peers, topology(), of),

@@ -236,6 +236,8 @@ export const vshardGroupSchema = z.strictObject({
   assignment: z.array(bucketRangeSchema).default([]),
   remade: z.array(remadeRangeSchema).optional(),
   ...rebalancerOptions,
+  /** Whether the operator has set `rebalancer_balance`, and removes it with the Cluster's `balanceBy`. */
+  is_balance_declared: z.boolean().optional(),
   ...optionsWithoutEffect,
 });
 export type VshardGroup = z.infer<typeof vshardGroupSchema>;

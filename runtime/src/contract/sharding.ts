@@ -43,6 +43,25 @@ export const plannedMoveSchema = z.object({
 });
 export type PlannedMove = z.infer<typeof plannedMoveSchema>;
 
+export const MEASURES = ['memory', 'disk', 'load'] as const;
+export type Measure = (typeof MEASURES)[number];
+/** The bytes of the application's rows in memory and on disk, and the run time of calls in microseconds per second. */
+export type Amounts = Readonly<Record<Measure, number>>;
+
+/** Why buckets move: for even `counts`, for a new or drained replica set (`scale`), or for even `size` or `load`. */
+const causeSchema = z.enum(['counts', 'scale', 'size', 'load']);
+export type RebalanceCause = z.infer<typeof causeSchema>;
+
+/** A replica set that stays more than a fifth over its share. */
+const skewSchema = z.object({
+  uuid: uuidSchema,
+  measure: z.enum(MEASURES),
+  /** The bucket that is too large or too busy for any replica set, or null if there is another cause. */
+  bucketId: z.int().nullable(),
+  message: z.string(),
+});
+export type Skew = z.infer<typeof skewSchema>;
+
 /** The current state of a vshard group's rebalancer. */
 export const rebalancerViewSchema = z.object({
   group: z.string(),
@@ -61,5 +80,16 @@ export const rebalancerViewSchema = z.object({
   plan: z.array(plannedMoveSchema),
   /** The version of the cluster config that this state is based on. It is 0 until the buckets are first counted. */
   configVersion: z.int().min(0),
+  /** It is absent while no buckets need to move, or only their counts matter. */
+  cause: causeSchema.optional(),
+  /** It is absent while only the bucket counts matter. */
+  byCosts: z
+    .object({
+      /** The number of buckets that each replica set will have, by UUID. */
+      shares: z.record(z.string(), z.int()),
+      blockers: z.array(z.string()),
+      skews: z.array(skewSchema),
+    })
+    .optional(),
 });
 export type RebalancerView = z.infer<typeof rebalancerViewSchema>;

@@ -4,8 +4,14 @@
  */
 import { z } from 'zod';
 
+/** What the rebalancer can even out. */
+export const BALANCES = ['size', 'load', 'buckets'] as const;
+export type Balance = (typeof BALANCES)[number];
+
 /** The rebalancer's options. All are optional, and the comment on each gives its default. */
 export const rebalancerOptions = {
+  /** What the rebalancer evens out: the bytes of rows, the run time of calls, or the bucket counts. Default: `size`. */
+  rebalancer_balance: z.enum(BALANCES).optional(),
   /** How far a replica set's bucket count may deviate from its share, in percent, before buckets move. Default: 1. */
   rebalancer_disbalance_threshold: z.number().min(0).optional(),
   /**

@@ -194,3 +194,4 @@ export type {
   PrepareAnswer,
   PrepareRequest,
 } from '../contract/two-phase.ts';
+export { BALANCES } from '../contract/vshard-options.ts';

@@ -15,6 +15,7 @@ import {
   endSchema,
   outcomeSchema,
 } from './core/transfer-messages.ts';
+import { costReportSchema } from './costs/cost-report.ts';
 
 /** Whether a transfer's destination can take large chunks. */
 const LOAD = unchecked<{ readonly isIdle?: boolean }>();
@@ -80,7 +81,12 @@ const releaseSchema = z.object({
 
 const heldSchema = z.object({ hold: z.string(), cover: bucketCoverSchema });
 
-const sendSchema = z.object({ to: uuidSchema, count: z.int().min(0) });
+const sendSchema = z.object({
+  to: uuidSchema,
+  count: z.int().min(0),
+  /** The buckets to send, the plan that has chosen them, and the `plan` of the report on which that one is based. */
+  chosen: z.object({ ids: z.array(z.int()), plan: z.string(), seenPlan: z.string() }).optional(),
+});
 
 const pinSchema = z.object({
   /** The buckets to pin or unpin. Default: all pinned buckets. */
@@ -146,6 +152,18 @@ export const bucketMethods = {
   /** This method's response has no schema, because each caller validates the fields that it reads. */
   routes: { name: 'bucket.routes', input: routesSchema, output: unchecked<BucketRoutes>() },
   send: { name: 'bucket.send', input: sendSchema, output: EMPTY },
+  /** The response is null while the leader measures its buckets. */
+  costs: {
+    name: 'bucket.costs',
+    input: z.object({ isFresh: z.boolean(), recentMs: z.number().default(0) }),
+    output: costReportSchema.nullable(),
+  },
+  /** Starts to send one bucket and pin it at its destination, or reports how far that has come. */
+  move: {
+    name: 'bucket.move',
+    input: z.object({ id: z.int().min(1), to: uuidSchema }),
+    output: z.object({ bytes: z.number() }),
+  },
   pin: { name: 'bucket.pin', input: pinSchema, output: pinnedSchema },
   begin: { name: 'bucket.begin', input: beginSchema, output: LOAD },
   chunk: { name: 'bucket.chunk', input: chunkSchema, output: LOAD },

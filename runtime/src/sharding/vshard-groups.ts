@@ -49,6 +49,13 @@ export function vshardGroupsApi({ config, change }: VshardGroupsOptions): Vshard
         field: fixed,
       });
     }
+    const isDeclared = names.some((name) => groups()[name]?.is_balance_declared === true);
+    if (isDeclared && Object.hasOwn(patch, 'rebalancer_balance')) {
+      throw new ClusterError('STATE_FORBIDS', {
+        message: 'The operator sets rebalancer_balance: change spec.balanceBy of the Cluster.',
+        field: 'rebalancer_balance',
+      });
+    }
     const edited = names.reduce<Json>(
       (section, name) => editGroup(section, name, patch),
       sections()['vshard_groups'] ?? {},

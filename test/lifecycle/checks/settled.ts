@@ -69,9 +69,14 @@ async function requireSpec({ cluster, workload }: World, shape: Shape): Promise<
   assert.deepEqual(setting, { value: shape.setting }, message);
 }
 
-async function requireBalance({ cluster, shape }: World): Promise<void> {
+async function requireBalance({ cluster, shape, isSkewed }: World): Promise<void> {
   const counts = (await cluster.api.list<ReplicaSet>('replicasets'))
     .filter(({ metadata }) => metadata.name.includes('-storage-'))
     .map(({ status }) => status?.bucketCount);
-  assert.deepEqual(counts, Array<number>(shape.sets).fill(BUCKETS / shape.sets));
+  if (isSkewed)
+    assert.equal(
+      counts.reduce((a = 0, b = Number.NaN) => a + b, 0),
+      BUCKETS,
+    );
+  else assert.deepEqual(counts, Array<number>(shape.sets).fill(BUCKETS / shape.sets));
 }

@@ -202,12 +202,15 @@ describe('the support commands', () => {
       await crud('delete', [8, 1], ...options);
     }
     const { busiest, largest } = await top();
-    assert.deepEqual(busiest.keys[0], {
-      key: '8',
-      calls: 10,
-      sources: ['crud visit'],
-      replicaSet: 'set',
-    });
+    assert.partialDeepStrictEqual(
+      busiest.keys.find(({ key }) => key === '8'),
+      {
+        key: '8',
+        calls: 10,
+        sources: ['crud visit'],
+        replicaSet: 'set',
+      },
+    );
     assert.partialDeepStrictEqual(largest.keys.slice(0, 2), [
       { key: '7', rows: 600, spaces: ['visit'] },
       { key: '"acme-inc"', rows: 2, spaces: ['issue'] },

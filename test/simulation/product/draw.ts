@@ -69,6 +69,8 @@ const DISASTER_MS = [12_000, 25_000] as const;
 const OUTAGE_MS = [65_000, 90_000] as const;
 /** This share of the seeds in mode `stateful` ends with the loss of etcd. */
 const PROVIDER_LOSS = 0.25;
+/** Seeds take these in turn. */
+const SKEWS = ['memory', undefined, undefined, 'disk', 'load', undefined, 'memory'] as const;
 const EPISODES_IN_A_ROUND = 4;
 /** A long run has a round of faults after each such time without load. */
 const IDLE_MINUTES = 30;
@@ -83,6 +85,8 @@ export function drawScript(seed: number, { faults: names, minutes = 0 }: DrawOpt
     draft.addRounds();
   }
   draft.addProviderLoss();
+  const skew = SKEWS[seed % SKEWS.length];
+  if (skew !== undefined && names === undefined) draft.parts[0] = `${draft.parts[0]} skew=${skew}`;
   return draft.parts.join('; ');
 }
 

@@ -111,4 +111,14 @@ export const fixedScripts: readonly {
     seed: 2,
     counts: { 'printed commands': 2 },
   },
+  {
+    shows: "archives a restored router's WAL again after the loss of etcd",
+    script: 'sets=2 replicas=2; restore:latest; lose-etcd 2.1s #714',
+    seed: 54,
+  },
+  {
+    shows: 'places skewed buckets by size while a sender loses its leader',
+    script: 'sets=2 replicas=2 skew=disk; sets:3 +0s; crash-leader 5s #7 @sending',
+    reaches: ['a bucket of a skewed cluster moves during a fault'],
+  },
 ];

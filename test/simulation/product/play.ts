@@ -31,6 +31,7 @@ import type { Check, ProductBug, Run, Settings } from './run.ts';
 import { safe } from './safe.ts';
 import { type Item, type PlannedFault, parseScript, shapeOf } from './script.ts';
 import type { Situation } from './situations.ts';
+import { BALLAST, Even, magnifyCosts } from './skew.ts';
 import { traceConditions, traceLogs } from './trace.ts';
 
 interface PlayOptions {
@@ -63,6 +64,7 @@ export async function play(
     world.time.trace(`script: ${script}`);
     if (logs !== undefined) traceLogs(world, logs);
     run = new ProductRun(world, settings, items);
+    if (settings.skew !== undefined) planted.defer(magnifyCosts(run));
     planted.adopt(bug?.plant(run), (undo) => undo?.());
     await run.play();
   }).catch((error: unknown) => {
@@ -106,6 +108,7 @@ class ProductRun implements Run {
   readonly #atomic = new Atomic(this, (work) => this.#blame('Atomic', () => work));
   readonly #identical = new Identical(this);
   readonly #visited = new Visited(this);
+  readonly #even = new Even(this);
   #checks: readonly Check[] = [];
   hasAllowedLoss = false;
   #loadTimer: NodeJS.Timeout | undefined;
@@ -115,7 +118,10 @@ class ProductRun implements Run {
     this.time = time;
     this.world = world;
     this.settings = settings;
-    const roles = hasBank(settings) ? [bank, census] : [censusWithoutSteps];
+    const roles = [
+      ...(hasBank(settings) ? [bank, census] : [censusWithoutSteps]),
+      ...(settings.skew === undefined ? [] : [BALLAST[settings.skew]]),
+    ];
     this.kube = Kubernetes.start({
       world,
       nodes: settings.nodes,
@@ -129,6 +135,7 @@ class ProductRun implements Run {
       newDestination: (name) => new MemoryDestination(world.objectStores, name),
     });
     this.lifecycle.shape = shapeOf(settings);
+    this.lifecycle.isSkewed = settings.skew !== undefined;
     this.#items = items;
     const observer = new Observer(this);
     this.#consistent = new Consistent(this, observer, (work) =>
@@ -170,6 +177,7 @@ class ProductRun implements Run {
       this.#atomic,
       this.#consistent,
       this.#identical,
+      this.#even,
     ];
     for (const check of this.#checks) void this.#blame(check.name, () => check.watch?.());
     for (const [index, item] of items.entries()) {
@@ -184,12 +192,15 @@ class ProductRun implements Run {
     const { lifecycle } = this;
     await begin(lifecycle);
     await lifecycle.workload.requireWrites();
+    await this.#even.fill();
     await lifecycle.cluster.awaitConditions({ WalArchived: 'True' });
     // The checks rely on the first rows, so not even an immediate power cut may lose them.
     await Promise.all(membersOf(this).map(({ storage }) => storage.copies.store.log.sync()));
     lifecycle.workload.watcher.start();
     // Edits and faults can start at once, but a procedure relies on what the checks have confirmed.
-    if (first?.step.startsWork !== true) await settleAndCheck(lifecycle);
+    if (first?.step.startsWork === true) return;
+    await this.#even.verify();
+    await settleAndCheck(lifecycle);
   }
 
   async #playItem(item: Item): Promise<void> {

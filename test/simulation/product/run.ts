@@ -16,6 +16,8 @@ export interface Settings {
   readonly replicas: number;
   readonly routers: number;
   readonly nodes: number;
+  /** Gives one key a third of the rows. With `load`, they are in memory, and the rebalancer evens out the load. */
+  readonly skew?: 'memory' | 'disk' | 'load';
   /** What replaces a fault without a target: only a kind that the script lists, or in the end any. Default: nothing. */
   readonly redraw?: 'listed' | 'any';
 }

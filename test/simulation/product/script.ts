@@ -43,6 +43,7 @@ const ALLOWED: Readonly<Record<string, readonly (string | number)[]>> = {
   replicas: [1, 2, 3, 4, 5],
   routers: [1, 2, 3],
   nodes: [1, 2, 3, 4, 5, 6, 7, 8],
+  skew: ['memory', 'disk', 'load'],
   redraw: ['listed', 'any'],
 };
 const SECONDS = String.raw`(\d{1,6}(?:\.\d+)?)s`;

@@ -6,6 +6,7 @@ export const SITUATIONS = [
   'a leader is lost while it sends buckets',
   'a leader is lost while it receives buckets',
   'a leader is lost at the commit point of a transfer',
+  'a bucket of a skewed cluster moves during a fault',
   'a leader is lost with an intent',
   'a leader is lost with a decision',
   'a replica set loses its leader while it is being removed',

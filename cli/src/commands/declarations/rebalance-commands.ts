@@ -2,7 +2,9 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { Console } from '../../console.ts';
 import { explainTerms } from '../../help-text.ts';
+import { collect } from '../../repeated-options.ts';
 import { addKubernetesOption, addTargetOptions, groupOption } from '../../target-options.ts';
+import type { MoveOptions } from '../rebalance/move.ts';
 import type { GroupOptions, PlanOptions, StatusOptions } from '../rebalance/rebalance.ts';
 
 export function addRebalanceCommands(
@@ -19,7 +21,10 @@ export function addRebalanceCommands(
     addKubernetesOption(
       addTargetOptions(rebalance.command(name).description(description), stateOption),
     );
-  add('status', 'show the buckets of each replica set and the progress of rebalancing')
+  add(
+    'status',
+    'show the buckets, size and load of each replica set, and the progress of rebalancing',
+  )
     .option('--largest', 'also list the ten largest buckets of each group; this reads every row')
     .action(async (options: StatusOptions) => {
       const { printRebalancer } = await import('../rebalance/rebalance.ts');
@@ -39,6 +44,7 @@ export function addRebalanceCommands(
       const { printPlan } = await import('../rebalance/rebalance.ts');
       await printPlan(options, console);
     });
+  addMoveCommand(add('move', 'put a bucket on a replica set, and pin it there'), console);
   add(
     'remake',
     'after a replica set was lost, recreate its buckets so that requests for them work again; they start empty, and their rows are not recovered',
@@ -79,9 +85,30 @@ export function addRebalanceCommands(
   }
 }
 
-function parseBucket(text: string, known: readonly number[] = []): readonly number[] {
-  if (/^[1-9]\d*$/.test(text)) return [...known, Number(text)];
+function addMoveCommand(command: Command, console: Console): void {
+  command
+    .requiredOption('--to <name>', 'the replica set')
+    .option('--key <key>', 'move the bucket of this sharding key, as "tonearm key" takes it')
+    .addOption(
+      new Option('--bucket <number>', 'move this bucket')
+        .argParser(parseBucketId)
+        .conflicts(['key', 'space']),
+    )
+    .option('--space <name>', 'look the key up only in this space; can be repeated', collect)
+    .option('--group <name>', "the vshard group (see Terms); default: the key's, or default")
+    .action(async (options: MoveOptions) => {
+      const { moveBucket } = await import('../rebalance/move.ts');
+      await moveBucket(options, console);
+    });
+}
+
+function parseBucketId(text: string): number {
+  if (/^[1-9]\d*$/.test(text)) return Number(text);
   throw new InvalidArgumentError('A bucket ID must be a positive integer.');
+}
+
+function parseBucket(text: string, known: readonly number[] = []): readonly number[] {
+  return [...known, parseBucketId(text)];
 }
 
 type Weights = Readonly<Record<string, number>>;
@@ -107,6 +134,8 @@ Examples:
   # Stop moving buckets, and continue later.
   tonearm rebalance pause
   tonearm rebalance resume
+  # Put the rows of the customer acme on shop-storage-3, and keep them there.
+  tonearm rebalance move --key acme --to shop-storage-3
   # Keep buckets 17 and 18 where they are. Then let all pinned buckets move again.
   tonearm rebalance pin 17 18
   tonearm rebalance unpin

@@ -37,6 +37,9 @@ const moving = {
       buckets: 1070,
       pinned: 2,
       share: 750,
+      memoryBytes: 31e6,
+      diskBytes: 2e9,
+      runMsPerSecond: 12.3,
       moves: [{ to: TWO, moved: 430, left: 320, bytes: 12_345_678, error: null }],
     },
     {
@@ -60,15 +63,16 @@ function render(group: Partial<BalancedGroup>): readonly string[] {
 describe('renderGroups', () => {
   it('shows the progress, and the buckets of each replica set', () => {
     assert.deepEqual(render({}), [
-      'Group        default, 1500 buckets',
-      'State        moving',
-      'Rebalancer   storage-1',
-      'Moved        430 buckets, 12 MB',
-      'Left         320 buckets, about 3 s',
+      'Group         default, 1500 buckets',
+      'State         moving',
+      'Balanced by   buckets',
+      'Rebalancer    storage-1',
+      'Moved         430 buckets, 12 MB',
+      'Left          320 buckets, about 3 s',
       '',
-      'REPLICA SET          WEIGHT   BUCKETS           SHARE   SENDING',
-      'storage-1            1        1070 (2 pinned)   750     320 to storage-2',
-      'storage-2 (locked)   1        silent            -',
+      'REPLICA SET          WEIGHT   BUCKETS           SHARE   MEMORY   DISK     LOAD      SENDING',
+      'storage-1            1        1070 (2 pinned)   750     31 MB    2.0 GB   12 ms/s   320 to storage-2',
+      'storage-2 (locked)   1        silent            -       -        -        -',
     ]);
   });
 

@@ -4,6 +4,7 @@ import type {
   OperationOutput,
   RebalancePreview,
   RebalancerOverview,
+  RebalancerView,
 } from '@tonearm/runtime/internal/contract';
 import { type Console, renderTable } from '../../console.ts';
 
@@ -22,13 +23,15 @@ export function renderGroups(
 function renderReplicaSets(group: BalancedGroup): readonly string[] {
   if (group.replicaSets.length === 0) return [];
   const rows = byName(group.replicaSets).map((replicaSet) => rowOf(replicaSet, group));
-  return ['', ...renderTable([['REPLICA SET', 'WEIGHT', 'BUCKETS', 'SHARE', 'SENDING'], ...rows])];
+  const header = ['REPLICA SET', 'WEIGHT', 'BUCKETS', 'SHARE', 'MEMORY', 'DISK', 'LOAD', 'SENDING'];
+  return ['', ...renderTable([header, ...rows])];
 }
 
 function factsOf({
   group,
   bucketCount,
   isBootstrapped,
+  balance,
   rebalancer,
   view,
   replicaSets,
@@ -40,8 +43,8 @@ function factsOf({
   if (!isBootstrapped) return [...facts, ['State', 'not bootstrapped']];
   if (rebalancer === null) return [...facts, ['State', 'no rebalancer is running']];
   if (view === null) return [...facts, ['State', `${rebalancer.name} has not reported yet`]];
-  const { state, reason, moved, left, bytes, secondsLeft, lastError } = view;
-  facts.push(['State', state === 'waiting' ? reason : state]);
+  const { state, moved, left, bytes, secondsLeft, lastError } = view;
+  facts.push(...stateFacts(view, balance));
   if (state !== 'waiting') facts.push(...blockers.map((text) => ['Blocked', text] as const));
   facts.push(['Rebalancer', rebalancer.name]);
   if (moved > 0) facts.push(['Moved', `${moved} buckets, ${renderBytes(bytes)}`]);
@@ -53,10 +56,26 @@ function factsOf({
   return facts;
 }
 
+function stateFacts(
+  { state, reason, byCosts }: RebalancerView,
+  balance: BalancedGroup['balance'],
+): readonly (readonly [string, string])[] {
+  const { skews = [] } = byCosts ?? {};
+  const summary = state === 'balanced' && skews.length > 0 ? 'at rest, but uneven' : state;
+  const isSmall = balance === 'size' && byCosts === undefined;
+  return [
+    ['State', state === 'waiting' ? reason : summary],
+    ...skews.map(({ message }) => ['Uneven', message] as const),
+    ['Balanced by', isSmall ? 'buckets, until the replica sets hold a few MiB each' : balance],
+  ];
+}
+
 function rowOf(
-  { name, weight, isLocked, buckets, pinned, share, moves }: BalancedGroup['replicaSets'][number],
+  replicaSet: BalancedGroup['replicaSets'][number],
   { replicaSets }: BalancedGroup,
 ): readonly string[] {
+  const { name, weight, isLocked, buckets, pinned, share, moves } = replicaSet;
+  const { memoryBytes, diskBytes, runMsPerSecond } = replicaSet;
   const gives = moves
     .filter(({ left }) => left > 0)
     .map(({ to, left }) => `${left} to ${replicaSets.find(({ uuid }) => uuid === to)?.name ?? to}`);
@@ -65,6 +84,8 @@ function rowOf(
     `${weight}`,
     buckets === null ? 'silent' : pinned > 0 ? `${buckets} (${pinned} pinned)` : `${buckets}`,
     share === null ? '-' : `${share}`,
+    ...[memoryBytes, diskBytes].map((bytes) => (bytes === null ? '-' : renderBytes(bytes))),
+    runMsPerSecond === null ? '-' : `${Math.round(runMsPerSecond)} ms/s`,
     gives.join(', '),
   ];
 }
@@ -114,7 +135,7 @@ function byName<T extends { readonly name: string }>(replicaSets: readonly T[]):
 
 const UNITS = ['B', 'kB', 'MB', 'GB', 'TB'];
 
-function renderBytes(bytes: number): string {
+export function renderBytes(bytes: number): string {
   const unit = Math.min(UNITS.length - 1, Math.floor(Math.log10(Math.max(bytes, 1)) / 3));
   const value = bytes / 1000 ** unit;
   return `${value < 10 && unit > 0 ? value.toFixed(1) : Math.round(value)} ${UNITS[unit] ?? ''}`;

@@ -78,14 +78,14 @@ function* gapsOf(missing: readonly string[], largest: LargestKeys | null): Gener
     yield `not every row of ${largest.partial.join(', ')} was read, so keys may be missing or larger than shown: raise --seconds`;
 }
 
-function busiestTable({ keys, calls: total }: BusiestKeys): string {
+function busiestTable({ keys, runMs: totalMs }: BusiestKeys): string {
   return table(
     'Busiest keys of the last one to two minutes, estimated from a sample',
-    ['KEY', 'CALLS', 'SHARE', 'REPLICA SET', 'CALLED THROUGH'],
-    keys.map(({ key, calls, replicaSet, sources }) => [
+    ['KEY', 'CALLS', 'SHARE OF RUN TIME', 'REPLICA SET', 'CALLED THROUGH'],
+    keys.map(({ key, calls, runMs, replicaSet, sources }) => [
       key,
       calls,
-      `${((100 * calls) / total).toFixed(1)}%`,
+      runMs === 0 ? '-' : `${((100 * runMs) / totalMs).toFixed(1)}%`,
       replicaSet,
       sources.join(', '),
     ]),

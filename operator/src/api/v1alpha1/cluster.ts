@@ -3,7 +3,7 @@
  * defaults and the validation are all derived from this schema.
  */
 
-import { sealNameSchema } from '@tonearm/runtime/internal/contract';
+import { BALANCES, sealNameSchema } from '@tonearm/runtime/internal/contract';
 import { z } from 'zod';
 import { API_GROUP_VERSION, SECTION_NAME, SECTION_NAME_RULE, SYSTEM_SECTIONS } from '../names.ts';
 import { withRules } from '../rules.ts';
@@ -237,6 +237,12 @@ export const clusterSpecSchema = z
         'x-kubernetes-list-map-keys': ['name'],
       })
       .optional(),
+    balanceBy: z
+      .enum(BALANCES)
+      .optional()
+      .describe(
+        'What the rebalancer evens out in every vshard group: the bytes of rows (size, the default), the run time of calls (load), or the bucket counts.',
+      ),
     failover: failoverSchema,
     tls: tlsSpecSchema.optional(),
     rollout: rolloutSpecSchema.optional(),

@@ -346,7 +346,7 @@ export const EXPLAINED_REASONS = [
   {
     names: ['AddingReplicaSet', 'AutoscalingLimitReached'],
     meaning:
-      'A storage is above its [autoscaling](../guides/scaling.md#autoscaling) threshold. At the limit, raise `maxCount`, the memory limit or `volume.size`.',
+      'A storage is above its [autoscaling](../guides/scaling.md#autoscaling) threshold. At the limit, or if one bucket fills it, raise `maxCount`, the memory limit or `volume.size`.',
   },
   {
     names: ['AutoscalingUnsupported'],

@@ -33,7 +33,11 @@ function instance(uuid: string, at: number): ClusterRuns {
     topology: () =>
       ({ servers: { ...servers, gone: 'expelled' }, replicasets: {} }) as unknown as Topology,
     functions: () => figuresAt(at),
-    busyKeys: () => ({ calls: 100, keys: [{ key: '7', calls: at, sources: [uuid] }] }),
+    busyKeys: () => ({
+      calls: 100,
+      runMs: 10,
+      keys: [{ key: '7', calls: at, runMs: 1, sources: [uuid] }],
+    }),
     jobs: async () => [{ name: 'tidy', completed: 2, lastCronAt: null, nextCronAt: at }],
   });
 }

@@ -20,6 +20,7 @@ export const shardingImplementations: Implementations<typeof shardingOperations>
   planRebalance: ({ input }, { admin }) => admin.rebalancer.preview(input),
   pinBuckets: ({ input }, { admin }) => admin.rebalancer.pin(true, input),
   unpinBuckets: ({ input }, { admin }) => admin.rebalancer.pin(false, input),
+  moveBucket: ({ input }, { admin }) => admin.rebalancer.move(input),
   pauseRebalancer: ({ input }, { admin }) => admin.rebalancer.pause(true, input.group),
   resumeRebalancer: ({ input }, { admin }) => admin.rebalancer.pause(false, input.group),
   remakeBuckets: ({ input }, { admin }) => admin.rebalancer.remake(input.group),

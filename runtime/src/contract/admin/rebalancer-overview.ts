@@ -2,6 +2,7 @@
 import { z } from 'zod';
 import { uuidSchema } from '../cluster-config.ts';
 import { bucketMoveSchema, plannedMoveSchema, rebalancerViewSchema } from '../sharding.ts';
+import { BALANCES } from '../vshard-options.ts';
 
 const storageSchema = z.object({
   uuid: uuidSchema,
@@ -12,10 +13,15 @@ const storageSchema = z.object({
   buckets: z.int().min(0).nullable(),
   pinned: z.int().min(0),
   /**
-   * The number of buckets that the replica set should own according to its weight. It is null until the leaders of all
-   * replica sets have responded.
+   * The number of buckets that the replica set should own according to its weight and the size or load of its buckets.
+   * It is null until the leaders of all replica sets have responded.
    */
   share: z.int().min(0).nullable(),
+  /** The size of the application's rows in memory, with their indexes. Like the next two, it is null if unknown. */
+  memoryBytes: z.number().nullable().default(null),
+  diskBytes: z.number().nullable().default(null),
+  /** How long the leader has recently run the calls of its buckets in each second. */
+  runMsPerSecond: z.number().nullable().default(null),
   moves: z.array(bucketMoveSchema),
 });
 
@@ -26,6 +32,8 @@ export const balancedGroupSchema = z.object({
   group: z.string(),
   bucketCount: z.int().min(1),
   isBootstrapped: z.boolean(),
+  /** What the rebalancer evens out. */
+  balance: z.enum(BALANCES).default('buckets'),
   /** The replica set whose leader runs the group's rebalancer, or null if there is none. */
   rebalancer: z.object({ uuid: uuidSchema, name: z.string() }).nullable(),
   /** The rebalancer's state, or null if there is no rebalancer or it did not respond. */
@@ -60,6 +68,22 @@ export const previewRequestSchema = z.strictObject({
   weights: z.record(z.string(), z.number().min(0)).default({}),
 });
 export type PreviewRequest = z.infer<typeof previewRequestSchema>;
+
+export const moveRequestSchema = z.strictObject({
+  group: z.string().default('default'),
+  bucket: z.int().min(1),
+  to: z.string().describe('The name or the UUID of a replica set.'),
+});
+export type MoveRequest = z.infer<typeof moveRequestSchema>;
+
+export const bucketPlacingSchema = z.object({
+  group: z.string(),
+  bucket: z.int(),
+  to: z.string(),
+  state: z.enum(['measuring', 'moving', 'pinned']),
+  sentBytes: z.number().describe('How much of the bucket its running transfer has copied.'),
+});
+export type BucketPlacing = z.infer<typeof bucketPlacingSchema>;
 
 /** The moves that the rebalancer would make. A preview moves nothing. */
 export const rebalancePreviewSchema = z.object({

@@ -41,16 +41,23 @@ const busyKeySchema = z.object({
   key: z.string(),
   /** An estimate from a sample. */
   calls: z.number(),
+  /** Their run time, also from a sample. An instance of 0.6.0 reports none. */
+  runMs: z.number().default(0),
   /** The functions, jobs and crud spaces through which the sampled calls came. */
   sources: z.array(z.string()),
 });
 
-export const instanceBusyKeysSchema = z.object({ calls: z.number(), keys: z.array(busyKeySchema) });
+export const instanceBusyKeysSchema = z.object({
+  calls: z.number(),
+  runMs: z.number().default(0),
+  keys: z.array(busyKeySchema),
+});
 export type InstanceBusyKeys = z.infer<typeof instanceBusyKeysSchema>;
 
 export const busiestKeysSchema = z.object({
   /** All calls of the last one to two minutes that named a key. */
   calls: z.number(),
+  runMs: z.number().default(0),
   keys: z.array(busyKeySchema.extend({ replicaSet: z.string() })),
   /** The instances that did not respond, or whose version does not sample keys. */
   missing: z.array(z.string()),

@@ -4,6 +4,8 @@ import { z } from 'zod';
 import { withLeftOut } from '../admin/left-out.ts';
 import {
   bucketMapSchema,
+  bucketPlacingSchema,
+  moveRequestSchema,
   previewRequestSchema,
   rebalancePreviewSchema,
   rebalancerOverviewSchema,
@@ -120,6 +122,17 @@ export const shardingOperations = {
     input: pinSchema.partial({ buckets: true }).prefault({}),
     output: pinnedSchema,
     audit: ['group'],
+  },
+  moveBucket: {
+    summary:
+      'Move a bucket to a replica set and pin it there; repeat it until the state is "pinned"',
+    route: 'POST /admin/_tonearm/rebalancer/move',
+    since: '0.7.0',
+    right: 'write',
+    grants: 'ignored',
+    input: moveRequestSchema,
+    output: bucketPlacingSchema,
+    audit: ['group', 'bucket', 'to'],
   },
   pauseRebalancer: {
     summary: 'Pause rebalancing',

@@ -33,7 +33,7 @@ export const supportOperations = {
     audit: ['group'],
   },
   getBusiestKeys: {
-    summary: 'Get the sharding keys with the most recent calls',
+    summary: 'Get the sharding keys whose recent calls have run longest',
     route: 'GET /admin/top/busiest',
     yieldsToRoles: true,
     right: 'read',

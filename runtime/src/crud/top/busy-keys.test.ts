@@ -31,6 +31,20 @@ describe('BusyKeys', () => {
     });
   }
 
+  it('ranks a key with a few long calls above one with many short calls', () => {
+    const { busy, call } = setUp();
+    for (let at = 0; at < 1_000_000; at++) {
+      call(at % 10 === 0 ? 'frequent' : at);
+      if (at % 100_000 === 99_999 && busy.isDue(250)) busy.record(['slow'], 'app.import');
+    }
+    const { runMs, keys } = busy.report();
+    assert.partialDeepStrictEqual(keys.slice(0, 2), [
+      { key: '"slow"', calls: 10 },
+      { key: '"frequent"' },
+    ]);
+    assert.ok(Math.abs(keys[0]!.runMs / runMs - 1 / 3) < 0.01);
+  });
+
   it('forgets a burst after two minutes, and then counts exactly again', () => {
     const { busy, time, call } = setUp();
     for (let at = 0; at < 100_000; at++) call('old');
@@ -38,7 +52,7 @@ describe('BusyKeys', () => {
     assert.equal(busy.report().keys[0]?.key, '"old"');
     time.ms = 120_000;
     for (let at = 0; at < 3; at++) call(7);
-    assert.deepEqual(busy.report(), {
+    assert.partialDeepStrictEqual(busy.report(), {
       calls: 3,
       keys: [{ key: '7', calls: 3, sources: ['app.buy'] }],
     });

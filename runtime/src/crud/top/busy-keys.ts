@@ -1,6 +1,7 @@
 /**
  * Samples the sharding keys of the calls that this instance serves. The first thousand calls of a minute are all counted,
- * and later ones ever more rarely, so that most calls of a busy instance only decrement a counter.
+ * and later ones ever more rarely, so that most calls of a busy instance only add to a counter. The samples are spaced by
+ * run time, so a rare call that takes long is not missed.
  */
 import { type InstanceBusyKeys, TOP_KEYS_MAX } from '../../contract/admin/support.ts';
 import type { Clock } from '../../foundation/clock.ts';
@@ -12,20 +13,27 @@ const MINUTE_MS = 60_000;
 /** The longest gap between two samples grows by one call after this many calls. */
 const CALLS_PER_STEP = 1000;
 const GAP_MAX = 1000;
+/** About what any call takes outside the application's code. A crud call is not timed, and counts as this much. */
+const CALL_MS = 0.005;
 
 interface Minute {
   readonly number: number;
   readonly tally: KeyTally;
   calls: number;
+  ms: number;
   keyedCalls: number;
+  keyedMs: number;
 }
 
 export class BusyKeys {
   readonly #clock: Pick<Clock, 'monotonicMs'>;
   /** The current minute comes first. */
   #minutes: readonly Minute[] = [];
-  #gap = 1;
-  #left = 1;
+  #gapMs = 0;
+  /** The calls since the last sample, their run time, and that of the last one. */
+  #calls = 0;
+  #ms = 0;
+  #lastMs = 0;
   #seed = 1;
 
   constructor(clock: Pick<Clock, 'monotonicMs'>) {
@@ -33,24 +41,38 @@ export class BusyKeys {
   }
 
   /** Counts a call, and returns whether the caller must pass it to `record`. */
-  isDue(): boolean {
-    return --this.#left <= 0;
+  isDue(functionMs = 0): boolean {
+    this.#calls++;
+    this.#lastMs = CALL_MS + functionMs;
+    this.#ms += this.#lastMs;
+    return this.#ms >= this.#gapMs;
   }
 
-  /** `key` is undefined for a call that names no single key. */
-  record(key: readonly Value[] | undefined, source: string): void {
+  /** `key` is undefined for a call that names no single key. Returns the run time that the sample stands for. */
+  record(key: readonly Value[] | undefined, source: string): number {
     const minute = this.#current();
-    minute.calls += this.#gap;
+    const lastMs = this.#lastMs;
+    const [calls, ms] = [Math.max(1, this.#calls), Math.max(lastMs, this.#ms)];
+    minute.calls += calls;
+    minute.ms += ms;
     if (key !== undefined) {
       const text = keyText(key);
-      minute.keyedCalls += this.#gap;
+      minute.keyedCalls += calls;
+      minute.keyedMs += ms;
       // A first sample proves only one call. With its full weight, a key that was called once would look busy.
-      minute.tally.add(text, minute.tally.has(text) ? this.#gap : 1, source);
+      const weight = minute.tally.has(text) ? ms : lastMs;
+      minute.tally.add(text, weight, source, weight / lastMs);
     }
     // The gaps vary, because a fixed one could always miss a key that is called at regular intervals.
     this.#seed = (this.#seed * 48_271) % 0x7fff_ffff;
-    this.#gap = 1 + (this.#seed % Math.min(GAP_MAX, Math.ceil(minute.calls / CALLS_PER_STEP)));
-    this.#left = this.#gap;
+    const gap = this.#seed % Math.min(GAP_MAX, Math.ceil(minute.calls / CALLS_PER_STEP));
+    this.#startGap((gap * minute.ms) / minute.calls);
+    return ms;
+  }
+
+  #startGap(gapMs: number): void {
+    this.#gapMs = gapMs;
+    this.#calls = this.#ms = 0;
   }
 
   /** Reports this minute and the one before it, so a key may be listed twice. */
@@ -58,9 +80,15 @@ export class BusyKeys {
     this.#current();
     return {
       calls: this.#minutes.reduce((sum, { keyedCalls }) => sum + keyedCalls, 0),
+      runMs: this.#minutes.reduce((sum, { keyedMs }) => sum + keyedMs, 0),
       keys: this.#minutes
         .flatMap(({ tally }) => tally.heaviest(TOP_KEYS_MAX))
-        .map(({ key, weight: calls, sources }) => ({ key, calls, sources })),
+        .map(({ key, weight, count, sources }) => ({
+          key,
+          calls: Math.round(count),
+          runMs: weight,
+          sources,
+        })),
     };
   }
 
@@ -68,10 +96,9 @@ export class BusyKeys {
     const number = Math.floor(this.#clock.monotonicMs() / MINUTE_MS);
     const last = this.#minutes[0];
     if (last?.number === number) return last;
-    const minute = { number, tally: new KeyTally(), calls: 0, keyedCalls: 0 };
+    const minute = { number, tally: new KeyTally(), calls: 0, ms: 0, keyedCalls: 0, keyedMs: 0 };
     this.#minutes = last?.number === number - 1 ? [minute, last] : [minute];
-    this.#gap = 1;
-    this.#left = 1;
+    this.#startGap(0);
     return minute;
   }
 }

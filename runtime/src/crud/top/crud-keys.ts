@@ -3,17 +3,26 @@ import { EACH_KEY } from '../../net/core/iproto/each-key.ts';
 import { requestType } from '../../net/core/iproto/protocol.ts';
 import type { IprotoRequest } from '../../net/core/iproto/request.ts';
 import type { RequestRun } from '../../net/core/iproto/request-run.ts';
-import { fieldCount, locateField } from '../../storage/core/memory/tuples/raw-values.ts';
+import { fieldCount, integerAt, locateField } from '../../storage/core/memory/tuples/raw-values.ts';
 import type { CountRequest, GetRequest, WriteRequest } from '../core/storage-messages.ts';
 import type { BusyKeys } from './busy-keys.ts';
 import { type KeyedEngine, keyIn, type Named, rowsNamedBy } from './core/key-fields.ts';
 
+/** Receives the run time of the plain requests, which do not pass the queue of calls. */
+type OnLoad = (bucketId: number, ms: number) => void;
+
 export class CrudKeys {
   readonly #busy: BusyKeys;
   readonly #engine: () => KeyedEngine | undefined;
+  readonly #onLoad: OnLoad;
 
   /** `engine` returns undefined while the rows cannot be read. */
-  constructor(busy: BusyKeys, engine: () => KeyedEngine | undefined) {
+  constructor(
+    busy: BusyKeys,
+    engine: () => KeyedEngine | undefined,
+    onLoad: OnLoad = () => undefined,
+  ) {
+    this.#onLoad = onLoad;
     this.#busy = busy;
     this.#engine = engine;
   }
@@ -22,23 +31,30 @@ export class CrudKeys {
   plainRead(request: IprotoRequest): void {
     const { space, bytes, keyAt, index, iterator } = request;
     if (iterator === EACH_KEY) {
-      for (let item = 1, count = fieldCount(bytes, keyAt); item < count; item += 2)
-        if (this.#busy.isDue())
-          this.#record(space, { bytes, at: locateField(bytes, keyAt, item), index });
-    } else if (this.#busy.isDue()) this.#record(space, rowsNamedBy(request));
+      for (let item = 1, count = fieldCount(bytes, keyAt); item < count; item += 2) {
+        if (!this.#busy.isDue()) continue;
+        const bucketId = integerAt(bytes, locateField(bytes, keyAt, item - 1));
+        this.#record(space, { bytes, at: locateField(bytes, keyAt, item), index }, bucketId);
+      }
+    } else if (this.#busy.isDue()) this.#record(space, rowsNamedBy(request), request.bucketId);
   }
 
   plainWrite(request: IprotoRequest): void {
-    if (this.#busy.isDue()) this.#record(request.space, rowsNamedBy(request));
+    if (this.#busy.isDue()) this.#record(request.space, rowsNamedBy(request), request.bucketId);
   }
 
   /** Like `plainRead` or `plainWrite`, for the first `count` requests of a run. */
-  plainRun({ type, space, bytes, starts, index, iterator }: RequestRun, count: number): void {
+  plainRun(run: RequestRun, count: number): void {
+    const { type, space, bytes, starts, index, iterator } = run;
     for (let i = 0; i < count; i++) {
       if (!this.#busy.isDue()) continue;
       const at = starts[i] as number;
       const isRead = type === requestType.SELECT;
-      this.#record(space, isRead ? { bytes, at, index, iterator } : { bytes, at });
+      this.#record(
+        space,
+        isRead ? { bytes, at, index, iterator } : { bytes, at },
+        run.bucketIds[i],
+      );
     }
   }
 
@@ -52,9 +68,13 @@ export class CrudKeys {
     if (this.#busy.isDue()) this.#record(space, { bytes, at: 0, index });
   }
 
-  #record(id: string | number, named: Named): void {
+  #record(id: string | number, named: Named, plainBucketId?: number): void {
     const engine = this.#engine();
     const space = typeof id === 'string' ? engine?.catalog.find(id) : engine?.catalog.findId(id);
-    this.#busy.record(engine && space && keyIn(engine, space, named), `crud ${space?.name}`);
+    const ms = this.#busy.record(
+      engine && space && keyIn(engine, space, named),
+      `crud ${space?.name}`,
+    );
+    if (plainBucketId !== undefined) this.#onLoad(plainBucketId, ms);
   }
 }

@@ -159,7 +159,7 @@ export class FunctionRunner {
     this.lastSpaces = NO_SPACES;
     if (definition.kind === 'mutation') requireUnlocked(engine, request as QueryRequest);
     const counters = plan.isReplay ? undefined : plan.counters;
-    const key = this.#sampleKey(plan, request);
+    const key = 'key' in request ? request.key : undefined;
     const startedMs = budgets.clock.monotonicMs();
     const leftMs = this.#leftMs(startedMs);
     const run = budgets.start(fn, budgets.limitsOf(definition, leftMs), engine, startedMs);
@@ -178,6 +178,7 @@ export class FunctionRunner {
       if (!(result instanceof ClusterError)) {
         this.#hooks.finish();
         const { elapsedMs, scannedRows } = meter;
+        this.#sample(plan, key, elapsedMs);
         counters?.returned(elapsedMs, scannedRows, detailsOf(meter, elapsedMs, key));
         return result;
       }
@@ -188,10 +189,10 @@ export class FunctionRunner {
       this.lastSpaces = joinMarks(meter.spaces, meter.stepSpaces);
       this.#hooks.leave(meter);
     }
-    if (!(failure instanceof Suspension)) {
-      const elapsedMs = budgets.clock.monotonicMs() - startedMs;
+    const elapsedMs = budgets.clock.monotonicMs() - startedMs;
+    this.#sample(plan, key, elapsedMs);
+    if (!(failure instanceof Suspension))
       counters?.threw(elapsedMs, meter.scannedRows, failure, detailsOf(meter, elapsedMs, key));
-    }
     return { failure };
   }
 
@@ -209,12 +210,10 @@ export class FunctionRunner {
     return this.#hooks.waitsMs ?? this.#options.leftMs?.(nowMs);
   }
 
-  /** Counts a run for `tonearm top`, and returns its key. */
-  #sampleKey({ fn, job }: RunPlan, request: RunRequest): QueryRequest['key'] | undefined {
+  /** Counts a run for `tonearm top`. */
+  #sample({ fn, job }: RunPlan, key: QueryRequest['key'] | undefined, elapsedMs: number): void {
     const { busyKeys } = this.#options;
-    const key = 'key' in request ? request.key : undefined;
-    if (busyKeys?.isDue() === true) busyKeys.record(key, job ?? fn);
-    return key;
+    if (busyKeys?.isDue(elapsedMs) === true) busyKeys.record(key, job ?? fn);
   }
 
   /**

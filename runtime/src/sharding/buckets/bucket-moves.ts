@@ -15,6 +15,7 @@ import { serve } from '../../net/peer-method.ts';
 import { type InternalHandlers, mergeHandlers } from '../../net/peers.ts';
 import type { Intake } from '../core/intake.ts';
 import type { recoverBucket } from '../core/recover-bucket.ts';
+import type { BucketCosts } from '../costs/bucket-costs.ts';
 import { type BucketRequest, type BucketResult, bucketMethods } from '../peer-methods.ts';
 import { type LoadGauges, Pace } from '../rebalancer/pace.ts';
 import { BucketCollector } from './bucket-collector.ts';
@@ -30,6 +31,7 @@ import {
   changeBuckets,
   withoutLoad,
 } from './bucket-storage.ts';
+import { PlacedBuckets } from './placed-buckets.ts';
 
 export interface BucketMovesOptions
   extends Naming,
@@ -40,6 +42,7 @@ export interface BucketMovesOptions
   readonly random: Random;
   readonly logger: Logger;
   readonly references: BucketReferences;
+  readonly costs: BucketCosts;
   readonly replicaSetUuid: string;
   /** Returns the current leadership term of this instance. */
   readonly term: () => number;
@@ -79,9 +82,12 @@ export class BucketMoves {
   readonly #receiver: BucketReceiver;
   readonly #recovery: BucketRecovery;
   readonly #collector: BucketCollector;
+  readonly #placed: PlacedBuckets;
   readonly #toRecover: WakeUp;
   readonly #toCollect: WakeUp;
   #unsettledSinceMs: number | undefined;
+  /** The plan that has last named buckets for this replica set to send. */
+  #plan = '';
 
   constructor(given: BucketMovesOptions) {
     const pace = new Pace(given.clock, given.load);
@@ -105,6 +111,8 @@ export class BucketMoves {
         this.#wake();
       },
     });
+    const pin = (request: BucketRequest<'pin'>): Promise<unknown> => this.#pin(request);
+    this.#placed = new PlacedBuckets({ ...options, sender: this.#sender, pin });
   }
 
   view(): BucketsView {
@@ -130,6 +138,11 @@ export class BucketMoves {
       serve(bucketMethods.stat, async () => this.#stat()),
       serve(bucketMethods.intake, async () => this.#intake()),
       serve(bucketMethods.send, async (request) => this.#send(request)),
+      serve(bucketMethods.costs, (request) => this.#costs(request)),
+      serve(bucketMethods.move, async (request) => {
+        this.#requireDestination(request.to);
+        return this.#placed.move(request);
+      }),
       serve(bucketMethods.pin, async (request) => this.#pin(request)),
       serve(bucketMethods.routes, async (request) => this.#routes(request)),
     ]);
@@ -137,6 +150,7 @@ export class BucketMoves {
 
   /** Resumes transfers if this instance leads, and drops them if not. Call it whenever leadership may have changed. */
   leadershipChanged(): void {
+    this.#options.costs.leadershipChanged();
     if (this.#options.storage.isWritable) {
       if (this.#options.isFrozen?.() === true) this.#sender.forget();
       this.goOn();
@@ -167,6 +181,7 @@ export class BucketMoves {
   async run(signal: AbortSignal): Promise<void> {
     await Promise.all([
       this.#sender.run(signal),
+      this.#options.costs.run(signal),
       this.#repeat(this.#toRecover, signal, () => this.#recover()),
       this.#repeat(this.#toCollect, signal, () => this.#collect(signal)),
     ]);
@@ -218,20 +233,45 @@ export class BucketMoves {
 
   #intake(): Intake {
     this.#requireWritable();
-    return this.#options.intake?.() ?? { copies: 1, copiesNeeded: 1 };
+    const { intake, costs } = this.#options;
+    return { ...(intake?.() ?? { copies: 1, copiesNeeded: 1 }), totals: costs.totals() };
   }
 
-  #send({ to, count }: BucketRequest<'send'>): BucketResult<'send'> {
+  async #costs({ isFresh, recentMs }: BucketRequest<'costs'>): Promise<BucketResult<'costs'>> {
+    const { costs, storage, disputed } = this.#options;
     this.#requireWritable();
-    if (count > 0 && !this.#options.otherReplicaSets().includes(to)) {
-      const { nameOf = String } = this.#options;
-      throw new ClusterError('REQUEST_INVALID', {
-        field: 'to',
-        message: `Replica set ${nameOf(to)} is not another storage of the same group.`,
-      });
+    if (!(await costs.prepare(isFresh))) return null;
+    this.#requireWritable();
+    return {
+      ...costs.list(recentMs),
+      ...this.#sender.headings,
+      view: this.view(),
+      pinned: [...storage.buckets.idsOf('pinned')],
+      disputed: [...(disputed?.ids() ?? [])],
+      plan: this.#plan,
+    };
+  }
+
+  #send({ to, count, chosen }: BucketRequest<'send'>): BucketResult<'send'> {
+    this.#requireWritable();
+    if (count > 0) this.#requireDestination(to);
+    if (chosen !== undefined && ![chosen.plan, chosen.seenPlan].includes(this.#plan)) {
+      const message = 'Another rebalancer has given this replica set orders meanwhile.';
+      throw new ClusterError('STATE_FORBIDS', { message });
     }
-    this.#sender.order(to, count);
+    this.#plan = chosen?.plan ?? this.#plan;
+    this.#sender.order(to, chosen?.ids ?? count);
     return {};
+  }
+
+  #requireDestination(to: string): void {
+    const { otherReplicaSets, nameOf = String } = this.#options;
+    this.#requireWritable();
+    if (otherReplicaSets().includes(to)) return;
+    throw new ClusterError('REQUEST_INVALID', {
+      field: 'to',
+      message: `Replica set ${nameOf(to)} is not another storage of the same group.`,
+    });
   }
 
   /** Pins or unpins buckets, and returns the ids of those that now have the requested status. */

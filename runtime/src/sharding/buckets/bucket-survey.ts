@@ -61,6 +61,28 @@ export class BucketSurvey {
     );
   }
 
+  /**
+   * Adds the costs of their buckets to the reports of the replica sets. A leader that is still measuring reports none. With
+   * `isFresh`, a leader measures again if its rows may have changed.
+   */
+  askCosts(
+    replicaSets: readonly ObservedReplicaSet[],
+    request: PeerInput<typeof bucketMethods.costs>,
+  ): Promise<readonly ObservedReplicaSet[]> {
+    return Promise.all(
+      replicaSets.map(async (observed): Promise<ObservedReplicaSet> => {
+        if (observed.buckets === undefined) return observed;
+        try {
+          const costs = await this.call(observed.uuid, bucketMethods.costs, request);
+          return costs === null ? observed : { ...observed, costs, buckets: costs.view };
+        } catch (error) {
+          if (!(error instanceof PeerError || error instanceof ClusterError)) throw error;
+          return { ...observed, buckets: undefined };
+        }
+      }),
+    );
+  }
+
   /** Calls a replica set's leader. Rejects with the error of the peer call, or NO_LEADER if no leader is known. */
   async call<M extends PeerMethod>(
     replicaSetUuid: string,

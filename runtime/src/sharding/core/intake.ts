@@ -32,6 +32,10 @@ export const intakeSchema = z.object({
   memory: roomSchema.optional(),
   /** Absent if the size of the leader's volume is unknown. */
   disk: roomSchema.optional(),
+  /** The `Amounts` of all its buckets. A new leader does not know the load yet, and version 0.6.0 sends nothing. */
+  totals: z
+    .object({ memory: z.number(), disk: z.number(), load: z.number().optional() })
+    .optional(),
 });
 export type Intake = z.infer<typeof intakeSchema>;
 

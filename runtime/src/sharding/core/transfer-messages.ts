@@ -26,6 +26,8 @@ export type Transfer = z.infer<typeof transferSchema>;
 
 export const beginSchema = transferSchema.extend({
   buckets: z.array(z.object({ id: bucketIdSchema, generation: z.int().min(1) })).min(1),
+  /** The recent load of each bucket, if the source knows it. */
+  loads: z.array(z.number()).optional(),
 });
 
 const partsSchema = z.array(

@@ -14,19 +14,22 @@ export interface PinRequest {
   readonly buckets?: readonly number[] | undefined;
 }
 
+export function requireBucket(
+  id: number,
+  { group, bucketCount, field }: { group: string; bucketCount: number; field: string },
+): void {
+  if (id <= bucketCount) return;
+  const message = `There is no bucket ${id}: group "${group}" has ${bucketCount}.`;
+  throw new ClusterError('REQUEST_INVALID', { field, message });
+}
+
 /** Returns the buckets that now have the requested status. Rejects with PARTLY_DONE unless all of them do. */
 export async function pinBuckets(
   survey: Pick<BucketSurvey, 'ask' | 'call'>,
   { bucket_count: bucketCount }: VshardGroup,
   { group, buckets: ids, isPinned }: PinRequest & { readonly isPinned: boolean },
 ): Promise<readonly number[]> {
-  const stranger = ids?.find((id) => id > bucketCount);
-  if (stranger !== undefined) {
-    throw new ClusterError('REQUEST_INVALID', {
-      field: 'buckets',
-      message: `There is no bucket ${stranger}: group "${group}" has ${bucketCount}.`,
-    });
-  }
+  for (const id of ids ?? []) requireBucket(id, { group, bucketCount, field: 'buckets' });
   const silent: string[] = [];
   const storages = await survey.ask(group);
   const answers = await Promise.all(

@@ -12,7 +12,8 @@ const [A, B, C] = ['a', 'b', 'c'].map((end) => `00000000-0000-4000-8000-00000000
 function storage(uuid = '', active: number, more: Partial<ObservedReplicaSet> = {}) {
   const name = `storage-${uuid.slice(-1)}`;
   const buckets = { counts: { active }, moves: [] };
-  return { uuid, name, weight: 1, isLocked: false, buckets, ...more };
+  const intake = { copies: 1, copiesNeeded: 1, totals: { memory: 600, disk: 400 } };
+  return { uuid, name, weight: 1, isLocked: false, buckets, intake, ...more };
 }
 
 const groups: VshardGroups = {
@@ -25,14 +26,16 @@ function api(
   edits: (readonly [readonly string[], unknown])[] = [],
 ): RebalancerApi {
   return rebalancerApi({
+    clock: { sleep: async () => undefined },
     rebalancer: () => ({
       chosenFor: (group) => (group === 'default' ? A : undefined),
+      balanceOf: () => 'size',
       survey: {
+        askCosts: async (observed) => observed,
         ask: async (group) => (group === 'default' ? storages : []),
         askWithIntake: async (group) => (group === 'default' ? storages : []),
         call: typedCalls(async (uuid, method) => {
           if (method === 'bucket.pin' && uuid === A) return { ids: [1, 2] };
-          if (method === 'rebalancer.bytes') return 1000;
           throw new ClusterError('NO_LEADER');
         }),
       },

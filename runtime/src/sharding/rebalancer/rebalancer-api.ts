@@ -3,7 +3,9 @@
 import {
   type BalancedGroup,
   type BucketMap,
+  type BucketPlacing,
   bucketMapSchema,
+  type MoveRequest,
   type PreviewRequest,
   type RebalancePreview,
   type RebalancerOverview,
@@ -14,6 +16,8 @@ import type {
   DropBucketRequest,
 } from '../../contract/admin/repair.ts';
 import type { VshardGroup } from '../../contract/cluster-config.ts';
+import type { Balance } from '../../contract/vshard-options.ts';
+import type { Clock } from '../../foundation/clock.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import type { PeerInput, PeerMethod, PeerReply } from '../../net/peer-method.ts';
 import { PeerError } from '../../net/peers.ts';
@@ -23,9 +27,11 @@ import { bucketMethods, rebalancerMethods } from '../peer-methods.ts';
 import { findGroup, type VshardGroupsApi } from '../vshard-groups.ts';
 import { loadsOf } from './core/decide-rebalance.ts';
 import { findBlockers } from './core/find-blockers.ts';
+import { planRebalance, UNLIMITED } from './core/plan-rebalance.ts';
 import { previewRebalance } from './core/preview-rebalance.ts';
 import { type BucketCopy, dropCopy, exportCopy, listDoubled } from './doubled-buckets.ts';
 import { findLargestBuckets, type LargestBuckets } from './largest-buckets.ts';
+import { findStorage, moveBucket } from './move-bucket.ts';
 import { type PinRequest, pinBuckets } from './pin-buckets.ts';
 import { remakeLostBuckets } from './remake-buckets.ts';
 
@@ -42,6 +48,8 @@ export interface RebalancerApi {
   pause(isPaused: boolean, group: string | undefined): Promise<PausedGroups>;
   /** Pins buckets to their replica sets, or unpins them. */
   pin(isPinned: boolean, request: PinRequest): Promise<PinnedBuckets>;
+  /** Takes the next step of moving a bucket to a replica set and pinning it there. */
+  move(request: MoveRequest): Promise<BucketPlacing>;
   /** Recreates the lost buckets of a group, which no replica set has, as empty buckets. */
   remake(group: string): Promise<RemadeBuckets>;
   listDoubled(group: string): Promise<DoubledBuckets>;
@@ -71,17 +79,23 @@ export interface PausedGroups {
 
 /** The part of `RebalancerService` that works on any instance, not only on the active rebalancer. */
 export interface GroupKeeper {
-  readonly survey: Pick<BucketSurvey, 'ask' | 'askWithIntake' | 'call'>;
+  readonly survey: Pick<BucketSurvey, 'ask' | 'askWithIntake' | 'askCosts' | 'call'>;
+  balanceOf(group: VshardGroup): Balance;
   chosenFor(group: string): string | undefined;
 }
 
 export interface RebalancerApiOptions {
   /** Returns this instance's rebalancer service, or undefined until the instance has joined a replica set. */
   readonly rebalancer: () => GroupKeeper | undefined;
+  readonly clock: Pick<Clock, 'sleep'>;
   readonly groups: Pick<VshardGroupsApi, 'groups' | 'editAll' | 'remake'>;
 }
 
-export function rebalancerApi({ rebalancer, groups }: RebalancerApiOptions): RebalancerApi {
+/** A preview waits for the leaders to measure their buckets for about this many times `MEASURING_MS`. */
+const MEASURING_POLLS = 30;
+const MEASURING_MS = 250;
+
+export function rebalancerApi({ rebalancer, groups, clock }: RebalancerApiOptions): RebalancerApi {
   const own = (): GroupKeeper => {
     const service = rebalancer();
     if (service === undefined) throw new ClusterError('CONFIG_MISSING');
@@ -108,25 +122,28 @@ export function rebalancerApi({ rebalancer, groups }: RebalancerApiOptions): Reb
     preview: async ({ group: name, weights }) => {
       const group = findGroup(groups.groups(), name);
       const observed = await own().survey.askWithIntake(name);
-      const stranger = Object.keys(weights).find(
-        (wanted) => !observed.some(({ uuid, name: alias }) => [uuid, alias].includes(wanted)),
-      );
-      if (stranger !== undefined) {
-        const known = observed.map(({ name: alias }) => alias).join(', ') || 'none';
-        throw new ClusterError('NOT_FOUND', {
-          message: `No replica set "${stranger}" stores buckets of group "${name}"; it has ${known}.`,
-          field: 'weights',
-        });
+      for (const wanted of Object.keys(weights))
+        findStorage(observed, wanted, { group: name, field: 'weights' });
+      const weighed = observed.map((one) => ({
+        ...one,
+        weight: weights[one.uuid] ?? weights[one.name] ?? one.weight,
+      }));
+      const balance = own().balanceOf(group);
+      let preview = previewRebalance(weighed, group, balance);
+      for (let polls = 0; preview === undefined && polls < MEASURING_POLLS; polls++) {
+        if (polls > 0) await clock.sleep(MEASURING_MS);
+        preview = previewRebalance(
+          await own().survey.askCosts(weighed, { isFresh: true }),
+          group,
+          balance,
+        );
       }
-      const weighed = await Promise.all(
-        observed.map(async (one) => ({
-          ...one,
-          weight: weights[one.uuid] ?? weights[one.name] ?? one.weight,
-          bytes: await ask(own(), one.uuid, rebalancerMethods.bytes, {}),
-        })),
-      );
-      return { group: name, ...previewRebalance(weighed, group) };
+      if (preview !== undefined) return { group: name, ...preview };
+      const message = 'The leaders are still measuring their buckets. Try again in a moment.';
+      throw new ClusterError('NOT_READY', { message });
     },
+    move: async (request) =>
+      moveBucket(own().survey, findGroup(groups.groups(), request.group), request),
     pause: async (isPaused, only) => {
       const names = only === undefined ? Object.keys(groups.groups()) : [only];
       await groups.editAll(names, { rebalancer_paused: isPaused ? true : null });
@@ -157,16 +174,20 @@ async function describeGroup(
   ]);
   const found = observed.find(({ uuid }) => uuid === chosen);
   const view = views?.find((one) => one.group === name) ?? null;
-  const isBusy = view !== null && view.left > 0;
-  const blockers = isBusy ? findBlockers(observed, loadsOf(observed, group.bucket_count), 0) : [];
+  const countBlockers = (): string[] => {
+    const loads = loadsOf(observed, group.bucket_count);
+    const plan = planRebalance(loads, { ...UNLIMITED, thresholdPercent: 0 });
+    return findBlockers(observed, plan).map(({ reason }) => reason);
+  };
   return {
     group: name,
     bucketCount: group.bucket_count,
     isBootstrapped: group.bootstrapped,
     rebalancer: found === undefined ? null : { uuid: found.uuid, name: found.name },
     view,
-    replicaSets: describeStorages(observed, group.bucket_count),
-    blockers: blockers.map(({ reason }) => reason),
+    balance: rebalancer.balanceOf(group),
+    replicaSets: describeStorages(observed, group.bucket_count, view),
+    blockers: view === null || view.left === 0 ? [] : (view.byCosts?.blockers ?? countBlockers()),
   };
 }
 

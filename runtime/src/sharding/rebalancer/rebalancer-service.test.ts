@@ -59,6 +59,8 @@ class World {
       survey,
       clock,
       logger: silentLogger,
+      random: { uuid: () => 'plan' },
+      capabilities: { isKnownToLack: () => false },
       topology,
       groups: () => ({ default: this.group }),
       configVersion: () => this.configVersion,

@@ -1,12 +1,12 @@
 /**
- * Keeps a vshard group balanced. It polls all leaders for their bucket counts, and tells each source how many buckets
- * to send where. The sources run the transfers themselves, as fast as their load permits.
+ * Keeps a vshard group balanced. It polls all leaders for their bucket counts and totals, and tells each source how many
+ * buckets to send where, or which. The sources run the transfers themselves, as fast as their load permits.
  *
  * The service runs on every instance, but is active only on the one that `choose-rebalancer.ts` selects. It needs no
  * durable state, because the sources report the moves that they were told to make, and the cluster config holds the
  * weights.
  *
- * Rebalancing starts when the imbalance exceeds a threshold, and then continues until the shares are exact. A new
+ * Rebalancing starts when the imbalance exceeds a threshold, and then continues until the shares are reached. A new
  * rebalancer that finds no outstanding move cannot tell that rebalancing had started. It then continues only if the
  * remaining imbalance still exceeds the threshold.
  */
@@ -14,10 +14,13 @@ import { z } from 'zod';
 import type { Topology, VshardGroup, VshardGroups } from '../../contract/cluster-config.ts';
 import { type RaisedIssue, raise } from '../../contract/issues/issue-codes.ts';
 import type { RebalancerView } from '../../contract/sharding.ts';
+import type { Capabilities } from '../../contract/shared-capabilities.ts';
+import type { Balance } from '../../contract/vshard-options.ts';
 import { WakeUp } from '../../foundation/async/wake-up.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import type { Logger } from '../../foundation/logger.ts';
+import type { Random } from '../../foundation/random.ts';
 import { serve } from '../../net/peer-method.ts';
 import { type InternalHandlers, PeerError } from '../../net/peers.ts';
 import type { SizeCursor, SizeSlice } from '../../storage/core/memory/buckets/bucket-sizes.ts';
@@ -29,14 +32,20 @@ import {
   type BucketOrder,
   decideRebalance,
   findMiscount,
+  type GroupSnapshot,
+  needsCosts,
   type ObservedReplicaSet,
+  ordersOf,
+  type RebalanceDecision,
   withdrawOrders,
 } from './core/decide-rebalance.ts';
 import {
+  balanceOf,
   describeWork,
   issuesOfWork,
   type KnownMiscount,
   noteBlockers,
+  noteSkew,
   pauseOf,
   type RebalancerWork,
 } from './core/describe-rebalancer.ts';
@@ -46,7 +55,9 @@ export interface RebalancerServiceOptions {
   readonly replicaSetUuid: string;
   readonly survey: BucketSurvey;
   readonly clock: Clock;
+  readonly random: Pick<Random, 'uuid'>;
   readonly logger: Logger;
+  readonly capabilities: Pick<Capabilities, 'isKnownToLack'>;
   readonly topology: () => Topology;
   readonly groups: () => VshardGroups;
   readonly configVersion: () => number;
@@ -54,7 +65,7 @@ export interface RebalancerServiceOptions {
   readonly isLeader: () => boolean;
   /** Returns whether the replica set has a leader that appears to be alive. */
   readonly isLed: (replicaSetUuid: string) => boolean;
-  /** Returns the memory that this instance's rows use. */
+  /** Returns the memory that this instance's rows use. Only an instance of 0.6.0 asks for it. */
   readonly usedBytes: () => number;
   /** Measures the next slice of this instance's buckets. */
   readonly measure: (from: SizeCursor, lastId: number) => Promise<SizeSlice>;
@@ -81,6 +92,19 @@ const NEW_LEADERS_MS = 500;
  */
 const NEW_LEADERS_MS_PER_SET = 100;
 const NEW_LEADERS_MS_MAX = 3000;
+
+/**
+ * While the sources have orders, the buckets' costs are read this rarely, plus the time below for each bucket of the
+ * group. A plan keeps the rebalancer's own leader from serving calls.
+ */
+const COSTS_MS = 3000;
+const COSTS_MS_PER_BUCKET = 0.05;
+
+/** What a round has found. `replicaSets` are the reports on which its decision is based. */
+interface Findings extends Pick<RebalancerWork, 'isMeasuring' | 'costedMs' | 'begunMs'> {
+  readonly decided: RebalanceDecision | undefined;
+  readonly replicaSets: readonly ObservedReplicaSet[];
+}
 
 const routesSchema = z.object({
   ranges: z.array(z.object({ first: z.int(), last: z.int() })),
@@ -138,6 +162,10 @@ export class RebalancerService {
       .storagesOf(group)
       .map((uuid) => ({ uuid, flag: replicasets[uuid]?.rebalancer, isLed: isLed(uuid) }));
     return chooseRebalancer(candidates, groups()[group]?.rebalancer_mode);
+  }
+
+  balanceOf(group: VshardGroup): Balance {
+    return balanceOf(group, this.#options.capabilities);
   }
 
   /** Returns the status of the group that this instance balances, or an empty list if it is not a rebalancer. */
@@ -209,27 +237,80 @@ export class RebalancerService {
       configVersion: 0,
       miscount: undefined,
       blockedSinceMs: {},
+      skewedSinceMs: undefined,
+      costedMs: Number.NEGATIVE_INFINITY,
+      begunMs: this.#options.clock.monotonicMs(),
+      isMeasuring: false,
+      moves: [],
     };
+  }
+
+  /** Decides a round, and first asks for the costs of the buckets if the decision depends on them. */
+  async #decide(work: RebalancerWork, given: Omit<GroupSnapshot, 'before'>): Promise<Findings> {
+    const { clock, survey } = this.#options;
+    const nowMs = clock.monotonicMs();
+    const { decision: before, skewedSinceMs = nowMs, costedMs } = work;
+    const balance = this.balanceOf(given.group);
+    const hasConfigChanged =
+      before !== undefined && work.configVersion !== this.#options.configVersion();
+    const snapshot = {
+      ...given,
+      before,
+      balance,
+      hasConfigChanged,
+      skewedMs: nowMs - skewedSinceMs,
+    };
+    const begunMs = hasConfigChanged ? nowMs : work.begunMs;
+    const counted = { replicaSets: given.replicaSets, begunMs, costedMs, isMeasuring: false };
+    if (!needsCosts(snapshot)) return { ...counted, decided: decideRebalance(snapshot) };
+    if (nowMs < costedMs + this.#costsGapMs(work, given)) return { ...counted, decided: undefined };
+    const decide = async (isFresh: boolean): Promise<Findings> => {
+      const replicaSets = await survey.askCosts(given.replicaSets, {
+        isFresh,
+        recentMs: nowMs - begunMs,
+      });
+      const decided = decideRebalance({ ...snapshot, replicaSets });
+      const isMeasuring = replicaSets.some(({ buckets, costs }) => buckets && !costs);
+      const isCosted = decided !== undefined && !isMeasuring;
+      return { replicaSets, decided, begunMs, isMeasuring, costedMs: isCosted ? nowMs : costedMs };
+    };
+    const found = await decide(false);
+    // Sizes that are a few minutes old can tell that nothing has to move, but not what should.
+    if (!isStart(before, found.decided)) return found;
+    const fresh = await decide(true);
+    const isByCosts = isStart(before, fresh.decided) && fresh.decided.cause !== 'counts';
+    return isByCosts ? { ...fresh, begunMs: nowMs } : fresh;
+  }
+
+  #costsGapMs(work: RebalancerWork, { group, replicaSets }: Omit<GroupSnapshot, 'before'>): number {
+    if (work.configVersion !== this.#options.configVersion()) return 0;
+    if (pauseOf(group) !== undefined) return BALANCED_MS;
+    const isBusy = work.decision?.state === 'waiting' || ordersOf(replicaSets).length > 0;
+    return isBusy ? COSTS_MS + COSTS_MS_PER_BUCKET * group.bucket_count : 0;
   }
 
   async #balance(
     work: RebalancerWork,
     group: VshardGroup,
-    replicaSets: readonly ObservedReplicaSet[],
+    observed: readonly ObservedReplicaSet[],
   ): Promise<RebalancerWork> {
     const nowMs = this.#options.clock.monotonicMs();
     const miscountedMs = nowMs - (work.miscount?.sinceMs ?? nowMs);
-    const decided = decideRebalance({ group, replicaSets, miscountedMs, before: work.decision });
+    const snapshot = { group, replicaSets: observed, miscountedMs };
+    const { decided, replicaSets, ...found } = await this.#decide(work, snapshot);
     const refused = await this.#order(decided?.orders ?? [], replicaSets);
     const decision = decided ?? work.decision;
     const miscount = await this.#judgeMiscount(work, group, replicaSets);
     return {
       ...work,
+      ...found,
       atRest: [],
       decision,
       miscount,
+      moves: decided?.plan ?? ordersOf(replicaSets),
+      skewedSinceMs: noteSkew(work.skewedSinceMs, decision, nowMs),
       blockedSinceMs: noteBlockers(work.blockedSinceMs, decision, nowMs),
-      progress: noteProgress(work.progress, nowMs, decision?.left ?? 0, replicaSets),
+      progress: noteProgress(work.progress, nowMs, decided?.left, replicaSets),
       lastError: refused ?? errorOfMoves(replicaSets),
     };
   }
@@ -288,15 +369,21 @@ export class RebalancerService {
       ({ uuid, buckets }) => buckets !== undefined && !work.atRest.includes(uuid),
     );
     const lastError = await this.#order(withdrawOrders(heard), replicaSets);
-    const decided = decideRebalance({ group, replicaSets, miscountedMs: 0, before: work.decision });
+    const snapshot = { group, replicaSets, miscountedMs: 0 };
+    const { decided, costedMs, begunMs, isMeasuring } = await this.#decide(work, snapshot);
     const decision = decided ?? work.decision;
     return {
       ...work,
       decision,
+      costedMs,
+      begunMs,
+      isMeasuring,
+      moves: decision?.plan ?? [],
+      skewedSinceMs: undefined,
       miscount: undefined,
       blockedSinceMs: {},
       lastError,
-      progress: noteProgress(work.progress, nowMs, decision?.left ?? 0, replicaSets),
+      progress: noteProgress(work.progress, nowMs, decided?.left, replicaSets),
       atRest: lastError === null ? [...work.atRest, ...heard.map(({ uuid }) => uuid)] : work.atRest,
     };
   }
@@ -309,18 +396,26 @@ export class RebalancerService {
     orders: readonly BucketOrder[],
     replicaSets: readonly ObservedReplicaSet[],
   ): Promise<string | null> {
-    const errors = await Promise.all(
-      orders.map(({ from, to, buckets: count }) =>
-        this.#options.survey.call(from, bucketMethods.send, { to, count }).then(
-          () => [],
-          (error: unknown) => {
-            const name = replicaSets.find(({ uuid }) => uuid === from)?.name ?? from;
-            return [`${name}: ${error instanceof Error ? error.message : String(error)}`];
-          },
-        ),
-      ),
-    );
-    return errors.flat()[0] ?? null;
+    const plan = orders.some(({ ids }) => ids !== undefined) && this.#options.random.uuid();
+    const send = async ({ from, to, buckets: count, ids }: BucketOrder): Promise<string[]> => {
+      const { name = from, costs } = replicaSets.find(({ uuid }) => uuid === from) ?? {};
+      const chosen = ids &&
+        plan && { chosen: { ids: [...ids], plan, seenPlan: costs?.plan ?? '' } };
+      try {
+        await this.#options.survey.call(from, bucketMethods.send, { to, count, ...chosen });
+        return [];
+      } catch (error) {
+        return [`${name}: ${error instanceof Error ? error.message : String(error)}`];
+      }
+    };
+    if (plan === false) return (await Promise.all(orders.map(send))).flat()[0] ?? null;
+    // Two rebalancers may have chosen different buckets. Both go through the sources in the same order, and the one whose
+    // plan a source rejects gives up, so that the orders of both do not add up.
+    for (const order of orders) {
+      const [error] = await send(order);
+      if (error !== undefined) return error;
+    }
+    return null;
   }
 
   #log(before: RebalancerWork, after: RebalancerWork, group: VshardGroup): void {
@@ -334,8 +429,17 @@ export class RebalancerService {
   }
 }
 
-function pauseUntilNext({ miscount, decision }: RebalancerWork, isResting: boolean): number {
+function isStart(
+  before: RebalanceDecision | undefined,
+  next: RebalanceDecision | undefined,
+): next is RebalanceDecision {
+  return before?.isUnfinished !== true && next !== undefined && next.plan.length > 0;
+}
+
+function pauseUntilNext(work: RebalancerWork, isResting: boolean): number {
+  const { miscount, decision, isMeasuring } = work;
   if (isResting || decision?.state === 'waiting') return WAITING_MS;
+  if (isMeasuring) return BUSY_MS;
   // `strays` names the lost or duplicated buckets. If the bucket count is wrong and they are not known yet, the next
   // round runs soon, to identify them or to find that the count is right again.
   const isUnclear = miscount?.strays === '';

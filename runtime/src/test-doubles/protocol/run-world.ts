@@ -109,7 +109,7 @@ export class RunWorld implements RowAccess {
     let calls = 0;
     const busy: Pick<BusyKeys, 'isDue' | 'record'> = {
       isDue: () => ++calls % 3 === 0,
-      record: (key, source) => void this.sampledKeys.push([key, source]),
+      record: (key, source) => this.sampledKeys.push([key, source]),
     };
     const crudKeys = new CrudKeys(busy as BusyKeys, () => this.#engine);
     const served = serve(storage, this.user, {

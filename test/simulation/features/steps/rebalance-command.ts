@@ -52,8 +52,11 @@ export function rebalanceCommand(shared: SharedCluster): void {
       await stateIs('balanced');
       await eventually('the status shows the balance', async () => {
         const output = await status();
-        assert.match(output, /^Group +default, 300 buckets\nState +balanced\nRebalancer +set-1\n/);
-        assert.match(output, /^set-2 +1 +150 +150$/m);
+        assert.match(
+          output,
+          /^Group +default, 300 buckets\nState +balanced\nBalanced by +buckets, until .*\nRebalancer +set-1\n/,
+        );
+        assert.match(output, /^set-2 +1 +150 +150 +0 B +0 B +\S/m);
       });
     });
 

@@ -101,7 +101,7 @@ function Controls({ settings }: { settings: Settings }): ReactNode {
             label="Imbalance threshold (%)"
             name="threshold"
             defaultValue={settings.rebalancer_disbalance_threshold}
-            hint="A smaller imbalance moves nothing."
+            hint="A smaller imbalance of the bucket counts moves nothing."
             required
           />
         </>
@@ -119,10 +119,15 @@ function Controls({ settings }: { settings: Settings }): ReactNode {
   );
 }
 
+function badgeOf({ state, byCosts }: RebalancerView): readonly [Tone, string] {
+  const isUneven = state === 'balanced' && byCosts !== undefined && byCosts.skews.length > 0;
+  return isUneven ? ['warn', 'Uneven'] : STATES[state];
+}
+
 function Ownership({ group }: { group: BalancedGroup }): ReactNode {
   const { view, rebalancer } = group;
   const [tone, text] =
-    view === null ? (['neutral', rebalancer ? 'No response' : 'Off'] as const) : STATES[view.state];
+    view === null ? (['neutral', rebalancer ? 'No response' : 'Off'] as const) : badgeOf(view);
   const state = (
     <span role="status">
       <Badge tone={tone}>{text}</Badge>
@@ -148,9 +153,13 @@ function Ownership({ group }: { group: BalancedGroup }): ReactNode {
 
 function Rebalancing({ view, group }: { view: RebalancerView; group: BalancedGroup }): ReactNode {
   const { state, moved, left, secondsLeft, lastError } = view;
-  if (state === 'balanced') return null;
   return (
     <>
+      {view.byCosts?.skews.map(({ uuid, measure, message }) => (
+        <Notice key={`${uuid} ${measure}`} tone="warn">
+          {message}
+        </Notice>
+      ))}
       {left > 0 && (
         <>
           <p>
@@ -167,7 +176,7 @@ function Rebalancing({ view, group }: { view: RebalancerView; group: BalancedGro
         </>
       )}
       {state === 'waiting' && <Notice tone="warn">{view.reason}</Notice>}
-      {lastError !== null && (
+      {state !== 'balanced' && lastError !== null && (
         <Notice tone="warn" title="The last move failed">
           {lastError}
         </Notice>

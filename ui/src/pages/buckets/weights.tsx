@@ -11,7 +11,7 @@ import { ask } from '../../components/ask.tsx';
 import { Copyable } from '../../components/copyable.tsx';
 import { Badge, Card, Table } from '../../components/layout.tsx';
 import { Notice } from '../../components/states.tsx';
-import { count } from '../../format.ts';
+import { bytes, count } from '../../format.ts';
 import { patchSet, siblingsOf } from '../../kubectl.ts';
 import { perform } from '../../shell/toasts.tsx';
 import { colourOf } from './bucket-cells.ts';
@@ -71,10 +71,23 @@ export function Weights({
         perform(showPreview);
       }}
     >
-      <Card title="Storages" subtitle="Type other weights to see what would move." actions={button}>
+      <Card
+        title="Storages"
+        subtitle={`Balanced by ${group.balance}. Type other weights to see what would move.`}
+        actions={button}
+      >
         <Table
           label="Storages"
-          columns={['Replica set', '>Weight', '>Buckets', '>Target', '>Pinned']}
+          columns={[
+            'Replica set',
+            '>Weight',
+            '>Buckets',
+            '>Target',
+            '>Pinned',
+            '>Memory',
+            '>Disk',
+            '>Load',
+          ]}
         >
           {group.replicaSets.map((set, at) => (
             <tr key={set.uuid}>
@@ -107,6 +120,11 @@ export function Weights({
               </td>
               <td className="number">{count(set.share)}</td>
               <td className="number">{count(set.pinned)}</td>
+              <td className="number">{set.memoryBytes !== null && bytes(set.memoryBytes)}</td>
+              <td className="number">{set.diskBytes !== null && bytes(set.diskBytes)}</td>
+              <td className="number">
+                {set.runMsPerSecond !== null && `${count(Math.round(set.runMsPerSecond))} ms/s`}
+              </td>
             </tr>
           ))}
         </Table>

@@ -13,7 +13,7 @@ export function Busiest(): ReactNode {
   return (
     <Card title="Busiest keys" subtitle="The last one to two minutes, estimated from a sample.">
       <Loaded query={query}>
-        {({ keys, calls: total, missing }) => (
+        {({ keys, runMs: totalMs, missing }) => (
           <>
             <MissingInstances names={missing} />
             {keys.length === 0 ? (
@@ -21,15 +21,17 @@ export function Busiest(): ReactNode {
             ) : (
               <Table
                 label="Busiest keys"
-                columns={['Key', '>Calls', '>Share', 'Replica set', 'Called through']}
+                columns={['Key', '>Calls', '>Share of run time', 'Replica set', 'Called through']}
               >
-                {keys.map(({ key, calls, replicaSet, sources }) => (
+                {keys.map(({ key, calls, runMs, replicaSet, sources }) => (
                   <tr key={`${replicaSet} ${key}`}>
                     <th scope="row">
                       <KeyLink text={key} />
                     </th>
                     <td className="number">{count(calls)}</td>
-                    <td className="number">{((100 * calls) / total).toFixed(1)}%</td>
+                    <td className="number">
+                      {runMs > 0 && `${((100 * runMs) / totalMs).toFixed(1)}%`}
+                    </td>
                     <td>{replicaSet}</td>
                     <td>{sources.join(', ')}</td>
                   </tr>

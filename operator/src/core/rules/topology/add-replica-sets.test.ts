@@ -80,6 +80,30 @@ describe('addReplicaSets', () => {
     assert.equal(storages(world), 2);
   });
 
+  it('adds none for a replica set that one bucket fills', () => {
+    const plain = fill(settledWorld(clusterWith(8)), 2.5).snapshot();
+    const uuids = plain.instances.flatMap((one) => statusOf(one)?.replicaSet?.uuid ?? []);
+    const skews = uuids.map((uuid) => ({
+      uuid,
+      measure: 'memory' as const,
+      bucketId: 7,
+      message: '',
+    }));
+    const byCosts = { shares: {}, blockers: [], skews };
+    const snapshot = plain.instances.reduce(
+      (edited, { podName }) =>
+        editStatus(edited, podName, (status) => ({
+          ...status,
+          rebalancers: status.rebalancers.map((view) => ({ ...view, byCosts })),
+        })),
+      plain,
+    );
+    assert.match(
+      tell(addReplicaSets(snapshot)).join(),
+      /^complain AutoscalingLimitReached.*bucket 7/,
+    );
+  });
+
   it('adds no second replica set while buckets cannot move to the first', () => {
     const world = fill(settledWorld(clusterWith(8)), 2.5);
     world.buckets.isPaused = true;

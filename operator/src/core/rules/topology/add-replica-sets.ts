@@ -27,6 +27,13 @@ import type { Action, Verdict } from '../../verdict.ts';
 import { act } from '../../verdict.ts';
 import { explainUnfittingBuckets } from '../refusals/refuse-unfitting-buckets.ts';
 
+interface Fullness {
+  readonly cause: string;
+  readonly limit: string;
+  /** The bucket that fills the replica set alone, if the rebalancer has found one. */
+  readonly hugeBucket: number | undefined;
+}
+
 export function addReplicaSets(snapshot: ClusterSnapshot): readonly Verdict[] {
   if (isFrozen(snapshot.config?.sections)) return [];
   return snapshot.cluster.spec.replicaSets.flatMap((template) => autoscale(snapshot, template));
@@ -40,11 +47,16 @@ function autoscale(snapshot: ClusterSnapshot, template: ReplicaSetTemplate): rea
     const message = `Template ${template.name} stores no buckets, so autoscaling does not apply to it: scale routers with a HorizontalPodAutoscaler.`;
     return [{ kind: 'refuse', reason: 'AutoscalingUnsupported', message }];
   }
-  const [full] = setsAtRest(snapshot, template)
+  const fullSets = setsAtRest(snapshot, template)
     .filter(({ spec }) => !spec.locked)
     .flatMap((replicaSet) => whyFull(snapshot, replicaSet, autoscaling) ?? []);
+  const full = fullSets.find(({ hugeBucket }) => hugeBucket === undefined) ?? fullSets[0];
   if (full === undefined) return [];
-  const { cause, limit } = full;
+  const { cause, limit, hugeBucket } = full;
+  if (hugeBucket !== undefined) {
+    const message = `${cause}, and more replica sets would not help, because bucket ${hugeBucket} cannot be split: raise ${limit}, or find its key with tonearm top.`;
+    return [{ kind: 'complain', reason: 'AutoscalingLimitReached', message }];
+  }
   const count = countOf(snapshot, template);
   if (count >= autoscaling.maxCount) {
     const message = `${cause}, and template ${template.name} has reached autoscaling.maxCount: raise that or ${limit}.`;
@@ -110,18 +122,22 @@ function whyFull(
     memoryThresholdPercent,
     diskThresholdPercent = Infinity,
   }: NonNullable<ReplicaSetTemplate['autoscaling']>,
-): { readonly cause: string; readonly limit: string } | undefined {
-  const leader = writableLeader(snapshot, replicaSetUuidOf(snapshot, replicaSet));
+): Fullness | undefined {
+  const uuid = replicaSetUuidOf(snapshot, replicaSet);
+  const leader = writableLeader(snapshot, uuid);
   if (leader === undefined) return undefined;
+  const { skews = [] } = rebalancerOf(snapshot, replicaSet.spec.vshardGroup)?.byCosts ?? {};
+  const hugeIn = (measure: 'memory' | 'disk'): number | undefined =>
+    skews.find((skew) => skew.uuid === uuid && skew.measure === measure)?.bucketId ?? undefined;
   const memory = statusOf(leader)?.memory;
   const { name } = replicaSet.metadata;
   if (memory !== undefined && 100 * usedShareOf(memory) > memoryThresholdPercent) {
     const cause = `ReplicaSet ${name} uses more than ${memoryThresholdPercent}% of its memory for rows`;
-    return { cause, limit: 'the memory limit' };
+    return { cause, limit: 'the memory limit', hugeBucket: hugeIn('memory') };
   }
   if (diskPercent(snapshot, leader) <= diskThresholdPercent) return undefined;
   const cause = `ReplicaSet ${name} needs more than ${diskThresholdPercent}% of its volume for rows`;
-  return { cause, limit: 'volume.size' };
+  return { cause, limit: 'volume.size', hugeBucket: hugeIn('disk') };
 }
 
 /** Of a file system that several volumes share, only the capacity of the PVC counts. */

@@ -56,11 +56,14 @@ function isCounted(snapshot: ClusterSnapshot): boolean {
   });
 }
 
-/** Returns the rebalancers that still have buckets to move, starting with the one that has the most. */
+/**
+ * Returns the rebalancers that still have buckets to move, starting with the one that has the most. Moves that follow the
+ * load do not count, because no edit has asked for them.
+ */
 function busyRebalancers(snapshot: ClusterSnapshot): readonly RebalancerView[] {
   return filledGroups(snapshot.config)
     .flatMap((name) => rebalancerOf(snapshot, name) ?? [])
-    .filter(({ left, state }) => left > 0 && state !== 'off')
+    .filter(({ left, state, cause }) => left > 0 && state !== 'off' && cause !== 'load')
     .toSorted((a, b) => b.left - a.left);
 }
 

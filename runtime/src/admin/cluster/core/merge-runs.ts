@@ -51,12 +51,14 @@ export function mergeBusyKeys(
       parts.reduce((a, b) => ({
         ...a,
         calls: a.calls + b.calls,
+        runMs: a.runMs + b.runMs,
         sources: [...new Set([...a.sources, ...b.sources])],
       })),
   );
   return {
     calls: replies.reduce((sum, { figures }) => sum + (figures?.calls ?? 0), 0),
-    keys: keys.sort((a, b) => b.calls - a.calls).slice(0, limit),
+    runMs: replies.reduce((sum, { figures }) => sum + (figures?.runMs ?? 0), 0),
+    keys: keys.sort((a, b) => b.runMs - a.runMs || b.calls - a.calls).slice(0, limit),
     missing: missingOf(replies),
   };
 }

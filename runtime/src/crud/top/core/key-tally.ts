@@ -31,10 +31,10 @@ export class KeyTally {
     return this.#entries.has(key);
   }
 
-  add(key: string, weight: number, source: string): void {
+  add(key: string, weight: number, source: string, count = 1): void {
     const entry = this.#entries.get(key) ?? this.#enter(key);
     entry.weight += weight;
-    entry.count += 1;
+    entry.count += count;
     entry.sources.set(source, (entry.sources.get(source) ?? 0) + weight);
   }
 

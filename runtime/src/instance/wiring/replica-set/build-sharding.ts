@@ -19,7 +19,12 @@ import { OwnIntake } from '../../../sharding/buckets/own-intake.ts';
 import { ReplicaReads } from '../../../sharding/buckets/replica-reads.ts';
 import { RebalancerService } from '../../../sharding/rebalancer/rebalancer-service.ts';
 import { StrandedSpaces } from '../../../sharding/spaces/stranded-spaces.ts';
-import { measureBuckets, shardedShare } from '../../../storage/core/memory/buckets/bucket-sizes.ts';
+import {
+  measureBuckets,
+  shardedShare,
+  totalStoredBytes,
+  weighBuckets,
+} from '../../../storage/core/memory/buckets/bucket-sizes.ts';
 import type { ReplicaSetContext } from './replica-set-context.ts';
 import type { SchemaServices } from './schema-services.ts';
 
@@ -65,6 +70,13 @@ export function buildBuckets(context: ReplicaSetContext, set: Needs): BucketServ
       statements: () =>
         Object.values(set.storage.copies.store.engine.operations).reduce((a, b) => a + b),
       coreWaitMs: () => context.platform.machine.coreWaitMs(),
+    },
+    sizes: {
+      total: () => totalStoredBytes(set.storage.copies.store.engine),
+      measure: (ids, within) =>
+        set.storage.read(() => weighBuckets(set.storage.copies.store.engine, ids, within), {
+          consistency: 'local',
+        }),
     },
     intake: () => intake.observe(),
     nameOf: (uuid) => nameIn(context.topology())(uuid),

@@ -1,7 +1,9 @@
 /** Builds the status of a vshard group's rebalancer, and the issues (warnings for administrators) that it reports. */
 import type { VshardGroup } from '../../../contract/cluster-config.ts';
 import { type RaisedIssue, raise } from '../../../contract/issues/issue-codes.ts';
-import type { RebalancerView } from '../../../contract/sharding.ts';
+import type { PlannedMove, RebalancerView } from '../../../contract/sharding.ts';
+import type { Capabilities } from '../../../contract/shared-capabilities.ts';
+import type { Balance } from '../../../contract/vshard-options.ts';
 import { type Miscount, type RebalanceDecision, tellBlockers } from './decide-rebalance.ts';
 import type { Blocker } from './find-blockers.ts';
 import { type RebalanceProgress, secondsLeft } from './rebalance-progress.ts';
@@ -23,6 +25,16 @@ export interface RebalancerWork {
   readonly miscount: KnownMiscount | undefined;
   /** Since when the decisions have had a blocker of each kind without interruption. */
   readonly blockedSinceMs: Readonly<Partial<Record<Blocker['kind'], number>>>;
+  /** Since when every decision has found the load skewed. */
+  readonly skewedSinceMs: number | undefined;
+  /** When the config last changed, or a skew last started moves. The buckets that have moved since stay where they are. */
+  readonly begunMs: number;
+  /** When a decision last used the costs of the buckets. */
+  readonly costedMs: number;
+  /** True while the next decision waits for a leader to measure its buckets. */
+  readonly isMeasuring: boolean;
+  /** The moves that the sources have been told to make. */
+  readonly moves: readonly PlannedMove[];
 }
 
 export interface KnownMiscount extends Miscount {
@@ -72,6 +84,14 @@ export function noteBlockers(
   return Object.fromEntries(blockers.map(({ kind }) => [kind, before[kind] ?? nowMs]));
 }
 
+export function noteSkew(
+  sinceMs: number | undefined,
+  decision: RebalanceDecision | undefined,
+  nowMs: number,
+): number | undefined {
+  return decision?.isSkewed === true ? (sinceMs ?? nowMs) : undefined;
+}
+
 function issuesOfBlockers(work: RebalancerWork, nowMs: number): readonly RaisedIssue[] {
   return BLOCKER_ISSUES.flatMap(({ kind, code, advice }) => {
     if (nowMs - (work.blockedSinceMs[kind] ?? nowMs) < BLOCKED_MS) return [];
@@ -86,6 +106,15 @@ export function pauseOf(group: VshardGroup): 'paused' | 'off' | undefined {
   return group.rebalancer_paused === true ? 'paused' : undefined;
 }
 
+/** Returns what a group evens out. Beside an instance of 0.6.0, which may become a leader at any time, that is the counts. */
+export function balanceOf(
+  group: VshardGroup,
+  capabilities: Pick<Capabilities, 'isKnownToLack'>,
+): Balance {
+  if (capabilities.isKnownToLack('bucket-costs')) return 'buckets';
+  return group.rebalancer_balance ?? 'size';
+}
+
 export function describeWork(work: RebalancerWork, group: VshardGroup): RebalancerView {
   const { name, decision, progress, lastError, configVersion } = work;
   const { moved, bytes, left } = progress;
@@ -98,12 +127,14 @@ export function describeWork(work: RebalancerWork, group: VshardGroup): Rebalanc
     configVersion,
     ...describeState(work, group),
     secondsLeft: secondsLeft(progress),
-    plan: [...(decision?.plan ?? [])],
+    plan: [...work.moves],
+    ...(decision?.cause && { cause: decision.cause }),
+    ...(decision?.byCosts && { byCosts: decision.byCosts }),
   };
 }
 
 function describeState(
-  { decision, miscount }: RebalancerWork,
+  { decision, miscount, isMeasuring }: RebalancerWork,
   group: VshardGroup,
 ): Pick<RebalancerView, 'state' | 'reason'> {
   const pause = pauseOf(group);
@@ -115,6 +146,7 @@ function describeState(
     return { state: 'waiting', reason };
   }
   if (decision !== undefined) return { state: decision.state, reason: decision.reason };
+  if (isMeasuring) return { state: 'waiting', reason: 'waits for the buckets to be measured' };
   return { state: 'moving', reason: 'buckets are moving' };
 }
 

@@ -5,14 +5,11 @@
  * A share *fits* if the replica set would then fill at most `MEMORY_SHARE_MAX` of its smallest member's limit. If it
  * does not, the set receives nothing, except from sets that are full themselves: those may use the room that it has.
  *
- * The size of a share is estimated from each source's average bucket, anew in every round. A wrong estimate does no
- * harm, because the destination rejects buckets before it is full.
+ * The size of a share is estimated anew in every round, from the chosen buckets or else from each source's average one.
+ * A wrong estimate does no harm, because the destination rejects buckets before it is full.
  */
 import { MEMORY_SHARE_MAX, usedShareOf } from '../../../contract/capacity/memory-use.ts';
-import type { BucketsView, PlannedMove } from '../../../contract/sharding.ts';
 import {
-  type Intake,
-  isFilled,
   LIMIT_NAMES,
   RECEIVING_SHARE_MAX,
   RESOURCES,
@@ -20,13 +17,12 @@ import {
   type Room,
   tellCopies,
 } from '../../core/intake.ts';
-import { type Allowance, planRebalance, type ReplicaSetLoad, UNLIMITED } from './plan-rebalance.ts';
+import type { Allowance, Move, RebalancePlan } from './plan-rebalance.ts';
+import { averageBucket, heldBy, type RoomReport } from './read-costs.ts';
 
-interface Report {
+interface Report extends RoomReport {
   readonly uuid: string;
   readonly name: string;
-  readonly buckets: BucketsView | undefined;
-  readonly intake?: Intake | undefined;
 }
 
 export interface Blocker extends Allowance {
@@ -37,14 +33,15 @@ export interface Blocker extends Allowance {
 
 const MIB = 1024 ** 2;
 
-/** Returns the blockers of the moves that would give every replica set its share. Those about room come first. */
+/**
+ * Returns the blockers of a plan without limits. Those about room come first. Moves that only even out size or load have
+ * none, because they go only where there is room.
+ */
 export function findBlockers(
   replicaSets: readonly Report[],
-  loads: readonly ReplicaSetLoad[],
-  thresholdPercent: number,
+  plan: RebalancePlan,
 ): readonly Blocker[] {
-  const plan = planRebalance(loads, { ...UNLIMITED, thresholdPercent });
-  if (plan.kind !== 'move') return [];
+  if (plan.kind !== 'move' || plan.cause === 'size' || plan.cause === 'load') return [];
   const byUuid = new Map(replicaSets.map((replicaSet) => [replicaSet.uuid, replicaSet]));
   const incoming = Map.groupBy(plan.moves, ({ to }) => to);
   const takers = replicaSets.filter(({ uuid }) => incoming.has(uuid));
@@ -65,7 +62,7 @@ function lackOfCopies({ uuid, name, intake }: Report): readonly Blocker[] {
 function lackOfRoom(
   kind: Resource,
   taker: Report,
-  moves: readonly PlannedMove[],
+  moves: readonly Move[],
   byUuid: ReadonlyMap<string, Report>,
 ): readonly Blocker[] {
   const room = taker.intake?.[kind];
@@ -77,8 +74,12 @@ function lackOfRoom(
       (sum, { from, buckets }) => sum + buckets * averageBucket(kind, byUuid.get(from)),
       0,
     ) / wanted;
+  const chosen = moves.flatMap((move) => move.chosen ?? []);
   // Buckets in transit already take room here.
-  const comingBytes = Math.max(0, wanted - receiving - received) * bucketBytes;
+  const comingBytes =
+    chosen.length === 0
+      ? Math.max(0, wanted - receiving - received) * bucketBytes
+      : chosen.reduce((sum, cost) => sum + (cost.isInFlight ? 0 : cost.room[kind]), 0);
   const heldBytes = heldBy(kind, taker, room);
   const neededBytes = heldBytes + comingBytes;
   const { limitBytes } = room.smallest;
@@ -97,29 +98,13 @@ function lackOfRoom(
     `the buckets do not fit ${taker.name}: about ${missingMib} MiB are missing, because it ` +
     `would hold about ${roomMib + missingMib} MiB and may fill ${roomMib} MiB ` +
     `(${100 * MEMORY_SHARE_MAX} % of ${LIMIT_NAMES[kind]} on ${room.smallest.name})`;
-  return [{ kind, uuid: taker.uuid, buckets, from: full, reason }];
-}
-
-/**
- * Returns the bytes that the replica set's own rows need, without the buckets that it is about to delete. While the
- * set rejects buckets, the result is instead the figure that makes it do so.
- */
-function heldBy(kind: Resource, taker: Report, room: Room): number {
-  const { liveBytes, usedBytes, limitBytes } = room;
-  if (isFilled(room)) return usedBytes > RECEIVING_SHARE_MAX * limitBytes ? usedBytes : liveBytes;
-  const { sent = 0, garbage = 0 } = taker.buckets?.counts ?? {};
-  return liveBytes - (sent + garbage) * averageBucket(kind, taker);
+  const free = { of: kind, bytes: roomBytes - heldBytes };
+  return [{ kind, uuid: taker.uuid, buckets, from: full, room: free, reason }];
 }
 
 function isFull(room: Room | undefined): boolean {
   if (room === undefined) return false;
   return Math.max(usedShareOf(room), room.liveBytes / room.smallest.limitBytes) > MEMORY_SHARE_MAX;
-}
-
-function averageBucket(kind: Resource, replicaSet: Report | undefined): number {
-  const counts = Object.values(replicaSet?.buckets?.counts ?? {});
-  const present = counts.reduce((sum, count) => sum + count, 0);
-  return (replicaSet?.intake?.[kind]?.shardedBytes ?? 0) / Math.max(1, present);
 }
 
 /**

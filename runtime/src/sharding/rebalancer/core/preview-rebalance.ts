@@ -2,33 +2,34 @@
 
 import type { RebalancePreview } from '../../../contract/admin/rebalancer-overview.ts';
 import type { VshardGroup } from '../../../contract/cluster-config.ts';
+import type { Balance } from '../../../contract/vshard-options.ts';
 import { describePlan, loadsOf, type ObservedReplicaSet } from './decide-rebalance.ts';
 import { findBlockers } from './find-blockers.ts';
-import { planRebalance, UNLIMITED } from './plan-rebalance.ts';
+import { type Move, planRebalance, type ReplicaSetLoad, UNLIMITED } from './plan-rebalance.ts';
 
-export interface WeighedReplicaSet extends ObservedReplicaSet {
-  /** The memory that the replica set's rows use, or undefined if its leader did not report that. */
-  readonly bytes: number | undefined;
-}
-
+/** Returns undefined if the plan depends on the costs of the buckets, and a leader has not reported them. */
 export function previewRebalance(
-  observed: readonly WeighedReplicaSet[],
+  observed: readonly ObservedReplicaSet[],
   group: VshardGroup,
-): Omit<RebalancePreview, 'group'> {
+  balance: Balance,
+): Omit<RebalancePreview, 'group'> | undefined {
   const loads = loadsOf(observed, group.bucket_count);
   const thresholdPercent = group.rebalancer_disbalance_threshold ?? 1;
-  const plan = planRebalance(loads, { ...UNLIMITED, thresholdPercent });
+  const plan = planRebalance(loads, {
+    ...UNLIMITED,
+    thresholdPercent,
+    balance,
+    hasSkewLasted: true,
+  });
+  if (plan.kind === 'unmeasured') return undefined;
   const moves = plan.kind === 'move' ? plan.moves : [];
-  const sum = (of: readonly (typeof moves)[number][]): number =>
-    of.reduce((total, { buckets }) => total + buckets, 0);
+  const sum = (of: readonly Move[]): number => of.reduce((all, { buckets }) => all + buckets, 0);
   return {
     reason: describePlan(plan, observed).reason,
-    blockers: findBlockers(observed, loads, thresholdPercent).map(({ reason }) => reason),
+    blockers: findBlockers(observed, plan).map(({ reason }) => reason),
     moves: moves.map((move) => {
-      const source = observed.find(({ uuid }) => uuid === move.from);
-      const has = loads.find(({ uuid }) => uuid === move.from)?.buckets ?? 0;
-      const bytes = source?.bytes === undefined ? null : (source.bytes * move.buckets) / has;
-      return { ...move, bytes: bytes === null ? null : Math.round(bytes) };
+      const { from, to, buckets } = move;
+      return { from, to, buckets, bytes: bytesOf(move, loads) };
     }),
     replicaSets: loads.map(({ uuid, weight, buckets }) => {
       const name = observed.find((one) => one.uuid === uuid)?.name ?? uuid;
@@ -37,4 +38,11 @@ export function previewRebalance(
       return { uuid, name, weight, buckets, then: buckets - given + taken };
     }),
   };
+}
+
+function bytesOf({ from, buckets, chosen }: Move, loads: readonly ReplicaSetLoad[]): number | null {
+  if (chosen !== undefined) return chosen.reduce((sum, { memory, disk }) => sum + memory + disk, 0);
+  const source = loads.find(({ uuid }) => uuid === from);
+  if (source?.totals === undefined) return null;
+  return Math.round(((source.totals.memory + source.totals.disk) * buckets) / source.buckets);
 }

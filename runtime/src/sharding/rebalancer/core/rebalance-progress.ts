@@ -1,4 +1,5 @@
 /** Tracks the progress and speed of a rebalancing, and how long it has been stalled. */
+import type { BucketMove } from '../../../contract/sharding.ts';
 import type { ObservedReplicaSet } from './decide-rebalance.ts';
 
 export interface RebalanceProgress {
@@ -13,8 +14,8 @@ export interface RebalanceProgress {
    * While `left` is 0, every update resets this time, so that a balanced group does not look stalled.
    */
   readonly changedMs: number;
-  /** The total bytes sent that each source last reported, by pair of source and destination. */
-  readonly sent: ReadonlyMap<string, number>;
+  /** The totals that each source last reported, by pair of source and destination. */
+  readonly sent: ReadonlyMap<string, Pick<BucketMove, 'bytes' | 'moved'>>;
 }
 
 /** The period over which speed is measured. It smooths out single transfers, but still follows changes in load. */
@@ -24,30 +25,35 @@ export function startProgress(nowMs: number): RebalanceProgress {
   return { moved: 0, bytes: 0, left: 0, samples: [], changedMs: nowMs, sent: new Map() };
 }
 
+/**
+ * `planned` is the number of buckets left by this round's decision. Most rounds of a fast rebalancing make none, because
+ * the counts do not add up. The sources' own counters then tell how far it has come.
+ */
 export function noteProgress(
   before: RebalanceProgress,
   nowMs: number,
-  left: number,
+  planned: number | undefined,
   replicaSets: readonly ObservedReplicaSet[],
 ): RebalanceProgress {
+  const reported = replicaSets.flatMap(({ uuid, buckets }) =>
+    (buckets?.moves ?? []).map((move) => [`${uuid} ${move.to}`, move] as const),
+  );
+  const sent = new Map([...before.sent, ...reported]);
+  const growthOf = (field: 'bytes' | 'moved'): number =>
+    reported.reduce((sum, [pair, { [field]: total }]) => {
+      const known = before.sent.get(pair)?.[field] ?? 0;
+      // A total below the previous report means that the source's counter has restarted, so the whole total is added.
+      return sum + (total >= known ? total - known : total);
+    }, 0);
+  // Only a decision can say that nothing is left.
+  const left = planned ?? Math.max(Math.min(1, before.left), before.left - growthOf('moved'));
   const begins = before.left === 0 && left > 0;
   const { moved, bytes } = begins ? { moved: 0, bytes: 0 } : before;
-  const sent = new Map(
-    replicaSets.flatMap(({ uuid, buckets }) =>
-      (buckets?.moves ?? []).map((move) => [`${uuid} ${move.to}`, move.bytes] as const),
-    ),
-  );
-  let added = 0;
-  for (const [move, total] of sent) {
-    const known = before.sent.get(move) ?? 0;
-    // A total below the previous report means that the source's counter has restarted, so the whole total is added.
-    added += total >= known ? total - known : total;
-  }
   // The copy of one large bucket can take minutes, during which `left` does not change.
   const isCopying = replicaSets.some(({ uuid, buckets }) =>
     buckets?.moves.some(
       ({ to, bytes: total, error }) =>
-        error === null && total > (before.sent.get(`${uuid} ${to}`) ?? total),
+        error === null && total > (before.sent.get(`${uuid} ${to}`)?.bytes ?? total),
     ),
   );
   const recent = before.samples.filter(({ atMs }) => atMs >= nowMs - SPEED_WINDOW_MS);
@@ -56,7 +62,7 @@ export function noteProgress(
   const samples = left > before.left ? [] : recent;
   return {
     moved: moved + Math.max(0, before.left - left),
-    bytes: bytes + added,
+    bytes: bytes + growthOf('bytes'),
     left,
     samples: [...samples, { atMs: nowMs, left }],
     changedMs: left === before.left && left > 0 && !isCopying ? before.changedMs : nowMs,
