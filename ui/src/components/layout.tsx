@@ -43,9 +43,9 @@ export function Card({ title, subtitle, actions, children }: Titled): ReactNode 
 }
 
 /**
- * A table that scrolls sideways on a narrow screen, or becomes a list if a cell has the class `wraps`. A column name
- * that begins with `>` is right-aligned, and one that begins with `_` has a hidden heading. With a column `_Actions`,
- * its rows do not move under the pointer.
+ * A table that scrolls sideways, or on a phone becomes a list if it has many columns or a cell of the class `wraps`. A
+ * column name that begins with `>` is right-aligned, and one that begins with `_` has a hidden heading. With a column
+ * `_Actions`, its rows do not move under the pointer.
  */
 export function Table(props: {
   label: string;

@@ -126,7 +126,7 @@ function drawRun(run: ClusterFunctions['slow'][number]): ReactNode {
     <tr key={`${instance} ${name} ${at} ${elapsedMs}`}>
       <td>{dateTime(at)}</td>
       <th scope="row">{name}</th>
-      <td className="wraps">{error ?? NONE}</td>
+      <td className={error === null ? undefined : 'wraps'}>{error ?? NONE}</td>
       <td>{run.key === undefined ? NONE : <KeyLink text={run.key} />}</td>
       <td>{instance}</td>
       <td>{reference === null ? NONE : <code>{reference}</code>}</td>
