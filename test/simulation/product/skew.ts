@@ -12,7 +12,7 @@ import { BucketLoads } from '../../../runtime/src/sharding/costs/bucket-loads.ts
 import { totalStoredBytes } from '../../../runtime/src/storage/core/memory/buckets/bucket-sizes.ts';
 import { untilPasses } from '../../lifecycle/patience.ts';
 import { setsOf } from './checks/truth.ts';
-import type { Check, Run, Settings } from './run.ts';
+import type { Check, Run } from './run.ts';
 import { wrap } from './wrap.ts';
 
 const MAGNIFIED = 100;

@@ -8,6 +8,7 @@
  * backup.
  */
 
+import type { Position } from '../../contract/instance-status.ts';
 import { type RaisedIssue, raise } from '../../contract/issues/issue-codes.ts';
 import { BACKUP_SECTION } from '../../contract/recovery/backup.ts';
 import { sealOf } from '../../contract/recovery/read-only.ts';
@@ -18,7 +19,7 @@ import type { Clock } from '../../foundation/clock.ts';
 import type { ClockTrust } from '../../foundation/clock-trust.ts';
 import type { Logger } from '../../foundation/logger.ts';
 import type { StorageService } from '../../replication/storage-service.ts';
-import { BEFORE_ALL } from '../../storage/wal/core/term-history.ts';
+import { BEFORE_ALL, type TermHistory } from '../../storage/wal/core/term-history.ts';
 import { Archive } from '../archive.ts';
 import { backupFailed, isKeyMissing, messageOf } from '../core/failure.ts';
 import { type Chunk, chunksOf, type Head, headSchema, keys, type SetSeal } from '../core/layout.ts';
@@ -461,12 +462,18 @@ export class WalArchiver {
       return { ...head, position: start, last: null };
     if (history.has(position) && position.sequence >= log.first - 1) return head;
     const shared = history.lastNotAbove(position);
-    // Without a state provider, a replaced router's term can be lower than its predecessor's, with which it shares no row.
-    // With a new provider it can be the same, which shows only in that this leader lacks archived rows of its own term.
-    const isShorter = history.end.term === position.term && !history.has(position);
-    const isNewWal = !this.#isStorage && (shared.term !== position.term || isShorter);
+    const isNewWal = !this.#isStorage && isOfEarlierWal(position, history);
     const from = history.at(Math.max(isNewWal ? 0 : shared.sequence, log.first - 1));
     if (from.sequence === 0) session.supersedes = head.last ?? undefined;
     return { ...head, position: from, last: null };
   }
+}
+
+/**
+ * Returns whether an archived position was written by a router's predecessor, with which it shares no row. Without a state
+ * provider, its term can be any. With a new provider it can be the same, which shows only in that this WAL is shorter.
+ */
+function isOfEarlierWal(position: Position, history: TermHistory): boolean {
+  if (history.lastNotAbove(position).term !== position.term) return true;
+  return history.end.term === position.term && !history.has(position);
 }

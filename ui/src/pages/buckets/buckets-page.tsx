@@ -6,6 +6,7 @@ import type {
 import type { ReactNode } from 'react';
 import { graphql, request } from '../../api/client.ts';
 import { type Overview, pollInterval, useGet, useRights } from '../../api/queries.ts';
+import { ActionButton } from '../../components/action-button.tsx';
 import { ask } from '../../components/ask.tsx';
 import { NumberField, Select } from '../../components/fields.tsx';
 import {
@@ -20,7 +21,6 @@ import {
 import { Empty, Loaded, Notice } from '../../components/states.tsx';
 import { bytes, count, duration } from '../../format.ts';
 import { href } from '../../shell/route.ts';
-import { perform } from '../../shell/toasts.tsx';
 import { OwnerMap } from './bucket-map.tsx';
 import { Moves } from './moves.tsx';
 import { Weights } from './weights.tsx';
@@ -77,18 +77,18 @@ export function BucketsPage({ overview }: { overview: Overview }): ReactNode {
 
 function Controls({ settings }: { settings: Settings }): ReactNode {
   const { name, rebalancer_paused: isPaused } = settings;
-  const toggle = (): void =>
-    perform(() => request('POST', `rebalancer/${isPaused ? 'resume' : 'pause'}`, { group: name }));
+  const toggle = (): Promise<unknown> =>
+    request('POST', `rebalancer/${isPaused ? 'resume' : 'pause'}`, { group: name });
   const edit = (): void =>
     ask({
       title: 'Rebalancer settings',
       action: 'Save',
       done: 'The rebalancer settings were saved',
-      onSubmit: ({ text, number }) =>
+      onSubmit: ({ text, number, isChanged }) =>
         graphql('EditGroup', {
           name,
-          rebalancer_mode: text('mode'),
-          threshold: number('threshold'),
+          ...(isChanged('mode') && { rebalancer_mode: text('mode') }),
+          ...(isChanged('threshold') && { threshold: number('threshold') }),
         }),
       children: (
         <>
@@ -109,9 +109,9 @@ function Controls({ settings }: { settings: Settings }): ReactNode {
     });
   return (
     <>
-      <button type="button" className="button" onClick={toggle}>
+      <ActionButton run={toggle}>
         {isPaused ? 'Resume rebalancing' : 'Pause rebalancing'}
-      </button>
+      </ActionButton>
       <button type="button" className="button" onClick={edit}>
         Settings
       </button>
