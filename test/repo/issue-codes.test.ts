@@ -16,7 +16,10 @@ const MATCHES_TEXT =
 
 /** The files that may read the text of a message, by the reason why no code or field can replace that. */
 const READERS: Readonly<Record<string, readonly string[]>> = {
-  'Older releases send only text.': ['cli/src/transfer/remote-space.ts'],
+  'Older releases send only text.': [
+    'cli/src/commands/jobs/jobs.ts',
+    'cli/src/transfer/remote-space.ts',
+  ],
   "crud's format has only a code and a message for a row.": [
     'runtime/src/roles/api/declared-errors.ts',
   ],

@@ -68,14 +68,23 @@ export async function callFunction(
     });
     console.line(JSON.stringify(result, undefined, 2));
   } catch (error) {
-    throw explained(error, given !== '-');
+    throw explained(error, given !== undefined && given !== '-' && !isJson(given));
   }
 }
 
-function explained(error: unknown, isArgument: boolean): unknown {
+function isJson(text: string): boolean {
+  try {
+    JSON.parse(text);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+function explained(error: unknown, lacksQuotes: boolean): unknown {
   if (error instanceof Refusal) {
     const { message, body } = error;
-    if (isArgument && message.includes('input: must be JSON'))
+    if (lacksQuotes && body.field === 'input')
       return new Refusal(`${message}\nIn a shell, put single quotes around it: '"ada"'`, body);
     if (body.details !== undefined)
       return new Refusal(`${message}\n${JSON.stringify(body.details, undefined, 2)}`, body);
